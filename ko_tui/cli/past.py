@@ -10,7 +10,7 @@ from ko_tui.backend.database_log.times import cluster_time
 from ko_tui.backend.history.past_state import cluster_at
 from ko_tui.backend.query import Frontend
 from ko_tui.i18n import tr
-from ko_tui.render.history import clock_notes, moment_text
+from ko_tui.render.history.log import clock_notes, moment_text
 
 
 def open_past(cluster: Cluster, at: str, frontend: Frontend) -> Cluster:

@@ -20,7 +20,7 @@ from ko_tui.backend.history.effect import change_effect
 from ko_tui.backend.session import Session, SessionOptions, open_session
 from ko_tui.backend.trace.request import parse_words
 from ko_tui.backend.what_if.ovn_copy import OvnCopy
-from ko_tui.render.history import connection_history_lines
+from ko_tui.render.history.connection import connection_history_lines
 from ko_tui.render.lines import plain
 from tests.differential.history import one_history
 from tests.lab.topology import NODES, mac
@@ -89,7 +89,7 @@ def test_an_endpoint_of_a_service_that_is_not_the_traced_one_breaks_it() -> None
     with lived(f"acl-add {one} drop", f"acl-del {one}", f"acl-add {other} drop") as session:
         turns = connection_history(
             session, parse_words(["default/server", "svc/default/web", "tcp", "80"])
-        ).turns
+        ).states
     assert [(turn.works, round(turn.time - START)) for turn in turns[:3]] == [
         (False, 180),
         (True, 120),

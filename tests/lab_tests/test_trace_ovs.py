@@ -70,14 +70,14 @@ def test_the_nodes_agree(
     assert found.agrees and not found.findings, found.summary
     assert found.compared == found.stages == len(result.explained.stages)
     assert [part.node for part in found.passes] == nodes
-    assert found.passes[-1].end == end and ends in found.passes[-1].ends
+    assert found.passes[-1].end == end and ends in found.passes[-1].end_text
     for part in found.passes:
         assert holds_lookups(parse(part.text), part.text)
         assert part.actions
         for step in part.steps:
             assert step.stage or step.bridge != "br-int"
-            assert step.logical or not step.at >= 0 or step.rule.no_match
-    met = [step.at for part in found.passes for step in part.steps if step.at >= 0]
+            assert step.logical or not step.stage_index >= 0 or step.rule.no_match
+    met = [step.stage_index for part in found.passes for step in part.steps if step.stage_index >= 0]
     assert met == list(range(len(result.explained.stages)))
 
 
@@ -89,7 +89,7 @@ def test_a_service_is_followed_with_the_choice_of_the_logical_trace(session: Ses
     assert first.end == "chosen" and second.assumed and "10.16.0.13:8080" in second.why
     assert (second.node, second.end) == ("kube-ovn-worker", "tunnel")
     assert (third.node, third.end) == ("kube-ovn-control-plane", "delivered")
-    assert "web-1.default" in third.ends
+    assert "web-1.default" in third.end_text
     assert found.compared == found.stages
     # ovn-trace keeps the conntrack state after a commit, the switch forgets it: told, and no finding.
     assert any("forgets" in step.why for step in second.steps)
@@ -124,7 +124,7 @@ def test_through_the_gateway_to_the_outside(session: Session, running_lab: Runni
 
     until(through, "the binding in the node's OpenFlow", step=0.2)
     assert found is not None and found.agrees, found
-    assert "patch-br-int-to-localnet.ovn-external" in found.passes[-1].ends
+    assert "patch-br-int-to-localnet.ovn-external" in found.passes[-1].end_text
     assert any("with the source rewritten to" in action for action in found.passes[-1].actions)
 
 
@@ -219,7 +219,9 @@ def test_a_node_that_does_not_do_what_the_southbound_says(running_lab: RunningLa
             switch.run("ovs-ofctl", "--strict", "del-flows", "br-int", match)
         assert found is not None and found.agrees is False
         assert "differs from the SB database" in found.findings[0].title
-        assert "kube-ovn-worker" in found.findings[0].what and "ls_in_l2_lkup" in found.findings[0].what
+        assert (
+            "kube-ovn-worker" in found.findings[0].evidence and "ls_in_l2_lkup" in found.findings[0].evidence
+        )
         assert "dump-flows" in found.findings[0].next_step
         after = traced(opened, line).datapath
         assert after is not None and after.agrees
@@ -250,7 +252,7 @@ def test_a_tunnel_whose_next_hop_must_be_asked_for() -> None:
             lost = traced(opened, line).datapath
             assert lost is not None and lost.agrees is False and len(lost.passes) == 1
             assert (lost.passes[0].end, lost.passes[0].no_neighbour) == ("dropped", hop)
-            assert hop in lost.passes[0].ends
+            assert hop in lost.passes[0].end_text
             assert [finding.title for finding in lost.findings] == ["The tunnel's next hop does not respond"]
             assert hop in lost.summary and "ARP" in lost.summary
         finally:
@@ -274,7 +276,9 @@ def test_a_controller_that_stopped_and_an_interface_that_is_gone() -> None:
             found = result.datapath
             assert result.explained.verdict is Verdict.DROPPED and found is not None
             assert found.agrees is False and found.passes[-1].end == "delivered"
-            assert "ls_out_acl" in found.findings[0].what and "ovn-controller" in found.findings[0].next_step
+            assert (
+                "ls_out_acl" in found.findings[0].evidence and "ovn-controller" in found.findings[0].next_step
+            )
             cluster.start_controller("kube-ovn-worker")
             until(
                 lambda: not (traced(opened, line).datapath or found).findings,

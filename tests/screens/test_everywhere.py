@@ -234,10 +234,10 @@ async def test_y_copies_the_line_under_the_cursor(running: Running, tmp_path: Pa
 
 async def test_a_long_error_can_be_copied_and_a_short_one_is_a_line(running: Running, tmp_path: Path) -> None:
     async with running(open_session=open_demo, settings=Settings(clipboard="file")) as driven:
-        driven.app.screen.show_failure(UsageError("Nothing [/foo] fits.", "Name another."))
+        driven.app.screen.notices.show_error(UsageError("Nothing [/foo] fits.", "Name another."))
         await driven.sees("Nothing [/foo] fits. Name another.", "coredns")
         command = "kubectl exec " + "'[/foo]' " * 40
-        driven.app.screen.show_failure(UsageError("Nothing else fits.", command))
+        driven.app.screen.notices.show_error(UsageError("Nothing else fits.", command))
         await driven.sees("Nothing else fits.")
         await driven.press("G", "y")
         await driven.sees("Copied ")
@@ -353,7 +353,7 @@ def test_what_is_wrong_with_changed_keys_is_said(keys: dict[str, str], told: lis
 
 def test_the_keys_as_they_are_clash_nowhere() -> None:
     said = keymap_problems({command.id: command.key for _, command in PLACED if command.key}, PLACED)
-    assert not [words for words in said if "in lists" not in words]
+    assert not [words for words in said if "In lists" not in words]
     assert textual_keymap({"a": "?, B,ctrl+k"}) == {"a": "question_mark,B,ctrl+k"}
 
 

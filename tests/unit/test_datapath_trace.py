@@ -10,14 +10,15 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from ko_tui.backend.trace.ofproto import name_steps, read_steps
-from ko_tui.backend.trace.ofproto_comparison import compare
+from ko_tui.backend.trace.ofproto_comparison import compare_with_logical
 from ko_tui.backend.trace.ofproto_model import DatapathTrace, NodePass
+from ko_tui.backend.trace.ofproto_passes import name_lookups, read_lookups
 from ko_tui.i18n import set_language
 from ko_tui.ovn.explain.datapath_actions import describe_datapath_actions
 from ko_tui.ovn.explain.trace import explain_trace
-from ko_tui.ovn.output.ofproto_trace import OfBlock, Tunnel, parse, read_tunnel, sent
+from ko_tui.ovn.output.ofproto_trace import OfBlock, parse
 from ko_tui.ovn.output.ovn_trace import parse as parse_logical
+from ko_tui.ovn.output.sent_packets import Tunnel, read_tunnel, sent_packets
 from ko_tui.ovn.packet import read_flow
 from tests.rendered import holds_lookups
 
@@ -89,22 +90,26 @@ def compared(
     traced = parse(openflow)
     explained = explain_trace(parse_logical(logical))
     part = NodePass(
-        "n1", 6, "a", traced.blocks[0].flow, openflow, steps=read_steps(traced), end=end, ends=end
-    )  # type: ignore[arg-type]
-    name_steps(part.steps, KNOWN, "23.03")
-    trace = DatapathTrace([part])
-    compare(trace, explained.stages, explained.verdict, unbound=unbound)
-    return trace
+        "n1", 6, "a", traced.blocks[0].flow, openflow, steps=read_lookups(traced), end=end, end_text=end
+    )
+    trace = DatapathTrace(name_lookups([part], KNOWN, "23.03"))
+    return compare_with_logical(trace, explained.stages, explained.verdict, unbound=unbound)
 
 
 def test_the_same_way() -> None:
     trace = compared(OPENFLOW)
     assert trace.agrees and (trace.compared, trace.stages) == (4, 4) and not trace.findings
     by_stage = {step.stage: step for step in trace.passes[0].steps}
-    assert by_stage["ls_in_apply_port_sec"].fit == "quiet" and by_stage["ls_in_apply_port_sec"].at == -1
+    assert (
+        by_stage["ls_in_apply_port_sec"].fit == "quiet" and by_stage["ls_in_apply_port_sec"].stage_index == -1
+    )
     assert by_stage["phy_to_log"].fit == "" and not by_stage["phy_to_log"].logical
     assert by_stage["in_port_sec"].depth == 1
-    assert [by_stage[s].at for s in ("ls_in_check_port_sec", "ls_in_pre_acl", "ls_in_l2_lkup")] == [0, 1, 2]
+    assert [by_stage[s].stage_index for s in ("ls_in_check_port_sec", "ls_in_pre_acl", "ls_in_l2_lkup")] == [
+        0,
+        1,
+        2,
+    ]
 
 
 @pytest.mark.parametrize(
@@ -120,23 +125,23 @@ def test_the_same_way() -> None:
 )  # fmt: skip
 def test_where_they_part(old: str, new: str, words: str) -> None:
     trace = compared(OPENFLOW.replace(old, new))
-    assert trace.agrees is False and words in trace.findings[0].what, trace.findings
-    assert "n1" in trace.findings[0].what and "dump-flows br-int table=" in trace.findings[0].next_step
+    assert trace.agrees is False and words in trace.findings[0].evidence, trace.findings
+    assert "n1" in trace.findings[0].evidence and "dump-flows br-int table=" in trace.findings[0].next_step
     assert trace.summary.startswith("The node's OpenFlow differs from the SB database")
 
 
 def test_an_early_end_and_another_verdict() -> None:
     cut = OPENFLOW.partition("33. ")[0] + "\nFinal flow: unchanged\nMegaflow: x\nDatapath actions: drop\n"
     early = compared(cut, "dropped")
-    assert "drops it" in early.findings[0].what and "ls_in_l2_lkup" in early.findings[0].what
+    assert "drops it" in early.findings[0].evidence and "ls_in_l2_lkup" in early.findings[0].evidence
     assert early.compared == 2
     assert (
         compared(cut, "controller").agrees
         and "then ovn-controller answers" in compared(cut, "controller").summary
     )
-    assert "node n1 drops it" in compared(OPENFLOW, "dropped").findings[0].what
+    assert "node n1 drops it" in compared(OPENFLOW, "dropped").findings[0].evidence
     on = LOGICAL.partition("25. ")[0]
-    assert "node n1 goes on" in compared(OPENFLOW, logical=on).findings[0].what
+    assert "node n1 goes on" in compared(OPENFLOW, logical=on).findings[0].evidence
 
 
 def test_a_port_on_no_node_is_no_fault_of_the_switch() -> None:
@@ -173,7 +178,7 @@ def test_a_tunnel_of_either_datapath() -> None:
     ends = "dl_src=00:00:00:00:00:01,dl_dst=00:00:00:00:00:02,nw_src=1.1.1.1,nw_dst=2.2.2.2"
     flow = f"udp,in_port=6,{ends},nw_ttl=64,tp_src=1,tp_dst=53"
     actions = f"set(eth(src=00:00:00:00:00:03,dst=00:00:00:00:00:04)),set(ipv4(ttl=63)),set(udp(dst=5353)),{kernel},2"
-    (copy,) = sent(OfBlock(flow=flow, datapath_actions=actions))
+    (copy,) = sent_packets(OfBlock(flow=flow, datapath_actions=actions))
     made = copy.openflow(9)
     assert made.startswith(
         "udp,in_port=9,tun_id=0x1,tun_src=172.18.0.3,tun_dst=172.18.0.4,tun_metadata0=0x5000d,"
@@ -201,7 +206,9 @@ def test_what_the_datapath_does_in_chinese() -> None:
 
 def test_what_a_clone_changes_is_the_clone_s() -> None:
     flow = "tcp6,in_port=6,dl_src=00:00:00:00:00:01,ipv6_src=fd00::1,ipv6_dst=fd00::2,tp_src=1,tp_dst=2"
-    copies = list(sent(OfBlock(flow=flow, datapath_actions="clone(set(eth(src=00:00:00:00:00:09)),3),4")))
+    copies = list(
+        sent_packets(OfBlock(flow=flow, datapath_actions="clone(set(eth(src=00:00:00:00:00:09)),3),4"))
+    )
     assert [(c.port, c.fields["dl_src"][-1]) for c in copies] == [("3", "9"), ("4", "1")]
     assert copies[0].fields["tcp_dst"] == "2" and copies[0].protocol == "tcp6"
     assert read_flow("icmp6,icmp_type=128,icmp_code=0,reg0=0x1")[1] == {
@@ -219,15 +226,15 @@ def recorded() -> list[tuple[str, str]]:
 def test_every_recorded_trace_has_steps_and_words() -> None:
     for version, text in recorded():
         traced = parse(text)
-        steps = read_steps(traced)
+        steps = read_lookups(traced)
         assert len(steps) == sum(1 for block in traced.blocks for _ in block.rules)
-        name_steps(steps, {}, version)
+        steps = name_lookups([NodePass("n1", 1, "", "", text, steps=steps)], {}, version)[0].steps
         assert all(step.stage for step in steps if step.bridge == "br-int")
         assert any(step.bridge == "br-int" for step in steps) or not steps
         for block in traced.blocks:
             words = describe_datapath_actions(block.datapath_actions)
             assert bool(words) == bool(block.datapath_actions) and not any("recirc(" in w for w in words)
-            for copy in sent(block):
+            for copy in sent_packets(block):
                 assert copy.protocol and copy.openflow(1)
         assert holds_lookups(traced, text)
 
@@ -235,6 +242,6 @@ def test_every_recorded_trace_has_steps_and_words() -> None:
 @given(st.text(alphabet="abct()=,.{}0x1setclonetunl_push<>/", max_size=120))
 def test_nothing_hostile_raises(text: str) -> None:
     block = OfBlock(flow=text, datapath_actions=text)
-    list(sent(block))
+    list(sent_packets(block))
     describe_datapath_actions(text, {}, {})
     read_tunnel(text)

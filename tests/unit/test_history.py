@@ -179,7 +179,7 @@ def test_when_names_the_change_that_broke_a_connection() -> None:
     for name in ("nb", "sb"):
         session.cache.get(("history", name), partial(DatabaseLog, history(recorded(name))))
     found = connection_history(session, parse_words(["default/client", "prod/api-6b9f7", "tcp", "80"]))
-    broken, before = found.turns[:2]
+    broken, before = found.states[:2]
     assert (broken.works, before.works) == (False, True)
     assert broken.text == "Dropped on ovn-default in ls_out_acl: blocked by NetworkPolicy prod/np1."
     assert [str(part) for part in broken.causes[0].parts] == [
@@ -196,7 +196,7 @@ def test_a_connection_that_never_changed_has_no_cause() -> None:
         session.cache.get(("history", name), partial(DatabaseLog, known.after(1798007000.0)))
     (only,) = connection_history(
         session, parse_words(["default/client", "default/server", "tcp", "80"])
-    ).turns
+    ).states
     assert only.works and not only.causes
     session.close()
 
@@ -205,7 +205,7 @@ def test_the_demo_has_a_service_that_worked_the_day_before() -> None:
     session = open_session(SessionOptions(demo=True))
     broken, before = connection_history(
         session, parse_words(["default/client", "svc/default/empty", "tcp", "80"])
-    ).turns
+    ).states
     assert (broken.works, before.works) == (False, True)
     (cause,) = broken.causes
     assert cause.commands == [

@@ -8,7 +8,7 @@ from typing import Any
 import pytest
 from msgspec.structs import replace
 
-from ko_tui.backend.capture.decode import decode
+from ko_tui.backend.capture.decode import ACK, RST, SYN, IcmpHeader, PacketId, decode
 from ko_tui.backend.capture.pcap import LINKTYPE_ETHERNET, CapturedPacket
 from ko_tui.backend.cluster.cache import TtlCache
 from ko_tui.backend.cluster.connection import Cluster
@@ -16,18 +16,24 @@ from ko_tui.backend.cluster.inventory import Inventory
 from ko_tui.backend.cluster.runner import CommandRun
 from ko_tui.backend.cluster.switch_ports import SwitchPort, SwitchPorts
 from ko_tui.backend.drops.counters import DropReport, RuleDrops
-from ko_tui.backend.follow import kernel, loss
-from ko_tui.backend.follow.counts import count
-from ko_tui.backend.follow.kernel import Kernel, KernelDrops, explain_silence, read_stale_mac, wrong_settings
+from ko_tui.backend.finding import Finding, Severity
+from ko_tui.backend.follow import health, kernel_drops, leg, switch
+from ko_tui.backend.follow.capture_filter import capture_filter
+from ko_tui.backend.follow.counts import count_packets
+from ko_tui.backend.follow.evidence import LossEvidence
+from ko_tui.backend.follow.kernel import Kernel
+from ko_tui.backend.follow.kernel_counters import READ_COUNTERS, KernelCounter
+from ko_tui.backend.follow.kernel_drops import KernelDrops
 from ko_tui.backend.follow.loss import find_loss
-from ko_tui.backend.follow.model import CapturePoint, Loss, ObservedPacket, PacketId, PathCapture, cause
-from ko_tui.backend.follow.packets import capture_filter
-from ko_tui.backend.follow.sampling import share_of
+from ko_tui.backend.follow.model import CapturePoint, Gap, ObservedPacket, PathCapture, cause
+from ko_tui.backend.follow.netns_checks import check_receiver_settings, check_silent_source
+from ko_tui.backend.follow.query import trace_to_follow
+from ko_tui.backend.follow.sampling import choose_sample_rate
+from ko_tui.backend.follow.stale_mac import compare_macs
 from ko_tui.backend.session import Session, SessionOptions, open_session
 from ko_tui.backend.source import Cancel, PodRef
 from ko_tui.backend.status.model import Health
 from ko_tui.backend.trace.request import parse_line
-from ko_tui.cli.follow import trace_to_follow
 from ko_tui.errors import ClusterError
 from ko_tui.ovn.frame import frame
 from ko_tui.ovn.output.dump_flows import OpenFlow
@@ -35,11 +41,13 @@ from ko_tui.ovn.packet import Packet, Protocol
 from ko_tui.render.follow import follow_lines
 from ko_tui.render.lines import plain
 
+ECHO_REQUEST = IcmpHeader(4, 8)
+
 
 def seen(node: str, number: int, time: float) -> ObservedPacket:
     mark: PacketId = (number, number)
     return ObservedPacket(
-        node, "eth0", "b", "10.0.0.1", "10.0.0.2", (0, 0), 84, mark, "echo request", 0.0, time
+        node, "eth0", "b", "10.0.0.1", "10.0.0.2", (0, 0), 84, mark, time=time, icmp=ECHO_REQUEST
     )
 
 
@@ -52,7 +60,7 @@ def session() -> Iterator[Session]:
 
 @pytest.fixture(autouse=True)
 def no_status(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(loss, "collect_health", lambda *_, **__: Health(0.0))
+    monkeypatch.setattr(health, "collect_health", lambda *_, **__: Health(0.0))
 
 
 def way(session: Session, packet: str, *places: CapturePoint) -> PathCapture:
@@ -84,29 +92,29 @@ def test_other_clients_do_not_fill_the_captures(session: Session) -> None:
 def test_of_many_packets_some_are_watched(session: Session, packet: str, filtered: str) -> None:
     busy = [replace(seen("a", n, n / 100), ports=(40_000, 80)) for n in range(50)]
     path = way(session, packet, CapturePoint("pod", "n", "web-0"))
-    assert filtered in " ".join(capture_filter([path], share=share_of(busy)))
+    assert filtered in " ".join(capture_filter([path], rate=choose_sample_rate(busy)))
 
 
 @pytest.mark.parametrize(
-    ("info", "sequence", "refused"),
+    ("header", "sequence", "refused"),
     [
-        ("[RST,ACK] 0 bytes ttl 64", 0, True),
-        ("[RST,ACK] 0 bytes ttl 64", 4711, False),  # the server has ended its connection
-        ("unreachable code 3 ttl 64", 0, True),
-        ("unreachable code 4 ttl 64", 0, False),  # a packet was too large
+        ({"tcp_flags": RST | ACK}, 0, True),
+        ({"tcp_flags": RST | ACK}, 4711, False),  # the server has ended its connection
+        ({"icmp": IcmpHeader(4, 3, 3)}, 0, True),
+        ({"icmp": IcmpHeader(4, 3, 4)}, 0, False),  # a packet was too large
     ],
 )
 def test_only_some_errors_refuse_a_connection(
-    session: Session, info: str, sequence: int, refused: bool
+    session: Session, header: dict[str, Any], sequence: int, refused: bool
 ) -> None:
     path = way(
         session, "default/client default/web-0 tcp 8080", CapturePoint("pod", "a", "default/client", "c")
     )
     answer = ObservedPacket(
-        "a", "c", "", "10.16.0.12", "10.16.0.10", (8080, 40000), 40, (0, sequence), info, 0.0
+        "a", "c", "", "10.16.0.12", "10.16.0.10", (8080, 40000), 40, (0, sequence), **header
     )
-    count(path, [answer], {"a": {"c": CLIENT}})
-    assert bool(path.refusal) is refused
+    count_packets(path, [answer], {"a": {"c": CLIENT}})
+    assert bool(path.refused) is refused
 
 
 def test_a_pod_that_is_the_endpoint_of_its_service(session: Session) -> None:
@@ -119,12 +127,12 @@ def test_a_pod_that_is_the_endpoint_of_its_service(session: Session) -> None:
         (service, own, (80, 40000)),
     ]
     seen = [
-        ObservedPacket("a", "c", "", *addresses, ports, 60, (number, number), "[ACK]", 0.0)
+        ObservedPacket("a", "c", "", *addresses, ports, 60, (number, number), tcp_flags=ACK)
         for number, (*addresses, ports) in enumerate(ends)
     ]
-    count(path, seen, {"a": {"c": CLIENT}})
-    assert path.requests == [{(0, 0): 60}] and path.answers == [{(3, 3): 60}]
-    assert find_loss(Node({}), path, DropReport(0.0)) is None
+    count_packets(path, seen, {"a": {"c": CLIENT}})
+    assert path.requests == [{(0, 0): 60}] and path.replies == [{(3, 3): 60}]
+    assert loss_of(path) is None
 
 
 def test_a_packet_belongs_to_the_endpoint_that_conntrack_has(session: Session) -> None:
@@ -133,39 +141,42 @@ def test_a_packet_belongs_to_the_endpoint_that_conntrack_has(session: Session) -
         replace(way(session, "default/server svc/default/web tcp 80", CLIENT), endpoint=endpoint)
         for endpoint in ("10.16.0.12:8080", "10.16.0.99:8080")
     )
-    seen = [ObservedPacket("a", "c", "", "10.16.0.11", "10.96.0.100", (40000, 80), 60, (1, 1), "[SYN]", 0.0)]
+    seen = [ObservedPacket("a", "c", "", "10.16.0.11", "10.96.0.100", (40000, 80), 60, (1, 1), tcp_flags=SYN)]
     for one in (path, other):
-        one.receivers = {40000: "10.16.0.99:8080"}
-        count(one, seen, {"a": {"c": CLIENT}})
+        one.endpoint_by_client_port = {40000: "10.16.0.99:8080"}
+        count_packets(one, seen, {"a": {"c": CLIENT}})
     assert not path.sent and other.sent
 
 
 @pytest.mark.parametrize(
-    ("packet", "ports", "infos"),
-    [("icmp", (0, 0), ("echo request", "echo reply")), ("tcp 8080", (40000, 8080), ("[ACK]", "[ACK]"))],
+    ("packet", "ports", "headers"),
+    [
+        ("icmp", (0, 0), ({"icmp": ECHO_REQUEST}, {"icmp": IcmpHeader(4, 0)})),
+        ("tcp 8080", (40000, 8080), ({"tcp_flags": ACK},) * 2),
+    ],
 )
 def test_connections_of_the_destination_are_left_out(
-    session: Session, packet: str, ports: tuple[int, int], infos: tuple[str, str]
+    session: Session, packet: str, ports: tuple[int, int], headers: tuple[dict[str, Any], ...]
 ) -> None:
     """Two pods that ping each other, or are clients of each other at the same port."""
     path = way(session, f"default/client default/web-0 {packet}", CLIENT)
     client, server = "10.16.0.10", "10.16.0.12"
     seen = [
-        ObservedPacket("a", "c", "", *ends, used, 84, (number, 0), info, 0.0)
-        for number, (ends, used, info) in enumerate([
-            ((client, server), ports, infos[0]),
-            ((server, client), ports, infos[0]),
-            ((client, server), ports[::-1], infos[1]),
+        ObservedPacket("a", "c", "", *ends, used, 84, (number, 0), **header)
+        for number, (ends, used, header) in enumerate([
+            ((client, server), ports, headers[0]),
+            ((server, client), ports, headers[0]),
+            ((client, server), ports[::-1], headers[1]),
         ])
     ]  # fmt: skip
-    count(path, seen, {"a": {"c": CLIENT}})
-    assert path.requests == [{(0, 0): 84}] and path.answers == [{}]
+    count_packets(path, seen, {"a": {"c": CLIENT}})
+    assert path.requests == [{(0, 0): 84}] and path.replies == [{}]
 
 
 def test_answers_to_other_pods_behind_the_same_address_are_left_out(session: Session) -> None:
     def passed(interface: str, source: str, target: str, echo: int, number: int) -> ObservedPacket:
-        info = f"echo id {echo} seq 1 ttl 64"
-        return ObservedPacket("a", interface, "", source, target, (0, 0), 84, (number, 1), info, 0.0)
+        icmp = IcmpHeader(4, 8 if target == server else 0, echo_id=echo)
+        return ObservedPacket("a", interface, "", source, target, (0, 0), 84, (number, 1), icmp=icmp)
 
     path = way(session, "default/client default/web-0 icmp", CLIENT, CapturePoint("outside", "a", ""))
     server, shared = "10.16.0.12", "203.0.113.254"
@@ -177,13 +188,13 @@ def test_answers_to_other_pods_behind_the_same_address_are_left_out(session: Ses
         passed("eth1", shared, server, 9, 3),  # of another pod
         passed("eth1", server, shared, 9, 4),
     ]
-    count(path, seen, {"a": {"c": CLIENT}})
-    assert path.requests == [{(1, 1): 84}] * 2 and path.answers == [{(2, 1): 84}] * 2
+    count_packets(path, seen, {"a": {"c": CLIENT}})
+    assert path.requests == [{(1, 1): 84}] * 2 and path.replies == [{(2, 1): 84}] * 2
 
 
 def test_a_full_capture_does_not_mean_that_nothing_was_sent(session: Session) -> None:
     full = way(session, "default/client default/web-0 tcp 8080", CapturePoint("pod", "n", "client"))
-    full.requests, full.answers, full.crowded = [{}], [{}], True
+    full.requests, full.replies, full.capture_overflow = [{}], [{}], True
     assert "Too many packets pass" in plain(follow_lines([full])[0])
 
 
@@ -213,11 +224,16 @@ class Node(Cluster):
         return CommandRun(tuple(argv), pod, text, exit_code=0)
 
 
-def found(way: PathCapture, seen: Sequence[int], cluster: Cluster | None = None) -> Loss:
+def loss_of(path: PathCapture, cluster: Cluster | None = None) -> Finding | None:
+    cluster = cluster or Node({})
+    return find_loss(path, LossEvidence(cluster, DropReport(0.0), KernelDrops(cluster)))
+
+
+def found(way: PathCapture, seen: Sequence[int], cluster: Cluster | None = None) -> Finding:
     """Return the loss when so many packets were seen at each place, and no answer."""
     way.requests = [{(n, n): 84 for n in range(count)} for count in seen]
-    way.answers, way.probed = [{} for _ in seen], 3
-    lost = find_loss(cluster or Node({}), way, DropReport(0.0))
+    way.replies, way.probe_packets = [{} for _ in seen], 3
+    lost = loss_of(way, cluster)
     assert lost is not None
     return lost
 
@@ -234,14 +250,14 @@ def test_a_rule_that_names_the_address_is_the_cause(
         dropped("ovn-default web-0.default", 3, "reg14=0x3,metadata=0x1", "port security"),
         dropped("ovn-default ls_in_acl", 4, "ip,metadata=0x1,nw_dst=10.16.0.10"),
     ]
-    monkeypatch.setattr(loss, "read_drop_counters", lambda *_, **__: DropReport(0.0, rows))
+    monkeypatch.setattr(switch, "read_drop_counters", lambda *_, **__: DropReport(0.0, rows))
     lost = found(way(session, "default/client default/web-0", CLIENT, SENT, RECEIVED, SERVER), (3, 3, 3, 0))
-    assert lost.why == "b drops them: denied by an ACL."
+    assert lost.title == "b drops them: denied by an ACL."
 
 
 def test_a_pod_that_sends_to_an_old_mac_address(session: Session, monkeypatch: pytest.MonkeyPatch) -> None:
     row = replace(dropped("ovn-default ls_in_l2_unknown", 3, "metadata=0x1"), reason="unknown_mac")
-    monkeypatch.setattr(loss, "read_drop_counters", lambda *_, **__: DropReport(0.0, [row]))
+    monkeypatch.setattr(switch, "read_drop_counters", lambda *_, **__: DropReport(0.0, [row]))
     enter = "nsenter --net=/run/netns/c ip"
     node = Node({
         f"{enter} -j route get 10.16.0.12": '[{"dev": "eth0"}]',
@@ -249,9 +265,11 @@ def test_a_pod_that_sends_to_an_old_mac_address(session: Session, monkeypatch: p
     })  # fmt: skip
     client = Kernel("default/client", "a", node.ovs("a"), "/run/netns/c", "eth0")
     path = way(session, "default/client default/web-0", CLIENT, SENT)
-    path.requests, path.answers, path.probed = [{(n, n): 84 for n in range(3)}, {}], [{}, {}], 3
-    lost = find_loss(node, path, DropReport(0.0), KernelDrops(node, kernels={client.name: client}))
-    assert lost is not None and "for 10.16.0.12 to the MAC address 0a:00:00:00:00:77" in lost.why
+    path.requests, path.replies, path.probe_packets = [{(n, n): 84 for n in range(3)}, {}], [{}, {}], 3
+    lost = find_loss(
+        path, LossEvidence(node, DropReport(0.0), KernelDrops(node, kernels={client.name: client}))
+    )
+    assert lost is not None and "for 10.16.0.12 to the MAC address 0a:00:00:00:00:77" in lost.title
 
 
 @pytest.mark.parametrize(("where", "new", "named"), [
@@ -266,11 +284,11 @@ def test_only_a_rule_that_may_have_dropped_them_is_the_cause(
     session: Session, monkeypatch: pytest.MonkeyPatch, where: str, new: int, named: bool
 ) -> None:
     drop = dropped(where, new, "ip,metadata=0x1")
-    monkeypatch.setattr(loss, "COUNTED_AFTER", 0)
-    monkeypatch.setattr(loss, "read_drop_counters", lambda *_, **__: DropReport(0.0, [drop]))
+    monkeypatch.setattr(switch, "COUNTER_DELAY_SECONDS", 0)
+    monkeypatch.setattr(switch, "read_drop_counters", lambda *_, **__: DropReport(0.0, [drop]))
     lost = found(way(session, "default/client default/web-0", CLIENT, SENT, RECEIVED, SERVER), (3, 3, 3, 0))
-    assert ("denied by an ACL" in lost.why) is named
-    assert named or lost.why == "Open vSwitch on b receives them and does not send them on."
+    assert ("denied by an ACL" in lost.title) is named
+    assert named or lost.title == "Open vSwitch on b receives them and does not send them on."
 
 
 @pytest.mark.parametrize(
@@ -295,7 +313,7 @@ def test_the_next_hop_does_not_answer(
         f"{enter}ip -4 neigh": "172.18.0.10 dev eth0 lladdr 0a:00:00:00:00:01 STALE\n172.18.0.1 dev eth0 FAILED",
     })  # fmt: skip
     lost = found(way(session, "default/client default/web-0", CLIENT, here, outside), (3, 3, 0), node)
-    assert lost.why.startswith(
+    assert lost.title.startswith(
         f"{name} sends packets to 172.18.0.1 by eth0, and 172.18.0.1 does not reply to ARP"
     )
 
@@ -306,10 +324,10 @@ def test_two_interfaces_of_a_node_have_the_same_logical_port(
     """As an interrupted CNI request leaves them."""
     run = CommandRun(("ovs-vsctl",), PodRef("kube-system", "b", "openvswitch"), "", exit_code=0)
     ports = tuple(SwitchPort(name, 1, "", "web-0.default") for name in ("w", "old"))
-    monkeypatch.setattr(loss, "switch_ports", lambda *_: SwitchPorts("b", ports, run))
+    monkeypatch.setattr(switch, "switch_ports", lambda *_: SwitchPorts("b", ports, run))
     path = way(session, "default/client default/web-0", CLIENT, SENT, RECEIVED, SERVER)
     lost = found(path, (3, 3, 3, 0))
-    assert lost.why.startswith("w, old on b have the same iface-id, web-0.default")
+    assert lost.title.startswith("w, old on b have the same iface-id, web-0.default")
 
 
 @pytest.mark.parametrize(
@@ -336,8 +354,8 @@ def test_why_a_pod_sends_nothing(session: Session, route: str, neighbours: str, 
     pod = Pod({})
     client = Kernel("default/client", "a", pod.cni("a"), "/run/netns/c", "eth0")
     kernels = KernelDrops(pod, kernels={client.name: client})
-    why = explain_silence(way(session, "default/client default/web-0", CLIENT, SERVER), kernels)
-    assert why[0].startswith(said) if why else not said
+    why = check_silent_source(way(session, "default/client default/web-0", CLIENT, SERVER), kernels)
+    assert why.title.startswith(said) if why else not said
 
 
 def test_replies_to_an_old_mac_address() -> None:
@@ -349,15 +367,15 @@ def test_replies_to_an_old_mac_address() -> None:
         request, eth_src=request.eth_dst, eth_dst="0a:00:00:00:00:99", ip_src="10.0.0.1", ip_dst="10.0.0.20"
     )
 
-    def found_with(*packets: Packet) -> tuple[str, str] | None:
+    def found_with(*packets: Packet) -> Finding | None:
         frames = [frame(packet) for packet in packets]
         captured = [CapturedPacket(0.0, len(one), one, LINKTYPE_ETHERNET) for one in frames]
-        return read_stale_mac(
+        return compare_macs(
             captured, CapturePoint("outside", "a", "vpc/gateway", "net1", "g"), "net1", "10.0.0.1"
         )
 
     found = found_with(request, reply)
-    assert found is not None and "arping -c 1 -A -I net1 10.0.0.20 in vpc/gateway" in found[1]
+    assert found is not None and "arping -c 1 -A -I net1 10.0.0.20 in vpc/gateway" in found.next_step
     assert found_with(request, replace(reply, eth_dst=request.eth_src)) is None
 
 
@@ -376,7 +394,7 @@ def test_packets_without_identification_are_known_again(protocol: str) -> None:
     )
     translated = replace(sent, ip_src="fd00::9", ip_dst="fd00::8")
     first, again, second = (
-        decode(CapturedPacket(0.0, 300, frame(one, size=300, number=number)[:length], LINKTYPE_ETHERNET)).mark
+        decode(CapturedPacket(0.0, 300, frame(one, size=300, number=number)[:length], LINKTYPE_ETHERNET)).id
         for one, number, length in ((sent, 1, 300), (translated, 1, 120), (sent, 2, 300))
     )
     assert first == again != second
@@ -388,26 +406,26 @@ def test_a_full_conntrack_table_of_the_kernel(session: Session, used: str, is_fu
     node = Node({f"{files}count": used, f"{files}max": "65536", "cat /proc/sys/net/ipv4/ip_forward": "1"})
     kernel, outside = CapturePoint("node", "a", "ovn0", "ovn0"), CapturePoint("outside", "a", "")
     lost = found(way(session, "default/client default/web-0", CLIENT, kernel, outside), (3, 3, 0), node)
-    assert ("a drops new connections: its kernel tracks 65,536" in lost.why) is is_full
+    assert ("a drops new connections: its kernel tracks 65,536" in lost.title) is is_full
 
 
 def test_a_gateway_that_brings_no_answer(session: Session, monkeypatch: pytest.MonkeyPatch) -> None:
     followed = way(session, "default/client default/web-0 tcp 80", CLIENT, SERVER)
     node = Node({})
     monkeypatch.setattr(node, "inventory", session.inventory, raising=False)
-    assert found(followed, (3, 3), node).why == "default/web-0 receives them and sends no reply."
-    followed.places[1] = CapturePoint("pod", "b", "default/server", "s")  # it has another address
-    assert found(followed, (3, 3), node).why.startswith("The gateway default/server receives them")
+    assert found(followed, (3, 3), node).title == "default/web-0 receives them and sends no reply."
+    followed.points[1] = CapturePoint("pod", "b", "default/server", "s")  # it has another address
+    assert found(followed, (3, 3), node).title.startswith("The gateway default/server receives them")
 
 
 def test_few_packets_of_a_client_tell_no_cause(session: Session) -> None:
     path = way(session, "default/client default/web-0", CLIENT, SERVER)
-    path.requests, path.answers = [{(n, n): 84 for n in range(4)}, {}], [{}, {}]
-    lost = find_loss(Node({}), path, DropReport(0.0))
-    assert lost is not None and lost.why == "Too few packets for a cause: 4 of 30."
+    path.requests, path.replies = [{(n, n): 84 for n in range(4)}, {}], [{}, {}]
+    lost = loss_of(path)
+    assert lost is not None and lost.title == "Too few packets for a cause: 4 of 30."
     path.requests = [{(n, n): 84 for n in range(40)}, {(n, n): 84 for n in range(39)}]
-    path.answers = [{(99, 99): 84}] * 2
-    assert find_loss(Node({}), path, DropReport(0.0)) is None  # a single one may have been missed
+    path.replies = [{(99, 99): 84}] * 2
+    assert loss_of(path) is None  # a single one may have been missed
 
 
 def test_a_made_up_mac_address_is_not_shown(session: Session) -> None:
@@ -418,8 +436,8 @@ def test_a_made_up_mac_address_is_not_shown(session: Session) -> None:
 def test_the_endpoint_with_a_loss_is_shown_first(session: Session) -> None:
     good, bad = (way(session, "default/client default/web-0 icmp", CLIENT, SERVER) for _ in range(2))
     for one in (good, bad):
-        one.requests, one.answers, one.probed = [{(1, 1): 28}] * 2, [{(2, 2): 28}] * 2, 3
-    bad.loss = Loss(1, True, 1, 1, "It sends no reply.", "", sent=False)
+        one.requests, one.replies, one.probe_packets = [{(1, 1): 28}] * 2, [{(2, 2): 28}] * 2, 3
+    bad.loss = Gap(1, "no_reply", 1, 1).caused_by(cause("no_answer", name="default/web-0"))
     shown = [plain(line) for line in follow_lines([good, bad])]
     assert "gets no reply" in shown[0]
     assert "its ARP, MAC, routes and firewall were not tested" in shown[-1]
@@ -427,28 +445,28 @@ def test_the_endpoint_with_a_loss_is_shown_first(session: Session) -> None:
 
 def test_no_node_was_watched(session: Session) -> None:
     path = way(session, "default/client default/web-0", CLIENT, SENT)
-    path.requests, path.answers, path.failed = [{}, {}], [{}, {}], {"a": "The connection ended."}
+    path.requests, path.replies, path.unwatched = [{}, {}], [{}, {}], {"a": "The connection ended."}
     assert "No node on the path could be watched." in plain(follow_lines([path])[0])
 
 
 def test_a_node_that_was_not_watched_lost_nothing(session: Session) -> None:
     followed = way(session, "default/client default/web-0", CLIENT, SENT, RECEIVED, SERVER)
-    followed.failed = {"b": "No exec there."}
+    followed.unwatched = {"b": "No exec there."}
     lost = found(followed, (3, 3, 0, 0))
-    assert lost.why == "They go on to b, which could not be watched: No exec there."
-    assert lost.behind == 1
-    followed.answers[:2] = [{(9, 9): 84}] * 2
-    assert find_loss(Node({}), followed, DropReport(0.0)) is None
+    assert lost.title == "They go on to b, which could not be watched: No exec there."
+    assert Gap.of(lost).after_point == 1
+    followed.replies[:2] = [{(9, 9): 84}] * 2
+    assert loss_of(followed) is None
 
 
 def test_segments_that_a_network_card_joined_are_no_loss(session: Session) -> None:
     followed = way(session, "default/client default/web-0 tcp 80", CLIENT, SERVER)
     segments = {(1, 5000): 1400, (2, 6360): 1400, (3, 7720): 1400}
-    followed.requests, followed.answers = [segments, {(1, 5000): 2760, (3, 7720): 1400}], [{(9, 9): 40}] * 2
-    assert find_loss(Node({}), followed, DropReport(0.0)) is None
+    followed.requests, followed.replies = [segments, {(1, 5000): 2760, (3, 7720): 1400}], [{(9, 9): 40}] * 2
+    assert loss_of(followed) is None
     followed.requests[1] = {(1, 5000): 1400, (4, 6360): 1400, (3, 7720): 1400}  # the second was sent again
-    lost = find_loss(Node({}), followed, DropReport(0.0))
-    assert lost is not None and lost.lost == 1
+    lost = loss_of(followed)
+    assert lost is not None and Gap.of(lost).lost == 1
 
 
 COUNTED = "TcpExt: SyncookiesSent IPReversePathFilter\nTcpExt: 0 {}\nTcp: MaxConn InCsumErrors\nTcp: -1 {}\n"
@@ -463,10 +481,10 @@ COUNTED = "TcpExt: SyncookiesSent IPReversePathFilter\nTcpExt: 0 {}\nTcp: MaxCon
 def test_the_counters_of_a_pods_kernel(
     monkeypatch: pytest.MonkeyPatch, rises: tuple[int, int], route: str, why: str, step: str
 ) -> None:
-    monkeypatch.setattr(kernel, "tunnel_address", lambda *_: "172.18.0.4")
+    monkeypatch.setattr(kernel_drops, "tunnel_address", lambda *_: "172.18.0.4")
     enter = "nsenter --net=/run/netns/w "
     node = Node({
-        f"{enter}{' '.join(kernel.COUNTERS)}": COUNTED.format(*(7 + rise for rise in rises)),
+        f"{enter}{' '.join(READ_COUNTERS)}": COUNTED.format(*(7 + rise for rise in rises)),
         f"{enter}ip -j route get 10.16.0.10": route,
         f"{enter}cat /proc/sys/net/ipv4/conf/all/rp_filter /proc/sys/net/ipv4/conf/eth0/rp_filter": "0\n1\n",
         "ip -j route get 172.18.0.4": route,
@@ -474,13 +492,15 @@ def test_the_counters_of_a_pods_kernel(
     })  # fmt: skip
     server = Kernel("w", "b", node.ovs("b"), "/run/netns/w", "eth0")
     client = Kernel("c", "a", node.ovs("a"), "/run/netns/c", "eth0")
-    before = {"TcpExt.IPReversePathFilter": 7, "Tcp.InCsumErrors": 7}
+    before = {
+        KernelCounter("protocol", name): 7 for name in ("TcpExt.IPReversePathFilter", "Tcp.InCsumErrors")
+    }
     kernels = {"w": server, "c": client, "a": Kernel("a", "a", node.ovs("a"))}
     drops = KernelDrops(node, kernels=kernels, before={"w": before})
-    found = drops.cause("w", 3, source="10.16.0.10", sender="c")
+    found = drops.diagnose("w", 3, source="10.16.0.10", sender="c")
     assert found is None if not why else found is not None
     if found:
-        assert why.replace("w", "w drops them", 1) in found[0] and step in found[1]
+        assert why.replace("w", "w drops them", 1) in found.title and step in found.next_step
 
 
 @pytest.mark.parametrize(("packets", "named"), [(4, "-A INPUT -p udp -j DROP"), (500, ""), (2, "")])
@@ -491,8 +511,8 @@ def test_only_a_firewall_rule_that_dropped_about_as_many(packets: int, named: st
         "iptables-legacy-save -c -t filter": f"[{packets}:90] -A INPUT -p udp -j DROP\n[3:90] -A INPUT -j ACCEPT",
     })  # fmt: skip
     drops = KernelDrops(node, kernels={"b": Kernel("b", "b", node.ovs("b"))}, before={"b": {}})
-    found = drops.cause("b", 3)
-    assert named in found[0] if found else not named
+    found = drops.diagnose("b", 3)
+    assert named in found.title if found else not named
 
 
 @pytest.mark.parametrize(
@@ -509,7 +529,7 @@ def test_a_rule_without_a_counter_must_name_the_packets(session: Session, rule: 
     node = Node({"nft list tables": "table inet own", "nft list table inet own": f"\t\t{rule}\n"})
     drops = KernelDrops(node, kernels={"b": Kernel("b", "b", node.ovs("b"))}, before={"b": {}})
     path = way(session, "default/client default/web-0 tcp 8080", CLIENT, SERVER)
-    assert drops.cause("b", 3, way=path) == (cause("nft_rule", name="b", rule=rule) if named else None)
+    assert drops.diagnose("b", 3, path=path) == (cause("nft_rule", name="b", rule=rule) if named else None)
 
 
 @pytest.mark.parametrize(
@@ -520,7 +540,7 @@ def test_a_pod_that_ignores_pings(session: Session, address: str, name: str) -> 
     packet = way(session, f"default/client {address} icmp", CLIENT).result.plan.packet
     node = Node({f"nsenter --net=w cat /proc/sys/net/{name.replace('.', '/')}": "1\n"})
     pod = Kernel("w", "b", node.ovs("b"), "w")
-    found = wrong_settings(KernelDrops(node, kernels={"w": pod}), "w", packet)
+    found = check_receiver_settings(KernelDrops(node, kernels={"w": pod}), "w", packet)
     assert found == cause("ignores_pings", name="w", setting=f"net.{name}")
 
 
@@ -531,7 +551,9 @@ def test_a_node_that_translates_the_address_itself(session: Session, address: st
     first = "src=10.16.0.10 dst=10.16.0.12"
     tracked = f"tcp 6 82 SYN_SENT {first} sport=9 dport=8080 [UNREPLIED] src={address} dst=10.16.0.10 sport=80 dport=9"
     node = Node({f"grep -m 20 {first} .*dport=8080  /proc/net/nf_conntrack": tracked})
-    found = wrong_settings(KernelDrops(node, kernels={"b": Kernel("b", "b", node.ovs("b"))}), "b", packet)
+    found = check_receiver_settings(
+        KernelDrops(node, kernels={"b": Kernel("b", "b", node.ovs("b"))}), "b", packet
+    )
     assert found == (cause("translated", name="b", endpoint=f"{address}:80") if named else None)
 
 
@@ -539,9 +561,42 @@ def test_a_node_that_translates_the_address_itself(session: Session, address: st
 def test_a_pod_that_sends_larger_packets_than_its_node_takes(mtu: int, lost: int) -> None:
     printed = "  eth0:  14 1 0 0 0 0 0 0  14 1 0 {} 0 0 0 0"
     node = Node({
-        f"nsenter --net=c {' '.join(kernel.COUNTERS)}": printed.format(lost),
+        f"nsenter --net=c {' '.join(READ_COUNTERS)}": printed.format(lost),
         "nsenter --net=c ip link show": f"2: eth0@if9: <UP> mtu {mtu} qdisc noqueue",
     })  # fmt: skip
     client = Kernel("c", "a", node.ovs("a"), "c", "eth0")
-    found = KernelDrops(node, kernels={"c": client}, before={"c": {"unsent eth0": 2}}).refused("c", 1400)
+    found = KernelDrops(
+        node, kernels={"c": client}, before={"c": {KernelCounter("tx_dropped", interface="eth0"): 2}}
+    ).check_pod_mtu("c", 1400)
     assert (found is not None) == (mtu > 1400 and lost > 2)
+
+
+def test_evidence_that_cannot_be_read_is_reported(session: Session, monkeypatch: pytest.MonkeyPatch) -> None:
+    def fail(*_: object, **__: object) -> Health:
+        raise ClusterError("No access.")
+
+    monkeypatch.setattr(health, "collect_health", fail)
+    path = way(session, "default/client default/web-0", CLIENT, SERVER)
+    assert found(path, (3, 3)).key == "follow.no_answer"
+    assert health.cause_from_status(Node({}), path) is None
+    assert [(finding.severity, finding.facts["name"]) for finding in path.unread] == [
+        ("unknown", "ko-tui status")
+    ]
+
+
+@pytest.mark.parametrize(
+    ("key", "objects", "is_cause"),
+    [
+        ("chassis.silent", ["b"], True),
+        ("chassis.silent", ["c"], False),
+        ("port.down", ["default/web-0"], True),
+    ],
+)
+def test_a_finding_of_status_is_chosen_by_its_objects(
+    session: Session, monkeypatch: pytest.MonkeyPatch, key: str, objects: list[str], is_cause: bool
+) -> None:
+    finding = Finding(Severity.CRITICAL, key, "b", facts={"objects": objects})
+    monkeypatch.setattr(health, "collect_health", lambda *_, **__: Health(0.0, findings=[finding]))
+    monkeypatch.setattr(leg, "tunnel_address", lambda *_: "172.18.0.2")
+    path = way(session, "default/client default/web-0", CLIENT, SENT, RECEIVED, SERVER)
+    assert found(path, (3, 3, 0, 0)).key == (key if is_cause else "follow.tunnel")

@@ -21,7 +21,7 @@ from ko_tui.screens.command_routes import PROGRAM_PREFIX
 from ko_tui.screens.confirmation import confirm_change
 from ko_tui.screens.console.completion import WATCH, output_language
 from ko_tui.screens.console.differences import differences
-from ko_tui.screens.flows.explanation import explain_output
+from ko_tui.screens.flows.output_explainer import explain_output
 from ko_tui.screens.text import line_count_text
 from ko_tui.util.escaping import visible
 

@@ -10,10 +10,12 @@ from textual.widget import Widget
 
 from ko_tui.backend.drops.counters import DropReport, RuleDrops, read_drop_counters
 from ko_tui.backend.drops.details import DropDetails, trace_form_line
+from ko_tui.backend.drops.query import DropsResult
 from ko_tui.backend.operations.temporary.drop_sampling import MAX_NODES, SamplingPlan, plan_sampling
+from ko_tui.backend.query import to_json
 from ko_tui.i18n import N_, plural, tr
 from ko_tui.render.columns import Column, node_column
-from ko_tui.render.drops import drop_lines, drop_tone, rate_text, since_text, top_rule
+from ko_tui.render.drops import age_text, drop_lines, drop_tone, rate_text, top_rule
 from ko_tui.render.sparkline import sparkline
 from ko_tui.screens.command_words import read_words
 from ko_tui.screens.confirmation import check_write_mode, confirm_change
@@ -89,8 +91,8 @@ class DropsScreen(RuleScreen[RuleDrops]):
             node_column(lambda row: row.node, rank=2),
             Column(N_("WHERE"), lambda row: row.where, "", 10, 48, rank=3, middle=True),
             Column(N_("RULE"), lambda row: tr(row.rule), drop_tone, 24, 90, is_answer=True),
-            Column(N_("OBJECT"), lambda row: row.object, "name", 18, 44, middle=True),
-            Column(N_("AGE"), since_text, "dim", 5, 6, rank=4, right=True, key=lambda row: row.seconds),
+            Column(N_("OBJECT"), lambda row: row.owner_label, "name", 18, 44, middle=True),
+            Column(N_("AGE"), age_text, "dim", 5, 6, rank=4, right=True, key=lambda row: row.seconds),
         ]
         table = LineTable(
             columns,
@@ -134,8 +136,8 @@ class DropsScreen(RuleScreen[RuleDrops]):
             self.notices.warn(
                 tr("Not read: {nodes}. Press R for the reasons.", nodes=", ".join(result.failed))
             )
-        elif result.unnamed:
-            self.notices.warn(tr("Without rules and objects: {why}", why=result.unnamed))
+        elif result.rules_error:
+            self.notices.warn(tr("Without rules and objects: {why}", why=result.rules_error))
         elif is_first and (summary := top_rule(self.table.rows)):
             self.notices.show(summary)
 
@@ -227,7 +229,7 @@ class DropsScreen(RuleScreen[RuleDrops]):
         drop = self.selected_row()
         if drop is None:
             return
-        if drop.logical:
+        if drop.logical_match:
             open_logical_flow(self, drop.flow.match, drop.stage, drop.flow.cookie)
         else:
             self.notices.warn(tr(NO_LOGICAL_FLOW))
@@ -240,7 +242,7 @@ class DropsScreen(RuleScreen[RuleDrops]):
     def raw_text(self) -> tuple[str, str]:
         if self.drops is None:
             return "", "plain"
-        return json_text(self.drops.to_json(), indent=2), "plain"
+        return json_text(to_json(DropsResult.of(self.drops)), indent=2), "plain"
 
     def exact_commands(self) -> list[str]:
         return ["ko-tui drops --once", *self.drops.commands] if self.drops is not None else []

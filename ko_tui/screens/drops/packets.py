@@ -11,6 +11,7 @@ from textual.widget import Widget
 
 from ko_tui.backend.drops.packets import DroppedPacket
 from ko_tui.backend.drops.sampling import SamplingSummary, sample_dropped_packets
+from ko_tui.backend.query import to_json
 from ko_tui.i18n import N_, plural, tr
 from ko_tui.render.columns import Column, node_column
 from ko_tui.render.drops import PACKET_CELLS, PACKET_HEADINGS, packet_lines
@@ -131,7 +132,7 @@ class PacketsScreen(RuleScreen[DroppedPacket]):
 
     def action_trace(self) -> None:
         if (packet := self.selected_row()) is not None:
-            self.navigator.begin_visit("trace", packet.question)
+            self.navigator.begin_visit("trace", packet.trace_form_line)
 
     def action_logical(self) -> None:
         packet = self.selected_row()
@@ -146,7 +147,7 @@ class PacketsScreen(RuleScreen[DroppedPacket]):
         return row.owner
 
     def raw_text(self) -> tuple[str, str]:
-        return "\n".join(json_text(packet.to_json()) for packet in self._packets), "plain"
+        return "\n".join(json_text(to_json(packet)) for packet in self._packets), "plain"
 
     def exact_commands(self) -> list[str]:
         return ["ko-tui --allow-write drops --packets"]

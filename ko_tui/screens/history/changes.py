@@ -11,9 +11,12 @@ from textual.widget import Widget
 from ko_tui.backend.database_log.changes import changes_since, in_namespace
 from ko_tui.backend.database_log.times import cluster_time
 from ko_tui.backend.history.effect import change_effect
+from ko_tui.backend.history.queries import ChangesResult
+from ko_tui.backend.query import to_json
 from ko_tui.i18n import N_, join, plural, tr
 from ko_tui.render.columns import Column
-from ko_tui.render.history import changes_json, detail_lines, effect_lines, moment_text, origin_notes
+from ko_tui.render.history.changes import detail_lines, effect_lines
+from ko_tui.render.history.log import moment_text, origin_notes
 from ko_tui.render.lines import Line, text_lines
 from ko_tui.screens.command_words import read_words
 from ko_tui.screens.demo_guide import show_guide
@@ -181,7 +184,8 @@ class ChangesScreen(DetailsScreen["ObjectChange"]):
     def raw_text(self) -> tuple[str, str]:
         if self._loaded is None:
             return "", "plain"
-        return json_text(changes_json(self._loaded.changes, self._loaded.log, ()), indent=2), "plain"
+        result = ChangesResult.of(self._loaded.changes, self._loaded.log, self._loaded.now)
+        return json_text(to_json(result), indent=2), "plain"
 
     def exact_commands(self) -> list[str]:
         return [f"ko-tui changes {self._args()}".strip()]
