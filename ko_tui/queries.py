@@ -191,7 +191,7 @@ QUERIES: dict[str, CommandEntry] = {
         tools=(
             ToolSpec(
                 "Which packets are dropped on all nodes, and by which rule? Next: trace.",
-                parameters={"time": "span"},
+                parameters={"time": "duration"},
                 without_parameters={"once": True},
             ),
         ),

@@ -10,12 +10,11 @@ from pathlib import Path
 import pytest
 from msgspec.structs import replace
 
-from ko_tui.backend.trace.ofproto import trace_datapath
 from ko_tui.backend.cluster.switch_ports import switch_ports
 from ko_tui.backend.guard.expressions import SEPARATOR, read_only_patterns
 from ko_tui.backend.session import Session, SessionOptions, open_session
 from ko_tui.backend.trace.model import TraceResult
-from ko_tui.backend.trace.ofproto import NoDatapathTrace
+from ko_tui.backend.trace.ofproto import NoDatapathTrace, trace_datapath
 from ko_tui.backend.trace.ofproto_counts import live_counts
 from ko_tui.backend.trace.ofproto_model import DatapathTrace
 from ko_tui.backend.trace.request import TraceRequest, parse_line

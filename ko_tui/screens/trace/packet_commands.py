@@ -5,9 +5,9 @@ from __future__ import annotations
 from functools import partial
 from typing import TYPE_CHECKING
 
-from ko_tui.backend.trace.whole import trace_whole_reply
 from ko_tui.backend.follow.packets import CannotFollowError, require_live_cluster, require_sender_in_cluster
 from ko_tui.backend.trace.request import parse_other
+from ko_tui.backend.trace.whole import trace_whole_reply
 from ko_tui.i18n import tr
 from ko_tui.render.lines import Line
 from ko_tui.render.trace.comparison import BEFORE, two_traces_lines
