@@ -6,16 +6,14 @@ from collections import Counter
 from collections.abc import Callable, Iterable, Mapping
 from enum import StrEnum
 from functools import cache
-from pathlib import Path
 from typing import Any
 
 from msgspec import Struct, field
 
-from ko_tui.catalog import has_text, text_for
+from ko_tui.catalog import has_text, text_for, texts_by_key
 from ko_tui.i18n import Phrase, join, tr
 from ko_tui.ovn.object_ref import ObjectRef
 from ko_tui.ovn.verdict import Verdict
-from ko_tui.util.data_files import load_toml
 
 
 class Severity(StrEnum):
@@ -60,7 +58,7 @@ class Finding(Struct, frozen=True):
 
 
 def make_finding(key: str, /, *cases: str, about: str = "", **facts: object) -> Finding:
-    """Return the finding ``key``, with its texts from texts/checks.toml and its severity from severities.toml.
+    """Return the finding ``key``, with its severity and its texts from texts/checks.toml.
 
     ``cases`` select variants, and a later one overrides an earlier one; "" is ignored. The case ``many`` applies if the
     fact ``count`` is not 1. ``about`` is the name of the object. ``facts`` fill the placeholders, and those that are
@@ -98,18 +96,12 @@ def definition_of(key: str, cases: Iterable[str]) -> dict[str, str]:
 
 
 @cache
-def severities() -> Mapping[str, str]:
-    """Return the severity of each finding by its key, and of its cases by ``KEY.CASE``."""
-    return load_toml(Path(__file__).with_name("severities.toml"))
-
-
-@cache
 def _own_definition(name: str) -> dict[str, str]:
     """Return what a family, finding or case defines itself, without what it inherits."""
     text_keys = {part: f"checks.{name}.{part}" for part in _TEXT_PARTS}
     definition = {part: key for part, key in text_keys.items() if has_text(key)}
-    if name in severities():
-        definition["severity"] = severities()[name]
+    if severity := texts_by_key("checks").get(f"checks.{name}.severity"):
+        definition["severity"] = severity
     return definition
 
 

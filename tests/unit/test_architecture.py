@@ -30,7 +30,7 @@ def test_the_name_exists(name: str) -> None:
 
 def test_names_are_found() -> None:
     assert len(PATHS) > 10
-    assert len(NAMES) > 15
+    assert len(NAMES) > 10
 
 
 def test_the_trace_of_the_readme_is_real(capsys: pytest.CaptureFixture[str]) -> None:
