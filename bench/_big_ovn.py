@@ -8,7 +8,7 @@ import re
 import subprocess
 from pathlib import Path
 
-from ko_tui.ovn.ovsdb.file import records
+from ko_tui.ovn.ovsdb.records import records
 from tests.differential.ovn import ScratchOvn
 
 CHUNK = 300

@@ -31,7 +31,7 @@ def _uuid() -> str:
 
 def _log(name: str, made: list[dict[str, Any]]) -> bytes:
     """Return the recorded log with more transactions, ten seconds apart."""
-    from ko_tui.ovn.ovsdb.file import records
+    from ko_tui.ovn.ovsdb.records import records
 
     content = lzma.decompress(RECORDED.joinpath(f"{name}.db.xz").read_bytes())
     entries = [json.loads(body) for _, body in records(io.BytesIO(content), name)]

@@ -9,8 +9,7 @@ import time
 from collections.abc import Callable, Sequence
 from pathlib import Path
 
-from ko_tui.ovn.language import actions
-from ko_tui.ovn.language import match as expression
+from ko_tui.ovn.language import action_parser, match_parser
 
 FLOWS = Path(__file__).parent.parent / "tests" / "fixtures" / "language" / "flows-25.03.tsv"
 REPEATED = 60
@@ -38,15 +37,17 @@ def main() -> None:
     """Print every figure of the language: ``name value goal ok|short``."""
     rows = _rows()
     recorded = sorted({match for match, _ in rows})
-    first = _per_second(expression.parse, recorded)
+    first = _per_second(match_parser.parse, recorded)
     _report("matches_first_per_second", first)
     for match in recorded:
-        expression.parsed(match)
-    again = _per_second(expression.parsed, recorded * REPEATED)
+        match_parser.parse_or_none(match)
+    again = _per_second(match_parser.parse_or_none, recorded * REPEATED)
     _report("matches_seen_text_speedup", again / first, SPEEDUP)
 
     lists = sorted({action for _, action in rows}) * 10
-    _report("action_lists_per_second", _per_second(lambda text: actions.parse(text, strict=False), lists))
+    _report(
+        "action_lists_per_second", _per_second(lambda text: action_parser.parse(text, strict=False), lists)
+    )
 
 
 if __name__ == "__main__":

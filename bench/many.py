@@ -21,7 +21,7 @@ from typing import Any
 
 from bench.simulate import line
 from ko_tui.backend.session import SessionOptions, open_session
-from ko_tui.ovn.ovsdb.file import records
+from ko_tui.ovn.ovsdb.records import records
 
 DEMO = Path("ko_tui/demo/demo.kosnap")
 MODELS = ("client", "server")  # the pods that all others are like

@@ -47,7 +47,7 @@ def ignore_working_directory() -> None:
 def main() -> None:
     """Run the command line and end the process with its exit status."""
     ignore_working_directory()
-    from ko_tui.cli import main as run  # only now is the search path safe
+    from ko_tui.cli.entry import main as run
 
     status = run()
     threading = sys.modules.get("threading")  # not loaded: there are no threads

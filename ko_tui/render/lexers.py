@@ -23,7 +23,7 @@ from pygments.token import (
     Whitespace,
 )
 
-from ko_tui.ovn.language.actions import LATEST
+from ko_tui.ovn.language.action_forms import ALL_FORMS
 from ko_tui.ovn.language.symbols import table
 from ko_tui.ovn.versions import KNOWN
 
@@ -57,7 +57,7 @@ _PREDICATES = [
     name for name, symbol in table(KNOWN[-1]).items() if symbol.kind == "predicate" and "." not in name
 ]
 _DROPS = ("drop", "reject")
-_CALLS = [name for name in LATEST if name not in (*_DROPS, "output", "next")]
+_CALLS = [name for name in ALL_FORMS if name not in (*_DROPS, "output", "next")]
 
 
 class OvnMatchLexer(RegexLexer):

@@ -10,7 +10,7 @@ from collections.abc import Iterable
 from pathlib import Path
 from typing import Any
 
-from ko_tui.ovn.ovsdb.file import Row
+from ko_tui.ovn.ovsdb.rows import Row
 from tests.differential.frames import Frame, decode, encode
 from tests.differential.ovn import ScratchOvn
 

@@ -10,7 +10,7 @@ import re
 from random import Random
 from typing import Any
 
-from ko_tui.ovn.ovsdb.file import Database
+from ko_tui.ovn.ovsdb.database import Database
 from tests.differential.packets import CT, Request
 
 _TERM = re.compile(r'([a-z][a-z0-9_.]*(?:\[[0-9.]+\])?) == (\{[^}]*\}|"[^"]*"|[^\s(){}&|]+)')

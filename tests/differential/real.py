@@ -14,7 +14,7 @@ from ko_tui.backend.cluster.port_bindings import PortBindings, _binding
 from ko_tui.backend.diagnosis.bindings import stop_at_unbound_ports
 from ko_tui.backend.trace.local import equal_priority_notes
 from ko_tui.ovn.explain.trace import explain_trace
-from ko_tui.ovn.language.actions import Call
+from ko_tui.ovn.language.actions import ActionCall
 from ko_tui.ovn.output.trace_model import Verdict
 from ko_tui.ovn.ovsdb.file import loads
 from ko_tui.ovn.simulate.options import Options
@@ -244,7 +244,7 @@ def told(simulation: Simulation, inport: str, bindings: PortBindings) -> tuple[F
             replace(decode(encode(_renewed(step.state), 0)), tag=0),
         )
         for step in simulation.steps
-        if step.pipeline == "egress" and step.flow and Call("output") in step.flow.actions
+        if step.pipeline == "egress" and step.flow and ActionCall("output") in step.flow.actions
         if (port := step.datapath.ports.get(step.state["outport"] & 0xFFFF)) and port.peer is None
     ]
     outputs = {*trace.outputs, *map(bindings.outward, trace.outputs)}

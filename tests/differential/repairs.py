@@ -33,7 +33,8 @@ from ko_tui.backend.what_if.nat_rules import OVN_NAT_KINDS
 from ko_tui.backend.what_if.ovn_copy import OvnCopy
 from ko_tui.backend.what_if.repairs import Repair, find_repairs
 from ko_tui.backend.what_if.trial import prepare_change
-from ko_tui.ovn.ovsdb.file import Database, loads
+from ko_tui.ovn.ovsdb.database import Database
+from ko_tui.ovn.ovsdb.file import loads
 from tests.lab.places import LabFailed
 from tests.lab.running import RunningLab
 from tests.lab.topology import EIP, EXTERNAL_GATEWAY, LISTENERS, PODS, SERVICES

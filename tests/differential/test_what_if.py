@@ -13,7 +13,8 @@ from ko_tui.backend.reach.network_state import NetworkState, Traffic
 from ko_tui.backend.reach.port_partition import COMPARED_PROTOCOLS, PORT_FIELD, port_boundaries
 from ko_tui.backend.session import SessionOptions, open_session
 from ko_tui.backend.what_if.ovn_copy import OvnCopy
-from ko_tui.ovn.language.match import comparisons, parsed
+from ko_tui.ovn.language.match import comparisons
+from ko_tui.ovn.language.match_parser import parse_or_none
 from ko_tui.ovn.packet import TRANSPORTS, Protocol
 
 pytestmark = pytest.mark.skipif(
@@ -51,7 +52,7 @@ def check(command: tuple[str, ...], ends: int, seed: int) -> int:
                     (source.key, end.key, ports, effect.before, effect.after) for ports in effect.traffic
                 }
     texts = {row["match"] for each in (unchanged, changed) for row in each["sb"].table("Logical_Flow").rows()}
-    trees = (tree for text in texts if PORT_FIELD.search(text) and (tree := parsed(text)) is not None)
+    trees = (tree for text in texts if PORT_FIELD.search(text) and (tree := parse_or_none(text)) is not None)
     terms = (term for tree in trees for term in comparisons(tree))
     of_ports = (term for term in terms if term.field.name.partition(".")[0] in TRANSPORTS)
     ports = sorted({1, *(edge for term in of_ports for edge in port_boundaries(term))} - {0, 65536})

@@ -20,7 +20,7 @@ from pathlib import Path
 from typing import Any
 
 from ko_tui.backend.what_if.ovn_copy import _listens
-from ko_tui.ovn.language import actions as language
+from ko_tui.ovn.language import action_forms, arguments
 from ko_tui.ovn.versions import OvnVersion, nearest
 
 SCHEMAS = ("/usr/share/ovn/ovn-sb.ovsschema", "/usr/local/share/ovn/ovn-sb.ovsschema")
@@ -96,8 +96,8 @@ def _write_database(path: Path, texts: Sequence[str], kind: str, pipeline: str, 
         ("put_dhcp_opts", "DHCP_Options", "uint32"),
         ("put_dhcpv6_opts", "DHCPv6_Options", "ipv6"),
     ):
-        types = {language.text: "str", language.numbers: number}
-        for code, (name, value) in enumerate(language.forms(version())[action].kinds.items()):
+        types = {arguments.text: "str", arguments.numbers: number}
+        for code, (name, value) in enumerate(action_forms.forms(version())[action].kinds.items()):
             rows[where][str(uuid.uuid4())] = {"name": name, "code": code, "type": types.get(value, "host_id")}
     for index, text in enumerate(texts):
         marked = f"/*#{index}*/{text}"

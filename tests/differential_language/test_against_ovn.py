@@ -6,8 +6,8 @@ import re
 
 import pytest
 
-from ko_tui.ovn.language import actions
-from ko_tui.ovn.language import match as expression
+from ko_tui.ovn.language import action_parser, match_parser
+from ko_tui.ovn.language.arguments import ActionError
 from tests.differential_language import oracle
 from tests.differential_language.generate import Generator
 
@@ -60,11 +60,11 @@ def test_same_verdict(kind: str, seed: int) -> None:
     for text, theirs, complaint in zip(texts, accepted, complaints, strict=True):
         try:
             if kind == "match":
-                expression.parse(text, version=version)
+                match_parser.parse(text, version=version)
             else:
-                actions.parse(text, version=version, table=TABLE)
+                action_parser.parse(text, version=version, table=TABLE)
             ours, said = True, ""
-        except (expression.ExpressionError, actions.ActionError) as error:
+        except (match_parser.ExpressionError, ActionError) as error:
             ours, said = False, str(error)
         if ours is not theirs and not _intended(kind, text, complaint, said):
             disagreements.append((text, f"OVN: {complaint or 'accepted'}", f"here: {said or 'accepted'}"))
@@ -82,8 +82,8 @@ def test_last_table(table: int) -> None:
         accepted, _ = oracle.judge(texts, "actions", pipeline=pipeline, table=table)
         for text, theirs in zip(texts, accepted, strict=True):
             try:
-                actions.parse(text, version=version, pipeline=pipeline, table=table)  # type: ignore[arg-type]
+                action_parser.parse(text, version=version, pipeline=pipeline, table=table)  # type: ignore[arg-type]
                 ours = True
-            except actions.ActionError:
+            except ActionError:
                 ours = False
             assert ours is theirs, (pipeline, table, text)

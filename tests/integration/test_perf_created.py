@@ -30,7 +30,7 @@ from ko_tui.backend.operations.temporary.manifests import (
 from ko_tui.backend.operations.temporary.run import TemporaryObjects
 from ko_tui.backend.session import Session, SessionOptions, open_session
 from ko_tui.backend.source import PODS, SERVICES, ApiUnavailableError, Cancel
-from ko_tui.cli import main
+from ko_tui.cli.entry import main
 from ko_tui.errors import PolicyRefusal
 from tests.lab.handle import ApiOnlyLab
 from tests.lab.places import until

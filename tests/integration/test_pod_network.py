@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from ko_tui.cli import main
+from ko_tui.cli.entry import main
 
 
 @pytest.mark.sample(every=5)

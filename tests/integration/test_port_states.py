@@ -10,7 +10,7 @@ import pytest
 from ko_tui.backend.finding import Finding
 from ko_tui.backend.inventory.port_states import NetworkFacts, read_connections, read_findings, read_ports
 from ko_tui.backend.session import Session
-from ko_tui.cli import main
+from ko_tui.cli.entry import main
 from tests.changed_demo import NO_NODE, changed_demo
 from tests.unit.test_port_states import demo
 

@@ -12,7 +12,7 @@ from ko_tui.backend.guard.permissions import PERMISSIONS, check_permissions
 from ko_tui.backend.guard.rbac import PROFILES, rbac_objects
 from ko_tui.backend.kube.client import LiveSource
 from ko_tui.backend.source import ForbiddenError, PodRef, Resource
-from ko_tui.cli import main
+from ko_tui.cli.entry import main
 from tests.integration.source_lab import changed_config, lab, module_lab, opened
 from tests.lab.api.identity import User
 from tests.lab.handle import ApiOnlyLab

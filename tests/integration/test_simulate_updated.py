@@ -11,7 +11,8 @@ import msgspec
 import pytest
 
 from ko_tui.errors import UsageError
-from ko_tui.ovn.ovsdb.file import Database, loads
+from ko_tui.ovn.ovsdb.database import Database
+from ko_tui.ovn.ovsdb.file import loads
 from ko_tui.ovn.simulate.flow_index import Stage
 from ko_tui.ovn.simulate.simulator import Simulator
 from tests.unit.test_simulate_recorded import VERSIONS, asked, member, runs

@@ -22,7 +22,8 @@ from ko_tui.backend.database_log.files import database_path, member_with_longest
 from ko_tui.backend.session import SessionOptions, open_session
 from ko_tui.backend.snapshot.archive import Archive, SavedRun, write_archive
 from ko_tui.backend.what_if.ovn_copy import OvnCopy
-from ko_tui.ovn.ovsdb.file import Row, records
+from ko_tui.ovn.ovsdb.records import records
+from ko_tui.ovn.ovsdb.rows import Row
 from tests.lab.cluster import Lab
 from tests.lab.places import until
 from tests.lab.running import RunningLab

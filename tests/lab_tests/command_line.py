@@ -11,7 +11,7 @@ from pathlib import Path
 
 import pytest
 
-from ko_tui.cli import main
+from ko_tui.cli.entry import main
 from tests.lab.handle import ApiOnlyLab
 
 

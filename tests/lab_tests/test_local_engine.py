@@ -15,7 +15,7 @@ from ko_tui.backend.cluster.southbound import fetch_southbound
 from ko_tui.backend.session import Session, SessionOptions, open_session
 from ko_tui.backend.trace.request import parse_line
 from ko_tui.backend.trace.simulator_cache import load_simulator, lock_simulator, log_position
-from ko_tui.cli import main
+from ko_tui.cli.entry import main
 from ko_tui.errors import PolicyRefusal
 from ko_tui.ovn.output.trace_model import Verdict
 from ko_tui.ovn.simulate.southbound import READ

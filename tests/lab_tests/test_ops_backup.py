@@ -13,7 +13,7 @@ from pathlib import Path
 
 import pytest
 
-from ko_tui.cli import main
+from ko_tui.cli.entry import main
 from tests.lab.places import end, run, until
 from tests.lab.running import RunningLab
 from tests.lab_tests.command_line import CommandLine

@@ -12,7 +12,7 @@ from typing import Any
 import pytest
 
 from ko_tui.backend.cluster import all_nodes
-from ko_tui.cli import main
+from ko_tui.cli.entry import main
 from tests.lab.handle import ApiOnlyLab
 from tests.lab.running import RunningLab
 from tests.lab.topology import CONTROL, NAMESPACE, NODES, WORKER, WORKER2

@@ -11,7 +11,7 @@ from typing import Any
 
 import pytest
 
-from ko_tui.cli import main
+from ko_tui.cli.entry import main
 from tests.lab.places import until
 from tests.lab.running import RunningLab
 from tests.lab.topology import NODES

@@ -12,7 +12,7 @@ from ko_tui.backend.operations.restart import COMPONENTS
 from ko_tui.backend.operations.rollout import RolloutStuckError, Waiter
 from ko_tui.backend.session import SessionOptions, open_session
 from ko_tui.backend.source import DEPLOYMENTS, PODS, Cancel
-from ko_tui.cli import main
+from ko_tui.cli.entry import main
 from tests.lab.api.runtime import Sandbox
 from tests.lab.places import until
 from tests.lab.running import RunningLab

@@ -9,7 +9,7 @@ from pathlib import Path
 import pytest
 import yaml
 
-from ko_tui.cli import main
+from ko_tui.cli.entry import main
 from tests.lab.api.runtime import Runtime
 from tests.lab.handle import ApiOnlyLab
 from tests.lab.running import RunningLab

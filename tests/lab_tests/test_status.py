@@ -26,7 +26,7 @@ from ko_tui.backend.status import node_rules
 from ko_tui.backend.status.collect import collect_health
 from ko_tui.backend.status.diagnose import diagnose
 from ko_tui.backend.status.model import Health
-from ko_tui.cli import main
+from ko_tui.cli.entry import main
 from ko_tui.util.clock import now
 from tests.lab.api import controllers
 from tests.lab.places import until

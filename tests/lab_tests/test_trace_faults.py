@@ -13,7 +13,7 @@ from ko_tui.backend.session import Session, SessionOptions, open_session
 from ko_tui.backend.trace import ovn_trace
 from ko_tui.backend.trace.model import TraceFailedError
 from ko_tui.backend.trace.request import parse_line
-from ko_tui.cli import main
+from ko_tui.cli.entry import main
 from ko_tui.errors import KoError
 from ko_tui.ovn.output.trace_model import Verdict
 from tests.lab.places import until

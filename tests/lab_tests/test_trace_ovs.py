@@ -18,7 +18,7 @@ from ko_tui.backend.trace.ofproto import NoDatapathTrace, trace_datapath
 from ko_tui.backend.trace.ofproto_counts import live_counts
 from ko_tui.backend.trace.ofproto_model import DatapathTrace
 from ko_tui.backend.trace.request import TraceRequest, parse_line
-from ko_tui.cli import main
+from ko_tui.cli.entry import main
 from ko_tui.errors import ClusterError
 from ko_tui.ovn.output.ofproto_trace import parse
 from ko_tui.ovn.output.trace_model import Verdict

@@ -6,7 +6,7 @@ import json
 
 import pytest
 
-from ko_tui.cli import main
+from ko_tui.cli.entry import main
 from tests.lab.release import stage
 from tests.lab.running import RunningLab
 from tests.lab.topology import pod

@@ -19,7 +19,7 @@ import time_machine
 from syrupy.assertion import SnapshotAssertion
 from syrupy.extensions.single_file import SingleFileSnapshotExtension, WriteMode
 
-from ko_tui.cli import main
+from ko_tui.cli.entry import main
 
 INPUTS = Path(__file__).with_name("inputs")
 NOW = datetime(2026, 12, 23, 2, 0, tzinfo=ZoneInfo("UTC"))  # an hour after the demo was saved

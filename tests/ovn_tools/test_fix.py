@@ -16,7 +16,7 @@ from ko_tui.backend.what_if import trial
 from ko_tui.backend.what_if.edits import Edit
 from ko_tui.backend.what_if.ovn_copy import OvnCopy
 from ko_tui.backend.what_if.repairs import find_repairs
-from ko_tui.cli import main
+from ko_tui.cli.entry import main
 from tests.unit.made_faults import (
     HALF_PEERED,
     NO_FIP,

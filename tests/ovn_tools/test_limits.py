@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from ko_tui.cli import main
+from ko_tui.cli.entry import main
 from tests.unit.test_limits import ANP, SUBNET
 
 needs_ovn = pytest.mark.skipif(

@@ -12,9 +12,10 @@ import pytest
 from ko_tui.backend.cluster.databases import DatabaseName
 from ko_tui.backend.cluster.saved_tools import tool_output
 from ko_tui.backend.snapshot.source import demo_path, open_snapshot
-from ko_tui.cli import main
+from ko_tui.cli.entry import main
 from ko_tui.errors import KoError
-from ko_tui.ovn.ovsdb.file import Database, loads
+from ko_tui.ovn.ovsdb.database import Database
+from ko_tui.ovn.ovsdb.file import loads
 from tests.differential.ovn import SCHEMAS
 
 pytestmark = pytest.mark.skipif(shutil.which("ovn-nbctl") is None, reason="OVN is not installed here")

@@ -17,7 +17,7 @@ from ko_tui.backend.snapshot.archive import Archive, write_archive
 from ko_tui.backend.snapshot.source import demo_path
 from ko_tui.backend.source import Cancel, ExecCancelledError
 from ko_tui.backend.what_if.what_if_query import WhatIf
-from ko_tui.cli import main
+from ko_tui.cli.entry import main
 from tests.lab.places import until
 from tests.unit.test_what_if import GROUP, demo, told_of
 

@@ -9,7 +9,8 @@ from collections.abc import Iterator
 import pytest
 
 from ko_tui.i18n import set_language
-from ko_tui.ovn.ovsdb.file import DEMO, Database, load, load_database, loads
+from ko_tui.ovn.ovsdb.database import Database
+from ko_tui.ovn.ovsdb.file import DEMO, load, load_database, loads
 from ko_tui.ovn.simulate.drop_reason import Drop, FlowNames, explain_drop, lost, near_misses, saved_rows
 from ko_tui.ovn.simulate.options import Options
 from ko_tui.ovn.simulate.simulator import Simulator

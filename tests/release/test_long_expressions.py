@@ -4,8 +4,9 @@ from __future__ import annotations
 
 import pytest
 
-from ko_tui.ovn.language import actions
+from ko_tui.ovn.language import action_parser, match_parser
 from ko_tui.ovn.language import match as expression
+from ko_tui.ovn.language.arguments import ActionError
 
 MEGABYTE = 1 << 20
 PIECES = 1 << 16  # of one kind: enough for work that grows with their square to end in the time-out
@@ -52,19 +53,19 @@ def test_long_texts_are_read(name: str) -> None:
     most = MEGABYTE // len(piece)
     text = piece * (most if name in OPEN else min(most, PIECES))
     try:
-        expression.parse(text)
-    except expression.ExpressionError as error:
+        match_parser.parse(text)
+    except match_parser.ExpressionError as error:
         assert 0 <= error.offset <= len(text)
     try:
-        actions.parse(text)
-    except actions.ActionError as error:
+        action_parser.parse(text)
+    except ActionError as error:
         assert 0 <= error.offset <= len(text)
-    assert actions.parse(text, strict=False)
+    assert action_parser.parse(text, strict=False)
 
 
 def test_a_megabyte_is_parsed() -> None:
     ands = " && ".join(["reg0[0]"] * (MEGABYTE // 11))
-    tree = expression.parse(ands)
+    tree = match_parser.parse(ands)
     assert isinstance(tree, expression.And)
     assert str(tree) == ands
     listed = (
@@ -72,6 +73,6 @@ def test_a_megabyte_is_parsed() -> None:
         + ", ".join(f"10.{i >> 16}.{i >> 8 & 255}.{i & 255}" for i in range(MEGABYTE // 14))
         + "}"
     )
-    assert str(expression.parse(listed)) == listed
-    made = actions.parse("reg0 = 1; " * (MEGABYTE // 10))
+    assert str(match_parser.parse(listed)) == listed
+    made = action_parser.parse("reg0 = 1; " * (MEGABYTE // 10))
     assert len(made) == MEGABYTE // 10

@@ -24,7 +24,7 @@ from ko_tui.backend.operations.temporary.manifests import MANAGED_BY_LABEL, MANA
 from ko_tui.backend.session import Session, SessionOptions, open_session
 from ko_tui.backend.source import Cancel
 from ko_tui.backend.status.probes import TCP_PORT, UDP_PORT, diagnose_with_probes, plan_probe
-from ko_tui.cli import main
+from ko_tui.cli.entry import main
 from tests.e2e.terminal import PROGRAM, Terminal, why_unavailable
 from tests.integration.test_preflight import RBAC
 from tests.lab.api.identity import User

@@ -18,7 +18,7 @@ from ko_tui.backend.operations.restore.journal import STEPS, RestoreJournal, loa
 from ko_tui.backend.operations.temporary.leftovers import find_leftovers
 from ko_tui.backend.session import Session, SessionOptions, open_session
 from ko_tui.backend.status.collect import collect_health
-from ko_tui.cli import main
+from ko_tui.cli.entry import main
 from tests.integration.test_preflight import RBAC
 from tests.lab.api import execution
 from tests.lab.api.store import Entry

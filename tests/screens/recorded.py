@@ -27,7 +27,8 @@ from ko_tui.backend.source import (
     SourceInfo,
     WatchEvent,
 )
-from ko_tui.ovn.ovsdb.file import Database, loads
+from ko_tui.ovn.ovsdb.database import Database
+from ko_tui.ovn.ovsdb.file import loads
 from ko_tui.ovn.ovsdb.rows import many
 
 ARCHIVE = Path(__file__).parent.parent / "fixtures" / "simulate" / "db-25.03.3.tar.xz"

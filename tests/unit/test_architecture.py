@@ -9,7 +9,7 @@ from pkgutil import resolve_name
 import pytest
 
 import ko_tui
-from ko_tui.cli import main
+from ko_tui.cli.entry import main
 
 PACKAGE = Path(ko_tui.__file__).parent
 TEXT = (PACKAGE.parent / "docs" / "architecture.md").read_text()

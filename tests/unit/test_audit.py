@@ -15,7 +15,7 @@ from ko_tui.backend.cluster.runner import CommandRun
 from ko_tui.backend.kube.client import LiveSource
 from ko_tui.backend.kube.kubeconfig import ConfigEntry, ContextConfig
 from ko_tui.backend.source import PodRef, SourceInfo
-from ko_tui.cli import main
+from ko_tui.cli.entry import main
 from ko_tui.util.files import replace_file
 
 INFO = SourceInfo("live", "prod", "cluster", "https://127.0.0.1:6443", "alice")

@@ -16,7 +16,7 @@ from ko_tui.ovn.explain.registers import find_register
 from ko_tui.ovn.explain.releases import infer_version, releases, stage_at
 from ko_tui.ovn.explain.values import describe_value
 from ko_tui.ovn.language import symbols
-from ko_tui.ovn.language.actions import LATEST
+from ko_tui.ovn.language.action_forms import ALL_FORMS
 from ko_tui.ovn.versions import KNOWN, nearest
 from tests.texts import translated_texts
 from tests.unit.explain_fixtures import FIXTURES, table_rows
@@ -69,7 +69,7 @@ def test_every_predicate_and_flag_can_be_said_both_ways(lang):
 
 @pytest.mark.parametrize("lang", LANGUAGES)
 def test_every_action_of_every_release_has_a_text(lang):
-    names = {"assignment", "exchange", *LATEST}
+    names = {"assignment", "exchange", *ALL_FORMS}
     assert len(names) > 70
     for name in names:
         entry = translated_texts(lang, "ovn/actions").get(name)

@@ -6,8 +6,8 @@ from pathlib import Path
 
 import pytest
 
-from ko_tui.cli import main
 from ko_tui.cli.crash import MAX_LOG_BYTES, report_crash
+from ko_tui.cli.entry import main
 from ko_tui.queries import QUERIES
 
 

@@ -12,7 +12,7 @@ import pytest
 from ko_tui.backend.session import Session, SessionOptions, open_session
 from ko_tui.backend.snapshot.source import demo_path
 from ko_tui.backend.trace.request import parse_line
-from ko_tui.cli import main
+from ko_tui.cli.entry import main
 from ko_tui.ovn.explain.comparison import TraceComparison, compare, comparison_rows
 
 

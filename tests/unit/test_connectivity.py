@@ -20,7 +20,7 @@ from ko_tui.backend.reach.reachability import reach
 from ko_tui.backend.reach.selection import EndpointSelector
 from ko_tui.backend.session import Session, SessionOptions, open_session
 from ko_tui.backend.trace.request import parse_words
-from ko_tui.cli import main
+from ko_tui.cli.entry import main
 from ko_tui.errors import KoError
 from ko_tui.render.connectivity import failure_sentences
 from tests.changed_demo import changed_demo

@@ -7,7 +7,7 @@ import json
 import pytest
 
 from ko_tui.backend.status import database_query
-from ko_tui.cli import main
+from ko_tui.cli.entry import main
 from tests.unit.test_findings import cluster
 
 LOST = "OVN_Northbound has lost quorum"

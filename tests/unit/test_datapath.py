@@ -12,7 +12,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from ko_tui.ovn.output.datapath_flows import output_ports, parse_dump, parse_flow
-from ko_tui.ovn.packet import split_actions
+from ko_tui.ovn.ovs_flow import split_actions
 
 FIXTURE = Path(__file__).parent.parent / "fixtures" / "openflow" / "datapath.jsonl.xz"
 

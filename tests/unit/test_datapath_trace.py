@@ -19,7 +19,7 @@ from ko_tui.ovn.explain.trace import explain_trace
 from ko_tui.ovn.output.ofproto_trace import OfBlock, parse
 from ko_tui.ovn.output.ovn_trace import parse as parse_logical
 from ko_tui.ovn.output.sent_packets import Tunnel, read_tunnel, sent_packets
-from ko_tui.ovn.packet import read_flow
+from ko_tui.ovn.ovs_flow import read_flow
 from tests.rendered import holds_lookups
 
 FIXTURES = Path(__file__).parent.parent / "fixtures" / "openflow"

@@ -32,7 +32,7 @@ from ko_tui.backend.session import Session, SessionOptions, open_session
 from ko_tui.backend.snapshot.source import SnapshotSource
 from ko_tui.backend.source import Cancel, PodRef
 from ko_tui.backend.trace.request import parse_words
-from ko_tui.cli import main
+from ko_tui.cli.entry import main
 from ko_tui.errors import UsageError
 from ko_tui.ovn.explain.model import ObjectRef
 from ko_tui.ovn.explain.objects import owner_label

@@ -11,7 +11,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from ko_tui.backend.explain.text import kind_of
-from ko_tui.cli import main
+from ko_tui.cli.entry import main
 from ko_tui.ovn.explain.flow_records import TruncatedJsonError, holds_records, parse_flow_records, read_flows
 from ko_tui.ovn.output.sections import Section
 from tests.unit.explain_fixtures import flow_lists, lflow_lists

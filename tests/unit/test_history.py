@@ -22,12 +22,12 @@ from ko_tui.backend.history.connection_history import connection_history
 from ko_tui.backend.kube.decoding import read_object
 from ko_tui.backend.session import SessionOptions, open_session
 from ko_tui.backend.trace.request import parse_words
-from ko_tui.cli import main
+from ko_tui.cli.entry import main
 from ko_tui.errors import UsageError
 from ko_tui.ovn.explain.changes import find_changes, find_learned_macs, find_moves
 from ko_tui.ovn.explain.model import ObjectRef
-from ko_tui.ovn.ovsdb.file import records
 from ko_tui.ovn.ovsdb.history import History, Transaction, read_history
+from ko_tui.ovn.ovsdb.records import records
 from ko_tui.util.escaping import utc_time
 
 RECORDED = Path(__file__).parents[1] / "fixtures" / "history"

@@ -20,7 +20,9 @@ from ko_tui.backend.database_log.log import read_database_log
 from ko_tui.backend.session import Session, SessionOptions, open_session
 from ko_tui.errors import ClusterError
 from ko_tui.ovn.explain.changes import find_changes
-from ko_tui.ovn.ovsdb.file import Database, DatabaseFileError, loads
+from ko_tui.ovn.ovsdb.database import Database
+from ko_tui.ovn.ovsdb.file import loads
+from ko_tui.ovn.ovsdb.records import DatabaseFileError
 from ko_tui.render.history.log import origin_notes
 from tests.unit.test_history import history, recorded
 

@@ -11,7 +11,7 @@ import pytest
 from ko_tui.backend.session import Session, SessionOptions, in_context, open_session
 from ko_tui.backend.trace.model import TraceResult
 from ko_tui.backend.trace.request import parse_line
-from ko_tui.cli import main
+from ko_tui.cli.entry import main
 from ko_tui.render.export import export
 
 FIXTURES = Path(__file__).parents[1] / "fixtures" / "southbound"

@@ -6,25 +6,22 @@ from __future__ import annotations
 
 import pytest
 
+from ko_tui.ovn.language.action_parser import parse
 from ko_tui.ovn.language.actions import (
     DROP,
     Action,
-    ActionError,
+    ActionCall,
     Assign,
-    Call,
-    Endpoint,
     Exchange,
-    Members,
     Next,
     Pipeline,
-    Ports,
-    Result,
+    ResultCall,
     UnknownAction,
-    parse,
-    printed,
     to_text,
+    to_trace_text,
     walk,
 )
+from ko_tui.ovn.language.arguments import ActionError, LbBackend, Members, Ports
 from ko_tui.ovn.language.lexer import Format
 from ko_tui.ovn.language.match import Constant, FieldRef, StringConstant
 from ko_tui.ovn.versions import OvnVersion
@@ -109,29 +106,29 @@ TREES: list[tuple[str, Action]] = [
     ("next(table=3, pipeline=egress);", Next("egress", 3)),
     ("tcp.dst = 80;", Assign(FieldRef("tcp.dst"), Constant(80))),
     ("outport <-> inport;", Exchange(FieldRef("outport"), FieldRef("inport"))),
-    ("ip.ttl--;", Call("ip.ttl--")),
-    ("ct_next(snat);", Call("ct_next", {"zone": "snat"})),
-    ("ct_commit { };", Call("ct_commit")),
-    ("arp { };", Call("arp", actions=(DROP,))),
-    ("ct_snat(fd00::1, 1 - 3000);", Call("ct_snat", {"address": IP6, "ports": Ports(1, 3000)})),
+    ("ip.ttl--;", ActionCall("ip.ttl--")),
+    ("ct_next(snat);", ActionCall("ct_next", {"zone": "snat"})),
+    ("ct_commit { };", ActionCall("ct_commit")),
+    ("arp { };", ActionCall("arp", actions=(DROP,))),
+    ("ct_snat(fd00::1, 1 - 3000);", ActionCall("ct_snat", {"address": IP6, "ports": Ports(1, 3000)})),
     (
         "ct_lb_mark(backends=1.2.3.4:80 [fd00::1]:80,fd00::1,; skip_snat);",
-        Call(
+        ActionCall(
             "ct_lb_mark",
-            {"backends": (Endpoint(IP4, 80), Endpoint(IP6, 80), Endpoint(IP6)), "skip_snat": True},
+            {"backends": (LbBackend(IP4, 80), LbBackend(IP6, 80), LbBackend(IP6)), "skip_snat": True},
         ),
     ),
     (
         "reg0 = select(1=50, 3);",
-        Result("select", {"members": Members(((1, 50), (3, 100)))}, field=FieldRef("reg0")),
+        ResultCall("select", {"members": Members(((1, 50), (3, 100)))}, field=FieldRef("reg0")),
     ),
     (
         'log(severity=alert verdict=drop, name="a");',
-        Call("log", {"name": StringConstant("a"), "verdict": "drop", "severity": "alert"}),
+        ActionCall("log", {"name": StringConstant("a"), "verdict": "drop", "severity": "alert"}),
     ),
     (
         "reg0[0] = lookup_arp_ip(inport, arp.spa);",
-        Result(
+        ResultCall(
             "lookup_arp_ip",
             {"port": FieldRef("inport"), "address": FieldRef("arp.spa")},
             field=FieldRef("reg0", 0, 0),
@@ -245,9 +242,9 @@ def test_printed_as_ovn_does(
     version: OvnVersion, pipeline: Pipeline, table: int, text: str, wanted: str
 ) -> None:
     made = parse(text, version=version, pipeline=pipeline, table=table)
-    assert printed(made, pipeline, table) == wanted
+    assert to_trace_text(made, pipeline, table) == wanted
     again = parse(wanted, version=version, pipeline=pipeline, table=table)
-    assert printed(again, pipeline, table) == wanted
+    assert to_trace_text(again, pipeline, table) == wanted
 
 
 def test_the_pipelines_length_bounds_next() -> None:
@@ -276,11 +273,11 @@ def test_unknown_actions_are_kept() -> None:
     assert [a.text for a in unknown] == ['fly_away(to = "the; moon");', "ct_sparkle { a; };", "drop"]
     assert unknown[0].offset == 6 and unknown[0].message
     assert made[0] == Next()
-    assert isinstance(made[2], Call) and made[2].actions[1] == Call("output")
+    assert isinstance(made[2], ActionCall) and made[2].actions[1] == ActionCall("output")
     assert to_text(made) == text.replace("{ ct", "{ ct")
 
 
 def test_a_broken_token_ends_what_can_be_read() -> None:
     made = parse('output; clone { next; "oh', strict=False)
-    assert made[0] == Call("output")
+    assert made[0] == ActionCall("output")
     assert [a.text for a in walk(made) if isinstance(a, UnknownAction)] == ['clone { next; "oh']

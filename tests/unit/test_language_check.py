@@ -11,7 +11,7 @@ import pytest
 
 from ko_tui.backend.explain.check import SyntaxCheck, check_actions, check_lines, check_match, format_check
 from ko_tui.backend.query import to_json
-from ko_tui.cli import main
+from ko_tui.cli.entry import main
 from ko_tui.util.escaping import json_text
 
 

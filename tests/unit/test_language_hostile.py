@@ -6,8 +6,8 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from ko_tui.ovn.language import actions
-from ko_tui.ovn.language import match as expression
+from ko_tui.ovn.language import action_parser, actions, match_parser
+from ko_tui.ovn.language.arguments import ActionError
 from ko_tui.ovn.language.symbols import table
 from ko_tui.ovn.versions import KNOWN, OvnVersion
 from tests.differential_language.generate import Generator
@@ -27,12 +27,12 @@ versions = st.sampled_from(KNOWN)
 @settings(deadline=None, max_examples=400)
 def test_matches_raise_only_their_own_error(text: str, version: OvnVersion) -> None:
     try:
-        tree = expression.parse(text, version=version)
-    except expression.ExpressionError as error:
+        tree = match_parser.parse(text, version=version)
+    except match_parser.ExpressionError as error:
         assert 0 <= error.offset <= len(text)
-        assert expression.parsed(text, version) is None
+        assert match_parser.parse_or_none(text, version) is None
         return
-    assert expression.parse(str(tree), version=version) == tree
+    assert match_parser.parse(str(tree), version=version) == tree
 
 
 @given(noisy, versions, st.integers(0, 40), st.sampled_from(["ingress", "egress"]))
@@ -40,16 +40,16 @@ def test_matches_raise_only_their_own_error(text: str, version: OvnVersion) -> N
 def test_actions_raise_only_their_own_error(
     text: str, version: OvnVersion, at: int, pipeline: actions.Pipeline
 ) -> None:
-    lenient = actions.parse(text, version=version, pipeline=pipeline, table=at, strict=False)
+    lenient = action_parser.parse(text, version=version, pipeline=pipeline, table=at, strict=False)
     assert lenient
     actions.to_text(lenient)
     try:
-        made = actions.parse(text, version=version, pipeline=pipeline, table=at)
-    except actions.ActionError as error:
+        made = action_parser.parse(text, version=version, pipeline=pipeline, table=at)
+    except ActionError as error:
         assert 0 <= error.offset <= len(text)
         return
     assert lenient == made
-    assert actions.parse(actions.to_text(made), version=version, pipeline=pipeline, table=at) == made
+    assert action_parser.parse(actions.to_text(made), version=version, pipeline=pipeline, table=at) == made
 
 
 @pytest.mark.parametrize("seed", range(3))
@@ -59,18 +59,18 @@ def test_generated_texts_come_back(seed: int) -> None:
     for _ in range(1500):
         match, action = generator.match(), generator.actions()
         try:
-            tree = expression.parse(match)
-        except expression.ExpressionError:
-            assert expression.parsed(match) is None
+            tree = match_parser.parse(match)
+        except match_parser.ExpressionError:
+            assert match_parser.parse_or_none(match) is None
         else:
             good += 1
-            assert expression.parse(str(tree)) == tree
-            assert expression.parsed(match) == tree
+            assert match_parser.parse(str(tree)) == tree
+            assert match_parser.parse_or_none(match) == tree
         try:
-            made = actions.parse(action)
-        except actions.ActionError:
-            assert actions.parse(action, strict=False)
+            made = action_parser.parse(action)
+        except ActionError:
+            assert action_parser.parse(action, strict=False)
         else:
-            assert actions.parse(actions.to_text(made)) == made
-            assert actions.parse(action, strict=False) == made
+            assert action_parser.parse(actions.to_text(made)) == made
+            assert action_parser.parse(action, strict=False) == made
     assert good > 300

@@ -5,6 +5,7 @@ from __future__ import annotations
 import pytest
 
 from ko_tui.ovn.language import match as expression
+from ko_tui.ovn.language import match_parser
 from ko_tui.ovn.language.symbols import table
 from ko_tui.ovn.versions import KNOWN, OvnVersion
 
@@ -27,16 +28,16 @@ def test_each_definition_parses_in_its_own_release(version: OvnVersion) -> None:
     for name, symbol in symbols.items():
         assert symbol.name == name
         if symbol.prerequisites:
-            expression.parse(symbol.prerequisites, version=version)
+            match_parser.parse(symbol.prerequisites, version=version)
         if symbol.kind == "predicate":
-            tree = expression.parse(symbol.expansion, version=version)
+            tree = match_parser.parse(symbol.expansion, version=version)
             nominal = any(symbols[field.name].level == "nominal" for field in expression.fields(tree))
             assert symbol.level == ("nominal" if nominal else "boolean")
             assert symbol.width == 1 and symbol.scope == "read-only"
         if symbol.kind == "subfield":
             parent = symbols[symbol.parent]
             assert symbol.low + symbol.width <= parent.width
-            field = expression.parse(f"{symbol.expansion} == 0", version=version)
+            field = match_parser.parse(f"{symbol.expansion} == 0", version=version)
             assert isinstance(field, expression.Compare) and field.field.name == parent.name
 
 

@@ -14,7 +14,7 @@ from ko_tui.backend.snapshot.source import SnapshotSource
 from ko_tui.backend.status.clock import cluster_now
 from ko_tui.backend.status.collect import collect_health
 from ko_tui.catalog import read_texts
-from ko_tui.cli import main
+from ko_tui.cli.entry import main
 from ko_tui.i18n import LANGUAGES, set_language
 from ko_tui.ovn.explain import catalogue
 from ko_tui.ovn.explain.logs import explain_log, parse_messages

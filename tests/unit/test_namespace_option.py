@@ -14,7 +14,7 @@ from ko_tui.backend.finding import Severity
 from ko_tui.backend.flows.owners import flow_objects
 from ko_tui.backend.inventory import port_states
 from ko_tui.backend.status.pod_network import pod_network
-from ko_tui.cli import main
+from ko_tui.cli.entry import main
 from ko_tui.errors import ClusterError
 from tests.changed_demo import changed_demo
 

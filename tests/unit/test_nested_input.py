@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from ko_tui.cli import main
+from ko_tui.cli.entry import main
 
 DEEP = "[" * 100_000 + "]" * 100_000
 SCHEMA = '{"name":"OVN_Northbound","tables":{"A":{"columns":{"x":{"type":"string"}}}}}'

@@ -13,7 +13,7 @@ from ko_tui.backend.inventory.map_entry import MapEntry
 from ko_tui.backend.inventory.network_map import NetworkMap, network_map
 from ko_tui.backend.objects import KubeObject, Metadata
 from ko_tui.backend.source import ForbiddenError, Resource
-from ko_tui.cli import main
+from ko_tui.cli.entry import main
 from ko_tui.i18n import set_language
 from ko_tui.render.lines import plain
 from ko_tui.render.network_map import entry_key, map_lines, map_rows

@@ -14,7 +14,7 @@ import pytest
 from ko_tui.backend.snapshot.archive import Archive, write_archive
 from ko_tui.backend.snapshot.redaction import Redactor
 from ko_tui.backend.snapshot.source import demo_path
-from ko_tui.cli import main
+from ko_tui.cli.entry import main
 from ko_tui.i18n import tr
 from ko_tui.util.templates import fill
 

@@ -26,7 +26,7 @@ from ko_tui.ovn.explain.releases import infer_version, releases
 from ko_tui.ovn.output.dump_flows import OpenFlow, decode, parse_dump, parse_line, rates
 from ko_tui.ovn.output.lflow_list import parse_flows
 from ko_tui.ovn.output.ofproto_trace import OfVerdict, parse
-from ko_tui.ovn.packet import split_actions
+from ko_tui.ovn.ovs_flow import split_actions
 from tests.rendered import holds_lookups
 
 FIXTURES = Path(__file__).parent.parent / "fixtures" / "openflow"

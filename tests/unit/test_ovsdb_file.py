@@ -12,7 +12,8 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from ko_tui.errors import KoError, UsageError
-from ko_tui.ovn.ovsdb.file import DatabaseFileError, loads, missing_end
+from ko_tui.ovn.ovsdb.file import loads
+from ko_tui.ovn.ovsdb.records import DatabaseFileError, truncation_warning
 
 SCHEMA = {
     "name": "Toy",
@@ -134,7 +135,7 @@ def test_a_file_that_ends_within_a_record_is_said_to_be_cut_off(
 ) -> None:
     file = tmp_path / "t.db"
     file.write_bytes(WHOLE[:size])
-    assert ("is cut off" in missing_end(file)) is is_cut
+    assert ("is cut off" in truncation_warning(file)) is is_cut
 
 
 @given(st.binary(max_size=200), st.integers(0, len(WHOLE)))

@@ -9,14 +9,15 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from ko_tui.errors import ClusterError
-from ko_tui.ovn.ovsdb.file import Database, Table
-from ko_tui.ovn.ovsdb.rows import Change, UpdateLines, columns_of
+from ko_tui.ovn.ovsdb.database import Database, Table
+from ko_tui.ovn.ovsdb.monitor import Change, MonitorDecoder
+from ko_tui.ovn.ovsdb.schema import columns_of
 
 RECORDED = (Path(__file__).parents[1] / "fixtures" / "updates" / "acl-23.03.jsonl").read_bytes()
 
 
 def changes(text: bytes) -> list[Change]:
-    return UpdateLines().feed(text)
+    return MonitorDecoder().feed(text)
 
 
 def test_an_acl_comes_and_goes() -> None:
@@ -40,7 +41,7 @@ def test_what_was_there_becomes_what_is_there() -> None:
 
 @given(st.lists(st.integers(0, len(RECORDED)), max_size=12))
 def test_it_does_not_matter_how_the_bytes_come(cuts: list[int]) -> None:
-    lines, found, at = UpdateLines(), list[Change](), 0
+    lines, found, at = MonitorDecoder(), list[Change](), 0
     for cut in [*sorted(cuts), len(RECORDED)]:
         found += lines.feed(RECORDED[at:cut])
         at = cut

@@ -11,7 +11,7 @@ import pytest
 
 from ko_tui.backend.explain.text import explain_text
 from ko_tui.backend.trace.request import parse_line
-from ko_tui.cli import main
+from ko_tui.cli.entry import main
 from ko_tui.ovn.explain.model import ObjectRef
 from ko_tui.ovn.explain.objects import port_group_object
 from ko_tui.ovn.explain.trace import explain_trace

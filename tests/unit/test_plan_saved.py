@@ -13,7 +13,7 @@ from ko_tui.backend.snapshot.source import demo_path
 from ko_tui.backend.source import PODS, NotFoundError
 from ko_tui.backend.trace.request import check_request, parse_line
 from ko_tui.backend.trace.return_path import reply_request
-from ko_tui.cli import main
+from ko_tui.cli.entry import main
 from ko_tui.errors import UsageError
 from ko_tui.ovn.output.trace_model import Verdict
 

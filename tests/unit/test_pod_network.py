@@ -11,7 +11,7 @@ from ko_tui.backend.cluster.lookup import find_endpoint
 from ko_tui.backend.finding import PASSED
 from ko_tui.backend.inventory.why import explain_network
 from ko_tui.backend.status.pod_network import pod_network
-from ko_tui.cli import main
+from ko_tui.cli.entry import main
 from ko_tui.ovn.explain.state.outputs import explain_state
 from tests.changed_demo import NO_NODE, Change, changed_demo
 

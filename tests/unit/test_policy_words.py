@@ -6,7 +6,7 @@ import json
 
 import pytest
 
-from ko_tui.cli import main
+from ko_tui.cli.entry import main
 from ko_tui.ovn.simulate.drop_reason import rule_words
 
 

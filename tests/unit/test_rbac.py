@@ -18,7 +18,7 @@ from hypothesis import strategies as st
 from ko_tui.backend.guard.check import check_argv
 from ko_tui.backend.guard.expressions import SEPARATOR, capture_pattern, read_only_patterns
 from ko_tui.backend.guard.rbac import PROFILES, Profile, cel_string, rbac_objects, rbac_yaml
-from ko_tui.cli import main
+from ko_tui.cli.entry import main
 from tests.lab.api.admission import Admission
 
 CORPUS = Path(__file__).parent.parent / "fixtures" / "policy"

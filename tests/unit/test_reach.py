@@ -17,7 +17,7 @@ from ko_tui.backend.snapshot.source import demo_path
 from ko_tui.backend.source import PODS, Cancel
 from ko_tui.backend.trace import gateway
 from ko_tui.backend.trace.request import parse_words
-from ko_tui.cli import main
+from ko_tui.cli.entry import main
 from ko_tui.errors import UsageError
 from ko_tui.i18n import tr
 from ko_tui.ovn.explain.model import ObjectRef

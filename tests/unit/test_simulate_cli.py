@@ -9,7 +9,7 @@ from typing import Any
 
 import pytest
 
-from ko_tui.cli import main
+from ko_tui.cli.entry import main
 from tests.unit.test_simulate_recorded import asked, member
 
 VERSION = "25.03.3"

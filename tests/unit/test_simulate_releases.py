@@ -9,7 +9,7 @@ from typing import Any
 
 import pytest
 
-from ko_tui.ovn.language.match import MAX_PARENTHESES
+from ko_tui.ovn.language.match_parser import MAX_PARENTHESES
 from ko_tui.ovn.ovsdb.file import loads
 from ko_tui.ovn.simulate.options import Options
 from ko_tui.ovn.simulate.simulator import Simulation, Simulator

@@ -23,7 +23,7 @@ from ko_tui.backend.snapshot.archive import FORMAT, Archive, SnapshotError, writ
 from ko_tui.backend.snapshot.redaction import Redactor
 from ko_tui.backend.snapshot.source import SnapshotSource, demo_path, open_snapshot
 from ko_tui.backend.source import PODS, SERVICES, NotInSnapshotError
-from ko_tui.cli import main
+from ko_tui.cli.entry import main
 from ko_tui.errors import KoError, UsageError
 from ko_tui.ovn.ovsdb.file import loads
 from ko_tui.ovn.ovsdb.history import read_history

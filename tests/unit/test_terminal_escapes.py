@@ -8,7 +8,7 @@ from typing import Any
 
 import pytest
 
-from ko_tui.cli import main
+from ko_tui.cli.entry import main
 from ko_tui.util.escaping import json_text
 from tests.changed_demo import changed_demo
 

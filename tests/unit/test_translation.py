@@ -7,7 +7,7 @@ import pytest
 from babel.messages.catalog import Catalog
 
 from ko_tui.catalog import DIRECTORY, read_texts
-from ko_tui.cli import main
+from ko_tui.cli.entry import main
 from ko_tui.i18n import join, plural, set_language, tr
 from lint.messages import Message, extract
 from lint.translations import mistakes, updated

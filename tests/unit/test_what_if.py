@@ -23,8 +23,8 @@ from ko_tui.backend.what_if.notes import missing_object_notes
 from ko_tui.backend.what_if.ovn_copy import OvnCopy
 from ko_tui.backend.what_if.trial import as_applied, kube_ovn_release, prepare_change
 from ko_tui.backend.what_if.writers import WRITERS
-from ko_tui.cli import main
-from ko_tui.ovn.ovsdb.file import Database
+from ko_tui.cli.entry import main
+from ko_tui.ovn.ovsdb.database import Database
 from ko_tui.ovn.packet import Protocol
 from ko_tui.render.lines import plain
 from ko_tui.render.what_if import comparison_lines

@@ -13,7 +13,7 @@ from ko_tui.backend.inventory.whois import whois
 from ko_tui.backend.objects import KubeObject, Metadata
 from ko_tui.backend.session import Session
 from ko_tui.backend.source import ForbiddenError, Resource
-from ko_tui.cli import main
+from ko_tui.cli.entry import main
 from ko_tui.render.lines import plain
 from ko_tui.render.whois import whois_lines
 from tests.changed_demo import changed_demo

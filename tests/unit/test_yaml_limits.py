@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 
 import ko_tui
-from ko_tui.cli import main
+from ko_tui.cli.entry import main
 from ko_tui.errors import UsageError
 from ko_tui.util.yaml_reader import MAX_DEPTH, MAX_EXPANSION, YAMLError, read_yaml
 

@@ -48,7 +48,7 @@ from ko_tui.backend.source import (
 from ko_tui.backend.views import Pod
 from ko_tui.errors import KoError
 from ko_tui.i18n import tr
-from ko_tui.ovn.ovsdb.file import Database
+from ko_tui.ovn.ovsdb.database import Database
 from ko_tui.ovn.ovsdb.rows import Row, parse_table
 
 # Maximum ages in the cache, in seconds.

@@ -13,7 +13,7 @@ from ko_tui.backend.cluster.cache import TtlCache
 from ko_tui.backend.objects import KubeObject
 from ko_tui.backend.source import Listing, NotFoundError, NotInSnapshotError, Resource, Source, SourceInfo
 from ko_tui.i18n import tr
-from ko_tui.ovn.ovsdb.file import Database
+from ko_tui.ovn.ovsdb.database import Database
 
 ChangedObjects = Mapping[tuple[Resource, str], KubeObject | None]
 """The objects after a change, by kind and key. A deleted object is None."""

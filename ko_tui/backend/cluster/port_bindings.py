@@ -12,7 +12,7 @@ from msgspec import Struct
 from ko_tui.backend.cluster.addresses import in_networks
 from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.errors import KoError
-from ko_tui.ovn.ovsdb.file import Database
+from ko_tui.ovn.ovsdb.database import Database
 from ko_tui.ovn.ovsdb.rows import Row, many
 
 MAX_AGE = 30.0  # seconds, for all ports

@@ -9,7 +9,8 @@ from typing import NamedTuple
 
 from ko_tui.errors import UsageError
 from ko_tui.i18n import tr
-from ko_tui.ovn.ovsdb.file import Database, datapath_groups, datapaths_of
+from ko_tui.ovn.ovsdb.database import Database
+from ko_tui.ovn.ovsdb.datapaths import datapath_groups, datapaths_of
 from ko_tui.ovn.ovsdb.rows import Row
 
 _NAME_KEYS = ("name", "name2", "logical-switch", "logical-router")

@@ -8,7 +8,7 @@ from ipaddress import IPv6Address
 from typing import Any
 
 from ko_tui.backend.cluster.saved_values import quote_string
-from ko_tui.ovn.ovsdb.file import Database
+from ko_tui.ovn.ovsdb.database import Database
 from ko_tui.ovn.ovsdb.rows import Row, many
 from ko_tui.ovn.packet import MAC, link_local, parse_mac
 

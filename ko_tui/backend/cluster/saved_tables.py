@@ -18,9 +18,10 @@ from ko_tui.backend.cluster.saved_values import (
 from ko_tui.errors import UsageError
 from ko_tui.i18n import tr
 from ko_tui.ovn.ovsdb import query
-from ko_tui.ovn.ovsdb.file import Database
+from ko_tui.ovn.ovsdb.database import Database
 from ko_tui.ovn.ovsdb.order import row_order
-from ko_tui.ovn.ovsdb.rows import Column, Row
+from ko_tui.ovn.ovsdb.rows import Row
+from ko_tui.ovn.ovsdb.schema import ColumnType
 
 ToolOptions = Mapping[str, str | None]
 """The values of options by their names."""
@@ -32,7 +33,7 @@ _CELL_FORMATS = {"string": format_cell, "bare": format_bare_cell, "json": format
 class SelectedCells(NamedTuple):
     """The result of ``list`` or ``find``: for each row, one cell for each column."""
 
-    columns: list[Column]
+    columns: list[ColumnType]
     rows: list[list[query.Datum]]
 
 
@@ -54,7 +55,7 @@ def select_table(database: Database, words: Sequence[str], options: ToolOptions)
 
 
 def _matching_rows(
-    database: Database, table: str, columns: Mapping[str, Column], conditions: Sequence[str]
+    database: Database, table: str, columns: Mapping[str, ColumnType], conditions: Sequence[str]
 ) -> list[Row]:
     """Return the rows that meet all conditions, in the order in which the tools print them."""
     contents = database.table(table)
@@ -88,7 +89,7 @@ def get_values(database: Database, operands: Sequence[str], options: ToolOptions
                 )
 
 
-def _find_table(database: Database, name: str) -> tuple[str, dict[str, Column]]:
+def _find_table(database: Database, name: str) -> tuple[str, dict[str, ColumnType]]:
     """Return the full name and the columns of a table, whose name can be abbreviated."""
     candidates = query.match_name(name, database.tables)
     if len(candidates) != 1:
@@ -99,12 +100,12 @@ def _find_table(database: Database, name: str) -> tuple[str, dict[str, Column]]:
     (table,) = candidates
     columns = {"_uuid": query.UUID_COLUMN, **dict(sorted(database.table(table).columns.items()))}
     if table == "Logical_Flow":  # ovn-sbctl prints this column, which is not in the database
-        columns["hash"] = Column(name="hash", shape="scalar", key="integer")
+        columns["hash"] = ColumnType(name="hash", shape="scalar", key="integer")
     return table, columns
 
 
 def _find_record(
-    database: Database, table: str, columns: Mapping[str, Column], name: str, options: ToolOptions
+    database: Database, table: str, columns: Mapping[str, ColumnType], name: str, options: ToolOptions
 ) -> list[Row]:
     """Return the row with a name or UUID in a list, which is empty for a missing row with ``--if-exists``."""
     rows = list(query.select(database.table(table).rows(), columns, table, (), name))

@@ -13,7 +13,7 @@ from ko_tui.backend.cluster.saved_show import show_northbound, show_southbound
 from ko_tui.backend.cluster.saved_tables import FORMATS, ToolOptions, format_table, get_values, select_table
 from ko_tui.backend.guard.arguments import ParsedOption, options_first
 from ko_tui.backend.guard.tables import OPTIONS
-from ko_tui.ovn.ovsdb.file import Database
+from ko_tui.ovn.ovsdb.database import Database
 
 _OPTION_PATTERNS = {**OPTIONS["ctl-write"], **OPTIONS["ctl"]}
 _COMMAND_OPTIONS = {"--columns", "--if-exists", "--uuid", "--type", "--route-table"}

@@ -6,13 +6,13 @@ import json
 from typing import Any
 
 from ko_tui.ovn.ovsdb.query import UUID, Datum
-from ko_tui.ovn.ovsdb.rows import Column
+from ko_tui.ovn.ovsdb.schema import ColumnType
 from ko_tui.util.regex import regex
 
 _IDENTIFIER = regex(r"(?!(?:true|false)$)[A-Za-z_][A-Za-z0-9_.-]*")
 
 
-def format_cell(column: Column, cell: Datum) -> str:
+def format_cell(column: ColumnType, cell: Datum) -> str:
     """Return a value in the format ``string``. A set has brackets even with one member."""
     size, keys, values = cell
     atoms = [format_atom(key, column.key) for key in keys]
@@ -22,7 +22,7 @@ def format_cell(column: Column, cell: Datum) -> str:
     return "[" + ", ".join(atoms) + "]" if column.shape == "set" or not size else atoms[0]
 
 
-def format_bare_cell(column: Column, cell: Datum) -> str:
+def format_bare_cell(column: ColumnType, cell: Datum) -> str:
     """Return a value in the format ``bare``, without brackets and quotes."""
     _, keys, values = cell
     atoms = [_unquoted(key) for key in keys]
@@ -31,12 +31,12 @@ def format_bare_cell(column: Column, cell: Datum) -> str:
     return " ".join(atoms)
 
 
-def format_json_cell(column: Column, cell: Datum) -> str:
+def format_json_cell(column: ColumnType, cell: Datum) -> str:
     """Return a value in the format ``json``."""
     return compact_json(json_value(column, cell))
 
 
-def json_value(column: Column, cell: Datum) -> Any:
+def json_value(column: ColumnType, cell: Datum) -> Any:
     """Return a value in the JSON notation of RFC 7047, section 5.1."""
     size, keys, values = cell
     atoms = [["uuid", key] if column.key == "uuid" else key for key in keys]

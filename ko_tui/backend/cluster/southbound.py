@@ -16,7 +16,8 @@ from ko_tui.backend.guard.modes import STRICT
 from ko_tui.backend.source import Cancel, PodRef
 from ko_tui.errors import KoError
 from ko_tui.i18n import tr
-from ko_tui.ovn.ovsdb.file import Database, loads
+from ko_tui.ovn.ovsdb.database import Database
+from ko_tui.ovn.ovsdb.file import loads
 
 SOCKETS = {"nb": "unix:/var/run/ovn/ovnnb_db.sock", "sb": "unix:/var/run/ovn/ovnsb_db.sock"}
 BACKUP_SECONDS = 180.0

@@ -11,7 +11,7 @@ from msgspec.structs import replace
 from ko_tui.backend.cluster.endpoints import NODE_PORT, Endpoint
 from ko_tui.backend.cluster.inventory import Inventory
 from ko_tui.i18n import tr
-from ko_tui.ovn.ovsdb.file import Database
+from ko_tui.ovn.ovsdb.database import Database
 from ko_tui.ovn.ovsdb.rows import Row, many
 from ko_tui.util.clock import now
 

@@ -11,7 +11,7 @@ from ko_tui.backend.cluster.long_running import long_command, run_long
 from ko_tui.backend.cluster.southbound import SOCKETS
 from ko_tui.backend.source import Cancel
 from ko_tui.errors import KoError
-from ko_tui.ovn.ovsdb.rows import Change, UpdateLines
+from ko_tui.ovn.ovsdb.monitor import Change, MonitorDecoder
 
 MONITOR = (
     "ovsdb-client",
@@ -37,7 +37,7 @@ class SouthboundMonitor:
     def __init__(self, cluster: Cluster) -> None:
         self._cluster = cluster
         self._cancel = Cancel()
-        self._lines = UpdateLines()
+        self._lines = MonitorDecoder()
         self._lock = threading.Lock()
         self._pending: list[Change] = []
         self._last_taken = time.monotonic()

@@ -27,7 +27,7 @@ from ko_tui.backend.source import Cancel, NotInSnapshotError
 from ko_tui.errors import KoError
 from ko_tui.i18n import tr
 from ko_tui.ovn.explain.northbound import HINT_LENGTH
-from ko_tui.ovn.ovsdb.history import JUMP, History, read_history
+from ko_tui.ovn.ovsdb.history import MAX_CLOCK_SKEW, History, read_history
 from ko_tui.util.regex import regex
 
 MAX_AGE = 60.0  # seconds for which the log of a live cluster is cached
@@ -161,9 +161,13 @@ def _clock_skew(north: History, south: History) -> float:
     The estimate is the shortest delay from a new northbound row to its flows, if the three shortest agree.
     """
     delays = sorted(_flow_delays(north, south))
-    if len(delays) < 3 or delays[2] - delays[0] >= JUMP or -JUMP < delays[0] < PROPAGATION_SECONDS:
+    if (
+        len(delays) < 3
+        or delays[2] - delays[0] >= MAX_CLOCK_SKEW
+        or -MAX_CLOCK_SKEW < delays[0] < PROPAGATION_SECONDS
+    ):
         return 0.0
-    return delays[0] - JUMP / 10  # the margin keeps flows after their rows
+    return delays[0] - MAX_CLOCK_SKEW / 10  # the margin keeps flows after their rows
 
 
 def _flow_delays(north: History, south: History) -> list[float]:

@@ -10,7 +10,7 @@ from ko_tui.backend.explain.result import ExplainResult
 from ko_tui.backend.query import Frontend
 from ko_tui.errors import UsageError
 from ko_tui.i18n import tr
-from ko_tui.ovn.language.match import ExpressionError
+from ko_tui.ovn.language.match_parser import ExpressionError
 from ko_tui.ovn.simulate.clauses import MicroflowError, evaluate
 from ko_tui.ovn.versions import DEFAULT, OvnVersion
 

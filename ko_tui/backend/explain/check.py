@@ -17,7 +17,7 @@ from ko_tui.backend.query import Frontend
 from ko_tui.errors import UsageError
 from ko_tui.i18n import tr
 from ko_tui.ovn.explain.releases import stage_position
-from ko_tui.ovn.language import actions, match
+from ko_tui.ovn.language import action_parser, actions, match_parser
 from ko_tui.ovn.language.lexer import LanguageError
 from ko_tui.ovn.versions import DEFAULT, OvnVersion
 from ko_tui.util.escaping import visible
@@ -38,7 +38,7 @@ class SyntaxCheck(Struct, frozen=True):
 def check_match(text: str, version: OvnVersion = DEFAULT) -> SyntaxCheck:
     """Validate a match. An empty text is invalid."""
     try:
-        return SyntaxCheck(True, str(match.parse(text, version=version)))
+        return SyntaxCheck(True, str(match_parser.parse(text, version=version)))
     except LanguageError as error:
         return SyntaxCheck(False, error=error.message, offset=error.offset)
 
@@ -50,8 +50,8 @@ def check_actions(text: str, version: OvnVersion = DEFAULT, stage: str = "") -> 
     """
     pipeline, table = _position(stage, version)
     try:
-        parsed = actions.parse(text, version=version, pipeline=pipeline, table=table)
-        return SyntaxCheck(True, actions.printed(parsed, pipeline, table))
+        parsed = action_parser.parse(text, version=version, pipeline=pipeline, table=table)
+        return SyntaxCheck(True, actions.to_trace_text(parsed, pipeline, table))
     except LanguageError as error:
         return SyntaxCheck(False, error=error.message, offset=error.offset)
 

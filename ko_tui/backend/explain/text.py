@@ -26,7 +26,7 @@ from ko_tui.ovn.output.ofproto_trace import OfTrace, OfVerdict
 from ko_tui.ovn.output.pasted import as_printed
 from ko_tui.ovn.output.sections import LOOKUP, NOISE, STATES, Section, diff_sides, sections, whole_log
 from ko_tui.ovn.output.trace_model import Verdict
-from ko_tui.ovn.packet import read_flow
+from ko_tui.ovn.ovs_flow import read_flow
 from ko_tui.ovn.versions import OvnVersion
 
 DISAGREEMENT = "explain.disagreement"

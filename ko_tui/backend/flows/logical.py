@@ -21,7 +21,8 @@ from ko_tui.backend.source import Cancel
 from ko_tui.errors import ClusterError
 from ko_tui.i18n import tr
 from ko_tui.ovn.output.lflow_list import FlowStore
-from ko_tui.ovn.ovsdb.file import Database, datapath_groups, datapaths_of
+from ko_tui.ovn.ovsdb.database import Database
+from ko_tui.ovn.ovsdb.datapaths import datapath_groups, datapaths_of
 from ko_tui.ovn.ovsdb.query import find_rows
 from ko_tui.ovn.ovsdb.rows import Row, parse_table
 from ko_tui.util.regex import regex

@@ -22,7 +22,7 @@ from ko_tui.ovn.explain.northbound import NbRows, find_owner
 from ko_tui.ovn.explain.objects import describe_object
 from ko_tui.ovn.object_ref import ObjectRef
 from ko_tui.ovn.ovsdb.history import History, Transaction
-from ko_tui.ovn.simulate import Simulator
+from ko_tui.ovn.simulate.simulator import Simulator
 
 _KINDS = {"service": "Service", "node": "Node"}  # any other endpoint is a Pod
 

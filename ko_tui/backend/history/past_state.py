@@ -13,7 +13,7 @@ from ko_tui.backend.database_log.times import cluster_time, parse_time
 from ko_tui.backend.source import Cancel, RequestCancelledError
 from ko_tui.errors import UsageError
 from ko_tui.i18n import tr
-from ko_tui.ovn.ovsdb.file import Database
+from ko_tui.ovn.ovsdb.database import Database
 from ko_tui.ovn.ovsdb.history import History
 
 NORTHD = "ovn-northd"  # the comment of its transactions

@@ -19,10 +19,10 @@ from ko_tui.backend.trace.simulator_cache import use_simulator
 from ko_tui.backend.trace.whole import trace_whole_path
 from ko_tui.errors import KoError
 from ko_tui.ovn.explain.northbound import HINT_LENGTH
-from ko_tui.ovn.ovsdb.file import Database
+from ko_tui.ovn.ovsdb.database import Database
 from ko_tui.ovn.ovsdb.history import Transaction
-from ko_tui.ovn.simulate import Simulator
 from ko_tui.ovn.simulate.flow_index import Flow, Passed, tables_passed
+from ko_tui.ovn.simulate.simulator import Simulator
 from ko_tui.ovn.simulate.southbound import READ
 from ko_tui.util.regex import regex
 

@@ -34,7 +34,7 @@ from ko_tui.backend.trace.simulator_cache import is_followed, load_simulator, so
 from ko_tui.backend.views import Pod
 from ko_tui.catalog import has_text
 from ko_tui.errors import KoError
-from ko_tui.ovn.ovsdb.file import Table
+from ko_tui.ovn.ovsdb.database import Table
 from ko_tui.util.clock import now
 
 HEALTH_MAX_AGE = 60.0  # seconds for which the findings of the status are cached

@@ -8,8 +8,10 @@ from typing import NamedTuple
 
 from msgspec import Struct
 
-from ko_tui.ovn.language.match import Constant, comparisons, parsed
-from ko_tui.ovn.ovsdb.file import Database, datapath_groups
+from ko_tui.ovn.language.match import Constant, comparisons
+from ko_tui.ovn.language.match_parser import parse_or_none
+from ko_tui.ovn.ovsdb.database import Database
+from ko_tui.ovn.ovsdb.datapaths import datapath_groups
 from ko_tui.ovn.ovsdb.rows import Row, many
 from ko_tui.ovn.ovsdb.rows import value as typed
 from ko_tui.ovn.simulate.equivalence import FlowRow
@@ -154,7 +156,7 @@ def _changed_sets(before: Database, after: Database) -> set[str]:
 
 
 def _destinations(match: str) -> Iterator[str]:
-    expression = parsed(match) if ".dst" in match else None
+    expression = parse_or_none(match) if ".dst" in match else None
     if expression is None:
         return
     for term in comparisons(expression):

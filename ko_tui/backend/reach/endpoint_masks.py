@@ -14,8 +14,9 @@ from typing import NamedTuple
 from ko_tui.backend.cluster.endpoints import Endpoint
 from ko_tui.backend.reach.changed_flows import FlowChanges, all_flows, port_group_name
 from ko_tui.ovn.language.lexer import ETHERNET, IPV4, IPV6, Format, Number, parse_number
-from ko_tui.ovn.language.match import Boolean, Compare, Constant, Expression, Term, fold, parsed
-from ko_tui.ovn.ovsdb.file import Database
+from ko_tui.ovn.language.match import Boolean, Compare, Constant, Expression, Term, fold
+from ko_tui.ovn.language.match_parser import parse_or_none
+from ko_tui.ovn.ovsdb.database import Database
 from ko_tui.ovn.packet import BROADCAST, DEFAULT_SOURCE_PORT, TRANSPORTS, Packet, Protocol, split_port
 from ko_tui.ovn.simulate.clauses import state_of
 from ko_tui.ovn.simulate.matching import Scope, compile_match, nameless
@@ -280,7 +281,7 @@ class AffectedPairs:
         self._masks = masks
         self._flows: list[tuple[ProtocolFilter, PairMask]] = []
         for flow in changes.flows:
-            match = parsed(flow.match)
+            match = parse_or_none(flow.match)
             if match is None:
                 continue
             senders, receivers = masks.pairs(match)

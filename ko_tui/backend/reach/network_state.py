@@ -19,7 +19,7 @@ from ko_tui.backend.trace.next_hop import choose_mac
 from ko_tui.backend.trace.request import TraceRequest
 from ko_tui.backend.trace.simulator_cache import use_simulator
 from ko_tui.errors import KoError
-from ko_tui.ovn.ovsdb.file import Database
+from ko_tui.ovn.ovsdb.database import Database
 from ko_tui.ovn.ovsdb.rows import many
 from ko_tui.ovn.packet import DEFAULT_SOURCE_PORT, TCP_SYN, Packet, Protocol, split_port
 from ko_tui.ovn.simulate.clauses import state_of

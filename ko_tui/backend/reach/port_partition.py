@@ -10,8 +10,9 @@ from msgspec.structs import replace
 
 from ko_tui.backend.reach.changed_flows import all_flows
 from ko_tui.backend.reach.endpoint_masks import EndpointMasks, PairMask, ProtocolFilter
-from ko_tui.ovn.language.match import Compare, Constant, Expression, comparisons, parsed
-from ko_tui.ovn.ovsdb.file import Database
+from ko_tui.ovn.language.match import Compare, Constant, Expression, comparisons
+from ko_tui.ovn.language.match_parser import parse_or_none
+from ko_tui.ovn.ovsdb.database import Database
 from ko_tui.ovn.packet import PORT_PROTOCOLS, Protocol
 from ko_tui.util.regex import regex
 
@@ -39,7 +40,7 @@ class PortPartition:
             protocol: {} for protocol in COMPARED_PROTOCOLS
         }
         for text in filter(_PROTOCOL_FIELD.search, {row.match for row in all_flows(before, after)}):
-            match = parsed(text)
+            match = parse_or_none(text)
             if match is None:
                 continue
             pairs = masks.pairs(match)

@@ -22,7 +22,7 @@ import msgspec
 
 from ko_tui.errors import KoError, reason_of
 from ko_tui.i18n import N_, encode_phrase, tr
-from ko_tui.ovn.ovsdb.file import UNREADABLE
+from ko_tui.ovn.ovsdb.database import DECODE_ERRORS
 from ko_tui.util.files import NewFile
 from ko_tui.util.regex import regex
 
@@ -195,7 +195,7 @@ class Archive:
             content = stream.read(MAX_MANIFEST_BYTES + 1)
         try:
             manifest = msgspec.json.decode(content, type=SnapshotManifest)
-        except UNREADABLE as error:
+        except DECODE_ERRORS as error:
             raise self._incomplete(
                 tr("its manifest is invalid: {problem}", problem=reason_of(error))
             ) from None

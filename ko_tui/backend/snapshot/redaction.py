@@ -28,7 +28,7 @@ from ko_tui.backend.snapshot.row_names import PrivateNames
 from ko_tui.backend.views import Pod
 from ko_tui.catalog import read_texts
 from ko_tui.ovn.language import symbols
-from ko_tui.ovn.ovsdb.file import records
+from ko_tui.ovn.ovsdb.records import records
 from ko_tui.util.data_files import load_toml
 from ko_tui.util.regex import regex
 

@@ -31,7 +31,9 @@ from ko_tui.backend.source import (
 )
 from ko_tui.errors import UsageError, reason_of
 from ko_tui.i18n import tr
-from ko_tui.ovn.ovsdb.file import DEMO, UNREADABLE, Database, load, missing_end, read
+from ko_tui.ovn.ovsdb.database import DECODE_ERRORS, Database
+from ko_tui.ovn.ovsdb.file import DEMO, load, read
+from ko_tui.ovn.ovsdb.records import truncation_warning
 
 _LONG_NAMES = {"nb": "northbound", "sb": "southbound"}
 _SCHEMAS: dict[str, DatabaseName] = {"OVN_Northbound": "nb", "OVN_Southbound": "sb"}
@@ -89,7 +91,7 @@ class SnapshotSource:
     def __init__(self, path: Path, archive: Archive | None) -> None:
         self.path = path
         self.archive = archive
-        self._missing_end = missing_end(path) if archive is None else ""
+        self._missing_end = truncation_warning(path) if archive is None else ""
         self._lock = threading.RLock()
         self._databases: dict[str, Database] = {}
         # Kept as JSON, since decoded objects take several times as much memory.
@@ -243,7 +245,7 @@ class SnapshotSource:
                     assert self.archive is not None
                     self._items[member] = _RAW_OBJECTS.decode(self.archive.read(member))
             yield from (_OBJECT.decode(item) for item in self._items[member] if text in bytes(item))
-        except UNREADABLE as error:
+        except DECODE_ERRORS as error:
             raise SnapshotError(
                 tr(
                     "{name}: {member} is invalid: {error}.",

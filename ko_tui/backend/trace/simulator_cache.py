@@ -20,7 +20,7 @@ from ko_tui.backend.source import Cancel
 from ko_tui.errors import KoError
 from ko_tui.i18n import tr
 from ko_tui.ovn.output.cluster_status import parse_status
-from ko_tui.ovn.ovsdb.file import Database
+from ko_tui.ovn.ovsdb.database import Database
 from ko_tui.ovn.simulate.simulator import Simulator
 from ko_tui.ovn.simulate.southbound import READ
 

@@ -18,7 +18,7 @@ from ko_tui.backend.source import Cancel, ExecCancelledError
 from ko_tui.backend.what_if.northbound import NorthboundTransaction
 from ko_tui.errors import KoError, UsageError
 from ko_tui.i18n import N_, tr
-from ko_tui.ovn.ovsdb.file import Database
+from ko_tui.ovn.ovsdb.database import Database
 
 DATABASES: tuple[DatabaseName, ...] = ("nb", "sb")
 NORTHD_SECONDS = 120

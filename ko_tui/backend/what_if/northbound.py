@@ -10,7 +10,7 @@ from msgspec import Struct
 
 from ko_tui.backend.cluster.endpoints import Endpoint
 from ko_tui.backend.finding import Finding
-from ko_tui.ovn.ovsdb.file import Database
+from ko_tui.ovn.ovsdb.database import Database
 from ko_tui.ovn.ovsdb.rows import Row
 
 AclDirection = Literal["to-lport", "from-lport"]

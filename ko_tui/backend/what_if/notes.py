@@ -10,7 +10,7 @@ from ko_tui.backend.finding import Finding
 from ko_tui.backend.reach.listing import list_objects
 from ko_tui.backend.what_if.manifests import ObjectManifest
 from ko_tui.i18n import plural, tr
-from ko_tui.ovn.language.match import ExpressionError, parse
+from ko_tui.ovn.language.match_parser import ExpressionError, parse
 
 MAX_NAMED_PODS = 3
 

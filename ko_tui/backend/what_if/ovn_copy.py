@@ -26,7 +26,8 @@ from ko_tui.backend.what_if.database_copy import (
 )
 from ko_tui.errors import KoError
 from ko_tui.i18n import N_, tr
-from ko_tui.ovn.ovsdb.file import Database, read_log
+from ko_tui.ovn.ovsdb.database import Database
+from ko_tui.ovn.ovsdb.file import read_log
 
 SCHEMAS = Path("/usr/share/ovn")
 _PROGRAMS = ("ovsdb-server", "ovn-northd", "ovn-nbctl")

@@ -30,7 +30,8 @@ from ko_tui.backend.what_if.database_copy import (
 )
 from ko_tui.errors import KoError
 from ko_tui.i18n import tr
-from ko_tui.ovn.ovsdb.file import Database, loads
+from ko_tui.ovn.ovsdb.database import Database
+from ko_tui.ovn.ovsdb.file import loads
 
 _LIFETIME_SECONDS = 1800  # the pod exits after this time, even if it is not removed
 _READY_SECONDS = 180.0

@@ -32,7 +32,7 @@ from ko_tui.backend.what_if.validation import (
 )
 from ko_tui.backend.what_if.writers import WRITERS
 from ko_tui.i18n import tr
-from ko_tui.ovn.ovsdb.file import UNREADABLE
+from ko_tui.ovn.ovsdb.database import DECODE_ERRORS
 from ko_tui.ovn.simulate.southbound import release_key, release_of
 from ko_tui.util.regex import regex
 
@@ -179,7 +179,7 @@ def _rejecting_malformed(manifests: Sequence[ObjectManifest]) -> Iterator[None]:
     """Raise UnsupportedChangeError for a value of the wrong shape, such as a list in place of a mapping."""
     try:
         yield
-    except UNREADABLE as error:
+    except DECODE_ERRORS as error:
         raise cannot_apply(", ".join(manifest.title for manifest in manifests)) from error
 
 

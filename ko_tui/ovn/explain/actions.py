@@ -17,7 +17,10 @@ from ko_tui.ovn.explain.model import Sentence
 from ko_tui.ovn.explain.releases import pipeline_of, stage_at
 from ko_tui.ovn.explain.values import describe_value
 from ko_tui.ovn.explain.wording import capitalize, join_list
-from ko_tui.ovn.language.actions import LATEST, Action, Assign, Call, Endpoint, Exchange, Next, Result, parse
+from ko_tui.ovn.language.action_forms import ALL_FORMS
+from ko_tui.ovn.language.action_parser import parse
+from ko_tui.ovn.language.actions import Action, ActionCall, Assign, Exchange, Next, ResultCall
+from ko_tui.ovn.language.arguments import LbBackend
 from ko_tui.ovn.language.match import Constant, FieldRef, StringConstant, Value
 from ko_tui.ovn.versions import OvnVersion
 from ko_tui.util.regex import regex
@@ -45,7 +48,7 @@ def action_sentences(actions: str | list[Action], context: MatchContext) -> list
 
 def action_sentence(action: Action, context: MatchContext) -> Sentence:
     """Explain one action. The actions within its braces become the children of the sentence."""
-    if isinstance(action, Call) and action.name == "ct_commit":
+    if isinstance(action, ActionCall) and action.name == "ct_commit":
         stored = [
             Sentence(capitalize(_describe_stored(inner, context)), str(inner)) for inner in action.actions
         ]
@@ -53,7 +56,9 @@ def action_sentence(action: Action, context: MatchContext) -> Sentence:
             capitalize(_describe_commit(action, context)), str(action), stored, includes_children=True
         )
     children = (
-        [action_sentence(inner, context) for inner in action.actions] if isinstance(action, Call) else []
+        [action_sentence(inner, context) for inner in action.actions]
+        if isinstance(action, ActionCall)
+        else []
     )
     text = _describe(action, context)
     if text is None:
@@ -75,7 +80,7 @@ def _describe(action: Action, context: MatchContext) -> str | None:
                 first=context.title(str(left)),
                 second=context.title(str(right)),
             )
-        case Call():
+        case ActionCall():
             return _describe_call(action, context)
     return None
 
@@ -145,7 +150,7 @@ def _describe_outport(port: str, context: MatchContext) -> str:
     return tr("choose {port} as the output port", port=describe_port(port, context))
 
 
-def _describe_call(action: Call, context: MatchContext) -> str | None:
+def _describe_call(action: ActionCall, context: MatchContext) -> str | None:
     if has_text(f"act.{action.name}"):  # a text whose placeholders are the arguments
         values = {name: _argument_value(value, context) for name, value in action.arguments.items()}
         return text_for(f"act.{action.name}", **({"name": "-"} | values))
@@ -156,7 +161,7 @@ def _describe_call(action: Call, context: MatchContext) -> str | None:
     )
 
 
-def _describe_conntrack(action: Call, context: MatchContext) -> str | None:
+def _describe_conntrack(action: ActionCall, context: MatchContext) -> str | None:
     match action.name:
         case "ct_next" if action.arguments:
             return tr(
@@ -175,7 +180,7 @@ def _describe_conntrack(action: Call, context: MatchContext) -> str | None:
     return None
 
 
-def _describe_arp_request(action: Call, context: MatchContext) -> str | None:
+def _describe_arp_request(action: ActionCall, context: MatchContext) -> str | None:
     if action.name != "arp":
         return None
     assigned = {str(inner.field): inner.value for inner in action.actions if isinstance(inner, Assign)}
@@ -187,7 +192,7 @@ def _describe_arp_request(action: Call, context: MatchContext) -> str | None:
     )
 
 
-def _describe_by_title(action: Call, context: MatchContext) -> str | None:
+def _describe_by_title(action: ActionCall, context: MatchContext) -> str | None:
     """Describe an action by its title in the catalogue and its arguments; None if it has no title."""
     meaning = meaning_of("actions", action.name)
     if meaning is None:
@@ -195,7 +200,7 @@ def _describe_by_title(action: Call, context: MatchContext) -> str | None:
     if action.actions:
         return tr("{title}, with:", title=meaning.title)
     arguments = [_describe_argument(action, name, context) for name in action.arguments]
-    if isinstance(action, Result):
+    if isinstance(action, ResultCall):
         return _describe_lookup(action, meaning.title, arguments, context)
     return (
         tr("{title}: {arguments}", title=meaning.title, arguments=join_list(arguments))
@@ -210,7 +215,7 @@ def _argument_value(value: object, context: MatchContext) -> str:
     return value.value if isinstance(value, StringConstant) else str(value)
 
 
-def _describe_argument(action: Call, name: str, context: MatchContext) -> str:
+def _describe_argument(action: ActionCall, name: str, context: MatchContext) -> str:
     value = action.arguments[name]
     if isinstance(value, FieldRef):
         return context.title(str(value))
@@ -218,10 +223,10 @@ def _describe_argument(action: Call, name: str, context: MatchContext) -> str:
         return join_list(port.value for port in value)
     if name == "event":
         return str(value.value)
-    return f"{name} {value}" if LATEST[action.name].equals else f"{value}{_UNITS.get(name, '')}"
+    return f"{name} {value}" if ALL_FORMS[action.name].equals else f"{value}{_UNITS.get(name, '')}"
 
 
-def _describe_lookup(action: Result, title: str, arguments: list[str], context: MatchContext) -> str:
+def _describe_lookup(action: ResultCall, title: str, arguments: list[str], context: MatchContext) -> str:
     """Describe an action whose result is stored in a field."""
     name = str(action.field)
     field = context.title(name)
@@ -245,7 +250,7 @@ def _describe_lookup(action: Result, title: str, arguments: list[str], context: 
     return tr("set the {title}: {question}", title=field, question=question)
 
 
-def _describe_commit(action: Call, context: MatchContext) -> str:
+def _describe_commit(action: ActionCall, context: MatchContext) -> str:
     stored = [_describe_stored(inner, context) for inner in action.actions]
     stored += [_describe_assignment(name, value, context) for name, value in action.arguments.items()]
     if not stored:
@@ -262,7 +267,7 @@ def _describe_stored(action: Action, context: MatchContext) -> str:
     return _describe(action, context) or str(action)
 
 
-def _describe_nat(action: Call) -> str:
+def _describe_nat(action: ActionCall) -> str:
     address = ":".join(map(str, action.arguments.values()))
     if action.name.startswith("ct_snat"):
         return (
@@ -277,7 +282,7 @@ def _describe_nat(action: Call) -> str:
     )
 
 
-def _describe_load_balancing(action: Call, context: MatchContext) -> str:
+def _describe_load_balancing(action: ActionCall, context: MatchContext) -> str:
     backends = action.arguments.get("backends", ())
     if not backends:
         return tr("look up the connection in conntrack; a known Service connection is translated")
@@ -293,7 +298,7 @@ def _describe_load_balancing(action: Call, context: MatchContext) -> str:
     return text
 
 
-def _describe_backends(backends: tuple[Endpoint, ...], context: MatchContext) -> str:
+def _describe_backends(backends: tuple[LbBackend, ...], context: MatchContext) -> str:
     owners = context.names.addresses
     named = [
         f"{backend}{owner_suffix(owners.get(str(backend.address)))}"

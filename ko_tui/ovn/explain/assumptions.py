@@ -6,7 +6,7 @@ An assumption is a key of ``texts/ovn/assumptions.toml``.
 from __future__ import annotations
 
 from ko_tui.ovn.explain.catalogue import section_text
-from ko_tui.ovn.language.actions import Action, Call
+from ko_tui.ovn.language.actions import Action, ActionCall
 from ko_tui.ovn.language.match import ChassisResident, Expression, walk
 
 _PRINTED = {  # by a part of what ovn-trace prints
@@ -20,7 +20,7 @@ _PRINTED = {  # by a part of what ovn-trace prints
 
 def action_assumptions(action: Action) -> list[str]:
     """Return the assumptions for an action; none if the trace really carries it out."""
-    if not isinstance(action, Call):
+    if not isinstance(action, ActionCall):
         return []
     name = action.name.removesuffix("_in_czone")
     if name in ("ct_dnat", "ct_snat") and action.arguments:

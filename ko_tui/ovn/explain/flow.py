@@ -16,8 +16,9 @@ from ko_tui.ovn.explain.objects import ObjectNames
 from ko_tui.ovn.explain.priorities import purpose_of
 from ko_tui.ovn.explain.releases import infer_version
 from ko_tui.ovn.explain.values import describe_value
-from ko_tui.ovn.language.actions import Assign, Result, walk
-from ko_tui.ovn.language.match import Expression, fields, parsed
+from ko_tui.ovn.language.actions import Assign, ResultCall, walk
+from ko_tui.ovn.language.match import Expression, fields
+from ko_tui.ovn.language.match_parser import parse_or_none
 from ko_tui.ovn.output.trace_model import Stage
 from ko_tui.ovn.versions import DEFAULT, OvnVersion
 
@@ -28,7 +29,7 @@ def explain_flow(
     """Explain a logical flow: its table, match, actions and the registers that it reads or writes."""
     context = MatchContext(version, stage, ObjectNames().for_match(match))
     meaning = meaning_of("stages", stage)
-    tree = parsed(match, version)
+    tree = parse_or_none(match, version)
     return ExplainedFlow(
         stage=stage,
         title=meaning.title if meaning else tr("unknown table"),
@@ -65,7 +66,7 @@ def _used_fields(match: Expression | None, actions: str, version: OvnVersion) ->
     for action in walk(parsed_actions(actions, version)):
         if isinstance(action, Assign):
             values[str(action.field)] = str(action.value)
-        elif isinstance(action, Result):
+        elif isinstance(action, ResultCall):
             values.setdefault(str(action.field), "")
     return values
 

@@ -37,8 +37,8 @@ from ko_tui.ovn.language.match import (
     StringConstant,
     Value,
     comparisons,
-    parsed,
 )
+from ko_tui.ovn.language.match_parser import parse_or_none
 from ko_tui.ovn.packet import TRANSPORTS, with_port
 from ko_tui.ovn.versions import DEFAULT, OvnVersion
 
@@ -126,7 +126,7 @@ class MatchContext(Struct):
 
 def match_sentence(match: str | Expression, context: MatchContext) -> Sentence:
     """Explain a match. Invalid text is returned as it is, and marked as not recognized."""
-    tree = parsed(match, context.version) if isinstance(match, str) else match
+    tree = parse_or_none(match, context.version) if isinstance(match, str) else match
     if tree is None:
         return Sentence(tr("{text} (not recognised)", text=match), str(match), is_recognized=False)
     sentence = _explain(tree, context)

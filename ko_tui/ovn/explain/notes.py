@@ -23,7 +23,7 @@ from ko_tui.ovn.output.trace_model import (
     Verdict,
     states_for_answer,
 )
-from ko_tui.ovn.packet import read_flow
+from ko_tui.ovn.ovs_flow import read_flow
 from ko_tui.util.regex import regex
 
 MAX_ERRORS = 3

@@ -13,7 +13,7 @@ from ko_tui.i18n import N_, tr
 from ko_tui.ovn.explain.values import describe_ct_state, parse_ct_state
 from ko_tui.ovn.explain.wording import join_list
 from ko_tui.ovn.output.datapath_flows import DEEPEST
-from ko_tui.ovn.packet import split_actions
+from ko_tui.ovn.ovs_flow import split_actions
 from ko_tui.util.regex import regex
 
 _PROTOCOLS = {

@@ -17,7 +17,16 @@ from ko_tui.ovn.explain.actions import parsed_actions
 from ko_tui.ovn.explain.catalogue import register_family
 from ko_tui.ovn.explain.objects import ObjectNames, describe_object
 from ko_tui.ovn.explain.registers import find_register
-from ko_tui.ovn.language.actions import Action, Assign, Call, Exchange, Next, Result, UnknownAction, walk
+from ko_tui.ovn.language.actions import (
+    Action,
+    ActionCall,
+    Assign,
+    Exchange,
+    Next,
+    ResultCall,
+    UnknownAction,
+    walk,
+)
 from ko_tui.ovn.language.match import FieldRef, StringConstant
 from ko_tui.ovn.output.lflow_list import Flow, parse_flow
 from ko_tui.ovn.versions import OvnVersion
@@ -90,7 +99,7 @@ def effect_of(stage: str, actions: str, version: OvnVersion) -> FlowEffect:
 
 
 def _verdict(stage: str, actions: Sequence[Action], version: OvnVersion) -> FlowEffect | None:
-    calls = {action.name for action in actions if isinstance(action, Call)}
+    calls = {action.name for action in actions if isinstance(action, ActionCall)}
     if calls & {"reject", "tcp_reset", "sctp_abort"}:
         return FlowEffect("reject")
     continues = any(isinstance(action, Next) for action in actions)
@@ -112,7 +121,7 @@ def _verdict_bit(stage: str, actions: Sequence[Action], version: OvnVersion) -> 
 
 
 def _translation(actions: Sequence[Action]) -> FlowEffect | None:
-    for call in (action for action in actions if isinstance(action, Call)):
+    for call in (action for action in actions if isinstance(action, ActionCall)):
         if backends := call.arguments.get("backends"):
             return FlowEffect("balance", tuple(map(str, backends)))
         if call.name in _NAT and (call.arguments or call.name == "ct_snat_to_vip"):
@@ -133,9 +142,9 @@ def _forwarding(stage: str, actions: Sequence[Action]) -> FlowEffect | None:
 
 
 def _other_effect(actions: Sequence[Action]) -> FlowEffect:
-    if results := [str(action.field) for action in actions if isinstance(action, Result)]:
+    if results := [str(action.field) for action in actions if isinstance(action, ResultCall)]:
         return FlowEffect("check", tuple(results))
-    call = next((action.name for action in actions if isinstance(action, Call)), "")
+    call = next((action.name for action in actions if isinstance(action, ActionCall)), "")
     if call:
         kinds: dict[str, EffectKind] = {"ct_commit": "commit", "output": "output"}
         return FlowEffect(kinds[call]) if call in kinds else FlowEffect("call", (call,))

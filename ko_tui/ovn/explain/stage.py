@@ -18,8 +18,9 @@ from ko_tui.ovn.explain.model import ExplainedStage, RegisterValue, Sentence
 from ko_tui.ovn.explain.priorities import purpose_of
 from ko_tui.ovn.explain.symbolic_packet import RunningPacket
 from ko_tui.ovn.explain.values import describe_value
-from ko_tui.ovn.language.actions import Action, Call, Next, Result
-from ko_tui.ovn.language.match import Required, parsed, required
+from ko_tui.ovn.language.actions import Action, ActionCall, Next, ResultCall
+from ko_tui.ovn.language.match import RequiredValues
+from ko_tui.ovn.language.match_parser import parse_or_none, required_values
 from ko_tui.ovn.output.trace_model import Stage
 from ko_tui.util.regex import regex
 
@@ -34,8 +35,8 @@ class StageContext(Struct, frozen=True):
     """What is needed to explain a stage, besides the stage and the packet."""
 
     match: MatchContext
-    later: Sequence[Required]  # what the following matches of the same pipeline require
-    beyond: Sequence[Required]  # the same for the rest of the branch
+    later: Sequence[RequiredValues]  # what the following matches of the same pipeline require
+    beyond: Sequence[RequiredValues]  # the same for the rest of the branch
     backend: str  # the value of --lb-dst, or ""
     with_texts: bool
 
@@ -81,7 +82,7 @@ class _Execution(Struct):
     def _describe(self, action: Action) -> Sentence:
         """Explain an action that has been applied. A lookup gets its result, if later matches reveal it."""
         sentence = action_sentence(action, self.context.match)
-        result = self.packet.read(str(action.field)) if isinstance(action, Result) else ""
+        result = self.packet.read(str(action.field)) if isinstance(action, ResultCall) else ""
         if result in ("0", "1"):
             sentence.text = tr("{text}: yes" if result == "1" else "{text}: no", text=sentence.text)
         return sentence
@@ -89,7 +90,9 @@ class _Execution(Struct):
 
 def _balances_without_backends(action: Action) -> bool:
     return (
-        isinstance(action, Call) and action.name.startswith("ct_lb") and not action.arguments.get("backends")
+        isinstance(action, ActionCall)
+        and action.name.startswith("ct_lb")
+        and not action.arguments.get("backends")
     )
 
 
@@ -147,13 +150,13 @@ def _apply_match(explained: ExplainedStage, packet: RunningPacket, context: Matc
     Return ``["ct_state"]`` if it reveals that: conntrack changed it just before this stage.
     """
     match = explained.stage.match
-    tree = parsed(match, context.version)
+    tree = parse_or_none(match, context.version)
     if tree is None:
         return []
     explained.objects = match_objects(tree, context.names)
     explained.assume(match_assumptions(tree))
     state = packet.fields.get("ct_state")
-    symbolic_packet.learn(packet, required(match, context.version))
+    symbolic_packet.learn(packet, required_values(match, context.version))
     return ["ct_state"] if packet.fields.get("ct_state") != state else []
 
 

@@ -13,10 +13,12 @@ from functools import cache
 from msgspec import Struct, field
 
 from ko_tui.ovn.explain.values import address_format, describe_value, value_kind
-from ko_tui.ovn.language.actions import Action, Assign, Call, Endpoint, Exchange, Result
+from ko_tui.ovn.language.actions import Action, ActionCall, Assign, Exchange, ResultCall
+from ko_tui.ovn.language.arguments import LbBackend
 from ko_tui.ovn.language.lexer import DECIMAL, parse_number
-from ko_tui.ovn.language.match import Constant, FieldRef, Required, StringConstant, Value
-from ko_tui.ovn.packet import CT_STATES, TRANSPORTS, openflow_name, read_flow, split_port, with_port
+from ko_tui.ovn.language.match import Constant, FieldRef, RequiredValues, StringConstant, Value
+from ko_tui.ovn.ovs_flow import read_flow
+from ko_tui.ovn.packet import CT_STATES, TRANSPORTS, openflow_name, split_port, with_port
 from ko_tui.util.regex import regex
 
 UNKNOWN = "?"
@@ -161,7 +163,10 @@ def packet_from_flow(flow: str) -> RunningPacket:
 
 
 def apply_action(
-    packet: RunningPacket, action: Action, later: Sequence[Required], beyond: Sequence[Required] = ()
+    packet: RunningPacket,
+    action: Action,
+    later: Sequence[RequiredValues],
+    beyond: Sequence[RequiredValues] = (),
 ) -> list[str]:
     """Apply an action to the packet, and return the names that it wrote.
 
@@ -173,10 +178,10 @@ def apply_action(
             return _write(packet, {str(field): _assigned_value(packet, str(field), value)})
         case Exchange(left, right):
             return _write(packet, {str(left): packet.read(str(right)), str(right): packet.read(str(left))})
-        case Result(name, field=field):
+        case ResultCall(name, field=field):
             default = "0" if name in _USUALLY_ZERO else UNKNOWN
             return _write(packet, {str(field): _required_value(str(field), later) or default})
-        case Call():
+        case ActionCall():
             return _apply_call(packet, action, beyond)
     return []
 
@@ -195,19 +200,19 @@ def _assigned_value(packet: RunningPacket, target: str, value: Value | FieldRef)
     return value.value if isinstance(value, StringConstant) else str(value)
 
 
-def _apply_call(packet: RunningPacket, call: Call, beyond: Sequence[Required]) -> list[str]:
+def _apply_call(packet: RunningPacket, call: ActionCall, beyond: Sequence[RequiredValues]) -> list[str]:
     match call:
-        case Call("ip.ttl--"):
+        case ActionCall("ip.ttl--"):
             ttl = packet.read("ip.ttl")
             return _write(packet, {"ip.ttl": str(int(ttl) - 1) if ttl.isdecimal() else UNKNOWN})
-        case Call("ct_lb" | "ct_lb_mark" | "ct_lb_mark_local", {"backends": backends}) if backends:
+        case ActionCall("ct_lb" | "ct_lb_mark" | "ct_lb_mark_local", {"backends": backends}) if backends:
             return _load_balance(packet, backends, beyond)
-        case Call("ct_clear"):
+        case ActionCall("ct_clear"):
             packet.fields.pop("ct_state", None)
             return ["ct_state"]
-        case Call("push", {"field": field}):
+        case ActionCall("push", {"field": field}):
             packet.stack.append(packet.read(str(field)))
-        case Call("pop", {"field": field}):
+        case ActionCall("pop", {"field": field}):
             return _write(packet, {str(field): packet.stack.pop() if packet.stack else UNKNOWN})
     return []
 
@@ -242,7 +247,7 @@ def _apply_block_header(packet: RunningPacket, header: str) -> list[str]:
     return written
 
 
-def learn(packet: RunningPacket, match: Required) -> None:
+def learn(packet: RunningPacket, match: RequiredValues) -> None:
     """Fill in unknown values from what a flow that matched requires."""
     ct_flags: dict[str, set[str]] = {"0": set(), "1": set()}
     for name, values in match.items():
@@ -260,12 +265,12 @@ def _is_pending(packet: RunningPacket, name: str) -> bool:
     return packet.read(name) == UNKNOWN and (name in packet.fields or register_bits(name) != 0)
 
 
-def _required_value(name: str, later: Sequence[Required]) -> str | None:
+def _required_value(name: str, later: Sequence[RequiredValues]) -> str | None:
     """Return the value that the first later test of a field requires, or None."""
     return next(map(_exact_value, _tests(later, name)), None)
 
 
-def _tests(later: Sequence[Required], *names: str) -> Iterator[Sequence[Value]]:
+def _tests(later: Sequence[RequiredValues], *names: str) -> Iterator[Sequence[Value]]:
     """Yield the values that each later test of one of these fields accepts."""
     return (match[name] for match in later for name in names if name in match)
 
@@ -279,7 +284,7 @@ def _exact_value(values: Sequence[Value]) -> str | None:
 
 
 def _load_balance(
-    packet: RunningPacket, backends: Sequence[Endpoint], later: Sequence[Required]
+    packet: RunningPacket, backends: Sequence[LbBackend], later: Sequence[RequiredValues]
 ) -> list[str]:
     """Set the destination to the chosen backend, as far as that is known."""
     family = packet.family or _family_of(str(backends[0].address))
@@ -293,7 +298,7 @@ def _load_balance(
     )
 
 
-def _tested_backend(backends: Sequence[Endpoint], later: Sequence[Required]) -> Endpoint | None:
+def _tested_backend(backends: Sequence[LbBackend], later: Sequence[RequiredValues]) -> LbBackend | None:
     """Return the backend that a later match names, or the only one that fits all later matches."""
     if len(backends) == 1:
         return backends[0]
@@ -305,13 +310,15 @@ def _tested_backend(backends: Sequence[Endpoint], later: Sequence[Required]) -> 
     return fitting[0] if len(fitting) == 1 else None
 
 
-def _hairpin_backend(backends: Sequence[Endpoint], sender: str, later: Sequence[Required]) -> Endpoint | None:
+def _hairpin_backend(
+    backends: Sequence[LbBackend], sender: str, later: Sequence[RequiredValues]
+) -> LbBackend | None:
     if _required_value(HAIRPIN, later) != "1":
         return None
     return next((backend for backend in backends if str(backend.address) == sender), None)
 
 
-def _fits_destination_tests(address: int, later: Sequence[Required]) -> bool:
+def _fits_destination_tests(address: int, later: Sequence[RequiredValues]) -> bool:
     for values in _tests(later, "ip4.dst", "ip6.dst"):
         prefixes = [value for value in values if isinstance(value, Constant)]
         if prefixes and not any(_is_in_prefix(address, prefix) for prefix in prefixes):

@@ -18,7 +18,7 @@ from ko_tui.ovn.explain.reasons import reason_text
 from ko_tui.ovn.explain.releases import infer_version
 from ko_tui.ovn.explain.stage import StageContext, changed_names, explain_stage, register_values
 from ko_tui.ovn.explain.trail import final_hop
-from ko_tui.ovn.language.match import required
+from ko_tui.ovn.language.match_parser import required_values
 from ko_tui.ovn.output.trace_model import Block, Outcome, Stage, Trace, TraceLine
 from ko_tui.ovn.versions import DEFAULT, OvnVersion
 
@@ -119,7 +119,7 @@ class _Walk:
         later = []
         beyond = []
         for next_stage, in_same_pipeline in islice(following(self._steps, index), LOOK_AHEAD):
-            beyond.append(required(next_stage.match, self._version))
+            beyond.append(required_values(next_stage.match, self._version))
             if in_same_pipeline:
                 later.append(beyond[-1])
         match_context = MatchContext(self._version, stage.name, self._names.for_match(stage.match))

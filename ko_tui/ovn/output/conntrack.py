@@ -7,7 +7,7 @@ from collections.abc import Iterator
 
 from msgspec import Struct
 
-from ko_tui.ovn.packet import split_actions
+from ko_tui.ovn.ovs_flow import split_actions
 from ko_tui.util.regex import regex
 
 

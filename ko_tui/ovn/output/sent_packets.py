@@ -9,7 +9,7 @@ from msgspec import Struct, field
 
 from ko_tui.ovn.output.datapath_flows import DEEPEST, NO_PORT
 from ko_tui.ovn.output.ofproto_trace import OfBlock
-from ko_tui.ovn.packet import read_flow, split_actions
+from ko_tui.ovn.ovs_flow import read_flow, split_actions
 from ko_tui.util.regex import regex
 
 _SET = regex(r"^set\((eth|ipv4|ipv6|tcp|udp|sctp|arp|nd)\((.*)\)\)$")

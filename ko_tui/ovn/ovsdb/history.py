@@ -13,10 +13,11 @@ import msgspec
 from msgspec import Struct
 from msgspec.structs import replace
 
-from ko_tui.ovn.ovsdb.file import CONVERSION, Database, Table, read_log
+from ko_tui.ovn.ovsdb.database import CONVERSION, Database, Table
+from ko_tui.ovn.ovsdb.file import read_log
 
 _MILLISECONDS = 1 << 31  # files of old releases have seconds
-JUMP = 1.0  # seconds by which the clocks of servers may differ unnoticed
+MAX_CLOCK_SKEW = 1.0  # seconds by which the clocks of servers may differ unnoticed
 
 
 class _Head(Struct):
@@ -105,7 +106,7 @@ class History(Struct, frozen=True, dict=True):
         for each in self.transactions:
             worst = max(worst, newest - each.time if each.time else 0.0)
             newest = max(newest, each.time)
-        return worst if worst > JUMP else 0.0
+        return worst if worst > MAX_CLOCK_SKEW else 0.0
 
 
 def read_history(stream: BinaryIO, name: str) -> History:

@@ -12,11 +12,12 @@ from msgspec import Struct
 
 from ko_tui.errors import UsageError
 from ko_tui.i18n import tr
-from ko_tui.ovn.ovsdb.rows import Column, Row, many
+from ko_tui.ovn.ovsdb.rows import Row, many
+from ko_tui.ovn.ovsdb.schema import ColumnType
 from ko_tui.util.regex import regex
 
 UUID = regex(r"[0-9A-Fa-f]{8}(?:-[0-9A-Fa-f]{4}){3}-[0-9A-Fa-f]{12}")
-UUID_COLUMN = Column(name="_uuid", shape="scalar", key="uuid")
+UUID_COLUMN = ColumnType(name="_uuid", shape="scalar", key="uuid")
 _WORDS = {
     **dict.fromkeys(("true", "yes", "on", "1"), True),
     **dict.fromkeys(("false", "no", "off", "0"), False),
@@ -41,7 +42,7 @@ _NAME_KEYS = (
 
 def find_rows(
     rows: Iterable[Row],
-    types: Mapping[str, Column],
+    types: Mapping[str, ColumnType],
     table: str,
     columns: Sequence[str],
     where: Sequence[str],
@@ -57,14 +58,14 @@ def find_rows(
     return [{name: _shape(row[name]) for name in shown} for row in select(rows, types, table, where, record)]
 
 
-def guess_types(rows: Sequence[Row], known: Iterable[str]) -> dict[str, Column]:
+def guess_types(rows: Sequence[Row], known: Iterable[str]) -> dict[str, ColumnType]:
     """Return the types of columns of rows that came without a schema, as far as their values show them."""
     kinds = {bool: "boolean", int: "integer", float: "real"}
     types = {}
     for name in known:
         value = next((value for row in rows if (value := row.get(name)) is not None), "")
         kind = kinds.get(type(many(value)[0]), "string") if not isinstance(value, dict) else ""
-        types[name] = Column(name, "set", kind) if kind else Column(name, "map", "string", "string")
+        types[name] = ColumnType(name, "set", kind) if kind else ColumnType(name, "map", "string", "string")
     return types
 
 
@@ -75,7 +76,7 @@ def _shape(value: Any) -> Any:
 
 
 def select(
-    rows: Iterable[Row], types: Mapping[str, Column], table: str, where: Sequence[str], record: str = ""
+    rows: Iterable[Row], types: Mapping[str, ColumnType], table: str, where: Sequence[str], record: str = ""
 ) -> Iterator[Row]:
     """Yield the rows that meet every condition, or those that ``record`` names, with all their columns."""
     tests = [parse_condition(text, types, table) for text in where]
@@ -113,7 +114,7 @@ def _plain(name: str) -> str:
     return name.lower().replace("-", "_")
 
 
-def column_named(name: str, types: Mapping[str, Column], table: str) -> Column:
+def column_named(name: str, types: Mapping[str, ColumnType], table: str) -> ColumnType:
     """Return the column that ``name`` or its beginning stands for. Raises UsageError."""
     found = match_name(name, types)
     if len(found) > 1:
@@ -139,7 +140,7 @@ Datum = tuple[int, tuple[Any, ...], tuple[Any, ...]]
 class Condition(Struct, frozen=True):
     """One condition of ``find``. ``key`` is that of a map's value, None for the whole column."""
 
-    column: Column
+    column: ColumnType
     key: Any
     operator: str
     wanted: Datum
@@ -182,7 +183,7 @@ _COMPARISONS: dict[str, Callable[[Datum, Datum], bool]] = {
 _OPERATORS = sorted(_COMPARISONS, key=len, reverse=True)  # "<=" is not "<"
 
 
-def datum(column: Column, value: Any) -> Datum:
+def datum(column: ColumnType, value: Any) -> Datum:
     """Return a column's value in the form in which values are compared and printed."""
     if column.shape == "map":
         pairs = sorted(value.items())
@@ -198,12 +199,14 @@ _MEMBER = rf"({_WORD})"
 _PAIR = rf"({_WORD}) *+= *+({_WORD})"
 
 
-def parse_condition(text: str, types: Mapping[str, Column], table: str) -> Condition:
+def parse_condition(text: str, types: Mapping[str, ColumnType], table: str) -> Condition:
     """Return a condition as ovn-nbctl(8) reads it. Raises UsageError."""
     try:
         name, word, operator, value = _groups(_CONDITION, text)
         column, key = _column_and_key(name, word, types, table)
-        wanted = _read_datum(value, Column(column.name, "set", column.value) if key is not None else column)
+        wanted = _read_datum(
+            value, ColumnType(column.name, "set", column.value) if key is not None else column
+        )
     except ValueError as error:
         raise UsageError(
             tr(
@@ -217,7 +220,7 @@ def parse_condition(text: str, types: Mapping[str, Column], table: str) -> Condi
     return Condition(column, key, operator, wanted)
 
 
-def split_key(text: str, types: Mapping[str, Column], table: str) -> tuple[Column, Any]:
+def split_key(text: str, types: Mapping[str, ColumnType], table: str) -> tuple[ColumnType, Any]:
     """Return column and key of ``COLUMN[:KEY]``; the key is None when there is none. Raises UsageError."""
     try:
         name, word = _groups(re.compile(_KEY, re.DOTALL), text)
@@ -241,8 +244,8 @@ def _groups(pattern: re.Pattern[str], text: str) -> Sequence[Any]:
 
 
 def _column_and_key(
-    name: str, word: str | None, types: Mapping[str, Column], table: str
-) -> tuple[Column, Any]:
+    name: str, word: str | None, types: Mapping[str, ColumnType], table: str
+) -> tuple[ColumnType, Any]:
     column = column_named(_unescaped(name), types, table)
     if word is not None and column.shape != "map":
         raise ValueError(tr("column {column} has no keys", column=column.name))
@@ -272,7 +275,7 @@ def _atom(word: str, kind: str) -> Any:
     raise ValueError(tr("{word!r} is not a valid {kind}", word=word, kind=kind))
 
 
-def _read_datum(text: str, column: Column) -> Datum:
+def _read_datum(text: str, column: ColumnType) -> Datum:
     """Return a value as it is written on the command line: ``a``, ``[a, b]``, ``{k=v, l=w}``."""
     is_map = column.shape == "map"
     text = text.strip(" ")

@@ -23,9 +23,9 @@ from ko_tui.ovn.language.match import (
     PortGroup,
     comparisons,
     fields,
-    parse,
     terms,
 )
+from ko_tui.ovn.language.match_parser import parse
 from ko_tui.ovn.language.symbols import Symbol, table
 from ko_tui.ovn.packet import Packet, Protocol
 from ko_tui.ovn.simulate import matching

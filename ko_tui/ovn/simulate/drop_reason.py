@@ -18,9 +18,9 @@ from ko_tui.ovn.explain.northbound import NbRows, find_owner
 from ko_tui.ovn.explain.objects import owner_label
 from ko_tui.ovn.explain.values import PROTOCOLS
 from ko_tui.ovn.language.lexer import ip4, ip6, mac
-from ko_tui.ovn.language.match import parse
+from ko_tui.ovn.language.match_parser import parse
 from ko_tui.ovn.output.trace_model import Verdict
-from ko_tui.ovn.ovsdb.file import Database
+from ko_tui.ovn.ovsdb.database import Database
 from ko_tui.ovn.simulate.clauses import Clause, View, clauses, fields_of, next_hop_of
 from ko_tui.ovn.simulate.flow_index import Flow, Stage, Step
 from ko_tui.ovn.simulate.matching import prerequisites

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-from ko_tui.ovn.language.actions import Action, Assign, Call, Exchange, Pipeline, Result
+from ko_tui.ovn.language.actions import Action, ActionCall, Assign, Exchange, Pipeline, ResultCall
 from ko_tui.ovn.language.lexer import ip4, ip6, mac
 from ko_tui.ovn.language.match import Constant, FieldRef, StringConstant
 from ko_tui.ovn.packet import link_local
@@ -123,9 +123,9 @@ class Effects:
             self._assign(action, datapath, state)
         elif isinstance(action, Exchange):
             self._exchange(action, state)
-        elif isinstance(action, Result):
+        elif isinstance(action, ResultCall):
             self._result(action, datapath, state, parent)
-        elif isinstance(action, Call):
+        elif isinstance(action, ActionCall):
             match action.name:
                 case "ip.ttl--":
                     self._decrement(state, parent)
@@ -177,7 +177,7 @@ class Effects:
         else:
             parent.add("*** TTL underflow")
 
-    def _stack(self, action: Call, state: State, stack: list[int]) -> None:
+    def _stack(self, action: ActionCall, state: State, stack: list[int]) -> None:
         if action.name == "push":
             stack.append(self._read(action, "field", state))
         elif stack:
@@ -185,7 +185,7 @@ class Effects:
 
     # -- calls ------------------------------------------------------------------------------------------------
 
-    def _call(self, action: Call, datapath: Datapath, state: State, parent: TraceNode) -> None:
+    def _call(self, action: ActionCall, datapath: Datapath, state: State, parent: TraceNode) -> None:
         name = action.name
         if name == "ct_clear":
             clear_conntrack(state)
@@ -198,7 +198,9 @@ class Effects:
         else:
             self.choices.assume(name)
 
-    def _resolve_next_hop(self, action: Call, datapath: Datapath, state: State, parent: TraceNode) -> None:
+    def _resolve_next_hop(
+        self, action: ActionCall, datapath: Datapath, state: State, parent: TraceNode
+    ) -> None:
         macs = self.macs(datapath, self._neighbour(action, state)) or self.choices.assumed_macs
         state["eth.dst"] = macs[0] if macs else 0
         parent.add(f"/* MAC binding to {mac(macs[0])}. */" if macs else "/* No MAC binding. */")
@@ -207,21 +209,21 @@ class Effects:
         """Return the MACs known for a port key and an address, the one to use first."""
         return datapath.neighbours.get(neighbour, ())
 
-    def _neighbour(self, action: Call, state: State) -> tuple[int, int]:
+    def _neighbour(self, action: ActionCall, state: State) -> tuple[int, int]:
         """Return port key and address that are looked up."""
         port = self._read(action, "port", state)
         address = self._read(action, "address", state)
         place = self.place(action.arguments["address"])
         return port & 0xFFFF, V4_MAPPED | address if place and place.width == 32 else address
 
-    def _read(self, action: Call, name: str, state: State) -> int:
+    def _read(self, action: ActionCall, name: str, state: State) -> int:
         """Return the value of the field that is an argument."""
         place = self.place(action.arguments[name])
         return place.read(state) if place is not None else 0
 
     # -- look-ups ---------------------------------------------------------------------------------------------
 
-    def _result(self, action: Result, datapath: Datapath, state: State, parent: TraceNode) -> None:
+    def _result(self, action: ResultCall, datapath: Datapath, state: State, parent: TraceNode) -> None:
         failed = "lookup failed - No MAC binding."
         match action.name:
             case "lookup_arp" | "lookup_nd":
@@ -277,7 +279,7 @@ class Effects:
             case _:
                 self.choices.assume(action.name)
 
-    def _answer(self, action: Result, state: State, parent: TraceNode, value: int, note: str) -> None:
+    def _answer(self, action: ResultCall, state: State, parent: TraceNode, value: int, note: str) -> None:
         """Write what a look-up gave, with ovn-trace's remark."""
         parent.add(note)
         self.write(action.field, state, value)
@@ -288,7 +290,7 @@ class Effects:
         if place is not None:
             place.write(state, value)
 
-    def _check_security(self, action: Result, datapath: Datapath, state: State) -> None:
+    def _check_security(self, action: ResultCall, datapath: Datapath, state: State) -> None:
         incoming = action.name == "check_in_port_sec"
         port = datapath.ports.get(state["inport" if incoming else "outport"] & 0xFFFF)
         if port is None:
@@ -310,7 +312,7 @@ class Effects:
                 return vip
         return None
 
-    def _hairpin(self, action: Result, state: State, parent: TraceNode) -> None:
+    def _hairpin(self, action: ResultCall, state: State, parent: TraceNode) -> None:
         reply = action.name == "chk_lb_hairpin_reply"
         family = {Eth.IP: 4, Eth.IPV6: 6}.get(state["eth.type"], 0)
         same = state["nw_src"] == state["nw_dst"] if family == 4 else state["ipv6_src"] == state["ipv6_dst"]
@@ -345,7 +347,7 @@ class Effects:
         self.choices.assume("dhcp")
         parent.add("/* We assume that this packet is DHCPDISCOVER or DHCPREQUEST. */")
 
-    def _relay(self, action: Result, state: State, parent: TraceNode) -> None:
+    def _relay(self, action: ResultCall, state: State, parent: TraceNode) -> None:
         if action.name == "dhcp_relay_req_chk":
             self._assume_dhcp(parent)
         else:
@@ -359,7 +361,7 @@ class Effects:
             state["eth.dst"] = 0xFFFFFFFFFFFF
         self.write(action.field, state, 1)
 
-    def _log(self, action: Call, state: State, pipeline: Pipeline, parent: TraceNode) -> None:
+    def _log(self, action: ActionCall, state: State, pipeline: Pipeline, parent: TraceNode) -> None:
         direction = "IN" if pipeline == "ingress" else "OUT"
         given = action.arguments
         name = given["name"].value if "name" in given else ""

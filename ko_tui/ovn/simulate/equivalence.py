@@ -16,8 +16,8 @@ from typing import Any
 import msgspec
 from msgspec import Struct, field
 
-from ko_tui.ovn.language.match import parsed
-from ko_tui.ovn.ovsdb.file import Table
+from ko_tui.ovn.language.match_parser import parse_or_none
+from ko_tui.ovn.ovsdb.database import Table
 from ko_tui.ovn.simulate.flow_index import Flow, FlowIndex, Stage, Step, only_asks
 from ko_tui.ovn.simulate.matching import Test, UnknownName, compile_match
 from ko_tui.ovn.simulate.southbound import V4_MAPPED, parse_address, parse_mac
@@ -158,7 +158,7 @@ class Likeness:
             scope.doubts = self._is_own
             for flow in stage.flows:
                 groups = {found[0] for found in _GROUP.finditer(flow.match)}
-                if groups and (match := parsed(flow.match, scope.version)) is not None:
+                if groups and (match := parse_or_none(flow.match, scope.version)) is not None:
                     with suppress(UnknownName):
                         tests.append((flow, compile_match(match, scope), groups))
         return tests

@@ -9,13 +9,14 @@ from typing import Any
 
 import msgspec
 
+from ko_tui.ovn.language.action_parser import parse as parse_actions
 from ko_tui.ovn.language.actions import DROP, Action, Next, Pipeline, UnknownAction
-from ko_tui.ovn.language.actions import parse as parse_actions
 from ko_tui.ovn.language.lexer import LanguageError, parse_number, quote
-from ko_tui.ovn.language.match import ChassisResident, Compare, Expression, Range, parsed, terms, walk
-from ko_tui.ovn.language.match import parse as parse_match
+from ko_tui.ovn.language.match import ChassisResident, Compare, Expression, Range, terms, walk
+from ko_tui.ovn.language.match_parser import parse as parse_match
+from ko_tui.ovn.language.match_parser import parse_or_none
 from ko_tui.ovn.output.trace_model import Stage as Visited
-from ko_tui.ovn.ovsdb.file import Table
+from ko_tui.ovn.ovsdb.database import Table
 from ko_tui.ovn.ovsdb.order import RowPlaces, bucket, chain, mask_for
 from ko_tui.ovn.simulate.matching import (
     UNMATCHED,
@@ -154,7 +155,7 @@ def signature(match: str, scope: Scope) -> tuple[tuple[Dimension, ...], Key] | N
     shapes = _shapes(scope.version)
     shape = "?".join(texts[::2])
     if shape not in shapes:
-        tree = parsed(match, scope.version)
+        tree = parse_or_none(match, scope.version)
         if tree is None:
             return (), ()
         shapes[shape] = list(_required(tree, len(texts) // 2, scope.version))
@@ -371,7 +372,7 @@ class Stage:
         sb = self.index.southbound
         try:
             version = self.scope.version
-            tree = parsed(flow.match, version) or parse_match(flow.match, version=version)
+            tree = parse_or_none(flow.match, version) or parse_match(flow.match, version=version)
             match = compile_match(tree, self.scope)
             flow.actions = self.index.actions(flow.actions_text, self.pipeline, self.table)
             needed = prerequisites(flow.actions, self.scope.symbols, any_family=not sb.before("25.03"))

@@ -12,9 +12,9 @@ from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from copy import copy
 from functools import cache, partial
 
-from ko_tui.ovn.language import match
+from ko_tui.ovn.language import match, match_parser
 from ko_tui.ovn.language import symbols as symbol_tables
-from ko_tui.ovn.language.actions import Action, Call
+from ko_tui.ovn.language.actions import Action, ActionCall
 from ko_tui.ovn.language.lexer import parse_number
 from ko_tui.ovn.language.symbols import SymbolTable
 from ko_tui.ovn.simulate.packet_state import Place, State, place_of
@@ -51,7 +51,7 @@ def never(state: State) -> bool:
 @cache
 def definition(text: str, version: OvnVersion) -> match.Expression:
     """Return the prerequisites of a symbol, or what a predicate stands for, as a tree."""
-    return match.parse(text, version=version)
+    return match_parser.parse(text, version=version)
 
 
 _CONSTANT = {True: always, False: never}
@@ -328,7 +328,7 @@ def prerequisites(actions: Iterable[Action], symbols: SymbolTable, *, any_family
 
 def _asked(actions: Iterable[Action], symbols: SymbolTable, any_family: bool) -> Iterator[str]:
     for action in actions:
-        if isinstance(action, Call):
+        if isinstance(action, ActionCall):
             if action.name in ("clone", "reject"):
                 yield from _asked(action.actions, symbols, any_family)
             elif any_family and action.name in ("arp", "nd_ns"):
@@ -342,5 +342,5 @@ def _asked(actions: Iterable[Action], symbols: SymbolTable, any_family: bool) ->
 
 def _fields(action: Action) -> Iterator[match.FieldRef]:
     operands: list[object] = [getattr(action, name) for name in action.__struct_fields__]
-    operands += action.arguments.values() if isinstance(action, Call) else ()
+    operands += action.arguments.values() if isinstance(action, ActionCall) else ()
     return (operand for operand in operands if isinstance(operand, match.FieldRef))

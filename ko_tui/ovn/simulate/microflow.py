@@ -16,16 +16,15 @@ from ko_tui.ovn.language.match import (
     Compare,
     Constant,
     Expression,
-    ExpressionError,
     FieldRef,
     Not,
     Or,
     Range,
     StringConstant,
     comparisons,
-    parse,
     terms,
 )
+from ko_tui.ovn.language.match_parser import ExpressionError, parse
 from ko_tui.ovn.simulate.matching import UNKNOWN_PORT, Scope, UnknownName, definition
 from ko_tui.ovn.simulate.packet_state import EMPTY, Place, State, place_of
 from ko_tui.ovn.simulate.southbound import Datapath, Southbound

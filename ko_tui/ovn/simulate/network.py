@@ -14,10 +14,10 @@ from collections.abc import Hashable, Iterable, Sequence
 from functools import lru_cache
 from typing import NamedTuple
 
-from ko_tui.ovn.language.actions import Assign, Call, Result
+from ko_tui.ovn.language.actions import ActionCall, Assign, ResultCall
 from ko_tui.ovn.language.lexer import ip4, ip6
 from ko_tui.ovn.language.match import FieldRef
-from ko_tui.ovn.ovsdb.file import Table
+from ko_tui.ovn.ovsdb.database import Table
 from ko_tui.ovn.simulate.effects import Effects, denied_in, denied_out, nested_packet
 from ko_tui.ovn.simulate.flow_index import Flow, FlowIndex, Step
 from ko_tui.ovn.simulate.options import Choices
@@ -183,7 +183,7 @@ class NetworkEffects(Effects):
         self.choices.correct("router_advertisement")
         state["tp_src"] = 134
 
-    def _hairpin(self, action: Result, state: State, parent: TraceNode) -> None:
+    def _hairpin(self, action: ResultCall, state: State, parent: TraceNode) -> None:
         if action.name == "chk_lb_hairpin_reply":
             answer = ends_of(state) in self.tracker.hairpins
         else:
@@ -208,7 +208,7 @@ class NetworkEffects(Effects):
         state[LATE_SOURCE] = source  # the action does not recirculate the packet
         parent.add(f"/* nat(src={ip4(source) if v4 else ip6(source)}) */")
 
-    def _check_security(self, action: Result, datapath: Datapath, state: State) -> None:
+    def _check_security(self, action: ResultCall, datapath: Datapath, state: State) -> None:
         incoming = action.name == "check_in_port_sec"
         port = datapath.ports.get(state["inport" if incoming else "outport"] & 0xFFFF)
         if port is None or port.type or not port.security:  # nodes check pods and VMs
@@ -253,7 +253,7 @@ class NetworkWalker(Walker):
         """Return the ports in OVN's order: routers first (controller/physical.c)."""
         return sorted(ports, key=lambda port: (port.type != "patch", port.uuid))
 
-    def select(self, action: Result, step: Step, state: State, parent: TraceNode) -> None:
+    def select(self, action: ResultCall, step: Step, state: State, parent: TraceNode) -> None:
         """Carry out ``select``. Open vSwitch recirculates the packet for its hash, and forgets what else was to do."""
         super().select(action, step, state, parent)
         self.is_cut = True
@@ -339,7 +339,7 @@ class NetworkWalker(Walker):
         node = parent.title(f"ct_next(ct_state={ct_text(tracked['ct_state'])})")
         self._fork(step, tracked, node)
 
-    def nat(self, action: Call, step: Step, state: State, parent: TraceNode) -> None:
+    def nat(self, action: ActionCall, step: Step, state: State, parent: TraceNode) -> None:
         """Carry out ``ct_dnat`` or ``ct_snat``."""
         renew(state)
         way = "dst" if action.name.startswith("ct_dnat") else "src"
@@ -382,7 +382,7 @@ class NetworkWalker(Walker):
         ]
         return f"{name}({', '.join(changed)})" if changed else name
 
-    def balance(self, action: Call, step: Step, state: State, parent: TraceNode) -> None:
+    def balance(self, action: ActionCall, step: Step, state: State, parent: TraceNode) -> None:
         """Carry out ``ct_lb_mark``: choose a backend for a new connection, apply the known one to others."""
         renew(state)
         tracked = dict(state)
@@ -407,7 +407,7 @@ class NetworkWalker(Walker):
         self._fork(step, tracked, parent.title(self._header(name, state, tracked)))
         self.is_cut = len(backends) > 1  # chosen by the packet's hash, as ``select`` does
 
-    def keep(self, action: Call, step: Step, state: State) -> None:
+    def keep(self, action: ActionCall, step: Step, state: State) -> None:
         """Carry out ``ct_commit``: the connection gets its marks; the packet goes on as it is."""
         tracked = dict(state)
         connection = self.tracker.commit(self.zone(step, state), tracked)

@@ -13,7 +13,7 @@ from ko_tui.ovn.explain.model import ExplainedStage
 from ko_tui.ovn.output.outcomes import judge
 from ko_tui.ovn.output.ovn_trace import Builder
 from ko_tui.ovn.output.trace_model import Trace, TraceLine, Verdict, states_for_answer
-from ko_tui.ovn.ovsdb.file import Database
+from ko_tui.ovn.ovsdb.database import Database
 from ko_tui.ovn.packet import TCP_SYN
 from ko_tui.ovn.simulate.clauses import fields_of, next_hop_of
 from ko_tui.ovn.simulate.flow_index import FlowIndex, Step

@@ -14,8 +14,9 @@ from typing import Any, NamedTuple, TypeVar
 import msgspec
 from msgspec import Struct, field
 
-from ko_tui.ovn.ovsdb.file import Database, Row, Table
+from ko_tui.ovn.ovsdb.database import Database, Table
 from ko_tui.ovn.ovsdb.order import row_order, string_order
+from ko_tui.ovn.ovsdb.rows import Row
 from ko_tui.ovn.simulate.packet_state import NO_NODE
 from ko_tui.ovn.versions import OvnVersion, nearest
 from ko_tui.util.regex import regex

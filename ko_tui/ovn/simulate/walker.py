@@ -10,7 +10,16 @@ from collections.abc import Sequence
 
 from msgspec.structs import replace
 
-from ko_tui.ovn.language.actions import Action, Call, Endpoint, Next, Pipeline, Result, printed, zoned
+from ko_tui.ovn.language.actions import (
+    Action,
+    ActionCall,
+    Next,
+    Pipeline,
+    ResultCall,
+    actions_with_zone,
+    to_trace_text,
+)
+from ko_tui.ovn.language.arguments import LbBackend
 from ko_tui.ovn.language.lexer import Format, ip4, ip6
 from ko_tui.ovn.output.trace_model import Stage as Visited
 from ko_tui.ovn.output.trace_model import TraceLine
@@ -66,7 +75,7 @@ class Walker:
         self.steps: list[Step] = []
         self.without_set: dict[str, None] = {}
         self.effects = Effects(index.southbound, choices)
-        self.zoned = zoned(index.southbound.before)
+        self.zoned = actions_with_zone(index.southbound.before)
         self.depth = 0
         self.way: set[tuple[object, ...]] = set()
 
@@ -142,7 +151,7 @@ class Walker:
 
     def _lines(self, actions: Sequence[Action], pipeline: Pipeline, table: int) -> list[TraceLine]:
         """Return a line for each action."""
-        texts = (printed([action], pipeline, table, self.zoned) for action in actions)
+        texts = (to_trace_text([action], pipeline, table, self.zoned) for action in actions)
         return [TraceLine("action", self.index.friendly(text)) for text in texts]
 
     def actions(
@@ -161,12 +170,12 @@ class Walker:
             parent.add(line)
             if isinstance(action, Next):
                 self.next(action, step, state, parent)
-            elif not isinstance(action, Call) or not self.call(action, step, state, parent):
+            elif not isinstance(action, ActionCall) or not self.call(action, step, state, parent):
                 self.effects.apply(action, step.datapath, state, step.pipeline, parent, stack)
 
-    def call(self, action: Call, step: Step, state: State, parent: TraceNode) -> bool:
+    def call(self, action: ActionCall, step: Step, state: State, parent: TraceNode) -> bool:
         """Carry out an action that leads elsewhere or concerns a connection; return whether it is one."""
-        if isinstance(action, Result):
+        if isinstance(action, ResultCall):
             if action.name == "select":
                 self.select(action, step, state, parent)
             return action.name == "select"
@@ -224,7 +233,7 @@ class Walker:
         """Return the packet that a nested action makes (see :func:`nested_packet`)."""
         return nested_packet(name, state, whole=self.wary)
 
-    def keep(self, action: Call, step: Step, state: State) -> None:
+    def keep(self, action: ActionCall, step: Step, state: State) -> None:
         """Carry out ``ct_commit``, which ovn-trace leaves out."""
         self.choices.assume("ct_commit")
 
@@ -249,7 +258,7 @@ class Walker:
             parent = parent.title(header)
         self.table(datapath, state, to_table, to_pipeline, parent)
 
-    def mirror(self, action: Call, step: Step, state: State, parent: TraceNode) -> None:
+    def mirror(self, action: ActionCall, step: Step, state: State, parent: TraceNode) -> None:
         """Carry out ``mirror``: a copy leaves by another port (25.09 and later)."""
         port = self.southbound.ports.get(action.arguments["port"].value)
         if port is None or port.datapath is not step.datapath:
@@ -353,7 +362,7 @@ class Walker:
         self.remember(tracked, state)
         self.follow(step, tracked, node)
 
-    def nat(self, action: Call, step: Step, state: State, parent: TraceNode) -> None:
+    def nat(self, action: ActionCall, step: Step, state: State, parent: TraceNode) -> None:
         """Carry out ``ct_dnat`` or ``ct_snat``: the next table gets the translated packet."""
         to_destination = action.name.startswith("ct_dnat")
         address = action.arguments.get("address")
@@ -386,7 +395,7 @@ class Walker:
             header += comment
         self.follow(step, tracked, parent.title(header))
 
-    def balance(self, action: Call, step: Step, state: State, parent: TraceNode) -> None:
+    def balance(self, action: ActionCall, step: Step, state: State, parent: TraceNode) -> None:
         """Carry out ``ct_lb_mark``: choose a backend, or apply the known one, and continue."""
         balanced = dict(state)
         comment = ""
@@ -404,7 +413,7 @@ class Walker:
         self.follow(step, balanced, node)
 
     def _backend(
-        self, backends: Sequence[Endpoint], family: int, parent: TraceNode
+        self, backends: Sequence[LbBackend], family: int, parent: TraceNode
     ) -> tuple[int, int] | None:
         choices = self.choices
         if not backends:
@@ -434,7 +443,7 @@ class Walker:
             state["tp_dst"] = port
         state["ct_state"] |= Ct.DNAT
 
-    def select(self, action: Result, step: Step, state: State, parent: TraceNode) -> None:
+    def select(self, action: ResultCall, step: Step, state: State, parent: TraceNode) -> None:
         """Carry out ``select``: one member of several, by ``--select-id`` or the first."""
         members = [member for member, _ in action.arguments["members"].weights]
         if self.choices.select_id in members:

@@ -13,7 +13,7 @@ from ko_tui.i18n import N_, tr
 from ko_tui.ovn.explain.model import ExplainedTrace, ObjectRef
 from ko_tui.ovn.explain.objects import object_tokens, owner_label
 from ko_tui.ovn.explain.state.model import ExplainedState
-from ko_tui.ovn.packet import flow_words
+from ko_tui.ovn.ovs_flow import summarize_flow
 from ko_tui.render.explain.openflow import (
     datapath_dump_lines,
     dump_lines,
@@ -124,7 +124,7 @@ def _is_titled_by_summary(section: ExplainedSection) -> bool:
 def _title(section: ExplainedSection) -> str:
     """Return the kind of a trace with its packet, else the command that printed the output, else its kind."""
     name = section.headline if section.kind == "state" else tr(_KIND_TITLES[section.kind])
-    packet = flow_words(section.packet)
+    packet = summarize_flow(section.packet)
     return visible(f"{name}: {packet}" if packet else section.command or name)
 
 

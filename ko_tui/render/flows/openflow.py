@@ -6,7 +6,7 @@ from collections.abc import Mapping
 from typing import TYPE_CHECKING, Any
 
 from ko_tui.i18n import tr
-from ko_tui.ovn.packet import split_actions
+from ko_tui.ovn.ovs_flow import split_actions
 from ko_tui.render.highlight import code_line, highlight
 from ko_tui.render.lines import BLANK, Line, Piece, glyphs, section
 from ko_tui.util.escaping import one_line, visible

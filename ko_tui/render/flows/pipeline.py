@@ -17,7 +17,8 @@ from ko_tui.ovn.explain.match import MatchContext
 from ko_tui.ovn.explain.model import ExplainedFlow, ObjectRef, RegisterValue
 from ko_tui.ovn.explain.objects import ObjectNames, owner_label
 from ko_tui.ovn.explain.rules import EffectKind, FlowEffect, Twins, effect_of, hint_of, without_hint
-from ko_tui.ovn.language.match import PortGroup, comparisons, parsed
+from ko_tui.ovn.language.match import PortGroup, comparisons
+from ko_tui.ovn.language.match_parser import parse_or_none
 from ko_tui.ovn.output.lflow_list import Flow, parse_flow
 from ko_tui.ovn.packet import split_port, with_port
 from ko_tui.render.flows.logical import logical_flow_lines, purpose_lines
@@ -121,7 +122,7 @@ def _backend_label(backend: str, names: ObjectNames) -> str:
 
 
 def _when(flows: Sequence[Flow], context: MatchContext) -> str:
-    match = parsed(without_hint(flows[0]), context.version)
+    match = parse_or_none(without_hint(flows[0]), context.version)
     if match is None:
         return flows[0].match
     families = _families(flows)
@@ -137,7 +138,7 @@ def _families(flows: Sequence[Flow]) -> list[str]:
 
 def _group_owner(flow: Flow, pipelines: Pipelines) -> ObjectRef | None:
     """Return the object of the port group that a flow applies to, which needs no request to the cluster."""
-    match = parsed(flow.match, pipelines.version)
+    match = parse_or_none(flow.match, pipelines.version)
     if match is None:
         return None
     values = (value for comparison in comparisons(match) for value in comparison.values)

@@ -7,7 +7,8 @@ from typing import TYPE_CHECKING, ClassVar
 
 from ko_tui.i18n import N_, tr
 from ko_tui.ovn.explain.objects import object_tokens
-from ko_tui.ovn.packet import flow_words, split_port
+from ko_tui.ovn.ovs_flow import summarize_flow
+from ko_tui.ovn.packet import split_port
 from ko_tui.render.lines import Line
 from ko_tui.screens.text import FIND, SCANNED_LINES, TextScreen
 from ko_tui.util.regex import regex
@@ -43,7 +44,9 @@ class ExplanationScreen(TextScreen):
 
     def action_trace_it(self) -> None:
         """Trace the first packet in or below the current line, else the packet of a pasted trace."""
-        traced = (flow_words(line.rpartition(" ")[2]) for line in self.text.splitlines() if "_src=" in line)
+        traced = (
+            summarize_flow(line.rpartition(" ")[2]) for line in self.text.splitlines() if "_src=" in line
+        )
         packet = _PACKET.search(" ".join([*self._texts_from_cursor(), *traced]))
         if packet is None:
             self.notices.warn(tr("This text names no packet. Press 3 to enter one."))

@@ -10,10 +10,11 @@ from textual.widget import Widget
 
 from ko_tui.backend.inventory.pod_groups import PodGroup, group_pods
 from ko_tui.i18n import N_, tr
+from ko_tui.render.columns import Column
 from ko_tui.render.endpoint import state_piece
 from ko_tui.screens.table import TableScreen, filter_command
 from ko_tui.widgets.commands import Command
-from ko_tui.widgets.line_table import Column, LineTable
+from ko_tui.widgets.line_table import LineTable
 from ko_tui.widgets.panel import ListPanel
 
 if TYPE_CHECKING:

@@ -10,10 +10,11 @@ from textual.widget import Widget
 from ko_tui.backend.inventory.owners import Owner, read_index
 from ko_tui.backend.inventory.policies import POLICIES, selected_pods
 from ko_tui.i18n import N_, plural, tr
+from ko_tui.render.columns import Column
 from ko_tui.render.lines import Line, points, section, text_lines
 from ko_tui.screens.table import DetailsScreen, filter_command, pane_command
 from ko_tui.widgets.commands import Command, object_command
-from ko_tui.widgets.line_table import Column, LineTable
+from ko_tui.widgets.line_table import LineTable
 from ko_tui.widgets.side_pane import SidePane
 
 if TYPE_CHECKING:

@@ -14,6 +14,7 @@ from ko_tui.backend.operations.members import describe_servers
 from ko_tui.backend.source import ExecCancelledError
 from ko_tui.errors import KoError
 from ko_tui.i18n import N_, tr
+from ko_tui.render.columns import Column
 from ko_tui.render.lines import BLANK, Line, glyphs
 from ko_tui.render.report import report_lines
 from ko_tui.screens.completion_names import request_names
@@ -28,7 +29,7 @@ from ko_tui.screens.operations.definitions import (
 from ko_tui.screens.table import TableScreen
 from ko_tui.util.escaping import visible
 from ko_tui.widgets.commands import Command
-from ko_tui.widgets.line_table import Column, LineTable
+from ko_tui.widgets.line_table import LineTable
 from ko_tui.widgets.line_view import LineView
 from ko_tui.widgets.panel import ListPanel
 from ko_tui.widgets.text_view import TextView

@@ -11,7 +11,7 @@ from textual.widget import Widget
 from ko_tui.backend.reach.reachability import reach
 from ko_tui.backend.reach.result import Reach
 from ko_tui.i18n import N_, tr
-from ko_tui.render.columns import node_column
+from ko_tui.render.columns import Column, node_column
 from ko_tui.render.reach import reach_groups, reach_reason, reach_state, reach_summary
 from ko_tui.screens.age import taken_below
 from ko_tui.screens.command_words import NO_WORDS, GivenWords
@@ -20,7 +20,7 @@ from ko_tui.screens.links import object_of_endpoint
 from ko_tui.screens.table import TableScreen, filter_command
 from ko_tui.widgets.commands import Command, object_command
 from ko_tui.widgets.filters import read_filter
-from ko_tui.widgets.line_table import Column, LineTable
+from ko_tui.widgets.line_table import LineTable
 from ko_tui.widgets.panel import ListPanel
 
 if TYPE_CHECKING:

@@ -11,7 +11,8 @@ from msgspec import Struct, field
 from msgspec.structs import replace
 
 from ko_tui.i18n import tr
-from ko_tui.ovn.ovsdb.file import DatabaseFileError, loads, records
+from ko_tui.ovn.ovsdb.file import loads
+from ko_tui.ovn.ovsdb.records import DatabaseFileError, records
 
 FileKind = Literal["clustered", "standalone", "unusable"]
 NB_FILE = "ovnnb_db.db"

@@ -9,7 +9,7 @@ from msgspec.structs import replace
 from ko_tui.i18n import N_, tr
 from ko_tui.ovn.explain.logs import explain_log
 from ko_tui.ovn.explain.state.model import ExplainedState, ToolOutput
-from ko_tui.ovn.packet import flow_words
+from ko_tui.ovn.ovs_flow import summarize_flow
 from ko_tui.util.regex import regex
 
 SANDBOX_FAILURE = regex(r"(?i)failed to set ?up .*\bnetwork\b|request ip return \d+")
@@ -52,7 +52,7 @@ def explain_pasted_log(output: ToolOutput) -> ExplainedState:
 
 def _explain_acl_log(text: str) -> ExplainedState:
     counts = Counter(
-        (entry["verdict"], entry["name"], flow_words(entry["flow"], source_port=False))
+        (entry["verdict"], entry["name"], summarize_flow(entry["flow"], source_port=False))
         for entry in _LOGGED_PACKET.finditer(text)
     )
     refused = sum(count for (verdict, _, _), count in counts.items() if verdict in ("drop", "reject"))

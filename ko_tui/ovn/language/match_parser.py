@@ -1,0 +1,248 @@
+"""Parse matches."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from functools import lru_cache
+from typing import Literal, cast
+
+from ko_tui.i18n import tr
+from ko_tui.ovn.language import lexer, symbols
+from ko_tui.ovn.language.match import (
+    And,
+    Boolean,
+    ChassisResident,
+    Compare,
+    Constant,
+    ConstantSet,
+    Expression,
+    FieldRef,
+    Not,
+    Operator,
+    Or,
+    Range,
+    RequiredValues,
+    Value,
+    terms,
+)
+from ko_tui.ovn.language.symbols import Symbol
+from ko_tui.ovn.language.token_reader import TokenReader
+from ko_tui.ovn.versions import DEFAULT, OvnVersion
+
+MAX_PARENTHESES = 100
+"""OVN refuses parentheses nested deeper than this."""
+_OPERATORS = frozenset(("==", "!=", "<", "<=", ">", ">="))
+_TURNED = {"==": "==", "!=": "!=", "<": ">", "<=": ">=", ">": "<", ">=": "<="}
+_TRUTHS = (lexer.Number(0, lexer.DECIMAL), lexer.Number(1, lexer.DECIMAL))
+
+
+class ExpressionError(lexer.LanguageError):
+    """A match that OVN would refuse: ``message`` says why, ``offset`` (characters) where."""
+
+
+class ExpressionReader(TokenReader):
+    """The grammar of matches."""
+
+    error = ExpressionError
+    depth = 0
+    negated = False
+
+    def expression(self) -> Expression:
+        """Parse terms joined by ``&&``, or by ``||``."""
+        term = self.term()
+        joint = self.kinds[self.at]
+        if joint != "&&" and joint != "||":
+            return term
+        family: type[And] | type[Or] = And if joint == "&&" else Or
+        terms: list[Expression] = []
+        while True:
+            if type(term) is family:
+                terms.extend(term.terms)
+            else:
+                terms.append(term)
+            if self.kinds[self.at] != joint:
+                break
+            self.at += 1
+            term = self.term()
+        if self.kinds[self.at] in ("&&", "||"):
+            self.fail(tr("&& and || together need parentheses"))
+        return family(tuple(terms))
+
+    def term(self) -> Expression:
+        """Parse a term, perhaps negated."""
+        kind = self.kinds[self.at]
+        if kind == "!":
+            start = self.at
+            self.at += 1
+            self.negated = not self.negated
+            atomic = self.kinds[self.at] == "("
+            inner = self.group() if atomic else self.simple()
+            self.negated = not self.negated
+            if not atomic and isinstance(inner, Compare | Range):
+                self.fail(tr("what ! negates needs parentheses"), start)
+            return Not(inner)
+        if kind == "(":
+            return self.group()
+        return self.simple()
+
+    def group(self) -> Expression:
+        """Parse an expression in parentheses."""
+        if self.depth >= MAX_PARENTHESES:
+            self.fail(tr("parentheses are nested deeper than {limit}", limit=MAX_PARENTHESES))
+        self.at += 1
+        self.depth += 1
+        inner = self.expression()
+        self.depth -= 1
+        self.expect(")")
+        return inner
+
+    def simple(self) -> Expression:
+        """Parse a comparison, a predicate, a bit, a constant truth or a function."""
+        at = self.at
+        kind = self.kinds[at]
+        if kind != lexer.ID:
+            return self.constant_first()
+        if self.kinds[at + 1] == "(":
+            return self.function()
+        symbol, field, bits = self.field()
+        op = self.kinds[self.at]
+        if op in _OPERATORS:
+            self.at += 1
+            value_at = self.at
+            value = self.constants()
+            return self.compare(symbol, field, cast(Operator, op), value, at, value_at)
+        if not bits or op == "=":
+            self.unexpected(tr("a comparison operator"))
+        if bits > 1 and not self.negated:
+            self.fail(
+                tr(
+                    "{field} has {bits} bits: write {field} != 0 to test that it is not 0",
+                    field=field,
+                    bits=bits,
+                ),
+                at,
+            )
+        if symbol.kind == "predicate" and symbol.level == "nominal" and self.negated:
+            self.fail(tr("{field} is nominal: it cannot be negated", field=field), at)
+        return field
+
+    def function(self) -> Expression:
+        """Parse ``is_chassis_resident("port")``, the only function."""
+        if self.values[self.at] != "is_chassis_resident":
+            self.fail(tr("unknown function: {values}", values=self.values[self.at]))
+        self.at += 2
+        if self.kinds[self.at] != lexer.STRING:
+            self.unexpected(tr("a port's name in quotes"))
+        port = cast(str, self.values[self.at])
+        self.at += 1
+        self.expect(")")
+        return ChassisResident(port)
+
+    def constant_first(self) -> Expression:
+        """Parse ``0``, ``1``, ``5 == field`` or ``5 < field < 9``."""
+        at = self.at
+        first = self.constants()
+        op = self.kinds[self.at]
+        if op not in _OPERATORS:
+            number = self.values[at]
+            if isinstance(number, lexer.Number) and number in _TRUTHS:
+                return Boolean(number.value == 1)
+            self.unexpected(tr("a comparison operator"))
+        self.at += 1
+        symbol, field, _ = self.field()
+        turned = cast(Operator, _TURNED[op])
+        second_op = self.kinds[self.at]
+        if second_op not in _OPERATORS:
+            return self.compare(symbol, field, turned, first, at, at)
+        self.at += 1
+        second_at = self.at
+        second = self.constants()
+        if op[0] not in "<>" or second_op[0] != op[0]:
+            self.fail(tr("a range has the form low < field < high, with < or <= (or both reversed)"), at)
+        self.compare(symbol, field, turned, first, at, at)
+        self.compare(symbol, field, cast(Operator, second_op), second, at, second_at)
+        low = cast(Value, first)
+        high = cast(Value, second)
+        if op[0] == "<":
+            return _range(low, op, field, second_op, high)
+        return _range(high, _TURNED[second_op], field, turned, low)
+
+    def compare(
+        self,
+        symbol: Symbol,
+        field: FieldRef,
+        op: Operator,
+        value: Value | ConstantSet,
+        at: int,
+        value_at: int,
+    ) -> Compare:
+        """Check a comparison as OVN does; ``at`` and ``value_at`` are its first token and its value's."""
+        values = value.values if isinstance(value, ConstantSet) else (value,)
+        self.check_type(symbol, values, value_at)
+        equality = op == "==" or op == "!="
+        if not equality:
+            if isinstance(value, ConstantSet):
+                self.fail(tr("a set can only be compared with == or !="), value_at)
+            if symbol.level != "ordinal":
+                self.fail(
+                    tr(
+                        "{name} is {level}: it can only be compared with == or !=",
+                        name=symbol.name,
+                        level=symbol.level,
+                    ),
+                    at,
+                )
+            if isinstance(value, Constant) and value.mask is not None:
+                self.fail(
+                    tr("a masked value can only be compared with == or !=; compare some bits instead"),
+                    value_at,
+                )
+        if symbol.level == "nominal":
+            if symbol.kind == "predicate":
+                for each in values:
+                    if not isinstance(each, Constant):
+                        continue
+                    if not (each.value & 1) ^ (op == "!=") ^ self.negated:
+                        self.fail(tr("{name} is nominal: it cannot be negated", name=symbol.name), at)
+            elif op != ("!=" if self.negated else "=="):
+                self.fail(tr("{name} is nominal: it can only be tested for equality", name=symbol.name), at)
+        return Compare(field, op, value)
+
+    def whole(self) -> Expression:
+        """Parse the whole text as one expression."""
+        tree = self.expression()
+        if self.kinds[self.at] != lexer.END:
+            self.unexpected(tr("the end"))
+        return tree
+
+
+def _range(low: Value, low_op: str, field: FieldRef, high_op: str, high: Value) -> Range:
+    return Range(low, cast(Literal["<", "<="], low_op), field, cast(Literal["<", "<="], high_op), high)
+
+
+def parse(text: str, *, version: OvnVersion = DEFAULT) -> Expression:
+    """Parse a match; the sets that it names need not exist. Raises ``ExpressionError``, nothing else."""
+    return ExpressionReader(text, symbols.table(version)).whole()
+
+
+@lru_cache(maxsize=1 << 16)
+def parse_or_none(text: str, version: OvnVersion = DEFAULT) -> Expression | None:
+    """Return the tree of a match, or None when it is not in the language: OVN leaves out such a flow."""
+    try:
+        return parse(text, version=version)
+    except ExpressionError:
+        return None
+
+
+@lru_cache(maxsize=8192)
+def required_values(text: str, version: OvnVersion = DEFAULT) -> RequiredValues:
+    """Return what a match requires of each field, 1 or 0 of a bit: one value, or several of which it has one."""
+    found: dict[str, Sequence[Value]] = {}
+    tree = parse_or_none(text, version)
+    for term in terms(tree) if tree is not None else ():
+        bit = term.term if isinstance(term, Not) else term
+        if isinstance(bit, FieldRef):
+            found.setdefault(str(bit), (Constant(int(bit is term)),))
+        elif isinstance(term, Compare) and term.op == "==":
+            found.setdefault(str(term.field), term.values)
+    return found

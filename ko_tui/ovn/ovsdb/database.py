@@ -1,0 +1,215 @@
+"""Database."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterable, Iterator, Sequence
+from typing import Any, TypeVar
+
+import msgspec
+
+from ko_tui.errors import reason_of
+from ko_tui.i18n import tr
+from ko_tui.ovn.ovsdb.records import DatabaseFileError
+from ko_tui.ovn.ovsdb.rows import Row
+from ko_tui.ovn.ovsdb.schema import ColumnType, columns_of
+
+T = TypeVar("T")
+RAW_OBJECT = msgspec.json.Decoder(dict[str, msgspec.Raw])
+NULL = b"null"
+CONVERSION = "_schema"
+"""The key of a transaction that converts the database: its value is the new schema."""
+DECODE_ERRORS = (ValueError, TypeError, LookupError, AttributeError, RecursionError)
+"""What JSON of an unexpected form raises, while it is decoded or used."""
+
+
+class Table:
+    """The rows of one table. Iterating gives UUIDs in the file's order."""
+
+    def __init__(self, name: str, columns: dict[str, ColumnType]) -> None:
+        self.name = name
+        self.columns = columns
+        # A row is its bytes as read, or a dict of raw JSON values once a later record has changed it.
+        self._rows: dict[str, msgspec.Raw | dict[str, Any]] = {}
+
+    def __len__(self) -> int:
+        return len(self._rows)
+
+    def __iter__(self) -> Iterator[str]:
+        return iter(self._rows)
+
+    def __contains__(self, uuid: object) -> bool:
+        return uuid in self._rows
+
+    def get(self, uuid: str, columns: Sequence[str] = ()) -> Row | None:
+        """Return the row, or None. Raises DatabaseFileError when its bytes are not a valid row."""
+        stored = self._rows.get(uuid)
+        return None if stored is None else self._typed(uuid, stored, columns)
+
+    def rows(self, columns: Sequence[str] = ()) -> Iterator[Row]:
+        """Yield every row, decoded one at a time; with ``columns`` only these."""
+        for uuid, stored in self._rows.items():
+            yield self._typed(uuid, stored, columns)
+
+    def containing(self, text: str) -> Iterator[Row]:
+        """Yield the rows in whose stored form ``text`` stands somewhere, in any case: others are not decoded."""
+        wanted = text.lower().encode()
+        for uuid, stored in self._rows.items():
+            if wanted in self.raw(uuid).lower():
+                yield self._typed(uuid, stored)
+
+    def raw(self, uuid: str) -> bytes:
+        """Return a row in its stored form, b"" when there is none."""
+        stored = self._rows.get(uuid, b"")
+        return msgspec.json.encode(stored) if isinstance(stored, dict) else bytes(stored)
+
+    def without(self, other: Table) -> Table:
+        """Return the rows that another state of the table does not have, or has in another form."""
+        found = Table(self.name, self.columns)
+        theirs = other._rows.get
+        found._rows = {uuid: row for uuid, row in self._rows.items() if row != theirs(uuid)}
+        return found
+
+    def structs(self, kind: type[T]) -> Iterator[tuple[str, T]]:
+        """Yield UUID and row for every row, decoded as ``kind`` (a msgspec.Struct in the file's own spelling)."""
+        decode = msgspec.json.Decoder(kind).decode
+        uuid = ""
+        try:
+            for uuid, stored in self._rows.items():
+                yield uuid, (msgspec.convert(stored, kind) if isinstance(stored, dict) else decode(stored))
+        except DECODE_ERRORS as error:
+            raise self._invalid(uuid, error) from None
+
+    def struct(self, uuid: str, decoder: msgspec.json.Decoder[T]) -> T:
+        """Return one row as ``structs`` gives it; the row must exist."""
+        try:
+            return decoder.decode(self.raw(uuid))
+        except DECODE_ERRORS as error:
+            raise self._invalid(uuid, error) from None
+
+    def copy(self) -> Table:
+        """Return a copy that can be changed independently."""
+        other = Table(self.name, self.columns)
+        other._rows = self._rows.copy()
+        return other
+
+    def converted(self, columns: dict[str, ColumnType]) -> Table:
+        """Return a copy with the columns of another schema. Values of columns that it lacks are dropped."""
+        other = self.copy()
+        other.columns = columns
+        if self.columns.keys() - columns.keys():
+            for uuid in self:
+                row = msgspec.json.decode(self.raw(uuid))
+                other.put(uuid, {name: value for name, value in row.items() if name in columns})
+        return other
+
+    def put(self, uuid: str, row: Row | None) -> None:
+        """Set a whole row, columns as a file spells them; None deletes it."""
+        if row is None:
+            self._rows.pop(uuid, None)
+        else:
+            self._rows[uuid] = msgspec.Raw(msgspec.json.encode(row))
+
+    def apply(self, raw: msgspec.Raw, is_diff: bool, is_whole: bool = False) -> None:
+        """Apply one transaction's changes to this table; with ``is_whole`` its rows replace those that are there."""
+        for uuid, change in RAW_OBJECT.decode(raw).items():
+            if bytes(change) == NULL:
+                self._rows.pop(uuid, None)
+            elif is_whole or uuid not in self._rows:
+                self._rows[uuid] = change
+            else:
+                self._change(uuid, msgspec.json.decode(change), is_diff)
+
+    def _change(self, uuid: str, change: dict[str, Any], is_diff: bool) -> None:
+        stored = self._rows[uuid]
+        row = dict(stored) if isinstance(stored, dict) else msgspec.json.decode(stored)  # copies share it
+        for name, value in change.items():
+            column = self.columns.get(name)
+            row[name] = column.changed(row.get(name), value) if is_diff and column else value
+        self._rows[uuid] = row
+
+    def _typed(self, uuid: str, stored: msgspec.Raw | dict[str, Any], columns: Sequence[str] = ()) -> Row:
+        try:
+            json = stored if isinstance(stored, dict) else msgspec.json.decode(stored)
+            row: Row = {"_uuid": uuid}
+            for name in columns or self.columns:
+                column = self.columns[name]
+                row[name] = column.typed(json[name]) if name in json else column.default()
+            return row
+        except DECODE_ERRORS as error:
+            raise self._invalid(uuid, error) from None
+
+    def _invalid(self, uuid: str, error: Exception) -> DatabaseFileError:
+        return DatabaseFileError(
+            tr(
+                "Row {uuid} of table {name} cannot be read: {error}.",
+                uuid=uuid[:8],
+                name=self.name,
+                error=reason_of(error),
+            )
+        )
+
+
+class Database:
+    """A database read from a file. ``name`` is OVN_Northbound, OVN_Southbound or Open_vSwitch."""
+
+    def __init__(self, name: str, version: str, tables: dict[str, Table], schema: Any = None) -> None:
+        self.name = name
+        self.version = version
+        self.tables = tables
+        self.schema = schema  # as decoded JSON
+
+    def table(self, name: str) -> Table:
+        """Return a table; an empty one when this release's schema does not have it."""
+        table = self.tables.get(name)
+        return Table(name, {}) if table is None else table
+
+    def after(self, transactions: Iterable[msgspec.Raw], only: Sequence[str] = ()) -> Database:
+        """Return this database after these transactions, or ``only`` some tables. What did not change is shared."""
+        base = self
+        tables = dict(self.tables)
+        for transaction in transactions:
+            changes = RAW_OBJECT.decode(transaction)
+            if CONVERSION in changes:
+                base = Database(self.name, "", tables).converted(msgspec.json.decode(changes[CONVERSION]))
+                tables = dict(base.tables)
+            is_diff = "_is_diff" in changes and bytes(changes["_is_diff"]) == b"true"
+            for name in changes.keys() & tables.keys() & {*(only or changes)}:
+                if tables[name] is base.tables[name]:
+                    tables[name] = tables[name].copy()
+                tables[name].apply(changes[name], is_diff, "_is_whole" in changes)
+        return Database(self.name, base.version, tables, base.schema)
+
+    def converted(self, schema: Any) -> Database:
+        """Return the rows in another schema, as ``ovsdb-client convert`` does: what that lacks is dropped."""
+        specs = schema["tables"].items()
+        tables = {name: self.table(name).converted(columns_of(spec)) for name, spec in specs}
+        return Database(schema["name"], schema.get("version", ""), tables, schema)
+
+    def changed(self, changes: Iterable[tuple[str, str, Row | None]]) -> Database:
+        """Return another database with these rows: table, UUID, and columns as a file spells them (None: deleted).
+
+        This one stays as it is; what did not change is shared.
+        """
+        tables = dict(self.tables)
+        for name, uuid, row in changes:
+            table = tables.get(name)
+            if table is None:
+                continue
+            if table is self.tables[name]:
+                table = tables[name] = table.copy()
+            table.put(uuid, row)
+        return Database(self.name, self.version, tables, self.schema)
+
+    def find(
+        self, table: str, columns: Sequence[str] = (), where: Sequence[str] = (), record: str = ""
+    ) -> list[Row]:
+        """Return rows as ``ovn-sbctl list|find`` does, in the file's order; see Connection.rows for the parameters."""
+        from ko_tui.ovn.ovsdb.query import find_rows
+
+        found = self.table(table)
+        named = {*columns, *(re.split(r"\W", text, maxsplit=1)[0] for text in where)} - {"_uuid"}
+        alone = columns and not record and found.columns.keys() >= named
+        return find_rows(
+            found.rows([*named] if alone else ()), found.columns, found.name, columns, where, record
+        )
