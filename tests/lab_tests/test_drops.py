@@ -136,7 +136,7 @@ def send(lab: Lab, kind: Kind) -> None:
 def named(drops: DropReport, kind: Kind) -> int:
     """How many new packets have the rule, the object and the place of their kind."""
     wanted = (kind.reason, kind.object, kind.node, kind.where)
-    return sum(d.new or 0 for d in drops.rows if (d.reason, d.object, d.node, d.where) == wanted)
+    return sum(d.new or 0 for d in drops.rows if (d.reason, d.owner_label, d.node, d.where) == wanted)
 
 
 @pytest.mark.sample(every=5)
@@ -153,7 +153,7 @@ def test_the_rule_and_the_object_are_named(session: Session, lab_cluster: Lab, k
 
     with contextlib.suppress(LabFailed):
         until(counted, "the drops", 10)
-    assert counted(), [(d.new, d.reason, d.object, d.node, d.where) for d in found[0].rows if d.new]
+    assert counted(), [(d.new, d.reason, d.owner_label, d.node, d.where) for d in found[0].rows if d.new]
 
 
 def test_packets_that_no_acl_allows(session: Session, lab_cluster: Lab) -> None:
@@ -165,7 +165,7 @@ def test_packets_that_no_acl_allows(session: Session, lab_cluster: Lab) -> None:
         found = ("acl_default", "Subnet ovn-default")
         until(
             lambda: (
-                found in {(d.reason, d.object) for d in read_drop_counters(session, before).rows if d.new}
+                found in {(d.reason, d.owner_label) for d in read_drop_counters(session, before).rows if d.new}
             ),
             "it",
         )
@@ -195,7 +195,7 @@ def test_a_policy_that_is_newer_than_what_was_read(session: Session, lab_cluster
     lab_cluster.run_in_pod("default/client", "sh", "-c", f"{PING} 10.16.0.13", check=False)
     until(
         lambda: (
-            "NetworkPolicy default/newest" in {d.object for d in read_drop_counters(session, before).rows}
+            "NetworkPolicy default/newest" in {d.owner_label for d in read_drop_counters(session, before).rows}
         ),
         "it",
     )

@@ -161,11 +161,11 @@ def sampling(monkeypatch: pytest.MonkeyPatch) -> Session:
     northbound = recording()[0]["nb"]
     denied = northbound.find("ACL", ("_uuid",), ("name=prod/np1", "direction=to-lport"), "")[0]["_uuid"]
     rows: dict[str, list[dict[str, object]]] = {
-        "DropSample": [{"_uuid": "5a"}],
+        "Sample": [{"_uuid": "5a"}],
         "Sampling_App": [{"id": 102, "type": "acl-new"}, {"id": 103, "type": "acl-est"}],
         "ACL": [{"_uuid": denied}],
     }
-    wanted = {"DropSample": ("metadata=200",), "Sampling_App": (), "ACL": ("sample_new=5a",)}
+    wanted = {"Sample": ("metadata=200",), "Sampling_App": (), "ACL": ("sample_new=5a",)}
     session = open_recorded(kind="snapshot")
     ask = session.rows
 
@@ -181,9 +181,9 @@ def sampling(monkeypatch: pytest.MonkeyPatch) -> Session:
 @pytest.mark.parametrize("number", ["0x66000005000000c8", str(0x66000005000000C8), "200"])
 def test_a_cookie_leads_to_the_policy(sampling: Session, number: str) -> None:
     sample = decode_acl_sample(sampling, number)
-    assert owner_label(sample.acl) == "NetworkPolicy prod/np1"
-    assert sample.acl is not None and "outport == @np1.prod && ip" in sample.acl.detail
-    assert (sample.application, sample.metadata) == ("" if number == "200" else "acl-new", 200)
+    assert owner_label(sample.acl_row) == "NetworkPolicy prod/np1"
+    assert sample.acl_row is not None and "outport == @np1.prod && ip" in sample.acl_row.detail
+    assert (sample.application, sample.metadata) == (None if number == "200" else "acl-new", 200)
 
 
 def test_the_number_of_a_dropped_packet(sampling: Session) -> None:
@@ -191,7 +191,7 @@ def test_the_number_of_a_dropped_packet(sampling: Session) -> None:
     flows = recording()[0]["sb"].find("Logical_Flow", ("_uuid", "external_ids"), (), "")
     row = next(flow for flow in flows if flow["external_ids"]["stage-name"] == "lr_in_ip_routing")
     sample = decode_acl_sample(sampling, f"0x01000001{str(row['_uuid'])[:8]}")
-    assert sample.acl is None and sample.rule is not None and sample.rule.stage == "lr_in_ip_routing"
+    assert sample.acl_row is None and sample.rule is not None and sample.rule.stage == "lr_in_ip_routing"
 
 
 @pytest.mark.parametrize("number", ["", "x", "-1", "0", "0x100000000", "0x10000000000000000"])

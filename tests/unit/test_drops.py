@@ -25,7 +25,7 @@ from ko_tui.backend.drops.node_counters import (
 )
 from ko_tui.backend.drops.packets import DroppedPacket
 from ko_tui.backend.drops.query import parse_duration
-from ko_tui.backend.drops.rules import RuleResolver
+from ko_tui.backend.drops.rules import CookieRows, RuleResolver
 from ko_tui.backend.flows.logical import datapaths
 from ko_tui.backend.guard.tables import ALL_FLOWS
 from ko_tui.backend.session import Session, SessionOptions, open_session
@@ -135,7 +135,7 @@ def test_a_flow_of_several_subnets_belongs_to_the_one_that_dropped() -> None:
     rules = RuleResolver(session)
     rules.load([])
     row = {"external_ids": {"stage-name": "ls_out_acl"}, "match": "udp", "actions": "drop;", "priority": 2300}
-    rules._flows["b68bdd4f"] = {**row, "table_id": 4, "pipeline": "egress"}
+    CookieRows.of(session).logical_flows["b68bdd4f"] = {**row, "table_id": 4, "pipeline": "egress"}
     rules._owners["b68bdd4f"] = ObjectRef("ACL", "", owner=ObjectRef("Subnet", "ovn-default"))
     datapaths = session.rows("sb", "Datapath_Binding", ("tunnel_key", "external_ids")).value
     (key,) = (int(one["tunnel_key"]) for one in datapaths if one["external_ids"]["name"] == "attach-net")

@@ -19,8 +19,10 @@ from ko_tui.backend.database_log.changes import changes_since
 from ko_tui.backend.database_log.log import DatabaseLog
 from ko_tui.backend.database_log.times import parse_time
 from ko_tui.backend.history.connection_history import connection_history
+from ko_tui.backend.history.queries import When
 from ko_tui.backend.kube.decoding import read_object
 from ko_tui.backend.session import SessionOptions, open_session
+from ko_tui.backend.source import Cancel, RequestCancelledError
 from ko_tui.backend.trace.request import parse_words
 from ko_tui.cli import main
 from ko_tui.errors import UsageError
@@ -273,3 +275,10 @@ def test_the_past_of_the_demo(
 ) -> None:
     assert main(["--demo", *words.split()]) == status
     assert shown in "".join(capsys.readouterr())
+
+
+def test_when_obeys_cancel() -> None:
+    cancel = Cancel()
+    cancel.cancel()
+    with closing(open_session(SessionOptions(demo=True))) as session, pytest.raises(RequestCancelledError):
+        When(("default/client", "default/server")).run(session, cancel)

@@ -27,9 +27,10 @@ from ko_tui.backend.follow.kernel_drops import KernelDrops
 from ko_tui.backend.follow.loss import find_loss
 from ko_tui.backend.follow.model import CapturePoint, Gap, ObservedPacket, PathCapture, cause
 from ko_tui.backend.follow.netns_checks import check_receiver_settings, check_silent_source
-from ko_tui.backend.follow.query import trace_to_follow
+from ko_tui.backend.follow.query import Follow, trace_to_follow
 from ko_tui.backend.follow.sampling import choose_sample_rate
 from ko_tui.backend.follow.stale_mac import compare_macs
+from ko_tui.backend.query import Frontend, to_json
 from ko_tui.backend.session import Session, SessionOptions, open_session
 from ko_tui.backend.source import Cancel, PodRef
 from ko_tui.backend.status.model import Health
@@ -600,3 +601,19 @@ def test_a_finding_of_status_is_chosen_by_its_objects(
     monkeypatch.setattr(leg, "tunnel_address", lambda *_: "172.18.0.2")
     path = way(session, "default/client default/web-0", CLIENT, SENT, RECEIVED, SERVER)
     assert found(path, (3, 3, 0, 0)).key == (key if is_cause else "follow.tunnel")
+
+
+def test_the_result_has_the_loss_as_a_finding(session: Session, monkeypatch: pytest.MonkeyPatch) -> None:
+    path = way(session, "default/client default/web-0", CLIENT, SERVER)
+    path.loss = found(path, (3, 3))
+    monkeypatch.setattr("ko_tui.backend.follow.query.follow", lambda *_, **__: (path,))
+    result = to_json(Follow(("default/client", "default/web-0")).execute(session, Cancel(), Frontend()))
+    assert result["ok"] is False
+    assert result["findings"][0]["key"] == "follow.no_answer"
+    assert result["findings"][0]["facts"]["gap"] == {
+        "point": 1,
+        "direction": "no_reply",
+        "lost": 3,
+        "total": 3,
+    }
+    assert [point["requests"] for point in result["paths"][0]["points"]] == [3, 3]

@@ -257,10 +257,10 @@ def _set_points(
     first, last = _ends(path.points, requests)
     nodes = _nodes_in_order(first.node, hops)
 
-    def position(point: CapturePoint) -> tuple[bool, bool, int, int]:
+    def position(point: CapturePoint) -> tuple[bool, bool, int, str, int]:
         node_index = nodes.index(point.node) if point.node in nodes else len(nodes)
         kinds = _LATER_NODE_ORDER if node_index else _FIRST_NODE_ORDER
-        return point == last != first, point != first, node_index, kinds.index(point.kind)
+        return point == last != first, point != first, node_index, point.node, kinds.index(point.kind)
 
     with_packets = {point for point, packets in (*requests.items(), *replies.items()) if packets}
     path.points = sorted({first, last, *with_packets}, key=position)

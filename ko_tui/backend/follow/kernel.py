@@ -68,7 +68,7 @@ class Kernel(Struct, frozen=True):
         return Neighbour(mac, is_unreachable=words[-1] in ("FAILED", "INCOMPLETE"))
 
     def check_next_hop(self, cluster: Cluster, target: str, source: str = "") -> Finding | None:
-        """Return a finding if there is no route to ``target``, or its next hop does not reply to ARP or NDP."""
+        """Return a finding if ``target`` has no route, or its next hop does not reply to ARP or NDP."""
         route = self.route(cluster, target, source)
         if route is None:
             return None

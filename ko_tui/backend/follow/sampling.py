@@ -57,7 +57,7 @@ class SampleRate(Struct, frozen=True):
 def choose_sample_rate(
     packets: Sequence[ObservedPacket], current: SampleRate | None = None
 ) -> SampleRate | None:
-    """Return a rate at which the captures no longer overflow; None if there is no lower rate.
+    """Return a rate at which the captures no longer overflow; None if no lower rate exists.
 
     ``packets`` were captured at the rate ``current``; None means all packets.
     """

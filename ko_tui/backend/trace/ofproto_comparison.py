@@ -85,8 +85,7 @@ class _Walk:
 
     def compare(self, node_pass: NodePass, step: TableLookup) -> TableLookup:
         """Compare the next lookup, and return it with its ``fit``."""
-        is_in_logical_table = step.logical or step.stage.startswith(("ls_", "lr_"))
-        if self.diverged or self.overran or not is_in_logical_table:
+        if self.diverged or self.overran or not _is_in_logical_table(step):
             return step
         if self.position == len(self._stages):
             self.overran = not _only_continues(step)
@@ -208,6 +207,11 @@ def _first_tables(passes: Sequence[NodePass], stages: Sequence[ExplainedStage]) 
     tables = {stage.stage.uuid: stage.stage.table for stage in stages if stage.stage.uuid}
     steps = (step for node_pass in passes for step in node_pass.steps if step.logical and step.uuid in tables)
     return {_direction(step.stage): step.rule.table - tables[step.uuid] for step in steps}
+
+
+def _is_in_logical_table(step: TableLookup) -> bool:
+    """Return whether a lookup is in a logical stage, whatever flow it found there."""
+    return step.logical or step.stage.startswith(("ls_", "lr_"))
 
 
 def _is_same_flow(step: TableLookup, expected: ExplainedStage) -> bool:
