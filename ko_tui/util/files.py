@@ -6,7 +6,6 @@ import contextlib
 import fcntl
 import json
 import os
-import sys
 import time
 from collections.abc import Iterator
 from pathlib import Path
@@ -17,19 +16,6 @@ from ko_tui.errors import UsageError
 from ko_tui.i18n import N_, tr
 
 LOCK_SECONDS = 2.0
-
-
-def own_program() -> list[str]:
-    """Return the command that starts this ko-tui again, without the working directory in its module search path.
-
-    The exception is a ko-tui that is itself in the working directory: it may not be installed.
-    """
-    if sys.flags.isolated:  # the one-file program
-        return [sys.executable, "-I", "-m", "ko_tui"]
-    with contextlib.suppress(OSError):
-        if Path(__file__).parents[2].samefile(os.curdir):
-            return [sys.executable, "-m", "ko_tui"]
-    return [sys.executable, "-P", "-m", "ko_tui"]
 
 
 def state_path() -> Path:

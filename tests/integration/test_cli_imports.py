@@ -10,7 +10,8 @@ from pathlib import Path
 
 import pytest
 
-from ko_tui import cli
+from ko_tui.cli.global_options import default_args
+from ko_tui.cli.parser import parse_screen_args
 
 PROGRAM = """
 import json, sys
@@ -32,11 +33,7 @@ CLUSTER = {
     "ko_tui.backend.objects",
 }
 PRINTING = {"rich", "pygments"}
-COMMAND = CLUSTER - {"msgspec"} | {
-    "inspect",
-    "typing_extensions",
-    "platformdirs",
-}  # each makes its values with msgspec
+COMMAND = CLUSTER - {"msgspec"} | {"platformdirs"}  # every query is a msgspec struct
 LANGUAGE = {"ko_tui.ovn.language.actions", "ko_tui.ovn.language.match"}
 
 
@@ -88,4 +85,4 @@ def test_nothing_needless_is_imported(
 
 
 def test_no_arguments_mean_what_the_parser_makes_of_them() -> None:
-    assert vars(cli.UNASKED) == vars(cli._screen_options([]))
+    assert vars(default_args()) == vars(parse_screen_args([]))

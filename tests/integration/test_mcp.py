@@ -14,7 +14,8 @@ import anyio
 from mcp.client.session import ClientSession
 from mcp.client.stdio import StdioServerParameters, stdio_client
 
-from ko_tui.cli.mcp import ANSWER, CALLS, LONGEST_TEXT
+from ko_tui.cli.mcp.shorten import MAX_TEXT
+from ko_tui.cli.mcp.tools import DEFAULT_ANSWER, TOOLS
 from tests.lab.handle import ApiOnlyLab
 from tests.unit.test_mcp import API
 
@@ -59,7 +60,10 @@ async def client(server: StdioServerParameters = SERVER) -> AsyncIterator[Client
 
 async def ask(session: ClientSession, tool: str, arguments: Mapping[str, Any]) -> tuple[str, bool]:
     result = await session.call_tool(tool, dict(arguments))
-    return "".join(getattr(part, "text", "") for part in result.content), bool(result.is_error)
+    text = "".join(getattr(part, "text", "") for part in result.content)
+    if not result.is_error:  # the client has checked it against the output schema
+        assert result.structured_content == json.loads(text)
+    return text, bool(result.is_error)
 
 
 def test_jobs_of_an_engineer_are_answered_to_two_clients_at_once() -> None:
@@ -67,13 +71,13 @@ def test_jobs_of_an_engineer_are_answered_to_two_clients_at_once() -> None:
         async with AsyncExitStack() as open_ones:
             sessions = [await open_ones.enter_async_context(client()) for _ in range(2)]
             tools = {tool.name: tool for tool in (await sessions[0].list_tools()).tools}
-            assert tools.keys() == CALLS.keys()
+            assert tools.keys() == TOOLS.keys()
 
             async def work(session: ClientSession, jobs: list[str]) -> None:
                 for job in jobs:
                     tool, arguments, words = JOBS[job]
                     text, failed = await ask(session, tool, arguments)
-                    assert words in text and len(text) <= ANSWER and not failed, (job, text)
+                    assert words in text and len(text) <= DEFAULT_ANSWER and not failed, (job, text)
 
             async with anyio.create_task_group() as both:
                 for number, session in enumerate(sessions):
@@ -101,7 +105,7 @@ def test_a_hostile_name_and_annotation_arrive_as_data(own_api: ApiOnlyLab, tmp_p
     found = json.loads(text)
     assert text.isprintable() and found.keys() <= {"partial", "data"}
     (owner,) = found["data"]["owners"]
-    assert owner["name"] == name and owner["subnet"] == f"{order[:LONGEST_TEXT]} ..."
+    assert owner["name"] == name and owner["subnet"] == f"{order[:MAX_TEXT]} ..."
 
 
 def test_a_cancelled_call_leaves_the_server_working() -> None:

@@ -15,6 +15,7 @@ from ko_tui.backend.cluster.southbound import read_ahead
 from ko_tui.backend.reach.reachability import reach
 from ko_tui.backend.session import Session, SessionOptions, open_session
 from ko_tui.backend.trace.request import parse_line, parse_words
+from ko_tui.backend.trace.whole import trace_whole_reply
 from ko_tui.errors import KoError
 from ko_tui.ovn.output.trace_model import Verdict
 from tests.lab.places import send_signal, until
@@ -218,7 +219,7 @@ def test_the_verdict_is_what_happens_in_a_rare_state(running_lab: RunningLab, st
         line = f"default/client {address} tcp {port}"
         against = traced(session, line)
         assert bool(against) is not connects, against
-        reply = session.trace_reply(session.trace(session.plan(parse_line(line)))).explained
+        reply = trace_whole_reply(session, session.trace(session.plan(parse_line(line)))).explained
         assert reply.arrives is connects
     finally:
         session.close()

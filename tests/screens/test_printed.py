@@ -1,16 +1,16 @@
-"""Words of the command line that are typed behind ``:`` and have no view of their own."""
+"""Words of the command line that are typed after ``:`` and have no view of their own."""
 
 from __future__ import annotations
 
-from ko_tui.cli.options import WORDS
-from ko_tui.screens.completion import PRINTED, place_of
+from ko_tui.queries import QUERIES
+from ko_tui.screens.command_routes import INLINE_COMMANDS, find_route
 from ko_tui.widgets.commands import EVERYWHERE, by_colon
 from tests.screens.conftest import Running, open_demo
 
 
 def test_every_word_of_the_command_line_can_be_typed() -> None:
-    known = {word for word in WORDS if by_colon(word, EVERYWHERE) or place_of(word)}
-    assert set(WORDS) - known - {*PRINTED} == {"mcp"}
+    known = {word for word in QUERIES if by_colon(word, EVERYWHERE) or find_route(word)}
+    assert set(QUERIES) - known - {*INLINE_COMMANDS} == {"mcp"}
 
 
 async def test_their_lines_are_shown(running: Running) -> None:

@@ -3,42 +3,37 @@
 from __future__ import annotations
 
 import re
-from importlib import import_module
 
 import pytest
 
 from ko_tui.backend.trace.request import parse_line
-from ko_tui.cli.options import GLOBAL, WORDS, read_options
+from ko_tui.cli.command_parser import CommandParser
 from ko_tui.errors import UsageError
-from ko_tui.screens.command_words import OPTIONS, read_words, split_words, trace_line
-from ko_tui.screens.completion import place_of
+from ko_tui.queries import QUERIES
+from ko_tui.screens.command_routes import find_route
+from ko_tui.screens.command_words import read_words, screen_options, split_words, trace_line
 from ko_tui.screens.inventory.pod_filter import parse_pod_filter, row_pattern
 from ko_tui.widgets.commands import PLACES
 
-SHARED = [(place.mode, name) for place in PLACES for name in place.colon if name in WORDS]
+SHARED = [(place.mode, name) for place in PLACES for name in place.colon if name in QUERIES]
 ONLY_ON_THE_SCREEN = {"-l", "-k"}
 
 
 def options_of(word: str) -> dict[str, bool]:
     """Return every option of a command, and whether it takes a value."""
-    options = read_options({**GLOBAL, **import_module(WORDS[word][0]).OPTIONS})
-    return {
-        name: settings["action"] != "store_true"
-        for names, settings in options
-        for name in names
-        if name.startswith("-")
-    }
+    actions = CommandParser(word)._actions
+    return {name: action.nargs != 0 for action in actions for name in action.option_strings}
 
 
 @pytest.mark.parametrize(("mode", "word"), SHARED)
 def test_honoured_options_are_those_of_the_command_line(mode: str, word: str) -> None:
-    honoured = {name: option.takes_value for option in OPTIONS.get(mode, ()) for name in option.names}
+    honoured = {name: option.takes_value for option in screen_options(mode) for name in option.names}
     assert {name for name, _ in honoured.items() - options_of(word).items()} <= ONLY_ON_THE_SCREEN
 
 
 @pytest.mark.parametrize(("mode", "word"), SHARED)
 def test_every_other_option_is_refused_by_name(mode: str, word: str) -> None:
-    for name in options_of(word).keys() - {name for option in OPTIONS.get(mode, ()) for name in option.names}:
+    for name in options_of(word).keys() - {name for option in screen_options(mode) for name in option.names}:
         with pytest.raises(UsageError) as refused:
             read_words(mode, f"web {name} x", word)
         assert f" {name}." in refused.value.what
@@ -93,4 +88,4 @@ def test_quotes_keep_a_word_together() -> None:
 
 
 def test_snapshot_save_names_its_file() -> None:
-    assert place_of("snapshot save a.kosnap") == ("operations", "snapshot a.kosnap")
+    assert find_route("snapshot save a.kosnap") == ("operations", "snapshot a.kosnap")

@@ -6,7 +6,7 @@ import json
 
 import pytest
 
-from ko_tui.backend.operations import members
+from ko_tui.backend.status import database_query
 from ko_tui.cli import main
 from tests.unit.test_findings import cluster
 
@@ -16,7 +16,7 @@ LOST = "OVN_Northbound has lost quorum"
 @pytest.fixture
 def no_quorum(monkeypatch: pytest.MonkeyPatch) -> None:
     recorded = cluster(1, "-no-quorum-25s").members["nb"]
-    monkeypatch.setattr(members, "probe_members", lambda _cluster, _database: recorded)
+    monkeypatch.setattr(database_query, "probe_members", lambda _cluster, _database: recorded)
 
 
 @pytest.mark.usefixtures("no_quorum")
@@ -32,5 +32,9 @@ def test_a_lost_quorum_comes_first(capsys: pytest.CaptureFixture[str]) -> None:
 def test_forms_for_programs_keep_their_output(form: str, capsys: pytest.CaptureFixture[str]) -> None:
     assert main(["--demo", "nb", "status", form]) == 1
     out, err = capsys.readouterr()
-    assert LOST in err and LOST not in out
-    assert form == "--raw" or len(json.loads(out)["OVN_Northbound"]) == 3
+    assert LOST in err
+    if form == "--raw":
+        assert LOST not in out
+    else:
+        assert len(json.loads(out)["OVN_Northbound"]) == 3
+        assert json.loads(out)["findings"][0]["title"] == LOST

@@ -1,15 +1,20 @@
-"""``ko-tui mcp`` as an assistant uses it: the SDK's own client, and ko-tui as a process."""
+"""The tools of ``ko-tui mcp``: their parameters, their queries, and how answers are shortened."""
 
 from __future__ import annotations
 
-import json
 from pathlib import Path
 from typing import Any
 
 import pytest
 
-from ko_tui.cli.mcp import CALLS, LONGEST_TEXT, command, schema, shorten
+from ko_tui.backend.cluster.options import SessionOptions
+from ko_tui.backend.query import Write
+from ko_tui.backend.source import Cancel
+from ko_tui.cli.mcp.call import call_tool
+from ko_tui.cli.mcp.shorten import MAX_TEXT, shorten
+from ko_tui.cli.mcp.tools import TOOLS
 from ko_tui.errors import UsageError
+from ko_tui.queries import QUERIES
 from ko_tui.util.escaping import json_text
 
 API = {"source": "default/server", "destination": "prod/api-6b9f7", "port": 80}
@@ -26,21 +31,72 @@ API = {"source": "default/server", "destination": "prod/api-6b9f7", "port": 80}
 )
 def test_a_wrong_value_is_named_and_is_never_an_option(tmp_path: Path, wrong: Any, named: str) -> None:
     with pytest.raises(UsageError, match=named):
-        command(CALLS["trace"], {**API, **wrong}, tmp_path)
+        TOOLS["trace"].make_query({**API, **wrong}, tmp_path)
 
 
 def test_optional_words_are_left_out(tmp_path: Path) -> None:
     ends = {"source": "a/b", "destination": "c/d"}
-    assert command(CALLS["trace"], ends, tmp_path) == ["trace", "a/b", "c/d"]
-    assert command(CALLS["changes"], {"time": "2h"}, tmp_path) == ["changes", "--since", "2h"]
-    assert schema(CALLS["trace"])["required"] == ["source", "destination"]
-    assert schema(CALLS["explain"])["required"] == ["text"]
+    assert TOOLS["trace"].make_query(ends, tmp_path).words == ("a/b", "c/d")
+    assert TOOLS["trace"].make_query({"port": 80, **ends}, tmp_path).words == ("a/b", "c/d", "tcp", "80")
+    assert TOOLS["changes"].make_query({"time": "2h"}, tmp_path).since == "2h"
 
 
-def test_nothing_that_writes_is_offered() -> None:
-    words = json.dumps(CALLS)
-    assert not any(
-        word in words for word in ("--allow-write", "--yes", "kick", "restore", "--probe", "--write")
+def test_the_tools_and_their_parameters() -> None:
+    def signature(name: str) -> str:
+        schema = TOOLS[name].input_schema()
+        return " ".join(key if key in schema["required"] else f"[{key}]" for key in schema["properties"])
+
+    assert {name: signature(name).removesuffix("[most]").strip() for name in TOOLS} == {
+        **dict.fromkeys(
+            ("trace", "why_not", "follow", "when", "fix"), "source destination [protocol] [port]"
+        ),
+        **dict.fromkeys(("status", "pods", "map"), ""),
+        **dict.fromkeys(("drops", "changes"), "[time]"),
+        **dict.fromkeys(("whois", "explain"), "text"),
+        "reach": "destination [protocol] [port]",
+        "why": "pod",
+        "what_if": "manifests",
+        "check": "tests",
+    }
+
+
+@pytest.mark.parametrize("name", TOOLS)
+def test_nothing_that_writes_is_offered(name: str, tmp_path: Path) -> None:
+    arguments = dict.fromkeys(TOOLS[name].parameters(), "1")
+    query = TOOLS[name].make_query(arguments, tmp_path)
+    assert not any(isinstance(need, Write) for need in query.needs())
+
+
+@pytest.mark.parametrize(
+    ("name", "parameter"), [("what_if", "manifests"), ("check", "tests"), ("explain", "text")]
+)
+def test_a_client_gives_the_content_of_a_file(name: str, parameter: str, tmp_path: Path) -> None:
+    query = TOOLS[name].make_query({parameter: "network.toml"}, tmp_path)
+    assert query.file == str(tmp_path / parameter)
+    assert Path(query.file).read_text() == "network.toml"
+
+
+def test_drops_are_read_once_without_a_time(tmp_path: Path) -> None:
+    assert TOOLS["drops"].make_query({}, tmp_path).once
+    assert not TOOLS["drops"].make_query({"time": "5s"}, tmp_path).once
+
+
+@pytest.mark.parametrize(("given", "used"), [("allow-write", "read-only"), ("strict", "strict")])
+def test_the_cluster_is_never_writable(given: Any, used: str, monkeypatch: pytest.MonkeyPatch) -> None:
+    whois = QUERIES["whois"].load_query()
+    execute = whois.execute
+    modes = []
+
+    def record(query: Any, cluster: Any, *args: Any) -> Any:
+        modes.append(cluster.options.mode)
+        return execute(query, cluster, *args)
+
+    monkeypatch.setattr(whois, "execute", record)
+    answer = call_tool("whois", {"text": "10.16.0.12"}, SessionOptions(demo=True, mode=given), Cancel())
+    assert modes == [used]
+    assert (
+        answer.content["data"].keys()
+        <= TOOLS["whois"].output_schema()["properties"]["data"]["properties"].keys()
     )
 
 
@@ -51,7 +107,7 @@ def test_a_long_answer_is_cut_and_says_so() -> None:
     assert len(json_text(short)) <= 2000
     assert short["headline"] == "Dropped" and "notes" not in short
     assert short["incomplete"] == {"stages": f"{len(short['stages'])} of 50"}
-    assert len(short["stages"][0]["name"]) <= LONGEST_TEXT + 4
+    assert len(short["stages"][0]["name"]) <= MAX_TEXT + 4
 
 
 def test_an_object_to_apply_is_whole_or_left_out() -> None:

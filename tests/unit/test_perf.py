@@ -11,9 +11,9 @@ from hypothesis import strategies as st
 
 from ko_tui.backend.operations.perf import tools
 from ko_tui.backend.operations.perf.model import PARTS, PerfResult, PerfRow, PerfSection, Recovery
+from ko_tui.backend.operations.perf.query import parse_parts, parse_sizes
 from ko_tui.backend.operations.perf.units import bits_text, latency_text, row_cells
 from ko_tui.cli import main
-from ko_tui.cli.perf import parts_of, sizes_of
 from ko_tui.errors import UsageError
 from ko_tui.render.lines import plain
 from ko_tui.render.perf import result_lines
@@ -107,15 +107,17 @@ def test_the_device_of_an_address() -> None:
 
 
 def test_sizes_and_parts() -> None:
-    assert sizes_of("64,1k,64") == (64, 1024) and len(sizes_of("")) == 5
+    assert parse_sizes("64,1k,64") == (64, 1024) and len(parse_sizes("")) == 5
     assert (
-        parts_of("host,pod") == ("host", "pod") and parts_of("none") == () and set(parts_of("")) == set(PARTS)
+        parse_parts("host,pod") == ("host", "pod")
+        and parse_parts("none") == ()
+        and set(parse_parts("")) == set(PARTS)
     )
     for wrong in ("x", "64,", "-1", "1kk", "٣"):
         with pytest.raises(UsageError):
-            sizes_of(wrong)
+            parse_sizes(wrong)
     with pytest.raises(UsageError, match="Unknown measurement: 'pods'"):
-        parts_of("pods")
+        parse_parts("pods")
 
 
 @pytest.mark.parametrize(
@@ -133,7 +135,8 @@ def test_a_saved_cluster_is_not_measured(
 ) -> None:
     monkeypatch.setenv("XDG_STATE_HOME", str(tmp_path))
     assert main(["perf", "--demo", "--allow-write", "--yes", "perf"]) == 2
-    assert "this is a saved one" in capsys.readouterr().err and list(tmp_path.iterdir()) == []
+    assert "needs a live cluster" in capsys.readouterr().err
+    assert list(tmp_path.iterdir()) == []
     assert main(["diagnose", "subnet", "ovn-default", "--demo", "--allow-write"]) in (0, 1, 3)
     assert "Creates" not in capsys.readouterr().err
 

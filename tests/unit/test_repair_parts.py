@@ -9,11 +9,11 @@ import pytest
 from ko_tui.backend.objects import KubeObject, Metadata
 from ko_tui.backend.what_if.edits import Edit, merge_patch
 from ko_tui.backend.what_if.selections import wide_selections
-from ko_tui.cli.mcp import LONGEST_TEXT, PRIVATE, shorten
+from ko_tui.cli.mcp.shorten import MAX_TEXT, PRIVATE, shorten
 
 WEB = {"podSelector": {"matchLabels": {"app": "web"}}}
 HTTP, HTTPS = ({"protocol": "TCP", "port": port} for port in (80, 443))
-LONG = "x" * (2 * LONGEST_TEXT)
+LONG = "x" * (2 * MAX_TEXT)
 
 
 def selections(kind: str, old: dict[str, Any], new: dict[str, Any]) -> list[str]:
@@ -78,7 +78,7 @@ def test_the_parts_of_a_repair_are_left_out_together() -> None:
 
 
 def test_texts_outside_of_a_repair_are_cut() -> None:
-    assert shorten({"objects": [LONG]}, 2000) == {"objects": [f"{LONG[:LONGEST_TEXT]} ..."]}
+    assert shorten({"objects": [LONG]}, 2000) == {"objects": [f"{LONG[:MAX_TEXT]} ..."]}
 
 
 @pytest.mark.parametrize("key", PRIVATE)

@@ -1,0 +1,61 @@
+"""Render ``ko-tui snapshot``."""
+
+from __future__ import annotations
+
+from collections import defaultdict
+from collections.abc import Iterator
+
+from ko_tui.backend.snapshot.archive import SnapshotManifest
+from ko_tui.backend.snapshot.query import (
+    DatabaseContents,
+    SavedSnapshot,
+    SnapshotContents,
+    SnapshotQuery,
+    SnapshotResult,
+)
+from ko_tui.i18n import tr
+from ko_tui.render.page import Block, Note, Page, text_block
+
+MAX_NAMED = 5  # parts for each reason why some were not saved; a hundred nodes may have one reason
+
+
+def render_snapshot(result: SnapshotResult, query: SnapshotQuery, page: Page) -> Iterator[Block]:
+    match result:
+        case SavedSnapshot(path, size, manifest):
+            count = len(manifest.members)
+            yield text_block(
+                [tr("Saved {path}: {size:.1f} MB, {count} parts.", path=path, size=size / 1e6, count=count)]
+            )
+            yield from (Note(text, bare=True) for text in _failure_texts(manifest))
+        case SnapshotContents(label, manifest):
+            yield text_block([*_manifest_texts(label, manifest), *_failure_texts(manifest)])
+        case DatabaseContents(label, name, version, rows):
+            tables = (f"  {table:<24} {count:>9}" for table, count in rows.items())
+            yield text_block([f"{label}: {name} {version}", *tables])
+
+
+def _manifest_texts(label: str, manifest: SnapshotManifest) -> Iterator[str]:
+    yield tr(
+        "{label}: cluster {cluster}, taken {taken_at}",
+        label=label,
+        cluster=manifest.cluster,
+        taken_at=manifest.taken_at,
+    )
+    if manifest.redacted:
+        yield tr("  saved by {program}, redacted", program=manifest.program)
+    else:
+        yield tr("  saved by {program}", program=manifest.program)
+    for name, member in manifest.members.items():
+        yield f"  {name:<24} {member.size:>12}"
+
+
+def _failure_texts(manifest: SnapshotManifest) -> Iterator[str]:
+    """Yield a line for each reason why parts were not saved, with the first few of these parts."""
+    parts_by_reason = defaultdict(list)
+    for failure in manifest.failed:
+        parts_by_reason[failure.reason].append(failure.what)
+    for reason, parts in parts_by_reason.items():
+        names = ", ".join(parts[:MAX_NAMED])
+        if len(parts) > MAX_NAMED:
+            names = tr("{first} (and {count} more)", first=names, count=len(parts) - MAX_NAMED)
+        yield tr("  not saved: {problem}: {why}", problem=names, why=reason)
