@@ -10,7 +10,7 @@ from ko_tui.backend.drops.counters import RuleDrops
 from ko_tui.backend.drops.rules import DESTINATION_ADDRESS, CookieRows
 from ko_tui.backend.flows.logical import datapaths, stage_name
 from ko_tui.backend.flows.openflow import port_names
-from ko_tui.backend.inventory.policies import selected_pods
+from ko_tui.backend.cluster.selected_pods import selected_pods
 from ko_tui.backend.source import NETWORK_POLICIES
 from ko_tui.ovn.explain.flow import explain_flow
 from ko_tui.ovn.explain.model import ExplainedFlow

@@ -12,7 +12,6 @@ from ko_tui.backend.cluster.related_objects import RelatedObject
 from ko_tui.backend.diagnosis.policy_summary import describe_policy
 from ko_tui.backend.source import PODS
 from ko_tui.i18n import tr
-from ko_tui.ovn.object_ref import ObjectRef
 
 POLICIES = (*dict(CLUSTER_POLICY_KINDS), "NetworkPolicy", "SecurityGroup")
 """The kinds that allow or deny traffic."""
@@ -39,10 +38,3 @@ def _selecting_policies(cluster: Cluster, endpoint: Endpoint) -> Iterator[Relate
             if policy_applies(cluster, kind, policy, pod):
                 _, rules = describe_policy(kind, policy.spec, policy.namespace)
                 yield RelatedObject(kind, policy.key, "; ".join(rules))
-
-
-def selected_pods(cluster: Cluster, policy_ref: ObjectRef) -> list[str]:
-    """Return the keys of the pods that a policy or security group applies to, sorted. Raises ClusterError."""
-    policy = cluster.source.get(KINDS[policy_ref.kind], policy_ref.namespace, policy_ref.name)
-    pods = cluster.source.list(PODS, namespace=policy.namespace or None).items
-    return sorted(pod.key for pod in pods if policy_applies(cluster, policy_ref.kind, policy, pod))
