@@ -23,6 +23,7 @@ def printed(
     session = changed_demo(("sb", "Datapath_Binding", "ovn-cluster", columns))
     monkeypatch.setattr("ko_tui.backend.session.open_session", lambda _options: session)
     monkeypatch.setattr(sys.stdout, "isatty", lambda: terminal, raising=False)
+    monkeypatch.setattr("ko_tui.cli.output.terminal_size", lambda: (0, 0))
     words = ["--demo", "default/client", "8.8.8.8", "tcp", "80", *options]
     main(["trace", *words])
     return capsys.readouterr().out

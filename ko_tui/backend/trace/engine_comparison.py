@@ -63,5 +63,7 @@ def _describe_differences(real: Trace, local: Trace) -> Iterator[str]:
 
 def _stage_difference(real: Stage, local: Stage) -> str:
     if (real.name, real.uuid) != (local.name, local.uuid):
-        return tr("{a} {a2} here, {b} {b2} there", a=real.name, a2=real.uuid, b=local.name, b2=local.uuid)
+        return tr(
+            "{real} here, {local} there", real=f"{real.name} {real.uuid}", local=f"{local.name} {local.uuid}"
+        )
     return tr("its actions") if real.actions != local.actions else ""

@@ -83,11 +83,11 @@ def check_trace(trace: Trace, run: CommandRun) -> None:
     if status := run.exit_code:
         signal = tr(" (signal {status})", status=status - 128) if status > 128 else ""
         problem = tr(
-            "ovn-trace ended with status {status}{signal} in {pod}: {stderr_}",
+            "ovn-trace ended with status {status}{signal} in {pod}: {stderr}",
             status=status,
             signal=signal,
             pod=run.pod,
-            stderr_=stderr,
+            stderr=stderr,
         )
         raise TraceFailedError(problem, by_hand)
     if next(trace.stages(), None) is None:

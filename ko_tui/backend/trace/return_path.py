@@ -163,7 +163,7 @@ def reply_request(cluster: Cluster, result: TraceResult, known: Mapping[str, End
 
 
 def _receiving_port(result: TraceResult) -> str:
-    """Return the port that replies to a packet. Raises UsageError if there is no reply to trace."""
+    """Return the port that replies to a packet. Raises UsageError if no reply can be traced."""
     packet = result.plan.packet
     delivered = (outcome for outcome in result.flows.outcomes if outcome.verdict is Verdict.DELIVERED)
     port = next((outcome.port for outcome in delivered if outcome.port and not outcome.port_type), "")

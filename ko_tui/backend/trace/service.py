@@ -42,8 +42,8 @@ Problems = Mapping[str, str]
 def with_endpoints(cluster: Cluster, result: TraceResult, *, cancel: Cancel | None = None) -> TraceResult:
     """Return a trace to a Service with the verdict on all of its endpoints, their replies included.
 
-    The trace shows an endpoint that does not respond, if there is one, and the sender itself only if there is no
-    other. A trace to anything else, to a requested endpoint, or of an existing connection is returned as it is. Raises
+    The trace shows an endpoint that does not respond, if there is one, and the sender itself only as a last
+    resort. A trace to anything else, to a requested endpoint, or of an existing connection is returned as it is. Raises
     UsageError for a requested endpoint that the Service does not have.
     """
     plan = result.plan

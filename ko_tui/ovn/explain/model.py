@@ -118,7 +118,7 @@ class Hop(Struct):
     translates: bool = False  # it rewrote an address
 
 
-class ExplainedTrace(Struct):
+class ExplainedTrace(Struct, frozen=True):
     """A trace as it is shown.
 
     ``explain_trace`` gives the verdict and the texts of the flows alone, and no cause or next steps. For a trace in a

@@ -1,6 +1,7 @@
 """Explain a whole trace: each stage, the packet after it, the path and the verdict."""
 
 from __future__ import annotations
+from msgspec.structs import replace
 
 from itertools import islice
 
@@ -59,21 +60,22 @@ def explain_trace(
         version=version,
     )
     if outcome is not None:
-        _add_ending(explained, outcome, names)
+        explained = _with_ending(explained, outcome, names)
     if with_texts:
         add_effects(stages, explained.outcomes, names)
     return explained
 
 
-def _add_ending(explained: ExplainedTrace, outcome: Outcome, names: ObjectNames) -> None:
-    """Add the last hop, and the Kubernetes names of the ports and of the receiver."""
+def _with_ending(explained: ExplainedTrace, outcome: Outcome, names: ObjectNames) -> ExplainedTrace:
+    """Return a trace with its last hop, and with the Kubernetes names of the ports and of the receiver."""
     if last_hop := final_hop(outcome, explained.reason, other_ports=len(set(explained.trace.outputs)) - 1):
         explained.hops.append(last_hop)
     for hop in explained.hops:
         if hop.kind in ("port", "reply"):
             hop.label = port_label(hop.name, names)
     packet = verdict.packet_at(outcome, explained.stages) or explained.last_packet
-    explained.target = address_label(verdict.known_value(packet, ("ip4.dst", "ip6.dst", "arp.tpa")), names)
+    address = verdict.known_value(packet, ("ip4.dst", "ip6.dst", "arp.tpa"))
+    return replace(explained, target=address_label(address, names))
 
 
 class _Walk:
