@@ -3,10 +3,16 @@
 from __future__ import annotations
 
 from ko_tui.backend.operations.perf.model import PerfResult
+from ko_tui.backend.operations.perf.query import Perf, PerfOutcome
 from ko_tui.backend.operations.perf.units import row_cells
 from ko_tui.i18n import tr
 from ko_tui.render.lines import Line, table_lines, text_lines
+from ko_tui.render.page import Page
 from ko_tui.util.escaping import visible
+
+
+def render_perf(result: PerfOutcome, query: Perf, page: Page) -> list[Line]:
+    return result_lines(result.measurements)
 
 
 def result_lines(result: PerfResult) -> list[Line]:

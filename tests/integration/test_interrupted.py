@@ -38,7 +38,8 @@ sys.meta_path.insert(0, Press())
 def command(body: str) -> str:
     """Return a program whose command ``config`` does ``body``."""
     lines = "\n".join(f"    {line}" for line in body.strip().splitlines())
-    return f"import ko_tui.cli.config as config\ndef run(args):\n{lines}\nconfig.run = run\n{RUN}"
+    patch = f"def execute(*_):\n{lines}\nShowConfig.execute_offline = execute"
+    return f"from ko_tui.cli.config import ShowConfig\n{patch}\n{RUN}"
 
 
 @pytest.mark.parametrize(

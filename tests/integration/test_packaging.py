@@ -6,15 +6,12 @@ import hashlib
 import importlib.util
 import os
 import subprocess
-import sys
 import tarfile
 from pathlib import Path
 from types import ModuleType
 
 import pytest
 import yaml
-
-from ko_tui.util.files import own_program
 
 BUILD = Path(__file__).parents[2] / "packaging" / "build.py"
 
@@ -50,13 +47,6 @@ def test_it_unpacks_itself_once(program: Path, tmp_path: Path) -> None:
     assert [file.name for file in unpacked.iterdir()] == ["bin"] and unpacked.stat().st_mode & 0o077 == 0
     (unpacked / "bin/python").write_text("#!/bin/sh\necho kept\n")
     assert start(program, cache).stdout == "kept\n"
-
-
-def test_it_starts_itself_as_it_was_started(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.chdir(tmp_path)
-    assert own_program() == [sys.executable, "-P", "-m", "ko_tui"]
-    words = [sys.executable, "-I", "-c", "from ko_tui.util.files import own_program; print(*own_program())"]
-    assert subprocess.run(words, capture_output=True, text=True).stdout.split()[1:] == ["-I", "-m", "ko_tui"]
 
 
 def test_a_damaged_file_is_not_run(program: Path, tmp_path: Path) -> None:

@@ -204,7 +204,7 @@ def test_a_killed_run_is_told_of_and_removed(
     capsys.readouterr()
     assert main(words(own_api, "cleanup", "--allow-write", "--yes", "cleanup", "--json")) == UNREAD
     assert ours(own_api) == [] and list(state.glob("*.json")) == []
-    (shown,) = json.loads(capsys.readouterr().out)
+    (shown,) = json.loads(capsys.readouterr().out)["leftovers"]
     assert sorted(thing["name"] for thing in shown["things"]) == killed and shown["operation"] == "perf"
     assert main(words(own_api, "cleanup")) == UNREAD
     assert main(words(own_api, "preflight")) == 0

@@ -6,7 +6,6 @@ import os
 import shutil
 import subprocess
 import sys
-from contextlib import closing
 from pathlib import Path
 
 import anyio
@@ -15,9 +14,6 @@ from mcp.client.session import ClientSession
 from mcp.client.stdio import StdioServerParameters, stdio_client
 
 import ko_tui
-from ko_tui.backend.session import SessionOptions, open_session
-from ko_tui.backend.source import Cancel
-from ko_tui.screens.completion import printed
 
 PACKAGE = Path(ko_tui.__file__).parent
 WHOIS = ("--demo", "whois", "10.16.0.12")
@@ -46,14 +42,6 @@ def test_a_command(folder: Path, start: tuple[str, ...], prefix: str) -> None:
     done = subprocess.run([sys.executable, *start, *WHOIS], env=environment, capture_output=True, text=True)
     assert not (folder / "imported").exists()
     assert "web-0" in done.stdout
-
-
-def test_a_command_of_the_screen(folder: Path) -> None:
-    plant(folder, "ko_tui")
-    with closing(open_session(SessionOptions(demo=True))) as session:
-        lines = printed("whois 10.16.0.12", session, Cancel())
-    assert not (folder / "imported").exists()
-    assert "web-0" in str(lines)
 
 
 @pytest.mark.parametrize("prefix", ["", ":"])

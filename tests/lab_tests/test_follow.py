@@ -14,10 +14,10 @@ import pytest
 from textual.message import Message
 
 from ko_tui.app import KoTuiApp
-from ko_tui.backend.follow import packets
-from ko_tui.backend.follow.loss import ENOUGH
-from ko_tui.backend.follow.model import PathCapture
+from ko_tui.backend.follow import capture_round, packets
+from ko_tui.backend.follow.model import ENOUGH, Gap, PathCapture
 from ko_tui.backend.follow.packets import follow
+from ko_tui.backend.follow.probe import first_probe_port
 from ko_tui.backend.session import Session, SessionOptions, open_session
 from ko_tui.backend.source import Cancel
 from ko_tui.backend.trace.request import parse_line
@@ -315,20 +315,20 @@ def test_a_healthy_connection_is_seen_at_every_place(
     running_lab: RunningLab, session: Session, packet: str
 ) -> None:
     (way,) = probe(session, packet)
-    assert way.loss is None and bool(way.refusal) is packet.endswith("udp 53")  # nobody listens there
-    assert [(place.kind, place.node) for place in way.places] == [
+    assert way.loss is None and bool(way.refused) is packet.endswith("udp 53")  # nobody listens there
+    assert [(place.kind, place.node) for place in way.points] == [
         ("pod", "kube-ovn-worker"),
         ("tunnel", "kube-ovn-worker"),
         ("tunnel", "kube-ovn-worker2"),
         ("pod", "kube-ovn-worker2"),
     ]
     assert [len(seen) for seen in way.requests] == [30] * 4
-    assert len({len(seen) for seen in way.answers}) == 1 and way.answers[0]  # kernels limit their ICMP errors
+    assert len({len(seen) for seen in way.replies}) == 1 and way.replies[0]  # kernels limit their ICMP errors
 
 
 def test_probes_of_five_minutes_have_different_ports() -> None:
     """A switch may keep a closed connection for minutes, and would take a new packet for one of it."""
-    firsts = sorted(packets.first_probe_port(1_800_000_000 + step * 0.4) for step in range(750))
+    firsts = sorted(first_probe_port(1_800_000_000 + step * 0.4) for step in range(750))
     assert all(later - earlier >= ENOUGH for earlier, later in pairwise(firsts))
     assert firsts[0] >= 32768 and firsts[-1] + ENOUGH <= 61000
 
@@ -337,7 +337,7 @@ def test_probes_of_five_minutes_have_different_ports() -> None:
 def test_a_switch_that_does_not_respond(
     session: Session, running_lab: RunningLab, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(packets, "LATE", 0.2)  # nothing comes
+    monkeypatch.setattr(capture_round, "LATE_SECONDS", 0.2)  # nothing comes
     switch = running_lab.cluster.node_place("kube-ovn-worker2").daemon("ovs-vswitchd")
     running_lab.cluster.freeze(switch)
     try:
@@ -361,12 +361,12 @@ def test_a_node_where_no_command_may_run(session: Session, running_lab: RunningL
 def test_a_capture_that_does_not_start_is_no_loss(
     session: Session, running_lab: RunningLab, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(packets, "READY_SECONDS", 0.5)
-    monkeypatch.setattr(packets, "LATE", 0.1)
+    monkeypatch.setattr(capture_round, "READY_SECONDS", 0.5)
+    monkeypatch.setattr(capture_round, "LATE_SECONDS", 0.1)
     slow = {"pod": session.ovs(WORKER2).name, "command": "tcpdump"}
     with running_lab.faults.active("slow_frames", seconds=60, **slow):
         (way,) = probe(session, "default/client default/web-0 icmp")
-    assert way.loss is None or not way.loss.sent
+    assert way.loss is None or Gap.of(way.loss).direction == "no_reply"
     assert "kube-ovn-worker2 was not watched: tcpdump did not respond" in text((way,))
 
 
@@ -380,7 +380,7 @@ def test_a_closed_port_is_refused(running_lab: RunningLab, line: CommandLine) ->
 @pytest.mark.slow
 def test_each_endpoint_of_a_service_is_followed(session: Session, running_lab: RunningLab) -> None:
     ways = probe(session, "default/server svc/default/web tcp 80")
-    assert {way.places[-1].name for way in ways} <= {"default/client", "default/web-0", "default/web-1"}
+    assert {way.points[-1].name for way in ways} <= {"default/client", "default/web-0", "default/web-1"}
     assert all(way.loss is None and way.requests[-1] for way in ways), text(ways)
 
 
@@ -400,7 +400,7 @@ def test_packets_of_the_pod_itself(session: Session, running_lab: RunningLab, la
     with running_lab.faults.active("slow_frames", seconds=late, **slow):
         (way,) = follow(session, result, seconds=30, on_text=start)
     assert way.loss is None and [len(seen) for seen in way.requests] == [30] * 4
-    assert way.answers[0] and all(seen == way.answers[0] for seen in way.answers)
+    assert way.replies[0] and all(seen == way.replies[0] for seen in way.replies)
 
 
 @pytest.mark.slow
@@ -435,9 +435,9 @@ def test_packets_from_outside(session: Session, running_lab: RunningLab, known: 
     until(lambda: ping(1, 1), "a reply")
     learned()
     (way,) = follow(session, result, seconds=30, on_text=start)
-    assert way.loss is None and [place.kind for place in way.places] == ["outside", "pod"]
+    assert way.loss is None and [place.kind for place in way.points] == ["outside", "pod"]
     assert [len(seen) for seen in way.requests] == [30, 30]
-    left, replied = map(len, way.answers)
+    left, replied = map(len, way.replies)
     assert 0 < left <= replied and (left == replied) is known
     with pytest.raises(packets.CannotFollowError, match="outside of the cluster"):
         follow(session, result, probe=True)

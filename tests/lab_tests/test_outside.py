@@ -385,7 +385,7 @@ def test_an_eip_from_inside(
     run("ip", "netns", "exec", gateway, *NAT.split(), "-A", *nobody.split())
     reread(session, GATEWAY, 4)
     lost = next(one for one in reach(session, parse_words(["vpc2/tenant-a", EIP, "tcp", "8024"])))
-    assert lost.reached is False and "10.16.0.250" in lost.why
+    assert lost.reached is False and "10.16.0.250" in lost.title
     assert traced(session, f"vpc2/tenant-a {EIP} tcp 8024").explained.verdict is Verdict.DROPPED
     assert not connects(own, 99)
     lost = traced(session, f"vpc2/tenant-a {EIP} tcp 99")
@@ -419,7 +419,7 @@ def test_a_loss_at_a_gateway(
     run(*enter, *change.split())
     way = follow(writing, traced(writing, f"vpc2/tenant-a {OUTSIDE} icmp"), probe=True)[0]
     run(*enter, *change.replace("-A", "-D").split())
-    assert (way.loss.why if way.loss else "") == why.format(f"kube-system/{GATEWAY}")
+    assert (way.loss.title if way.loss else "") == why.format(f"kube-system/{GATEWAY}")
     assert [len(seen) for seen in way.requests] == [30, 30, 30, 30, 0 if "FORWARD" in change else 30]
 
 

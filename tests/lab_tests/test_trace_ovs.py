@@ -14,7 +14,7 @@ from ko_tui.backend.cluster.switch_ports import switch_ports
 from ko_tui.backend.guard.expressions import SEPARATOR, read_only_patterns
 from ko_tui.backend.session import Session, SessionOptions, open_session
 from ko_tui.backend.trace.model import TraceResult
-from ko_tui.backend.trace.ofproto import NoDatapathTrace
+from ko_tui.backend.trace.ofproto import NoDatapathTrace, trace_datapath
 from ko_tui.backend.trace.ofproto_counts import live_counts
 from ko_tui.backend.trace.ofproto_model import DatapathTrace
 from ko_tui.backend.trace.request import TraceRequest, parse_line
@@ -40,7 +40,7 @@ def session(running_lab: RunningLab) -> Iterator[Session]:
 def traced(session: Session, line: str, **changes: object) -> TraceResult:
     request = replace(parse_line(line), **changes)  # type: ignore[arg-type]
     result = session.trace(session.plan(request))
-    return replace(result, datapath=session.datapath(result))
+    return replace(result, datapath=trace_datapath(session, result))
 
 
 WAYS = [
@@ -69,14 +69,14 @@ def test_the_nodes_agree(
     assert found.agrees and not found.findings, found.summary
     assert found.compared == found.stages == len(result.explained.stages)
     assert [part.node for part in found.passes] == nodes
-    assert found.passes[-1].end == end and ends in found.passes[-1].ends
+    assert found.passes[-1].end == end and ends in found.passes[-1].end_text
     for part in found.passes:
         assert holds_lookups(parse(part.text), part.text)
         assert part.actions
         for step in part.steps:
             assert step.stage or step.bridge != "br-int"
-            assert step.logical or not step.at >= 0 or step.rule.no_match
-    met = [step.at for part in found.passes for step in part.steps if step.at >= 0]
+            assert step.logical or not step.stage_index >= 0 or step.rule.no_match
+    met = [step.stage_index for part in found.passes for step in part.steps if step.stage_index >= 0]
     assert met == list(range(len(result.explained.stages)))
 
 
@@ -88,7 +88,7 @@ def test_a_service_is_followed_with_the_choice_of_the_logical_trace(session: Ses
     assert first.end == "chosen" and second.assumed and "10.16.0.13:8080" in second.why
     assert (second.node, second.end) == ("kube-ovn-worker", "tunnel")
     assert (third.node, third.end) == ("kube-ovn-control-plane", "delivered")
-    assert "web-1.default" in third.ends
+    assert "web-1.default" in third.end_text
     assert found.compared == found.stages
     # ovn-trace keeps the conntrack state after a commit, the switch forgets it: told, and no finding.
     assert any("forgets" in step.why for step in second.steps)
@@ -123,7 +123,7 @@ def test_through_the_gateway_to_the_outside(session: Session, running_lab: Runni
 
     until(through, "the binding in the node's OpenFlow", step=0.2)
     assert found is not None and found.agrees, found
-    assert "patch-br-int-to-localnet.ovn-external" in found.passes[-1].ends
+    assert "patch-br-int-to-localnet.ovn-external" in found.passes[-1].end_text
     assert any("with the source rewritten to" in action for action in found.passes[-1].actions)
 
 
@@ -195,7 +195,7 @@ def test_a_saved_cluster_has_no_switch(capsys: pytest.CaptureFixture[str]) -> No
         other = next(e for e in saved.inventory().endpoints if e.kind == "pod" and e.lsp and e is not source)
         result = saved.trace(saved.plan(TraceRequest(source.key, other.key)))
         with pytest.raises(NoDatapathTrace) as caught:
-            saved.datapath(result)
+            trace_datapath(saved, result)
         assert "snapshot" in caught.value.what
     finally:
         saved.close()
@@ -218,7 +218,9 @@ def test_a_node_that_does_not_do_what_the_southbound_says(running_lab: RunningLa
             switch.run("ovs-ofctl", "--strict", "del-flows", "br-int", match)
         assert found is not None and found.agrees is False
         assert "differs from the SB database" in found.findings[0].title
-        assert "kube-ovn-worker" in found.findings[0].what and "ls_in_l2_lkup" in found.findings[0].what
+        assert (
+            "kube-ovn-worker" in found.findings[0].evidence and "ls_in_l2_lkup" in found.findings[0].evidence
+        )
         assert "dump-flows" in found.findings[0].next_step
         after = traced(opened, line).datapath
         assert after is not None and after.agrees
@@ -249,7 +251,7 @@ def test_a_tunnel_whose_next_hop_must_be_asked_for() -> None:
             lost = traced(opened, line).datapath
             assert lost is not None and lost.agrees is False and len(lost.passes) == 1
             assert (lost.passes[0].end, lost.passes[0].no_neighbour) == ("dropped", hop)
-            assert hop in lost.passes[0].ends
+            assert hop in lost.passes[0].end_text
             assert [finding.title for finding in lost.findings] == ["The tunnel's next hop does not respond"]
             assert hop in lost.summary and "ARP" in lost.summary
         finally:
@@ -273,7 +275,9 @@ def test_a_controller_that_stopped_and_an_interface_that_is_gone() -> None:
             found = result.datapath
             assert result.explained.verdict is Verdict.DROPPED and found is not None
             assert found.agrees is False and found.passes[-1].end == "delivered"
-            assert "ls_out_acl" in found.findings[0].what and "ovn-controller" in found.findings[0].next_step
+            assert (
+                "ls_out_acl" in found.findings[0].evidence and "ovn-controller" in found.findings[0].next_step
+            )
             cluster.start_controller("kube-ovn-worker")
             until(
                 lambda: not (traced(opened, line).datapath or found).findings,

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from ko_tui.cli.options import WORDS
+from ko_tui.queries import QUERIES
 from tests.outputs.commands import TEXT_ONLY, WITH_JSON, WITH_NORTHD
 from tests.outputs.recording import Compare, cases, compare
 
@@ -18,6 +18,6 @@ def test_output(compare: Compare, line: str) -> None:
 
 def test_every_command_is_recorded() -> None:
     lines = (WITH_JSON | TEXT_ONLY | WITH_NORTHD).values()
-    assert WORDS.keys() - {line.split()[0] for line in lines} == {
+    assert QUERIES.keys() - {line.split()[0] for line in lines} == {
         "mcp"
     }  # a server, tested in tests/integration

@@ -37,7 +37,7 @@ async def test_the_table_hides_routine_drops_until_asked(running: Running) -> No
         await driven.type("multi-peer")
         await driven.press("enter")
         await driven.until(
-            lambda: {drop.object for drop in screen.table.shown()} == {"Pod default/multi-peer"}
+            lambda: {drop.owner_label for drop in screen.table.shown()} == {"Pod default/multi-peer"}
         )
         await driven.press("escape", "v")
         await driven.until(lambda: len(screen.table.shown()) == few)
@@ -58,7 +58,7 @@ async def test_a_rule_has_its_total_on_all_nodes(running: Running) -> None:
 async def test_the_rule_behind_a_drop_and_a_packet_for_it(running: Running) -> None:
     async with running((160, 48), open_session=open_demo, settings=STARTS) as driven:
         table = driven.app.screen.table
-        table.move_to([drop.object for drop in table.shown()].index("Pod default/multi"))
+        table.move_to([drop.owner_label for drop in table.shown()].index("Pod default/multi"))
         await driven.press("enter")
         await driven.sees("Counters", "OpenFlow", "last packet", "Allowed addresses", "10.20.0.5")
         await driven.press("tab", "tab", "d")
@@ -80,7 +80,7 @@ async def test_a_trace_from_a_drop_has_nothing_of_the_trace_before(running: Runn
         await driven.press("7")
         await driven.sees("port security: address")
         table = driven.app.screen.table
-        table.move_to([drop.object for drop in table.shown()].index("Pod default/dhcp-pod"))
+        table.move_to([drop.owner_label for drop in table.shown()].index("Pod default/dhcp-pod"))
         await driven.press("t")
         await driven.until(lambda: isinstance(driven.app.screen, BuilderScreen))
         form = driven.app.screen

@@ -6,8 +6,9 @@ from pathlib import Path
 
 import pytest
 
-from ko_tui.cli import MOST_CRASHES, main, unexpected
-from ko_tui.cli.options import WORDS
+from ko_tui.cli import main
+from ko_tui.cli.crash import MAX_LOG_BYTES, report_crash
+from ko_tui.queries import QUERIES
 
 
 def ended(*words: str) -> int:
@@ -18,7 +19,7 @@ def ended(*words: str) -> int:
         return int(end.code or 0)
 
 
-@pytest.mark.parametrize("word", WORDS)
+@pytest.mark.parametrize("word", QUERIES)
 def test_help_of_each_word_begins_with_what_is_its_own(word: str, capsys: pytest.CaptureFixture[str]) -> None:
     assert ended("help", word) == 0
     usage, _, rest = capsys.readouterr().out.partition("\n\n")
@@ -45,7 +46,7 @@ def test_a_monitor_is_told_unknown_when_the_cluster_was_not_asked(words: str) ->
 def test_help_without_a_word_lists_them(capsys: pytest.CaptureFixture[str]) -> None:
     assert ended("help") == 0
     said = capsys.readouterr().out
-    assert all(word in said for word in WORDS)
+    assert all(word in said for word in QUERIES)
     assert ended("help", "nosuch") == 2
 
 
@@ -103,7 +104,7 @@ def test_nodes_of_a_saved_cluster_are_not_checked(words: str, capsys: pytest.Cap
 def test_what_is_kept_of_defects_stays_small(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("XDG_STATE_HOME", str(tmp_path))
     for number in range(3):
-        assert unexpected(ValueError(f"{number}" * MOST_CRASHES)) == 70
+        assert report_crash(ValueError(f"{number}" * MAX_LOG_BYTES)) == 70
     kept = sorted(path.name for path in tmp_path.rglob("crash.log*"))
     assert kept == ["crash.log", "crash.log.1"]
     assert {path.stat().st_mode & 0o077 for path in tmp_path.rglob("*")} == {0}

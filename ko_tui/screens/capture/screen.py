@@ -10,12 +10,12 @@ from textual.containers import Grid
 from textual.widget import Widget
 from textual.widgets import Input
 
-from ko_tui.backend.capture.packet_text import packet_details, trace_line
 from ko_tui.backend.capture.tcpdump import CaptureRequest, capture, check_filter
 from ko_tui.backend.cluster.lookup import find_endpoint
 from ko_tui.errors import KoError, UsageError
 from ko_tui.i18n import N_, plural, tr
 from ko_tui.ovn.packet import split_port
+from ko_tui.render.capture import packet_details, trace_line
 from ko_tui.screens.base import BaseScreen
 from ko_tui.screens.capture.packet_list import PacketList, highlight_packet
 from ko_tui.screens.command_words import read_words

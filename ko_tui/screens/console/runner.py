@@ -17,10 +17,11 @@ from ko_tui.i18n import tr
 from ko_tui.render.highlight import colour_for
 from ko_tui.render.lines import BLANK, Line
 from ko_tui.screens.base import BaseScreen
-from ko_tui.screens.completion import SPOKEN, WATCH, language_of
+from ko_tui.screens.command_routes import PROGRAM_PREFIX
 from ko_tui.screens.confirmation import confirm_change
+from ko_tui.screens.console.completion import WATCH, output_language
 from ko_tui.screens.console.differences import differences
-from ko_tui.screens.flows.explanation import explain_output
+from ko_tui.screens.flows.output_explainer import explain_output
 from ko_tui.screens.text import line_count_text
 from ko_tui.util.escaping import visible
 
@@ -54,7 +55,7 @@ class ToolRunner:
         """Run a line. If it begins with ``watch``, repeat it and mark the changes."""
         self.stop_watching()
         watch = line.startswith(f"{WATCH} ")
-        command = SPOKEN.sub("", line.removeprefix(f"{WATCH} ").strip())
+        command = PROGRAM_PREFIX.sub("", line.removeprefix(f"{WATCH} ").strip())
         self._watched_output = []
         self._watch_summary = ""
         self._started = False
@@ -90,7 +91,7 @@ class ToolRunner:
         self._started = True
         self._unexplained = None
         screen.cancel_task("explain")
-        screen.view.colour = colour_for(language_of(argv))
+        screen.view.colour = colour_for(output_language(argv))
         if not repeated:
             screen.view.show_text("")
         screen.run_task(

@@ -15,7 +15,8 @@ from ko_tui.backend.cluster.tools import run_tool
 from ko_tui.i18n import N_, tr
 from ko_tui.render.lines import Piece
 from ko_tui.screens.base import BaseScreen
-from ko_tui.screens.completion import BRIDGE, completions, learn, node_of
+from ko_tui.screens.completion_names import request_names
+from ko_tui.screens.console.completion import BRIDGE, complete_tool_call, typed_node
 from ko_tui.screens.console.runner import ToolRunner
 from ko_tui.widgets.commands import PLACES, Command, bindings
 from ko_tui.widgets.input_history import InputHistory
@@ -81,7 +82,7 @@ class ConsoleScreen(BaseScreen):
     def load(self, *, fresh: bool = False) -> None:
         if not fresh:
             for kind in ("node", "datapath"):
-                learn(self, kind)
+                request_names(self, kind)
         elif self.last:
             self._start(self.last)
 
@@ -102,8 +103,8 @@ class ConsoleScreen(BaseScreen):
     def _complete(self, text: str) -> list[tuple[str, str]]:
         if not text and self.last:
             return []  # the output needs the room
-        self._load_bridges(node_of(text))
-        return completions(text, self.ko.completion_names)
+        self._load_bridges(typed_node(text))
+        return complete_tool_call(text, self.ko.completion_names)
 
     def _load_bridges(self, node: str) -> None:
         """Read the bridges of a node for completion, once."""

@@ -9,20 +9,14 @@ from typing import TYPE_CHECKING, ClassVar, NamedTuple
 from textual.widget import Widget
 
 from ko_tui.backend.flows.logical import DatapathInfo
-from ko_tui.backend.flows.pipeline import (
-    FlowOwners,
-    Pipelines,
-    RuleTable,
-    build_pipelines,
-    cached_endpoints,
-    find_owners,
-)
+from ko_tui.backend.flows.owners import FlowOwners, find_owners
+from ko_tui.backend.flows.pipeline import Pipelines, RuleTable, build_pipelines, cached_endpoints
 from ko_tui.i18n import N_, plural, tr
 from ko_tui.ovn.explain.objects import owner_label
 from ko_tui.render.flows.pipeline import flows_of, rule_explanation, rule_row, table_title
 from ko_tui.render.lines import Piece, named
 from ko_tui.screens.base import BaseScreen
-from ko_tui.screens.completion import learn
+from ko_tui.screens.completion_names import request_names
 from ko_tui.screens.flows.datapath_links import datapath_object, sbctl_command
 from ko_tui.screens.flows.logical_filter import FlowFilter
 from ko_tui.widgets.bars import KeyBar
@@ -243,7 +237,7 @@ class FlowsScreen(BaseScreen):
         if not self.in_rules or not _selected_flows(self.browser):
             self.notices.warn(tr(NO_FLOW))
             return
-        learn(self, "node")
+        request_names(self, "node")
         names = self.ko.completion_names
 
         def complete(text: str) -> list[tuple[str, str]]:

@@ -11,7 +11,8 @@ from ko_tui.backend.database_log.times import cluster_time
 from ko_tui.backend.history.connection_history import ConnectionHistory, StateChange, connection_history
 from ko_tui.i18n import N_, join, tr
 from ko_tui.render.columns import Column
-from ko_tui.render.history import TONES, connection_history_lines, origin_notes, state_change_lines
+from ko_tui.render.history.connection import TONES, connection_history_lines, state_change_lines
+from ko_tui.render.history.log import origin_notes
 from ko_tui.render.lines import plain
 from ko_tui.render.trace.stages import trace_lines
 from ko_tui.screens.history.timeline import TimeLine
@@ -59,11 +60,11 @@ class HistoryScreen(DetailsScreen[StateChange]):
 
     def show_result(self, result: tuple[ConnectionHistory, float]) -> None:
         history, self._cluster_time = result
-        self.table.show(history.turns)
+        self.table.show(history.states)
         self.pane.display = True
         headline = plain(connection_history_lines(history, self._cluster_time)[0])
         self.mark_loaded(headline.rstrip(".。"))
-        self.notices.show(join(" ", origin_notes(history.past, self._cluster_time)))
+        self.notices.show(join(" ", origin_notes(history.log, self._cluster_time)))
         self.show_details()
 
     def show_details(self) -> None:

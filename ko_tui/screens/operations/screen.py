@@ -16,7 +16,7 @@ from ko_tui.errors import KoError
 from ko_tui.i18n import N_, tr
 from ko_tui.render.lines import BLANK, Line, glyphs
 from ko_tui.render.report import report_lines
-from ko_tui.screens.completion import learn
+from ko_tui.screens.completion_names import request_names
 from ko_tui.screens.confirmation import check_write_mode, confirm_change
 from ko_tui.screens.operations.definitions import (
     OPERATIONS,
@@ -118,7 +118,7 @@ class OperationsScreen(TableScreen[Operation]):
         if fresh and self.shown_operation is not None:
             self._submit(self.shown_operation, self.argument)
         for kind in ("node", "datapath"):
-            learn(self, kind)
+            request_names(self, kind)
 
     def apply_args(self, args: str) -> None:
         """Start an operation with its argument, such as ``kick nb ab12``. Any other text is a filter."""

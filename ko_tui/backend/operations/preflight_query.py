@@ -1,0 +1,70 @@
+"""``ko-tui preflight``: which of the permissions that ko-tui needs the user has."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from typing import ClassVar
+
+from msgspec import Struct
+
+from ko_tui.backend.cluster.audit import audit_path
+from ko_tui.backend.cluster.connection import Cluster
+from ko_tui.backend.guard.permissions import PermissionCheck, check_permissions
+from ko_tui.backend.query import Frontend, Query, Result, all_ok
+from ko_tui.backend.source import Cancel
+from ko_tui.errors import KoError
+
+
+class PermissionRow(Struct, frozen=True):
+    """One permission. ``namespace`` is "" for the whole cluster; ``needed`` is False if only writes use it.
+
+    ``allowed`` is None if it is unknown, and ``problem`` is then the reason.
+    """
+
+    feature: str
+    permission: str
+    namespace: str
+    needed: bool
+    allowed: bool | None
+    problem: str
+
+
+class PreflightResult(Result, frozen=True):
+    """``ok`` is whether everything that reading needs is allowed. ``namespace`` is that of Kube-OVN."""
+
+    context: str
+    user: str
+    audit_log: str
+    permissions: Sequence[PermissionRow]
+    server: str
+    namespace: str
+
+    not_in_json: ClassVar = ("server", "namespace")
+
+
+class Preflight(Query[PreflightResult], frozen=True):
+    """Check what your user is allowed to do, and list which parts of ko-tui work."""
+
+    reads_past: ClassVar = False
+
+    def execute(self, cluster: Cluster, cancel: Cancel, frontend: Frontend) -> PreflightResult:
+        try:
+            namespace = cluster.namespace
+        except KoError:  # the permission to find it is among those that are reported
+            namespace = cluster.options.kube_ovn_namespace or "kube-system"
+        rows = [_row(check, namespace) for check in check_permissions(cluster.source, namespace)]
+        info = cluster.info
+        ok = all_ok(row.allowed for row in rows if row.needed)
+        return PreflightResult(info.label, info.user, str(audit_path()), rows, info.server, namespace, ok=ok)
+
+
+def _row(check: PermissionCheck, namespace: str) -> PermissionRow:
+    permission = check.permission
+    return PermissionRow(
+        feature=permission.feature,
+        permission=str(permission),
+        namespace=namespace if permission.in_namespace else "",
+        needed=permission.needed,
+        allowed=check.allowed,
+        problem=check.problem,
+    )

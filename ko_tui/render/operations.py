@@ -1,0 +1,42 @@
+"""Render ``ko-tui cleanup``, ``reload`` and ``preflight``."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING
+
+from ko_tui.i18n import tr
+from ko_tui.render.page import Block, Page, text_block
+
+if TYPE_CHECKING:
+    from ko_tui.backend.operations.preflight_query import PermissionRow, Preflight, PreflightResult
+    from ko_tui.backend.operations.reload_query import Reload, ReloadResult
+    from ko_tui.backend.operations.temporary.query import Cleanup, CleanupResult
+
+_ALLOWED = {True: "yes", False: "no ", None: "?  "}
+
+
+def render_cleanup(result: CleanupResult, query: Cleanup, page: Page) -> list[Block]:
+    return [text_block(map(str, result.found))]
+
+
+def render_reload(result: ReloadResult, query: Reload, page: Page) -> list[Block]:
+    return [text_block(f"{step.state:<12} {step.component} {step.detail}".rstrip() for step in result.steps)]
+
+
+def render_preflight(result: PreflightResult, query: Preflight, page: Page) -> list[Block]:
+    heading = tr(
+        "{user} on {label} ({server}), Kube-OVN in {namespace}",
+        user=result.user,
+        label=result.context,
+        server=result.server,
+        namespace=result.namespace,
+    )
+    footer = tr("Every command is logged in {value}", value=result.audit_log)
+    return [text_block([heading, *map(_permission_text, result.permissions), footer])]
+
+
+def _permission_text(row: PermissionRow) -> str:
+    scope = tr(" in {namespace}", namespace=row.namespace) if row.namespace else ""
+    purpose = "" if row.needed else tr("  (for actions that write)")
+    problem = f"  {row.problem}" if row.problem else ""
+    return f"  {_ALLOWED[row.allowed]}  {row.permission}{scope}{purpose}{problem}"
