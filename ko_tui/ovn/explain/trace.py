@@ -1,9 +1,10 @@
 """Explain a whole trace: each stage, the packet after it, the path and the verdict."""
 
 from __future__ import annotations
-from msgspec.structs import replace
 
 from itertools import islice
+
+from msgspec.structs import replace
 
 from ko_tui.ovn.explain import symbolic_packet, verdict
 from ko_tui.ovn.explain.actions import parsed_actions
