@@ -165,7 +165,8 @@ def test_packets_that_no_acl_allows(session: Session, lab_cluster: Lab) -> None:
         found = ("acl_default", "Subnet ovn-default")
         until(
             lambda: (
-                found in {(d.reason, d.owner_label) for d in read_drop_counters(session, before).rows if d.new}
+                found
+                in {(d.reason, d.owner_label) for d in read_drop_counters(session, before).rows if d.new}
             ),
             "it",
         )
@@ -195,7 +196,8 @@ def test_a_policy_that_is_newer_than_what_was_read(session: Session, lab_cluster
     lab_cluster.run_in_pod("default/client", "sh", "-c", f"{PING} 10.16.0.13", check=False)
     until(
         lambda: (
-            "NetworkPolicy default/newest" in {d.owner_label for d in read_drop_counters(session, before).rows}
+            "NetworkPolicy default/newest"
+            in {d.owner_label for d in read_drop_counters(session, before).rows}
         ),
         "it",
     )

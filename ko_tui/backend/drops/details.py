@@ -5,12 +5,12 @@ from __future__ import annotations
 from msgspec import Struct
 
 from ko_tui.backend.cluster.connection import Cluster
+from ko_tui.backend.cluster.selected_pods import selected_pods
 from ko_tui.backend.diagnosis.network_policies import describe_rules
 from ko_tui.backend.drops.counters import RuleDrops
 from ko_tui.backend.drops.rules import DESTINATION_ADDRESS, CookieRows
 from ko_tui.backend.flows.logical import datapaths, stage_name
 from ko_tui.backend.flows.openflow import port_names
-from ko_tui.backend.cluster.selected_pods import selected_pods
 from ko_tui.backend.source import NETWORK_POLICIES
 from ko_tui.ovn.explain.flow import explain_flow
 from ko_tui.ovn.explain.model import ExplainedFlow

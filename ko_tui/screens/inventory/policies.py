@@ -7,9 +7,9 @@ from typing import TYPE_CHECKING, ClassVar
 
 from textual.widget import Widget
 
+from ko_tui.backend.cluster.selected_pods import selected_pods
 from ko_tui.backend.inventory.owners import Owner, read_index
 from ko_tui.backend.inventory.policies import POLICIES
-from ko_tui.backend.cluster.selected_pods import selected_pods
 from ko_tui.i18n import N_, plural, tr
 from ko_tui.render.lines import Line, points, section, text_lines
 from ko_tui.screens.table import DetailsScreen, filter_command, pane_command
