@@ -135,7 +135,8 @@ def run_pods(count: int) -> None:
     source = Pods(count)  # here, for signals are the main thread's
 
     def opened() -> Any:
-        from ko_tui.backend.session import Session, SessionOptions
+        from ko_tui.backend.cluster.options import SessionOptions
+        from ko_tui.backend.session import Session
 
         return Session(source, SessionOptions(kube_ovn_namespace="kube-system"))  # type: ignore[arg-type]
 

@@ -5,9 +5,10 @@ from __future__ import annotations
 import itertools
 import time
 
+from ko_tui.backend.cluster.options import SessionOptions
 from ko_tui.backend.reach.connectivity import check_connectivity
 from ko_tui.backend.reach.connectivity_file import parse_tests
-from ko_tui.backend.session import SessionOptions, open_session
+from ko_tui.backend.session import open_session
 
 TESTS, GOAL = 1000, 10.0
 

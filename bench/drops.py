@@ -12,11 +12,12 @@ from threading import Thread
 from typing import Any
 
 from bench._terminal import Pty
+from ko_tui.backend.cluster.options import SessionOptions
 from ko_tui.backend.drops.counters import DropReport, read_drop_counters
 from ko_tui.backend.drops.node_counters import read_node
 from ko_tui.backend.kube.client import LiveSource
 from ko_tui.backend.kube.kubeconfig import load_kubeconfig
-from ko_tui.backend.session import Session, SessionOptions, open_session
+from ko_tui.backend.session import Session, open_session
 from ko_tui.backend.source import Cancel
 from tests.lab.places import LabFailed, until
 from tests.lab.running import RunningLab

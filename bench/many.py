@@ -20,7 +20,8 @@ from pathlib import Path
 from typing import Any
 
 from bench.simulate import line
-from ko_tui.backend.session import SessionOptions, open_session
+from ko_tui.backend.cluster.options import SessionOptions
+from ko_tui.backend.session import open_session
 from ko_tui.ovn.ovsdb.records import records
 
 DEMO = Path("ko_tui/demo/demo.kosnap")

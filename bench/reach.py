@@ -17,8 +17,9 @@ from msgspec.structs import replace
 
 from bench.simulate import line, resident
 from ko_tui.backend.cluster.endpoints import Endpoint
+from ko_tui.backend.cluster.options import SessionOptions
 from ko_tui.backend.reach.reachability import MIN_SOURCES_TO_GROUP, Reachability
-from ko_tui.backend.session import Session, SessionOptions, open_session
+from ko_tui.backend.session import Session, open_session
 from ko_tui.backend.trace.request import parse_words
 
 SOURCES = 2000

@@ -18,7 +18,8 @@ from pathlib import Path
 
 from bench.many import grow, save
 from bench.simulate import line
-from ko_tui.backend.session import SessionOptions, open_session
+from ko_tui.backend.cluster.options import SessionOptions
+from ko_tui.backend.session import open_session
 from ko_tui.backend.what_if.ovn_copy import OvnCopy
 
 PODS, ROUNDS = 2000, 3

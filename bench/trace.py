@@ -21,7 +21,8 @@ from collections.abc import Sequence
 from pathlib import Path
 
 from ko_tui.backend.cluster.leader import role_command
-from ko_tui.backend.session import Session, SessionOptions, open_session
+from ko_tui.backend.cluster.options import SessionOptions
+from ko_tui.backend.session import Session, open_session
 from ko_tui.backend.trace.request import parse_line
 from tests.lab.cluster import why_unavailable
 from tests.lab.running import RunningLab

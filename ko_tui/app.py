@@ -26,7 +26,7 @@ from textual.theme import Theme
 
 from ko_tui.config import Settings, load, resolve_theme
 from ko_tui.i18n import pick_language, set_language, tr
-from ko_tui.render.lines import use_glyphs
+from ko_tui.render.glyphs import use_glyphs
 from ko_tui.screens.base import BaseScreen
 from ko_tui.screens.dialogs import Choice
 from ko_tui.screens.help import palette_rows

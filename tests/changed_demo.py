@@ -6,7 +6,8 @@ from typing import Any, Literal
 
 import msgspec
 
-from ko_tui.backend.session import Session, SessionOptions, open_session
+from ko_tui.backend.cluster.options import SessionOptions
+from ko_tui.backend.session import Session, open_session
 from ko_tui.backend.snapshot.source import SnapshotSource
 
 Change = tuple[Literal["nb", "sb"], str, str, dict[str, Any]]

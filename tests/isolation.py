@@ -13,7 +13,7 @@ from typing import NoReturn
 
 import pytest
 
-from ko_tui.render.lines import use_glyphs
+from ko_tui.render.glyphs import use_glyphs
 
 __all__ = ["own_home", "pytest_runtest_setup", "pytest_runtest_teardown"]
 

@@ -15,7 +15,7 @@ from ko_tui.backend.cluster.audit import AuditLog
 from ko_tui.backend.cluster.background import background_work
 from ko_tui.backend.cluster.cache import Cached
 from ko_tui.backend.cluster.connection import Cluster
-from ko_tui.backend.cluster.options import SessionOptions as SessionOptions
+from ko_tui.backend.cluster.options import SessionOptions
 from ko_tui.backend.cluster.remote_central import RemoteCentralSource
 from ko_tui.backend.flows.logical import DatapathInfo, datapaths, load_flows
 from ko_tui.backend.kube.kubeconfig import Impersonation, load_kubeconfig
@@ -26,7 +26,7 @@ if TYPE_CHECKING:
     from ko_tui.backend.reach.connectivity import ConnectivityResult
     from ko_tui.backend.trace.model import ReturnPath, TracePlan, TraceResult
     from ko_tui.backend.trace.request import TraceRequest
-    from ko_tui.ovn.explain.model import ObjectRef
+    from ko_tui.ovn.object_ref import ObjectRef
     from ko_tui.ovn.output.lflow_list import FlowStore
     from ko_tui.ovn.simulate.packet_state import Tracker
 

@@ -69,7 +69,9 @@ def print_lines(lines: list[Line], *, fold: bool = True, max_rows: int = 0) -> N
     """Print lines, folded if the output is a terminal. Beyond ``max_rows``, the last row counts the others."""
     if not lines:
         return
-    from ko_tui.render.lines import folded, in_ascii, plain, plain_terminal  # loads rich
+    from ko_tui.render.folding import folded
+    from ko_tui.render.glyphs import plain_terminal
+    from ko_tui.render.lines import in_ascii, plain
 
     is_utf = "utf" in (sys.stdout.encoding or "").lower()
     if not is_utf or (sys.stdout.isatty() and plain_terminal(os.environ)):

@@ -18,7 +18,7 @@ def fold_help(text: str, width: int) -> list[str]:
     """Return a text in rows of ``width`` cells. Chinese has wide characters and no spaces."""
     if text.isascii():
         return textwrap.wrap(text, width)
-    from ko_tui.render.lines import wrapped  # loads rich, which English help does without
+    from ko_tui.render.folding import wrapped
 
     return wrapped(" ".join(text.split()), width)
 

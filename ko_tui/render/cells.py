@@ -10,7 +10,9 @@ from typing import Generic, TypeVar
 from rich.cells import cell_len
 
 from ko_tui.render.columns import Column, cells, lay_out
-from ko_tui.render.lines import Line, Piece, cut, glyphs, wrapped
+from ko_tui.render.folding import wrapped
+from ko_tui.render.glyphs import glyphs
+from ko_tui.render.lines import Line, Piece, cut
 from ko_tui.util.escaping import one_line
 
 T = TypeVar("T")

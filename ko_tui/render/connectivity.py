@@ -7,7 +7,8 @@ from typing import TYPE_CHECKING
 
 from ko_tui.backend.reach.failures import describe_failures
 from ko_tui.i18n import join, plural, tr
-from ko_tui.render.lines import BLANK, Line, Piece, Tone, glyphs, text_lines, with_unknown
+from ko_tui.render.glyphs import glyphs
+from ko_tui.render.lines import BLANK, Line, Piece, Tone, text_lines, with_unknown
 from ko_tui.render.page import Block, Note, Page
 from ko_tui.util.escaping import visible
 

@@ -14,12 +14,12 @@ from ko_tui.i18n import N_, plural, tr
 from ko_tui.ovn.explain.objects import owner_label
 from ko_tui.render.capture import time_of_day
 from ko_tui.render.flows.logical import logical_flow_lines
+from ko_tui.render.glyphs import glyphs
 from ko_tui.render.highlight import code_line
 from ko_tui.render.lines import (
     BLANK,
     Line,
     Tone,
-    glyphs,
     named,
     padded,
     points,

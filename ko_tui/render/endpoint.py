@@ -6,7 +6,8 @@ from collections.abc import Iterator, Mapping, Sequence
 from typing import TYPE_CHECKING, Any
 
 from ko_tui.i18n import N_, tr
-from ko_tui.render.lines import BLANK, Line, Piece, glyphs, padded, text_lines, warnings
+from ko_tui.render.glyphs import glyphs
+from ko_tui.render.lines import BLANK, Line, Piece, padded, text_lines, warnings
 from ko_tui.render.status.signs import RANKS, sign
 from ko_tui.util.escaping import one_line
 

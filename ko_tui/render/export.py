@@ -32,9 +32,9 @@ h2{font-size:1.05em;border-bottom:1px solid #3a4352;margin-top:1.6em}details{mar
 
 
 def export(result: TraceResult, form: str, info: SourceInfo | None, taken_at: float) -> str:
-    """The file's text; ``form`` is text, markdown, json or html. It says where and when it was traced.
+    """Return the content of a file in the ``form`` text, markdown, json or html.
 
-    ``taken_at`` is time.time() seconds.
+    It includes the cluster and the time ``taken_at``, in seconds since the epoch.
     """
     if form == "json":
         from ko_tui.backend.query import to_json
@@ -46,7 +46,7 @@ def export(result: TraceResult, form: str, info: SourceInfo | None, taken_at: fl
 
 
 def origin_words(result: TraceResult, cluster: str, taken_at: float) -> str:
-    """Whoever reads it later wants to know; ``taken_at`` is time.time() seconds."""
+    """Return when, where and how a trace ran; ``taken_at`` is time.time() seconds."""
     when = time.strftime("%Y-%m-%d %H:%M:%S UTC", time.gmtime(taken_at))
     release = result.explained.version
     parts = (
@@ -59,7 +59,7 @@ def origin_words(result: TraceResult, cluster: str, taken_at: float) -> str:
 
 
 def head_lines(result: TraceResult) -> list[str]:
-    """The packet, the verdict, and what is to be known about it, as plain lines."""
+    """Return the packet, the verdict, the notes and the next steps as plain lines."""
     explained = result.whole
     said = " ".join(filter(None, verdict_sentences(explained)))
     decided = filter(None, (explained.cause, explained.decided))

@@ -4,7 +4,8 @@ from __future__ import annotations
 
 from ko_tui.backend.finding import Finding, Severity
 from ko_tui.i18n import N_, tr
-from ko_tui.render.lines import BLANK, Line, Tone, padded, section, wrapped
+from ko_tui.render.folding import wrapped
+from ko_tui.render.lines import BLANK, Line, Tone, padded, section
 from ko_tui.util.escaping import one_line
 
 _LABELS = {

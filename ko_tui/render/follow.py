@@ -12,7 +12,8 @@ from ko_tui.backend.follow.model import CapturePoint, Gap, PathCapture
 from ko_tui.backend.follow.segments import arrived_count
 from ko_tui.i18n import join, tr
 from ko_tui.ovn.packet import is_address
-from ko_tui.render.lines import BLANK, Line, glyphs, padded, spaced, text_lines, warnings
+from ko_tui.render.glyphs import glyphs
+from ko_tui.render.lines import BLANK, Line, padded, spaced, text_lines, warnings
 from ko_tui.util.escaping import one_line, visible
 
 if TYPE_CHECKING:

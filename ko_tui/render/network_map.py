@@ -9,7 +9,9 @@ from rich.cells import cell_len
 
 from ko_tui.backend.inventory.map_entry import MapEntry, all_problems, is_serious
 from ko_tui.i18n import N_, plural, tr
-from ko_tui.render.lines import BLANK, LEAST, Line, Piece, Tone, cut, fold, glyphs, padded
+from ko_tui.render.folding import MIN_TEXT_WIDTH, fold
+from ko_tui.render.glyphs import glyphs
+from ko_tui.render.lines import BLANK, Line, Piece, Tone, cut, padded
 from ko_tui.util.escaping import visible
 
 if TYPE_CHECKING:
@@ -91,7 +93,7 @@ def wrapped_rows(rows: Sequence[MapRow], width: int) -> list[MapRow]:
     continued = str.maketrans({signs.tee: signs.down, signs.corner: " "})
     wrapped = []
     for (branch, *content), entry in rows:
-        first, *others = fold(content, max(LEAST, width - cell_len(branch[0])))
+        first, *others = fold(content, max(MIN_TEXT_WIDTH, width - cell_len(branch[0])))
         wrapped.append(MapRow([branch, *first], entry))
         wrapped += [MapRow([(branch[0].translate(continued), "dim"), *line], entry) for line in others]
     return wrapped

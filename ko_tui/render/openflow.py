@@ -7,8 +7,9 @@ from itertools import groupby
 from typing import TYPE_CHECKING
 
 from ko_tui.i18n import N_, tr
+from ko_tui.render.glyphs import glyphs
 from ko_tui.render.highlight import code_line, highlight
-from ko_tui.render.lines import BLANK, Line, Tone, glyphs, points, section, spaced, text_lines, warnings
+from ko_tui.render.lines import BLANK, Line, Tone, points, section, spaced, text_lines, warnings
 from ko_tui.util.escaping import one_line, visible
 
 if TYPE_CHECKING:

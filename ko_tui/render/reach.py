@@ -7,7 +7,8 @@ from typing import TYPE_CHECKING
 
 from ko_tui.i18n import tr
 from ko_tui.ovn.packet import split_port
-from ko_tui.render.lines import BLANK, Line, Piece, glyphs, with_unknown
+from ko_tui.render.glyphs import glyphs
+from ko_tui.render.lines import BLANK, Line, Piece, with_unknown
 from ko_tui.util.escaping import visible
 
 if TYPE_CHECKING:

@@ -9,7 +9,8 @@ from typing import TYPE_CHECKING
 
 from ko_tui.i18n import tr
 from ko_tui.render.connectivity import unreadable_text
-from ko_tui.render.lines import BLANK, Line, Tone, glyphs, text_lines
+from ko_tui.render.glyphs import glyphs
+from ko_tui.render.lines import BLANK, Line, Tone, text_lines
 from ko_tui.render.page import Block, Note, Page, Verbatim
 from ko_tui.render.what_if import comparison_lines
 from ko_tui.util.escaping import visible

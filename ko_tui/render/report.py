@@ -10,7 +10,8 @@ from msgspec.structs import replace
 from ko_tui.backend.finding import PASSED, RANK, Finding, Severity
 from ko_tui.i18n import tr
 from ko_tui.render.finding import finding_lines
-from ko_tui.render.lines import Line, Tone, glyphs, padded
+from ko_tui.render.glyphs import glyphs
+from ko_tui.render.lines import Line, Tone, padded
 from ko_tui.render.page import Block, Page, Unfolded
 from ko_tui.util.escaping import visible
 

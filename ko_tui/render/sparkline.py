@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-from ko_tui.render.lines import glyphs
+from ko_tui.render.glyphs import glyphs
 
 MAX_WIDTH = 30
 

@@ -12,7 +12,7 @@ from textual.widget import Widget
 
 from ko_tui.errors import UsageError
 from ko_tui.i18n import tr
-from ko_tui.render.lines import glyphs
+from ko_tui.render.glyphs import glyphs
 from ko_tui.screens.app_commands import AppCommands
 from ko_tui.screens.command_prompt import COMMAND_SIGN, parse_command
 from ko_tui.screens.content import ContentScreen

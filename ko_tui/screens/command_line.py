@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING, Any, Protocol
 from ko_tui.backend.trace.request import check_request, parse_words
 from ko_tui.errors import UsageError
 from ko_tui.i18n import tr
-from ko_tui.render.lines import FRAME
+from ko_tui.render.folding import FRAME
 from ko_tui.screens.command_routes import INLINE_COMMANDS, find_route
 from ko_tui.screens.command_words import SCREEN_FLAGS, GivenWords, read_words, split_words, trace_line
 from ko_tui.screens.inline_query import run_inline

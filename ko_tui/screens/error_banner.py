@@ -6,7 +6,8 @@ from textual.timer import Timer
 
 from ko_tui.errors import KoError
 from ko_tui.i18n import tr
-from ko_tui.render.lines import Line, glyphs
+from ko_tui.render.glyphs import glyphs
+from ko_tui.render.lines import Line
 from ko_tui.screens.content import ContentScreen
 from ko_tui.widgets.bars import Banner
 

@@ -12,7 +12,8 @@ from textual.app import SystemCommand
 from textual.screen import Screen
 
 from ko_tui.i18n import N_, tr
-from ko_tui.render.lines import BLANK, FRAME, Line, plain
+from ko_tui.render.folding import FRAME
+from ko_tui.render.lines import BLANK, Line, plain
 from ko_tui.screens.registry import commands_here, keys_of
 from ko_tui.widgets.commands import BY_MODE, Command
 

@@ -8,7 +8,8 @@ from pathlib import Path
 from typing import TYPE_CHECKING
 
 from ko_tui.i18n import tr
-from ko_tui.render.lines import FRAME, Line
+from ko_tui.render.folding import FRAME
+from ko_tui.render.lines import Line
 from ko_tui.screens.command_prompt import open_command_prompt
 from ko_tui.screens.content import ContentScreen
 from ko_tui.screens.registry import make_screen

@@ -5,7 +5,8 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from ko_tui.i18n import tr
-from ko_tui.render.lines import Piece, cut, glyphs
+from ko_tui.render.glyphs import glyphs
+from ko_tui.render.lines import Piece, cut
 from ko_tui.screens.age import age_piece, content_time, is_old
 from ko_tui.screens.content import ContentScreen
 from ko_tui.widgets.bars import CrumbBar, age_words

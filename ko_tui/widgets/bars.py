@@ -10,7 +10,9 @@ from textual.content import Content
 from textual.widgets import Static
 
 from ko_tui.i18n import tr
-from ko_tui.render.lines import Line, Piece, fold, glyphs, plain
+from ko_tui.render.folding import fold
+from ko_tui.render.glyphs import glyphs
+from ko_tui.render.lines import Line, Piece, plain
 from ko_tui.util.clock import now
 from ko_tui.util.escaping import one_line
 from ko_tui.widgets.commands import BY_MODE, PLACES

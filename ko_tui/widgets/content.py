@@ -8,7 +8,9 @@ from typing import TYPE_CHECKING
 from textual.content import Content
 from textual.visual import Visual
 
-from ko_tui.render.lines import Line, Piece, Tone, fold, in_use, is_paragraph
+from ko_tui.render.folding import fold, is_paragraph
+from ko_tui.render.glyphs import in_use
+from ko_tui.render.lines import Line, Piece, Tone
 
 if TYPE_CHECKING:
     from textual.css.styles import RulesMap

@@ -8,7 +8,8 @@ from typing import Any, ClassVar, Generic, TypeVar
 from ko_tui.i18n import N_, tr
 from ko_tui.render.cells import CellWriter, share_rows
 from ko_tui.render.columns import Column
-from ko_tui.render.lines import Line, wrapped
+from ko_tui.render.folding import wrapped
+from ko_tui.render.lines import Line
 from ko_tui.util.escaping import one_line
 from ko_tui.widgets.commands import Command, bindings
 from ko_tui.widgets.filters import Filter, read_filter

@@ -23,7 +23,8 @@ from textual.strip import Strip
 from textual.widget import Widget
 
 from ko_tui.i18n import N_
-from ko_tui.render.lines import Line, in_use, plain
+from ko_tui.render.glyphs import in_use
+from ko_tui.render.lines import Line, plain
 from ko_tui.util.escaping import one_line
 from ko_tui.widgets.commands import Command, bindings
 from ko_tui.widgets.filters import ALL, Filter, read_filter

@@ -7,7 +7,7 @@ from textual.content import Content
 from textual.widget import Widget
 
 from ko_tui.i18n import tr
-from ko_tui.render.lines import in_use
+from ko_tui.render.glyphs import in_use
 from ko_tui.util.escaping import one_line
 
 

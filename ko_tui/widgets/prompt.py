@@ -14,7 +14,8 @@ from textual.message import Message
 from textual.widgets import Static
 
 from ko_tui.i18n import tr
-from ko_tui.render.lines import Line, Tone, glyphs
+from ko_tui.render.glyphs import glyphs
+from ko_tui.render.lines import Line, Tone
 from ko_tui.util.escaping import one_line
 from ko_tui.widgets.bars import FoldedBar, KeyBar
 from ko_tui.widgets.content import content

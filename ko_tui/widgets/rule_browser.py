@@ -13,7 +13,7 @@ from ko_tui.backend.flows.owners import FlowOwners
 from ko_tui.backend.flows.pipeline import Pipelines, RuleTable
 from ko_tui.i18n import plural, tr
 from ko_tui.render.flows.pipeline import rule_details, rule_heading, rule_row, table_details, table_title
-from ko_tui.render.lines import glyphs
+from ko_tui.render.glyphs import glyphs
 from ko_tui.widgets.line_view import LineView
 from ko_tui.widgets.panel import Panel
 from ko_tui.widgets.rule_lists import DetailLines, PaneList, RuleList, TableList

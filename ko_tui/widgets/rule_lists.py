@@ -16,7 +16,8 @@ from ko_tui.backend.flows.pipeline import RuleTable
 from ko_tui.i18n import tr
 from ko_tui.ovn.explain.rules import Twins
 from ko_tui.render.flows.pipeline import RuleRow, rule_columns, table_row
-from ko_tui.render.lines import Line, cut, with_ellipsis, wrapped
+from ko_tui.render.folding import with_ellipsis, wrapped
+from ko_tui.render.lines import Line, cut
 from ko_tui.widgets.line_view import LineView
 
 HEADINGS = {"ingress": tr("INGRESS"), "egress": tr("EGRESS")}

@@ -12,7 +12,8 @@ from textual.message import Message
 from textual.strip import Strip
 from textual.widget import Widget
 
-from ko_tui.render.lines import Line, in_use
+from ko_tui.render.glyphs import in_use
+from ko_tui.render.lines import Line
 from ko_tui.render.status.banner import STATE_LABELS, Headline, banner_rows
 from ko_tui.widgets.text_view import TextView
 

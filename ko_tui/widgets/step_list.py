@@ -8,8 +8,9 @@ from typing import TYPE_CHECKING, Any, ClassVar, Generic, Literal, TypeVar
 from msgspec import Struct
 
 from ko_tui.i18n import N_, tr
+from ko_tui.render.glyphs import glyphs
 from ko_tui.render.highlight import highlight
-from ko_tui.render.lines import Line, Piece, Tone, glyphs
+from ko_tui.render.lines import Line, Piece, Tone
 from ko_tui.render.sparkline import sparkline
 from ko_tui.util.escaping import one_line, visible
 from ko_tui.widgets.commands import Command, bindings

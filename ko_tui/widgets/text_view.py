@@ -7,7 +7,8 @@ from collections.abc import Callable, Sequence
 from textual import events
 from textual.geometry import Size
 
-from ko_tui.render.lines import Line, fold, folded, plain
+from ko_tui.render.folding import fold, folded
+from ko_tui.render.lines import Line, plain
 from ko_tui.widgets.line_view import LineView
 
 Colour = Callable[[str], Line]

@@ -12,7 +12,8 @@ from textual.widget import Widget
 
 from ko_tui.i18n import tr
 from ko_tui.ovn.explain.model import Weight
-from ko_tui.render.lines import Line, glyphs
+from ko_tui.render.glyphs import glyphs
+from ko_tui.render.lines import Line
 from ko_tui.render.trace.packet import packet_strip, register_strip, state_lines
 from ko_tui.render.trace.stage_card import stage_card, stage_title
 from ko_tui.widgets.content import content

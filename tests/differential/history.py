@@ -14,10 +14,11 @@ from itertools import cycle
 from random import Random
 from typing import NamedTuple
 
+from ko_tui.backend.cluster.options import SessionOptions
 from ko_tui.backend.database_log.log import DatabaseLog
 from ko_tui.backend.history.connection_history import connection_history
 from ko_tui.backend.history.past_state import cluster_with_databases
-from ko_tui.backend.session import Session, SessionOptions, open_session
+from ko_tui.backend.session import Session, open_session
 from ko_tui.backend.trace.request import TraceRequest, parse_words
 from ko_tui.backend.what_if.manifests import ObjectManifest
 from ko_tui.backend.what_if.northbound import NorthboundTransaction

@@ -15,11 +15,11 @@ from ko_tui.backend.diagnosis.bindings import stop_at_unbound_ports
 from ko_tui.backend.trace.local import equal_priority_notes
 from ko_tui.ovn.explain.trace import explain_trace
 from ko_tui.ovn.language.actions import ActionCall
-from ko_tui.ovn.output.trace_model import Verdict
 from ko_tui.ovn.ovsdb.file import loads
 from ko_tui.ovn.simulate.options import Options
 from ko_tui.ovn.simulate.packet_state import Eth, Proto, State, Tracker, renew
 from ko_tui.ovn.simulate.simulator import Simulation, Simulator
+from ko_tui.ovn.verdict import Verdict
 from tests.differential.cluster import Maker
 from tests.differential.dataplane import DataPlane
 from tests.differential.frames import Frame, decode, encode

@@ -24,8 +24,9 @@ from typing import Any
 
 import yaml
 
+from ko_tui.backend.cluster.options import SessionOptions
 from ko_tui.backend.reach.network_state import LOST
-from ko_tui.backend.session import Session, SessionOptions, open_session
+from ko_tui.backend.session import Session, open_session
 from ko_tui.backend.trace.request import parse_line
 from ko_tui.backend.what_if.database_copy import copy_database
 from ko_tui.backend.what_if.manifests import ObjectManifest, read_manifests

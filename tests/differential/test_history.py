@@ -13,11 +13,12 @@ from typing import Any
 
 import pytest
 
+from ko_tui.backend.cluster.options import SessionOptions
 from ko_tui.backend.database_log.changes import changes_since
 from ko_tui.backend.database_log.log import DatabaseLog, read_database_log
 from ko_tui.backend.history.connection_history import connection_history
 from ko_tui.backend.history.effect import change_effect
-from ko_tui.backend.session import Session, SessionOptions, open_session
+from ko_tui.backend.session import Session, open_session
 from ko_tui.backend.trace.request import parse_words
 from ko_tui.backend.what_if.ovn_copy import OvnCopy
 from ko_tui.render.history.connection import connection_history_lines

@@ -8,10 +8,11 @@ from random import Random
 import pytest
 
 from ko_tui.backend.cluster.endpoints import Endpoint
+from ko_tui.backend.cluster.options import SessionOptions
 from ko_tui.backend.reach.comparison import comparable_endpoints, compare
 from ko_tui.backend.reach.network_state import NetworkState, Traffic
 from ko_tui.backend.reach.port_partition import COMPARED_PROTOCOLS, PORT_FIELD, port_boundaries
-from ko_tui.backend.session import SessionOptions, open_session
+from ko_tui.backend.session import open_session
 from ko_tui.backend.what_if.ovn_copy import OvnCopy
 from ko_tui.ovn.language.match import comparisons
 from ko_tui.ovn.language.match_parser import parse_or_none

@@ -16,11 +16,12 @@ from dataclasses import dataclass, field
 from random import Random
 from typing import Any, NamedTuple
 
+from ko_tui.backend.cluster.options import SessionOptions
 from ko_tui.backend.cluster.southbound import backup_argv
 from ko_tui.backend.reach.changed_flows import changes_between
 from ko_tui.backend.reach.comparison import NetworkComparison, comparable_endpoints, compare
 from ko_tui.backend.reach.network_state import NetworkState
-from ko_tui.backend.session import Session, SessionOptions, open_session
+from ko_tui.backend.session import Session, open_session
 from ko_tui.backend.source import NETWORK_POLICIES, SECURITY_GROUPS
 from ko_tui.backend.what_if.manifests import ObjectManifest
 from ko_tui.backend.what_if.northbound import NorthboundTransaction

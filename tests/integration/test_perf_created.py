@@ -15,6 +15,7 @@ from typing import Any
 
 import pytest
 
+from ko_tui.backend.cluster.options import SessionOptions
 from ko_tui.backend.objects import KubeObject
 from ko_tui.backend.operations.perf.model import PerfResult
 from ko_tui.backend.operations.perf.plan import plan_perf
@@ -28,7 +29,7 @@ from ko_tui.backend.operations.temporary.manifests import (
     UNTIL_ANNOTATION,
 )
 from ko_tui.backend.operations.temporary.run import TemporaryObjects
-from ko_tui.backend.session import Session, SessionOptions, open_session
+from ko_tui.backend.session import Session, open_session
 from ko_tui.backend.source import PODS, SERVICES, ApiUnavailableError, Cancel
 from ko_tui.cli.entry import main
 from ko_tui.errors import PolicyRefusal

@@ -12,7 +12,8 @@ import pytest
 import time_machine
 from syrupy.assertion import SnapshotAssertion
 
-from ko_tui.backend.session import SessionOptions, open_session
+from ko_tui.backend.cluster.options import SessionOptions
+from ko_tui.backend.session import open_session
 from ko_tui.widgets.commands import PLACES
 from tests.outputs.recording import NOW
 from tests.screens.conftest import TIMING, Driven, Running, open_demo, own_files, running

@@ -18,8 +18,9 @@ from datetime import datetime, timedelta
 from pathlib import Path
 
 from ko_tui.backend.cluster.databases import SCHEMA
+from ko_tui.backend.cluster.options import SessionOptions
 from ko_tui.backend.database_log.files import database_path, member_with_longest_log
-from ko_tui.backend.session import SessionOptions, open_session
+from ko_tui.backend.session import open_session
 from ko_tui.backend.snapshot.archive import Archive, SavedRun, write_archive
 from ko_tui.backend.what_if.ovn_copy import OvnCopy
 from ko_tui.ovn.ovsdb.records import records

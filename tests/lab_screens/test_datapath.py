@@ -7,7 +7,8 @@ import re
 
 import pytest
 
-from ko_tui.backend.session import Session, SessionOptions, open_session
+from ko_tui.backend.cluster.options import SessionOptions
+from ko_tui.backend.session import Session, open_session
 from ko_tui.config import Settings
 from ko_tui.render.export import FORMS, export
 from ko_tui.screens.flows.logical import FlowsScreen

@@ -7,8 +7,9 @@ from pathlib import Path
 
 import pytest
 
+from ko_tui.backend.cluster.options import SessionOptions
 from ko_tui.backend.operations.temporary.collectors import COLLECTOR_SET
-from ko_tui.backend.session import Session, SessionOptions, open_session
+from ko_tui.backend.session import Session, open_session
 from ko_tui.screens.confirmation import TypedConfirmation
 from ko_tui.screens.drops.counters import DropsScreen
 from ko_tui.screens.drops.packets import PacketsScreen

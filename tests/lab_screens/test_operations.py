@@ -9,7 +9,8 @@ from typing import Any
 
 import pytest
 
-from ko_tui.backend.session import Session, SessionOptions, open_session
+from ko_tui.backend.cluster.options import SessionOptions
+from ko_tui.backend.session import Session, open_session
 from ko_tui.screens.confirmation import TypedConfirmation
 from ko_tui.screens.tasks import Progress, TaskResult
 from tests.lab.running import RunningLab

@@ -6,8 +6,9 @@ from pathlib import Path
 
 import pytest
 
+from ko_tui.backend.cluster.options import SessionOptions
 from ko_tui.backend.operations.restore.journal import journal_path, load
-from ko_tui.backend.session import Session, SessionOptions, open_session
+from ko_tui.backend.session import Session, open_session
 from ko_tui.config import Settings
 from ko_tui.screens.confirmation import TypedConfirmation
 from tests.lab.running import RunningLab

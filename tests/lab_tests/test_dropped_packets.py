@@ -9,10 +9,11 @@ from dataclasses import dataclass, field
 
 import pytest
 
+from ko_tui.backend.cluster.options import SessionOptions
 from ko_tui.backend.drops.packets import DroppedPacket
 from ko_tui.backend.drops.sampling import SamplingSummary, sample_dropped_packets
 from ko_tui.backend.operations.temporary.drop_sampling import plan_sampling
-from ko_tui.backend.session import SessionOptions, open_session
+from ko_tui.backend.session import open_session
 from ko_tui.backend.source import Cancel
 from ko_tui.ovn.explain.objects import owner_label
 from tests.lab.cluster import Lab

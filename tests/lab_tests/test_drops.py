@@ -10,9 +10,10 @@ from dataclasses import dataclass
 
 import pytest
 
+from ko_tui.backend.cluster.options import SessionOptions
 from ko_tui.backend.drops.counters import DropReport, read_drop_counters
 from ko_tui.backend.flows.owners import NorthboundRows
-from ko_tui.backend.session import Session, SessionOptions, open_session
+from ko_tui.backend.session import Session, open_session
 from tests.lab.cluster import Lab
 from tests.lab.places import LabFailed, until
 from tests.lab.release import stage

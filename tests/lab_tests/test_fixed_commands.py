@@ -8,10 +8,11 @@ from contextlib import suppress
 import pytest
 
 from ko_tui.backend.cluster.long_running import long_command
+from ko_tui.backend.cluster.options import SessionOptions
 from ko_tui.backend.cluster.southbound_monitor import MONITOR
 from ko_tui.backend.guard.check import guard_for
 from ko_tui.backend.guard.tables import COMPLETE, DROPPING, FIXED, find_fixed
-from ko_tui.backend.session import Session, SessionOptions, open_session
+from ko_tui.backend.session import Session, open_session
 from ko_tui.backend.source import ExecTimeoutError, ProgramStartError
 from tests.lab.running import RunningLab
 from tests.lab.topology import NODES

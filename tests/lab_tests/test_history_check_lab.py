@@ -10,8 +10,9 @@ from typing import Any
 import pytest
 from msgspec.structs import replace
 
+from ko_tui.backend.cluster.options import SessionOptions
 from ko_tui.backend.database_log import log as history
-from ko_tui.backend.session import Session, SessionOptions, open_session
+from ko_tui.backend.session import Session, open_session
 from tests.lab.places import until
 from tests.lab.running import RunningLab
 

@@ -11,14 +11,15 @@ from pathlib import Path
 import pytest
 from msgspec.structs import replace
 
+from ko_tui.backend.cluster.options import SessionOptions
 from ko_tui.backend.cluster.southbound import fetch_southbound
-from ko_tui.backend.session import Session, SessionOptions, open_session
+from ko_tui.backend.session import Session, open_session
 from ko_tui.backend.trace.request import parse_line
 from ko_tui.backend.trace.simulator_cache import load_simulator, lock_simulator, log_position
 from ko_tui.cli.entry import main
 from ko_tui.errors import PolicyRefusal
-from ko_tui.ovn.output.trace_model import Verdict
 from ko_tui.ovn.simulate.southbound import READ
+from ko_tui.ovn.verdict import Verdict
 from tests.lab.places import alive, until
 from tests.lab.running import RunningLab
 

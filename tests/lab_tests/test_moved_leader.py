@@ -11,14 +11,15 @@ import pytest
 
 from ko_tui.backend.cluster import connection as leading
 from ko_tui.backend.cluster.databases import DatabaseName
+from ko_tui.backend.cluster.options import SessionOptions
 from ko_tui.backend.cluster.runner import CommandRun, CommandRunner
 from ko_tui.backend.cluster.tool_calls import prepare_call
 from ko_tui.backend.cluster.tools import run_tool
 from ko_tui.backend.operations.backup import backup
-from ko_tui.backend.session import Session, SessionOptions
+from ko_tui.backend.session import Session
 from ko_tui.backend.source import Cancel, ExecCancelledError
 from ko_tui.backend.trace.request import parse_line
-from ko_tui.ovn.output.trace_model import Verdict
+from ko_tui.ovn.verdict import Verdict
 from tests.integration.source_lab import opened
 from tests.lab.places import until
 from tests.lab.running import RunningLab

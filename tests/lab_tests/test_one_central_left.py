@@ -12,13 +12,14 @@ from typing import Any
 import pytest
 
 from ko_tui.app import KoTuiApp
+from ko_tui.backend.cluster.options import SessionOptions
 from ko_tui.backend.cluster.runner import CommandRunner
 from ko_tui.backend.kube.client import LiveSource
 from ko_tui.backend.kube.exec_stream import ExecTiming
-from ko_tui.backend.session import Session, SessionOptions
+from ko_tui.backend.session import Session
 from ko_tui.backend.source import ExecResult, PodRef
 from ko_tui.backend.trace.request import parse_line
-from ko_tui.ovn.output.trace_model import Verdict
+from ko_tui.ovn.verdict import Verdict
 from tests.integration.source_lab import opened
 from tests.lab.central_pods import DAEMONS, daemon_pid
 from tests.lab.places import end, until

@@ -8,9 +8,10 @@ from collections.abc import Iterator
 
 import pytest
 
+from ko_tui.backend.cluster.options import SessionOptions
 from ko_tui.backend.operations.restart import COMPONENTS
 from ko_tui.backend.operations.rollout import RolloutStuckError, Waiter
-from ko_tui.backend.session import SessionOptions, open_session
+from ko_tui.backend.session import open_session
 from ko_tui.backend.source import DEPLOYMENTS, PODS, Cancel
 from ko_tui.cli.entry import main
 from tests.lab.api.runtime import Sandbox

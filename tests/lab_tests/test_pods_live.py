@@ -9,10 +9,11 @@ from contextlib import asynccontextmanager
 from typing import Any
 
 from ko_tui.app import KoTuiApp
+from ko_tui.backend.cluster.options import SessionOptions
 from ko_tui.backend.kube.client import LiveSource
 from ko_tui.backend.kube.kubeconfig import load_kubeconfig
 from ko_tui.backend.kube.watch import Backoff
-from ko_tui.backend.session import Session, SessionOptions
+from ko_tui.backend.session import Session
 from ko_tui.backend.source import PODS
 from ko_tui.screens.inventory.pod_updates import InventoryChanged
 from ko_tui.screens.inventory.pods import PodsScreen

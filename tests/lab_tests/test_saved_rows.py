@@ -7,10 +7,11 @@ from pathlib import Path
 
 import pytest
 
+from ko_tui.backend.cluster.options import SessionOptions
 from ko_tui.backend.cluster.tool_calls import prepare_call
 from ko_tui.backend.cluster.tools import run_tool
 from ko_tui.backend.operations.backup import backup
-from ko_tui.backend.session import Session, SessionOptions, open_session
+from ko_tui.backend.session import Session, open_session
 from ko_tui.errors import KoError
 from tests.lab.running import RunningLab
 

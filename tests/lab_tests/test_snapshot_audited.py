@@ -8,10 +8,11 @@ from pathlib import Path
 import pytest
 
 from ko_tui.backend.cluster import runner
+from ko_tui.backend.cluster.options import SessionOptions
 from ko_tui.backend.cluster.runner import CommandRun
 from ko_tui.backend.guard.check import guard_for
 from ko_tui.backend.operations.backup import backup
-from ko_tui.backend.session import Session, SessionOptions
+from ko_tui.backend.session import Session
 from ko_tui.backend.snapshot.save import save_snapshot
 from ko_tui.backend.source import ExecOutputLimitError
 from ko_tui.errors import PolicyRefusal

@@ -11,18 +11,19 @@ from pathlib import Path
 import pytest
 
 from ko_tui.backend.cluster.databases import DatabaseName
+from ko_tui.backend.cluster.options import SessionOptions
 from ko_tui.backend.database_log.log import read_database_log
 from ko_tui.backend.flows.openflow import dump_flows
 from ko_tui.backend.operations.daemon_logs import read_daemon_logs
-from ko_tui.backend.session import Session, SessionOptions, open_session
+from ko_tui.backend.session import Session, open_session
 from ko_tui.backend.snapshot.archive import LOGS
 from ko_tui.backend.snapshot.save import save_snapshot
 from ko_tui.backend.snapshot.source import open_snapshot
 from ko_tui.backend.source import PODS
 from ko_tui.backend.status.collect import collect_health
 from ko_tui.backend.trace.request import parse_line
-from ko_tui.ovn.output.trace_model import Verdict
 from ko_tui.ovn.simulate.simulator import without_flow
+from ko_tui.ovn.verdict import Verdict
 from tests.lab.running import RunningLab
 
 pytestmark = pytest.mark.lab

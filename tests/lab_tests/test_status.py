@@ -15,9 +15,10 @@ from typing import Any
 
 import pytest
 
+from ko_tui.backend.cluster.options import SessionOptions
 from ko_tui.backend.finding import Severity
 from ko_tui.backend.kube import api_client
-from ko_tui.backend.session import Session, SessionOptions, open_session
+from ko_tui.backend.session import Session, open_session
 from ko_tui.backend.snapshot.save import save_snapshot
 from ko_tui.backend.snapshot.source import open_snapshot
 from ko_tui.backend.status import clock as status_clock

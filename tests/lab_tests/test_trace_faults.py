@@ -8,14 +8,15 @@ import pytest
 
 from ko_tui.backend import source as interface
 from ko_tui.backend.cluster import southbound
+from ko_tui.backend.cluster.options import SessionOptions
 from ko_tui.backend.cluster.southbound import read_ahead
-from ko_tui.backend.session import Session, SessionOptions, open_session
+from ko_tui.backend.session import Session, open_session
 from ko_tui.backend.trace import ovn_trace
 from ko_tui.backend.trace.model import TraceFailedError
 from ko_tui.backend.trace.request import parse_line
 from ko_tui.cli.entry import main
 from ko_tui.errors import KoError
-from ko_tui.ovn.output.trace_model import Verdict
+from ko_tui.ovn.verdict import Verdict
 from tests.lab.places import until
 from tests.lab.running import RunningLab
 

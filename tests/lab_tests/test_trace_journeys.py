@@ -7,11 +7,12 @@ from collections.abc import Iterator
 import pytest
 from msgspec.structs import replace
 
-from ko_tui.backend.session import Session, SessionOptions, open_session
+from ko_tui.backend.cluster.options import SessionOptions
+from ko_tui.backend.session import Session, open_session
 from ko_tui.backend.trace.request import parse_line
 from ko_tui.backend.trace.return_path import reply_request
 from ko_tui.ovn.output.ovn_trace import parse
-from ko_tui.ovn.output.trace_model import Verdict
+from ko_tui.ovn.verdict import Verdict
 from tests.lab.places import until
 from tests.lab.running import RunningLab
 from tests.rendered import holds_lines

@@ -10,9 +10,10 @@ from pathlib import Path
 import pytest
 from msgspec.structs import replace
 
+from ko_tui.backend.cluster.options import SessionOptions
 from ko_tui.backend.cluster.switch_ports import switch_ports
 from ko_tui.backend.guard.expressions import SEPARATOR, read_only_patterns
-from ko_tui.backend.session import Session, SessionOptions, open_session
+from ko_tui.backend.session import Session, open_session
 from ko_tui.backend.trace.model import TraceResult
 from ko_tui.backend.trace.ofproto import NoDatapathTrace, trace_datapath
 from ko_tui.backend.trace.ofproto_counts import live_counts
@@ -21,7 +22,7 @@ from ko_tui.backend.trace.request import TraceRequest, parse_line
 from ko_tui.cli.entry import main
 from ko_tui.errors import ClusterError
 from ko_tui.ovn.output.ofproto_trace import parse
-from ko_tui.ovn.output.trace_model import Verdict
+from ko_tui.ovn.verdict import Verdict
 from tests.lab.cluster import Lab
 from tests.lab.places import until
 from tests.lab.running import RunningLab

@@ -11,13 +11,14 @@ from contextlib import closing
 import pytest
 from msgspec.structs import replace
 
+from ko_tui.backend.cluster.options import SessionOptions
 from ko_tui.backend.cluster.southbound import read_ahead
 from ko_tui.backend.reach.reachability import reach
-from ko_tui.backend.session import Session, SessionOptions, open_session
+from ko_tui.backend.session import Session, open_session
 from ko_tui.backend.trace.request import parse_line, parse_words
 from ko_tui.backend.trace.whole import trace_whole_reply
 from ko_tui.errors import KoError
-from ko_tui.ovn.output.trace_model import Verdict
+from ko_tui.ovn.verdict import Verdict
 from tests.lab.places import send_signal, until
 from tests.lab.running import RunningLab
 from tests.lab.topology import EIP_TARGET, LISTENERS, SERVICES, pod

@@ -4,7 +4,8 @@ from __future__ import annotations
 
 import pytest
 
-from ko_tui.backend.session import Session, SessionOptions
+from ko_tui.backend.cluster.options import SessionOptions
+from ko_tui.backend.session import Session
 from ko_tui.backend.trace.request import parse_line
 from tests.integration.source_lab import opened
 from tests.lab.running import RunningLab

@@ -14,6 +14,7 @@ from pathlib import Path
 import pytest
 import yaml
 
+from ko_tui.backend.cluster.options import SessionOptions
 from ko_tui.backend.finding import Severity
 from ko_tui.backend.guard.rbac import rbac_objects
 from ko_tui.backend.kube.client import open_live
@@ -21,7 +22,7 @@ from ko_tui.backend.operations.perf.failover import UnsafeFailoverError, check_m
 from ko_tui.backend.operations.perf.plan import plan_perf
 from ko_tui.backend.operations.temporary.journal import ObjectKey, RunJournal, discard, read_journals, save
 from ko_tui.backend.operations.temporary.manifests import MANAGED_BY_LABEL, MANAGER
-from ko_tui.backend.session import Session, SessionOptions, open_session
+from ko_tui.backend.session import Session, open_session
 from ko_tui.backend.source import Cancel
 from ko_tui.backend.status.probes import TCP_PORT, UDP_PORT, diagnose_with_probes, plan_probe
 from ko_tui.cli.entry import main

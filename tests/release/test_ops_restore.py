@@ -11,12 +11,13 @@ from pathlib import Path
 
 import pytest
 
+from ko_tui.backend.cluster.options import SessionOptions
 from ko_tui.backend.guard.rbac import rbac_objects
 from ko_tui.backend.kube.client import open_live
 from ko_tui.backend.operations.backup import backup
 from ko_tui.backend.operations.restore.journal import STEPS, RestoreJournal, load
 from ko_tui.backend.operations.temporary.leftovers import find_leftovers
-from ko_tui.backend.session import Session, SessionOptions, open_session
+from ko_tui.backend.session import Session, open_session
 from ko_tui.backend.status.collect import collect_health
 from ko_tui.cli.entry import main
 from tests.integration.test_preflight import RBAC

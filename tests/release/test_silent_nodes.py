@@ -18,11 +18,12 @@ from typing import Any
 import pytest
 
 from ko_tui.backend.cluster import all_nodes
+from ko_tui.backend.cluster.options import SessionOptions
 from ko_tui.backend.finding import Finding, Severity
 from ko_tui.backend.kube.exec_stream import ExecTiming
 from ko_tui.backend.operations import env_check
 from ko_tui.backend.operations import log_archive as logs
-from ko_tui.backend.session import Session, SessionOptions
+from ko_tui.backend.session import Session
 from ko_tui.backend.snapshot import save
 from ko_tui.backend.source import Cancel, ExecTimeoutError, PodRef
 from ko_tui.backend.status import collect

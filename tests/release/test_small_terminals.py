@@ -51,7 +51,7 @@ async def test_a_plain_terminal_gets_plain_signs_everywhere(
 ) -> None:
     monkeypatch.setenv("LANG", "C")
     monkeypatch.setenv("LC_ALL", "C")
-    from ko_tui.render.lines import use_glyphs
+    from ko_tui.render.glyphs import use_glyphs
 
     try:
         async with running(open_session=open_demo) as driven:

@@ -9,11 +9,12 @@ from dataclasses import dataclass
 
 import pytest
 
+from ko_tui.backend.cluster.options import SessionOptions
 from ko_tui.backend.follow.packets import follow
 from ko_tui.backend.reach.reachability import reach
-from ko_tui.backend.session import SessionOptions, open_session
+from ko_tui.backend.session import open_session
 from ko_tui.backend.trace.request import parse_line, parse_words
-from ko_tui.ovn.output.trace_model import Verdict
+from ko_tui.ovn.verdict import Verdict
 from ko_tui.render.follow import follow_lines
 from ko_tui.render.lines import plain
 from tests.lab.running import RunningLab

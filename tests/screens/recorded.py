@@ -14,8 +14,9 @@ from typing import Any, Literal
 
 import msgspec
 
+from ko_tui.backend.cluster.options import SessionOptions
 from ko_tui.backend.objects import KubeObject
-from ko_tui.backend.session import Session, SessionOptions
+from ko_tui.backend.session import Session
 from ko_tui.backend.source import (
     Cancel,
     ExecCancelledError,

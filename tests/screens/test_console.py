@@ -10,7 +10,8 @@ from pathlib import Path
 
 import pytest
 
-from ko_tui.backend.session import Session, SessionOptions
+from ko_tui.backend.cluster.options import SessionOptions
+from ko_tui.backend.session import Session
 from ko_tui.config import Settings
 from ko_tui.render.lines import plain
 from ko_tui.screens.console.completion import complete_tool_call, typed_node

@@ -10,8 +10,9 @@ import pytest
 from rich.cells import cell_len
 from textual.events import Paste
 
+from ko_tui.backend.cluster.options import SessionOptions
 from ko_tui.backend.flows.logical import DatapathInfo
-from ko_tui.backend.session import Session, SessionOptions
+from ko_tui.backend.session import Session
 from ko_tui.backend.source import ApiUnavailableError
 from ko_tui.config import Settings
 from ko_tui.ovn.output.lflow_list import FlowStore

@@ -6,8 +6,9 @@ import pytest
 from rich.cells import cell_len
 
 from ko_tui.config import ConfigError, format_settings, parse_settings, resolve_theme
+from ko_tui.render.glyphs import ASCII, UNICODE, use_glyphs
 from ko_tui.render.highlight import highlight
-from ko_tui.render.lines import ASCII, UNICODE, cut, plain, use_glyphs
+from ko_tui.render.lines import cut, plain
 from ko_tui.render.trace.path import picture
 from ko_tui.util.escaping import one_line
 from ko_tui.widgets.content import content

@@ -12,8 +12,9 @@ from msgspec.structs import replace
 
 from ko_tui.backend.cluster.endpoints import pod_endpoints
 from ko_tui.backend.cluster.label_selectors import selector_matches
+from ko_tui.backend.cluster.options import SessionOptions
 from ko_tui.backend.objects import KubeObject
-from ko_tui.backend.session import Session, SessionOptions
+from ko_tui.backend.session import Session
 from ko_tui.backend.source import ApiUnavailableError, Cancel, Listing, Resource, WatchEvent
 from ko_tui.config import Settings
 from ko_tui.screens.inventory.column_dialog import ColumnChoice, ColumnList

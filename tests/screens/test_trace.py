@@ -15,7 +15,7 @@ from ko_tui.backend.source import ApiUnavailableError
 from ko_tui.backend.trace.request import parse_line
 from ko_tui.config import Settings
 from ko_tui.render.export import as_text
-from ko_tui.render.lines import glyphs
+from ko_tui.render.glyphs import glyphs
 from ko_tui.render.trace.commands import shell_commands, trace_command
 from ko_tui.screens.tasks import TaskResult
 from ko_tui.screens.trace.builder import BuilderScreen

@@ -16,8 +16,9 @@ from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.copied_source import ChangedObjects, CopiedSource
 from ko_tui.backend.cluster.kinds import KINDS
 from ko_tui.backend.cluster.lookup import list_or_empty
+from ko_tui.backend.cluster.options import SessionOptions
 from ko_tui.backend.objects import KubeObject
-from ko_tui.backend.session import Session, SessionOptions, open_session
+from ko_tui.backend.session import Session, open_session
 from ko_tui.backend.source import ENDPOINT_SLICES, Resource
 from ko_tui.backend.what_if.manifests import read_manifests
 from ko_tui.backend.what_if.ovn_copy import OvnCopy

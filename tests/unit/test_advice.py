@@ -7,17 +7,18 @@ from collections.abc import Iterator
 import pytest
 from msgspec.structs import replace
 
+from ko_tui.backend.cluster.options import SessionOptions
 from ko_tui.backend.diagnosis.facts import ClusterFacts
 from ko_tui.backend.diagnosis.model import ENDPOINT_NOTES
 from ko_tui.backend.diagnosis.next_steps import steps_by_flows
-from ko_tui.backend.session import Session, SessionOptions, open_session
+from ko_tui.backend.session import Session, open_session
 from ko_tui.backend.trace.model import TracePlan, TraceResult
 from ko_tui.backend.trace.request import parse_line
 from ko_tui.ovn.explain.model import ExplainedTrace
 from ko_tui.ovn.explain.objects import ObjectNames
 from ko_tui.ovn.explain.trace import explain_trace
 from ko_tui.ovn.output.ovn_trace import parse
-from ko_tui.ovn.output.trace_model import Verdict
+from ko_tui.ovn.verdict import Verdict
 from tests.plain_facts import PlainFacts
 
 

@@ -9,8 +9,9 @@ import pytest
 
 from ko_tui.backend.cluster.endpoints import service_endpoint
 from ko_tui.backend.cluster.lookup import find_endpoint
+from ko_tui.backend.cluster.options import SessionOptions
 from ko_tui.backend.objects import KubeObject, Metadata
-from ko_tui.backend.session import Session, SessionOptions, open_session
+from ko_tui.backend.session import Session, open_session
 from ko_tui.backend.snapshot.source import demo_path, open_snapshot
 from ko_tui.backend.source import NotInSnapshotError
 from ko_tui.backend.trace.request import parse_line

@@ -9,12 +9,13 @@ import msgspec
 import pytest
 from msgspec.structs import replace
 
+from ko_tui.backend.cluster.options import SessionOptions
 from ko_tui.backend.diagnosis.cause import with_first_backend
 from ko_tui.backend.diagnosis.kube_ovn_policies import group_rules, policy_route, private_subnet, subnet_acl
 from ko_tui.backend.diagnosis.network_policies import NAMESPACE_NAME, Peer, denying_rule, failed_rule
 from ko_tui.backend.objects import KubeObject, Metadata
 from ko_tui.backend.reach.reachability import reach
-from ko_tui.backend.session import Session, SessionOptions, open_session
+from ko_tui.backend.session import Session, open_session
 from ko_tui.backend.source import NETWORK_POLICIES, NotFoundError
 from ko_tui.backend.trace.request import parse_line, parse_words
 from ko_tui.backend.views import Subnet, Vpc

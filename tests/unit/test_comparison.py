@@ -9,7 +9,8 @@ from pathlib import Path
 
 import pytest
 
-from ko_tui.backend.session import Session, SessionOptions, open_session
+from ko_tui.backend.cluster.options import SessionOptions
+from ko_tui.backend.session import Session, open_session
 from ko_tui.backend.snapshot.source import demo_path
 from ko_tui.backend.trace.request import parse_line
 from ko_tui.cli.entry import main

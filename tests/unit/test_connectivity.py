@@ -12,13 +12,14 @@ from pathlib import Path
 import pytest
 
 from ko_tui.backend.cluster.endpoints import Endpoint
+from ko_tui.backend.cluster.options import SessionOptions
 from ko_tui.backend.reach import connectivity
 from ko_tui.backend.reach.baseline import Baseline, summarize
 from ko_tui.backend.reach.connectivity import ConnectivityResult, WatchedTests, check_connectivity
 from ko_tui.backend.reach.connectivity_file import InvalidTestsError, parse_destination, parse_tests
 from ko_tui.backend.reach.reachability import reach
 from ko_tui.backend.reach.selection import EndpointSelector
-from ko_tui.backend.session import Session, SessionOptions, open_session
+from ko_tui.backend.session import Session, open_session
 from ko_tui.backend.trace.request import parse_words
 from ko_tui.cli.entry import main
 from ko_tui.errors import KoError

@@ -10,12 +10,13 @@ import pytest
 from msgspec.structs import replace
 
 from ko_tui.backend.cluster.cache import Cached
+from ko_tui.backend.cluster.options import SessionOptions
 from ko_tui.backend.drops.acl_samples import decode_acl_sample, listen_to_acls
 from ko_tui.backend.drops.listeners import SampleStream
 from ko_tui.backend.drops.packets import DropSample, SampleResolver
 from ko_tui.backend.operations.temporary.collectors import COLLECTOR_SET, DOMAIN
 from ko_tui.backend.operations.temporary.drop_sampling import plan_sampling, table_behind_tunnels
-from ko_tui.backend.session import Session, SessionOptions
+from ko_tui.backend.session import Session
 from ko_tui.backend.source import Cancel
 from ko_tui.errors import ClusterError, UsageError
 from ko_tui.ovn.explain.objects import owner_label

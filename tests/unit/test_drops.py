@@ -8,6 +8,7 @@ import pytest
 from msgspec.structs import replace
 
 from ko_tui.backend.cluster.endpoints import Endpoint
+from ko_tui.backend.cluster.options import SessionOptions
 from ko_tui.backend.cluster.runner import CommandRun
 from ko_tui.backend.cluster.tool_errors import ToolFailedError
 from ko_tui.backend.drops.counters import DropReport, RuleDrops, new_packets, read_drop_counters
@@ -28,15 +29,15 @@ from ko_tui.backend.drops.query import parse_duration
 from ko_tui.backend.drops.rules import CookieRows, RuleResolver
 from ko_tui.backend.flows.logical import datapaths
 from ko_tui.backend.guard.tables import ALL_FLOWS
-from ko_tui.backend.session import Session, SessionOptions, open_session
+from ko_tui.backend.session import Session, open_session
 from ko_tui.backend.snapshot.source import SnapshotSource
 from ko_tui.backend.source import Cancel, PodRef
 from ko_tui.backend.trace.request import parse_words
 from ko_tui.cli.entry import main
 from ko_tui.errors import UsageError
-from ko_tui.ovn.explain.model import ObjectRef
 from ko_tui.ovn.explain.objects import owner_label
 from ko_tui.ovn.explain.verdict import main_outcome
+from ko_tui.ovn.object_ref import ObjectRef
 from ko_tui.ovn.output.dump_flows import OpenFlow, parse_line
 from ko_tui.render.drops import PacketColumns, drop_lines, drops_lines
 from ko_tui.render.lines import plain

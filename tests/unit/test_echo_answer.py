@@ -4,11 +4,13 @@ from __future__ import annotations
 
 import pytest
 
-from ko_tui.backend.session import SessionOptions, open_session
+from ko_tui.backend.cluster.options import SessionOptions
+from ko_tui.backend.session import open_session
 from ko_tui.backend.trace.request import parse_line
 from ko_tui.ovn.explain.trace import explain_trace
 from ko_tui.ovn.output.ovn_trace import parse
-from ko_tui.ovn.output.trace_model import Verdict, states_for_answer
+from ko_tui.ovn.output.trace_model import states_for_answer
+from ko_tui.ovn.verdict import Verdict
 
 
 @pytest.mark.parametrize("router", ["10.17.0.1", "100.64.0.1", "fd00:100:64::1"])

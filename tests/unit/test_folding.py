@@ -7,7 +7,8 @@ from hypothesis import given
 from hypothesis import strategies as st
 from rich.cells import cell_len
 
-from ko_tui.render.lines import Line, fold, folded, plain
+from ko_tui.render.folding import fold, folded
+from ko_tui.render.lines import Line, plain
 from ko_tui.widgets.content import FoldedText
 
 WORDS = st.text(alphabet="ab [/]中文ש=…", max_size=60)

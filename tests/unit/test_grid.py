@@ -7,9 +7,10 @@ from contextlib import closing
 
 import pytest
 
+from ko_tui.backend.cluster.options import SessionOptions
 from ko_tui.backend.query import to_json
 from ko_tui.backend.reach.grid import GridColumn, grid_targets, group_names, reach_grid, summarize_grid
-from ko_tui.backend.session import SessionOptions, open_session
+from ko_tui.backend.session import open_session
 from ko_tui.backend.source import Cancel
 from ko_tui.cli.entry import main
 from ko_tui.render.grid import cell_piece, grid_csv, grid_html, grid_lines

@@ -15,19 +15,20 @@ import msgspec
 import pytest
 from msgspec.structs import replace
 
+from ko_tui.backend.cluster.options import SessionOptions
 from ko_tui.backend.database_log.changes import changes_since
 from ko_tui.backend.database_log.log import DatabaseLog
 from ko_tui.backend.database_log.times import parse_time
 from ko_tui.backend.history.connection_history import connection_history
 from ko_tui.backend.history.queries import When
 from ko_tui.backend.kube.decoding import read_object
-from ko_tui.backend.session import SessionOptions, open_session
+from ko_tui.backend.session import open_session
 from ko_tui.backend.source import Cancel, RequestCancelledError
 from ko_tui.backend.trace.request import parse_words
 from ko_tui.cli.entry import main
 from ko_tui.errors import UsageError
 from ko_tui.ovn.explain.changes import find_changes, find_learned_macs, find_moves
-from ko_tui.ovn.explain.model import ObjectRef
+from ko_tui.ovn.object_ref import ObjectRef
 from ko_tui.ovn.ovsdb.history import History, Transaction, read_history
 from ko_tui.ovn.ovsdb.records import records
 from ko_tui.util.escaping import utc_time

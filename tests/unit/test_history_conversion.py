@@ -15,9 +15,10 @@ from typing import Any
 import pytest
 from msgspec.structs import replace
 
+from ko_tui.backend.cluster.options import SessionOptions
 from ko_tui.backend.database_log.files import NoHistory
 from ko_tui.backend.database_log.log import read_database_log
-from ko_tui.backend.session import Session, SessionOptions, open_session
+from ko_tui.backend.session import Session, open_session
 from ko_tui.errors import ClusterError
 from ko_tui.ovn.explain.changes import find_changes
 from ko_tui.ovn.ovsdb.database import Database

@@ -8,7 +8,8 @@ from pathlib import Path
 
 import pytest
 
-from ko_tui.backend.session import Session, SessionOptions, in_context, open_session
+from ko_tui.backend.cluster.options import SessionOptions
+from ko_tui.backend.session import Session, in_context, open_session
 from ko_tui.backend.trace.model import TraceResult
 from ko_tui.backend.trace.request import parse_line
 from ko_tui.cli.entry import main

@@ -10,7 +10,8 @@ from pathlib import Path
 
 import pytest
 
-from ko_tui.backend.session import Session, SessionOptions, open_session
+from ko_tui.backend.cluster.options import SessionOptions
+from ko_tui.backend.session import Session, open_session
 from ko_tui.backend.what_if import trial
 from ko_tui.backend.what_if.manifests import ObjectManifest, UnsupportedChangeError, read_manifests
 from ko_tui.backend.what_if.ovn_copy import OvnCopy

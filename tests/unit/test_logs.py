@@ -8,8 +8,9 @@ from pathlib import Path
 
 import pytest
 
+from ko_tui.backend.cluster.options import SessionOptions
 from ko_tui.backend.explain.text import explain_text
-from ko_tui.backend.session import SessionOptions, open_session
+from ko_tui.backend.session import open_session
 from ko_tui.backend.snapshot.source import SnapshotSource
 from ko_tui.backend.status.clock import cluster_now
 from ko_tui.backend.status.collect import collect_health

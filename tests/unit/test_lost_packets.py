@@ -13,6 +13,7 @@ from ko_tui.backend.capture.pcap import LINKTYPE_ETHERNET, CapturedPacket
 from ko_tui.backend.cluster.cache import TtlCache
 from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.inventory import Inventory
+from ko_tui.backend.cluster.options import SessionOptions
 from ko_tui.backend.cluster.runner import CommandRun
 from ko_tui.backend.cluster.switch_ports import SwitchPort, SwitchPorts
 from ko_tui.backend.drops.counters import DropReport, RuleDrops
@@ -31,7 +32,7 @@ from ko_tui.backend.follow.query import Follow, trace_to_follow
 from ko_tui.backend.follow.sampling import choose_sample_rate
 from ko_tui.backend.follow.stale_mac import compare_macs
 from ko_tui.backend.query import Frontend, to_json
-from ko_tui.backend.session import Session, SessionOptions, open_session
+from ko_tui.backend.session import Session, open_session
 from ko_tui.backend.source import Cancel, PodRef
 from ko_tui.backend.status.model import Health
 from ko_tui.backend.trace.request import parse_line

@@ -10,11 +10,12 @@ import pytest
 
 from ko_tui.backend.capture.decode import decode
 from ko_tui.backend.capture.pcap import CapturedPacket
+from ko_tui.backend.cluster.options import SessionOptions
 from ko_tui.backend.follow import health
 from ko_tui.backend.follow.counts import count_packets
 from ko_tui.backend.follow.model import ObservedPacket, PathCapture
 from ko_tui.backend.follow.segments import is_full_speed
-from ko_tui.backend.session import Session, SessionOptions, open_session
+from ko_tui.backend.session import Session, open_session
 from ko_tui.backend.status.model import Health
 from ko_tui.render.follow import verdict_lines
 from ko_tui.render.lines import plain

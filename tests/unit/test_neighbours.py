@@ -8,8 +8,9 @@ from typing import Any
 
 import pytest
 
+from ko_tui.backend.cluster.options import SessionOptions
 from ko_tui.backend.reach.reachability import reach
-from ko_tui.backend.session import Session, SessionOptions, open_session
+from ko_tui.backend.session import Session, open_session
 from ko_tui.backend.snapshot.source import demo_path
 from ko_tui.backend.trace.next_hop import NoDestinationMacError
 from ko_tui.backend.trace.request import parse_line, parse_words

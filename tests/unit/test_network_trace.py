@@ -6,12 +6,13 @@ from pathlib import Path
 
 import pytest
 
-from ko_tui.backend.session import SessionOptions, open_session
+from ko_tui.backend.cluster.options import SessionOptions
+from ko_tui.backend.session import open_session
 from ko_tui.backend.trace.request import parse_line
 from ko_tui.cli.entry import main
 from ko_tui.cli.messages import confirm
 from ko_tui.i18n import set_language, tr
-from ko_tui.ovn.output.trace_model import Verdict
+from ko_tui.ovn.verdict import Verdict
 
 DATABASES = Path(__file__).parent.parent / "fixtures" / "southbound"
 PACKET = (

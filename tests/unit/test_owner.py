@@ -6,7 +6,6 @@ import pytest
 
 from ko_tui.backend.cluster.endpoints import Endpoint
 from ko_tui.backend.cluster.trace_names import trace_names
-from ko_tui.ovn.explain.model import ObjectRef
 from ko_tui.ovn.explain.northbound import HINT_TABLES, find_owner
 from ko_tui.ovn.explain.objects import (
     acl_name_object,
@@ -17,6 +16,7 @@ from ko_tui.ovn.explain.objects import (
     port_object,
 )
 from ko_tui.ovn.explain.priorities import acl_purpose, policy_purpose
+from ko_tui.ovn.object_ref import ObjectRef
 from tests.unit.explain_fixtures import northbound
 
 

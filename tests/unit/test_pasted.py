@@ -18,7 +18,7 @@ from ko_tui.ovn.explain.trace import explain_trace
 from ko_tui.ovn.output.ovn_trace import parse
 from ko_tui.ovn.output.pasted import as_printed
 from ko_tui.ovn.output.sections import diff_sides
-from ko_tui.ovn.output.trace_model import Verdict
+from ko_tui.ovn.verdict import Verdict
 from tests.unit.explain_fixtures import traces
 
 NAMES = ("trace-svc-dns-udp", "trace-acl-np-ingress-drop")

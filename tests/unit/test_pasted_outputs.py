@@ -12,13 +12,13 @@ import pytest
 from ko_tui.backend.explain.text import explain_text
 from ko_tui.backend.trace.request import parse_line
 from ko_tui.cli.entry import main
-from ko_tui.ovn.explain.model import ObjectRef
 from ko_tui.ovn.explain.objects import port_group_object
 from ko_tui.ovn.explain.trace import explain_trace
 from ko_tui.ovn.explain.verdict import main_outcome
+from ko_tui.ovn.object_ref import ObjectRef
 from ko_tui.ovn.output.ovn_trace import parse
 from ko_tui.ovn.output.sections import sections, shell_command
-from ko_tui.ovn.output.trace_model import Verdict
+from ko_tui.ovn.verdict import Verdict
 from ko_tui.render.explain.sections import explanation_lines
 from ko_tui.render.lines import plain
 from tests.changed_demo import changed_demo

@@ -8,14 +8,15 @@ from collections.abc import Iterator
 import pytest
 from msgspec import structs
 
-from ko_tui.backend.session import Session, SessionOptions, open_session
+from ko_tui.backend.cluster.options import SessionOptions
+from ko_tui.backend.session import Session, open_session
 from ko_tui.backend.snapshot.source import demo_path
 from ko_tui.backend.source import PODS, NotFoundError
 from ko_tui.backend.trace.request import check_request, parse_line
 from ko_tui.backend.trace.return_path import reply_request
 from ko_tui.cli.entry import main
 from ko_tui.errors import UsageError
-from ko_tui.ovn.output.trace_model import Verdict
+from ko_tui.ovn.verdict import Verdict
 
 
 @pytest.fixture(scope="module")

@@ -12,6 +12,7 @@ import pytest
 from ko_tui.backend.cluster import node_state
 from ko_tui.backend.cluster.cache import TtlCache
 from ko_tui.backend.cluster.node_state import NodeToolOutput, unresponsive_controllers
+from ko_tui.backend.cluster.options import SessionOptions
 from ko_tui.backend.cluster.port_bindings import PortBinding, PortBindings, port_bindings
 from ko_tui.backend.cluster.routes import KernelRoute
 from ko_tui.backend.diagnosis.bindings import (
@@ -24,7 +25,7 @@ from ko_tui.backend.flows.logical import datapaths
 from ko_tui.backend.query import to_json
 from ko_tui.backend.reach import tracer
 from ko_tui.backend.reach.reachability import reach
-from ko_tui.backend.session import Session, SessionOptions
+from ko_tui.backend.session import Session
 from ko_tui.backend.snapshot.source import SnapshotSource
 from ko_tui.backend.source import SUBNETS, ForbiddenError, Listing, NotInSnapshotError, Resource
 from ko_tui.backend.status.collect import collect_health
@@ -37,7 +38,8 @@ from ko_tui.backend.trace.reporting import trace_report
 from ko_tui.backend.trace.request import parse_line, parse_words
 from ko_tui.ovn.explain.trace import explain_trace
 from ko_tui.ovn.output.ovn_trace import parse
-from ko_tui.ovn.output.trace_model import MISROUTED, Outcome, Trace, Verdict
+from ko_tui.ovn.output.trace_model import MISROUTED, Outcome, Trace
+from ko_tui.ovn.verdict import Verdict
 from ko_tui.render.lines import plain
 from ko_tui.render.status.health import health_lines
 from ko_tui.render.trace.stages import trace_lines

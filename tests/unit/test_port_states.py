@@ -4,11 +4,12 @@ from __future__ import annotations
 
 import pytest
 
+from ko_tui.backend.cluster.options import SessionOptions
 from ko_tui.backend.cluster.port_bindings import port_bindings
 from ko_tui.backend.finding import Finding
 from ko_tui.backend.history.past_state import cluster_at
 from ko_tui.backend.inventory.port_states import NetworkFacts, port_states, read_states, with_age
-from ko_tui.backend.session import Session, SessionOptions, open_session
+from ko_tui.backend.session import Session, open_session
 from ko_tui.backend.status.dns_check import last_dns_check
 from ko_tui.backend.status.faults import make_fault
 from ko_tui.backend.status.model import ChassisHealth, Health

@@ -6,7 +6,8 @@ from typing import Any
 
 import pytest
 
-from ko_tui.backend.session import Session, SessionOptions, open_session
+from ko_tui.backend.cluster.options import SessionOptions
+from ko_tui.backend.session import Session, open_session
 from ko_tui.backend.trace.preview import adapt_plan, can_adapt, trace_by_flows
 from ko_tui.backend.trace.request import parse_line
 

@@ -8,7 +8,8 @@ import pytest
 from msgspec.structs import replace
 from rich.cells import cell_len
 
-from ko_tui.backend.session import Session, SessionOptions, open_session
+from ko_tui.backend.cluster.options import SessionOptions
+from ko_tui.backend.session import Session, open_session
 from ko_tui.backend.trace.model import TraceResult
 from ko_tui.backend.trace.request import parse_line
 from ko_tui.backend.trace.service import with_endpoint
@@ -20,7 +21,8 @@ from ko_tui.ovn.explain.registers import all_fields
 from ko_tui.ovn.explain.releases import stage_names
 from ko_tui.ovn.explain.trace import explain_trace
 from ko_tui.ovn.output.ovn_trace import parse
-from ko_tui.render.lines import glyphs, plain
+from ko_tui.render.glyphs import glyphs
+from ko_tui.render.lines import plain
 from ko_tui.render.trace.head import head_lines
 from ko_tui.render.trace.packet import packet_strip, register_strip, state_lines
 from ko_tui.render.trace.rail import rail_lines

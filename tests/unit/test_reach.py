@@ -8,11 +8,12 @@ from collections.abc import Iterator
 import pytest
 
 from ko_tui.backend.cluster.endpoints import Endpoint
+from ko_tui.backend.cluster.options import SessionOptions
 from ko_tui.backend.diagnosis import nat_gateway
 from ko_tui.backend.reach import reachability as tracing
 from ko_tui.backend.reach.reachability import Reachability, reach
 from ko_tui.backend.reach.result import Reach, as_seen_from
-from ko_tui.backend.session import Session, SessionOptions, open_session
+from ko_tui.backend.session import Session, open_session
 from ko_tui.backend.snapshot.source import demo_path
 from ko_tui.backend.source import PODS, Cancel
 from ko_tui.backend.trace import gateway
@@ -20,7 +21,7 @@ from ko_tui.backend.trace.request import parse_words
 from ko_tui.cli.entry import main
 from ko_tui.errors import UsageError
 from ko_tui.i18n import tr
-from ko_tui.ovn.explain.model import ObjectRef
+from ko_tui.ovn.object_ref import ObjectRef
 from ko_tui.ovn.output.nat_rules import NatRule
 from ko_tui.ovn.simulate.equivalence import Likeness
 from ko_tui.ovn.simulate.simulator import Simulator

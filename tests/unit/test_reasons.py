@@ -4,18 +4,19 @@ from __future__ import annotations
 
 import pytest
 
+from ko_tui.backend.cluster.options import SessionOptions
 from ko_tui.backend.flows.owners import NorthboundRows
 from ko_tui.backend.reach.reachability import reach
-from ko_tui.backend.session import SessionOptions, open_session
+from ko_tui.backend.session import open_session
 from ko_tui.backend.trace.request import parse_line, parse_words
 from ko_tui.errors import KoError
 from ko_tui.ovn.explain.northbound import find_owner
 from ko_tui.ovn.explain.objects import owner_label
 from ko_tui.ovn.output.drop_reasons import reason_of
 from ko_tui.ovn.output.ovn_trace import parse
-from ko_tui.ovn.output.trace_model import Verdict
 from ko_tui.ovn.simulate.drop_reason import lost
 from ko_tui.ovn.simulate.simulator import closest
+from ko_tui.ovn.verdict import Verdict
 from tests.unit.test_simulate_recorded import VERSIONS, asked, runs, simulator
 
 ICMP = "icmp4 {eth.dst <-> eth.src; };"

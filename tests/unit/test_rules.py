@@ -21,8 +21,9 @@ from ko_tui.backend.source import ForbiddenError, NotFoundError
 from ko_tui.backend.trace.request import parse_line
 from ko_tui.ovn.explain.model import ExplainedTrace
 from ko_tui.ovn.explain.trace import explain_trace
-from ko_tui.ovn.output.trace_model import Outcome, Trace, Verdict
+from ko_tui.ovn.output.trace_model import Outcome, Trace
 from ko_tui.ovn.packet import Packet, Protocol
+from ko_tui.ovn.verdict import Verdict
 from tests.changed_demo import changed_demo
 from tests.plain_facts import PlainFacts
 

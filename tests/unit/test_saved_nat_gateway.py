@@ -9,8 +9,9 @@ import msgspec
 import pytest
 
 from ko_tui.backend.cluster.lookup import NotTraceableError
+from ko_tui.backend.cluster.options import SessionOptions
 from ko_tui.backend.objects import KubeObject, Metadata
-from ko_tui.backend.session import Session, SessionOptions, open_session
+from ko_tui.backend.session import Session, open_session
 from ko_tui.backend.source import Resource
 from ko_tui.backend.trace.request import parse_line
 

@@ -11,8 +11,9 @@ from ko_tui.i18n import set_language
 from ko_tui.ovn.explain.actions import action_sentences
 from ko_tui.ovn.explain.flow import explain_flow, explain_lines
 from ko_tui.ovn.explain.match import MatchContext, match_sentence
-from ko_tui.ovn.explain.model import ObjectRef, Sentence
+from ko_tui.ovn.explain.model import Sentence
 from ko_tui.ovn.explain.objects import ObjectNames
+from ko_tui.ovn.object_ref import ObjectRef
 from tests.unit.explain_fixtures import FIXTURES, lflow_lists
 
 MATCHES = [

@@ -16,9 +16,10 @@ from ko_tui.backend.status.faults import make_fault
 from ko_tui.backend.status.model import ChassisHealth, ComponentHealth, Health, NorthdHealth
 from ko_tui.backend.status.overview import Overview, RecentChanges
 from ko_tui.ovn.explain.changes import ObjectChange
-from ko_tui.ovn.explain.model import ObjectRef
+from ko_tui.ovn.object_ref import ObjectRef
 from ko_tui.ovn.output.cluster_status import RaftStatus
-from ko_tui.render.lines import plain, use_glyphs
+from ko_tui.render.glyphs import use_glyphs
+from ko_tui.render.lines import plain
 from ko_tui.render.sparkline import sparkline
 from ko_tui.render.status.banner import STATE_LABELS, Headline, banner_rows
 from ko_tui.render.status.last_hour import LABEL, MARGIN

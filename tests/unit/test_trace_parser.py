@@ -12,7 +12,8 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from ko_tui.ovn.output.ovn_trace import parse
-from ko_tui.ovn.output.trace_model import Block, TraceLine, Verdict
+from ko_tui.ovn.output.trace_model import Block, TraceLine
+from ko_tui.ovn.verdict import Verdict
 from tests.rendered import holds_lines
 
 FIXTURES = Path(__file__).parent.parent / "fixtures" / "traces"

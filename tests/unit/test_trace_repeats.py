@@ -15,7 +15,7 @@ from ko_tui.backend.trace.request import parse_line, parse_words
 from ko_tui.backend.trace.return_path import reply_request
 from ko_tui.backend.trace.run import run_trace
 from ko_tui.cli.entry import main
-from ko_tui.ovn.output.trace_model import Verdict
+from ko_tui.ovn.verdict import Verdict
 from tests.changed_demo import changed_demo, demo_in_kernel
 
 

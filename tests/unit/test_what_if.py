@@ -10,11 +10,12 @@ from pathlib import Path
 import pytest
 
 from ko_tui.backend.cluster.endpoints import Endpoint
+from ko_tui.backend.cluster.options import SessionOptions
 from ko_tui.backend.finding import Finding, Severity
 from ko_tui.backend.reach.comparison import Effect, NetworkComparison, comparable_endpoints, compare
 from ko_tui.backend.reach.network_state import NetworkState
 from ko_tui.backend.reach.port_partition import PortRange
-from ko_tui.backend.session import Session, SessionOptions, open_session
+from ko_tui.backend.session import Session, open_session
 from ko_tui.backend.snapshot.source import demo_path
 from ko_tui.backend.source import NETWORK_POLICIES, SECURITY_GROUPS, SERVICES, ForbiddenError, Resource
 from ko_tui.backend.what_if.manifests import ObjectManifest, UnsupportedChangeError, read_manifests

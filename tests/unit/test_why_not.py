@@ -8,17 +8,18 @@ import msgspec
 import pytest
 from msgspec.structs import replace
 
+from ko_tui.backend.cluster.options import SessionOptions
 from ko_tui.backend.diagnosis.facts import ClusterFacts
 from ko_tui.backend.diagnosis.model import Diagnosis
 from ko_tui.backend.diagnosis.rules import logical_flows
-from ko_tui.backend.session import Session, SessionOptions, open_session
+from ko_tui.backend.session import Session, open_session
 from ko_tui.backend.trace.model import TraceResult
 from ko_tui.backend.trace.replay import replay_trace
 from ko_tui.backend.trace.request import parse_line
 from ko_tui.backend.trace.simulator_cache import lock_simulator
 from ko_tui.ovn.explain.trace import explain_trace
-from ko_tui.ovn.output.trace_model import Verdict
 from ko_tui.ovn.simulate.options import Options
+from ko_tui.ovn.verdict import Verdict
 from ko_tui.render.lines import plain
 from ko_tui.render.trace.why_not import stage_why_not_lines, why_not_lines
 

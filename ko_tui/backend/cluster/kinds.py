@@ -16,7 +16,7 @@ from ko_tui.backend.source import (
     NotFoundError,
     Resource,
 )
-from ko_tui.ovn.explain.model import ObjectRef
+from ko_tui.ovn.object_ref import ObjectRef
 
 
 def _policy_resource(version: str, plural: str) -> Resource:

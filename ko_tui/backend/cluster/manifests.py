@@ -14,7 +14,7 @@ from ko_tui.backend.objects import KubeObject, Metadata
 from ko_tui.backend.source import VMIS, JsonObject, NotFoundError
 from ko_tui.errors import ClusterError
 from ko_tui.i18n import tr
-from ko_tui.ovn.explain.model import ObjectRef
+from ko_tui.ovn.object_ref import ObjectRef
 
 
 def read_manifest(cluster: Cluster, reference: ObjectRef) -> tuple[str, str]:

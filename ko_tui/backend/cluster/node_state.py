@@ -19,8 +19,8 @@ from ko_tui.backend.cluster.routes import route_to
 from ko_tui.backend.finding import Finding
 from ko_tui.errors import KoError
 from ko_tui.ovn.output.daemon_errors import silence_kind, why_silent
-from ko_tui.ovn.output.trace_model import Verdict
 from ko_tui.ovn.ovsdb.rows import parse_table
+from ko_tui.ovn.verdict import Verdict
 from ko_tui.util.regex import regex
 
 MAX_AGE = 10.0  # seconds

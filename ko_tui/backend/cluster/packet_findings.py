@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from ko_tui.backend.finding import Finding, Severity
 from ko_tui.catalog import has_text, text_for
-from ko_tui.ovn.output.trace_model import Verdict
+from ko_tui.ovn.verdict import Verdict
 
 SEVERITY_OF = {
     Verdict.DELIVERED: Severity.OK,

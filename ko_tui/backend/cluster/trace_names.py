@@ -5,8 +5,8 @@ from __future__ import annotations
 from collections.abc import Sequence
 
 from ko_tui.backend.cluster.endpoints import Endpoint
-from ko_tui.ovn.explain.model import ObjectRef
 from ko_tui.ovn.explain.objects import ObjectNames
+from ko_tui.ovn.object_ref import ObjectRef
 
 _OBJECT_KINDS = {
     "attachment": "Pod",

@@ -20,16 +20,8 @@ from ko_tui.i18n import tr
 from ko_tui.ovn.explain.model import ExplainedStage, ExplainedTrace, Hop
 from ko_tui.ovn.explain.releases import infer_version
 from ko_tui.ovn.output.outcomes import overall_verdict
-from ko_tui.ovn.output.trace_model import (
-    MISROUTED,
-    REMOTE,
-    UNBOUND,
-    UNCONNECTED,
-    Block,
-    Outcome,
-    Trace,
-    Verdict,
-)
+from ko_tui.ovn.output.trace_model import MISROUTED, REMOTE, UNBOUND, UNCONNECTED, Block, Outcome, Trace
+from ko_tui.ovn.verdict import Verdict
 from ko_tui.ovn.versions import KNOWN
 
 

@@ -30,11 +30,12 @@ from ko_tui.backend.objects import KubeObject
 from ko_tui.backend.source import PODS, NotFoundError
 from ko_tui.backend.views import Subnet, Vpc
 from ko_tui.i18n import join, tr
-from ko_tui.ovn.explain.model import ObjectRef
 from ko_tui.ovn.explain.priorities import acl_use, port_group
 from ko_tui.ovn.explain.symbolic_packet import UNKNOWN
 from ko_tui.ovn.explain.verdict import packet_at
-from ko_tui.ovn.output.trace_model import MISROUTED, Outcome, Stage, Verdict
+from ko_tui.ovn.object_ref import ObjectRef
+from ko_tui.ovn.output.trace_model import MISROUTED, Outcome, Stage
+from ko_tui.ovn.verdict import Verdict
 from ko_tui.util.regex import regex
 
 UNNAMED_CAUSES = frozenset({"network_policy", "cluster_policy", "unused_route", "acl_removed"})

@@ -19,8 +19,8 @@ from ko_tui.backend.diagnosis.rules import RULES, apply_rules
 from ko_tui.backend.diagnosis.traced_packet import TracedPacket
 from ko_tui.backend.finding import Finding
 from ko_tui.i18n import join, tr
-from ko_tui.ovn.explain.model import ObjectRef
-from ko_tui.ovn.output.trace_model import Verdict
+from ko_tui.ovn.object_ref import ObjectRef
+from ko_tui.ovn.verdict import Verdict
 
 TUNNEL_NOT_SHOWN = "gateway"  # the key of the note that the tunnel to a gateway node is missing in a trace
 

@@ -9,8 +9,8 @@ from ko_tui.backend.diagnosis.facts import ClusterFacts
 from ko_tui.backend.diagnosis.traced_packet import WORKLOAD_KINDS, TracedPacket
 from ko_tui.backend.finding import Finding
 from ko_tui.i18n import tr
-from ko_tui.ovn.output.trace_model import Verdict
 from ko_tui.ovn.packet import Protocol, is_address
+from ko_tui.ovn.verdict import Verdict
 
 NEIGHBOUR_REQUESTS = (Protocol.ARP_REQUEST, Protocol.ND_NS)
 _DHCP_PORTS = ((68, 67), (546, 547))  # client and server, for IPv4 and IPv6

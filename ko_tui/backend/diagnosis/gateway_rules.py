@@ -9,7 +9,7 @@ from ko_tui.backend.diagnosis.traced_packet import TracedPacket
 from ko_tui.backend.finding import Finding, Severity
 from ko_tui.i18n import join, tr
 from ko_tui.ovn.output.nat_rules import NatRule
-from ko_tui.ovn.output.trace_model import Verdict
+from ko_tui.ovn.verdict import Verdict
 
 
 def lost_at_gateway(trace: TracedPacket, facts: ClusterFacts) -> Finding | None:

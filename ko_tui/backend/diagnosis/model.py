@@ -10,8 +10,9 @@ from msgspec.structs import replace
 from ko_tui.backend.cluster.packet_findings import info_note, warning_note
 from ko_tui.backend.finding import Finding, Severity
 from ko_tui.i18n import Phrase, join
-from ko_tui.ovn.explain.model import EndpointRemark, ExplainedTrace, ObjectRef, Remark
-from ko_tui.ovn.output.trace_model import Verdict
+from ko_tui.ovn.explain.model import EndpointRemark, ExplainedTrace, Remark
+from ko_tui.ovn.object_ref import ObjectRef
+from ko_tui.ovn.verdict import Verdict
 
 LOST_REPLY = "reply_lost"  # the key for a packet that arrives, but whose reply does not
 SERVICE_SUMMARY = "endpoints"  # the key of the verdict on all endpoints of a Service

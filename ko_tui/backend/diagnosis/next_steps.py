@@ -12,10 +12,11 @@ from ko_tui.backend.diagnosis.model import NextStep
 from ko_tui.backend.diagnosis.traced_packet import WORKLOAD_KINDS, TracedPacket
 from ko_tui.catalog import text_for
 from ko_tui.i18n import join, tr
-from ko_tui.ovn.explain.model import ObjectRef
 from ko_tui.ovn.explain.objects import ObjectNames
 from ko_tui.ovn.explain.priorities import acl_use, port_group
-from ko_tui.ovn.output.trace_model import Outcome, Verdict
+from ko_tui.ovn.object_ref import ObjectRef
+from ko_tui.ovn.output.trace_model import Outcome
+from ko_tui.ovn.verdict import Verdict
 
 _WORKLOADS = ("Pod", "VirtualMachine")
 _FORWARDING_STEPS = {None: "node_decides", True: "node_masquerades", False: "node_routes"}  # by natOutgoing

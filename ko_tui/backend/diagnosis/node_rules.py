@@ -10,7 +10,8 @@ from ko_tui.backend.diagnosis.bindings import nodes_passed
 from ko_tui.backend.diagnosis.facts import ClusterFacts
 from ko_tui.backend.diagnosis.traced_packet import TracedPacket
 from ko_tui.backend.finding import Finding
-from ko_tui.ovn.output.trace_model import Stage, Verdict, recirculations
+from ko_tui.ovn.output.trace_model import Stage, recirculations
+from ko_tui.ovn.verdict import Verdict
 
 
 def no_physical_network(trace: TracedPacket, facts: ClusterFacts) -> Finding | None:

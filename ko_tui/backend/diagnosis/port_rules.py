@@ -12,7 +12,8 @@ from ko_tui.backend.diagnosis.traced_packet import TracedPacket
 from ko_tui.backend.finding import Finding
 from ko_tui.catalog import text_for
 from ko_tui.ovn.explain.objects import describe_object
-from ko_tui.ovn.output.trace_model import UNBOUND, Verdict
+from ko_tui.ovn.output.trace_model import UNBOUND
+from ko_tui.ovn.verdict import Verdict
 
 
 def missing_port(trace: TracedPacket, facts: ClusterFacts) -> Finding | None:

@@ -15,9 +15,9 @@ from ko_tui.backend.finding import Finding
 from ko_tui.backend.views import DEFAULT_VPC, Subnet
 from ko_tui.i18n import tr
 from ko_tui.ovn.explain.objects import port_object
-from ko_tui.ovn.output.trace_model import Verdict
 from ko_tui.ovn.ovsdb.rows import many
 from ko_tui.ovn.packet import IP_PROTOCOLS
+from ko_tui.ovn.verdict import Verdict
 
 
 def unequal_next_hops(trace: TracedPacket, facts: ClusterFacts) -> Finding | None:

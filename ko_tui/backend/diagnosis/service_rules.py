@@ -8,8 +8,8 @@ from ko_tui.backend.cluster.services import host_of, load_balancer_backends
 from ko_tui.backend.diagnosis.facts import ClusterFacts
 from ko_tui.backend.diagnosis.traced_packet import WORKLOAD_KINDS, TracedPacket, translates_destination
 from ko_tui.backend.finding import Finding
-from ko_tui.ovn.output.trace_model import Verdict
 from ko_tui.ovn.packet import PORT_PROTOCOLS, Protocol, split_port
+from ko_tui.ovn.verdict import Verdict
 
 STATELESS_ACTION = (
     "reg0[16] = 1;"  # an allow-stateless ACL: the packet skips conntrack and the load balancers

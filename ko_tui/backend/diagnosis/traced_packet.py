@@ -12,8 +12,9 @@ from ko_tui.backend.finding import Finding
 from ko_tui.ovn.explain.model import ExplainedStage, ExplainedTrace
 from ko_tui.ovn.explain.priorities import policy_purpose
 from ko_tui.ovn.explain.verdict import egress_port, main_outcome, next_hop
-from ko_tui.ovn.output.trace_model import Outcome, Stage, Verdict
+from ko_tui.ovn.output.trace_model import Outcome, Stage
 from ko_tui.ovn.packet import Packet, Protocol
+from ko_tui.ovn.verdict import Verdict
 
 WORKLOAD_KINDS = ("pod", "vm", "attachment")
 _LOAD_BALANCER_STAGES = ("ls_in_lb", "lr_in_dnat")

@@ -8,8 +8,9 @@ from typing import TYPE_CHECKING, ClassVar
 from msgspec import UNSET, UnsetType, field
 
 from ko_tui.backend.query import Result
-from ko_tui.ovn.explain.model import ObjectRef, Sentence
+from ko_tui.ovn.explain.model import Sentence
 from ko_tui.ovn.explain.state.model import ExplainedState
+from ko_tui.ovn.object_ref import ObjectRef
 
 if TYPE_CHECKING:  # ``explain --help`` and ``--check`` do not load the explanations
     from ko_tui.backend.explain.sections import ExplainedSection

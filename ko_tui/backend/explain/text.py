@@ -15,18 +15,19 @@ from ko_tui.errors import UsageError
 from ko_tui.i18n import tr
 from ko_tui.ovn.explain.flow import explain_lines
 from ko_tui.ovn.explain.flow_records import TruncatedJsonError, holds_records
-from ko_tui.ovn.explain.model import ExplainedFlow, ExplainedTrace, ObjectRef
+from ko_tui.ovn.explain.model import ExplainedFlow, ExplainedTrace
 from ko_tui.ovn.explain.objects import ObjectNames
 from ko_tui.ovn.explain.openflow_release import guess_release
 from ko_tui.ovn.explain.state.contradictions import find_contradictions
 from ko_tui.ovn.explain.state.outputs import explain_state, kind_of_free_text
 from ko_tui.ovn.explain.trace import explain_trace
+from ko_tui.ovn.object_ref import ObjectRef
 from ko_tui.ovn.output import ofproto_trace, ovn_trace
 from ko_tui.ovn.output.ofproto_trace import OfTrace, OfVerdict
 from ko_tui.ovn.output.pasted import as_printed
 from ko_tui.ovn.output.sections import LOOKUP, NOISE, STATES, Section, diff_sides, sections, whole_log
-from ko_tui.ovn.output.trace_model import Verdict
 from ko_tui.ovn.ovs_flow import read_flow
+from ko_tui.ovn.verdict import Verdict
 from ko_tui.ovn.versions import OvnVersion
 
 DISAGREEMENT = "explain.disagreement"

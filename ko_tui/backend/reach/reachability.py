@@ -24,7 +24,7 @@ from ko_tui.backend.trace.request import TraceRequest, check_request
 from ko_tui.backend.trace.simulator_cache import lock_simulator
 from ko_tui.errors import UsageError
 from ko_tui.i18n import join, tr
-from ko_tui.ovn.explain.model import ObjectRef
+from ko_tui.ovn.object_ref import ObjectRef
 from ko_tui.ovn.simulate.equivalence import Likeness
 from ko_tui.ovn.simulate.simulator import Simulator
 

@@ -11,7 +11,7 @@ from ko_tui.backend.cluster.endpoints import Endpoint
 from ko_tui.backend.diagnosis.model import LOST_REPLY
 from ko_tui.backend.finding import Finding, Severity
 from ko_tui.i18n import Phrase
-from ko_tui.ovn.explain.model import ObjectRef
+from ko_tui.ovn.object_ref import ObjectRef
 from ko_tui.util.regex import regex
 
 _NAME_OR_ADDRESS = regex(

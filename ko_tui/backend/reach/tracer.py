@@ -28,11 +28,11 @@ from ko_tui.backend.trace.plan import plan_between
 from ko_tui.backend.trace.request import TraceRequest
 from ko_tui.errors import KoError, UsageError
 from ko_tui.i18n import tr
-from ko_tui.ovn.explain.model import ObjectRef
-from ko_tui.ovn.output.trace_model import Verdict
+from ko_tui.ovn.object_ref import ObjectRef
 from ko_tui.ovn.packet import split_port
 from ko_tui.ovn.simulate.equivalence import Likeness
 from ko_tui.ovn.simulate.flow_index import Step
+from ko_tui.ovn.verdict import Verdict
 
 
 class SourceTrace(NamedTuple):

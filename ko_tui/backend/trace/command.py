@@ -32,7 +32,7 @@ from ko_tui.backend.trace.whole import check_return_path, cluster_of, trace_whol
 from ko_tui.errors import ClusterError, KoError
 from ko_tui.i18n import tr
 from ko_tui.ovn.explain.comparison import compare
-from ko_tui.ovn.output.trace_model import Verdict
+from ko_tui.ovn.verdict import Verdict
 
 
 def run_command(query: TraceOptions, cluster: Cluster, cancel: Cancel, frontend: Frontend) -> AnyTraceReport:

@@ -26,10 +26,10 @@ from ko_tui.backend.trace.model import TracePlan, TraceResult
 from ko_tui.backend.trace.next_hop import NoDestinationMacError
 from ko_tui.backend.trace.return_path import plan_reply, trace_return_path
 from ko_tui.i18n import join, tr
-from ko_tui.ovn.output.trace_model import Verdict
 from ko_tui.ovn.packet import split_port
 from ko_tui.ovn.simulate.flow_index import Step
 from ko_tui.ovn.simulate.packet_state import Tracker
+from ko_tui.ovn.verdict import Verdict
 
 
 class BackendCheck(Struct, frozen=True):

@@ -15,8 +15,9 @@ from ko_tui.i18n import tr
 from ko_tui.ovn.explain.trace import explain_trace
 from ko_tui.ovn.explain.verdict import packet_at
 from ko_tui.ovn.output.outcomes import overall_verdict
-from ko_tui.ovn.output.trace_model import Trace, Verdict, states_for_answer
+from ko_tui.ovn.output.trace_model import Trace, states_for_answer
 from ko_tui.ovn.packet import with_port
+from ko_tui.ovn.verdict import Verdict
 from ko_tui.util.regex import regex
 
 SECOND_PACKET = "second_packet"  # the key of the note that the trace shows the second packet of a connection

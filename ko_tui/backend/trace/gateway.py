@@ -11,8 +11,8 @@ from ko_tui.backend.trace.model import TraceResult
 from ko_tui.backend.trace.request import TraceRequest
 from ko_tui.errors import KoError
 from ko_tui.ovn.output.nat_rules import NatPacket
-from ko_tui.ovn.output.trace_model import Verdict
 from ko_tui.ovn.packet import IP_PROTOCOLS, PORT_PROTOCOLS, split_port
+from ko_tui.ovn.verdict import Verdict
 
 
 def pass_gateway(cluster: Cluster, result: TraceResult, *, cancel: Cancel | None = None) -> TraceResult:

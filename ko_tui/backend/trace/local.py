@@ -24,12 +24,13 @@ from ko_tui.ovn.explain.model import ExplainedStage, ExplainedTrace
 from ko_tui.ovn.explain.reasons import reason_text
 from ko_tui.ovn.explain.trace import explain_trace
 from ko_tui.ovn.explain.verdict import headline, main_outcome
-from ko_tui.ovn.output.trace_model import Trace, Verdict
+from ko_tui.ovn.output.trace_model import Trace
 from ko_tui.ovn.simulate.clauses import state_of
 from ko_tui.ovn.simulate.flow_index import Flow
 from ko_tui.ovn.simulate.options import Options
 from ko_tui.ovn.simulate.packet_state import Tracker
 from ko_tui.ovn.simulate.simulator import Simulation, Simulator, closest, in_network, without_flow
+from ko_tui.ovn.verdict import Verdict
 from ko_tui.util.regex import regex
 
 _NEXT_HOP = regex(r"\bx{0,2}reg0 = ([0-9a-fA-F.:]+);")

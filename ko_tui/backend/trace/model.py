@@ -24,10 +24,11 @@ from ko_tui.backend.trace.request import OUTPUT_FORMS, Engine, TraceRequest
 from ko_tui.errors import ClusterError
 from ko_tui.i18n import N_
 from ko_tui.ovn.explain.model import ExplainedTrace
-from ko_tui.ovn.output.trace_model import Trace, Verdict
+from ko_tui.ovn.output.trace_model import Trace
 from ko_tui.ovn.packet import Packet, split_port
 from ko_tui.ovn.simulate.flow_index import Step as SimulatedStep
 from ko_tui.ovn.simulate.packet_state import Tracker
+from ko_tui.ovn.verdict import Verdict
 
 QUICK_MS = 3000.0  # after a longer run of ovn-trace, related packets are traced only on request
 

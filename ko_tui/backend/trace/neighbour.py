@@ -20,8 +20,9 @@ from ko_tui.i18n import tr
 from ko_tui.ovn.explain.model import ExplainedStage, ExplainedTrace
 from ko_tui.ovn.explain.symbolic_packet import UNKNOWN
 from ko_tui.ovn.explain.verdict import main_outcome
-from ko_tui.ovn.output.trace_model import Outcome, Verdict
+from ko_tui.ovn.output.trace_model import Outcome
 from ko_tui.ovn.simulate.options import ASSUMED_MAC
+from ko_tui.ovn.verdict import Verdict
 
 
 def with_path_after_reply(

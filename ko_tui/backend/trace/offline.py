@@ -26,10 +26,11 @@ from ko_tui.backend.trace.reports import FlowsReport, SimulatorOutput
 from ko_tui.errors import KoError, UsageError, reason_of
 from ko_tui.i18n import tr
 from ko_tui.ovn.explain.trace import explain_trace
-from ko_tui.ovn.output.trace_model import Trace, Verdict
+from ko_tui.ovn.output.trace_model import Trace
 from ko_tui.ovn.simulate.drop_reason import FlowNames
 from ko_tui.ovn.simulate.options import Options
 from ko_tui.ovn.simulate.simulator import Simulation, Simulator, in_network
+from ko_tui.ovn.verdict import Verdict
 from ko_tui.util.escaping import check_nesting_depth
 
 

@@ -18,7 +18,8 @@ from ko_tui.backend.source import Cancel
 from ko_tui.backend.trace.model import TraceFailedError, TracePlan
 from ko_tui.backend.trace.request import OUTPUT_FORMS, OutputForm
 from ko_tui.i18n import tr
-from ko_tui.ovn.output.trace_model import Trace, Verdict
+from ko_tui.ovn.output.trace_model import Trace
+from ko_tui.ovn.verdict import Verdict
 from ko_tui.util.regex import regex
 
 TRACE_SECONDS = (

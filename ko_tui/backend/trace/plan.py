@@ -30,7 +30,7 @@ from ko_tui.catalog import text_for
 from ko_tui.errors import UsageError
 from ko_tui.i18n import N_, tr
 from ko_tui.ovn.explain.model import ExplainedTrace
-from ko_tui.ovn.output.trace_model import Trace, Verdict
+from ko_tui.ovn.output.trace_model import Trace
 from ko_tui.ovn.ovsdb.rows import many
 from ko_tui.ovn.packet import (
     DEFAULT_SOURCE_PORT,
@@ -43,6 +43,7 @@ from ko_tui.ovn.packet import (
     split_port,
     with_port,
 )
+from ko_tui.ovn.verdict import Verdict
 
 NEW_CONNECTION = ("new",) * 4  # every pass through conntrack finds a new connection, as kubectl ko assumes
 UNKNOWN_MAC = "00:00:00:00:00:00"  # for a receiver whose MAC address cannot be found

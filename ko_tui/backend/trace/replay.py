@@ -14,10 +14,11 @@ from ko_tui.backend.source import Cancel
 from ko_tui.backend.trace.local import simulator_options
 from ko_tui.backend.trace.model import TraceResult
 from ko_tui.backend.trace.simulator_cache import lock_simulator
-from ko_tui.ovn.output.trace_model import NOT_IN_TEXT, Verdict
+from ko_tui.ovn.output.trace_model import NOT_IN_TEXT
 from ko_tui.ovn.simulate.clauses import clause_json
 from ko_tui.ovn.simulate.drop_reason import Drop, FlowNames, Lost, NearMiss, explain_drop, lost
 from ko_tui.ovn.simulate.simulator import Simulation, Simulator, closest, in_network
+from ko_tui.ovn.verdict import Verdict
 
 FRESH = 30.0  # seconds: an explanation after a change must use a current copy
 

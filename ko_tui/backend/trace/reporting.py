@@ -28,7 +28,7 @@ from ko_tui.backend.trace.reports import (
 from ko_tui.i18n import tr
 from ko_tui.ovn.explain.model import ExplainedTrace
 from ko_tui.ovn.explain.to_json import to_json
-from ko_tui.ovn.output.trace_model import Verdict
+from ko_tui.ovn.verdict import Verdict
 
 
 def trace_report(result: TraceResult, info: SourceInfo | None, taken_at: float) -> TraceReport:

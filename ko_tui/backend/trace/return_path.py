@@ -26,8 +26,8 @@ from ko_tui.backend.trace.request import TraceRequest, check_request
 from ko_tui.backend.trace.run import run_trace
 from ko_tui.errors import UsageError
 from ko_tui.i18n import tr
-from ko_tui.ovn.output.trace_model import Verdict
 from ko_tui.ovn.packet import IP_PROTOCOLS, Protocol, split_port
+from ko_tui.ovn.verdict import Verdict
 
 REPLY_STATE = ("est,rpl",) * 4  # for each pass through conntrack
 TCP_SYN_ACK = 0x12

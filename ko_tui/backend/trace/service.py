@@ -30,7 +30,7 @@ from ko_tui.backend.trace.simulator_cache import southbound_is_cached
 from ko_tui.catalog import text_for
 from ko_tui.errors import KoError, UsageError
 from ko_tui.i18n import tr
-from ko_tui.ovn.output.trace_model import Verdict
+from ko_tui.ovn.verdict import Verdict
 
 MAX_NAMED = 3  # endpoints in one sentence
 MAX_TRACED = 5  # endpoints that ovn-trace runs for; the simulator checks all

@@ -15,9 +15,9 @@ from ko_tui.backend.diagnosis.cause import Blocker
 from ko_tui.backend.reach.network_state import NetworkState
 from ko_tui.backend.what_if.edits import Edit
 from ko_tui.backend.what_if.northbound import DENY_ALL_GROUP
-from ko_tui.ovn.explain.model import ObjectRef
 from ko_tui.ovn.explain.objects import port_group_object
 from ko_tui.ovn.language.match_parser import ExpressionError, parse
+from ko_tui.ovn.object_ref import ObjectRef
 from ko_tui.ovn.ovsdb.rows import many
 from ko_tui.ovn.packet import Packet, Protocol
 from ko_tui.ovn.simulate.clauses import state_of

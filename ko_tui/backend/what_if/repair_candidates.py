@@ -21,7 +21,7 @@ from ko_tui.backend.what_if.routing_repairs import (
     repair_peering,
 )
 from ko_tui.backend.what_if.spec_repairs import SPEC_REPAIRS, allows_port
-from ko_tui.ovn.explain.model import ObjectRef
+from ko_tui.ovn.object_ref import ObjectRef
 from ko_tui.ovn.ovsdb.rows import many
 
 _PARENT_COLUMNS = {

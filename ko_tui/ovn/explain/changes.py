@@ -10,10 +10,10 @@ import msgspec
 from msgspec import Struct, field
 
 from ko_tui.i18n import english, tr
-from ko_tui.ovn.explain.model import ObjectRef
 from ko_tui.ovn.explain.northbound import HINT_LENGTH, NbRow, NbRows
 from ko_tui.ovn.explain.objects import describe_object, port_object
 from ko_tui.ovn.explain.row_facts import STATUS_COLUMNS, FactChange, FactReader, RowFact, summarize
+from ko_tui.ovn.object_ref import ObjectRef
 from ko_tui.ovn.ovsdb.database import Database
 from ko_tui.ovn.ovsdb.history import History, Transaction
 from ko_tui.ovn.ovsdb.rows import many

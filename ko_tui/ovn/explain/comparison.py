@@ -19,7 +19,7 @@ from ko_tui.i18n import tr
 from ko_tui.ovn.explain.model import ExplainedStage, ExplainedTrace
 from ko_tui.ovn.explain.symbolic_packet import UNKNOWN
 from ko_tui.ovn.explain.wording import join_list
-from ko_tui.ovn.output.trace_model import Verdict
+from ko_tui.ovn.verdict import Verdict
 
 _PACKET_FIELDS = (
     "inport",

@@ -22,8 +22,9 @@ from ko_tui.ovn.explain.reasons import reason_text
 from ko_tui.ovn.explain.symbolic_packet import NO_MAC, UNKNOWN, RunningPacket
 from ko_tui.ovn.explain.trail import ROUTING_STAGES
 from ko_tui.ovn.explain.verdict import NEXT_HOP, known_value
-from ko_tui.ovn.output.trace_model import Outcome, Verdict
+from ko_tui.ovn.output.trace_model import Outcome
 from ko_tui.ovn.packet import split_port, with_port
+from ko_tui.ovn.verdict import Verdict
 from ko_tui.util.regex import regex
 
 _NORTHD_PRIORITY = 34000  # from here up, the flows of an ACL stage are northd's own

@@ -2,9 +2,9 @@
 
 from __future__ import annotations
 
-from ko_tui.ovn.explain.model import ObjectRef
 from ko_tui.ovn.explain.objects import ObjectNames, describe_object
 from ko_tui.ovn.explain.wording import in_parentheses
+from ko_tui.ovn.object_ref import ObjectRef
 
 _PREFIXES = {"Pod": "", "VirtualMachine": "", "Service": "svc/", "Node": "node//"}
 

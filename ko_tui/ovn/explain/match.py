@@ -14,7 +14,7 @@ from msgspec.structs import replace
 from ko_tui.catalog import text_for
 from ko_tui.i18n import N_, tr
 from ko_tui.ovn.explain.catalogue import meaning_of, register_family
-from ko_tui.ovn.explain.model import ObjectRef, Sentence
+from ko_tui.ovn.explain.model import Sentence
 from ko_tui.ovn.explain.objects import ObjectNames, describe_object
 from ko_tui.ovn.explain.registers import RegisterField, find_register
 from ko_tui.ovn.explain.values import FLAG_NAMES, describe_value, value_kind
@@ -39,6 +39,7 @@ from ko_tui.ovn.language.match import (
     comparisons,
 )
 from ko_tui.ovn.language.match_parser import parse_or_none
+from ko_tui.ovn.object_ref import ObjectRef
 from ko_tui.ovn.packet import TRANSPORTS, with_port
 from ko_tui.ovn.versions import DEFAULT, OvnVersion
 

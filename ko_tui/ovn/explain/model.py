@@ -12,8 +12,9 @@ from typing import ClassVar, Literal
 from msgspec import Struct, field
 
 from ko_tui.ovn.explain.catalogue import section_text
-from ko_tui.ovn.object_ref import ObjectRef as ObjectRef
-from ko_tui.ovn.output.trace_model import Block, Outcome, Stage, Trace, Verdict
+from ko_tui.ovn.object_ref import ObjectRef
+from ko_tui.ovn.output.trace_model import Block, Outcome, Stage, Trace
+from ko_tui.ovn.verdict import Verdict
 
 
 class RegisterValue(Struct):

@@ -7,7 +7,6 @@ from collections.abc import Callable, Iterable, Mapping, Sequence
 from typing import NamedTuple
 
 from ko_tui.ovn.explain.catalogue import read_data
-from ko_tui.ovn.explain.model import ObjectRef
 from ko_tui.ovn.explain.objects import (
     POLICY_KINDS,
     acl_name_object,
@@ -18,6 +17,7 @@ from ko_tui.ovn.explain.objects import (
     port_object,
 )
 from ko_tui.ovn.explain.priorities import ACL_OFFSET
+from ko_tui.ovn.object_ref import ObjectRef
 from ko_tui.ovn.ovsdb.rows import Row, many
 
 HINT_LENGTH = 8

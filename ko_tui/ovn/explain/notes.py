@@ -20,10 +20,10 @@ from ko_tui.ovn.output.trace_model import (
     UNFINISHED,
     Stage,
     Trace,
-    Verdict,
     states_for_answer,
 )
 from ko_tui.ovn.ovs_flow import read_flow
+from ko_tui.ovn.verdict import Verdict
 from ko_tui.util.regex import regex
 
 MAX_ERRORS = 3

@@ -10,8 +10,8 @@ from collections.abc import Collection, Mapping
 from msgspec import Struct, field
 from msgspec.structs import replace
 
-from ko_tui.ovn.explain.model import ObjectRef
 from ko_tui.ovn.explain.priorities import admin_tier
+from ko_tui.ovn.object_ref import ObjectRef
 from ko_tui.ovn.packet import TRANSPORTS
 from ko_tui.util.regex import regex
 

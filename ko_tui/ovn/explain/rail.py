@@ -11,7 +11,8 @@ from ko_tui.ovn.explain.dataflow import earlier_stages, registers_set
 from ko_tui.ovn.explain.effect import sets_next_hop
 from ko_tui.ovn.explain.model import ExplainedStage, ExplainedTrace, Weight
 from ko_tui.ovn.explain.verdict import main_outcome
-from ko_tui.ovn.output.trace_model import MISROUTED, Outcome, Verdict
+from ko_tui.ovn.output.trace_model import MISROUTED, Outcome
+from ko_tui.ovn.verdict import Verdict
 
 _ROUTE_FAULTS = ("resolve", MISROUTED)
 _ROUTINE = ("no_rule", "tracked.")  # effects that every switch on the path has

@@ -8,10 +8,11 @@ from ko_tui.catalog import text_for
 from ko_tui.i18n import tr
 from ko_tui.ovn.explain.catalogue import section_text
 from ko_tui.ovn.explain.labels import verdict_port_label
-from ko_tui.ovn.explain.model import ExplainedStage, ObjectRef
+from ko_tui.ovn.explain.model import ExplainedStage
 from ko_tui.ovn.explain.objects import ObjectNames, acl_name_object
 from ko_tui.ovn.explain.priorities import ACL_OFFSET, acl_use, admin_tier, group_rule_priority, port_group
 from ko_tui.ovn.explain.verdict import NEXT_HOP, known_value, packet_at
+from ko_tui.ovn.object_ref import ObjectRef
 from ko_tui.ovn.output.trace_model import NOT_IN_TEXT, Outcome, Stage
 from ko_tui.util.regex import regex
 

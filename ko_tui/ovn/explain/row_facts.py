@@ -12,8 +12,8 @@ from msgspec import Struct
 
 from ko_tui.catalog import text_for
 from ko_tui.i18n import join, tr
-from ko_tui.ovn.explain.model import ObjectRef
 from ko_tui.ovn.explain.northbound import NbRow, NbRows, describe_row, policy_next_hops
+from ko_tui.ovn.object_ref import ObjectRef
 from ko_tui.ovn.ovsdb.rows import many
 from ko_tui.util.regex import regex
 

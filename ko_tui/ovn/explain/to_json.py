@@ -7,7 +7,7 @@ from typing import Any
 
 from ko_tui.i18n import current_language
 from ko_tui.ovn.explain.model import ExplainedFlow, ExplainedStage, ExplainedTrace, RegisterValue, Sentence
-from ko_tui.ovn.object_ref import ObjectRef as ObjectRef
+from ko_tui.ovn.object_ref import ObjectRef
 from ko_tui.ovn.output.trace_model import Outcome
 
 SCHEMA = 2

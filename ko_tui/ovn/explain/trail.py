@@ -8,7 +8,8 @@ from ko_tui.i18n import N_, tr
 from ko_tui.ovn.explain.model import Hop
 from ko_tui.ovn.explain.symbolic_packet import UNKNOWN, RunningPacket
 from ko_tui.ovn.explain.verdict import NEXT_HOP
-from ko_tui.ovn.output.trace_model import NOT_IN_TEXT, Block, Outcome, Stage, Verdict
+from ko_tui.ovn.output.trace_model import NOT_IN_TEXT, Block, Outcome, Stage
+from ko_tui.ovn.verdict import Verdict
 
 ROUTING_STAGES = ("lr_in_ip_routing", "lr_in_ip_routing_ecmp", "lr_in_policy", "lr_in_policy_ecmp")
 _TRANSLATING_STAGES = ("_lb", "nat", "defrag", "pre_stateful", "hairpin")  # parts of their names

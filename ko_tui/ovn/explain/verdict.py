@@ -23,8 +23,8 @@ from ko_tui.ovn.output.trace_model import (
     Outcome,
     Stage,
     Trace,
-    Verdict,
 )
+from ko_tui.ovn.verdict import Verdict
 
 NEXT_HOP = ("reg0", "xxreg0")
 """The registers in which a router keeps the next hop, for IPv4 and IPv6."""

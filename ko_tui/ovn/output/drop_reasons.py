@@ -8,8 +8,6 @@ from __future__ import annotations
 import re
 from functools import lru_cache
 
-from ko_tui.ovn.verdict import Verdict as Verdict
-
 # Facts: ovn-northd(8), which stages drop and for what; the matches are those of northd.c 22.03 to 26.09.
 
 _ERROR_REPLY = r"\b(icmp[46]|tcp_reset|sctp_abort) *\{"  # the sender gets another packet

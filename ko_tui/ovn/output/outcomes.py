@@ -21,7 +21,7 @@ from ko_tui.ovn.output.trace_model import (
     TraceNode,
     lines_of,
 )
-from ko_tui.ovn.verdict import Verdict as Verdict
+from ko_tui.ovn.verdict import Verdict
 from ko_tui.util.regex import regex
 
 PEERED_PORT_TYPES = frozenset({"patch", "l3gateway"})  # ports with a peer: the trace continues at the peer

@@ -11,7 +11,7 @@ from typing import Literal
 
 from msgspec import Struct, field
 
-from ko_tui.ovn.verdict import Verdict as Verdict
+from ko_tui.ovn.verdict import Verdict
 from ko_tui.util.regex import regex
 
 _REDIRECT = regex(r'/\* Replacing type "chassisredirect" outport "([^"]+)"')

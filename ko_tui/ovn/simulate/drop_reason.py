@@ -13,13 +13,12 @@ from msgspec import Struct
 
 from ko_tui.catalog import find_text, text_for
 from ko_tui.i18n import tr
-from ko_tui.ovn.explain.model import ObjectRef
 from ko_tui.ovn.explain.northbound import NbRows, find_owner
 from ko_tui.ovn.explain.objects import owner_label
 from ko_tui.ovn.explain.values import PROTOCOLS
 from ko_tui.ovn.language.lexer import ip4, ip6, mac
 from ko_tui.ovn.language.match_parser import parse
-from ko_tui.ovn.output.trace_model import Verdict
+from ko_tui.ovn.object_ref import ObjectRef
 from ko_tui.ovn.ovsdb.database import Database
 from ko_tui.ovn.simulate.clauses import Clause, View, clauses, fields_of, next_hop_of
 from ko_tui.ovn.simulate.flow_index import Flow, Stage, Step
@@ -27,6 +26,7 @@ from ko_tui.ovn.simulate.matching import prerequisites
 from ko_tui.ovn.simulate.packet_state import Eth, Proto, State
 from ko_tui.ovn.simulate.simulator import Simulation, Simulator
 from ko_tui.ovn.simulate.southbound import AllowedAddresses
+from ko_tui.ovn.verdict import Verdict
 from ko_tui.util.regex import regex
 
 LOOKED_AT = 300

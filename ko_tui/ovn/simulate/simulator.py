@@ -12,7 +12,7 @@ from msgspec.structs import replace
 from ko_tui.ovn.explain.model import ExplainedStage
 from ko_tui.ovn.output.outcomes import judge
 from ko_tui.ovn.output.ovn_trace import Builder
-from ko_tui.ovn.output.trace_model import Trace, TraceLine, Verdict, states_for_answer
+from ko_tui.ovn.output.trace_model import Trace, TraceLine, states_for_answer
 from ko_tui.ovn.ovsdb.database import Database
 from ko_tui.ovn.packet import TCP_SYN
 from ko_tui.ovn.simulate.clauses import fields_of, next_hop_of
@@ -33,6 +33,7 @@ from ko_tui.ovn.simulate.packet_state import (
 )
 from ko_tui.ovn.simulate.southbound import READ, Datapath, Southbound
 from ko_tui.ovn.simulate.walker import Multiplied, Walker
+from ko_tui.ovn.verdict import Verdict
 
 
 class Simulation(Struct):

@@ -10,9 +10,10 @@ from ko_tui.backend.explain.result import ExplainResult
 from ko_tui.backend.explain.sections import ExplainedSection
 from ko_tui.backend.explain.text import DISAGREEMENT, SKIPPED
 from ko_tui.i18n import N_, tr
-from ko_tui.ovn.explain.model import ExplainedTrace, ObjectRef
+from ko_tui.ovn.explain.model import ExplainedTrace
 from ko_tui.ovn.explain.objects import object_tokens, owner_label
 from ko_tui.ovn.explain.state.model import ExplainedState
+from ko_tui.ovn.object_ref import ObjectRef
 from ko_tui.ovn.ovs_flow import summarize_flow
 from ko_tui.render.explain.openflow import (
     datapath_dump_lines,
@@ -22,7 +23,8 @@ from ko_tui.render.explain.openflow import (
 )
 from ko_tui.render.explain.state import state_lines
 from ko_tui.render.flows.logical import flow_lines
-from ko_tui.render.lines import BLANK, Line, glyphs, plain, text_lines, warnings
+from ko_tui.render.glyphs import glyphs
+from ko_tui.render.lines import BLANK, Line, plain, text_lines, warnings
 from ko_tui.render.trace.stages import explained_trace_lines
 from ko_tui.render.trace.verdict import verdict_line
 from ko_tui.util.escaping import visible

@@ -7,7 +7,6 @@ from collections.abc import Sequence
 from ko_tui.i18n import N_, tr
 from ko_tui.ovn.explain.catalogue import meaning_of
 from ko_tui.ovn.explain.match import MatchContext
-from ko_tui.ovn.explain.model import ObjectRef
 from ko_tui.ovn.explain.objects import ObjectNames
 from ko_tui.ovn.explain.values import describe_value
 from ko_tui.ovn.language.match import (
@@ -27,6 +26,7 @@ from ko_tui.ovn.language.match import (
     comparisons,
     terms,
 )
+from ko_tui.ovn.object_ref import ObjectRef
 from ko_tui.ovn.packet import TRANSPORTS
 from ko_tui.util.regex import regex
 

@@ -7,8 +7,9 @@ from typing import TYPE_CHECKING, Any
 
 from ko_tui.i18n import tr
 from ko_tui.ovn.ovs_flow import split_actions
+from ko_tui.render.glyphs import glyphs
 from ko_tui.render.highlight import code_line, highlight
-from ko_tui.render.lines import BLANK, Line, Piece, glyphs, section
+from ko_tui.render.lines import BLANK, Line, Piece, section
 from ko_tui.util.escaping import one_line, visible
 
 if TYPE_CHECKING:

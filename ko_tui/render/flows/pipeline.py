@@ -14,17 +14,20 @@ from ko_tui.i18n import N_, plural, tr
 from ko_tui.ovn.explain.catalogue import meaning_of
 from ko_tui.ovn.explain.flow import explain_flow
 from ko_tui.ovn.explain.match import MatchContext
-from ko_tui.ovn.explain.model import ExplainedFlow, ObjectRef, RegisterValue
+from ko_tui.ovn.explain.model import ExplainedFlow, RegisterValue
 from ko_tui.ovn.explain.objects import ObjectNames, owner_label
 from ko_tui.ovn.explain.rules import EffectKind, FlowEffect, Twins, effect_of, hint_of, without_hint
 from ko_tui.ovn.language.match import PortGroup, comparisons
 from ko_tui.ovn.language.match_parser import parse_or_none
+from ko_tui.ovn.object_ref import ObjectRef
 from ko_tui.ovn.output.lflow_list import Flow, parse_flow
 from ko_tui.ovn.packet import split_port, with_port
 from ko_tui.render.flows.logical import logical_flow_lines, purpose_lines
 from ko_tui.render.flows.match_summary import match_summary, object_label, port_label
+from ko_tui.render.folding import fold
+from ko_tui.render.glyphs import glyphs
 from ko_tui.render.highlight import code_line
-from ko_tui.render.lines import Line, Piece, Tone, cut, fold, glyphs, padded, section, text_lines
+from ko_tui.render.lines import Line, Piece, Tone, cut, padded, section, text_lines
 from ko_tui.util.escaping import one_line
 from ko_tui.util.regex import regex
 

@@ -10,7 +10,9 @@ from rich.cells import cell_len
 
 from ko_tui.i18n import N_, tr
 from ko_tui.render.finding import finding_lines
-from ko_tui.render.lines import Line, Piece, cut, glyphs, padded, section, wrapped
+from ko_tui.render.folding import wrapped
+from ko_tui.render.glyphs import glyphs
+from ko_tui.render.lines import Line, Piece, cut, padded, section
 from ko_tui.render.sparkline import sparkline
 from ko_tui.render.status.databases import database_table, leader_table
 from ko_tui.render.status.summary import headline_line, summary_line

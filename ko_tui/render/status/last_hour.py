@@ -11,8 +11,9 @@ from rich.cells import cell_len
 
 from ko_tui.backend.status.timeline import extend_timeline
 from ko_tui.i18n import tr
+from ko_tui.render.glyphs import glyphs
 from ko_tui.render.history.log import change_line, moment_text
-from ko_tui.render.lines import BLANK, Line, Piece, glyphs, padded
+from ko_tui.render.lines import BLANK, Line, Piece, padded
 from ko_tui.render.status.observations import StateSpan
 from ko_tui.render.status.signs import RANKS, fitted, sign
 from ko_tui.render.status.times import HOUR, clock_time

@@ -8,7 +8,8 @@ from rich.cells import cell_len
 
 from ko_tui.backend.finding import Finding
 from ko_tui.render.finding import finding_parts
-from ko_tui.render.lines import BLANK, Line, Piece, padded, wrapped
+from ko_tui.render.folding import wrapped
+from ko_tui.render.lines import BLANK, Line, Piece, padded
 from ko_tui.render.status.problems import ListedProblem
 from ko_tui.render.status.signs import fitted, is_problem, sign
 from ko_tui.render.status.times import clock_time

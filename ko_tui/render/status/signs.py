@@ -6,7 +6,8 @@ from collections.abc import Iterable
 
 from rich.cells import cell_len
 
-from ko_tui.render.lines import Line, Piece, Tone, cut, glyphs, plain
+from ko_tui.render.glyphs import glyphs
+from ko_tui.render.lines import Line, Piece, Tone, cut, plain
 from ko_tui.util.escaping import one_line
 
 _STYLES: dict[str, tuple[str, Tone]] = {  # the name of the glyph and the tone, the worst state first

@@ -6,7 +6,8 @@ from collections.abc import Sequence
 from typing import NamedTuple
 
 from ko_tui.i18n import tr
-from ko_tui.render.lines import Line, Piece, padded, wrapped
+from ko_tui.render.folding import wrapped
+from ko_tui.render.lines import Line, Piece, padded
 from ko_tui.util.escaping import one_line
 
 

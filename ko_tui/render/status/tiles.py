@@ -18,7 +18,8 @@ from ko_tui.backend.status.node_rules import MAX_NB_CFG_LAG
 from ko_tui.backend.status.raft_state import is_unknown, leads
 from ko_tui.backend.status.services import EMPTY_SERVICE
 from ko_tui.i18n import plural, tr
-from ko_tui.render.lines import BLANK, Line, Piece, cut, glyphs, padded
+from ko_tui.render.glyphs import glyphs
+from ko_tui.render.lines import BLANK, Line, Piece, cut, padded
 from ko_tui.render.sparkline import sparkline
 from ko_tui.render.status.health import status_counts
 from ko_tui.render.status.problems import DNS, TESTS, Assessment, dns_severity, empty_services

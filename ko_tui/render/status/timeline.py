@@ -9,7 +9,8 @@ from typing import TYPE_CHECKING
 from rich.cells import cell_len
 
 from ko_tui.i18n import plural, tr
-from ko_tui.render.lines import Line, cut, glyphs, padded
+from ko_tui.render.glyphs import glyphs
+from ko_tui.render.lines import Line, cut, padded
 from ko_tui.render.status.times import time_or_date
 from ko_tui.util.escaping import one_line
 

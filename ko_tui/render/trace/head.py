@@ -8,9 +8,12 @@ from typing import TYPE_CHECKING
 from rich.cells import cell_len
 
 from ko_tui.i18n import N_, plural, tr
-from ko_tui.ovn.explain.model import EndpointRemark, ObjectRef, Remark
-from ko_tui.ovn.output.trace_model import Verdict
-from ko_tui.render.lines import Line, Piece, fold, glyphs, plain, text_lines, warnings
+from ko_tui.ovn.explain.model import EndpointRemark, Remark
+from ko_tui.ovn.object_ref import ObjectRef
+from ko_tui.ovn.verdict import Verdict
+from ko_tui.render.folding import fold
+from ko_tui.render.glyphs import glyphs
+from ko_tui.render.lines import Line, Piece, plain, text_lines, warnings
 from ko_tui.render.openflow import summary_lines
 from ko_tui.render.trace.verdict import (
     entry_point_lines,

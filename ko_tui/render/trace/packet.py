@@ -12,7 +12,8 @@ from ko_tui.ovn.explain.dataflow import OUTPORT, is_register, registers_in_use
 from ko_tui.ovn.explain.labels import port_label
 from ko_tui.ovn.explain.objects import ObjectNames
 from ko_tui.ovn.explain.symbolic_packet import UNKNOWN, RunningPacket
-from ko_tui.render.lines import BLANK, Line, Piece, cut, glyphs, in_use, padded, plain
+from ko_tui.render.glyphs import glyphs, in_use
+from ko_tui.render.lines import BLANK, Line, Piece, cut, padded, plain
 from ko_tui.util.escaping import one_line
 from ko_tui.util.regex import regex
 

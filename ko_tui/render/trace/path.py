@@ -8,7 +8,8 @@ from rich.cells import cell_len, set_cell_size
 
 from ko_tui.i18n import N_, tr
 from ko_tui.ovn.explain.model import Hop
-from ko_tui.render.lines import Line, Piece, Tone, cut, glyphs
+from ko_tui.render.glyphs import glyphs
+from ko_tui.render.lines import Line, Piece, Tone, cut
 from ko_tui.util.escaping import one_line
 
 MIN_BOX_NAME = 8  # cells to which a name in a box may be cut

@@ -14,8 +14,9 @@ from ko_tui.ovn.explain.labels import port_label
 from ko_tui.ovn.explain.model import Weight
 from ko_tui.ovn.explain.objects import ObjectNames
 from ko_tui.ovn.explain.symbolic_packet import RunningPacket
-from ko_tui.ovn.output.trace_model import Verdict
-from ko_tui.render.lines import Line, Piece, Tone, cut, glyphs, in_use, padded, plain
+from ko_tui.ovn.verdict import Verdict
+from ko_tui.render.glyphs import glyphs, in_use
+from ko_tui.render.lines import Line, Piece, Tone, cut, padded, plain
 from ko_tui.util.escaping import one_line
 
 if TYPE_CHECKING:

@@ -12,8 +12,10 @@ from ko_tui.ovn.explain.dataflow import OUTPORT, find_setter, values_first
 from ko_tui.ovn.explain.labels import port_label
 from ko_tui.ovn.explain.objects import ObjectNames, owner_label
 from ko_tui.render.flows.logical import priority_label
+from ko_tui.render.folding import fold, with_ellipsis
+from ko_tui.render.glyphs import glyphs, in_use
 from ko_tui.render.highlight import highlight
-from ko_tui.render.lines import Line, Piece, fold, glyphs, in_use, padded, with_ellipsis
+from ko_tui.render.lines import Line, Piece, padded
 from ko_tui.render.trace.packet import changed_fields
 from ko_tui.util.escaping import one_line
 

@@ -13,7 +13,8 @@ from ko_tui.i18n import N_, tr
 from ko_tui.ovn.explain.model import ExplainedStage, ExplainedTrace, Hop
 from ko_tui.ovn.explain.rail import make_rail
 from ko_tui.ovn.explain.symbolic_packet import UNKNOWN, register_bits
-from ko_tui.ovn.output.trace_model import Outcome, Verdict
+from ko_tui.ovn.output.trace_model import Outcome
+from ko_tui.ovn.verdict import Verdict
 from ko_tui.render.flows.logical import (
     clause_lines,
     owner_lines,
@@ -22,8 +23,9 @@ from ko_tui.render.flows.logical import (
     rule_lines,
     sentence_lines,
 )
+from ko_tui.render.glyphs import glyphs
 from ko_tui.render.highlight import code_line
-from ko_tui.render.lines import BLANK, Line, Piece, Tone, glyphs, points, section, spaced, text_lines
+from ko_tui.render.lines import BLANK, Line, Piece, Tone, points, section, spaced, text_lines
 from ko_tui.render.trace.packet import state_lines
 from ko_tui.render.trace.path import picture
 from ko_tui.render.trace.rail import datapath_label, verbose_rail_lines

@@ -8,8 +8,9 @@ from typing import TYPE_CHECKING
 from ko_tui.i18n import tr
 from ko_tui.ovn.simulate.drop_reason import NearMiss, lost, near_misses
 from ko_tui.render.flows.logical import priority_label
+from ko_tui.render.glyphs import glyphs
 from ko_tui.render.highlight import code_line
-from ko_tui.render.lines import BLANK, Line, Piece, glyphs, text_lines
+from ko_tui.render.lines import BLANK, Line, Piece, text_lines
 from ko_tui.util.escaping import one_line, visible
 
 if TYPE_CHECKING:

@@ -9,7 +9,8 @@ from ko_tui.backend.capture.decode import EndpointPacket
 from ko_tui.backend.capture.merger import PacketMerger
 from ko_tui.i18n import tr
 from ko_tui.render.capture import time_of_day
-from ko_tui.render.lines import Line, folded, plain
+from ko_tui.render.folding import folded
+from ko_tui.render.lines import Line, plain
 from ko_tui.util.regex import regex
 from ko_tui.widgets.text_view import TextView
 

@@ -6,7 +6,8 @@ from collections import Counter, defaultdict, deque
 from collections.abc import Iterator, Sequence
 from typing import NamedTuple
 
-from ko_tui.render.lines import Line, Piece, glyphs
+from ko_tui.render.glyphs import glyphs
+from ko_tui.render.lines import Line, Piece
 from ko_tui.util.regex import regex
 
 # These values change in every dump, so they do not count (ovs-ofctl(8), ovs-dpctl(8)).

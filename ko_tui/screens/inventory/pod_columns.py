@@ -9,7 +9,8 @@ from typing import TYPE_CHECKING
 from ko_tui.i18n import N_
 from ko_tui.render.columns import Column, node_column
 from ko_tui.render.endpoint import state_piece, state_rank
-from ko_tui.render.lines import Piece, Tone, glyphs
+from ko_tui.render.glyphs import glyphs
+from ko_tui.render.lines import Piece, Tone
 from ko_tui.screens.inventory.pod_filter import SHORT_KINDS
 
 if TYPE_CHECKING:

@@ -11,7 +11,8 @@ from textual.timer import Timer
 from ko_tui.errors import KoError
 from ko_tui.i18n import N_, tr
 from ko_tui.render.endpoint import endpoint_lines
-from ko_tui.render.lines import BLANK, Line, glyphs
+from ko_tui.render.glyphs import glyphs
+from ko_tui.render.lines import BLANK, Line
 from ko_tui.screens.worker import WorkerScreen
 from ko_tui.widgets.side_pane import SidePane
 

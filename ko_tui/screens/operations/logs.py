@@ -10,7 +10,8 @@ from textual.widget import Widget
 
 from ko_tui.backend.operations.daemon_logs import LogLine, daemon_pods, new_lines, read_daemon_logs
 from ko_tui.i18n import N_, tr
-from ko_tui.render.lines import Line, Tone, glyphs, text_lines
+from ko_tui.render.glyphs import glyphs
+from ko_tui.render.lines import Line, Tone, text_lines
 from ko_tui.screens.text import TextScreen, line_count_text
 from ko_tui.util.regex import regex
 from ko_tui.widgets.commands import Command

@@ -15,7 +15,8 @@ from ko_tui.backend.source import ExecCancelledError
 from ko_tui.errors import KoError
 from ko_tui.i18n import N_, tr
 from ko_tui.render.columns import Column
-from ko_tui.render.lines import BLANK, Line, glyphs
+from ko_tui.render.glyphs import glyphs
+from ko_tui.render.lines import BLANK, Line
 from ko_tui.render.report import report_lines
 from ko_tui.screens.completion_names import request_names
 from ko_tui.screens.confirmation import check_write_mode, confirm_change

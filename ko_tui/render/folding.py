@@ -1,0 +1,130 @@
+"""Wrap long lines to a width, at spaces and between Chinese characters."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterable, Sequence
+from functools import cache
+
+from rich.cells import cell_len, chop_cells
+
+from ko_tui.render.glyphs import glyphs
+from ko_tui.render.lines import Line, Piece, plain
+from ko_tui.util.regex import regex
+
+# A row can end after any Chinese character, but its punctuation stays with it.
+_FIRST_CHINESE = "\u3400"
+_LAST_CHINESE = "\u9fff"
+_OPENING = "（“《【"
+_CLOSING = "，。、；：！？）”》】…"
+_TOKEN = regex(r" +|[^ ]+")
+_COLUMN = regex(r"\S {2,}(?=\S)")
+FRAME = 4  # cells of a line that a panel and its scroll bar take
+MIN_TEXT_WIDTH = 20  # cells that a folded line must have beside its indent
+
+
+def folded(lines: Iterable[Line], width: int) -> list[Line]:
+    """Return the lines wrapped to ``width`` cells; 0 leaves them as they are."""
+    return [row for line in lines for row in (fold(line, width) if width > 0 else (line,))]
+
+
+def fold(line: Line, width: int, *, hanging: int | None = None) -> Sequence[Line]:
+    """Return one line wrapped to ``width`` cells. A word that is longer than a row is split.
+
+    ``hanging`` is the indent of the later rows; by default it follows the columns of the line. If it is given, a word
+    that must be split starts on the current row.
+    """
+    text = plain(line)
+    if cell_len(text) <= width:
+        return (line,)
+    indent = _hanging_indent(text, width) if hanging is None else hanging
+    rows: list[list[Piece]] = [[]]
+    used = 0
+    for word in _words(line):
+        size = sum(cell_len(token) for token, _ in word)
+        fits_none = hanging is not None and size > width - indent
+        if used + size > width and used > (indent if len(rows) > 1 else 0) and not fits_none:
+            rows.append([(" " * indent, "")])
+            used = indent
+            if word[0][0].isspace():
+                continue
+        for token, tone in word:
+            for number, part in enumerate(_chop(token, width - used, width - indent)):
+                if number:
+                    rows.append([(" " * indent, "")])
+                    used = indent
+                rows[-1].append((part, tone))
+                used += cell_len(part)
+    return rows
+
+
+def with_ellipsis(row: Line, width: int) -> Line:
+    """Return a row that ends in an ellipsis, without the last pieces if they leave it no room in ``width`` cells."""
+    mark = f" {glyphs().ellipsis}"
+    pieces = list(row)
+    while pieces and cell_len(plain(pieces) + mark) > width:
+        pieces.pop()
+    return [*pieces, (mark, "dim")]
+
+
+def wrapped(text: str, width: int) -> list[str]:
+    """Return a plain text wrapped without an indent. Its line breaks are kept."""
+    return [plain(row).rstrip() for part in text.split("\n") for row in fold([(part, "")], width, hanging=0)]
+
+
+def is_paragraph(line: Line) -> bool:
+    """Return whether a line is prose: it has no indent and no columns."""
+    text = plain(line)
+    return not text.startswith(" ") and _COLUMN.search(text) is None
+
+
+def _chop(text: str, first: int, rest: int) -> list[str]:
+    """Split a text into parts: one of at most ``first`` cells, and others of at most ``rest``."""
+    if cell_len(text) <= first:
+        return [text]
+    head = chop_cells(text, first)[0] if first > 1 else ""
+    return [head, *chop_cells(text[len(head) :], max(2, rest))]
+
+
+def _hanging_indent(text: str, width: int) -> int:
+    """Return the indent of the later rows: that of the second column if there is one, else two more cells."""
+    indent = len(text) - len(text.lstrip(" "))
+    column = _COLUMN.search(text, indent)
+    if column is not None and column.end() <= width // 2 and width - column.end() >= MIN_TEXT_WIDTH:
+        return column.end()
+    return min(indent + 2, width // 2)
+
+
+@cache
+def _chinese_token() -> re.Pattern[str]:
+    """Return the pattern for Chinese text. It takes 10 ms to compile, so that is done on first use."""
+    character = f"{_FIRST_CHINESE}-{_LAST_CHINESE}"
+    return re.compile(
+        rf" +|[{_OPENING}]*[{character}][{_CLOSING}]*|(?:[^ {character}{_OPENING}]|[{_OPENING}](?![{character}]))+"
+    )
+
+
+def _is_chinese(character: str) -> bool:
+    return _FIRST_CHINESE <= character <= _LAST_CHINESE
+
+
+def _words(line: Line) -> list[list[Piece]]:
+    """Split a line into runs of spaces, Chinese characters, and words. A word can have several tones."""
+    words: list[list[Piece]] = []
+    for text, tone in line:
+        pattern = _TOKEN if max(text, default="") < _FIRST_CHINESE else _chinese_token()
+        for token in pattern.findall(text):
+            if words and not _can_break_between(words[-1][-1][0], token):
+                words[-1].append((token, tone))
+            else:
+                words.append([(token, tone)])
+    return words
+
+
+def _can_break_between(before: str, token: str) -> bool:
+    """Return whether a row can end between two tokens."""
+    if " " in (before[-1], token[0]):
+        return True
+    if token[0] in _CLOSING:
+        return False
+    return _is_chinese(before[-1]) or before[-1] in _CLOSING or _is_chinese(token.lstrip(_OPENING)[:1])
