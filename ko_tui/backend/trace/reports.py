@@ -1,6 +1,7 @@
 """The results of the command ``trace``. Their fields are the keys of its JSON; see docs/trace-json.md."""
 
 from __future__ import annotations
+from ko_tui.backend.finding import Finding
 
 from collections.abc import Mapping, Sequence
 from typing import TYPE_CHECKING, Any, ClassVar
@@ -102,7 +103,7 @@ class OpenFlowRecord(Struct, frozen=True):
     stages: int
     notes: Sequence[str]
     stages_met: int
-    findings: Sequence[Struct]
+    findings: Sequence[Finding]
     passes: Sequence[PassRecord]
     commands: Sequence[CommandRecord]
 
