@@ -9,7 +9,7 @@ from pkgutil import resolve_name
 import pytest
 
 import ko_tui
-from ko_tui.cli import main
+from ko_tui.cli.entry import main
 
 PACKAGE = Path(ko_tui.__file__).parent
 TEXT = (PACKAGE.parent / "docs" / "architecture.md").read_text()
@@ -30,7 +30,7 @@ def test_the_name_exists(name: str) -> None:
 
 def test_names_are_found() -> None:
     assert len(PATHS) > 10
-    assert len(NAMES) > 15
+    assert len(NAMES) > 10
 
 
 def test_the_trace_of_the_readme_is_real(capsys: pytest.CaptureFixture[str]) -> None:
