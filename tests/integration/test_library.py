@@ -28,7 +28,7 @@ def test_the_example_of_the_docs_runs(tmp_path: Path) -> None:
 
 def test_the_example_of_a_query_runs(tmp_path: Path) -> None:
     examples = re.findall(r"```python\n(.*?)```", (ROOT / "docs/usage.md").read_text(), re.DOTALL)
-    assert run(examples[1], tmp_path) == "True found web-0\n"
+    assert run(examples[1], tmp_path) == "True found default/web-0\n"
 
 
 def test_the_example_of_the_docstring_runs(tmp_path: Path) -> None:

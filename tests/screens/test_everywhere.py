@@ -121,7 +121,7 @@ async def test_the_words_of_kubectl_ko_are_taken_on_the_command_line(running: Ru
     async with running((120, 40), open_session=open_demo) as driven:
         await driven.press("colon")
         await driven.paste("nbc")
-        await driven.sees("nbctl   as with kubectl ko")
+        await driven.sees("run ovn-nbctl on the NB leader")
         await driven.press("escape")
         await driven.command("nbctl --columns=name list Logical_Router")
         await driven.sees("Console › nbctl --columns=name", "ovn-cluster")

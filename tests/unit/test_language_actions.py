@@ -18,7 +18,7 @@ from ko_tui.ovn.language.actions import (
     Next,
     Pipeline,
     Ports,
-    Result,
+    AssigningCall,
     UnknownAction,
     parse,
     printed,
@@ -123,7 +123,7 @@ TREES: list[tuple[str, Action]] = [
     ),
     (
         "reg0 = select(1=50, 3);",
-        Result("select", {"members": Members(((1, 50), (3, 100)))}, field=FieldRef("reg0")),
+        AssigningCall("select", {"members": Members(((1, 50), (3, 100)))}, field=FieldRef("reg0")),
     ),
     (
         'log(severity=alert verdict=drop, name="a");',
@@ -131,7 +131,7 @@ TREES: list[tuple[str, Action]] = [
     ),
     (
         "reg0[0] = lookup_arp_ip(inport, arp.spa);",
-        Result(
+        AssigningCall(
             "lookup_arp_ip",
             {"port": FieldRef("inport"), "address": FieldRef("arp.spa")},
             field=FieldRef("reg0", 0, 0),

@@ -118,4 +118,10 @@ def test_an_object_to_apply_is_whole_or_left_out() -> None:
 
 
 def test_no_problem_is_an_empty_list() -> None:
-    assert shorten({"rows": []}, 2000) == {"rows": []}
+    assert shorten({"pods": []}, 2000) == {"pods": []}
+
+
+@pytest.mark.parametrize("name", TOOLS)
+def test_the_keys_that_are_cut_last_are_in_the_result(name: str) -> None:
+    tool = TOOLS[name]
+    assert set(tool.spec.keep) <= tool.output_schema()["properties"]["data"]["properties"].keys()

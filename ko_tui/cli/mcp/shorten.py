@@ -9,7 +9,7 @@ from ko_tui.util.escaping import json_text
 
 MAX_TEXT = 300  # characters of one text, which may come from anyone who can name a pod
 PRIVATE = ("env", "envFrom", "kubectl.kubernetes.io/last-applied-configuration")  # may hold secrets
-_KEPT_EMPTY = ("rows", "changes")  # an empty list is the answer
+_KEPT_EMPTY = ("pods", "changes")  # an empty list is the answer
 _REPAIR_PARTS = ("objects", "patches", "commands")  # a repair without one of them would mean something else
 
 

@@ -17,7 +17,7 @@ from ko_tui.ovn.explain.model import Sentence
 from ko_tui.ovn.explain.releases import pipeline_of, stage_at
 from ko_tui.ovn.explain.values import describe_value
 from ko_tui.ovn.explain.wording import capitalize, join_list
-from ko_tui.ovn.language.actions import LATEST, Action, Assign, Call, Endpoint, Exchange, Next, Result, parse
+from ko_tui.ovn.language.actions import LATEST, Action, Assign, Call, Endpoint, Exchange, Next, AssigningCall, parse
 from ko_tui.ovn.language.match import Constant, FieldRef, StringConstant, Value
 from ko_tui.ovn.versions import OvnVersion
 from ko_tui.util.regex import regex
@@ -195,7 +195,7 @@ def _describe_by_title(action: Call, context: MatchContext) -> str | None:
     if action.actions:
         return tr("{title}, with:", title=meaning.title)
     arguments = [_describe_argument(action, name, context) for name in action.arguments]
-    if isinstance(action, Result):
+    if isinstance(action, AssigningCall):
         return _describe_lookup(action, meaning.title, arguments, context)
     return (
         tr("{title}: {arguments}", title=meaning.title, arguments=join_list(arguments))
@@ -221,7 +221,7 @@ def _describe_argument(action: Call, name: str, context: MatchContext) -> str:
     return f"{name} {value}" if LATEST[action.name].equals else f"{value}{_UNITS.get(name, '')}"
 
 
-def _describe_lookup(action: Result, title: str, arguments: list[str], context: MatchContext) -> str:
+def _describe_lookup(action: AssigningCall, title: str, arguments: list[str], context: MatchContext) -> str:
     """Describe an action whose result is stored in a field."""
     name = str(action.field)
     field = context.title(name)

@@ -16,7 +16,7 @@ from ko_tui.ovn.explain.objects import ObjectNames
 from ko_tui.ovn.explain.priorities import purpose_of
 from ko_tui.ovn.explain.releases import infer_version
 from ko_tui.ovn.explain.values import describe_value
-from ko_tui.ovn.language.actions import Assign, Result, walk
+from ko_tui.ovn.language.actions import Assign, AssigningCall, walk
 from ko_tui.ovn.language.match import Expression, fields, parsed
 from ko_tui.ovn.output.trace_model import Stage
 from ko_tui.ovn.versions import DEFAULT, OvnVersion
@@ -65,7 +65,7 @@ def _used_fields(match: Expression | None, actions: str, version: OvnVersion) ->
     for action in walk(parsed_actions(actions, version)):
         if isinstance(action, Assign):
             values[str(action.field)] = str(action.value)
-        elif isinstance(action, Result):
+        elif isinstance(action, AssigningCall):
             values.setdefault(str(action.field), "")
     return values
 

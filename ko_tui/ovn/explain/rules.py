@@ -17,7 +17,7 @@ from ko_tui.ovn.explain.actions import parsed_actions
 from ko_tui.ovn.explain.catalogue import register_family
 from ko_tui.ovn.explain.objects import ObjectNames, describe_object
 from ko_tui.ovn.explain.registers import find_register
-from ko_tui.ovn.language.actions import Action, Assign, Call, Exchange, Next, Result, UnknownAction, walk
+from ko_tui.ovn.language.actions import Action, Assign, Call, Exchange, Next, AssigningCall, UnknownAction, walk
 from ko_tui.ovn.language.match import FieldRef, StringConstant
 from ko_tui.ovn.output.lflow_list import Flow, parse_flow
 from ko_tui.ovn.versions import OvnVersion
@@ -133,7 +133,7 @@ def _forwarding(stage: str, actions: Sequence[Action]) -> FlowEffect | None:
 
 
 def _other_effect(actions: Sequence[Action]) -> FlowEffect:
-    if results := [str(action.field) for action in actions if isinstance(action, Result)]:
+    if results := [str(action.field) for action in actions if isinstance(action, AssigningCall)]:
         return FlowEffect("check", tuple(results))
     call = next((action.name for action in actions if isinstance(action, Call)), "")
     if call:

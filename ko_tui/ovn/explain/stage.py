@@ -18,7 +18,7 @@ from ko_tui.ovn.explain.model import ExplainedStage, RegisterValue, Sentence
 from ko_tui.ovn.explain.priorities import purpose_of
 from ko_tui.ovn.explain.symbolic_packet import RunningPacket
 from ko_tui.ovn.explain.values import describe_value
-from ko_tui.ovn.language.actions import Action, Call, Next, Result
+from ko_tui.ovn.language.actions import Action, Call, Next, AssigningCall
 from ko_tui.ovn.language.match import Required, parsed, required
 from ko_tui.ovn.output.trace_model import Stage
 from ko_tui.util.regex import regex
@@ -81,7 +81,7 @@ class _Execution(Struct):
     def _describe(self, action: Action) -> Sentence:
         """Explain an action that has been applied. A lookup gets its result, if later matches reveal it."""
         sentence = action_sentence(action, self.context.match)
-        result = self.packet.read(str(action.field)) if isinstance(action, Result) else ""
+        result = self.packet.read(str(action.field)) if isinstance(action, AssigningCall) else ""
         if result in ("0", "1"):
             sentence.text = tr("{text}: yes" if result == "1" else "{text}: no", text=sentence.text)
         return sentence

@@ -13,7 +13,7 @@ from functools import cache
 from msgspec import Struct, field
 
 from ko_tui.ovn.explain.values import address_format, describe_value, value_kind
-from ko_tui.ovn.language.actions import Action, Assign, Call, Endpoint, Exchange, Result
+from ko_tui.ovn.language.actions import Action, Assign, Call, Endpoint, Exchange, AssigningCall
 from ko_tui.ovn.language.lexer import DECIMAL, parse_number
 from ko_tui.ovn.language.match import Constant, FieldRef, Required, StringConstant, Value
 from ko_tui.ovn.packet import CT_STATES, TRANSPORTS, openflow_name, read_flow, split_port, with_port
@@ -173,7 +173,7 @@ def apply_action(
             return _write(packet, {str(field): _assigned_value(packet, str(field), value)})
         case Exchange(left, right):
             return _write(packet, {str(left): packet.read(str(right)), str(right): packet.read(str(left))})
-        case Result(name, field=field):
+        case AssigningCall(name, field=field):
             default = "0" if name in _USUALLY_ZERO else UNKNOWN
             return _write(packet, {str(field): _required_value(str(field), later) or default})
         case Call():

@@ -395,7 +395,7 @@ class Call(Struct, frozen=True):
         return f"{self.name}{LATEST[self.name].write(self.arguments)};"
 
 
-class Result(Call, frozen=True, kw_only=True):
+class AssigningCall(Call, frozen=True, kw_only=True):
     """``field = name(arguments);``: a look-up whose answer goes to the field."""
 
     field: match.FieldRef
@@ -653,7 +653,7 @@ class ActionReader(ArgumentReader):
             if width not in form.results:
                 self.fail(tr("the result of {name} does not fit into {field}", name=name, field=field), start)
             self.at += 2
-            return Result(name, form.read(self), field=field)
+            return AssigningCall(name, form.read(self), field=field)
         value = self.constant()
         if isinstance(value, match.AddressSet | match.PortGroup):
             self.fail(tr("a set cannot be assigned"), at)

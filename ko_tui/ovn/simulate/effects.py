@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-from ko_tui.ovn.language.actions import Action, Assign, Call, Exchange, Pipeline, Result
+from ko_tui.ovn.language.actions import Action, Assign, Call, Exchange, Pipeline, AssigningCall
 from ko_tui.ovn.language.lexer import ip4, ip6, mac
 from ko_tui.ovn.language.match import Constant, FieldRef, StringConstant
 from ko_tui.ovn.packet import link_local
@@ -123,7 +123,7 @@ class Effects:
             self._assign(action, datapath, state)
         elif isinstance(action, Exchange):
             self._exchange(action, state)
-        elif isinstance(action, Result):
+        elif isinstance(action, AssigningCall):
             self._result(action, datapath, state, parent)
         elif isinstance(action, Call):
             match action.name:
@@ -221,7 +221,7 @@ class Effects:
 
     # -- look-ups ---------------------------------------------------------------------------------------------
 
-    def _result(self, action: Result, datapath: Datapath, state: State, parent: TraceNode) -> None:
+    def _result(self, action: AssigningCall, datapath: Datapath, state: State, parent: TraceNode) -> None:
         failed = "lookup failed - No MAC binding."
         match action.name:
             case "lookup_arp" | "lookup_nd":
@@ -277,7 +277,7 @@ class Effects:
             case _:
                 self.choices.assume(action.name)
 
-    def _answer(self, action: Result, state: State, parent: TraceNode, value: int, note: str) -> None:
+    def _answer(self, action: AssigningCall, state: State, parent: TraceNode, value: int, note: str) -> None:
         """Write what a look-up gave, with ovn-trace's remark."""
         parent.add(note)
         self.write(action.field, state, value)
@@ -288,7 +288,7 @@ class Effects:
         if place is not None:
             place.write(state, value)
 
-    def _check_security(self, action: Result, datapath: Datapath, state: State) -> None:
+    def _check_security(self, action: AssigningCall, datapath: Datapath, state: State) -> None:
         incoming = action.name == "check_in_port_sec"
         port = datapath.ports.get(state["inport" if incoming else "outport"] & 0xFFFF)
         if port is None:
@@ -310,7 +310,7 @@ class Effects:
                 return vip
         return None
 
-    def _hairpin(self, action: Result, state: State, parent: TraceNode) -> None:
+    def _hairpin(self, action: AssigningCall, state: State, parent: TraceNode) -> None:
         reply = action.name == "chk_lb_hairpin_reply"
         family = {Eth.IP: 4, Eth.IPV6: 6}.get(state["eth.type"], 0)
         same = state["nw_src"] == state["nw_dst"] if family == 4 else state["ipv6_src"] == state["ipv6_dst"]
@@ -345,7 +345,7 @@ class Effects:
         self.choices.assume("dhcp")
         parent.add("/* We assume that this packet is DHCPDISCOVER or DHCPREQUEST. */")
 
-    def _relay(self, action: Result, state: State, parent: TraceNode) -> None:
+    def _relay(self, action: AssigningCall, state: State, parent: TraceNode) -> None:
         if action.name == "dhcp_relay_req_chk":
             self._assume_dhcp(parent)
         else:

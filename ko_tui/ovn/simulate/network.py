@@ -14,7 +14,7 @@ from collections.abc import Hashable, Iterable, Sequence
 from functools import lru_cache
 from typing import NamedTuple
 
-from ko_tui.ovn.language.actions import Assign, Call, Result
+from ko_tui.ovn.language.actions import Assign, Call, AssigningCall
 from ko_tui.ovn.language.lexer import ip4, ip6
 from ko_tui.ovn.language.match import FieldRef
 from ko_tui.ovn.ovsdb.file import Table
@@ -183,7 +183,7 @@ class NetworkEffects(Effects):
         self.choices.correct("router_advertisement")
         state["tp_src"] = 134
 
-    def _hairpin(self, action: Result, state: State, parent: TraceNode) -> None:
+    def _hairpin(self, action: AssigningCall, state: State, parent: TraceNode) -> None:
         if action.name == "chk_lb_hairpin_reply":
             answer = ends_of(state) in self.tracker.hairpins
         else:
@@ -208,7 +208,7 @@ class NetworkEffects(Effects):
         state[LATE_SOURCE] = source  # the action does not recirculate the packet
         parent.add(f"/* nat(src={ip4(source) if v4 else ip6(source)}) */")
 
-    def _check_security(self, action: Result, datapath: Datapath, state: State) -> None:
+    def _check_security(self, action: AssigningCall, datapath: Datapath, state: State) -> None:
         incoming = action.name == "check_in_port_sec"
         port = datapath.ports.get(state["inport" if incoming else "outport"] & 0xFFFF)
         if port is None or port.type or not port.security:  # nodes check pods and VMs
@@ -253,7 +253,7 @@ class NetworkWalker(Walker):
         """Return the ports in OVN's order: routers first (controller/physical.c)."""
         return sorted(ports, key=lambda port: (port.type != "patch", port.uuid))
 
-    def select(self, action: Result, step: Step, state: State, parent: TraceNode) -> None:
+    def select(self, action: AssigningCall, step: Step, state: State, parent: TraceNode) -> None:
         """Carry out ``select``. Open vSwitch recirculates the packet for its hash, and forgets what else was to do."""
         super().select(action, step, state, parent)
         self.is_cut = True

@@ -10,7 +10,7 @@ from collections.abc import Sequence
 
 from msgspec.structs import replace
 
-from ko_tui.ovn.language.actions import Action, Call, Endpoint, Next, Pipeline, Result, printed, zoned
+from ko_tui.ovn.language.actions import Action, Call, Endpoint, Next, Pipeline, AssigningCall, printed, zoned
 from ko_tui.ovn.language.lexer import Format, ip4, ip6
 from ko_tui.ovn.output.trace_model import Stage as Visited
 from ko_tui.ovn.output.trace_model import TraceLine
@@ -166,7 +166,7 @@ class Walker:
 
     def call(self, action: Call, step: Step, state: State, parent: TraceNode) -> bool:
         """Carry out an action that leads elsewhere or concerns a connection; return whether it is one."""
-        if isinstance(action, Result):
+        if isinstance(action, AssigningCall):
             if action.name == "select":
                 self.select(action, step, state, parent)
             return action.name == "select"
@@ -434,7 +434,7 @@ class Walker:
             state["tp_dst"] = port
         state["ct_state"] |= Ct.DNAT
 
-    def select(self, action: Result, step: Step, state: State, parent: TraceNode) -> None:
+    def select(self, action: AssigningCall, step: Step, state: State, parent: TraceNode) -> None:
         """Carry out ``select``: one member of several, by ``--select-id`` or the first."""
         members = [member for member, _ in action.arguments["members"].weights]
         if self.choices.select_id in members:
