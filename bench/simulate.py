@@ -19,8 +19,9 @@ from pathlib import Path
 
 from bench._big_ovn import fill, microflow, replicate, save
 from ko_tui.ovn.ovsdb.file import load
-from ko_tui.ovn.simulate.options import Options
-from ko_tui.ovn.simulate.simulator import Simulator, without_flow
+from ko_tui.ovn.simulate.options import SimulationOptions
+from ko_tui.ovn.simulate.random_choices import strip_flow_line
+from ko_tui.ovn.simulate.simulator import Simulator
 from tests.differential.ovn import ScratchOvn
 
 SWITCHES, PORTS, SERVICES = 20, 1650, 500
@@ -48,12 +49,12 @@ def measure(path: str) -> None:
     simulator = Simulator(database)
     loaded = time.perf_counter()
     memory = resident() - before
-    made = simulator.run("sw0", microflow(), Options(CT))
+    made = simulator.run("sw0", microflow(), SimulationOptions(CT))
     first = time.perf_counter()
     times = []
     for _ in range(WARM):
         begun = time.perf_counter()
-        simulator.run("sw0", microflow(), Options(CT))
+        simulator.run("sw0", microflow(), SimulationOptions(CT))
         times.append(time.perf_counter() - begun)
     warm = statistics.median(times)  # a busy machine takes the processor away now and then
     flows = database.table("Logical_Flow")
@@ -62,7 +63,7 @@ def measure(path: str) -> None:
     ]
     begun = time.perf_counter()
     current = simulator.updated(database.changed(changes), [(table, uuid) for table, uuid, _ in changes])
-    current.run("sw0", microflow(), Options(CT))
+    current.run("sw0", microflow(), SimulationOptions(CT))
     update = time.perf_counter() - begun
     print(f"load={loaded - started}\nfirst={first - loaded}\nwarm={warm}\nmemory={memory}\nupdate={update}")
     print(f"memory_traced={resident() - before}\nflows={len(database.table('Logical_Flow'))}")
@@ -93,7 +94,7 @@ def main() -> None:
         large = Path(directory) / "large.db"
         large_size = replicate(path, COPIES, large) / 2**20
         million = figures(large)
-        same = without_flow(real.stdout) == without_flow(Path(str(path) + ".text").read_text())
+        same = strip_flow_line(real.stdout) == strip_flow_line(Path(str(path) + ".text").read_text())
     flows = int(ours["flows"])
     print(
         f"# {flows} logical flows, {size:.0f} MiB; ovn-trace {theirs:.1f} s, at most {their_memory:.0f} MiB"

@@ -28,7 +28,7 @@ if TYPE_CHECKING:
     from ko_tui.backend.trace.request import TraceRequest
     from ko_tui.ovn.explain.model import ObjectRef
     from ko_tui.ovn.output.lflow_list import FlowStore
-    from ko_tui.ovn.simulate.packet_state import Tracker
+    from ko_tui.ovn.simulate.conntrack import Tracker
 
 
 class Session(Cluster):

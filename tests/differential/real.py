@@ -17,8 +17,9 @@ from ko_tui.ovn.explain.trace import explain_trace
 from ko_tui.ovn.language.actions import Call
 from ko_tui.ovn.output.trace_model import Verdict
 from ko_tui.ovn.ovsdb.file import loads
-from ko_tui.ovn.simulate.options import Options
-from ko_tui.ovn.simulate.packet_state import Eth, Proto, State, Tracker, renew
+from ko_tui.ovn.simulate.conntrack import Tracker
+from ko_tui.ovn.simulate.options import SimulationOptions
+from ko_tui.ovn.simulate.packet_state import Eth, Proto, State, apply_late_source
 from ko_tui.ovn.simulate.simulator import Simulation, Simulator
 from tests.differential.cluster import Maker
 from tests.differential.dataplane import DataPlane
@@ -130,7 +131,7 @@ def send(
     ovn: DataPlane, simulator: Simulator, request: Request, tag: int, seed: int = 0
 ) -> tuple[Fate, Wrong | None]:
     """Send a packet; return what became of it, and ko-tui's verdict if that is another."""
-    state, port = simulator.run(None, request.microflow, Options()).steps[0].state, _inport(request)
+    state, port = simulator.run(None, request.microflow, SimulationOptions()).steps[0].state, _inport(request)
     ovn.forget()
     real = fate(state, tag, ovn.send(port, state, tag), port)
     return real, _compare(simulator, request, real, seed)
@@ -159,7 +160,7 @@ def _packet(chooser: Chooser, simulator: Simulator, ovn: DataPlane) -> Request:
         )
         if _inport(request) not in ovn.wires:
             continue
-        steps = simulator.run(None, request.microflow, Options()).steps
+        steps = simulator.run(None, request.microflow, SimulationOptions()).steps
         # No DHCP, which has a form of its own, no lone fragment, and nothing that has expired before it is sent.
         sent = steps[0].state if steps else {"nw_proto": Proto.SCTP}
         is_ip = sent.get("eth.type") != Eth.ARP
@@ -219,7 +220,7 @@ def simulations(simulator: Simulator, request: Request) -> Iterator[Simulation]:
     waiting: list[tuple[int, ...]] = [()]
     while waiting:
         picks = waiting.pop(0)
-        options = Options(picks=picks, tracker=Tracker())
+        options = SimulationOptions(picks=picks, tracker=Tracker())
         simulation = simulator.run(None, request.microflow, options)
         yield simulation
         for at in range(len(picks), len(simulation.alternatives)):
@@ -229,7 +230,7 @@ def simulations(simulator: Simulator, request: Request) -> Iterator[Simulation]:
 
 def _renewed(state: State) -> State:
     state = dict(state)
-    renew(state)
+    apply_late_source(state)
     return state
 
 

@@ -9,8 +9,9 @@ from dataclasses import dataclass, field
 from random import Random
 
 from ko_tui.ovn.ovsdb.file import loads
-from ko_tui.ovn.simulate.options import Options
-from ko_tui.ovn.simulate.simulator import Simulation, Simulator, closest, without_flow
+from ko_tui.ovn.simulate.options import SimulationOptions
+from ko_tui.ovn.simulate.random_choices import closest_simulation, strip_flow_line
+from ko_tui.ovn.simulate.simulator import Simulation, Simulator
 from tests.differential.cluster import Maker
 from tests.differential.harvest import Harvester
 from tests.differential.layout import SCENES, lay_out, scene
@@ -94,13 +95,13 @@ def comparable(simulation: Simulation) -> bool:
 
 def compare(ovn: ScratchOvn, simulator: Simulator, request: Request, seed: int, tally: Tally) -> None:
     """Trace one packet with both, and note what differs."""
-    options = Options(request.ct, request.lb_dst, request.select_id)
+    options = SimulationOptions(request.ct, request.lb_dst, request.select_id)
     if not comparable(simulator.run(request.datapath, request.microflow, options)):
         return
     started = time.perf_counter()
     real = ovn.trace(request.arguments, seconds=5)
     middle = time.perf_counter()
-    made = closest(simulator, request.datapath, request.microflow, options, real.stdout)
+    made = closest_simulation(simulator, request.datapath, request.microflow, options, real.stdout)
     tally.real_seconds += middle - started
     tally.simulated_seconds += time.perf_counter() - middle
     tally.compared += 1
@@ -110,7 +111,7 @@ def compare(ovn: ScratchOvn, simulator: Simulator, request: Request, seed: int, 
         assert made.text, request
     elif made.failed and real.stdout.startswith("error parsing flow: "):
         pass  # each says it in its own words
-    elif without_flow(real.stdout) != without_flow(made.text) or real.stdout != made.text:
+    elif strip_flow_line(real.stdout) != strip_flow_line(made.text) or real.stdout != made.text:
         tally.differences.append(Difference(seed, request, real.stdout, made.text))
 
 

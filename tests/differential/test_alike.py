@@ -9,10 +9,10 @@ from random import Random
 import pytest
 
 from ko_tui.ovn.ovsdb.file import loads
-from ko_tui.ovn.simulate.equivalence import Likeness
+from ko_tui.ovn.simulate.equivalence import EquivalenceClasses
 from ko_tui.ovn.simulate.flow_index import Step
-from ko_tui.ovn.simulate.options import Options
-from ko_tui.ovn.simulate.simulator import Simulator, in_network
+from ko_tui.ovn.simulate.options import SimulationOptions
+from ko_tui.ovn.simulate.simulator import Simulator, simulate_in_network
 from tests.differential.cluster import Maker
 from tests.differential.model import Cluster, Nic
 from tests.differential.ovn import ScratchOvn
@@ -34,7 +34,7 @@ def add_ports(ovn: ScratchOvn, cluster: Cluster, maker: Maker) -> None:
     ovn.settle()
 
 
-def pairs(likeness: Likeness, cluster: Cluster, towards: str) -> Iterator[tuple[Nic, Nic]]:
+def pairs(likeness: EquivalenceClasses, cluster: Cluster, towards: str) -> Iterator[tuple[Nic, Nic]]:
     nodes = likeness.nodes_of([towards])
     alike: dict[object, list[Nic]] = {}
     for nic in cluster.nics:
@@ -54,10 +54,10 @@ def ends(
         f'inport == "{nic.name}" && eth.src == {nic.mac} && eth.dst == {mac} && ip4.src == {nic.v4} && '
         f"ip4.dst == {to} && ip.ttl == 64 && {service}"
     )
-    plain = simulator.run(None, packet, Options(("new",) * 6))
+    plain = simulator.run(None, packet, SimulationOptions(("new",) * 6))
     found: list[object] = []
     steps: list[Step] = []
-    for made in (plain, in_network(simulator, plain, begins=True)):
+    for made in (plain, simulate_in_network(simulator, plain, begins=True)):
         if made is not None:
             steps += made.steps
             trace = made.trace()
@@ -77,7 +77,7 @@ def test_alike_ports_send_alike(seed: int) -> None:
         simulator = Simulator(loads(ovn.southbound(), "southbound"))
     places = [nic.v4 for nic in cluster.nics] + cluster.addresses + [vip for vip, _, _ in cluster.vips]
     addresses = {nic.name: [a for a in (nic.v4, nic.v6, nic.mac) if a] for nic in cluster.nics}
-    likeness = Likeness(simulator.index, addresses)
+    likeness = EquivalenceClasses(simulator.index, addresses)
     compared = 0
     for to in random.sample([place for place in places if ":" not in place], 8):
         for one, other in pairs(likeness, cluster, to):

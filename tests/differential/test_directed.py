@@ -10,8 +10,9 @@ import pytest
 
 from ko_tui.ovn.ovsdb.file import loads
 from ko_tui.ovn.ovsdb.order import chain, growths, hash_bytes, mask_for
-from ko_tui.ovn.simulate.options import Options
-from ko_tui.ovn.simulate.simulator import Simulator, closest
+from ko_tui.ovn.simulate.options import SimulationOptions
+from ko_tui.ovn.simulate.random_choices import closest_simulation
+from ko_tui.ovn.simulate.simulator import Simulator
 from tests.differential.layout import lay_out
 from tests.differential.ovn import ScratchOvn
 
@@ -24,7 +25,7 @@ def same(
     """The text, which both must give."""
     real = ovn.trace([*(f"--ct={state}" for state in ct), datapath, microflow])
     assert real.returncode == 0, real.stderr
-    made = simulator.run(datapath, microflow, Options(ct))
+    made = simulator.run(datapath, microflow, SimulationOptions(ct))
     assert made.text == real.stdout
     return made.text
 
@@ -171,6 +172,6 @@ def test_many_dice_on_one_way_are_found() -> None:
         )
         real = ovn.trace(["a", microflow])
         assert real.returncode == 0, real.stderr
-        made = closest(simulator, "a", microflow, Options(), real.stdout)
+        made = closest_simulation(simulator, "a", microflow, SimulationOptions(), real.stdout)
         assert len(made.alternatives) > 18
         assert made.text == real.stdout

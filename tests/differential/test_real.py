@@ -10,9 +10,9 @@ import pytest
 
 from ko_tui.ovn.output.trace_model import recirculations
 from ko_tui.ovn.ovsdb.file import loads
-from ko_tui.ovn.simulate.options import Options
-from ko_tui.ovn.simulate.packet_state import Tracker
-from ko_tui.ovn.simulate.simulator import Simulator, in_network
+from ko_tui.ovn.simulate.conntrack import Tracker
+from ko_tui.ovn.simulate.options import SimulationOptions
+from ko_tui.ovn.simulate.simulator import Simulator, simulate_in_network
 from tests.differential.dataplane import DataPlane
 from tests.differential.layout import lay_out
 from tests.differential.packets import Request
@@ -150,7 +150,7 @@ def test_the_datapath_drops_what_recirculates_too_often() -> None:
             packet += "tcp.dst == 80 && tcp.flags == 2"
             dropped = ovn.gave_up()
             send(ovn, simulator, Request(None, packet), port)
-            stages = simulator.run(None, packet, Options(tracker=Tracker())).tree().stages()
+            stages = simulator.run(None, packet, SimulationOptions(tracker=Tracker())).tree().stages()
             lost[recirculations(stage for _, stage in stages)] = ovn.gave_up() > dropped
         allowed = max(count for count, is_lost in lost.items() if not is_lost)
         assert lost == {count: count > allowed for count in lost} and any(lost.values()), lost
@@ -167,9 +167,9 @@ def test_known_faults_of_ovn_trace_are_none_of_the_verdict() -> None:
             assert not expected or real.kind == expected, microflow
             assert wrong is None, str(wrong)
             # People leave the flags out: then the packet is the first of its connection.
-            packet = (None, microflow.replace(" && tcp.flags == 2", ""), Options())
+            packet = (None, microflow.replace(" && tcp.flags == 2", ""), SimulationOptions())
             traced = simulator.run(*packet)
-            shown = in_network(simulator, traced) or traced
+            shown = simulate_in_network(simulator, traced) or traced
             verdict, _ = told(shown, microflow.split('"')[1], bindings_of(simulator))
             assert verdict.kind == real.kind, microflow
         # TCP and UDP of a sticky Service lead to one endpoint: before OVN 25.03 their flows are equal, and a client

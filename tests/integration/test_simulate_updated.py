@@ -12,7 +12,7 @@ import pytest
 
 from ko_tui.errors import UsageError
 from ko_tui.ovn.ovsdb.file import Database, loads
-from ko_tui.ovn.simulate.flow_index import Stage
+from ko_tui.ovn.simulate.flow_index import FlowTable
 from ko_tui.ovn.simulate.simulator import Simulator
 from tests.unit.test_simulate_recorded import VERSIONS, asked, member, runs
 
@@ -51,12 +51,12 @@ def said(simulator: Simulator, argv: list[str]) -> str:
         return error.what
 
 
-def same(simulator: Simulator, stage: Stage) -> Stage:
+def same(simulator: Simulator, stage: FlowTable) -> FlowTable:
     datapath = simulator.southbound.datapaths[stage.datapath.uuid]
     return simulator.index.stage(datapath, stage.pipeline, stage.table)
 
 
-def order(stage: Stage) -> list[str]:
+def order(stage: FlowTable) -> list[str]:
     """UUIDs in the order in which a packet meets the flows."""
     return [flow.uuid for flow in sorted(stage.all_flows(), key=lambda flow: (flow.rank, flow.uuid))]
 

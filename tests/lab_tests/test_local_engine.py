@@ -18,7 +18,7 @@ from ko_tui.backend.trace.simulator_cache import load_simulator, lock_simulator,
 from ko_tui.cli import main
 from ko_tui.errors import PolicyRefusal
 from ko_tui.ovn.output.trace_model import Verdict
-from ko_tui.ovn.simulate.southbound import READ
+from ko_tui.ovn.simulate.southbound import TRACED_TABLES
 from tests.lab.places import alive, until
 from tests.lab.running import RunningLab
 
@@ -67,7 +67,7 @@ def test_a_session_that_stays_gets_what_is_written_and_nothing_else(running_lab:
         whole = fetch_southbound(session)
         return all(
             sorted(map(repr, mine.table(name).rows())) == sorted(map(repr, whole.table(name).rows()))
-            for name in READ
+            for name in TRACED_TABLES
         )
 
     acl = ("ovn-default", "to-lport", "3999", "tcp.dst == 8080")

@@ -22,7 +22,7 @@ from ko_tui.backend.source import PODS
 from ko_tui.backend.status.collect import collect_health
 from ko_tui.backend.trace.request import parse_line
 from ko_tui.ovn.output.trace_model import Verdict
-from ko_tui.ovn.simulate.simulator import without_flow
+from ko_tui.ovn.simulate.random_choices import strip_flow_line
 from tests.lab.running import RunningLab
 
 pytestmark = pytest.mark.lab
@@ -59,7 +59,7 @@ def test_a_saved_cluster_gives_the_live_clusters_trace(sessions: tuple[Session, 
     live, saved = (session.trace(session.plan(request)).explained for session in sessions)
     assert live.verdict is not Verdict.UNKNOWN
     assert saved.verdict is live.verdict
-    assert without_flow(saved.trace.text) == without_flow(live.trace.text)
+    assert strip_flow_line(saved.trace.text) == strip_flow_line(live.trace.text)
     assert [s.title for s in saved.stages] == [s.title for s in live.stages]
 
 

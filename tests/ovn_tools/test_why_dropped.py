@@ -10,8 +10,10 @@ import pytest
 
 from ko_tui.i18n import set_language
 from ko_tui.ovn.ovsdb.file import DEMO, Database, load, load_database, loads
-from ko_tui.ovn.simulate.drop_reason import Drop, FlowNames, explain_drop, lost, near_misses, saved_rows
-from ko_tui.ovn.simulate.options import Options
+from ko_tui.ovn.simulate.drop_reason import DropExplanation, dropped_branches, explain_drop
+from ko_tui.ovn.simulate.flow_names import FlowNames, saved_rows
+from ko_tui.ovn.simulate.near_misses import near_misses
+from ko_tui.ovn.simulate.options import SimulationOptions
 from ko_tui.ovn.simulate.simulator import Simulator
 from tests.differential.ovn import ScratchOvn
 
@@ -190,11 +192,11 @@ def test_in_chinese_it_is_chinese(name: str, databases: tuple[Database, Database
         assert not ENGLISH.search(re.sub(r"is_chassis_resident|[（(][^（）()]*:.*[）)]", "", bare)), sentence
 
 
-def dropped(database: Database, microflow: str, ct: tuple[str, ...]) -> Drop:
+def dropped(database: Database, microflow: str, ct: tuple[str, ...]) -> DropExplanation:
     simulator = Simulator(database)
-    made = simulator.run(None, microflow, Options(ct))
+    made = simulator.run(None, microflow, SimulationOptions(ct))
     assert not made.failed, made.text
-    drop = explain_drop(simulator, lost(made)[-1])
+    drop = explain_drop(simulator, dropped_branches(made)[-1])
     assert drop is not None, made.text
     return drop
 
@@ -206,8 +208,8 @@ def test_enough_causes_are_checked() -> None:
 def test_the_object_behind_is_named(databases: tuple[Database, Database]) -> None:
     southbound, northbound = databases
     simulator = Simulator(southbound)
-    made = simulator.run("sw", tcp(80), Options(("new",) * 4))
-    drop = explain_drop(simulator, lost(made)[-1], name_of=FlowNames(saved_rows(northbound)))
+    made = simulator.run("sw", tcp(80), SimulationOptions(("new",) * 4))
+    drop = explain_drop(simulator, dropped_branches(made)[-1], name_of=FlowNames(saved_rows(northbound)))
     assert drop is not None
     near = next(m for m in drop.nearest if "8080" in m.flow.match)
     found = FlowNames(saved_rows(northbound)).owner(near.flow)
@@ -227,7 +229,7 @@ def test_every_clause_of_a_near_miss_is_judged(databases: tuple[Database, Databa
 
 def test_a_flow_that_came_second_says_so(databases: tuple[Database, Database]) -> None:
     simulator = Simulator(databases[0])
-    made = simulator.run("sw", tcp(8080), Options(("new",) * 4))
+    made = simulator.run("sw", tcp(8080), SimulationOptions(("new",) * 4))
     step = next(s for s in made.steps if s.flow is not None and "8080" in s.flow.match)
     outranked = [m for m in near_misses(simulator, step, limit=100) if m.outranked]
     assert any(m.flow.priority == 2000 and "@prod" in m.flow.match for m in outranked)
@@ -235,7 +237,9 @@ def test_a_flow_that_came_second_says_so(databases: tuple[Database, Database]) -
 
 def test_a_flow_that_matches_too_is_told_by_its_priority(databases: tuple[Database, Database]) -> None:
     simulator = Simulator(databases[0])
-    step = next(s for s in simulator.run("sw", tcp(8080), Options(("new",) * 4)).steps if s.flow is not None)
+    step = next(
+        s for s in simulator.run("sw", tcp(8080), SimulationOptions(("new",) * 4)).steps if s.flow is not None
+    )
     assert step.flow is not None
     for near in near_misses(simulator, step, limit=100):
         if near.outranked:
@@ -249,7 +253,7 @@ def test_no_clause_of_a_near_miss_is_listed_twice() -> None:
         'inport == "web-0.default" && eth.src == 00:00:00:e6:ef:c8 && eth.dst == 00:00:00:bc:d9:26 && ip.ttl == 64'
         " && ip4.src == 10.16.0.12 && ip4.dst == 10.96.0.10 && udp.src == 40000 && udp.dst == 53"
     )
-    for step in simulator.run("ovn-default", packet, Options(("new",) * 4)).steps:
+    for step in simulator.run("ovn-default", packet, SimulationOptions(("new",) * 4)).steps:
         for near in near_misses(simulator, step, limit=100):
             texts = [clause.text for clause in near.clauses]
             assert len(texts) == len(set(texts))

@@ -6,7 +6,7 @@ import pytest
 from rich.cells import cell_len
 
 from ko_tui.ovn.simulate.clauses import Clause
-from ko_tui.ovn.simulate.drop_reason import NearMiss
+from ko_tui.ovn.simulate.near_misses import NearMiss
 from ko_tui.render.lines import plain
 from ko_tui.render.trace.why_not import near_miss_lines
 from ko_tui.screens.tasks import TaskResult

@@ -10,7 +10,7 @@ from ko_tui.backend.explain.against import evaluate_line
 from ko_tui.ovn.language.match import ExpressionError, parse
 from ko_tui.ovn.simulate.clauses import View, clauses, evaluate
 from ko_tui.ovn.simulate.matching import Scope
-from ko_tui.ovn.simulate.microflow import MicroflowError, packet_of, read
+from ko_tui.ovn.simulate.microflow import MicroflowError, packet_of, parse_microflow
 from ko_tui.ovn.versions import DEFAULT
 
 TCP = 'inport == "a" && eth.src == 0a:00:00:00:00:01 && ip4.src == 10.0.0.1 && ip4.dst == 10.0.0.2 && tcp.dst == 80'
@@ -117,7 +117,7 @@ def test_lines_go_on_after_an_error() -> None:
 )
 def test_a_clause_says_in_a_sentence_what_the_packet_is_or_has(match: str, said: str) -> None:
     scope = Scope(DEFAULT, lambda _: None, lambda _: None, lambda _: 1, lambda _: True)
-    state, known = packet_of(read(TCP, DEFAULT), scope)
+    state, known = packet_of(parse_microflow(TCP, DEFAULT), scope)
     (clause,) = clauses(parse(match, version=scope.version), View(state, scope, str, known))
     assert clause.sentence() == said
 

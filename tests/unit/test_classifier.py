@@ -9,9 +9,10 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from ko_tui.ovn.simulate.flow_index import Flow, Step, signature
-from ko_tui.ovn.simulate.options import Options
+from ko_tui.ovn.simulate.flow_index import CompiledFlow, Step
+from ko_tui.ovn.simulate.options import SimulationOptions
 from ko_tui.ovn.simulate.packet_state import State
+from ko_tui.ovn.simulate.signature import signature
 from tests.unit.test_simulate_recorded import VERSIONS, asked, member, simulator
 
 
@@ -23,7 +24,7 @@ def steps(version: str) -> Iterator[Step]:
             yield from simulator(version).run(datapath, microflow, options).steps
 
 
-def by_searching(step: Step, state: State) -> Flow | None:
+def by_searching(step: Step, state: State) -> CompiledFlow | None:
     stage = simulator_of(step).stage(step.datapath, step.pipeline, step.table)
     return next((f for f in sorted(stage.flows, key=lambda f: f.rank) if f.matches(state)), None)
 
@@ -61,7 +62,7 @@ def test_packets_that_no_trace_had(data: st.DataObject) -> None:
             "ovn-default",
             'inport == "client-7c6f9d5b8-k2m4n.default" && ip.ttl == 255 && eth.src == 9e:82:a6:97:13:df && '
             "ip4.src == 10.16.0.11 && eth.dst == ea:1c:e1:14:28:c8 && ip4.dst == 10.96.0.10 && udp.dst == 53",
-            Options(("new",) * 4),
+            SimulationOptions(("new",) * 4),
         )
         .steps
     )

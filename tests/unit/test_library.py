@@ -29,8 +29,8 @@ def test_a_saved_cluster_without_southbound_database_is_named(tmp_path: Path) ->
 def test_wrong_options_are_named_in_whole_sentences() -> None:
     simulator = ovn.Simulator(ovn.load_database(ovn.DEMO))
     for options, message in (
-        (ovn.Options(ct=("neww",)), "Unknown connection tracking state: neww. Use new, est"),
-        (ovn.Options(lb_dst="10.0.0"), "Invalid address: 10.0.0. Write "),
+        (ovn.SimulationOptions(ct=("neww",)), "Unknown connection tracking state: neww. Use new, est"),
+        (ovn.SimulationOptions(lb_dst="10.0.0"), "Invalid address: 10.0.0. Write "),
     ):
         with pytest.raises(UsageError, match=message):
             simulator.run("ovn-default", 'inport == "client.default"', options)

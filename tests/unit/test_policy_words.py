@@ -7,7 +7,7 @@ import json
 import pytest
 
 from ko_tui.cli import main
-from ko_tui.ovn.simulate.drop_reason import rule_words
+from ko_tui.ovn.simulate.policy_rules import describe_policy_rule
 
 
 @pytest.mark.parametrize(
@@ -32,7 +32,7 @@ from ko_tui.ovn.simulate.drop_reason import rule_words
     ],
 )
 def test_rules(match: str, words: str) -> None:
-    assert rule_words(match) == words
+    assert describe_policy_rule(match) == words
 
 
 def test_a_drop_by_security_groups_names_the_rule_that_comes_nearest(

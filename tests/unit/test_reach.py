@@ -22,7 +22,7 @@ from ko_tui.errors import UsageError
 from ko_tui.i18n import tr
 from ko_tui.ovn.explain.model import ObjectRef
 from ko_tui.ovn.output.nat_rules import NatRule
-from ko_tui.ovn.simulate.equivalence import Likeness
+from ko_tui.ovn.simulate.equivalence import EquivalenceClasses
 from ko_tui.ovn.simulate.simulator import Simulator
 from tests.changed_demo import Change, changed_demo
 
@@ -190,7 +190,7 @@ def test_pods_behind_one_service_are_alike(demo: Session) -> None:
     flows = [
         row for row in database.table("Logical_Flow").rows() if "10.16.0.10:8080,10.16" in row["actions"]
     ]
-    likeness = Likeness(Simulator(database).index, ends)
+    likeness = EquivalenceClasses(Simulator(database).index, ends)
     client, web, server = (
         likeness.stance(f"{name}.default", [row["_uuid"] for row in flows])
         for name in ("client", "web-0", "server")

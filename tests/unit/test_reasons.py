@@ -14,8 +14,8 @@ from ko_tui.ovn.explain.objects import owner_label
 from ko_tui.ovn.output.drop_reasons import reason_of
 from ko_tui.ovn.output.ovn_trace import parse
 from ko_tui.ovn.output.trace_model import Verdict
-from ko_tui.ovn.simulate.drop_reason import lost
-from ko_tui.ovn.simulate.simulator import closest
+from ko_tui.ovn.simulate.drop_reason import dropped_branches
+from ko_tui.ovn.simulate.random_choices import closest_simulation
 from tests.unit.test_simulate_recorded import VERSIONS, asked, runs, simulator
 
 ICMP = "icmp4 {eth.dst <-> eth.src; };"
@@ -69,8 +69,8 @@ def test_a_trace_why_not_and_the_counters_name_the_same_reason(version: str) -> 
         if run["exit_code"] or "drop" not in run["stdout"]:
             continue
         drops = [end for end in parse(run["stdout"]).outcomes if end.verdict is Verdict.DROPPED]
-        simulation = closest(simulator(version), datapath, microflow, options, run["stdout"])
-        simulated = {(end.end.table, end.reason) for end in lost(simulation)}
+        simulation = closest_simulation(simulator(version), datapath, microflow, options, run["stdout"])
+        simulated = {(end.end.table, end.reason) for end in dropped_branches(simulation)}
         for end in drops:
             if end.decided is None or end.stage is None or end.reason == "loopback":
                 continue

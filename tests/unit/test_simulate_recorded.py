@@ -13,8 +13,9 @@ import pytest
 
 from ko_tui.errors import UsageError
 from ko_tui.ovn.ovsdb.file import loads
-from ko_tui.ovn.simulate.options import Options
-from ko_tui.ovn.simulate.simulator import Simulator, closest
+from ko_tui.ovn.simulate.options import SimulationOptions
+from ko_tui.ovn.simulate.random_choices import closest_simulation
+from ko_tui.ovn.simulate.simulator import Simulator
 
 FIXTURES = Path(__file__).parent.parent / "fixtures" / "simulate"
 VERSIONS = ("22.03.8", "25.03.3")
@@ -43,11 +44,11 @@ def runs() -> list[Any]:
     return found
 
 
-def asked(argv: list[str]) -> tuple[str | None, str, Options]:
+def asked(argv: list[str]) -> tuple[str | None, str, SimulationOptions]:
     """Datapath, microflow and options of a command line of ovn-trace."""
     words = [a for a in argv if not a.startswith("--")]
     given = [a.partition("=")[::2] for a in argv if a.startswith("--")]
-    options = Options(
+    options = SimulationOptions(
         ct=tuple(value for name, value in given if name == "--ct"),
         lb_dst=next((value for name, value in given if name == "--lb-dst"), ""),
         select_id=next((int(value) for name, value in given if name == "--select-id"), 0),
@@ -67,7 +68,7 @@ def test_the_text_is_that_of_ovn_trace(version: str, run: dict[str, Any]) -> Non
         words = re.findall(r"\w+", refused.value.what.lower())
         assert words and all(word in run["stderr"].lower() for word in words)
         return
-    made = closest(simulator(version), datapath, microflow, options, run["stdout"])
+    made = closest_simulation(simulator(version), datapath, microflow, options, run["stdout"])
     if made.failed:  # ovn-trace goes on without a port that the datapath does not have
         assert "ingress(" not in run["stdout"] or 'inport="(unnamed)"' in run["stdout"]
     else:

@@ -11,7 +11,7 @@ import pytest
 
 from ko_tui.ovn.language.match import MAX_PARENTHESES
 from ko_tui.ovn.ovsdb.file import loads
-from ko_tui.ovn.simulate.options import Options
+from ko_tui.ovn.simulate.options import SimulationOptions
 from ko_tui.ovn.simulate.simulator import Simulation, Simulator
 from ko_tui.ovn.simulate.walker import TABLES_PER_THREAD, Walker
 from tests.unit.test_simulate_recorded import member
@@ -45,7 +45,9 @@ def run(
     body = json.dumps(rows).encode() + b"\n"
     schema = b"\n".join(member("25.03.3", "ovnsb.db").split(b"\n")[:2]) + b"\n"
     content = schema + f"OVSDB JSON {len(body)} {hashlib.sha1(body).hexdigest()}\n".encode() + body
-    return Simulator(loads(content, "made"), version=version).run("s", microflow, Options(**options))
+    return Simulator(loads(content, "made"), version=version).run(
+        "s", microflow, SimulationOptions(**options)
+    )
 
 
 def lines(made: Simulation) -> list[str]:

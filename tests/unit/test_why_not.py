@@ -18,7 +18,7 @@ from ko_tui.backend.trace.request import parse_line
 from ko_tui.backend.trace.simulator_cache import lock_simulator
 from ko_tui.ovn.explain.trace import explain_trace
 from ko_tui.ovn.output.trace_model import Verdict
-from ko_tui.ovn.simulate.options import Options
+from ko_tui.ovn.simulate.options import SimulationOptions
 from ko_tui.render.lines import plain
 from ko_tui.render.trace.why_not import stage_why_not_lines, why_not_lines
 
@@ -44,7 +44,9 @@ def traced(session: Session, choice: int) -> TraceResult:
     plan = session.plan(parse_line("default/server svc/default/web tcp 80"))
     packet = plan.packet
     with lock_simulator(session) as simulator:
-        made = simulator.run(packet.datapath, packet.microflow(), Options(packet.ct, picks=(choice,)))
+        made = simulator.run(
+            packet.datapath, packet.microflow(), SimulationOptions(packet.ct, picks=(choice,))
+        )
     return TraceResult.diagnosed(plan, explain_trace(made.trace()), ClusterFacts(session))
 
 

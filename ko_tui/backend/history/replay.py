@@ -22,8 +22,8 @@ from ko_tui.ovn.explain.northbound import HINT_LENGTH
 from ko_tui.ovn.ovsdb.file import Database
 from ko_tui.ovn.ovsdb.history import Transaction
 from ko_tui.ovn.simulate import Simulator
-from ko_tui.ovn.simulate.flow_index import Flow, Passed, tables_passed
-from ko_tui.ovn.simulate.southbound import READ
+from ko_tui.ovn.simulate.flow_index import CompiledFlow, StepsByTable, steps_by_table
+from ko_tui.ovn.simulate.southbound import TRACED_TABLES
 from ko_tui.util.regex import regex
 
 _DELETED = b"null"  # a row in a transaction
@@ -35,9 +35,9 @@ class Footprint(Struct, frozen=True):
     """The parts of the southbound database that a trace depends on."""
 
     names: frozenset[bytes]  # ports and addresses
-    tables: Passed = field(default_factory=dict)  # the logical tables that it visited
+    tables: StepsByTable = field(default_factory=dict)  # the logical tables that it visited
     datapaths: frozenset[bytes] = frozenset()  # their UUIDs
-    flows: Mapping[str, Flow] = field(default_factory=dict)  # those that matched, by UUID
+    flows: Mapping[str, CompiledFlow] = field(default_factory=dict)  # those that matched, by UUID
 
     @property
     def hints(self) -> frozenset[str]:
@@ -63,7 +63,7 @@ class Footprint(Struct, frozen=True):
         return False
 
     def _is_named_in(self, table: str, uuid: str, row: bytes, database: Database) -> bool:
-        if table not in READ and table != "Chassis":
+        if table not in TRACED_TABLES and table != "Chassis":
             return False
         if _contains_any(row, self.names) or (
             table == "Address_Set" and b"/" in row
@@ -122,13 +122,13 @@ def _footprint(traces: Sequence[TraceResult], names_of_ends: set[str]) -> Footpr
     datapaths = _encoded(step.datapath.uuid for step in steps)
     return Footprint(
         _encoded(names_of_ends | _names_in_actions(flows.values())),
-        tables_passed(simulations),
+        steps_by_table(simulations),
         datapaths,
         flows,
     )
 
 
-def _names_in_actions(flows: Iterable[Flow]) -> set[str]:
+def _names_in_actions(flows: Iterable[CompiledFlow]) -> set[str]:
     return {name.strip('"') for flow in flows for name in _PORT_OR_ADDRESS.findall(flow.actions_text)}
 
 

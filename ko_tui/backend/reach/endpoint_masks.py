@@ -18,7 +18,7 @@ from ko_tui.ovn.language.match import Boolean, Compare, Constant, Expression, Te
 from ko_tui.ovn.ovsdb.file import Database
 from ko_tui.ovn.packet import BROADCAST, DEFAULT_SOURCE_PORT, TRANSPORTS, Packet, Protocol, split_port
 from ko_tui.ovn.simulate.clauses import state_of
-from ko_tui.ovn.simulate.matching import Scope, compile_match, nameless
+from ko_tui.ovn.simulate.matching import Scope, compile_match, empty_scope
 from ko_tui.ovn.simulate.packet_state import State
 from ko_tui.ovn.simulate.southbound import Southbound
 from ko_tui.ovn.versions import DEFAULT
@@ -250,7 +250,7 @@ class ProtocolFilter:
 def _partial_scopes() -> dict[tuple[str, ...], Scope]:
     """Return scopes in which only the protocol and some port fields are known, by these port fields."""
     return {
-        fields: nameless().partial(dict.fromkeys(("eth.type", "nw_proto", *fields), -1))[1]
+        fields: empty_scope().partial(dict.fromkeys(("eth.type", "nw_proto", *fields), -1))[1]
         for fields in (("tp_src",), ("tp_dst",), ("tp_src", "tp_dst"))
     }
 

@@ -23,10 +23,11 @@ from ko_tui.ovn.ovsdb.file import Database
 from ko_tui.ovn.ovsdb.rows import many
 from ko_tui.ovn.packet import DEFAULT_SOURCE_PORT, TCP_SYN, Packet, Protocol, split_port
 from ko_tui.ovn.simulate.clauses import state_of
-from ko_tui.ovn.simulate.equivalence import Likeness
+from ko_tui.ovn.simulate.conntrack import Tracker
+from ko_tui.ovn.simulate.equivalence import EquivalenceClasses
 from ko_tui.ovn.simulate.flow_index import Step
-from ko_tui.ovn.simulate.options import Options
-from ko_tui.ovn.simulate.packet_state import Tracker, laid_out
+from ko_tui.ovn.simulate.options import SimulationOptions
+from ko_tui.ovn.simulate.output_tree import layout
 from ko_tui.ovn.simulate.simulator import Simulation, Simulator
 from ko_tui.util.regex import regex
 
@@ -110,7 +111,7 @@ class NetworkState:
         self._owners = by_address(inventory.endpoints)
         index = self.simulator.index
         new_flows = index.rows.without(base.simulator.index.rows) if base else None
-        self._classes = Likeness(index, port_addresses(inventory.endpoints), new_flows)
+        self._classes = EquivalenceClasses(index, port_addresses(inventory.endpoints), new_flows)
 
     def close(self) -> None:
         """Stop the threads of this state."""
@@ -245,7 +246,9 @@ class NetworkState:
         if not mac or not sender.ip(traffic.family) or not receiver.ip(traffic.family) or inport is None:
             return None
         packet = _packet(sender, receiver, mac, traffic, is_reply=reply_to is not None)
-        options = Options(lb_dst=backend, tracker=Tracker() if reply_to is None else reply_to.tracker)
+        options = SimulationOptions(
+            lb_dst=backend, tracker=Tracker() if reply_to is None else reply_to.tracker
+        )
         return self.simulator.send(inport.datapath, state_of(packet) | {"inport": inport.tunnel_key}, options)
 
     def _destination_mac(self, sender: Endpoint, receiver: Endpoint, family: int) -> str:
@@ -279,7 +282,7 @@ def _packet(sender: Endpoint, receiver: Endpoint, mac: str, traffic: Traffic, *,
 
 def _outputs(simulation: Simulation) -> set[str]:
     """Return the ports through which a packet leaves, except the patch ports between switches and routers."""
-    outputs = (_OUTPUT.fullmatch(node) for _, node in laid_out(simulation.root) if isinstance(node, str))
+    outputs = (_OUTPUT.fullmatch(node) for _, node in layout(simulation.root) if isinstance(node, str))
     return {output[1] for output in outputs if output is not None and output[2] != "patch"}
 
 

@@ -25,7 +25,7 @@ from ko_tui.backend.trace.simulator_cache import lock_simulator
 from ko_tui.errors import UsageError
 from ko_tui.i18n import join, tr
 from ko_tui.ovn.explain.model import ObjectRef
-from ko_tui.ovn.simulate.equivalence import Likeness
+from ko_tui.ovn.simulate.equivalence import EquivalenceClasses
 from ko_tui.ovn.simulate.simulator import Simulator
 
 MIN_SOURCES_TO_GROUP = 30
@@ -90,7 +90,7 @@ class Reachability:
         self._cancel = cancel
         self._names_rules = reasons
         self._endpoints = {endpoint.key: endpoint for endpoint in cluster.inventory(cancel=cancel).endpoints}
-        self._classes: Likeness | None = None
+        self._classes: EquivalenceClasses | None = None
         self._classified_simulator: Simulator | None = None
         self._samples_left = INITIAL_SAMPLES
 
@@ -122,11 +122,11 @@ class Reachability:
             key=lambda result: (_WORST_FIRST[result.reached], result.partly, result.why, result.source.key),
         )
 
-    def port_classes(self) -> Likeness:
+    def port_classes(self) -> EquivalenceClasses:
         """Return the equivalence classes of the cluster's ports, for its current flows."""
         with lock_simulator(self._cluster, cancel=self._cancel) as simulator:
             if self._classes is None or self._classified_simulator is not simulator:
-                self._classes = Likeness(simulator.index, port_addresses(self._endpoints.values()))
+                self._classes = EquivalenceClasses(simulator.index, port_addresses(self._endpoints.values()))
                 self._classified_simulator = simulator
             return self._classes
 
@@ -188,7 +188,7 @@ class Reachability:
         )
 
     def _group(
-        self, sources: Sequence[Endpoint], destination: Endpoint, classes: Likeness
+        self, sources: Sequence[Endpoint], destination: Endpoint, classes: EquivalenceClasses
     ) -> list[list[Endpoint]]:
         """Return the sources in groups that the flows refer to in the same way, the largest last."""
         nodes = classes.nodes_of(destination.ips)

@@ -31,7 +31,7 @@ from ko_tui.i18n import tr
 from ko_tui.ovn.explain.model import ObjectRef
 from ko_tui.ovn.output.trace_model import Verdict
 from ko_tui.ovn.packet import split_port
-from ko_tui.ovn.simulate.equivalence import Likeness
+from ko_tui.ovn.simulate.equivalence import EquivalenceClasses
 from ko_tui.ovn.simulate.flow_index import Step
 
 
@@ -62,7 +62,7 @@ class DestinationTracer:
         endpoints: Mapping[str, Endpoint],
         *,
         cancel: Cancel | None = None,
-        classes: Likeness | None = None,
+        classes: EquivalenceClasses | None = None,
         names_rules: bool = True,
     ) -> None:
         self._cluster = cluster
@@ -247,7 +247,9 @@ def placement(cluster: Cluster, endpoint: Endpoint) -> Hashable:
     return endpoint.kind, network, fault and fault.key, is_down
 
 
-def _dependencies(classes: Likeness, endpoint: Endpoint, traces: Sequence[Sequence[Step]]) -> frozenset[str]:
+def _dependencies(
+    classes: EquivalenceClasses, endpoint: Endpoint, traces: Sequence[Sequence[Step]]
+) -> frozenset[str]:
     """Return the groups and flows that decided these traces, for packets from or to an endpoint."""
     return frozenset().union(*(classes.depended_on(endpoint.lsp, steps) for steps in traces))
 

@@ -28,8 +28,8 @@ from ko_tui.backend.trace.return_path import plan_reply, trace_return_path
 from ko_tui.i18n import join, tr
 from ko_tui.ovn.output.trace_model import Verdict
 from ko_tui.ovn.packet import split_port
+from ko_tui.ovn.simulate.conntrack import Tracker
 from ko_tui.ovn.simulate.flow_index import Step
-from ko_tui.ovn.simulate.packet_state import Tracker
 
 
 class BackendCheck(Struct, frozen=True):

@@ -13,7 +13,7 @@ from ko_tui.backend.trace.model import TraceResult
 from ko_tui.backend.trace.simulator_cache import lock_simulator
 from ko_tui.i18n import tr
 from ko_tui.ovn.output.trace_model import Stage, Trace
-from ko_tui.ovn.simulate.simulator import closest
+from ko_tui.ovn.simulate.random_choices import closest_simulation
 
 
 def compare_with_local(cluster: Cluster, result: TraceResult, *, cancel: Cancel | None = None) -> TraceResult:
@@ -21,7 +21,7 @@ def compare_with_local(cluster: Cluster, result: TraceResult, *, cancel: Cancel 
     plan = result.plan
     real = result.flows.trace
     with lock_simulator(cluster, cancel=cancel, max_age=0.0) as simulator:
-        local = closest(
+        local = closest_simulation(
             simulator, None, plan.packet.microflow(), simulator_options(plan), real.text, flow_line=False
         )
     return replace(result, engine="both", differences=differences(real, local.trace()))

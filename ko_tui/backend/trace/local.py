@@ -26,10 +26,11 @@ from ko_tui.ovn.explain.trace import explain_trace
 from ko_tui.ovn.explain.verdict import headline, main_outcome
 from ko_tui.ovn.output.trace_model import Trace, Verdict
 from ko_tui.ovn.simulate.clauses import state_of
-from ko_tui.ovn.simulate.flow_index import Flow
-from ko_tui.ovn.simulate.options import Options
-from ko_tui.ovn.simulate.packet_state import Tracker
-from ko_tui.ovn.simulate.simulator import Simulation, Simulator, closest, in_network, without_flow
+from ko_tui.ovn.simulate.conntrack import Tracker
+from ko_tui.ovn.simulate.flow_index import CompiledFlow
+from ko_tui.ovn.simulate.options import SimulationOptions
+from ko_tui.ovn.simulate.random_choices import closest_simulation, strip_flow_line
+from ko_tui.ovn.simulate.simulator import Simulation, Simulator, simulate_in_network
 from ko_tui.util.regex import regex
 
 _NEXT_HOP = regex(r"\bx{0,2}reg0 = ([0-9a-fA-F.:]+);")
@@ -59,12 +60,12 @@ def run_local(
     real_text = real() if real is not None and has_choices else ""  # waits, so outside of the lock
     with SIMULATOR_LOCK:
         if real_text:
-            as_printed = closest(
+            as_printed = closest_simulation(
                 simulator, None, microflow, options, real_text, first=as_printed, flow_line=False
             )
         corrected = None
         if connections is None:
-            corrected = in_network(
+            corrected = simulate_in_network(
                 simulator, as_printed, begins=not plan.request.ct, any_path=plan.through_balancer
             )
         simulation = corrected or as_printed
@@ -101,7 +102,7 @@ def simulate_verdict(
         raise missing_port(packet.inport)
     # For an existing connection, conntrack has only the states of the plan.
     tracker = connections or (Tracker() if set(packet.ct) <= {"new"} else None)
-    options = Options(
+    options = SimulationOptions(
         packet.ct if tracker is None else (), plan.lb_dst, plan.request.select_id, tracker=tracker
     )
     with SIMULATOR_LOCK:
@@ -155,18 +156,20 @@ def simulate_like_ovn_trace(
         real_text = real()
     except KoError:
         return None  # the caller uses ovn-trace's own result, or reports its error
-    if without_flow(result.flows.trace.text) != without_flow(real_text):
+    if strip_flow_line(result.flows.trace.text) != strip_flow_line(real_text):
         return None
     result.flows.trace.text = real_text
     return result
 
 
-def simulator_options(plan: TracePlan, connections: Tracker | None = None) -> Options:
+def simulator_options(plan: TracePlan, connections: Tracker | None = None) -> SimulationOptions:
     """Return the options for a plan. Give the simulator no datapath with them: a router may have the switch's name."""
     select_id = plan.request.select_id
     if connections is not None:
-        return Options((), "", select_id, tracker=connections, next_hop_replies=plan.next_hop_replies)
-    return Options(plan.packet.ct, plan.lb_dst, select_id, next_hop_replies=plan.next_hop_replies)
+        return SimulationOptions(
+            (), "", select_id, tracker=connections, next_hop_replies=plan.next_hop_replies
+        )
+    return SimulationOptions(plan.packet.ct, plan.lb_dst, select_id, next_hop_replies=plan.next_hop_replies)
 
 
 def check_simulation(simulation: Simulation) -> None:
@@ -212,6 +215,6 @@ def _equal_priority_notes(simulator: Simulator, simulation: Simulation) -> Itera
             )
 
 
-def _describe_choice(flow: Flow) -> str:
+def _describe_choice(flow: CompiledFlow) -> str:
     hop = _NEXT_HOP.search(flow.actions_text)
     return tr("next hop {address} ({match})", address=hop[1], match=flow.match) if hop else flow.match

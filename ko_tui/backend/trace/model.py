@@ -26,8 +26,8 @@ from ko_tui.i18n import N_
 from ko_tui.ovn.explain.model import ExplainedTrace
 from ko_tui.ovn.output.trace_model import Trace, Verdict
 from ko_tui.ovn.packet import Packet, split_port
+from ko_tui.ovn.simulate.conntrack import Tracker
 from ko_tui.ovn.simulate.flow_index import Step as SimulatedStep
-from ko_tui.ovn.simulate.packet_state import Tracker
 
 QUICK_MS = 3000.0  # after a longer run of ovn-trace, related packets are traced only on request
 

@@ -27,9 +27,9 @@ from ko_tui.errors import KoError, UsageError, reason_of
 from ko_tui.i18n import tr
 from ko_tui.ovn.explain.trace import explain_trace
 from ko_tui.ovn.output.trace_model import Trace, Verdict
-from ko_tui.ovn.simulate.drop_reason import FlowNames
-from ko_tui.ovn.simulate.options import Options
-from ko_tui.ovn.simulate.simulator import Simulation, Simulator, in_network
+from ko_tui.ovn.simulate.flow_names import FlowNames
+from ko_tui.ovn.simulate.options import SimulationOptions
+from ko_tui.ovn.simulate.simulator import Simulation, Simulator, simulate_in_network
 from ko_tui.util.escaping import check_nesting_depth
 
 
@@ -49,7 +49,7 @@ def trace_offline(
     query: TraceOptions, cluster: Cluster, cancel: Cancel, frontend: Frontend
 ) -> FlowsReport | SimulatorOutput:
     """Trace the ``--microflow`` or the ``--batch`` of a query. The database of a live cluster is fetched whole."""
-    options = Options(query.ct, query.backend, _select_id(query.select_id or None))
+    options = SimulationOptions(query.ct, query.backend, _select_id(query.select_id or None))
     simulator = Simulator(fetch_southbound(cluster, cancel=cancel))
     if query.microflow is None or query.batch:
         return _run_batch(simulator, query.batch, cancel, frontend)
@@ -65,7 +65,7 @@ def trace_offline(
     return replace(report, why_not=Replay(simulator, simulation, names).why_not())
 
 
-def _simulate(simulator: Simulator, datapath: str, microflow: str, options: Options) -> Simulation:
+def _simulate(simulator: Simulator, datapath: str, microflow: str, options: SimulationOptions) -> Simulation:
     """Return a packet as the network treats it. Raises UsageError if ovn-trace would refuse it."""
     simulation = simulator.run(datapath or None, microflow, options)
     if datapath and not (simulation.steps and simulation.steps[0].state["inport"]):
@@ -74,7 +74,7 @@ def _simulate(simulator: Simulator, datapath: str, microflow: str, options: Opti
         simulation = simulation if by_port.failed else by_port
     if simulation.failed:
         raise UsageError(simulation.text.strip(), tr("Write the packet as ovn-trace(8) takes it."))
-    return in_network(simulator, simulation) or simulation
+    return simulate_in_network(simulator, simulation) or simulation
 
 
 def _report(simulator: Simulator, simulation: Simulation) -> FlowsReport:
@@ -135,7 +135,7 @@ def answer_line(simulator: Simulator, line: str) -> BatchAnswer:
     return BatchAnswer(simulation.trace().verdict, text, ms)
 
 
-def _parse_request(line: str) -> tuple[str | None, str, Options]:
+def _parse_request(line: str) -> tuple[str | None, str, SimulationOptions]:
     """Return datapath, microflow and options of a line. Raises UsageError."""
     try:
         request = check_nesting_depth(json.loads(line))
@@ -148,7 +148,11 @@ def _parse_request(line: str) -> tuple[str | None, str, Options]:
     backend = request.get("lb_dst") or ""
     if not isinstance(datapath, str | None) or not isinstance(backend, str):
         raise UsageError(tr('"datapath" and "lb_dst" are strings'))
-    return datapath, request["microflow"], Options(states, backend, _select_id(request.get("select_id")))
+    return (
+        datapath,
+        request["microflow"],
+        SimulationOptions(states, backend, _select_id(request.get("select_id"))),
+    )
 
 
 def _conntrack_states(value: Any) -> tuple[str, ...]:

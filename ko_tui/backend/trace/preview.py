@@ -15,8 +15,8 @@ from ko_tui.backend.trace.request import TraceRequest
 from ko_tui.backend.trace.simulator_cache import has_current_simulator, lock_simulator
 from ko_tui.ovn.explain.trace import explain_trace
 from ko_tui.ovn.packet import IP_PROTOCOLS, is_address
-from ko_tui.ovn.simulate.packet_state import Tracker
-from ko_tui.ovn.simulate.simulator import in_network
+from ko_tui.ovn.simulate.conntrack import Tracker
+from ko_tui.ovn.simulate.simulator import simulate_in_network
 
 
 def can_adapt(plan: TracePlan, request: TraceRequest) -> bool:
@@ -61,7 +61,7 @@ def _simulate(cluster: Cluster, plan: TracePlan, connections: Tracker | None) ->
     with lock_simulator(cluster) as simulator:
         simulation = simulator.run(None, plan.packet.microflow(), simulator_options(plan, connections))
         if connections is None:
-            simulation = in_network(simulator, simulation, begins=not plan.request.ct) or simulation
+            simulation = simulate_in_network(simulator, simulation, begins=not plan.request.ct) or simulation
     check_simulation(simulation)
     trace = simulation.trace()
     bindings = cluster.cache.peek("port-bindings")

@@ -16,8 +16,11 @@ from ko_tui.backend.trace.model import TraceResult
 from ko_tui.backend.trace.simulator_cache import lock_simulator
 from ko_tui.ovn.output.trace_model import NOT_IN_TEXT, Verdict
 from ko_tui.ovn.simulate.clauses import clause_json
-from ko_tui.ovn.simulate.drop_reason import Drop, FlowNames, Lost, NearMiss, explain_drop, lost
-from ko_tui.ovn.simulate.simulator import Simulation, Simulator, closest, in_network
+from ko_tui.ovn.simulate.drop_reason import DropExplanation, DroppedBranch, dropped_branches, explain_drop
+from ko_tui.ovn.simulate.flow_names import FlowNames
+from ko_tui.ovn.simulate.near_misses import NearMiss
+from ko_tui.ovn.simulate.random_choices import closest_simulation
+from ko_tui.ovn.simulate.simulator import Simulation, Simulator, simulate_in_network
 
 FRESH = 30.0  # seconds: an explanation after a change must use a current copy
 
@@ -78,10 +81,10 @@ class Replay(Struct, frozen=True):
 
     def why_not(self) -> WhyNot:
         """Explain each drop, in the order of the trace. The result needs neither the simulator nor the cluster."""
-        drops = [self._describe(self.explain(end)) for end in lost(self.simulation)]
+        drops = [self._describe(self.explain(end)) for end in dropped_branches(self.simulation)]
         return WhyNot(drops, self.dropped and self.by_flow, bool(self.cause))
 
-    def _describe(self, drop: Drop) -> ExplainedDrop:
+    def _describe(self, drop: DropExplanation) -> ExplainedDrop:
         step = drop.step
         nearest = self.nearest_flows(drop.nearest)
         return ExplainedDrop(
@@ -110,7 +113,7 @@ class Replay(Struct, frozen=True):
             for miss in misses
         ]
 
-    def explain(self, end: Lost) -> Drop:
+    def explain(self, end: DroppedBranch) -> DropExplanation:
         """Explain one of the drops of the simulation."""
         return explain_drop(self.simulator, end, name_of=self.names)
 
@@ -125,10 +128,12 @@ def replay_trace(
     with lock_simulator(cluster, cancel=cancel, max_age=max_age) as simulator:
         microflow = plan.packet.microflow()
         options = simulator_options(plan)
-        as_printed = closest(simulator, None, microflow, options, result.flows.trace.text, flow_line=False)
+        as_printed = closest_simulation(
+            simulator, None, microflow, options, result.flows.trace.text, flow_line=False
+        )
         yield Replay(
             simulator,
-            in_network(simulator, as_printed, begins=not plan.request.ct) or as_printed,
+            simulate_in_network(simulator, as_printed, begins=not plan.request.ct) or as_printed,
             FlowNames(NorthboundRows(cluster)),
             dropped=diagnosis.verdict is Verdict.DROPPED,
             by_flow=diagnosis.is_by_flows and result.traced.reason not in NOT_IN_TEXT,

@@ -22,7 +22,7 @@ from ko_tui.backend.trace.request import TraceRequest
 from ko_tui.backend.trace.single_packet import trace_packet
 from ko_tui.i18n import N_
 from ko_tui.ovn.output.trace_model import Verdict
-from ko_tui.ovn.simulate.packet_state import Tracker
+from ko_tui.ovn.simulate.conntrack import Tracker
 
 
 def run_trace(

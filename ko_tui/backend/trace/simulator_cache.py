@@ -22,7 +22,7 @@ from ko_tui.i18n import tr
 from ko_tui.ovn.output.cluster_status import parse_status
 from ko_tui.ovn.ovsdb.file import Database
 from ko_tui.ovn.simulate.simulator import Simulator
-from ko_tui.ovn.simulate.southbound import READ
+from ko_tui.ovn.simulate.southbound import TRACED_TABLES
 
 FOLLOW_START_SECONDS = 20.0
 MAX_AGE = 300.0  # seconds for which the copy of a live cluster is used; a trace has a note with its age
@@ -147,7 +147,7 @@ def _with_changes(cluster: Cluster, copy: _Copy) -> _Copy | None:
     if not changes:
         return copy
     database = copy.database.changed(changes)
-    rows = [(table, uuid) for table, uuid, _ in changes if table in READ]
+    rows = [(table, uuid) for table, uuid, _ in changes if table in TRACED_TABLES]
     with SIMULATOR_LOCK:  # the old simulator cannot be used after this
         return _Copy(copy.simulator.updated(database, rows), database)
 

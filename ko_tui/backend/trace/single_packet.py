@@ -21,7 +21,7 @@ from ko_tui.backend.trace.ovn_trace import OvnTraceRun, check_trace, may_be_wron
 from ko_tui.backend.trace.simulator_cache import copy_notes, southbound_is_cached
 from ko_tui.i18n import tr
 from ko_tui.ovn.output.ovn_trace import parse
-from ko_tui.ovn.simulate.packet_state import Tracker
+from ko_tui.ovn.simulate.conntrack import Tracker
 
 NO_QUORUM = "no_quorum"  # the key of the note that the simulator ran in place of ovn-trace
 

@@ -14,7 +14,7 @@ from ko_tui.backend.trace.request import OutputForm
 from ko_tui.backend.trace.return_path import reply_request, trace_return_path
 from ko_tui.backend.trace.run import run_trace
 from ko_tui.backend.trace.service import with_endpoints
-from ko_tui.ovn.simulate.packet_state import Tracker
+from ko_tui.ovn.simulate.conntrack import Tracker
 
 
 def trace_whole_path(

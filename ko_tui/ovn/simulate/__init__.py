@@ -5,7 +5,7 @@
 
 from __future__ import annotations
 
-from ko_tui.ovn.simulate.options import Options
+from ko_tui.ovn.simulate.options import SimulationOptions
 from ko_tui.ovn.simulate.simulator import Simulation, Simulator, simulate
 
-__all__ = ["Options", "Simulation", "Simulator", "simulate"]
+__all__ = ["Simulation", "SimulationOptions", "Simulator", "simulate"]

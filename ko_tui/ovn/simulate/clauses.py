@@ -29,10 +29,11 @@ from ko_tui.ovn.language.match import (
 from ko_tui.ovn.language.symbols import Symbol, table
 from ko_tui.ovn.packet import Packet, Protocol
 from ko_tui.ovn.simulate import matching
-from ko_tui.ovn.simulate.matching import Scope, nameless
+from ko_tui.ovn.simulate.matching import Scope, empty_scope
 from ko_tui.ovn.simulate.microflow import MicroflowError as MicroflowError  # what evaluate raises
-from ko_tui.ovn.simulate.microflow import packet_of, read
-from ko_tui.ovn.simulate.packet_state import EMPTY, Eth, Proto, State, ct_text, place_of
+from ko_tui.ovn.simulate.microflow import packet_of, parse_microflow
+from ko_tui.ovn.simulate.packet_format import ct_text
+from ko_tui.ovn.simulate.packet_state import EMPTY, Eth, Proto, State, locate_field
 from ko_tui.ovn.versions import DEFAULT, OvnVersion
 
 FAMILIES = {Eth.IP: "IPv4", Eth.IPV6: "IPv6", Eth.ARP: "ARP"}
@@ -144,7 +145,7 @@ def shown(ref: FieldRef, view: View, shape: Format | None = None) -> str:
     symbol = view.scope.symbols[ref.name]
     if symbol.kind == "predicate":
         return summary(view)
-    place = place_of(view.scope.version, ref)
+    place = locate_field(view.scope.version, ref)
     if place is None:
         return ""
     if symbol.prerequisites and not view.scopes[1].predicate(symbol.prerequisites)(view.state):
@@ -239,7 +240,7 @@ def fields_of(state: State) -> dict[str, str]:
     """Return the header fields that the packet has, by OVN's names and in its spelling."""
     found = {"eth.src": mac(state["eth.src"]), "eth.dst": mac(state["eth.dst"])}
     for field in _headers():
-        if nameless().predicate(field.written)(state):
+        if empty_scope().predicate(field.written)(state):
             found[field.name] = format_value(state[field.key], address_format(field.name))
     return found
 
@@ -268,7 +269,7 @@ def evaluate(match: str, microflow: str, *, version: OvnVersion = DEFAULT) -> di
         lambda _: True,
     )
     expression = parse(match, version=scope.version)
-    state, known = packet_of(read(microflow, version), scope)
+    state, known = packet_of(parse_microflow(microflow, version), scope)
     view = View(
         state, scope, lambda number: {n: name for name, n in names.items() if n}.get(number, ""), known
     )

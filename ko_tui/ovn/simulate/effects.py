@@ -11,89 +11,21 @@ from collections.abc import Sequence
 from ko_tui.ovn.language.actions import Action, Assign, Call, Exchange, Pipeline, Result
 from ko_tui.ovn.language.lexer import ip4, ip6, mac
 from ko_tui.ovn.language.match import Constant, FieldRef, StringConstant
-from ko_tui.ovn.packet import link_local
-from ko_tui.ovn.simulate.matching import nameless
+from ko_tui.ovn.simulate.matching import empty_scope
 from ko_tui.ovn.simulate.options import Choices
+from ko_tui.ovn.simulate.output_tree import OutputNode
+from ko_tui.ovn.simulate.packet_format import flow_text
 from ko_tui.ovn.simulate.packet_state import (
     Ct,
     Eth,
-    Place,
-    Proto,
+    FieldLocation,
     State,
-    TraceNode,
     clear_conntrack,
-    flow_text,
     is_ip,
-    place_of,
+    locate_field,
 )
-from ko_tui.ovn.simulate.southbound import V4_MAPPED, AllowedAddresses, Datapath, Southbound, Vip
-
-# -- Port security (OVN 22.06 and later) --
-
-
-_BROADCAST4 = 0xFFFFFFFF
-
-
-def denied_in(state: State, allowed: Sequence[AllowedAddresses]) -> bool:
-    """Return whether port security drops the packet on its way in."""
-    if not allowed:
-        return False
-    entry = next((a for a in allowed if a.mac == state["eth.src"]), None)
-    if entry is None:
-        return True
-    kind = state["eth.type"]
-    if kind == Eth.IP:
-        return not _in_ip4(state, entry)
-    if kind == Eth.ARP:
-        return state["arp_sha"] != entry.mac or bool(entry.ipv4 and state["nw_src"] not in entry.ipv4)
-    return kind == Eth.IPV6 and not _in_ip6(state, entry)
-
-
-def denied_out(state: State, allowed: Sequence[AllowedAddresses]) -> bool:
-    """Return whether port security drops the packet on its way out."""
-    if not allowed:
-        return False
-    entry = next((a for a in allowed if a.mac == state["eth.dst"]), None)
-    if entry is None:
-        return True
-    if not entry.ipv4 and not entry.ipv6:
-        return False
-    kind = state["eth.type"]
-    if kind == Eth.IP:
-        to = state["nw_dst"]
-        return not entry.ipv4 or not (to in entry.ipv4 or to == _BROADCAST4 or to >> 28 == 0xE)
-    if kind == Eth.IPV6:
-        to = state["ipv6_dst"]
-        return not entry.ipv6 or not (to in entry.ipv6 or to == link_local(entry.mac) or to >> 120 == 0xFF)
-    return False
-
-
-def _in_ip4(state: State, entry: AllowedAddresses) -> bool:
-    if (not entry.ipv4 and not entry.ipv6) or state["nw_src"] in entry.ipv4:
-        return True
-    return (
-        state["nw_proto"] == Proto.UDP
-        and (state["tp_src"], state["tp_dst"]) == (68, 67)
-        and (state["nw_src"], state["nw_dst"]) == (0, _BROADCAST4)
-    )
-
-
-def _in_ip6(state: State, entry: AllowedAddresses) -> bool:
-    if not entry.ipv4 and not entry.ipv6:
-        return True
-    own = link_local(entry.mac)
-    if state["ipv6_src"] not in entry.ipv6 and state["ipv6_src"] != own:
-        return False
-    if state["nw_proto"] != Proto.ICMPV6:
-        return True
-    if state["tp_src"] == 135:
-        return state["arp_sha"] in (0, entry.mac)
-    if state["tp_src"] == 136:
-        if state["arp_tha"] not in (0, entry.mac):
-            return False
-        return not entry.ipv6 or state["nd_target"] in entry.ipv6 or state["nd_target"] == own
-    return True
-
+from ko_tui.ovn.simulate.port_security import denied_in, denied_out
+from ko_tui.ovn.simulate.southbound import V4_MAPPED, Datapath, Southbound, Vip
 
 # What the packet has now stands for what it had at first (25.09 and later).
 _ORIGINAL = {"ct_tp_dst": "tp_dst", "ct_proto": "nw_proto"}
@@ -106,8 +38,8 @@ class Effects:
         self.southbound = southbound
         self.choices = choices
 
-    def place(self, field: FieldRef) -> Place | None:
-        return place_of(self.southbound.version, field)
+    def place(self, field: FieldRef) -> FieldLocation | None:
+        return locate_field(self.southbound.version, field)
 
     def apply(
         self,
@@ -115,7 +47,7 @@ class Effects:
         datapath: Datapath,
         state: State,
         pipeline: Pipeline,
-        parent: TraceNode,
+        parent: OutputNode,
         stack: list[int],
     ) -> None:
         """Change ``state`` as ``action`` does and add ovn-trace's remarks to ``parent``."""
@@ -156,9 +88,9 @@ class Effects:
             kept = 0 if value.mask is None else target.read(state) & ~value.mask
             target.write(state, kept | value.value)
 
-    def _allows(self, place: Place, state: State) -> bool:
+    def _allows(self, place: FieldLocation, state: State) -> bool:
         """Return whether Open vSwitch would write the field."""
-        return nameless().predicate(place.prerequisite)(state)
+        return empty_scope().predicate(place.prerequisite)(state)
 
     def _exchange(self, action: Exchange, state: State) -> None:
         left = self.place(action.left)
@@ -169,7 +101,7 @@ class Effects:
             left.write(state, second)
             right.write(state, first)
 
-    def _decrement(self, state: State, parent: TraceNode) -> None:
+    def _decrement(self, state: State, parent: OutputNode) -> None:
         if not is_ip(state):
             parent.add("*** TTL decrement of non-IP packet")
         elif state["nw_ttl"]:
@@ -185,7 +117,7 @@ class Effects:
 
     # -- calls ------------------------------------------------------------------------------------------------
 
-    def _call(self, action: Call, datapath: Datapath, state: State, parent: TraceNode) -> None:
+    def _call(self, action: Call, datapath: Datapath, state: State, parent: OutputNode) -> None:
         name = action.name
         if name == "ct_clear":
             clear_conntrack(state)
@@ -198,7 +130,7 @@ class Effects:
         else:
             self.choices.assume(name)
 
-    def _resolve_next_hop(self, action: Call, datapath: Datapath, state: State, parent: TraceNode) -> None:
+    def _resolve_next_hop(self, action: Call, datapath: Datapath, state: State, parent: OutputNode) -> None:
         macs = self.macs(datapath, self._neighbour(action, state)) or self.choices.assumed_macs
         state["eth.dst"] = macs[0] if macs else 0
         parent.add(f"/* MAC binding to {mac(macs[0])}. */" if macs else "/* No MAC binding. */")
@@ -221,7 +153,7 @@ class Effects:
 
     # -- look-ups ---------------------------------------------------------------------------------------------
 
-    def _result(self, action: Result, datapath: Datapath, state: State, parent: TraceNode) -> None:
+    def _result(self, action: Result, datapath: Datapath, state: State, parent: OutputNode) -> None:
         failed = "lookup failed - No MAC binding."
         match action.name:
             case "lookup_arp" | "lookup_nd":
@@ -277,7 +209,7 @@ class Effects:
             case _:
                 self.choices.assume(action.name)
 
-    def _answer(self, action: Result, state: State, parent: TraceNode, value: int, note: str) -> None:
+    def _answer(self, action: Result, state: State, parent: OutputNode, value: int, note: str) -> None:
         """Write what a look-up gave, with ovn-trace's remark."""
         parent.add(note)
         self.write(action.field, state, value)
@@ -310,7 +242,7 @@ class Effects:
                 return vip
         return None
 
-    def _hairpin(self, action: Result, state: State, parent: TraceNode) -> None:
+    def _hairpin(self, action: Result, state: State, parent: OutputNode) -> None:
         reply = action.name == "chk_lb_hairpin_reply"
         family = {Eth.IP: 4, Eth.IPV6: 6}.get(state["eth.type"], 0)
         same = state["nw_src"] == state["nw_dst"] if family == 4 else state["ipv6_src"] == state["ipv6_dst"]
@@ -327,7 +259,7 @@ class Effects:
             answer = answer and vip is not None and vip.port == port
         self.write(action.field, state, int(answer))
 
-    def _snat_to_vip(self, datapath: Datapath, state: State, parent: TraceNode) -> None:
+    def _snat_to_vip(self, datapath: Datapath, state: State, parent: OutputNode) -> None:
         if self.southbound.before("22.09"):
             parent.add("*** ct_snat_to_vip action not implemented")
             return
@@ -341,11 +273,11 @@ class Effects:
 
     # -- the rest ---------------------------------------------------------------------------------------------
 
-    def _assume_dhcp(self, parent: TraceNode) -> None:
+    def _assume_dhcp(self, parent: OutputNode) -> None:
         self.choices.assume("dhcp")
         parent.add("/* We assume that this packet is DHCPDISCOVER or DHCPREQUEST. */")
 
-    def _relay(self, action: Result, state: State, parent: TraceNode) -> None:
+    def _relay(self, action: Result, state: State, parent: OutputNode) -> None:
         if action.name == "dhcp_relay_req_chk":
             self._assume_dhcp(parent)
         else:
@@ -359,7 +291,7 @@ class Effects:
             state["eth.dst"] = 0xFFFFFFFFFFFF
         self.write(action.field, state, 1)
 
-    def _log(self, action: Call, state: State, pipeline: Pipeline, parent: TraceNode) -> None:
+    def _log(self, action: Call, state: State, pipeline: Pipeline, parent: OutputNode) -> None:
         direction = "IN" if pipeline == "ingress" else "OUT"
         given = action.arguments
         name = given["name"].value if "name" in given else ""
@@ -367,66 +299,3 @@ class Effects:
             f"LOG: ACL name={name or '<unnamed>'}, direction={direction}, verdict={given['verdict']}, "
             f'severity={given["severity"]}, packet="{flow_text(state)}"'
         )
-
-
-# -- Packets made by nested actions: arp, icmp4, tcp_reset --
-
-
-_RST = 4
-_SOLICITED_NODE = 0xFF02_0000_0000_0000_0000_0001_FF00_0000
-
-
-def nested_packet(name: str, state: State, *, whole: bool = False) -> tuple[str, State] | None:
-    """Return the header that ovn-trace prints and the packet that the nested actions get; None for no effect.
-
-    ``whole``: a neighbour solicitation is one. ovn-trace leaves it the protocol and destination of the packet that
-    asked for it, so that the next router routes it, and two routers on a switch send it to each other for ever.
-    """
-    packet = dict(state)
-    if name == "clone":
-        return "clone", packet
-    if name == "arp":
-        packet.update({"nw_frag": 0, "nw_tos": 0, "nw_ttl": 0, "tcp_flags": 0, "eth.type": Eth.ARP})
-        packet.update({"nw_proto": 1, "arp_sha": packet["eth.src"], "arp_tha": 0})
-        return "arp", packet
-    if name in ("nd_na", "nd_na_router"):
-        packet["eth.src"] = state["eth.dst"]
-        packet["eth.dst"] = state["eth.src"]
-        packet["ipv6_dst"] = state["ipv6_src"]
-        packet["ipv6_src"] = state["nd_target"]
-        packet.update({"tp_src": 136, "arp_sha": 0, "arp_tha": state["eth.dst"]})
-        return "nd_na", packet
-    if name == "nd_ns":
-        multicast = _SOLICITED_NODE | state["ipv6_dst"] & 0xFFFFFF
-        packet["eth.dst"] = 0x3333 << 32 | multicast & 0xFFFFFFFF
-        packet.update({"tp_src": 135, "arp_sha": 0, "arp_tha": state["eth.dst"]})
-        if whole:
-            packet.update({"nw_proto": Proto.ICMPV6, "nw_ttl": 255, "tp_dst": 0, "ipv6_dst": multicast})
-        return "nd_ns", packet
-    back = name == "reject"
-    if back:
-        by_protocol = {Proto.TCP: "tcp_reset", Proto.SCTP: "sctp_abort"}
-        name = by_protocol.get(state["nw_proto"], "icmp4" if state["eth.type"] == Eth.IP else "icmp6")
-    name = name.removesuffix("_error")
-    changed = _REFUSALS[name]
-    if back:
-        first = next(iter(changed))
-        if state[first] == changed[first]:
-            return None  # an answer is not answered
-        way = "nw_" if state["eth.type"] == Eth.IP else "ipv6_"
-        packet["eth.dst"] = state["eth.src"]
-        packet["eth.src"] = state["eth.dst"]
-        packet[f"{way}dst"] = state[f"{way}src"]
-        packet[f"{way}src"] = state[f"{way}dst"]
-    packet.update({"nw_ttl": 255, **changed})
-    if name == "sctp_abort" and state["eth.type"] != Eth.IP:
-        packet["nw_proto"] = Proto.TCP  # as ovn-trace has it
-    return name, packet
-
-
-_REFUSALS = {  # first what tells such a packet from others
-    "icmp4": {"tp_src": 3, "tp_dst": 1, "nw_proto": Proto.ICMP},
-    "icmp6": {"tp_src": 1, "tp_dst": 1, "nw_proto": Proto.ICMPV6},
-    "tcp_reset": {"tcp_flags": _RST, "nw_proto": Proto.TCP},
-    "sctp_abort": {"tcp_flags": _RST, "nw_proto": Proto.SCTP},
-}

@@ -18,7 +18,7 @@ from msgspec import Struct, field
 
 from ko_tui.ovn.language.match import parsed
 from ko_tui.ovn.ovsdb.file import Table
-from ko_tui.ovn.simulate.flow_index import Flow, FlowIndex, Stage, Step, only_asks
+from ko_tui.ovn.simulate.flow_index import CompiledFlow, FlowIndex, FlowTable, Step, is_arp_or_nd
 from ko_tui.ovn.simulate.matching import Test, UnknownName, compile_match
 from ko_tui.ovn.simulate.southbound import V4_MAPPED, parse_address, parse_mac
 from ko_tui.util.regex import regex
@@ -49,7 +49,7 @@ class FlowRow(msgspec.Struct, frozen=True, gc=False):
     logical_dp_group: Any = None
 
 
-class _Known(Struct, eq=False):
+class _PortProfile(Struct, eq=False):
     """What is known of one port: its own words, and every place that names it, in a spelling that others share.
 
     ``things`` are those that count only for a packet that meets them: groups and sets, and flows whose actions alone
@@ -62,7 +62,7 @@ class _Known(Struct, eq=False):
     things: dict[str, str] = field(default_factory=dict)
 
 
-class Likeness:
+class EquivalenceClasses:
     """Compares ports. ``ports`` gives the addresses of each, IP and MAC, by the port's name.
 
     It is about IP packets. It reads ``flows``, by default all. After a trace from one port, those with the
@@ -75,8 +75,8 @@ class Likeness:
         southbound = index.southbound
         self._index = index
         self._southbound = southbound
-        self._known: dict[str, _Known] = {}
-        self._owners: dict[str, list[_Known]] = {}
+        self._known: dict[str, _PortProfile] = {}
+        self._owners: dict[str, list[_PortProfile]] = {}
         self._prefixes: dict[int, set[int]] = {}  # mask -> networks
         self.comparable = True
         for name, addresses in ports.items():
@@ -84,7 +84,7 @@ class Likeness:
         self._common: dict[str, int | None] = {}  # port -> the number of what it shares with others
         self._numbers: dict[Hashable, int] = {}
         self._places: dict[Hashable, int] = {}
-        self._tests: dict[Stage, list[tuple[Flow, Test, set[str]]]] = {}
+        self._tests: dict[FlowTable, list[tuple[CompiledFlow, Test, set[str]]]] = {}
         # Addresses and key of the port whose packet is looked at.
         self._traced: tuple[set[int], int] = (set(), -1)
         self._behind: dict[str, set[str]] | None = None  # a load balancer's address -> those behind it
@@ -143,10 +143,10 @@ class Likeness:
         known = self._known.get(port)
         return () if known is None else frozenset((t, known.things[t]) for t in things if t in known.things)
 
-    def _stage_of(self, step: Step, table: int) -> Stage:
+    def _stage_of(self, step: Step, table: int) -> FlowTable:
         return self._index.stage(step.datapath, step.pipeline, table)
 
-    def _tests_of(self, stage: Stage) -> list[tuple[Flow, Test, set[str]]]:
+    def _tests_of(self, stage: FlowTable) -> list[tuple[CompiledFlow, Test, set[str]]]:
         """Return the flows of a stage that name groups or sets, with these names and their signs.
 
         The test is whether a packet would match if the port were in other groups.
@@ -179,7 +179,7 @@ class Likeness:
         for address in addresses:
             form = "<mac>" if parse_mac(address) is not None else "<ip6>" if ":" in address else "<ip4>"
             words[address.lower()] = form
-        known = self._known[name] = _Known(name, words)
+        known = self._known[name] = _PortProfile(name, words)
         for word in words:
             self._owners.setdefault(word, []).append(known)
 
@@ -195,12 +195,12 @@ class Likeness:
         wanted = wanted.union(*(self._behind.get(address, ()) for address in wanted))
         return frozenset(self._southbound.chassis_of(known.name) for known in self._named_in(wanted))
 
-    def _named_in(self, words: Iterable[str]) -> set[_Known]:
+    def _named_in(self, words: Iterable[str]) -> set[_PortProfile]:
         return {known for word in words for known in self._owners.get(word, ())}
 
     def _read_flows(self, flows: Table) -> None:
         for uuid, row in flows.structs(FlowRow):
-            if only_asks(row.match):
+            if is_arp_or_nd(row.match):
                 continue
             if _OTHERWISE.search(row.match):
                 self.comparable = False
@@ -221,7 +221,7 @@ class Likeness:
                 else:
                     known.things[uuid] = actions
 
-    def _place(self, known: _Known, *place: Hashable) -> None:
+    def _place(self, known: _PortProfile, *place: Hashable) -> None:
         """Note a place that names a port, by its number: ports that are alike share it."""
         known.places.append(self._places.setdefault(place, len(self._places)))
 
@@ -265,7 +265,7 @@ class Likeness:
             return
         self._prefixes.setdefault(mask, set()).add(value & mask)
 
-    def _own(self, name: str, known: _Known) -> Iterator[Hashable]:
+    def _own(self, name: str, known: _PortProfile) -> Iterator[Hashable]:
         """Yield what the port's own row says, and the prefixes that contain its addresses."""
         sb = self._southbound
         port = sb.ports.get(name)

@@ -11,14 +11,13 @@ import msgspec
 
 from ko_tui.ovn.language.actions import DROP, Action, Next, Pipeline, UnknownAction
 from ko_tui.ovn.language.actions import parse as parse_actions
-from ko_tui.ovn.language.lexer import LanguageError, parse_number, quote
-from ko_tui.ovn.language.match import ChassisResident, Compare, Expression, Range, parsed, terms, walk
+from ko_tui.ovn.language.lexer import LanguageError, quote
 from ko_tui.ovn.language.match import parse as parse_match
+from ko_tui.ovn.language.match import parsed
 from ko_tui.ovn.output.trace_model import Stage as Visited
 from ko_tui.ovn.ovsdb.file import Table
 from ko_tui.ovn.ovsdb.order import RowPlaces, bucket, chain, mask_for
 from ko_tui.ovn.simulate.matching import (
-    UNMATCHED,
     Scope,
     Test,
     UnknownName,
@@ -26,26 +25,13 @@ from ko_tui.ovn.simulate.matching import (
     always,
     compile_match,
     never,
-    prerequisites,
 )
-from ko_tui.ovn.simulate.packet_state import Eth, Place, Proto, State, place_of
+from ko_tui.ovn.simulate.packet_state import Eth, Proto, State
+from ko_tui.ovn.simulate.prerequisites import prerequisites
+from ko_tui.ovn.simulate.signature import Dimension, Key, signature
 from ko_tui.ovn.simulate.southbound import Datapath, Southbound
-from ko_tui.ovn.versions import OvnVersion
 from ko_tui.util.regex import regex
 
-# -- Index of the flows of a stage --
-
-
-Key = tuple[object, ...]
-# A dimension of a group: a key of the state and which of its bits; for a port group, the port's field and no bits.
-Dimension = tuple[str, int]
-_CONSTANT = regex(
-    r"""( \{[^{}"]*(?:"[^"\\]*"[^{}"]*)*\} | "[^"\\]*(?:\\.[^"\\]*)*"
-        | (?<=[=<>][ ])(?: [@$][\w.]+ | [0-9a-fA-F:][0-9a-fA-F:.x/]* ) )""",
-    re.VERBOSE | re.DOTALL,
-)
-"""What a comparison is made with: at most one text of each comparison."""
-_SEVERAL = regex(r'[, \\]|""')
 _LOG = regex(r"log\([^)]*\); *")
 
 
@@ -58,10 +44,10 @@ class Group:
         self.signature = dimensions
         self.dimensions = tuple(d for d in dimensions if d[1])
         self.port_group = next((d[0] for d in dimensions if not d[1]), "")
-        self.buckets: dict[Key, list[Flow]] = {}
+        self.buckets: dict[Key, list[CompiledFlow]] = {}
         self.priority = 0  # the highest of its flows
 
-    def candidates(self, state: State, members: Mapping[int, tuple[str, ...]]) -> Sequence[Flow]:
+    def candidates(self, state: State, members: Mapping[int, tuple[str, ...]]) -> Sequence[CompiledFlow]:
         """Return the flows that may match, by priority within each bucket."""
         key = tuple([state[name] & mask for name, mask in self.dimensions])
         if not self.port_group:
@@ -79,7 +65,7 @@ class Classifier:
         self._groups: dict[tuple[Dimension, ...], Group] = {}
         self.groups: list[Group] = []
 
-    def change(self, removed: Iterable[Flow], added: Iterable[Flow]) -> None:
+    def change(self, removed: Iterable[CompiledFlow], added: Iterable[CompiledFlow]) -> None:
         """Remove some flows and add others."""
         touched: dict[Group, set[Key]] = {}
         for flows, change in ((removed, list.remove), (added, list.append)):
@@ -103,7 +89,7 @@ class Classifier:
         ]
         self._sole = only[0] if len(only) == 1 else None  # most tables have one flow that goes on to the next
 
-    def _home(self, flow: Flow) -> Iterator[tuple[Group, Key]]:
+    def _home(self, flow: CompiledFlow) -> Iterator[tuple[Group, Key]]:
         """Yield the flow's group and key; nothing when it names a port that this datapath does not have."""
         bits = signature(flow.match, self._scope)
         if bits is not None:
@@ -113,14 +99,14 @@ class Classifier:
                 group = self._groups[dimensions] = Group(dimensions)
             yield group, key
 
-    def matching(self, state: State) -> tuple[Flow, ...]:
+    def matching(self, state: State) -> tuple[CompiledFlow, ...]:
         """Return the flow that the packet hits, and those that match as well: of its priority, with other actions.
 
         Other actions for logging do not count. These flows are in the order of their UUIDs.
         """
         if self._sole is not None:
             return (self._sole,) if self._sole.matches(state) else ()
-        found: list[Flow] = []
+        found: list[CompiledFlow] = []
         priority = -1  # of those found
         for group in self.groups:
             if priority > group.priority:
@@ -140,70 +126,9 @@ class Classifier:
         return best, *sorted(others, key=lambda flow: flow.uuid)
 
 
-def only_asks(match: str) -> bool:
+def is_arp_or_nd(match: str) -> bool:
     """Return whether a match is one for ARP or neighbour discovery alone: each port of a large switch has several."""
     return match.startswith(("arp.", "nd_ns ")) and "||" not in match
-
-
-def signature(match: str, scope: Scope) -> tuple[tuple[Dimension, ...], Key] | None:
-    """Return the bits that a match tests for equality and their values; None when it can never match here.
-
-    Matches that differ by their constants alone are parsed once: a cluster has thousands of them.
-    """
-    texts = _CONSTANT.split(match)
-    shapes = _shapes(scope.version)
-    shape = "?".join(texts[::2])
-    if shape not in shapes:
-        tree = parsed(match, scope.version)
-        if tree is None:
-            return (), ()
-        shapes[shape] = list(_required(tree, len(texts) // 2, scope.version))
-    bits: dict[str, tuple[int, int]] = {}
-    group: tuple[str, str] | None = None
-    for at, place in shapes[shape]:
-        text = texts[at].strip("{ }")
-        if _SEVERAL.search(text):
-            continue
-        mask = place.mask
-        if text[0] == "@":
-            group = group or (place.key, text[1:])
-            continue
-        if text[0] == '"':
-            value = scope.number(text[1:-1])
-            if value is None:
-                return None
-        elif (constant := parse_number(text)) is not None:
-            value = constant.value << place.shift
-            if constant.mask is not None:
-                mask &= constant.mask << place.shift
-        else:
-            continue
-        if mask:
-            old_mask, old_value = bits.get(place.key, (0, 0))
-            bits[place.key] = (old_mask | mask, old_value | value & mask)
-    names = sorted(bits)
-    dimensions = tuple((name, bits[name][0]) for name in names)
-    values: Key = tuple(bits[name][1] for name in names)
-    if group is not None:
-        return (*dimensions, (group[0], 0)), (*values, group[1])
-    return dimensions, values
-
-
-@cache
-def _shapes(version: OvnVersion) -> dict[str, list[tuple[int, Place]]]:
-    """Return what is known of matches without their constants: where the constant of each required field is."""
-    return {}
-
-
-def _required(match: Expression, constants: int, version: OvnVersion) -> Iterator[tuple[int, Place]]:
-    """Yield the place of each field that a match requires to have one value, and the position of the value's text."""
-    required = {id(term) for term in terms(match)}
-    compared = [term for term in walk(match) if isinstance(term, Compare | Range | ChassisResident)]
-    for at, term in enumerate(compared if len(compared) == constants else ()):  # 80 == tcp.dst has no text
-        if id(term) in required and isinstance(term, Compare) and term.op == "==":
-            place = place_of(version, term.field)
-            if place is not None and term.field.name not in UNMATCHED:
-                yield 2 * at + 1, place
 
 
 _VARIABLE = regex(r"\^(\w+)")
@@ -245,19 +170,19 @@ def _homes_of(head: _Head) -> Iterator[tuple[str, tuple[str, int]]]:
             yield reference[1], (head.pipeline, head.table_id)
 
 
-class Flow(msgspec.Struct, eq=False):
+class CompiledFlow(msgspec.Struct, eq=False):
     """A logical flow as one datapath has it. Large clusters have many."""
 
     uuid: str
     priority: int
-    stage: Stage
+    stage: FlowTable
     match: str
     actions_text: str
     test: Test | None = None
     actions: Sequence[Action] = ()
     shown: Visited | None = None  # with its actions, as a trace has it, once one does
     broken: str = ""  # why ovn-trace would leave the flow out
-    filled: Mapping[int, Flow] | None = None  # by node, with its template variables filled in
+    filled: Mapping[int, CompiledFlow] | None = None  # by node, with its template variables filled in
     written: str = ""  # of a flow that is filled in: match and actions as they are in the database
     trivial: bool = False  # matches everything and goes on to the next table: not shown
     ids: dict[str, str] | None = None  # external_ids, once they were asked for
@@ -305,11 +230,11 @@ class Step(msgspec.Struct, eq=False):
     pipeline: Pipeline
     table: int
     state: State
-    flow: Flow | None
+    flow: CompiledFlow | None
     visited: Visited
 
 
-class Stage:
+class FlowTable:
     """One table of one pipeline of one datapath."""
 
     def __init__(self, index: FlowIndex, datapath: Datapath, pipeline: Pipeline, table: int) -> None:
@@ -317,7 +242,7 @@ class Stage:
         self.datapath = datapath
         self.pipeline: Pipeline = pipeline
         self.table = table
-        self.flows: list[Flow] = []
+        self.flows: list[CompiledFlow] = []
         """Those for ARP and neighbour discovery alone are left out until they are needed: see ``all_flows``."""
         self.scope = index.scope(datapath)
         self.without_set: dict[str, None] = {}
@@ -330,13 +255,13 @@ class Stage:
         """Return the stage's name; None when the datapath has no flow in it."""
         return min(self.flows, key=lambda f: f.rank).name if self.flows or self.all_flows() else None
 
-    def all_flows(self) -> list[Flow]:
+    def all_flows(self) -> list[CompiledFlow]:
         """Return the flows with those for ARP and neighbour discovery."""
         if self._left_out:
             self.change(set(self._left_out), self._left_out, every=True)
         return self.flows
 
-    def matching(self, state: State) -> tuple[Flow, ...]:
+    def matching(self, state: State) -> tuple[CompiledFlow, ...]:
         """Return the flow that the packet hits, then those that match as well and do something else."""
         if self._left_out and (
             state["eth.type"] not in (Eth.IP, Eth.IPV6) or state["nw_proto"] == Proto.ICMPV6
@@ -344,11 +269,11 @@ class Stage:
             self.all_flows()
         return self._classifier.matching(state)
 
-    def lookup(self, state: State) -> Flow | None:
+    def lookup(self, state: State) -> CompiledFlow | None:
         """Return the flow that the packet hits, or None."""
         return next(iter(self.matching(state)), None)
 
-    def rivals(self, state: State, chosen: Flow) -> list[Flow]:
+    def rivals(self, state: State, chosen: CompiledFlow) -> list[CompiledFlow]:
         """Return the flows of the same priority that match too and do something else, by UUID."""
         return [flow for flow in self.matching(state) if flow is not chosen]
 
@@ -359,14 +284,14 @@ class Stage:
         self._left_out = [uuid for uuid in self._left_out if uuid not in gone]
         for uuid in new:
             body = self.index.rows.struct(uuid, _body)
-            if every or not only_asks(body.match):
-                added.append(Flow(uuid, _shared(body.priority), self, body.match, body.actions))
+            if every or not is_arp_or_nd(body.match):
+                added.append(CompiledFlow(uuid, _shared(body.priority), self, body.match, body.actions))
             else:
                 self._left_out.append(uuid)
         self.flows = [*(flow for flow in self.flows if flow.uuid not in gone), *added]
         self._classifier.change(removed, added)
 
-    def compile(self, flow: Flow) -> Test:
+    def compile(self, flow: CompiledFlow) -> Test:
         """Parse a flow's match and actions; a flow that cannot be read never matches."""
         sb = self.index.southbound
         try:
@@ -390,9 +315,9 @@ class Stage:
         )
         return flow.test
 
-    def _filled_in(self, flow: Flow) -> Test:
+    def _filled_in(self, flow: CompiledFlow) -> Test:
         """Return the test of a flow with template variables, which nodes fill in and ovn-trace does not."""
-        filled: dict[int, Flow] = {}
+        filled: dict[int, CompiledFlow] = {}
         for node, variables in self.index.southbound.variables().items():
             texts = [_fill_in(text, variables) for text in (flow.match, flow.actions_text)]
             if "^" not in "".join(texts):
@@ -424,10 +349,10 @@ Homes = dict[str, dict[StageKey, list[str]]]
 """Datapath or datapath group -> the UUIDs of its flows, by place."""
 
 
-Passed = Mapping[StageKey, Sequence["Step"]]
+StepsByTable = Mapping[StageKey, Sequence["Step"]]
 
 
-def tables_passed(runs: Iterable[Sequence[Step]]) -> Passed:
+def steps_by_table(runs: Iterable[Sequence[Step]]) -> StepsByTable:
     """Return the packets of some traces by each table that they came to.
 
     Tables with nothing to do are no steps: a packet passed them as it came to the next one.
@@ -455,7 +380,7 @@ class FlowIndex:
         self._places: RowPlaces | None = None
         self._homes: Homes = {} if homes is None else homes
         self._groups: dict[str, list[str]] = {}  # datapath -> datapath groups
-        self._stages: dict[tuple[str, str, int], Stage] = {}
+        self._stages: dict[tuple[str, str, int], FlowTable] = {}
         self._scopes: dict[str, Scope] = {}
         self._members: dict[str, dict[int, tuple[str, ...]]] = {}
         self._actions: dict[tuple[str, str, int], list[Action]] = {}
@@ -513,19 +438,19 @@ class FlowIndex:
     def _home_set(rows: Table, uuid: str) -> set[tuple[str, StageKey]]:
         return set(_homes_of(rows.struct(uuid, _head))) if uuid in rows else set()
 
-    def stage(self, datapath: Datapath, pipeline: Pipeline, table: int) -> Stage:
+    def stage(self, datapath: Datapath, pipeline: Pipeline, table: int) -> FlowTable:
         """Return a stage of a datapath, without flows when the datapath has none there."""
         key = (datapath.uuid, pipeline, table)
         stage = self._stages.get(key)
         if stage is None:
-            stage = self._stages[key] = Stage(self, datapath, pipeline, table)
+            stage = self._stages[key] = FlowTable(self, datapath, pipeline, table)
             homes = (
                 self._homes.get(home, {}) for home in (datapath.uuid, *self._groups.get(datapath.uuid, ()))
             )
             stage.change((), [uuid for home in homes for uuid in home.get((pipeline, table), ())])
         return stage
 
-    def may_hit(self, passed: Passed, row: bytes) -> bool:
+    def may_hit(self, passed: StepsByTable, row: bytes) -> bool:
         """Return whether a packet may hit a new flow in the tables that it passed, by the bits that it requires."""
         head = _head.decode(row)
         steps = passed.get((head.pipeline, head.table_id), ())
@@ -542,7 +467,7 @@ class FlowIndex:
                 return True
         return False
 
-    def first(self, flows: Sequence[Flow]) -> Flow:
+    def first(self, flows: Sequence[CompiledFlow]) -> CompiledFlow:
         """Return the one of several flows that ovn-trace tries first."""
         rank = min(flow.rank for flow in flows)
         equal = [flow for flow in flows if flow.rank == rank]

@@ -8,16 +8,14 @@ they stand for. Facts: lib/expr.c of OVN.
 from __future__ import annotations
 
 import operator
-from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from copy import copy
 from functools import cache, partial
 
 from ko_tui.ovn.language import match
 from ko_tui.ovn.language import symbols as symbol_tables
-from ko_tui.ovn.language.actions import Action, Call
 from ko_tui.ovn.language.lexer import parse_number
-from ko_tui.ovn.language.symbols import SymbolTable
-from ko_tui.ovn.simulate.packet_state import Place, State, place_of
+from ko_tui.ovn.simulate.packet_state import FieldLocation, State, locate_field
 from ko_tui.ovn.versions import DEFAULT, OvnVersion
 
 Test = Callable[[State], bool]
@@ -143,7 +141,7 @@ class Scope:
 
 
 @cache
-def nameless() -> Scope:
+def empty_scope() -> Scope:
     """Return the scope of matches that name no port and no set."""
     return Scope(DEFAULT, lambda _: None, lambda _: None, lambda _: None, lambda _: False)
 
@@ -220,7 +218,7 @@ def _compare(term: match.Compare, scope: Scope) -> Test:
             for p in positive
         ]
         return any_of(tests) if op == "==" else all_of(tests)
-    place = place_of(scope.version, ref)
+    place = locate_field(scope.version, ref)
     if place is None:
         return never
     try:
@@ -246,7 +244,7 @@ def _compare(term: match.Compare, scope: Scope) -> Test:
     return test
 
 
-def _tested_bits(place: Place, values: tuple[match.Value, ...]) -> int:
+def _tested_bits(place: FieldLocation, values: tuple[match.Value, ...]) -> int:
     """Return the bits of the state that a comparison looks at."""
     masks = [value.mask if isinstance(value, match.Constant) else None for value in values]
     return place.mask & (masks[0] << place.shift if len(masks) == 1 and masks[0] is not None else -1)
@@ -256,7 +254,7 @@ def _negation(test: Test) -> Test:
     return lambda state: not test(state)
 
 
-def _test(place: Place, op: str, values: tuple[match.Value, ...], scope: Scope) -> Test:
+def _test(place: FieldLocation, op: str, values: tuple[match.Value, ...], scope: Scope) -> Test:
     """Compare some bits of a field. OVN truncates a longer value to its lowest bits."""
     key = place.key
     shift = place.shift
@@ -300,47 +298,3 @@ def _test(place: Place, op: str, values: tuple[match.Value, ...], scope: Scope) 
     if op == "==":
         return within if wanted else never
     return _negation(within)
-
-
-# -- Prerequisites of a flow's actions: OVN adds them to the match --
-
-
-_NEEDS = {
-    "ip": "ip.ttl-- ct_next ct_commit ct_commit_nat ct_commit_to_zone ct_dnat ct_snat ct_dnat_in_czone "
-    "ct_snat_in_czone ct_lb ct_lb_mark ct_lb_mark_local",
-    "ip4": "icmp4 icmp4_error arp",
-    "ip6": "icmp6 icmp6_error nd_ns put_nd_ra_opts",
-    "tcp": "tcp_reset",
-    "udp": "dns_lookup",
-    "sctp": "sctp_abort",
-    "nd_ns": "nd_na nd_na_router",
-}
-_NEEDED = {name: needed for needed, names in _NEEDS.items() for name in names.split()}
-
-
-def prerequisites(actions: Iterable[Action], symbols: SymbolTable, *, any_family: bool) -> list[str]:
-    """Return the expressions that must hold for ``actions``, each once.
-
-    ``any_family``: ``arp`` and ``nd_ns`` take packets of either family (25.03 and later), not just their own.
-    """
-    return list(dict.fromkeys(_asked(actions, symbols, any_family)))
-
-
-def _asked(actions: Iterable[Action], symbols: SymbolTable, any_family: bool) -> Iterator[str]:
-    for action in actions:
-        if isinstance(action, Call):
-            if action.name in ("clone", "reject"):
-                yield from _asked(action.actions, symbols, any_family)
-            elif any_family and action.name in ("arp", "nd_ns"):
-                yield "ip"
-            elif action.name in _NEEDED:
-                yield _NEEDED[action.name]
-        for ref in _fields(action):
-            if needed := symbols[ref.name].prerequisites:
-                yield needed
-
-
-def _fields(action: Action) -> Iterator[match.FieldRef]:
-    operands: list[object] = [getattr(action, name) for name in action.__struct_fields__]
-    operands += action.arguments.values() if isinstance(action, Call) else ()
-    return (operand for operand in operands if isinstance(operand, match.FieldRef))

@@ -27,7 +27,7 @@ from ko_tui.ovn.language.match import (
     terms,
 )
 from ko_tui.ovn.simulate.matching import UNKNOWN_PORT, Scope, UnknownName, definition
-from ko_tui.ovn.simulate.packet_state import EMPTY, Place, State, place_of
+from ko_tui.ovn.simulate.packet_state import EMPTY, FieldLocation, State, locate_field
 from ko_tui.ovn.simulate.southbound import Datapath, Southbound
 from ko_tui.ovn.versions import OvnVersion
 
@@ -62,7 +62,7 @@ def find_datapath(southbound: Southbound, datapath: str | None, microflow: Expre
     return port.datapath
 
 
-def read(text: str, version: OvnVersion) -> Expression:
+def parse_microflow(text: str, version: OvnVersion) -> Expression:
     """Return a microflow as a tree. Raises MicroflowError."""
     try:
         return parse(text, version=version)
@@ -70,7 +70,7 @@ def read(text: str, version: OvnVersion) -> Expression:
         raise _failed(str(error)) from None
 
 
-def as_traced(microflow: Expression, scope: Scope) -> State:
+def initial_state(microflow: Expression, scope: Scope) -> State:
     """Return the state of the packet as ovn-trace begins with it. Raises MicroflowError.
 
     ``ip.dscp`` and ``ip.ecn`` are 0 whatever the microflow says: Open vSwitch's match takes no part of that byte from
@@ -169,7 +169,7 @@ def _narrow_compared(patterns: list[_Pattern], term: Compare, scope: Scope) -> l
         return _narrow_predicate(patterns, term, scope)
     if symbol.prerequisites:  # they hold under negation too
         patterns = _narrow(patterns, definition(symbol.prerequisites, scope.version), scope)
-    place = place_of(scope.version, term.field)
+    place = locate_field(scope.version, term.field)
     if place is None:
         return []
     named = [_placed(place, value, mask) for value, mask in _values(term, place.width, scope)]
@@ -220,7 +220,7 @@ def _prefixes(op: str, bound: int, width: int) -> Iterator[tuple[int, int]]:
         yield bound & -bit & ~bit, most & -bit
 
 
-def _placed(place: Place, value: int, mask: int) -> _Pattern:
+def _placed(place: FieldLocation, value: int, mask: int) -> _Pattern:
     bits = mask << place.shift & place.mask & _KEY_MASK
     offset = _OFFSETS[place.key]
     return _Pattern((value << place.shift & bits) << offset, bits << offset)

@@ -18,9 +18,13 @@ from ko_tui.ovn.language.actions import Assign, Call, Result
 from ko_tui.ovn.language.lexer import ip4, ip6
 from ko_tui.ovn.language.match import FieldRef
 from ko_tui.ovn.ovsdb.file import Table
-from ko_tui.ovn.simulate.effects import Effects, denied_in, denied_out, nested_packet
-from ko_tui.ovn.simulate.flow_index import Flow, FlowIndex, Step
+from ko_tui.ovn.simulate.conntrack import Tracker, connection_key
+from ko_tui.ovn.simulate.effects import Effects
+from ko_tui.ovn.simulate.flow_index import CompiledFlow, FlowIndex, Step
+from ko_tui.ovn.simulate.nested_packets import nested_packet
 from ko_tui.ovn.simulate.options import Choices
+from ko_tui.ovn.simulate.output_tree import OutputNode
+from ko_tui.ovn.simulate.packet_format import ct_text
 from ko_tui.ovn.simulate.packet_state import (
     LATE_SOURCE,
     NO_NODE,
@@ -28,14 +32,11 @@ from ko_tui.ovn.simulate.packet_state import (
     Eth,
     Proto,
     State,
-    TraceNode,
-    Tracker,
+    apply_late_source,
     clear_conntrack,
-    ct_text,
-    ends_of,
     register,
-    renew,
 )
+from ko_tui.ovn.simulate.port_security import denied_in, denied_out
 from ko_tui.ovn.simulate.southbound import (
     V4_MAPPED,
     AllowedAddresses,
@@ -183,9 +184,9 @@ class NetworkEffects(Effects):
         self.choices.correct("router_advertisement")
         state["tp_src"] = 134
 
-    def _hairpin(self, action: Result, state: State, parent: TraceNode) -> None:
+    def _hairpin(self, action: Result, state: State, parent: OutputNode) -> None:
         if action.name == "chk_lb_hairpin_reply":
-            answer = ends_of(state) in self.tracker.hairpins
+            answer = connection_key(state) in self.tracker.hairpins
         else:
             way = "nw_" if state["eth.type"] == Eth.IP else "ipv6_"
             same = state["eth.type"] in (Eth.IP, Eth.IPV6) and state[f"{way}src"] == state[f"{way}dst"]
@@ -194,7 +195,7 @@ class NetworkEffects(Effects):
             self.choices.correct("hairpin")
         self.write(action.field, state, int(answer))
 
-    def _snat_to_vip(self, datapath: Datapath, state: State, parent: TraceNode) -> None:
+    def _snat_to_vip(self, datapath: Datapath, state: State, parent: OutputNode) -> None:
         """Give a packet for its own sender the service's address as its source."""
         v4 = state["eth.type"] == Eth.IP
         balancer = self.balancer(state)
@@ -202,8 +203,10 @@ class NetworkEffects(Effects):
         if balancer is not None and (chosen := balancer.hairpin.get(4 if v4 else 6)):
             source = chosen & 0xFFFFFFFF if v4 else chosen
         translated = dict(state)
-        self.tracker.commit((datapath.uuid, "snat"), translated, ends_of(state)._replace(source=source))
-        self.tracker.hairpins.add(ends_of(translated).turned())
+        self.tracker.commit(
+            (datapath.uuid, "snat"), translated, connection_key(state)._replace(source=source)
+        )
+        self.tracker.hairpins.add(connection_key(translated).turned())
         clear_conntrack(state)
         state[LATE_SOURCE] = source  # the action does not recirculate the packet
         parent.add(f"/* nat(src={ip4(source) if v4 else ip6(source)}) */")
@@ -253,12 +256,12 @@ class NetworkWalker(Walker):
         """Return the ports in OVN's order: routers first (controller/physical.c)."""
         return sorted(ports, key=lambda port: (port.type != "patch", port.uuid))
 
-    def select(self, action: Result, step: Step, state: State, parent: TraceNode) -> None:
+    def select(self, action: Result, step: Step, state: State, parent: OutputNode) -> None:
         """Carry out ``select``. Open vSwitch recirculates the packet for its hash, and forgets what else was to do."""
         super().select(action, step, state, parent)
         self.is_cut = True
 
-    def _fork(self, step: Step, state: State, parent: TraceNode) -> None:
+    def _fork(self, step: Step, state: State, parent: OutputNode) -> None:
         """Continue behind conntrack, with a copy of the packet."""
         self.follow(step, state, parent)
         self.is_cut = False
@@ -268,17 +271,17 @@ class NetworkWalker(Walker):
         chassis = self.southbound.chassis_of(port.name) if port is not None else 0
         copy = dict(state)
         if chassis not in (0, state["chassis"]):
-            renew(copy)
+            apply_late_source(copy)
             copy |= {"chassis": chassis, "flags": 0}  # a tunnel does not carry them
         return copy
 
-    def affinity(self, step: Step, state: State, parent: TraceNode) -> None:
+    def affinity(self, step: Step, state: State, parent: OutputNode) -> None:
         """Carry out ``commit_lb_aff``: the first packet of a client ends here, and its repeat goes on.
 
         The repeat finds its endpoint where the client is looked up: the table behind has a flow for it.
         """
         self.choices.correct("affinity")
-        ends = ends_of(state)
+        ends = connection_key(state)
         repeat = dict(state)
         looked_up = (
             each for each in reversed(self.steps) if each.flow and "chk_lb_aff(" in each.flow.actions_text
@@ -299,7 +302,7 @@ class NetworkWalker(Walker):
                 self.effects.write(FieldRef(found[4], 0, 15), repeat, ends.destination_port)
         self.follow(before, repeat, parent)
 
-    def choose(self, flows: Sequence[Flow]) -> Flow | None:
+    def choose(self, flows: Sequence[CompiledFlow]) -> CompiledFlow | None:
         """Return any of the flows of one priority that match: Open vSwitch does not define which one a node takes."""
         return flows[self.choices.pick(len(flows)) if len(flows) > 1 else 0] if flows else None
 
@@ -332,16 +335,16 @@ class NetworkWalker(Walker):
         state["flags"] = 0
         return state
 
-    def track(self, step: Step, state: State, parent: TraceNode) -> None:
+    def track(self, step: Step, state: State, parent: OutputNode) -> None:
         """Carry out ``ct_next``."""
         tracked = dict(state)
         self.tracker.look(self.zone(step, state), tracked, translate=False)
         node = parent.title(f"ct_next(ct_state={ct_text(tracked['ct_state'])})")
         self._fork(step, tracked, node)
 
-    def nat(self, action: Call, step: Step, state: State, parent: TraceNode) -> None:
+    def nat(self, action: Call, step: Step, state: State, parent: OutputNode) -> None:
         """Carry out ``ct_dnat`` or ``ct_snat``."""
-        renew(state)
+        apply_late_source(state)
         way = "dst" if action.name.startswith("ct_dnat") else "src"
         if way == "src" and state["flags"] & FORCE_SNAT and step.pipeline == "egress":
             self.choices.correct("force_snat")
@@ -353,7 +356,7 @@ class NetworkWalker(Walker):
                 self.choices.correct("gateway_snat")
             self.tracker.look(zone, tracked, translate=True)
         else:
-            ends = ends_of(state)
+            ends = connection_key(state)
             value = action.arguments["address"].value
             to = ends._replace(source=value) if way == "src" else ends._replace(destination=value)
             if "ports" in action.arguments and way == "dst":
@@ -361,13 +364,13 @@ class NetworkWalker(Walker):
             self.tracker.commit(zone, tracked, to)
         self._fork(step, tracked, parent.title(self._header(f"ct_{way[0]}nat", state, tracked)))
 
-    def commit(self, header: str, step: Step, state: State, parent: TraceNode) -> None:
+    def commit(self, header: str, step: Step, state: State, parent: OutputNode) -> None:
         """Carry out ``ct_commit_nat`` and ``ct_commit_to_zone``."""
-        renew(state)
+        apply_late_source(state)
         tracked = dict(state)
         name = header.partition(" ")[0]
         self.tracker.commit(
-            self.zone(step, state, "snat" if "(snat)" in name else "dnat"), tracked, ends_of(state)
+            self.zone(step, state, "snat" if "(snat)" in name else "dnat"), tracked, connection_key(state)
         )
         self._fork(step, tracked, parent.title(self._header(name, state, tracked)))
 
@@ -382,9 +385,9 @@ class NetworkWalker(Walker):
         ]
         return f"{name}({', '.join(changed)})" if changed else name
 
-    def balance(self, action: Call, step: Step, state: State, parent: TraceNode) -> None:
+    def balance(self, action: Call, step: Step, state: State, parent: OutputNode) -> None:
         """Carry out ``ct_lb_mark``: choose a backend for a new connection, apply the known one to others."""
-        renew(state)
+        apply_late_source(state)
         tracked = dict(state)
         zone = self.zone(step, state)
         family = 4 if state["eth.type"] == Eth.IP else 6
@@ -395,7 +398,7 @@ class NetworkWalker(Walker):
         if chosen is None:
             self.tracker.look(zone, tracked, translate=True)
         else:
-            ends = ends_of(state)
+            ends = connection_key(state)
             to = ends._replace(destination=chosen[0], destination_port=chosen[1] or ends.destination_port)
             connection = self.tracker.commit(zone, tracked, to)
             if connection is not None:
@@ -417,6 +420,6 @@ class NetworkWalker(Walker):
         given = [Assign(FieldRef(name), value) for name, value in action.arguments.items()]
         for each in (*action.actions, *given):
             if isinstance(each, Assign):
-                self.effects.apply(each, step.datapath, marks, step.pipeline, TraceNode(), [])
+                self.effects.apply(each, step.datapath, marks, step.pipeline, OutputNode(), [])
         connection.mark = marks["ct_mark"]
         connection.label = marks["ct_label"]

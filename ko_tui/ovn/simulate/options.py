@@ -9,14 +9,15 @@ from msgspec import Struct, field
 from ko_tui.errors import UsageError
 from ko_tui.i18n import tr
 from ko_tui.ovn.packet import CT_STATES
-from ko_tui.ovn.simulate.packet_state import Ct, Tracker
+from ko_tui.ovn.simulate.conntrack import Tracker
+from ko_tui.ovn.simulate.packet_state import Ct
 from ko_tui.ovn.simulate.southbound import V4_MAPPED, parse_vip
 
 DEFAULT_CT = Ct.EST | Ct.TRK
 ASSUMED_MAC = "00:00:5e:00:53:01"  # reserved for documentation (RFC 7042)
 
 
-class Options(Struct, frozen=True):
+class SimulationOptions(Struct, frozen=True):
     """``ct`` are the states of each pass through the tracker, in order, as ``--ct`` takes them; ``lb_dst`` is
     ``ADDRESS[:PORT]``; ``select_id`` 0 means none; ``version`` overrides the OVN release found in the database.
     Where ovn-trace throws dice, ``picks`` says which of the alternatives to take, in turn; the first otherwise.
@@ -71,7 +72,7 @@ class Choices(Struct):
             self.assumptions.append(key)
 
 
-def choices(options: Options) -> Choices:
+def choices(options: SimulationOptions) -> Choices:
     """Check the options. Raises UsageError."""
     states = [ct_state(text) for text in options.ct]
     choices = Choices(states, select_id=options.select_id, picks=list(options.picks))

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterable
 from contextlib import suppress
-from heapq import heappop, heappush
 
 from msgspec import Struct, field
 from msgspec.structs import replace
@@ -16,38 +15,32 @@ from ko_tui.ovn.output.trace_model import Trace, TraceLine, Verdict, states_for_
 from ko_tui.ovn.ovsdb.file import Database
 from ko_tui.ovn.packet import TCP_SYN
 from ko_tui.ovn.simulate.clauses import fields_of, next_hop_of
+from ko_tui.ovn.simulate.conntrack import Tracker
 from ko_tui.ovn.simulate.flow_index import FlowIndex, Step
 from ko_tui.ovn.simulate.matching import UNMATCHED, Scope
-from ko_tui.ovn.simulate.microflow import MicroflowError, as_traced, find_datapath, read
+from ko_tui.ovn.simulate.microflow import MicroflowError, find_datapath, initial_state, parse_microflow
 from ko_tui.ovn.simulate.network import NetworkWalker
-from ko_tui.ovn.simulate.options import Options, choices, ct_state
-from ko_tui.ovn.simulate.packet_state import (
-    Ct,
-    Proto,
-    State,
-    TraceNode,
-    Tracker,
-    detailed,
-    flow_text,
-    laid_out,
-)
-from ko_tui.ovn.simulate.southbound import READ, Datapath, Southbound
-from ko_tui.ovn.simulate.walker import Multiplied, Walker
+from ko_tui.ovn.simulate.options import SimulationOptions, choices, ct_state
+from ko_tui.ovn.simulate.output_tree import OutputNode, format_detailed, layout
+from ko_tui.ovn.simulate.packet_format import flow_text
+from ko_tui.ovn.simulate.packet_state import Ct, Proto, State
+from ko_tui.ovn.simulate.southbound import TRACED_TABLES, Datapath, Southbound
+from ko_tui.ovn.simulate.walker import PacketLoopError, Walker
 
 
 class Simulation(Struct):
     """A simulated trace: the tables visited, what was assumed, and the same as ovn-trace prints it.
 
     ``message`` is ovn-trace's own where the request itself was wrong. ``asked`` is what was traced.
-    ``corrections`` are keys of what the network does otherwise than ovn-trace (Options.tracker), and ``tracker``
+    ``corrections`` are keys of what the network does otherwise than ovn-trace (SimulationOptions.tracker), and ``tracker``
     has the connections that the packet left. ``alternatives`` is how many equal choices there were wherever ovn-trace
-    throws dice (see Options.picks). ``without_set`` are matches on the way that name an unknown address set.
+    throws dice (see SimulationOptions.picks). ``without_set`` are matches on the way that name an unknown address set.
     """
 
     message: str = ""
-    asked: tuple[Datapath, State, Options] | None = None
+    asked: tuple[Datapath, State, SimulationOptions] | None = None
     flow: str = ""
-    root: TraceNode = field(default_factory=TraceNode)
+    root: OutputNode = field(default_factory=OutputNode)
     steps: list[Step] = field(default_factory=list)
     assumptions: list[str] = field(default_factory=list)
     alternatives: tuple[int, ...] = ()
@@ -65,7 +58,7 @@ class Simulation(Struct):
     def text(self) -> str:
         """Return what ovn-trace prints."""
         trace = self.tree()
-        trace.text = trace.text or self.message or f"# {self.flow}\n{detailed(self.root)}"
+        trace.text = trace.text or self.message or f"# {self.flow}\n{format_detailed(self.root)}"
         return trace.text
 
     def stages(self) -> list[ExplainedStage]:
@@ -94,8 +87,8 @@ class Simulation(Struct):
         if self._trace is None:
             self._trace = trace = Trace("", flow=self.flow)
             builder = Builder(trace)
-            for column, node in laid_out(self.root):
-                if not isinstance(node, TraceNode):
+            for column, node in layout(self.root):
+                if not isinstance(node, OutputNode):
                     builder.add(builder.line(node) if isinstance(node, str) else node)
                 elif node.stage is not None:
                     builder.place(column, node.stage)
@@ -123,7 +116,7 @@ class Simulator:
         rows = set(changed)
         flows = {uuid for table, uuid in rows if table == "Logical_Flow"}
         southbound = self.southbound
-        if any(table in READ and table != "Logical_Flow" for table, _ in rows):
+        if any(table in TRACED_TABLES and table != "Logical_Flow" for table, _ in rows):
             southbound = Southbound(database)
         else:
             southbound.database = database
@@ -132,18 +125,20 @@ class Simulator:
         simulator.index = self.index.updated(southbound, flows)
         return simulator
 
-    def run(self, datapath: str | None, microflow: str, options: Options | None = None) -> Simulation:
+    def run(
+        self, datapath: str | None, microflow: str, options: SimulationOptions | None = None
+    ) -> Simulation:
         """Trace ``microflow`` from ``datapath`` (name or UUID; None: its inport's).
 
         Raises UsageError for options that are wrong; a microflow that is wrong gives a failed simulation.
         """
-        options = options or Options()
+        options = options or SimulationOptions()
         sb = self.southbound
         choices(options)  # refuses wrong options first, as ovn-trace does
         try:
-            packet = read(microflow, sb.version)
+            packet = parse_microflow(microflow, sb.version)
             entry = find_datapath(sb, datapath, packet)
-            state = as_traced(packet, self._scope(lambda port: sb.port_number(entry, port)))
+            state = initial_state(packet, self._scope(lambda port: sb.port_number(entry, port)))
         except MicroflowError as error:
             return Simulation(str(error))
         if not state["inport"] & 0xFFFF and not sb.before("24.03"):
@@ -153,20 +148,20 @@ class Simulator:
             made.asked = entry, state | {"tcp_flags": TCP_SYN}, options  # others would begin no connection
         return made
 
-    def send(self, datapath: Datapath, packet: State, options: Options) -> Simulation:
+    def send(self, datapath: Datapath, packet: State, options: SimulationOptions) -> Simulation:
         """Trace a packet that enters ``datapath`` by its inport. Raises UsageError for options that are wrong."""
         port = datapath.ports.get(packet["inport"] & 0xFFFF)
         name = port.friendly if port is not None else "(unnamed)"
         entrance = f'ingress(dp="{datapath.friendly}", inport="{name}")'
         for wary in (False, True):
-            root = TraceNode()
+            root = OutputNode()
             settled = choices(options)
             if wary:
                 settled.assume("loop")
             walker = Walker(self.index, settled, wary=wary)
             if options.tracker is not None:
                 walker = NetworkWalker(self.index, settled, options.tracker.copy(), wary=wary)
-            with suppress(Multiplied):
+            with suppress(PacketLoopError):
                 walker.table(
                     datapath, walker.begin(datapath, dict(packet)), 0, "ingress", root.title(entrance)
                 )
@@ -194,7 +189,11 @@ class Simulator:
 
 
 def simulate(
-    database: Database, microflow: str, options: Options | None = None, *, datapath: str | None = None
+    database: Database,
+    microflow: str,
+    options: SimulationOptions | None = None,
+    *,
+    datapath: str | None = None,
 ) -> Trace:
     """Trace ``microflow`` through ``database`` once. For many traces, keep a Simulator."""
     version = options.version if options else ""
@@ -212,7 +211,7 @@ def _known_faults(made: Simulation) -> tuple[str, ...]:
     return tuple(dict.fromkeys(faults))
 
 
-def in_network(
+def simulate_in_network(
     simulator: Simulator, plain: Simulation, *, begins: bool = False, any_path: bool = False
 ) -> Simulation | None:
     """Trace the packet as the network treats it; None when ``plain``, as ovn-trace has it, comes to the same end.
@@ -251,76 +250,3 @@ def _ends(trace: Trace) -> tuple[Verdict, set[str], bool]:
 def _drops(trace: Trace) -> set[str]:
     """Return the stages that drop the packet or copies of it."""
     return {end.stage.name for end in trace.outcomes if end.verdict is Verdict.DROPPED and end.stage}
-
-
-# -- Compare a simulated trace with a real one that made random choices --
-
-
-MAX_THROWS = 400
-
-
-def without_flow(text: str) -> str:
-    """Return the text without its first line, the packet in Open vSwitch's spelling."""
-    return text.partition("\n")[2] if text.startswith("# ") else text
-
-
-def closest(
-    simulator: Simulator,
-    datapath: str | None,
-    microflow: str,
-    options: Options,
-    real: str,
-    *,
-    first: Simulation | None = None,
-    flow_line: bool = True,
-) -> Simulation:
-    """Return the simulation with the random choices of the real run; when none gives its text, the most similar.
-
-    ``first`` is the one that takes the first alternative each time, if it was made already.
-    """
-
-    def same(text: str) -> bool:
-        return text == real if flow_line else without_flow(text) == without_flow(real)
-
-    def likeness(text: str) -> int:
-        return _alike(without_flow(text), without_flow(real))
-
-    first = first or simulator.run(datapath, microflow, options)
-    if "loop" in first.assumptions:
-        return first  # a loop has no complete trace to compare with
-    # Best first: a way on which the dice fall a dozen times (a loop) has thousands of ends.
-    waiting: list[tuple[int, int, tuple[int, ...]]] = [(0, 0, ())]
-    nearest = first
-    most_alike = likeness(first.text)
-    known: dict[tuple[int, ...], Simulation] = {(): first}
-    for _ in range(MAX_THROWS):
-        if not waiting:
-            break
-        _, _, picks = heappop(waiting)
-        simulation = known.pop(picks, None) or simulator.run(
-            datapath, microflow, replace(options, picks=picks)
-        )
-        if same(simulation.text):
-            return simulation
-        alike = likeness(simulation.text)
-        if alike > most_alike:
-            nearest = simulation
-            most_alike = alike
-        if len(picks) < len(simulation.alternatives):
-            known[*picks, 0] = simulation  # which takes the first alternative
-            for n in range(simulation.alternatives[len(picks)]):
-                heappush(waiting, (-alike, len(picks), (*picks, n)))
-    return nearest
-
-
-def _alike(one: str, other: str) -> int:
-    """Return the length of the common beginning of two texts."""
-    low = 0
-    high = min(len(one), len(other))
-    while low < high:
-        middle = (low + high + 1) // 2
-        if one[low:middle] == other[low:middle]:
-            low = middle
-        else:
-            high = middle - 1
-    return low

@@ -24,7 +24,7 @@ T = TypeVar("T")
 _UUID = regex(r"[0-9a-fA-F]{8}-[0-9a-fA-F]{4}-[0-9a-fA-F]{4}-[0-9a-fA-F]{4}-[0-9a-fA-F]{12}")
 _MAC = regex(r"\s*([0-9a-fA-F]{1,2}(?::[0-9a-fA-F]{1,2}){5})")
 V4_MAPPED = 0xFFFF << 32
-READ = frozenset(
+TRACED_TABLES = frozenset(
     {
         "Address_Set", "Datapath_Binding", "FDB", "Load_Balancer", "Logical_DP_Group", "Logical_Flow",
         "MAC_Binding", "Multicast_Group", "Port_Binding", "Port_Group",
@@ -159,7 +159,7 @@ class Southbound:
         return name
 
     def _read_datapaths(self) -> None:
-        for row in ordered(self.database, "Datapath_Binding"):
+        for row in rows_in_idl_order(self.database, "Datapath_Binding"):
             ids: Mapping[str, str] = row["external_ids"]
             switch = ids.get("logical-switch", "")
             router = ids.get("logical-router", "")
@@ -205,7 +205,7 @@ class Southbound:
                 port.distributed = distributed
 
     def _read_groups(self) -> None:
-        for row in ordered(self.database, "Multicast_Group"):
+        for row in rows_in_idl_order(self.database, "Multicast_Group"):
             datapath = self.datapaths.get(row["datapath"])
             if datapath is None:
                 continue
@@ -214,7 +214,7 @@ class Southbound:
             datapath.groups.append(MulticastGroup(row["name"], row["tunnel_key"] & 0xFFFF, ports))
 
     def _read_bindings(self) -> None:
-        for row in ordered(self.database, "MAC_Binding"):
+        for row in rows_in_idl_order(self.database, "MAC_Binding"):
             port = self.ports.get(row["logical_port"])
             address = parse_address(row["ip"])
             mac = parse_mac(row["mac"])
@@ -222,7 +222,7 @@ class Southbound:
                 # The newest of equal keys is found first.
                 port.datapath.neighbours.setdefault((port.tunnel_key, address), []).insert(0, mac)
         by_key = {d.tunnel_key: d for d in reversed(self.datapaths.values())}
-        for row in ordered(self.database, "FDB"):
+        for row in rows_in_idl_order(self.database, "FDB"):
             datapath = by_key.get(row["dp_key"])
             mac = parse_mac(row["mac"])
             if datapath is not None and mac is not None:
@@ -233,7 +233,7 @@ class Southbound:
     def vips(self) -> list[Vip]:
         """Return every load balancer's addresses, in the order in which ovn-trace reads them."""
         if self._vips is None:
-            rows = ordered(self.database, "Load_Balancer")
+            rows = rows_in_idl_order(self.database, "Load_Balancer")
             self._vips = [
                 v for row in rows for key in string_order(sorted(row["vips"])) if (v := parse_vip(key))
             ]
@@ -304,7 +304,7 @@ class Southbound:
         return self.port_groups.get(f"{key}_{group}", self.port_groups.get(group))
 
 
-def ordered(database: Database, table: str) -> list[Row]:
+def rows_in_idl_order(database: Database, table: str) -> list[Row]:
     """Return the rows of a small table in the IDL's own order."""
     rows = {str(row["_uuid"]): row for row in database.table(table).rows()}
     return [rows[uuid] for uuid in row_order(rows)]

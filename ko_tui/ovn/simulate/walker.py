@@ -14,10 +14,14 @@ from ko_tui.ovn.language.actions import Action, Call, Endpoint, Next, Pipeline, 
 from ko_tui.ovn.language.lexer import Format, ip4, ip6
 from ko_tui.ovn.output.trace_model import Stage as Visited
 from ko_tui.ovn.output.trace_model import TraceLine
-from ko_tui.ovn.simulate.effects import Effects, nested_packet
-from ko_tui.ovn.simulate.flow_index import Flow, FlowIndex, Step
+from ko_tui.ovn.simulate.conntrack import Tracker
+from ko_tui.ovn.simulate.effects import Effects
+from ko_tui.ovn.simulate.flow_index import CompiledFlow, FlowIndex, Step
+from ko_tui.ovn.simulate.nested_packets import nested_packet
 from ko_tui.ovn.simulate.options import Choices
-from ko_tui.ovn.simulate.packet_state import DROP, LOOPBACK, Ct, Eth, State, TraceNode, Tracker, ct_text
+from ko_tui.ovn.simulate.output_tree import DROP, OutputNode
+from ko_tui.ovn.simulate.packet_format import ct_text
+from ko_tui.ovn.simulate.packet_state import LOOPBACK, Ct, Eth, State
 from ko_tui.ovn.simulate.southbound import Datapath, Port
 
 MAX_DEPTH = 9000
@@ -33,7 +37,7 @@ TABLES_PER_THREAD = 60
 limit instead: it applies to all threads, and in Python 3.11 it also keeps decoders of JSON within the C stack."""
 
 
-class Multiplied(Exception):
+class PacketLoopError(Exception):
     """A loop makes two packets or more of one in each round: ovn-trace itself ends for want of memory."""
 
 
@@ -71,7 +75,7 @@ class Walker:
         self.way: set[tuple[object, ...]] = set()
 
     def table(
-        self, datapath: Datapath, state: State, table: int, pipeline: Pipeline, parent: TraceNode
+        self, datapath: Datapath, state: State, table: int, pipeline: Pipeline, parent: OutputNode
     ) -> None:
         """Visit a table, unless the packet loops; tables that only pass it on are skipped."""
         if table == 0 and pipeline == "ingress":
@@ -86,7 +90,7 @@ class Walker:
                     self.stop(parent)
                     return
                 if len(self.steps) > max(MANY_TABLES, 4 * self.depth):
-                    raise Multiplied
+                    raise PacketLoopError
             self.way.add(arrival)
             self.rounds[datapath.uuid] = rounds + 1
             self.visit(datapath, state, table, pipeline, parent)
@@ -97,13 +101,13 @@ class Walker:
         else:
             self.visit(datapath, state, table, pipeline, parent)
 
-    def stop(self, parent: TraceNode) -> None:
+    def stop(self, parent: OutputNode) -> None:
         """End the trace of a packet that is forwarded in a loop."""
         self.choices.assume("loop")
         parent.add("*** stopped here: these flows send the packet round in a loop")
 
     def visit(
-        self, datapath: Datapath, state: State, table: int, pipeline: Pipeline, parent: TraceNode
+        self, datapath: Datapath, state: State, table: int, pipeline: Pipeline, parent: OutputNode
     ) -> None:
         """Find the flow that matches in ``table`` and carry out its actions."""
         while True:
@@ -124,7 +128,7 @@ class Walker:
                 flow.shown = Visited(*place, match, flow.priority, flow.uuid[:8], lines=lines)
             shown = flow.shown
             visited = replace(shown, lines=[])
-        node = TraceNode(stage=visited)
+        node = OutputNode(stage=visited)
         step = Step(datapath, pipeline, table, dict(state), flow, visited)
         parent.children.append(node)
         self.steps.append(step)
@@ -151,7 +155,7 @@ class Walker:
         lines: Sequence[TraceLine],
         step: Step,
         state: State,
-        parent: TraceNode,
+        parent: OutputNode,
     ) -> None:
         """Carry out a list of actions, printed as ``lines``; ``state`` changes."""
         if not actions:
@@ -164,7 +168,7 @@ class Walker:
             elif not isinstance(action, Call) or not self.call(action, step, state, parent):
                 self.effects.apply(action, step.datapath, state, step.pipeline, parent, stack)
 
-    def call(self, action: Call, step: Step, state: State, parent: TraceNode) -> bool:
+    def call(self, action: Call, step: Step, state: State, parent: OutputNode) -> bool:
         """Carry out an action that leads elsewhere or concerns a connection; return whether it is one."""
         if isinstance(action, Result):
             if action.name == "select":
@@ -204,7 +208,7 @@ class Walker:
         """Return the ports of a multicast group in the order in which they get their copies."""
         return ports
 
-    def choose(self, flows: Sequence[Flow]) -> Flow | None:
+    def choose(self, flows: Sequence[CompiledFlow]) -> CompiledFlow | None:
         """Return the flow that a node takes of those that match equally well."""
         return flows[0] if flows else None
 
@@ -216,7 +220,7 @@ class Walker:
         """Return the packet as it is on the way out by ``port``."""
         return state
 
-    def affinity(self, step: Step, state: State, parent: TraceNode) -> None:
+    def affinity(self, step: Step, state: State, parent: OutputNode) -> None:
         """Carry out ``commit_lb_aff``, behind which the first packet of a client ends."""
         self.choices.assume("commit_lb_aff")
 
@@ -232,13 +236,13 @@ class Walker:
         """Return the packet as it is behind a patch port."""
         return state
 
-    def follow(self, step: Step, state: State, parent: TraceNode) -> None:
+    def follow(self, step: Step, state: State, parent: OutputNode) -> None:
         """Continue in the table after that of ``step``."""
         self.table(step.datapath, state, step.table + 1, step.pipeline, parent)
 
     # -- where the packet goes on -----------------------------------------------------------------------------
 
-    def next(self, action: Next, step: Step, state: State, parent: TraceNode) -> None:
+    def next(self, action: Next, step: Step, state: State, parent: OutputNode) -> None:
         """Carry out ``next``: another table, perhaps of the other pipeline."""
         datapath = step.datapath
         to_pipeline, to_table = action.target(step.pipeline, step.table)
@@ -249,7 +253,7 @@ class Walker:
             parent = parent.title(header)
         self.table(datapath, state, to_table, to_pipeline, parent)
 
-    def mirror(self, action: Call, step: Step, state: State, parent: TraceNode) -> None:
+    def mirror(self, action: Call, step: Step, state: State, parent: OutputNode) -> None:
         """Carry out ``mirror``: a copy leaves by another port (25.09 and later)."""
         port = self.southbound.ports.get(action.arguments["port"].value)
         if port is None or port.datapath is not step.datapath:
@@ -262,7 +266,7 @@ class Walker:
         port = datapath.ports.get(key & 0xFFFF)
         return port.friendly if port is not None else "(unnamed)" if key & 0xFFFF else ""
 
-    def output(self, step: Step, state: State, parent: TraceNode) -> None:
+    def output(self, step: Step, state: State, parent: OutputNode) -> None:
         """Carry out ``output``: on to the egress pipeline of each port, or out of the datapath."""
         datapath = step.datapath
         key = state["outport"] & 0xFFFF
@@ -345,7 +349,7 @@ class Walker:
         tracked["ct_tp_src"] = state["tp_src"]
         tracked["ct_tp_dst"] = state["tp_dst"]
 
-    def track(self, step: Step, state: State, parent: TraceNode) -> None:
+    def track(self, step: Step, state: State, parent: OutputNode) -> None:
         """Carry out ``ct_next``."""
         bits, comment = self.choices.next_state()
         node = parent.title(f"ct_next(ct_state={ct_text(bits)}{comment})")
@@ -353,7 +357,7 @@ class Walker:
         self.remember(tracked, state)
         self.follow(step, tracked, node)
 
-    def nat(self, action: Call, step: Step, state: State, parent: TraceNode) -> None:
+    def nat(self, action: Call, step: Step, state: State, parent: OutputNode) -> None:
         """Carry out ``ct_dnat`` or ``ct_snat``: the next table gets the translated packet."""
         to_destination = action.name.startswith("ct_dnat")
         address = action.arguments.get("address")
@@ -377,7 +381,7 @@ class Walker:
         self.remember(tracked, state)
         self.commit(header, step, tracked, parent)
 
-    def commit(self, header: str, step: Step, state: State, parent: TraceNode) -> None:
+    def commit(self, header: str, step: Step, state: State, parent: OutputNode) -> None:
         """Pass through conntrack, unless that was done, and continue."""
         tracked = dict(state)
         if not tracked["ct_state"] & Ct.TRK:
@@ -386,7 +390,7 @@ class Walker:
             header += comment
         self.follow(step, tracked, parent.title(header))
 
-    def balance(self, action: Call, step: Step, state: State, parent: TraceNode) -> None:
+    def balance(self, action: Call, step: Step, state: State, parent: OutputNode) -> None:
         """Carry out ``ct_lb_mark``: choose a backend, or apply the known one, and continue."""
         balanced = dict(state)
         comment = ""
@@ -404,7 +408,7 @@ class Walker:
         self.follow(step, balanced, node)
 
     def _backend(
-        self, backends: Sequence[Endpoint], family: int, parent: TraceNode
+        self, backends: Sequence[Endpoint], family: int, parent: OutputNode
     ) -> tuple[int, int] | None:
         choices = self.choices
         if not backends:
@@ -434,7 +438,7 @@ class Walker:
             state["tp_dst"] = port
         state["ct_state"] |= Ct.DNAT
 
-    def select(self, action: Result, step: Step, state: State, parent: TraceNode) -> None:
+    def select(self, action: Result, step: Step, state: State, parent: OutputNode) -> None:
         """Carry out ``select``: one member of several, by ``--select-id`` or the first."""
         members = [member for member, _ in action.arguments["members"].weights]
         if self.choices.select_id in members:

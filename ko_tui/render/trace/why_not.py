@@ -6,7 +6,8 @@ from collections.abc import Sequence
 from typing import TYPE_CHECKING
 
 from ko_tui.i18n import tr
-from ko_tui.ovn.simulate.drop_reason import NearMiss, lost, near_misses
+from ko_tui.ovn.simulate.drop_reason import dropped_branches
+from ko_tui.ovn.simulate.near_misses import NearMiss, near_misses
 from ko_tui.render.flows.logical import priority_label
 from ko_tui.render.highlight import code_line
 from ko_tui.render.lines import BLANK, Line, Piece, glyphs, text_lines
@@ -36,7 +37,7 @@ def why_not_lines(why_not: WhyNot) -> list[Line]:
 def stage_why_not_lines(replay: Replay, stage: str) -> list[Line]:
     """Return the drops up to a stage, and the flows of that stage that came closest to matching."""
     lines: list[Line] = []
-    losses = lost(replay.simulation)
+    losses = dropped_branches(replay.simulation)
     if not losses and replay.dropped and not replay.by_flow:
         lines += _drop_lines(replay.headline, replay.cause)
     for loss in losses:

@@ -15,7 +15,7 @@ from ko_tui.backend.trace.replay import replay_trace
 from ko_tui.backend.trace.simulator_cache import MAX_AGE, southbound_is_cached
 from ko_tui.i18n import N_, tr
 from ko_tui.ovn.explain.verdict import main_outcome
-from ko_tui.ovn.simulate.drop_reason import lost
+from ko_tui.ovn.simulate.drop_reason import dropped_branches
 from ko_tui.render import export
 from ko_tui.render.trace.commands import shell_commands
 from ko_tui.render.trace.head import head_lines
@@ -141,7 +141,7 @@ def _closest_miss(result: TraceResult, session: Session, cancel: Cancel) -> str:
     if outcome is None or outcome.stage is None or not southbound_is_cached(session):
         return ""
     with replay_trace(session, result, cancel=cancel, max_age=MAX_AGE) as replay:
-        for drop in lost(replay.simulation):
+        for drop in dropped_branches(replay.simulation):
             if drop.end.visited.name == outcome.stage.name:
                 return replay.explain(drop).sentence
     return ""
