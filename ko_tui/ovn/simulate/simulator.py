@@ -32,7 +32,7 @@ class Simulation(Struct):
     """A simulated trace: the tables visited, what was assumed, and the same as ovn-trace prints it.
 
     ``message`` is ovn-trace's own where the request itself was wrong. ``asked`` is what was traced.
-    ``corrections`` are keys of what the network does otherwise than ovn-trace (SimulationOptions.tracker), and ``tracker``
+    ``corrections`` are keys of what the network does otherwise than ovn-trace, and ``tracker``
     has the connections that the packet left. ``alternatives`` is how many equal choices there were wherever ovn-trace
     throws dice (see SimulationOptions.picks). ``without_set`` are matches on the way that name an unknown address set.
     """
