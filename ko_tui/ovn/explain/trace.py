@@ -4,6 +4,8 @@ from __future__ import annotations
 
 from itertools import islice
 
+from msgspec.structs import replace
+
 from ko_tui.ovn.explain import symbolic_packet, verdict
 from ko_tui.ovn.explain.actions import parsed_actions
 from ko_tui.ovn.explain.assumptions import printed_assumptions
@@ -18,7 +20,7 @@ from ko_tui.ovn.explain.reasons import reason_text
 from ko_tui.ovn.explain.releases import infer_version
 from ko_tui.ovn.explain.stage import StageContext, changed_names, explain_stage, register_values
 from ko_tui.ovn.explain.trail import final_hop
-from ko_tui.ovn.language.match import required
+from ko_tui.ovn.language.match_parser import required_values
 from ko_tui.ovn.output.trace_model import Block, Outcome, Stage, Trace, TraceLine
 from ko_tui.ovn.versions import DEFAULT, OvnVersion
 
@@ -59,21 +61,22 @@ def explain_trace(
         version=version,
     )
     if outcome is not None:
-        _add_ending(explained, outcome, names)
+        explained = _with_ending(explained, outcome, names)
     if with_texts:
         add_effects(stages, explained.outcomes, names)
     return explained
 
 
-def _add_ending(explained: ExplainedTrace, outcome: Outcome, names: ObjectNames) -> None:
-    """Add the last hop, and the Kubernetes names of the ports and of the receiver."""
+def _with_ending(explained: ExplainedTrace, outcome: Outcome, names: ObjectNames) -> ExplainedTrace:
+    """Return a trace with its last hop, and with the Kubernetes names of the ports and of the receiver."""
     if last_hop := final_hop(outcome, explained.reason, other_ports=len(set(explained.trace.outputs)) - 1):
         explained.hops.append(last_hop)
     for hop in explained.hops:
         if hop.kind in ("port", "reply"):
             hop.label = port_label(hop.name, names)
     packet = verdict.packet_at(outcome, explained.stages) or explained.last_packet
-    explained.target = address_label(verdict.known_value(packet, ("ip4.dst", "ip6.dst", "arp.tpa")), names)
+    address = verdict.known_value(packet, ("ip4.dst", "ip6.dst", "arp.tpa"))
+    return replace(explained, target=address_label(address, names))
 
 
 class _Walk:
@@ -119,7 +122,7 @@ class _Walk:
         later = []
         beyond = []
         for next_stage, in_same_pipeline in islice(following(self._steps, index), LOOK_AHEAD):
-            beyond.append(required(next_stage.match, self._version))
+            beyond.append(required_values(next_stage.match, self._version))
             if in_same_pipeline:
                 later.append(beyond[-1])
         match_context = MatchContext(self._version, stage.name, self._names.for_match(stage.match))

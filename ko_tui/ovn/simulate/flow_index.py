@@ -9,13 +9,14 @@ from typing import Any
 
 import msgspec
 
+from ko_tui.ovn.language.action_parser import parse as parse_actions
 from ko_tui.ovn.language.actions import DROP, Action, Next, Pipeline, UnknownAction
-from ko_tui.ovn.language.actions import parse as parse_actions
-from ko_tui.ovn.language.lexer import LanguageError, quote
-from ko_tui.ovn.language.match import parse as parse_match
-from ko_tui.ovn.language.match import parsed
+from ko_tui.ovn.language.lexer import LanguageError
+from ko_tui.ovn.language.lexer import quote
+from ko_tui.ovn.language.match_parser import parse as parse_match
+from ko_tui.ovn.language.match_parser import parse_or_none
 from ko_tui.ovn.output.trace_model import Stage as Visited
-from ko_tui.ovn.ovsdb.file import Table
+from ko_tui.ovn.ovsdb.database import Table
 from ko_tui.ovn.ovsdb.order import RowPlaces, bucket, chain, mask_for
 from ko_tui.ovn.simulate.matching import (
     Scope,
@@ -296,7 +297,7 @@ class FlowTable:
         sb = self.index.southbound
         try:
             version = self.scope.version
-            tree = parsed(flow.match, version) or parse_match(flow.match, version=version)
+            tree = parse_or_none(flow.match, version) or parse_match(flow.match, version=version)
             match = compile_match(tree, self.scope)
             flow.actions = self.index.actions(flow.actions_text, self.pipeline, self.table)
             needed = prerequisites(flow.actions, self.scope.symbols, any_family=not sb.before("25.03"))

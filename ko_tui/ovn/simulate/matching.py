@@ -12,8 +12,9 @@ from collections.abc import Callable, Iterable, Mapping, Sequence
 from copy import copy
 from functools import cache, partial
 
-from ko_tui.ovn.language import match
+from ko_tui.ovn.language import match, match_parser
 from ko_tui.ovn.language import symbols as symbol_tables
+from ko_tui.ovn.language.actions import ActionCall
 from ko_tui.ovn.language.lexer import parse_number
 from ko_tui.ovn.simulate.packet_state import FieldLocation, State, locate_field
 from ko_tui.ovn.versions import DEFAULT, OvnVersion
@@ -49,7 +50,7 @@ def never(state: State) -> bool:
 @cache
 def definition(text: str, version: OvnVersion) -> match.Expression:
     """Return the prerequisites of a symbol, or what a predicate stands for, as a tree."""
-    return match.parse(text, version=version)
+    return match_parser.parse(text, version=version)
 
 
 _CONSTANT = {True: always, False: never}

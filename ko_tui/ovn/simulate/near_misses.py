@@ -8,7 +8,7 @@ from msgspec import Struct
 
 from ko_tui.catalog import text_for
 from ko_tui.i18n import tr
-from ko_tui.ovn.language.match import parse
+from ko_tui.ovn.language.match_parser import parse
 from ko_tui.ovn.simulate.clauses import Clause, View, clauses
 from ko_tui.ovn.simulate.flow_index import CompiledFlow, FlowTable, Step
 from ko_tui.ovn.simulate.prerequisites import prerequisites

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator
 
 from ko_tui.ovn.language import match
-from ko_tui.ovn.language.actions import Action, Call
+from ko_tui.ovn.language.actions import Action, ActionCall
 from ko_tui.ovn.language.symbols import SymbolTable
 
 _NEEDS = {
@@ -31,7 +31,7 @@ def prerequisites(actions: Iterable[Action], symbols: SymbolTable, *, any_family
 
 def _asked(actions: Iterable[Action], symbols: SymbolTable, any_family: bool) -> Iterator[str]:
     for action in actions:
-        if isinstance(action, Call):
+        if isinstance(action, ActionCall):
             if action.name in ("clone", "reject"):
                 yield from _asked(action.actions, symbols, any_family)
             elif any_family and action.name in ("arp", "nd_ns"):
@@ -45,5 +45,5 @@ def _asked(actions: Iterable[Action], symbols: SymbolTable, any_family: bool) ->
 
 def _fields(action: Action) -> Iterator[match.FieldRef]:
     operands: list[object] = [getattr(action, name) for name in action.__struct_fields__]
-    operands += action.arguments.values() if isinstance(action, Call) else ()
+    operands += action.arguments.values() if isinstance(action, ActionCall) else ()
     return (operand for operand in operands if isinstance(operand, match.FieldRef))

@@ -7,7 +7,8 @@ from collections.abc import Iterator
 from functools import cache
 
 from ko_tui.ovn.language.lexer import parse_number
-from ko_tui.ovn.language.match import ChassisResident, Compare, Expression, Range, parsed, terms, walk
+from ko_tui.ovn.language.match import ChassisResident, Compare, Expression, Range, terms, walk
+from ko_tui.ovn.language.match_parser import parse_or_none
 from ko_tui.ovn.simulate.matching import (
     UNMATCHED,
     Scope,
@@ -37,7 +38,7 @@ def signature(match: str, scope: Scope) -> tuple[tuple[Dimension, ...], Key] | N
     shapes = _shapes(scope.version)
     shape = "?".join(texts[::2])
     if shape not in shapes:
-        tree = parsed(match, scope.version)
+        tree = parse_or_none(match, scope.version)
         if tree is None:
             return (), ()
         shapes[shape] = list(_required(tree, len(texts) // 2, scope.version))
