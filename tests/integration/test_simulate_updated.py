@@ -11,9 +11,9 @@ import msgspec
 import pytest
 
 from ko_tui.errors import UsageError
+from ko_tui.ovn.ovsdb.database import Database
 from ko_tui.ovn.ovsdb.file import loads
 from ko_tui.ovn.simulate.flow_index import FlowTable
-from ko_tui.ovn.ovsdb.database import Database
 from ko_tui.ovn.simulate.simulator import Simulator
 from tests.unit.test_simulate_recorded import VERSIONS, asked, member, runs
 

@@ -9,18 +9,12 @@ from collections.abc import Iterator
 import pytest
 
 from ko_tui.i18n import set_language
-from ko_tui.ovn.ovsdb.file import DEMO
-from ko_tui.ovn.ovsdb.file import load
-from ko_tui.ovn.ovsdb.file import load_database
-from ko_tui.ovn.ovsdb.file import loads
-from ko_tui.ovn.simulate.drop_reason import DropExplanation
-from ko_tui.ovn.simulate.drop_reason import dropped_branches
-from ko_tui.ovn.simulate.drop_reason import explain_drop
-from ko_tui.ovn.simulate.flow_names import FlowNames
-from ko_tui.ovn.simulate.flow_names import saved_rows
+from ko_tui.ovn.ovsdb.database import Database
+from ko_tui.ovn.ovsdb.file import DEMO, load, load_database, loads
+from ko_tui.ovn.simulate.drop_reason import DropExplanation, dropped_branches, explain_drop
+from ko_tui.ovn.simulate.flow_names import FlowNames, saved_rows
 from ko_tui.ovn.simulate.near_misses import near_misses
 from ko_tui.ovn.simulate.options import SimulationOptions
-from ko_tui.ovn.ovsdb.database import Database
 from ko_tui.ovn.simulate.simulator import Simulator
 from tests.differential.ovn import ScratchOvn
 

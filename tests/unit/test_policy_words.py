@@ -6,8 +6,8 @@ import json
 
 import pytest
 
-from ko_tui.ovn.simulate.policy_rules import describe_policy_rule
 from ko_tui.cli.entry import main
+from ko_tui.ovn.simulate.policy_rules import describe_policy_rule
 
 
 @pytest.mark.parametrize(

@@ -21,11 +21,9 @@ from ko_tui.errors import KoError
 from ko_tui.ovn.explain.northbound import HINT_LENGTH
 from ko_tui.ovn.ovsdb.database import Database
 from ko_tui.ovn.ovsdb.history import Transaction
-from ko_tui.ovn.simulate.flow_index import CompiledFlow
-from ko_tui.ovn.simulate.flow_index import StepsByTable
-from ko_tui.ovn.simulate.flow_index import steps_by_table
-from ko_tui.ovn.simulate.southbound import TRACED_TABLES
+from ko_tui.ovn.simulate.flow_index import CompiledFlow, StepsByTable, steps_by_table
 from ko_tui.ovn.simulate.simulator import Simulator
+from ko_tui.ovn.simulate.southbound import TRACED_TABLES
 from ko_tui.util.regex import regex
 
 _DELETED = b"null"  # a row in a transaction

@@ -15,19 +15,11 @@ from ko_tui.catalog import find_text, text_for
 from ko_tui.i18n import tr
 from ko_tui.ovn.explain.values import PROTOCOLS
 from ko_tui.ovn.language.lexer import ip4, ip6, mac
-from ko_tui.ovn.language.match_parser import parse
 from ko_tui.ovn.output.trace_model import Verdict
-from ko_tui.ovn.simulate.clauses import View
-from ko_tui.ovn.simulate.clauses import fields_of
-from ko_tui.ovn.simulate.clauses import next_hop_of
-from ko_tui.ovn.simulate.flow_index import CompiledFlow
-from ko_tui.ovn.simulate.flow_index import Step
-from ko_tui.ovn.simulate.near_misses import _HINT
-from ko_tui.ovn.simulate.near_misses import LOOKED_AT
-from ko_tui.ovn.simulate.near_misses import NearMiss
-from ko_tui.ovn.simulate.near_misses import near_misses
-from ko_tui.ovn.simulate.near_misses import view_of
 from ko_tui.ovn.ovsdb.database import Database
+from ko_tui.ovn.simulate.clauses import View, fields_of, next_hop_of
+from ko_tui.ovn.simulate.flow_index import CompiledFlow, Step
+from ko_tui.ovn.simulate.near_misses import _HINT, LOOKED_AT, NearMiss, near_misses, view_of
 from ko_tui.ovn.simulate.packet_state import Eth, Proto, State
 from ko_tui.ovn.simulate.policy_rules import _ports, describe_policy_rule
 from ko_tui.ovn.simulate.simulator import Simulation, Simulator

@@ -130,7 +130,9 @@ class Effects:
         else:
             self.choices.assume(name)
 
-    def _resolve_next_hop(self, action: ActionCall, datapath: Datapath, state: State, parent: OutputNode) -> None:
+    def _resolve_next_hop(
+        self, action: ActionCall, datapath: Datapath, state: State, parent: OutputNode
+    ) -> None:
         macs = self.macs(datapath, self._neighbour(action, state)) or self.choices.assumed_macs
         state["eth.dst"] = macs[0] if macs else 0
         parent.add(f"/* MAC binding to {mac(macs[0])}. */" if macs else "/* No MAC binding. */")

@@ -16,13 +16,9 @@ from typing import Any
 import msgspec
 from msgspec import Struct, field
 
-from ko_tui.ovn.simulate.flow_index import CompiledFlow
-from ko_tui.ovn.simulate.flow_index import FlowIndex
-from ko_tui.ovn.simulate.flow_index import FlowTable
-from ko_tui.ovn.simulate.flow_index import Step
-from ko_tui.ovn.simulate.flow_index import is_arp_or_nd
 from ko_tui.ovn.language.match_parser import parse_or_none
 from ko_tui.ovn.ovsdb.database import Table
+from ko_tui.ovn.simulate.flow_index import CompiledFlow, FlowIndex, FlowTable, Step, is_arp_or_nd
 from ko_tui.ovn.simulate.matching import Test, UnknownName, compile_match
 from ko_tui.ovn.simulate.southbound import V4_MAPPED, parse_address, parse_mac
 from ko_tui.util.regex import regex

@@ -11,8 +11,7 @@ import msgspec
 
 from ko_tui.ovn.language.action_parser import parse as parse_actions
 from ko_tui.ovn.language.actions import DROP, Action, Next, Pipeline, UnknownAction
-from ko_tui.ovn.language.lexer import LanguageError
-from ko_tui.ovn.language.lexer import quote
+from ko_tui.ovn.language.lexer import LanguageError, quote
 from ko_tui.ovn.language.match_parser import parse as parse_match
 from ko_tui.ovn.language.match_parser import parse_or_none
 from ko_tui.ovn.output.trace_model import Stage as Visited

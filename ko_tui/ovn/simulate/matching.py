@@ -14,7 +14,6 @@ from functools import cache, partial
 
 from ko_tui.ovn.language import match, match_parser
 from ko_tui.ovn.language import symbols as symbol_tables
-from ko_tui.ovn.language.actions import ActionCall
 from ko_tui.ovn.language.lexer import parse_number
 from ko_tui.ovn.simulate.packet_state import FieldLocation, State, locate_field
 from ko_tui.ovn.versions import DEFAULT, OvnVersion

@@ -17,14 +17,11 @@ from typing import NamedTuple
 from ko_tui.ovn.language.actions import ActionCall, Assign, ResultCall
 from ko_tui.ovn.language.lexer import ip4, ip6
 from ko_tui.ovn.language.match import FieldRef
-from ko_tui.ovn.simulate.conntrack import Tracker
-from ko_tui.ovn.simulate.conntrack import connection_key
-from ko_tui.ovn.simulate.effects import Effects
-from ko_tui.ovn.simulate.flow_index import CompiledFlow
-from ko_tui.ovn.simulate.flow_index import FlowIndex
-from ko_tui.ovn.simulate.flow_index import Step
-from ko_tui.ovn.simulate.nested_packets import nested_packet
 from ko_tui.ovn.ovsdb.database import Table
+from ko_tui.ovn.simulate.conntrack import Tracker, connection_key
+from ko_tui.ovn.simulate.effects import Effects
+from ko_tui.ovn.simulate.flow_index import CompiledFlow, FlowIndex, Step
+from ko_tui.ovn.simulate.nested_packets import nested_packet
 from ko_tui.ovn.simulate.options import Choices
 from ko_tui.ovn.simulate.output_tree import OutputNode
 from ko_tui.ovn.simulate.packet_format import ct_text
