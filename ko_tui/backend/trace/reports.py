@@ -1,13 +1,13 @@
 """The results of the command ``trace``. Their fields are the keys of its JSON; see docs/trace-json.md."""
 
 from __future__ import annotations
-from ko_tui.backend.finding import Finding
 
 from collections.abc import Mapping, Sequence
 from typing import TYPE_CHECKING, Any, ClassVar
 
 from msgspec import UNSET, Struct, UnsetType, field
 
+from ko_tui.backend.finding import Finding
 from ko_tui.backend.query import Result
 
 if TYPE_CHECKING:  # ``trace --help`` does not load the code that traces
