@@ -18,8 +18,8 @@ from ko_tui.backend.trace.request import parse_line
 from ko_tui.backend.trace.simulator_cache import load_simulator, lock_simulator, log_position
 from ko_tui.cli.entry import main
 from ko_tui.errors import PolicyRefusal
-from ko_tui.ovn.verdict import Verdict
 from ko_tui.ovn.simulate.southbound import TRACED_TABLES
+from ko_tui.ovn.verdict import Verdict
 from tests.lab.places import alive, until
 from tests.lab.running import RunningLab
 

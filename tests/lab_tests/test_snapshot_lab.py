@@ -22,8 +22,8 @@ from ko_tui.backend.snapshot.source import open_snapshot
 from ko_tui.backend.source import PODS
 from ko_tui.backend.status.collect import collect_health
 from ko_tui.backend.trace.request import parse_line
-from ko_tui.ovn.verdict import Verdict
 from ko_tui.ovn.simulate.random_choices import strip_flow_line
+from ko_tui.ovn.verdict import Verdict
 from tests.lab.running import RunningLab
 
 pytestmark = pytest.mark.lab

@@ -14,9 +14,9 @@ from ko_tui.ovn.explain.northbound import find_owner
 from ko_tui.ovn.explain.objects import owner_label
 from ko_tui.ovn.output.drop_reasons import reason_of
 from ko_tui.ovn.output.ovn_trace import parse
-from ko_tui.ovn.verdict import Verdict
 from ko_tui.ovn.simulate.drop_reason import dropped_branches
 from ko_tui.ovn.simulate.random_choices import closest_simulation
+from ko_tui.ovn.verdict import Verdict
 from tests.unit.test_simulate_recorded import VERSIONS, asked, runs, simulator
 
 ICMP = "icmp4 {eth.dst <-> eth.src; };"

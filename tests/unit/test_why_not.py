@@ -18,8 +18,8 @@ from ko_tui.backend.trace.replay import replay_trace
 from ko_tui.backend.trace.request import parse_line
 from ko_tui.backend.trace.simulator_cache import lock_simulator
 from ko_tui.ovn.explain.trace import explain_trace
-from ko_tui.ovn.verdict import Verdict
 from ko_tui.ovn.simulate.options import SimulationOptions
+from ko_tui.ovn.verdict import Verdict
 from ko_tui.render.lines import plain
 from ko_tui.render.trace.why_not import stage_why_not_lines, why_not_lines
 

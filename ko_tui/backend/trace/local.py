@@ -26,15 +26,12 @@ from ko_tui.ovn.explain.trace import explain_trace
 from ko_tui.ovn.explain.verdict import headline, main_outcome
 from ko_tui.ovn.output.trace_model import Trace
 from ko_tui.ovn.simulate.clauses import state_of
-from ko_tui.ovn.simulate.simulator import Simulation
-from ko_tui.ovn.simulate.simulator import Simulator
-from ko_tui.ovn.verdict import Verdict
 from ko_tui.ovn.simulate.conntrack import Tracker
 from ko_tui.ovn.simulate.flow_index import CompiledFlow
 from ko_tui.ovn.simulate.options import SimulationOptions
-from ko_tui.ovn.simulate.random_choices import closest_simulation
-from ko_tui.ovn.simulate.random_choices import strip_flow_line
-from ko_tui.ovn.simulate.simulator import simulate_in_network
+from ko_tui.ovn.simulate.random_choices import closest_simulation, strip_flow_line
+from ko_tui.ovn.simulate.simulator import Simulation, Simulator, simulate_in_network
+from ko_tui.ovn.verdict import Verdict
 from ko_tui.util.regex import regex
 
 _NEXT_HOP = regex(r"\bx{0,2}reg0 = ([0-9a-fA-F.:]+);")

@@ -27,12 +27,10 @@ from ko_tui.errors import KoError, UsageError, reason_of
 from ko_tui.i18n import tr
 from ko_tui.ovn.explain.trace import explain_trace
 from ko_tui.ovn.output.trace_model import Trace
-from ko_tui.ovn.simulate.simulator import Simulation
-from ko_tui.ovn.simulate.simulator import Simulator
-from ko_tui.ovn.verdict import Verdict
 from ko_tui.ovn.simulate.flow_names import FlowNames
 from ko_tui.ovn.simulate.options import SimulationOptions
-from ko_tui.ovn.simulate.simulator import simulate_in_network
+from ko_tui.ovn.simulate.simulator import Simulation, Simulator, simulate_in_network
+from ko_tui.ovn.verdict import Verdict
 from ko_tui.util.escaping import check_nesting_depth
 
 

@@ -16,17 +16,12 @@ from ko_tui.backend.trace.model import TraceResult
 from ko_tui.backend.trace.simulator_cache import lock_simulator
 from ko_tui.ovn.output.trace_model import NOT_IN_TEXT
 from ko_tui.ovn.simulate.clauses import clause_json
-from ko_tui.ovn.simulate.drop_reason import explain_drop
-from ko_tui.ovn.simulate.simulator import Simulation
-from ko_tui.ovn.simulate.simulator import Simulator
-from ko_tui.ovn.verdict import Verdict
-from ko_tui.ovn.simulate.drop_reason import DropExplanation
-from ko_tui.ovn.simulate.drop_reason import DroppedBranch
-from ko_tui.ovn.simulate.drop_reason import dropped_branches
+from ko_tui.ovn.simulate.drop_reason import DropExplanation, DroppedBranch, dropped_branches, explain_drop
 from ko_tui.ovn.simulate.flow_names import FlowNames
 from ko_tui.ovn.simulate.near_misses import NearMiss
 from ko_tui.ovn.simulate.random_choices import closest_simulation
-from ko_tui.ovn.simulate.simulator import simulate_in_network
+from ko_tui.ovn.simulate.simulator import Simulation, Simulator, simulate_in_network
+from ko_tui.ovn.verdict import Verdict
 
 FRESH = 30.0  # seconds: an explanation after a change must use a current copy
 

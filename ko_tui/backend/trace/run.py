@@ -21,8 +21,8 @@ from ko_tui.backend.trace.plan import plan_between, prefetch_nodes
 from ko_tui.backend.trace.request import TraceRequest
 from ko_tui.backend.trace.single_packet import trace_packet
 from ko_tui.i18n import N_
-from ko_tui.ovn.verdict import Verdict
 from ko_tui.ovn.simulate.conntrack import Tracker
+from ko_tui.ovn.verdict import Verdict
 
 
 def run_trace(

@@ -15,7 +15,6 @@ from ko_tui.catalog import find_text, text_for
 from ko_tui.i18n import tr
 from ko_tui.ovn.explain.values import PROTOCOLS
 from ko_tui.ovn.language.lexer import ip4, ip6, mac
-from ko_tui.ovn.object_ref import ObjectRef
 from ko_tui.ovn.ovsdb.database import Database
 from ko_tui.ovn.simulate.clauses import View, fields_of, next_hop_of
 from ko_tui.ovn.simulate.flow_index import CompiledFlow, Step

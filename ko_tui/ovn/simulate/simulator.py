@@ -20,22 +20,13 @@ from ko_tui.ovn.simulate.flow_index import FlowIndex, Step
 from ko_tui.ovn.simulate.matching import UNMATCHED, Scope
 from ko_tui.ovn.simulate.microflow import MicroflowError, find_datapath, initial_state, parse_microflow
 from ko_tui.ovn.simulate.network import NetworkWalker
-from ko_tui.ovn.simulate.options import choices
-from ko_tui.ovn.simulate.options import ct_state
-from ko_tui.ovn.simulate.packet_state import Ct
-from ko_tui.ovn.simulate.packet_state import Proto
-from ko_tui.ovn.simulate.packet_state import State
-from ko_tui.ovn.simulate.southbound import Datapath
-from ko_tui.ovn.simulate.southbound import Southbound
-from ko_tui.ovn.simulate.walker import Walker
-from ko_tui.ovn.verdict import Verdict
-from ko_tui.ovn.simulate.options import SimulationOptions
-from ko_tui.ovn.simulate.output_tree import OutputNode
-from ko_tui.ovn.simulate.output_tree import format_detailed
-from ko_tui.ovn.simulate.output_tree import layout
+from ko_tui.ovn.simulate.options import SimulationOptions, choices, ct_state
+from ko_tui.ovn.simulate.output_tree import OutputNode, format_detailed, layout
 from ko_tui.ovn.simulate.packet_format import flow_text
-from ko_tui.ovn.simulate.southbound import TRACED_TABLES
-from ko_tui.ovn.simulate.walker import PacketLoopError
+from ko_tui.ovn.simulate.packet_state import Ct, Proto, State
+from ko_tui.ovn.simulate.southbound import TRACED_TABLES, Datapath, Southbound
+from ko_tui.ovn.simulate.walker import PacketLoopError, Walker
+from ko_tui.ovn.verdict import Verdict
 
 
 class Simulation(Struct):
