@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from ko_tui.ovn.explain.model import ObjectRef
+from ko_tui.ovn.object_ref import ObjectRef
 from ko_tui.ovn.explain.northbound import NbRows, find_owner
 from ko_tui.ovn.explain.objects import owner_label
 from ko_tui.ovn.ovsdb.database import Database
