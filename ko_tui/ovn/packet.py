@@ -1,7 +1,7 @@
-"""One packet, two spellings: the logical microflow of ovn-trace and the flow of ofproto/trace.
+"""The packet to trace, and helpers for its addresses and flags.
 
-Both traces are made from this one model so that they trace the same packet. Field names are those of
-ovn-sb(5) on the logical side and ovs-fields(7) on the OpenFlow side.
+The microflow of ovn-trace and the flow of ofproto/trace are built from one ``Packet``, so both trace the same packet.
+Field names are those of ovn-sb(5) on the logical side and ovs-fields(7) on the OpenFlow side.
 """
 
 from __future__ import annotations
@@ -36,9 +36,9 @@ BROADCAST = "ff:ff:ff:ff:ff:ff"
 DEFAULT_TTL = 64
 DEFAULT_SOURCE_PORT = 40000  # among those that Linux chooses: 32768 to 60999 (ip_local_port_range)
 TCP_SYN = 2
-TCP_FLAGS = ("fin", "syn", "rst", "psh", "ack", "urg", "ece", "cwr")  # one a bit, the lowest first
-CT_STATES = ("new", "est", "rel", "rpl", "inv", "trk", "snat", "dnat")  # likewise
-MAC = regex(r"[0-9a-fA-F]{1,2}(:[0-9a-fA-F]{1,2}){5}")  # 0:0:0:1b:3e:8b, as kubectl ko takes it too
+TCP_FLAGS = ("fin", "syn", "rst", "psh", "ack", "urg", "ece", "cwr")  # in bit order, lowest first
+CT_STATES = ("new", "est", "rel", "rpl", "inv", "trk", "snat", "dnat")  # in bit order
+MAC = regex(r"[0-9a-fA-F]{1,2}(:[0-9a-fA-F]{1,2}){5}")  # 0:0:0:1b:3e:8b, which kubectl ko accepts too
 
 
 class Packet(Struct, frozen=True):
@@ -78,7 +78,7 @@ class Packet(Struct, frozen=True):
     def microflow(self) -> str:
         """Return the logical expression for ovn-trace(8)."""
         fields = [f"{name} == {value}" for name, value in self.fields()]
-        return " && ".join([f'inport == "{_quoted(self.inport)}"', *fields])
+        return " && ".join([f'inport == "{_checked_port_name(self.inport)}"', *fields])
 
     def openflow(self, in_port: str | int) -> str:
         """Return the flow for ``ofproto/trace br-int FLOW`` (ovs-fields(7)) of the same packet at ``in_port``."""
@@ -90,16 +90,16 @@ class Packet(Struct, frozen=True):
 
     def fields(self) -> list[tuple[str, str | int]]:
         """Return the name of each field in OVN, and its value."""
-        f = self.family
+        family = self.family
         ethernet: list[tuple[str, str | int]] = [("eth.src", self.eth_src), ("eth.dst", self.eth_dst)]
         if self.protocol in (Protocol.ARP_REQUEST, Protocol.ARP_REPLY):
-            asks = self.protocol is Protocol.ARP_REQUEST
+            is_request = self.protocol is Protocol.ARP_REQUEST
             return [
                 *ethernet,
-                ("arp.op", 1 if asks else 2),
+                ("arp.op", 1 if is_request else 2),
                 ("arp.sha", self.eth_src),
                 ("arp.spa", self.ip_src),
-                ("arp.tha", "00:00:00:00:00:00" if asks else self.eth_dst),
+                ("arp.tha", "00:00:00:00:00:00" if is_request else self.eth_dst),
                 ("arp.tpa", self.ip_dst),
             ]
         if self.protocol is Protocol.ND_NS:
@@ -113,20 +113,25 @@ class Packet(Struct, frozen=True):
                 ("nd.target", self.ip_dst),
                 ("nd.sll", self.eth_src),
             ]
-        fields = [("ip.ttl", self.ttl), *ethernet, (f"ip{f}.src", self.ip_src), (f"ip{f}.dst", self.ip_dst)]
+        fields = [
+            ("ip.ttl", self.ttl),
+            *ethernet,
+            (f"ip{family}.src", self.ip_src),
+            (f"ip{family}.dst", self.ip_dst),
+        ]
         if self.protocol is Protocol.ICMP:
-            return [*fields, (f"icmp{f}.type", self.echo_type), (f"icmp{f}.code", self.icmp_code)]
+            return [*fields, (f"icmp{family}.type", self.echo_type), (f"icmp{family}.code", self.icmp_code)]
         fields += [(f"{self.protocol}.src", self.src_port), (f"{self.protocol}.dst", self.dst_port)]
         return [*fields, ("tcp.flags", self.tcp_flags)] if self.protocol is Protocol.TCP else fields
 
 
-_OPENFLOW = {"eth": "dl", "ip": "nw", "ip4": "nw", "ip6": "ipv6", "icmp4": "icmp", "icmp6": "icmpv6"}
+_OPENFLOW_PREFIXES = {"eth": "dl", "ip": "nw", "ip4": "nw", "ip6": "ipv6", "icmp4": "icmp", "icmp6": "icmpv6"}
 
 
 def openflow_name(field: str) -> str:
     """Return the name that a field of OVN has in Open vSwitch (ovs-fields(7)): ``dl_src`` for ``eth.src``."""
     layer, _, part = field.partition(".")
-    return f"{_OPENFLOW.get(layer, layer)}_{part}" if part else field
+    return f"{_OPENFLOW_PREFIXES.get(layer, layer)}_{part}" if part else field
 
 
 def split_port(endpoint: str) -> tuple[str, str]:
@@ -141,7 +146,7 @@ def split_port(endpoint: str) -> tuple[str, str]:
 
 
 def with_port(address: str, port: object) -> str:
-    """Return address and port as one, which :func:`split_port` undoes; the address alone for the port None or ""."""
+    """Join an address and a port, the inverse of :func:`split_port`. A port of None or "" is omitted."""
     if port in (None, ""):
         return address
     return f"[{address}]:{port}" if ":" in address else f"{address}:{port}"
@@ -161,14 +166,10 @@ def link_local(mac: int) -> int:
 
 
 def link_local_mac(address: str) -> str:
-    """Return the MAC address that an IPv6 link-local address was made from; "" for other addresses."""
+    """Return the MAC address that an IPv6 link-local address was derived from, or "" for other addresses."""
     value = int(ipaddress.ip_address(address))
     mac = (value >> 40 & 0xFFFFFF ^ 0x020000) << 24 | value & 0xFFFFFF
-    return (
-        ":".join(f"{mac >> shift & 255:02x}" for shift in range(40, -1, -8))
-        if link_local(mac) == value
-        else ""
-    )
+    return mac.to_bytes(6).hex(":") if link_local(mac) == value else ""
 
 
 def solicited_mac(address: str) -> str:
@@ -188,7 +189,7 @@ def multicast_mac(address: str) -> str:
 
 
 def parse_mac(text: str) -> str:
-    """Return a MAC address in lower case. Raises UsageError when it is none."""
+    """Return a MAC address in lower case. Raises UsageError if it is invalid."""
     if not MAC.fullmatch(text):
         raise UsageError(
             tr("{text!r} is not a MAC address.", text=text), tr("Write it as 00:00:00:1b:3e:8b.")
@@ -216,9 +217,9 @@ def parse_tcp_flags(text: str) -> int:
 
 
 def parse_ct(text: str) -> str:
-    """Check one ``--ct`` value against the states that ovn-trace(8) takes."""
-    states = [s for s in re.split(r"[,+| ]+", text.strip().lower()) if s]
-    unknown = [s for s in states if s not in CT_STATES]
+    """Return a ``--ct`` value in normal form. Raises UsageError for a state that ovn-trace(8) does not accept."""
+    states = [state for state in re.split(r"[,+| ]+", text.strip().lower()) if state]
+    unknown = [state for state in states if state not in CT_STATES]
     if unknown or not states:
         raise UsageError(
             tr("{text!r} is not a conntrack state.", text=text),
@@ -227,9 +228,9 @@ def parse_ct(text: str) -> str:
     return ",".join(states)
 
 
-def _quoted(name: str) -> str:
+def _checked_port_name(name: str) -> str:
     """Return a port name for use within double quotes. Raises UsageError when it has a quote or control character."""
-    if any(c in '"\\' or ord(c) < 32 or ord(c) == 127 for c in name):
+    if any(char in '"\\' or ord(char) < 32 or ord(char) == 127 for char in name):
         raise UsageError(tr("The port name {name!r} cannot be used in a packet description.", name=name))
     return name
 

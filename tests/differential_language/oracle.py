@@ -97,7 +97,7 @@ def _write_database(path: Path, texts: Sequence[str], kind: str, pipeline: str, 
         ("put_dhcpv6_opts", "DHCPv6_Options", "ipv6"),
     ):
         types = {arguments.text: "str", arguments.numbers: number}
-        for code, (name, value) in enumerate(action_forms.forms(version())[action].kinds.items()):
+        for code, (name, value) in enumerate(action_forms.forms(version())[action].parsers.items()):
             rows[where][str(uuid.uuid4())] = {"name": name, "code": code, "type": types.get(value, "host_id")}
     for index, text in enumerate(texts):
         marked = f"/*#{index}*/{text}"

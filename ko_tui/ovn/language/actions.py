@@ -1,7 +1,6 @@
-"""OVN's action language: text to a tree of actions and back. Source: ovn-sb(5).
+"""The syntax tree of OVN's action language. Source: ovn-sb(5).
 
-``parse(text)`` gives a list of actions or raises ``ActionError``; ``parse(text, strict=False)`` never raises and
-keeps what it cannot parse as ``UnknownAction``. ``to_text`` writes OVN's own spelling.
+``action_parser.parse`` builds the tree, and ``to_text`` prints it as OVN does. Nodes are immutable and comparable.
 """
 
 from __future__ import annotations
@@ -31,11 +30,11 @@ class ActionCall(Struct, frozen=True):
     def __str__(self) -> str:
         if self.actions:
             return f"{self.name} {{ {to_text(self.actions)} }};"
-        return f"{self.name}{ALL_FORMS[self.name].write(self.arguments)};"
+        return f"{self.name}{ALL_FORMS[self.name].format_arguments(self.arguments)};"
 
 
 class ResultCall(ActionCall, frozen=True, kw_only=True):
-    """``field = name(arguments);``: a look-up whose answer goes to the field."""
+    """``field = name(arguments);``: a call that stores its result in a field."""
 
     field: match.FieldRef
 
@@ -44,7 +43,7 @@ class ResultCall(ActionCall, frozen=True, kw_only=True):
 
 
 class Next(Struct, frozen=True):
-    """``next``: on to another logical table. None: this pipeline, and the table after this one."""
+    """``next``: continue in another logical table. The defaults are the same pipeline and the following table."""
 
     pipeline: Pipeline | None = None
     table: int | None = None
@@ -56,7 +55,7 @@ class Next(Struct, frozen=True):
         return f"next(pipeline={self.pipeline}{table});"
 
     def target(self, pipeline: Pipeline, table: int) -> tuple[Pipeline, int]:
-        """Return pipeline and table number it leads to from ``table`` of ``pipeline``."""
+        """Return the pipeline and table that the action jumps to from ``table`` of ``pipeline``."""
         return self.pipeline or pipeline, table + 1 if self.table is None else self.table
 
 
@@ -81,7 +80,7 @@ class Exchange(Struct, frozen=True):
 
 
 class UnknownAction(Struct, frozen=True):
-    """What could not be parsed, as it was written; ``message`` says why, ``offset`` where."""
+    """Text that could not be parsed, with the ``message`` and ``offset`` of the error."""
 
     text: str
     message: str = ""
@@ -101,33 +100,37 @@ def to_text(actions: Iterable[Action]) -> str:
 
 
 def walk(actions: Iterable[Action]) -> Iterator[Action]:
-    """Yield every action, nested ones after the one that holds them."""
+    """Yield every action, each followed by the actions nested in it."""
     for action in actions:
         yield action
         if isinstance(action, ActionCall):
             yield from walk(action.actions)
 
 
-def actions_with_zone(before: Callable[[str], bool]) -> tuple[str, ...]:
-    """Return the actions that a release prints with their conntrack zone, also when that is the default one.
+def actions_with_zone(is_before: Callable[[str], bool]) -> tuple[str, ...]:
+    """Return the actions that a release prints with their conntrack zone, even if it is the default.
 
-    ``before`` tells whether the release is older than another (lib/actions.c).
+    ``is_before`` returns whether the release is older than a given one. Source: lib/actions.c.
     """
-    if before("24.03"):
+    if is_before("24.03"):
         return ()
-    if not before("24.09.1") or (not before("24.03.4") and before("24.09")):
+    if not is_before("24.09.1") or (not is_before("24.03.4") and is_before("24.09")):
         return "ct_commit_nat", "ct_next"
     return ("ct_commit_nat",)
 
 
 def to_trace_text(
-    actions: Iterable[Action], pipeline: Pipeline, table: int, written: tuple[str, ...] = ()
+    actions: Iterable[Action], pipeline: Pipeline, table: int, with_zone: tuple[str, ...] = ()
 ) -> str:
-    """Return ``actions`` of a flow in ``table`` of ``pipeline`` as OVN prints them; ``written`` is of :func:`zoned`."""
-    return to_text(_printed(action, pipeline, table, written) for action in actions)
+    """Return the actions of a flow in ``table`` of ``pipeline`` as ovn-trace prints them.
+
+    ``with_zone`` is the result of :func:`actions_with_zone`.
+    """
+    return to_text(_as_traced(action, pipeline, table, with_zone) for action in actions)
 
 
-def _printed(action: Action, pipeline: Pipeline, table: int, written: tuple[str, ...]) -> Action:
+def _as_traced(action: Action, pipeline: Pipeline, table: int, with_zone: tuple[str, ...]) -> Action:
+    """Return the equivalent action that ovn-trace prints: the shortest ``next``, and explicit default zones."""
     if isinstance(action, Next):
         to_pipeline, to_table = action.target(pipeline, table)
         if to_pipeline != pipeline:
@@ -135,10 +138,9 @@ def _printed(action: Action, pipeline: Pipeline, table: int, written: tuple[str,
         return Next() if to_table == table + 1 else Next(None, to_table)
     if not isinstance(action, ActionCall):
         return action
-    if action.name in written and not action.arguments:
+    if action.name in with_zone and not action.arguments:
         return ActionCall(action.name, {"zone": "dnat"})
     if action.actions:
-        return replace(
-            action, actions=tuple(_printed(each, pipeline, table, written) for each in action.actions)
-        )
+        nested = tuple(_as_traced(inner, pipeline, table, with_zone) for inner in action.actions)
+        return replace(action, actions=nested)
     return action

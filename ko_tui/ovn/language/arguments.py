@@ -1,4 +1,4 @@
-"""Arguments."""
+"""The values of action arguments, and a parser for each type of value. Source: ovn-sb(5)."""
 
 from __future__ import annotations
 
@@ -13,16 +13,16 @@ from ko_tui.ovn.language import lexer, match
 from ko_tui.ovn.language.symbols import Symbol
 from ko_tui.ovn.language.token_reader import TokenReader
 
-ANY = range(129)
-"""The widths that fields can have."""
+ANY_WIDTH = range(129)
+"""Every field width in bits; 0 is a string field."""
 
 
 class ActionError(lexer.LanguageError):
-    """Actions that OVN would refuse: ``message`` says why, ``offset`` (characters) where."""
+    """Actions that OVN would refuse, with the reason in ``message`` and the character position in ``offset``."""
 
 
 class ArgumentReader(TokenReader):
-    """A place in the tokens of an action list. ``scope`` decides which fields can be assigned there."""
+    """A cursor over the tokens of an action list. ``scope`` determines which fields can be assigned."""
 
     error = ActionError
     scope = "anywhere"
@@ -48,6 +48,7 @@ class ArgumentReader(TokenReader):
 
 
 ValueParser = Callable[[ArgumentReader], Any]
+"""Parses the value of one argument. Raises ActionError."""
 
 
 class Ports(Struct, frozen=True):
@@ -61,7 +62,7 @@ class Ports(Struct, frozen=True):
 
 
 class LbBackend(Struct, frozen=True):
-    """An address and, when it matters, a port. ``logical_port`` is ct_lb_mark_local's name of the backend's port."""
+    """A load balancer backend. Only ``ct_lb_mark_local`` gives a ``logical_port``."""
 
     address: match.Constant
     port: int | None = None
@@ -87,29 +88,7 @@ class Members(Struct, frozen=True):
         return f"values=({listed}); hash_fields={lexer.quote(self.hash_fields)}"
 
 
-def kind_of(text: str) -> ValueParser:
-    """Return the parser of a kind.
-
-    It is a name (``text``), or ``0|32`` for a field of this many bits, ``0..255`` for a number, ``tcp|udp`` for a word
-    and ``"tcp|udp"`` for a quoted one.
-    """
-    if text in _KINDS:
-        return _KINDS[text]
-    if ".." in text:
-        first, _, last = text.partition("..")
-        return number(int(first), int(last))
-    if text[0].isdigit():
-        return field(widths(text))
-    return word(*text.strip('"').split("|"), kind=lexer.STRING if text[0] == '"' else lexer.ID)
-
-
-def widths(text: str) -> Container[int]:
-    """Return the widths of ``0|32`` or ``16..128``."""
-    first, dots, last = text.partition("..")
-    return range(int(first), int(last) + 1) if dots else {int(width) for width in text.split("|")}
-
-
-def number(lowest: int, highest: int) -> ValueParser:
+def number_parser(lowest: int, highest: int) -> ValueParser:
     """Return the parser of a decimal number."""
 
     def parse(reader: ArgumentReader) -> int:
@@ -127,16 +106,19 @@ def number(lowest: int, highest: int) -> ValueParser:
     return parse
 
 
-_port = number(0, 65535)
+_port = number_parser(0, 65535)
 
 
-def field(widths: Container[int], *, write: bool = False) -> ValueParser:
+def field_parser(widths: Container[int], *, write: bool = False) -> ValueParser:
     """Return the parser of a field of one of these widths."""
     return lambda reader: reader.operand(widths, write=write)[1]
 
 
-def word(*choices: str, kind: str = lexer.ID) -> ValueParser:
-    """Return the parser of one of ``choices``; ``kind`` is ``STRING`` for a quoted one, without choices any."""
+def choice_parser(*choices: str, kind: str = lexer.ID) -> ValueParser:
+    """Return the parser of one of ``choices``, or of any value if there are none.
+
+    ``kind`` is ``lexer.ID`` for a keyword and ``lexer.STRING`` for a quoted string.
+    """
 
     def parse(reader: ArgumentReader) -> str | match.StringConstant:
         value = cast(str, reader.values[reader.at])
@@ -148,20 +130,20 @@ def word(*choices: str, kind: str = lexer.ID) -> ValueParser:
     return parse
 
 
-text = word(kind=lexer.STRING)
+text = choice_parser(kind=lexer.STRING)
 
 
 def texts(reader: ArgumentReader) -> tuple[match.StringConstant, ...]:
-    """Parse strings up to anything else."""
-    found = []
+    """Parse a list of quoted strings."""
+    strings = []
     while reader.kinds[reader.at] == lexer.STRING:
-        found.append(text(reader))
+        strings.append(text(reader))
         reader.accept(",")
-    return tuple(found)
+    return tuple(strings)
 
 
 def flag(reader: ArgumentReader) -> bool:
-    """Return True: the argument is its name alone."""
+    """Return True, for an argument that has a name but no value."""
     return True
 
 
@@ -169,9 +151,10 @@ def numbers(reader: ArgumentReader) -> match.Value | match.ConstantSet:
     """Parse a number or an address, or several in braces."""
     at = reader.at
     value = reader.constants()
-    for each in value.values if isinstance(value, match.ConstantSet) else (value,):
-        if not isinstance(each, match.Constant):
-            reader.fail(tr("{each} is not a number or an address", each=each), at)
+    constants = value.values if isinstance(value, match.ConstantSet) else (value,)
+    for constant in constants:
+        if not isinstance(constant, match.Constant):
+            reader.fail(tr("{value} is not a number or an address", value=constant), at)
     return value
 
 
@@ -185,13 +168,13 @@ def address(reader: ArgumentReader, families: Sequence[str] = (lexer.IPV4, lexer
 
 def ports(reader: ArgumentReader) -> Ports:
     """Parse ``80`` or ``80-90``."""
-    first = number(1, 65535)(reader)
-    return Ports(first, number(first + 1, 65535)(reader) if reader.accept("-") else None)
+    first = number_parser(1, 65535)(reader)
+    return Ports(first, number_parser(first + 1, 65535)(reader) if reader.accept("-") else None)
 
 
 def backends(reader: ArgumentReader) -> tuple[LbBackend, ...]:
-    """Parse ``10.0.0.1:80,[fd00::1]:80`` up to anything else."""
-    found = []
+    """Parse a list such as ``10.0.0.1:80,[fd00::1]:80``."""
+    lb_backends = []
     while reader.kinds[reader.at] in (lexer.STRING, lexer.INTEGER, "["):
         logical_port = None
         if reader.kinds[reader.at] == lexer.STRING:
@@ -202,17 +185,17 @@ def backends(reader: ArgumentReader) -> tuple[LbBackend, ...]:
         if bracketed:
             reader.expect("]")
         port = _port(reader) if reader.accept(":") else 0
-        found.append(LbBackend(host, port or None, logical_port))
+        lb_backends.append(LbBackend(host, port or None, logical_port))
         reader.accept(",")
-    return tuple(found)
+    return tuple(lb_backends)
 
 
 def members(reader: ArgumentReader) -> Members:
-    """Parse ``1=10, 2=20``, where a weight of 100 can be left out."""
+    """Parse ``1=10, 2=20``. The default weight is 100."""
     weights = []
     while reader.kinds[reader.at] == lexer.INTEGER:
         member = _port(reader)
-        weights.append((member, number(1, 65535)(reader) if reader.accept("=") else 100))
+        weights.append((member, number_parser(1, 65535)(reader) if reader.accept("=") else 100))
         reader.accept(",")
     if len(weights) < 2:
         reader.unexpected(tr("a second member"))
@@ -220,7 +203,7 @@ def members(reader: ArgumentReader) -> Members:
 
 
 def hashed_members(reader: ArgumentReader) -> Members:
-    """Parse the same, or ``values=(1=10, 2=20); hash_fields="..."``."""
+    """Parse ``1=10, 2=20`` or ``values=(1=10, 2=20); hash_fields="..."``."""
     if not reader.accept_id("values"):
         return members(reader)
     reader.expect("=")
@@ -228,19 +211,19 @@ def hashed_members(reader: ArgumentReader) -> Members:
     weights = members(reader).weights
     reader.expect(")")
     reader.expect(";")
-    word("hash_fields")(reader)
+    choice_parser("hash_fields")(reader)
     reader.expect("=")
     return Members(weights, text(reader).value)
 
 
-def point(reader: ArgumentReader) -> match.Value | match.ConstantSet | match.FieldRef:
+def observation_point(reader: ArgumentReader) -> match.Value | match.ConstantSet | match.FieldRef:
     """Parse a sample's observation point: a constant, or a field that holds it."""
     return reader.operand((32,))[1] if reader.kinds[reader.at] == lexer.ID else reader.constants()
 
 
-_KINDS: dict[str, ValueParser] = {
-    "field": field(ANY),
-    "target": field(ANY, write=True),
+PARSERS: dict[str, ValueParser] = {
+    "field": field_parser(ANY_WIDTH),
+    "target": field_parser(ANY_WIDTH, write=True),
     "constants": ArgumentReader.constants,
     "numbers": numbers,
     "text": text,
@@ -252,5 +235,6 @@ _KINDS: dict[str, ValueParser] = {
     "backends": backends,
     "members": members,
     "hashed_members": hashed_members,
-    "point": point,
+    "point": observation_point,
 }
+"""The parsers that ``actions.toml`` refers to by name."""

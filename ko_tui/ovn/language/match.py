@@ -1,13 +1,12 @@
-"""OVN's match language: text to a typed tree and back.
+"""The syntax tree of OVN's match language. Source: ovn-sb(5), Logical_Flow match.
 
-``parse(text)`` gives the tree or raises ``ExpressionError``. The tree is immutable, comparable and hashable; ``str()``
-is its text in OVN's own spelling, and parsing that gives an equal tree. Facts: ovn-sb(5), Logical_Flow match, and what
-OVN accepts and refuses (compared with OVN 23.03 itself in tests/differential_language).
+``match_parser.parse`` builds the tree. It is immutable, comparable and hashable; ``str()`` prints it as OVN does,
+and parsing that text gives an equal tree.
 
-A tree is in OVN's own normal shape: ``a && (b && c)`` is one And of three terms, parentheses around a single
-term are gone, and a comparison has its field on the left.
+A tree is in OVN's normal form: ``a && (b && c)`` is one And of three terms, parentheses around a single term are
+removed, and a comparison has its field on the left.
 
-The nodes are msgspec structs: they behave as frozen dataclasses do, and are made ten times faster.
+The nodes are msgspec structs, which are ten times faster to create than frozen dataclasses.
 """
 
 from __future__ import annotations
@@ -25,7 +24,7 @@ _NEGATED: dict[Operator, Operator] = {"==": "!=", "!=": "==", "<": ">=", "<=": "
 
 
 class Constant(Struct, frozen=True, gc=False):
-    """An integer: ``value`` has no bits outside ``mask`` (None: all bits count). Hashing: 1 and 0x1 differ."""
+    """An integer. ``value`` has no bits outside ``mask`` (None: all bits count). 1 and 0x1 are not equal."""
 
     value: int
     format: lexer.Format = lexer.Format.DECIMAL
@@ -39,27 +38,27 @@ class Constant(Struct, frozen=True, gc=False):
         """Return the fewest bits a field must have to be compared with it."""
         if self.mask is not None:
             return self.mask.bit_length()
-        # Identity: hashing a member of an enumeration is slow.
-        shape = self.format
-        if shape is lexer.IPV4:
+        # A lookup table would be slower: hashing an enum member is slow.
+        notation = self.format
+        if notation is lexer.IPV4:
             return 32
-        if shape is lexer.ETHERNET:
+        if notation is lexer.ETHERNET:
             return 48
-        if shape is lexer.IPV6:
+        if notation is lexer.IPV6:
             return 128
         return self.value.bit_length()
 
 
 def constant_of(number: lexer.Number) -> Constant:
-    """Return the constant that a token spells. OVN writes 0 for 0x0: these are one constant."""
-    shape = number.format
-    if shape is lexer.HEXADECIMAL and not number.value and not number.mask:
-        shape = lexer.DECIMAL
-    return Constant(number.value, shape, number.mask)
+    """Return the constant of an integer token. 0x0 becomes 0, as OVN prints it."""
+    notation = number.format
+    if notation is lexer.HEXADECIMAL and not number.value and not number.mask:
+        notation = lexer.DECIMAL
+    return Constant(number.value, notation, number.mask)
 
 
 class StringConstant(Struct, frozen=True, gc=False):
-    """A quoted string; ``value`` is what it means, escapes undone."""
+    """A quoted string. ``value`` is unescaped."""
 
     value: str
 
@@ -68,7 +67,7 @@ class StringConstant(Struct, frozen=True, gc=False):
 
 
 class AddressSet(Struct, frozen=True, gc=False):
-    """``$name``: all addresses of an Address_Set, which for ``pg_ip4`` and ``pg_ip6`` names is a port group's."""
+    """``$name``: the addresses of an Address_Set. ``$pg_ip4`` and ``$pg_ip6`` are those of the port group ``pg``."""
 
     name: str
 
@@ -199,7 +198,7 @@ class And(Struct, frozen=True, gc=False):
     terms: tuple[Expression, ...]
 
     def __str__(self) -> str:
-        return " && ".join([f"({t})" if isinstance(t, Or) else str(t) for t in self.terms])
+        return " && ".join([f"({term})" if isinstance(term, Or) else str(term) for term in self.terms])
 
 
 class Or(Struct, frozen=True, gc=False):
@@ -208,7 +207,7 @@ class Or(Struct, frozen=True, gc=False):
     terms: tuple[Expression, ...]
 
     def __str__(self) -> str:
-        return " || ".join([f"({t})" if isinstance(t, And) else str(t) for t in self.terms])
+        return " || ".join([f"({term})" if isinstance(term, And) else str(term) for term in self.terms])
 
 
 Term = Compare | Boolean | ChassisResident
@@ -238,18 +237,18 @@ def fold(
     *,
     negated: bool = False,
 ) -> T:
-    """Return what ``of_term`` gives for each term, joined by ``every`` and ``some``.
+    """Reduce an expression: map each term with ``of_term``, and combine with ``every`` (and) and ``some`` (or).
 
-    Its second argument is whether the term is negated: negation moves inward. A range is two comparisons, and a bit
-    or predicate is compared with 0.
+    Negation moves inward; the second argument of ``of_term`` is whether the term is negated. A range counts as two
+    comparisons, and a bit or predicate as a comparison with 0.
     """
     if isinstance(expression, Not):
         return fold(expression.term, of_term, every, some, negated=not negated)
     if isinstance(expression, Range):
         expression = And(expression.parts)
     if isinstance(expression, And | Or):
-        found = [fold(term, of_term, every, some, negated=negated) for term in expression.terms]
-        return every(found) if isinstance(expression, And) is not negated else some(found)
+        results = [fold(term, of_term, every, some, negated=negated) for term in expression.terms]
+        return every(results) if isinstance(expression, And) is not negated else some(results)
     if isinstance(expression, FieldRef):
         expression = Compare(expression, "!=", Constant(0))
     return of_term(expression, negated)

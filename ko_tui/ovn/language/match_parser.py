@@ -1,4 +1,7 @@
-"""Parse matches."""
+"""Parse OVN's match language into the tree of ``match``, by recursive descent and with OVN's own checks.
+
+Sources: ovn-sb(5), Logical_Flow match, and what OVN accepts and refuses (see tests/differential_language).
+"""
 
 from __future__ import annotations
 
@@ -32,58 +35,58 @@ from ko_tui.ovn.versions import DEFAULT, OvnVersion
 MAX_PARENTHESES = 100
 """OVN refuses parentheses nested deeper than this."""
 _OPERATORS = frozenset(("==", "!=", "<", "<=", ">", ">="))
-_TURNED = {"==": "==", "!=": "!=", "<": ">", "<=": ">=", ">": "<", ">=": "<="}
-_TRUTHS = (lexer.Number(0, lexer.DECIMAL), lexer.Number(1, lexer.DECIMAL))
+_MIRRORED = {"==": "==", "!=": "!=", "<": ">", "<=": ">=", ">": "<", ">=": "<="}
+_BOOLEANS = (lexer.Number(0, lexer.DECIMAL), lexer.Number(1, lexer.DECIMAL))
 
 
 class ExpressionError(lexer.LanguageError):
-    """A match that OVN would refuse: ``message`` says why, ``offset`` (characters) where."""
+    """A match that OVN would refuse, with the reason in ``message`` and the character position in ``offset``."""
 
 
 class ExpressionReader(TokenReader):
     """The grammar of matches."""
 
     error = ExpressionError
-    depth = 0
-    negated = False
+    depth = 0  # of open parentheses
+    negated = False  # inside an odd number of "!"
 
     def expression(self) -> Expression:
         """Parse terms joined by ``&&``, or by ``||``."""
         term = self.term()
-        joint = self.kinds[self.at]
-        if joint != "&&" and joint != "||":
+        connective = self.kinds[self.at]
+        if connective != "&&" and connective != "||":
             return term
-        family: type[And] | type[Or] = And if joint == "&&" else Or
+        node_type: type[And] | type[Or] = And if connective == "&&" else Or
         terms: list[Expression] = []
         while True:
-            if type(term) is family:
+            if type(term) is node_type:
                 terms.extend(term.terms)
             else:
                 terms.append(term)
-            if self.kinds[self.at] != joint:
+            if self.kinds[self.at] != connective:
                 break
             self.at += 1
             term = self.term()
         if self.kinds[self.at] in ("&&", "||"):
             self.fail(tr("&& and || together need parentheses"))
-        return family(tuple(terms))
+        return node_type(tuple(terms))
 
     def term(self) -> Expression:
-        """Parse a term, perhaps negated."""
+        """Parse a term, which may be negated."""
         kind = self.kinds[self.at]
         if kind == "!":
             start = self.at
             self.at += 1
             self.negated = not self.negated
-            atomic = self.kinds[self.at] == "("
-            inner = self.group() if atomic else self.simple()
+            has_parentheses = self.kinds[self.at] == "("
+            inner = self.group() if has_parentheses else self.primary()
             self.negated = not self.negated
-            if not atomic and isinstance(inner, Compare | Range):
+            if not has_parentheses and isinstance(inner, Compare | Range):
                 self.fail(tr("what ! negates needs parentheses"), start)
             return Not(inner)
         if kind == "(":
             return self.group()
-        return self.simple()
+        return self.primary()
 
     def group(self) -> Expression:
         """Parse an expression in parentheses."""
@@ -96,8 +99,8 @@ class ExpressionReader(TokenReader):
         self.expect(")")
         return inner
 
-    def simple(self) -> Expression:
-        """Parse a comparison, a predicate, a bit, a constant truth or a function."""
+    def primary(self) -> Expression:
+        """Parse a comparison, a predicate, a bit, 0, 1 or a function."""
         at = self.at
         kind = self.kinds[at]
         if kind != lexer.ID:
@@ -145,27 +148,27 @@ class ExpressionReader(TokenReader):
         op = self.kinds[self.at]
         if op not in _OPERATORS:
             number = self.values[at]
-            if isinstance(number, lexer.Number) and number in _TRUTHS:
+            if isinstance(number, lexer.Number) and number in _BOOLEANS:
                 return Boolean(number.value == 1)
             self.unexpected(tr("a comparison operator"))
         self.at += 1
         symbol, field, _ = self.field()
-        turned = cast(Operator, _TURNED[op])
+        mirrored = cast(Operator, _MIRRORED[op])
         second_op = self.kinds[self.at]
         if second_op not in _OPERATORS:
-            return self.compare(symbol, field, turned, first, at, at)
+            return self.compare(symbol, field, mirrored, first, at, at)
         self.at += 1
         second_at = self.at
         second = self.constants()
         if op[0] not in "<>" or second_op[0] != op[0]:
             self.fail(tr("a range has the form low < field < high, with < or <= (or both reversed)"), at)
-        self.compare(symbol, field, turned, first, at, at)
+        self.compare(symbol, field, mirrored, first, at, at)
         self.compare(symbol, field, cast(Operator, second_op), second, at, second_at)
         low = cast(Value, first)
         high = cast(Value, second)
         if op[0] == "<":
             return _range(low, op, field, second_op, high)
-        return _range(high, _TURNED[second_op], field, turned, low)
+        return _range(high, _MIRRORED[second_op], field, mirrored, low)
 
     def compare(
         self,
@@ -176,39 +179,46 @@ class ExpressionReader(TokenReader):
         at: int,
         value_at: int,
     ) -> Compare:
-        """Check a comparison as OVN does; ``at`` and ``value_at`` are its first token and its value's."""
+        """Check a comparison as OVN does, and return it. It starts at token ``at``, its value at ``value_at``."""
         values = value.values if isinstance(value, ConstantSet) else (value,)
         self.check_type(symbol, values, value_at)
-        equality = op == "==" or op == "!="
-        if not equality:
-            if isinstance(value, ConstantSet):
-                self.fail(tr("a set can only be compared with == or !="), value_at)
-            if symbol.level != "ordinal":
-                self.fail(
-                    tr(
-                        "{name} is {level}: it can only be compared with == or !=",
-                        name=symbol.name,
-                        level=symbol.level,
-                    ),
-                    at,
-                )
-            if isinstance(value, Constant) and value.mask is not None:
-                self.fail(
-                    tr("a masked value can only be compared with == or !=; compare some bits instead"),
-                    value_at,
-                )
+        if op != "==" and op != "!=":
+            self._check_ordering(symbol, value, at, value_at)
         if symbol.level == "nominal":
             if symbol.kind == "predicate":
-                for each in values:
-                    if not isinstance(each, Constant):
-                        continue
-                    if not (each.value & 1) ^ (op == "!=") ^ self.negated:
-                        self.fail(tr("{name} is nominal: it cannot be negated", name=symbol.name), at)
+                self._check_nominal_predicate(symbol, op, values, at)
             elif op != ("!=" if self.negated else "=="):
                 self.fail(tr("{name} is nominal: it can only be tested for equality", name=symbol.name), at)
         return Compare(field, op, value)
 
-    def whole(self) -> Expression:
+    def _check_ordering(self, symbol: Symbol, value: Value | ConstantSet, at: int, value_at: int) -> None:
+        """Refuse operands that ``<``, ``<=``, ``>`` and ``>=`` do not apply to."""
+        if isinstance(value, ConstantSet):
+            self.fail(tr("a set can only be compared with == or !="), value_at)
+        if symbol.level != "ordinal":
+            self.fail(
+                tr(
+                    "{name} is {level}: it can only be compared with == or !=",
+                    name=symbol.name,
+                    level=symbol.level,
+                ),
+                at,
+            )
+        if isinstance(value, Constant) and value.mask is not None:
+            self.fail(
+                tr("a masked value can only be compared with == or !=; compare some bits instead"), value_at
+            )
+
+    def _check_nominal_predicate(
+        self, symbol: Symbol, op: Operator, values: tuple[Value, ...], at: int
+    ) -> None:
+        """Refuse a comparison that requires a nominal predicate to be false."""
+        is_inverted = (op == "!=") != self.negated
+        for value in values:
+            if isinstance(value, Constant) and bool(value.value & 1) == is_inverted:
+                self.fail(tr("{name} is nominal: it cannot be negated", name=symbol.name), at)
+
+    def parse_all(self) -> Expression:
         """Parse the whole text as one expression."""
         tree = self.expression()
         if self.kinds[self.at] != lexer.END:
@@ -222,12 +232,12 @@ def _range(low: Value, low_op: str, field: FieldRef, high_op: str, high: Value) 
 
 def parse(text: str, *, version: OvnVersion = DEFAULT) -> Expression:
     """Parse a match; the sets that it names need not exist. Raises ``ExpressionError``, nothing else."""
-    return ExpressionReader(text, symbols.table(version)).whole()
+    return ExpressionReader(text, symbols.table(version)).parse_all()
 
 
 @lru_cache(maxsize=1 << 16)
 def parse_or_none(text: str, version: OvnVersion = DEFAULT) -> Expression | None:
-    """Return the tree of a match, or None when it is not in the language: OVN leaves out such a flow."""
+    """Return the tree of a match, cached, or None if it is invalid. OVN ignores a flow with an invalid match."""
     try:
         return parse(text, version=version)
     except ExpressionError:
@@ -236,13 +246,19 @@ def parse_or_none(text: str, version: OvnVersion = DEFAULT) -> Expression | None
 
 @lru_cache(maxsize=8192)
 def required_values(text: str, version: OvnVersion = DEFAULT) -> RequiredValues:
-    """Return what a match requires of each field, 1 or 0 of a bit: one value, or several of which it has one."""
-    found: dict[str, Sequence[Value]] = {}
+    """Return the values that a match allows for each field that it fixes; 1 or 0 for a bit or a predicate.
+
+    Only top-level terms count, and only the first for each field. The result is empty for an invalid match.
+    """
     tree = parse_or_none(text, version)
-    for term in terms(tree) if tree is not None else ():
-        bit = term.term if isinstance(term, Not) else term
-        if isinstance(bit, FieldRef):
-            found.setdefault(str(bit), (Constant(int(bit is term)),))
+    if tree is None:
+        return {}
+    values: dict[str, Sequence[Value]] = {}
+    for term in terms(tree):
+        if isinstance(term, FieldRef):
+            values.setdefault(str(term), (Constant(1),))
+        elif isinstance(term, Not) and isinstance(term.term, FieldRef):
+            values.setdefault(str(term.term), (Constant(0),))
         elif isinstance(term, Compare) and term.op == "==":
-            found.setdefault(str(term.field), term.values)
-    return found
+            values.setdefault(str(term.field), term.values)
+    return values

@@ -1,10 +1,9 @@
-"""Read tokens."""
+"""The grammar that matches and actions share: fields and constants."""
 
 from __future__ import annotations
 
 from typing import NoReturn, cast
 
-from ko_tui.catalog import text_for
 from ko_tui.i18n import tr
 from ko_tui.ovn.language import lexer
 from ko_tui.ovn.language.match import (
@@ -21,7 +20,7 @@ from ko_tui.ovn.language.symbols import Symbol, SymbolTable
 
 
 class TokenReader:
-    """A place in a list of tokens, and the parts that matches and actions share: fields and constants."""
+    """A cursor over the tokens of a text. ``at`` is the index of the current token; subclasses set ``error``."""
 
     error: type[lexer.LanguageError]
 
@@ -32,7 +31,10 @@ class TokenReader:
         self.at = 0
 
     def fail(self, message: str, at: int | None = None) -> NoReturn:
-        """Raise the error at token ``at`` (the present one by default); a bad token tells its own story."""
+        """Raise ``error`` at token ``at``.
+
+        The default is the current token. If that is invalid, the lexer's message replaces ``message``.
+        """
         if at is None:
             at = self.at
             if self.kinds[at] is lexer.ERROR:
@@ -40,7 +42,7 @@ class TokenReader:
         raise self.error(message, self.starts[at])
 
     def unexpected(self, expected: str) -> NoReturn:
-        """Raise: something else than ``expected`` is here."""
+        """Raise ``error`` because the current token is not what ``expected`` describes."""
         at = self.at
         if self.kinds[at] == lexer.END:
             self.fail(tr("{expected} is missing at the end", expected=expected))
@@ -50,26 +52,26 @@ class TokenReader:
         self.fail(tr("{actual} stands where {expected} was expected", actual=actual, expected=expected))
 
     def accept(self, kind: str) -> bool:
-        """Go past the present token when it is of ``kind``."""
+        """Consume the current token if it is of ``kind``, and return whether it was."""
         if self.kinds[self.at] == kind:
             self.at += 1
             return True
         return False
 
     def expect(self, kind: str) -> None:
-        """Go past the present token, which must be of ``kind``."""
+        """Consume the current token, which must be of ``kind``."""
         if self.kinds[self.at] != kind:
             self.unexpected(kind)
         self.at += 1
 
     def accept_id(self, name: str) -> bool:
-        """Go past the present token when it is the word ``name``."""
+        """Consume the current token if it is the identifier ``name``, and return whether it was."""
         if self.kinds[self.at] == lexer.ID and self.values[self.at] == name:
             self.at += 1
             return True
         return False
 
-    def small_integer(self, expected: str = "language.small_number") -> int:
+    def bit_number(self) -> int:
         """Parse a decimal number below 2**31."""
         number = self.values[self.at]
         if (
@@ -78,7 +80,7 @@ class TokenReader:
             or number.mask is not None
             or number.value > 0x7FFFFFFF
         ):
-            self.unexpected(text_for(expected))
+            self.unexpected(tr("a bit number"))
         self.at += 1
         return number.value
 
@@ -103,9 +105,9 @@ class TokenReader:
         self.at += 1
         if not width:
             self.fail(tr("{name} is a string: it has no bits to choose", name=symbol.name), start)
-        low = high = self.small_integer("language.bit_number")
+        low = high = self.bit_number()
         if self.accept(".."):
-            high = self.small_integer("language.bit_number")
+            high = self.bit_number()
         self.expect("]")
         if low > high:
             self.fail(tr("the bits {low}..{high} run backwards", low=low, high=high), start)
@@ -151,19 +153,19 @@ class TokenReader:
         if not self.accept("{"):
             return self.constant()
         values = [self.constant()]
-        textual = isinstance(values[0], StringConstant | PortGroup)
+        holds_strings = isinstance(values[0], StringConstant | PortGroup)
         self.accept(",")
         while not self.accept("}"):
             at = self.at
             value = self.constant()
-            if isinstance(value, StringConstant | PortGroup) is not textual:
+            if isinstance(value, StringConstant | PortGroup) is not holds_strings:
                 self.fail(tr("a set holds either numbers or strings, not both"), at)
             values.append(value)
             self.accept(",")
         return ConstantSet(tuple(values))
 
     def check_type(self, symbol: Symbol, values: tuple[Value, ...], at: int) -> None:
-        """Refuse numbers for string fields, strings for others, and numbers that do not fit."""
+        """Refuse numbers for string fields, strings for numeric fields, and numbers that are too wide."""
         width = symbol.width
         for value in values:
             if isinstance(value, StringConstant | PortGroup):
@@ -174,13 +176,11 @@ class TokenReader:
             elif not width:
                 self.fail(tr("{name} is a string and cannot be compared with a number", name=symbol.name), at)
             elif isinstance(value, Constant) and value.width > width:
-                needed = value.width
-                name = symbol.name
-                text = tr(
+                message = tr(
                     "{value} needs {width} bits but {name} has {available}",
                     value=value,
-                    width=needed,
-                    name=name,
+                    width=value.width,
+                    name=symbol.name,
                     available=width,
                 )
-                self.fail(text, at)
+                self.fail(message, at)

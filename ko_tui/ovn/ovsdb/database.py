@@ -1,4 +1,8 @@
-"""Database."""
+"""An OVSDB database in memory, as tables of rows.
+
+A row is kept as the bytes that were read and is decoded on access, so a large southbound database takes little more
+memory than its file. "File notation" is the JSON of RFC 7047, section 5.1. Sources: ovsdb(5), ovsdb/file.c.
+"""
 
 from __future__ import annotations
 
@@ -10,6 +14,7 @@ import msgspec
 
 from ko_tui.errors import reason_of
 from ko_tui.i18n import tr
+from ko_tui.ovn.ovsdb.query import find_rows
 from ko_tui.ovn.ovsdb.records import DatabaseFileError
 from ko_tui.ovn.ovsdb.rows import Row
 from ko_tui.ovn.ovsdb.schema import ColumnType, columns_of
@@ -20,11 +25,14 @@ NULL = b"null"
 CONVERSION = "_schema"
 """The key of a transaction that converts the database: its value is the new schema."""
 DECODE_ERRORS = (ValueError, TypeError, LookupError, AttributeError, RecursionError)
-"""What JSON of an unexpected form raises, while it is decoded or used."""
+"""The exceptions that decoding or using JSON of an unexpected shape can raise."""
 
 
 class Table:
-    """The rows of one table. Iterating gives UUIDs in the file's order."""
+    """The rows of one table. Iterating yields UUIDs in file order.
+
+    A decoded row has every column of the table, and its UUID as ``_uuid``.
+    """
 
     def __init__(self, name: str, columns: dict[str, ColumnType]) -> None:
         self.name = name
@@ -44,48 +52,51 @@ class Table:
     def get(self, uuid: str, columns: Sequence[str] = ()) -> Row | None:
         """Return the row, or None. Raises DatabaseFileError when its bytes are not a valid row."""
         stored = self._rows.get(uuid)
-        return None if stored is None else self._typed(uuid, stored, columns)
+        return None if stored is None else self._decode_row(uuid, stored, columns)
 
     def rows(self, columns: Sequence[str] = ()) -> Iterator[Row]:
-        """Yield every row, decoded one at a time; with ``columns`` only these."""
+        """Yield every row, decoded one at a time. ``columns`` limits what is decoded."""
         for uuid, stored in self._rows.items():
-            yield self._typed(uuid, stored, columns)
+            yield self._decode_row(uuid, stored, columns)
 
     def containing(self, text: str) -> Iterator[Row]:
-        """Yield the rows in whose stored form ``text`` stands somewhere, in any case: others are not decoded."""
-        wanted = text.lower().encode()
+        """Yield the rows whose stored JSON contains ``text``, ignoring case. Other rows are not decoded."""
+        needle = text.lower().encode()
         for uuid, stored in self._rows.items():
-            if wanted in self.raw(uuid).lower():
-                yield self._typed(uuid, stored)
+            if needle in self.raw(uuid).lower():
+                yield self._decode_row(uuid, stored)
 
     def raw(self, uuid: str) -> bytes:
-        """Return a row in its stored form, b"" when there is none."""
+        """Return the stored JSON of a row, or b"" if it does not exist."""
         stored = self._rows.get(uuid, b"")
         return msgspec.json.encode(stored) if isinstance(stored, dict) else bytes(stored)
 
     def without(self, other: Table) -> Table:
-        """Return the rows that another state of the table does not have, or has in another form."""
-        found = Table(self.name, self.columns)
-        theirs = other._rows.get
-        found._rows = {uuid: row for uuid, row in self._rows.items() if row != theirs(uuid)}
-        return found
+        """Return a table of the rows that ``other`` lacks or stores differently."""
+        difference = Table(self.name, self.columns)
+        other_row = other._rows.get
+        difference._rows = {uuid: row for uuid, row in self._rows.items() if row != other_row(uuid)}
+        return difference
 
-    def structs(self, kind: type[T]) -> Iterator[tuple[str, T]]:
-        """Yield UUID and row for every row, decoded as ``kind`` (a msgspec.Struct in the file's own spelling)."""
-        decode = msgspec.json.Decoder(kind).decode
+    def structs(self, row_type: type[T]) -> Iterator[tuple[str, T]]:
+        """Yield the UUID and contents of every row, decoded as a msgspec type in file notation."""
+        decode = msgspec.json.Decoder(row_type).decode
         uuid = ""
         try:
             for uuid, stored in self._rows.items():
-                yield uuid, (msgspec.convert(stored, kind) if isinstance(stored, dict) else decode(stored))
+                yield (
+                    uuid,
+                    (msgspec.convert(stored, row_type) if isinstance(stored, dict) else decode(stored)),
+                )
         except DECODE_ERRORS as error:
-            raise self._invalid(uuid, error) from None
+            raise self._row_error(uuid, error) from None
 
     def struct(self, uuid: str, decoder: msgspec.json.Decoder[T]) -> T:
         """Return one row as ``structs`` gives it; the row must exist."""
         try:
             return decoder.decode(self.raw(uuid))
         except DECODE_ERRORS as error:
-            raise self._invalid(uuid, error) from None
+            raise self._row_error(uuid, error) from None
 
     def copy(self) -> Table:
         """Return a copy that can be changed independently."""
@@ -104,42 +115,48 @@ class Table:
         return other
 
     def put(self, uuid: str, row: Row | None) -> None:
-        """Set a whole row, columns as a file spells them; None deletes it."""
+        """Set a whole row, given in file notation. None deletes it."""
         if row is None:
             self._rows.pop(uuid, None)
         else:
             self._rows[uuid] = msgspec.Raw(msgspec.json.encode(row))
 
     def apply(self, raw: msgspec.Raw, is_diff: bool, is_whole: bool = False) -> None:
-        """Apply one transaction's changes to this table; with ``is_whole`` its rows replace those that are there."""
+        """Apply one transaction's changes to this table.
+
+        With ``is_diff``, sets and maps hold differences. With ``is_whole``, each row replaces the existing one.
+        """
         for uuid, change in RAW_OBJECT.decode(raw).items():
             if bytes(change) == NULL:
                 self._rows.pop(uuid, None)
             elif is_whole or uuid not in self._rows:
                 self._rows[uuid] = change
             else:
-                self._change(uuid, msgspec.json.decode(change), is_diff)
+                self._update_row(uuid, msgspec.json.decode(change), is_diff)
 
-    def _change(self, uuid: str, change: dict[str, Any], is_diff: bool) -> None:
+    def _update_row(self, uuid: str, change: dict[str, Any], is_diff: bool) -> None:
         stored = self._rows[uuid]
-        row = dict(stored) if isinstance(stored, dict) else msgspec.json.decode(stored)  # copies share it
+        # Copies of the table share the stored dict.
+        row = dict(stored) if isinstance(stored, dict) else msgspec.json.decode(stored)
         for name, value in change.items():
             column = self.columns.get(name)
-            row[name] = column.changed(row.get(name), value) if is_diff and column else value
+            row[name] = column.apply_diff(row.get(name), value) if is_diff and column else value
         self._rows[uuid] = row
 
-    def _typed(self, uuid: str, stored: msgspec.Raw | dict[str, Any], columns: Sequence[str] = ()) -> Row:
+    def _decode_row(
+        self, uuid: str, stored: msgspec.Raw | dict[str, Any], columns: Sequence[str] = ()
+    ) -> Row:
         try:
             json = stored if isinstance(stored, dict) else msgspec.json.decode(stored)
             row: Row = {"_uuid": uuid}
             for name in columns or self.columns:
                 column = self.columns[name]
-                row[name] = column.typed(json[name]) if name in json else column.default()
+                row[name] = column.decode(json[name]) if name in json else column.default()
             return row
         except DECODE_ERRORS as error:
-            raise self._invalid(uuid, error) from None
+            raise self._row_error(uuid, error) from None
 
-    def _invalid(self, uuid: str, error: Exception) -> DatabaseFileError:
+    def _row_error(self, uuid: str, error: Exception) -> DatabaseFileError:
         return DatabaseFileError(
             tr(
                 "Row {uuid} of table {name} cannot be read: {error}.",
@@ -165,7 +182,10 @@ class Database:
         return Table(name, {}) if table is None else table
 
     def after(self, transactions: Iterable[msgspec.Raw], only: Sequence[str] = ()) -> Database:
-        """Return this database after these transactions, or ``only`` some tables. What did not change is shared."""
+        """Return the database after the transactions. Unchanged tables are shared.
+
+        If ``only`` names tables, changes to the others are ignored.
+        """
         base = self
         tables = dict(self.tables)
         for transaction in transactions:
@@ -181,15 +201,15 @@ class Database:
         return Database(self.name, base.version, tables, base.schema)
 
     def converted(self, schema: Any) -> Database:
-        """Return the rows in another schema, as ``ovsdb-client convert`` does: what that lacks is dropped."""
+        """Return the database in another schema, as ``ovsdb-client convert`` does. Drops what that schema lacks."""
         specs = schema["tables"].items()
         tables = {name: self.table(name).converted(columns_of(spec)) for name, spec in specs}
         return Database(schema["name"], schema.get("version", ""), tables, schema)
 
     def changed(self, changes: Iterable[tuple[str, str, Row | None]]) -> Database:
-        """Return another database with these rows: table, UUID, and columns as a file spells them (None: deleted).
+        """Return a copy with rows replaced. Unchanged tables are shared.
 
-        This one stays as it is; what did not change is shared.
+        Each change is a table name, a UUID, and the row in file notation or None to delete it.
         """
         tables = dict(self.tables)
         for name, uuid, row in changes:
@@ -204,12 +224,10 @@ class Database:
     def find(
         self, table: str, columns: Sequence[str] = (), where: Sequence[str] = (), record: str = ""
     ) -> list[Row]:
-        """Return rows as ``ovn-sbctl list|find`` does, in the file's order; see Connection.rows for the parameters."""
-        from ko_tui.ovn.ovsdb.query import find_rows
-
-        found = self.table(table)
-        named = {*columns, *(re.split(r"\W", text, maxsplit=1)[0] for text in where)} - {"_uuid"}
-        alone = columns and not record and found.columns.keys() >= named
-        return find_rows(
-            found.rows([*named] if alone else ()), found.columns, found.name, columns, where, record
-        )
+        """Return rows as ``ovn-sbctl list|find`` does, in file order. See ``query.find_rows`` for the parameters."""
+        contents = self.table(table)
+        needed = {*columns, *(re.split(r"\W", condition, maxsplit=1)[0] for condition in where)} - {"_uuid"}
+        # Decode only the needed columns, unless one is abbreviated or a record must be looked up by name.
+        is_partial = columns and not record and contents.columns.keys() >= needed
+        rows = contents.rows([*needed] if is_partial else ())
+        return find_rows(rows, contents.columns, contents.name, columns, where, record)

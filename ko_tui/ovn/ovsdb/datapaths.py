@@ -1,4 +1,4 @@
-"""Datapaths."""
+"""Find the datapaths of a logical flow, which refers to one datapath or to a group."""
 
 from __future__ import annotations
 

@@ -1,8 +1,4 @@
-"""OVSDB database files, standalone and clustered, as tables of rows.
-
-Made for large southbound databases: a row stays in the bytes that were read until somebody asks for it, so that
-a database costs little more memory than its file. Facts: ovsdb(5), ovsdb/file.c, ovsdb/raft-private.c.
-"""
+"""Load OVSDB database files, standalone and clustered. Sources: ovsdb(5), ovsdb/file.c, ovsdb/raft-private.c."""
 
 from __future__ import annotations
 
@@ -21,12 +17,12 @@ from ko_tui.ovn.ovsdb.database import CONVERSION, DECODE_ERRORS, NULL, RAW_OBJEC
 from ko_tui.ovn.ovsdb.records import DatabaseFileError, damaged_file_error, records
 
 DEMO = Path(__file__).parents[2] / "demo" / "demo.kosnap"
-"""The saved cluster that comes with ko-tui."""
+"""The demo snapshot that ships with ko-tui."""
 SAVED_SOUTHBOUND = "db/sb.db"
 
 
 def load(path: Path) -> Database:
-    """Read a database file of either form. Raises DatabaseFileError."""
+    """Read a standalone or clustered database file. Raises DatabaseFileError."""
     try:
         with path.open("rb") as stream:
             return read(stream, path.name)
@@ -38,14 +34,14 @@ def load(path: Path) -> Database:
 
 def load_database(path: str | Path) -> Database:
     """Read a database file, or the southbound database of a saved cluster (.kosnap). Raises DatabaseFileError."""
-    import zipfile  # a live cluster needs none
+    import zipfile  # slow to import, and not needed for a live cluster
 
     path = Path(path)
     if not zipfile.is_zipfile(path):
         return load(path)
     try:
         with zipfile.ZipFile(path) as archive, archive.open(SAVED_SOUTHBOUND) as stream:
-            return read(stream, path.name)  # type: ignore[arg-type]  # a BinaryIO in all but name
+            return read(stream, path.name)  # type: ignore[arg-type]  # IO[bytes] works as a BinaryIO
     except KeyError:
         raise DatabaseFileError(tr("{name} has no southbound database.", name=path.name)) from None
     except (OSError, zipfile.BadZipFile, zlib.error) as error:
@@ -59,40 +55,46 @@ def loads(content: bytes, name: str) -> Database:
 
 def read(stream: BinaryIO, name: str) -> Database:
     """Read a database from an open stream."""
-    with _valid(name):
+    with _reporting_invalid_json(name):
         empty, entries = read_log(stream, name)
         return empty.after(entry.data for entry in entries)
 
 
-def read_log(stream: BinaryIO, name: str) -> tuple[Database, list[_Entry]]:
-    """Return the database without rows, and what was written to it, in order: first its contents, then transactions.
+def read_log(stream: BinaryIO, name: str) -> tuple[Database, list[LogEntry]]:
+    """Return the empty database and its log: the initial contents, then the transactions.
 
-    That is all since the last compaction, or since a conversion that wrote all rows again (standalone files, and
-    clustered ones before Open vSwitch 3.2). Other conversions are transactions; see CONVERSION.
+    The log starts at the last compaction, or at a conversion that rewrote all rows (standalone files, and clustered
+    ones before Open vSwitch 3.2). Other conversions are transactions; see CONVERSION. Raises DatabaseFileError.
     """
-    schema: Any = None
-    entries: list[_Entry] = []
-    with _valid(name):
-        for number, (magic, body) in enumerate(records(stream, name)):
-            if magic == "CLUSTER":
-                _add_raft_record(body, entries, first=number == 0)
-            elif schema is None:
-                schema = msgspec.json.decode(body)
-            else:
-                entries.append(_Entry(number, None, msgspec.Raw(body)))
-        replaced = max((place for place, entry in enumerate(entries) if entry.schema), default=0)
-        schema = schema or (entries[replaced].schema if entries else None)
+    with _reporting_invalid_json(name):
+        schema, entries = _read_entries(stream, name)
+        start = max((index for index, entry in enumerate(entries) if entry.schema), default=0)
+        schema = schema or (entries[start].schema if entries else None)
         if schema is None:
             raise DatabaseFileError(
                 tr("{name} holds no data: its server has not joined a cluster yet.", name=name),
                 tr("Take the file of a server that has joined."),
             )
         empty = Database(name, "", {}).converted(schema)
-        return empty, [entry for entry in entries[replaced:] if bytes(entry.data) != NULL]
+        return empty, [entry for entry in entries[start:] if bytes(entry.data) != NULL]
+
+
+def _read_entries(stream: BinaryIO, name: str) -> tuple[Any, list[LogEntry]]:
+    """Return the schema of a standalone file (None for a clustered one) and all log entries."""
+    schema: Any = None
+    entries: list[LogEntry] = []
+    for number, (magic, body) in enumerate(records(stream, name)):
+        if magic == "CLUSTER":
+            _add_raft_record(body, entries, is_first=number == 0)
+        elif schema is None:
+            schema = msgspec.json.decode(body)
+        else:
+            entries.append(LogEntry(number, None, msgspec.Raw(body)))
+    return schema, entries
 
 
 @contextmanager
-def _valid(name: str) -> Iterator[None]:
+def _reporting_invalid_json(name: str) -> Iterator[None]:
     """Raise DatabaseFileError for JSON of an unexpected form in a file."""
     try:
         yield
@@ -102,7 +104,7 @@ def _valid(name: str) -> Iterator[None]:
         ) from None
 
 
-class _Entry(NamedTuple):
+class LogEntry(NamedTuple):
     """An entry of a log. One with a schema replaces the database, and ``data`` are its whole contents."""
 
     number: int
@@ -110,27 +112,27 @@ class _Entry(NamedTuple):
     data: msgspec.Raw
 
 
-def _add_raft_record(body: bytes, entries: list[_Entry], *, first: bool) -> None:
-    """Add what a record of a Raft log has.
+def _add_raft_record(body: bytes, entries: list[LogEntry], *, is_first: bool) -> None:
+    """Append the entry of a Raft record, if it has one.
 
-    An entry with an index that was seen before replaces what came from there on: the log was cut back.
+    A repeated index means that the log was truncated: the entries from that index on are removed.
     """
     record = RAW_OBJECT.decode(body)
-    number = record.get("prev_index" if first else "index")
+    number = record.get("prev_index" if is_first else "index")
     if number is None:
         return  # a vote, a new leader or a commit
     index = int(bytes(number))
     while entries and entries[-1].number >= index:
         entries.pop()
-    data = record.get("prev_data" if first else "data")
+    data = record.get("prev_data" if is_first else "data")
     if data is not None and bytes(data) != NULL:
-        entries.append(_raft_entry(index, data, follows=bool(entries)))
+        entries.append(_raft_entry(index, data, has_predecessor=bool(entries)))
 
 
-def _raft_entry(index: int, data: msgspec.Raw, *, follows: bool) -> _Entry:
-    """Return the entry for the schema and rows of a Raft record. ``follows``: it is not the first of its log."""
+def _raft_entry(index: int, data: msgspec.Raw, *, has_predecessor: bool) -> LogEntry:
+    """Return the entry for the schema and rows of a Raft record."""
     schema, contents = msgspec.json.decode(data, type=tuple[Any, msgspec.Raw])
-    if schema and follows and bytes(contents) == NULL:  # a conversion: the rows live on
+    if schema and has_predecessor and bytes(contents) == NULL:  # a conversion: the rows are kept
         Database("", "", {}).converted(schema)  # refuses an invalid schema while the file is read
-        return _Entry(index, None, msgspec.Raw(msgspec.json.encode({CONVERSION: schema})))
-    return _Entry(index, schema, contents)
+        return LogEntry(index, None, msgspec.Raw(msgspec.json.encode({CONVERSION: schema})))
+    return LogEntry(index, schema, contents)

@@ -1,6 +1,6 @@
-"""What a database file remembers: the contents at its last compaction, and every transaction since.
+"""The history in a database file: the contents at its last compaction, and every transaction since.
 
-Facts: ovsdb/file.c (``_date``, ``_comment``), ovsdb/storage.c (when a server compacts its file).
+Sources: ovsdb/file.c (``_date``, ``_comment``), ovsdb/storage.c (when a server compacts its file).
 """
 
 from __future__ import annotations
@@ -13,26 +13,28 @@ import msgspec
 from msgspec import Struct
 from msgspec.structs import replace
 
-from ko_tui.ovn.ovsdb.database import CONVERSION, Database, Table
+from ko_tui.ovn.ovsdb.database import CONVERSION, RAW_OBJECT, Database, Table
 from ko_tui.ovn.ovsdb.file import read_log
 
-_MILLISECONDS = 1 << 31  # files of old releases have seconds
-MAX_CLOCK_SKEW = 1.0  # seconds by which the clocks of servers may differ unnoticed
+_MILLISECONDS = 1 << 31  # larger dates are in milliseconds; old releases write seconds
+MAX_CLOCK_SKEW = 1.0  # seconds; smaller differences between server clocks are ignored
 
 
-class _Head(Struct):
+class _Metadata(Struct):
     date: int = msgspec.field(name="_date", default=0)
     comment: str = msgspec.field(name="_comment", default="")
 
 
-_head = msgspec.json.Decoder(_Head)
-_tables = msgspec.json.Decoder(dict[str, msgspec.Raw])
+_METADATA = msgspec.json.Decoder(_Metadata)
 
 
 class Transaction(Struct, frozen=True):
-    """``time`` in seconds since the epoch by the clock of the server that took it, 0 when unknown. ``comment`` is what
-    the client wrote: ovn-nbctl its command line, ovn-northd its name, kube-ovn-controller nothing. ``number`` is its
-    index in the Raft log, the same for all members; in a standalone file its place."""
+    """A committed transaction.
+
+    ``number`` is its index in the Raft log, the same on all members, or its position in a standalone file. ``time`` is
+    in seconds since the epoch by the committing server's clock, 0 if unknown. ``comment`` is from the client:
+    ovn-nbctl writes its command line, ovn-northd its name, kube-ovn-controller nothing.
+    """
 
     number: int
     time: float
@@ -40,33 +42,35 @@ class Transaction(Struct, frozen=True):
     data: msgspec.Raw
 
     def rows(self, only: Sequence[str] = ()) -> Iterator[tuple[str, str, msgspec.Raw]]:
-        """Yield table, UUID and what is written of each row that changes, in all tables or ``only`` these."""
-        for table, rows in _tables.decode(self.data).items():
-            if table in only if only else not table.startswith("_"):
-                yield from ((table, uuid, row) for uuid, row in _tables.decode(rows).items())
+        """Yield the table, UUID and raw change of each changed row, in all tables or ``only`` these."""
+        for table, rows in RAW_OBJECT.decode(self.data).items():
+            is_selected = table in only if only else not table.startswith("_")
+            if is_selected:
+                yield from ((table, uuid, row) for uuid, row in RAW_OBJECT.decode(rows).items())
 
 
 class History(Struct, frozen=True, dict=True):
-    """A database at each time that its file remembers. ``transactions`` are in the order of the log."""
+    """The states of a database over time: ``begin``, then ``transactions`` in log order."""
 
     begin: Database
     since: float  # the time of ``begin``, 0 when unknown
     transactions: Sequence[Transaction]
-    gaps: tuple[tuple[float, float], ...] = ()  # times of which only the sum of the changes is known
+    gaps: tuple[tuple[float, float], ...] = ()  # periods for which only the net change is known
 
     def at(self, count: int | None = None) -> Database:
         """Return the database after the first ``count`` transactions, or after all."""
-        return self.begin.after(each.data for each in self.transactions[:count])
+        return self.begin.after(transaction.data for transaction in self.transactions[:count])
 
     def count_until(self, time: float) -> int:
-        """Return how many transactions there were before the first that is newer than a time."""
+        """Return the number of transactions before the first that is newer than ``time``."""
         return next(
-            (n for n, each in enumerate(self.transactions) if each.time > time), len(self.transactions)
+            (index for index, transaction in enumerate(self.transactions) if transaction.time > time),
+            len(self.transactions),
         )
 
     def count_to(self, number: int) -> int:
-        """Return how many transactions there are up to that with a number."""
-        return sum(each.number <= number for each in self.transactions)
+        """Return the number of transactions up to and including transaction ``number``."""
+        return sum(transaction.number <= number for transaction in self.transactions)
 
     def after(self, time: float) -> History:
         """Return the part of the history after a time; all of it when it begins later."""
@@ -76,13 +80,13 @@ class History(Struct, frozen=True, dict=True):
         return History(self.at(count), since, rest, self.gaps) if count else self
 
     def known_from(self, time: float) -> float:
-        """Return a time itself if the database of then is known, else the next at which it is."""
+        """Return ``time`` if the state at that time is recorded, else the next time at which it is."""
         return next((end for begin, end in ((0.0, self.since), *self.gaps) if begin < time < end), time)
 
     def continued(self, until: float, later: History) -> History:
-        """Return this history, read at ``until``, with a later one of the same database.
+        """Return this history, read at ``until``, joined with a later one of the same database.
 
-        What changed between them is one transaction at the begin of the later one.
+        The changes between them become one transaction at the start of the later one.
         """
         if later.since <= self.since:
             return later
@@ -91,51 +95,56 @@ class History(Struct, frozen=True, dict=True):
         end = self.at()
         gaps = self.gaps
         rest = [*later.transactions]
-        if written := _difference(end, later.begin):
-            data = msgspec.Raw(msgspec.json.encode({**written, "_is_whole": True}))
+        if changes := _difference(end, later.begin):
+            data = msgspec.Raw(msgspec.json.encode({**changes, "_is_whole": True}))
             rest.insert(0, Transaction(last.number + 1, later.since, "", data))
-            gaps += ((until, later.since),) * (until < later.since)
-        for place, each in enumerate(rest):  # those of a standalone file begin again
-            last = rest[place] = replace(each, number=max(each.number, last.number + 1))
+            if until < later.since:
+                gaps += ((until, later.since),)
+        for index, transaction in enumerate(
+            rest
+        ):  # a standalone file restarts its numbers when it is compacted
+            last = rest[index] = replace(transaction, number=max(transaction.number, last.number + 1))
         return History(self.begin, self.since, [*self.transactions, *rest], gaps)
 
     @cached_property
     def clock_error(self) -> float:
-        """Return by how many seconds a transaction seems older than one before it; 0.0 for no more than JUMP."""
-        newest = worst = 0.0
-        for each in self.transactions:
-            worst = max(worst, newest - each.time if each.time else 0.0)
-            newest = max(newest, each.time)
-        return worst if worst > MAX_CLOCK_SKEW else 0.0
+        """Return the largest backward step of transaction times in seconds, or 0.0 up to MAX_CLOCK_SKEW."""
+        newest = max_skew = 0.0
+        for transaction in self.transactions:
+            max_skew = max(max_skew, newest - transaction.time if transaction.time else 0.0)
+            newest = max(newest, transaction.time)
+        return max_skew if max_skew > MAX_CLOCK_SKEW else 0.0
 
 
 def read_history(stream: BinaryIO, name: str) -> History:
-    """Read a database file with its past. Raises DatabaseFileError."""
+    """Read the history of a database file. Raises DatabaseFileError."""
     empty, entries = read_log(stream, name)
-    made: list[Transaction] = []
+    transactions: list[Transaction] = []
     for number, _, data in entries:
-        head = _head.decode(data)
-        time = head.date / 1000 if head.date > _MILLISECONDS else float(head.date)
-        if made and not time:  # a conversion has no time of its own
-            time = made[-1].time
-        made.append(Transaction(number, time, head.comment, data))
-    since = next((each.time for each in made if each.time), 0.0)
-    return History(empty.after(each.data for each in made[:1]), since, made[1:])
+        metadata = _METADATA.decode(data)
+        time = metadata.date / 1000 if metadata.date > _MILLISECONDS else float(metadata.date)
+        if transactions and not time:  # a conversion has no time of its own
+            time = transactions[-1].time
+        transactions.append(Transaction(number, time, metadata.comment, data))
+    since = next((transaction.time for transaction in transactions if transaction.time), 0.0)
+    return History(empty.after(transaction.data for transaction in transactions[:1]), since, transactions[1:])
 
 
 def _difference(old: Database, new: Database) -> dict[str, Any]:
     """Return the schema and the rows that differ, as a transaction has them; empty when both are equal."""
-    written: dict[str, Any] = {}
+    changes: dict[str, Any] = {}
     if old.schema != new.schema:
         old = old.converted(new.schema)
-        written[CONVERSION] = new.schema
+        changes[CONVERSION] = new.schema
     for name, table in new.tables.items():
-        if rows := _other(old.table(name), table):
-            written[name] = rows
-    return written
+        if rows := _changed_rows(old.table(name), table):
+            changes[name] = rows
+    return changes
 
 
-def _other(old: Table, new: Table) -> dict[str, msgspec.Raw]:
-    """Return the rows that differ, as they are in the new table: null for those that are gone."""
+def _changed_rows(old: Table, new: Table) -> dict[str, msgspec.Raw]:
+    """Return the new contents of the rows that differ, with null for deleted rows."""
     differing = {*old.without(new), *new.without(old)}
-    return {u: msgspec.Raw(new.raw(u) or b"null") for u in differing if old.get(u) != new.get(u)}
+    return {
+        uuid: msgspec.Raw(new.raw(uuid) or b"null") for uuid in differing if old.get(uuid) != new.get(uuid)
+    }

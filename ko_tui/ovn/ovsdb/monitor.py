@@ -1,4 +1,4 @@
-"""Monitor."""
+"""Decode the row changes that ``ovsdb-client monitor --format=json`` prints."""
 
 from __future__ import annotations
 
@@ -12,27 +12,27 @@ from ko_tui.i18n import tr
 from ko_tui.ovn.ovsdb.rows import TABLE_DECODER
 
 Change = tuple[str, str, dict[str, Any] | None]
-"""Table, UUID, and the row's columns as a database file spells them; None: the row is gone."""
+"""Table name, UUID, and the row in the notation of database files, or None if it was deleted."""
 
 
 class MonitorDecoder:
-    """Feed bytes as they come, get changes in the order in which they were made."""
+    """An incremental decoder: takes chunks of output and returns changes in order."""
 
     def __init__(self) -> None:
-        self._begun: list[bytes] = []  # of the line that has not ended yet
+        self._partial_line: list[bytes] = []
 
-    def feed(self, part: bytes) -> list[Change]:
-        """Return the changes of the lines that ``part`` completes. Raises ClusterError."""
-        first, *others = part.split(b"\n")
-        self._begun.append(first)
-        if not others:
+    def feed(self, chunk: bytes) -> list[Change]:
+        """Return the changes of the lines that ``chunk`` completes. Raises ClusterError."""
+        first, *rest = chunk.split(b"\n")
+        self._partial_line.append(first)
+        if not rest:
             return []
-        lines = [b"".join(self._begun), *others[:-1]]
-        self._begun = others[-1:]
-        return [change for line in lines if line.strip() for change in _changes(line)]
+        lines = [b"".join(self._partial_line), *rest[:-1]]
+        self._partial_line = rest[-1:]
+        return [change for line in lines if line.strip() for change in _parse_line(line)]
 
 
-def _changes(line: bytes) -> Iterator[Change]:
+def _parse_line(line: bytes) -> Iterator[Change]:
     try:
         table = TABLE_DECODER.decode(line)
         columns = table.headings[2:]
@@ -40,7 +40,7 @@ def _changes(line: bytes) -> Iterator[Change]:
             raise ValueError("no changes")
         uuid = ""
         for row in table.data:
-            uuid = row[0] or uuid
+            uuid = row[0] or uuid  # a "new" row has its UUID in the preceding "old" row
             action = row[1]
             if action == "delete":
                 yield table.caption, uuid, None

@@ -4,7 +4,7 @@ ovn-trace takes the first of several equally good rows (load balancer addresses,
 is the order of an Open vSwitch ``hmap``. A new node comes first in its bucket, and every growth of the table reverses
 the chains. The IDL adds a table's rows in the order of the JSON object that brought them, itself a hash table of
 their UUIDs' text. Rows that share a bucket there come in the server's own order, which is not in the contents: the
-order here is exact but for a few rows among thousands. Facts: include/openvswitch/hmap.h, lib/hmap.c, lib/hash.c
+order here is exact but for a few rows among thousands. Sources: include/openvswitch/hmap.h, lib/hmap.c, lib/hash.c
 (MurmurHash3), lib/uuid.h, lib/shash.c, lib/ovsdb-idl.c.
 """
 
@@ -15,8 +15,8 @@ from struct import unpack
 from typing import TypeVar
 
 T = TypeVar("T")
-EXACT = 20_000
-"""Up to this many rows their places are counted; beyond, they are estimated from their hashes."""
+MAX_EXACT_ROWS = 20_000
+"""In larger tables, the position of a row is estimated from its hash."""
 
 
 def mask_for(count: int) -> int:
@@ -42,26 +42,30 @@ def bucket(uuid: str, mask: int) -> int:
 
 
 def chain(places: Sequence[tuple[float, T]], count: int) -> list[T]:
-    """Return the nodes of one bucket in walking order; ``places`` says when each was added (1 first), of ``count``."""
-    grown = growths(count)
+    """Return the nodes of one bucket in iteration order.
+
+    ``places`` has the insertion position of each node, from 1. ``count`` is the size of the whole hmap.
+    """
+    growth_sizes = growths(count)
     nodes: list[T] = []
     for place, node in sorted(places, key=lambda item: item[0]):
-        while grown and grown[0] < place:
-            grown.pop(0)
+        while growth_sizes and growth_sizes[0] < place:
+            growth_sizes.pop(0)
             nodes.reverse()
         nodes.insert(0, node)
-    if len(grown) % 2:
+    if len(growth_sizes) % 2:
         nodes.reverse()
     return nodes
 
 
 class RowPlaces:
-    """When the IDL added each row of a table."""
+    """The position at which the IDL inserted each row of a table."""
 
     def __init__(self, uuids: Iterable[str], count: int) -> None:
         self._count = count
         self._exact = {
-            uuid: place for place, uuid in enumerate(string_order(uuids if count <= EXACT else ()), 1)
+            uuid: place
+            for place, uuid in enumerate(string_order(uuids if count <= MAX_EXACT_ROWS else ()), 1)
         }
 
     def of(self, uuid: str) -> float:

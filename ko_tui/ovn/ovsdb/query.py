@@ -1,4 +1,4 @@
-"""Which rows ``list`` and ``find`` of ovn-nbctl(8) select from a table, and in which order they print them."""
+"""Select rows as the ``list`` and ``find`` commands of ovn-nbctl(8) do."""
 
 from __future__ import annotations
 
@@ -12,17 +12,17 @@ from msgspec import Struct
 
 from ko_tui.errors import UsageError
 from ko_tui.i18n import tr
-from ko_tui.ovn.ovsdb.rows import Row, many
+from ko_tui.ovn.ovsdb.rows import Row, collapse_set, many
 from ko_tui.ovn.ovsdb.schema import ColumnType
 from ko_tui.util.regex import regex
 
 UUID = regex(r"[0-9A-Fa-f]{8}(?:-[0-9A-Fa-f]{4}){3}-[0-9A-Fa-f]{12}")
 UUID_COLUMN = ColumnType(name="_uuid", shape="scalar", key="uuid")
-_WORDS = {
+_BOOLEANS = {
     **dict.fromkeys(("true", "yes", "on", "1"), True),
     **dict.fromkeys(("false", "no", "off", "0"), False),
 }
-_NAMES = (
+_NAME_COLUMNS = (
     "name",
     "logical_port",
     "hostname",
@@ -33,11 +33,16 @@ _NAMES = (
     "chassis",
     "table",
 )
-"""Columns by which the tools let a record be named, in whichever table has them."""
+"""The columns that can name a record, in any table that has them. ``_NAME_KEYS`` are such keys of external_ids."""
 _NAME_KEYS = (
-    "name", "name2", "logical-switch", "logical-router",
-    "neutron:port_name", "neutron:network_name", "neutron:router_name",
-)  # fmt: skip
+    "name",
+    "name2",
+    "logical-switch",
+    "logical-router",
+    "neutron:port_name",
+    "neutron:network_name",
+    "neutron:router_name",
+)
 
 
 def find_rows(
@@ -48,90 +53,98 @@ def find_rows(
     where: Sequence[str],
     record: str,
 ) -> list[Row]:
-    """Return rows with these columns (all when empty) that meet every condition, or the one named record.
+    """Return the rows that meet every condition of ``where``, with ``columns`` only (all if empty).
 
-    A set of one is its member, an empty set None, as in the tools' JSON. Raises UsageError for an unknown column or an
-    invalid condition.
+    A condition is ``COLUMN[:KEY]OPERATOR VALUE``. ``record`` selects by name or UUID. ``table`` is for error messages.
+    Sets are collapsed as in the tools' JSON. Raises UsageError for an unknown column or an invalid condition.
     """
     types = {"_uuid": UUID_COLUMN, **types}
     shown = [column_named(name, types, table).name for name in columns] or sorted(types)
-    return [{name: _shape(row[name]) for name in shown} for row in select(rows, types, table, where, record)]
+    return [
+        {name: _as_printed(row[name]) for name in shown} for row in select(rows, types, table, where, record)
+    ]
 
 
-def guess_types(rows: Sequence[Row], known: Iterable[str]) -> dict[str, ColumnType]:
-    """Return the types of columns of rows that came without a schema, as far as their values show them."""
-    kinds = {bool: "boolean", int: "integer", float: "real"}
+def guess_types(rows: Sequence[Row], names: Iterable[str]) -> dict[str, ColumnType]:
+    """Return the types of the named columns, inferred from rows that have no schema."""
+    atomic_types = {bool: "boolean", int: "integer", float: "real"}
     types = {}
-    for name in known:
-        value = next((value for row in rows if (value := row.get(name)) is not None), "")
-        kind = kinds.get(type(many(value)[0]), "string") if not isinstance(value, dict) else ""
-        types[name] = ColumnType(name, "set", kind) if kind else ColumnType(name, "map", "string", "string")
+    for name in names:
+        sample = next((row[name] for row in rows if row.get(name) is not None), "")
+        if isinstance(sample, dict):
+            types[name] = ColumnType(name, "map", "string", "string")
+        else:
+            types[name] = ColumnType(name, "set", atomic_types.get(type(many(sample)[0]), "string"))
     return types
 
 
-def _shape(value: Any) -> Any:
-    if isinstance(value, tuple):
-        return None if not value else value[0] if len(value) == 1 else value
-    return value
+def _as_printed(value: Any) -> Any:
+    return collapse_set(value) if isinstance(value, tuple) else value
 
 
 def select(
     rows: Iterable[Row], types: Mapping[str, ColumnType], table: str, where: Sequence[str], record: str = ""
 ) -> Iterator[Row]:
     """Yield the rows that meet every condition, or those that ``record`` names, with all their columns."""
-    tests = [parse_condition(text, types, table) for text in where]
+    conditions = [parse_condition(text, types, table) for text in where]
     if record:
-        rows = _named(list(rows), record)
-    return (row for row in rows if all(test.holds(row) for test in tests))
+        rows = _find_record(list(rows), record)
+    return (row for row in rows if all(condition.matches(row) for condition in conditions))
 
 
-def _named(rows: list[Row], record: str) -> list[Row]:
-    """Return the row with this UUID, else those with this name, else those whose UUID begins so."""
+def _find_record(rows: list[Row], record: str) -> list[Row]:
+    """Return the row with this UUID, else those with this name, else those whose UUID has this prefix."""
     if record == "." and len(rows) == 1:
         return rows
     if UUID.fullmatch(record):
         return [row for row in rows if row["_uuid"] == record.lower()]
-    if named := [row for row in rows if record in _names(row)]:
+    if named := [row for row in rows if record in _record_names(row)]:
         return named
     return [row for row in rows if len(record) >= 4 and str(row["_uuid"]).startswith(record.lower())]
 
 
-def _names(row: Row) -> list[Any]:
+def _record_names(row: Row) -> list[Any]:
     ids = row.get("external_ids") or {}
-    return [row.get(name) for name in _NAMES] + [ids.get(key) for key in _NAME_KEYS]
+    return [row.get(name) for name in _NAME_COLUMNS] + [ids.get(key) for key in _NAME_KEYS]
 
 
-def match_name(name: str, known: Iterable[str]) -> list[str]:
-    """Return which of ``known`` the tools take ``name`` for: one written alike, or those that begin so."""
-    known = list(known)
-    if name in known:
+def match_name(name: str, candidates: Iterable[str]) -> list[str]:
+    """Return the candidates that the tools accept ``name`` for.
+
+    An exact match wins, then one that ignores case and "-" versus "_", then all that start with ``name``.
+    """
+    candidates = list(candidates)
+    if name in candidates:
         return [name]
-    alike = [one for one in known if _plain(one) == _plain(name)]
-    return alike or sorted(one for one in known if name and _plain(one).startswith(_plain(name)))
+    normalized = _normalize(name)
+    if equal := [candidate for candidate in candidates if _normalize(candidate) == normalized]:
+        return equal
+    return sorted(
+        candidate for candidate in candidates if name and _normalize(candidate).startswith(normalized)
+    )
 
 
-def _plain(name: str) -> str:
+def _normalize(name: str) -> str:
     return name.lower().replace("-", "_")
 
 
 def column_named(name: str, types: Mapping[str, ColumnType], table: str) -> ColumnType:
-    """Return the column that ``name`` or its beginning stands for. Raises UsageError."""
-    found = match_name(name, types)
-    if len(found) > 1:
+    """Return the column with a name, which may be abbreviated. Raises UsageError."""
+    matches = match_name(name, types)
+    if len(matches) > 1:
         raise UsageError(
             tr(
                 "{name!r} matches several columns of table {table}: {columns}.",
                 name=name,
                 table=table,
-                columns=", ".join(found),
+                columns=", ".join(matches),
             )
         )
-    if not found:
+    if not matches:
         raise UsageError(tr("Table {name} has no column {unknown!r}.", name=table, unknown=name))
-    return types[found[0]]
+    return types[matches[0]]
 
 
-# -- Conditions: COLUMN[:KEY]OPERATOR VALUE --
 
 Datum = tuple[int, tuple[Any, ...], tuple[Any, ...]]
 """A value as the tools compare it: its size, its sorted members or keys, and the values of these keys."""
@@ -143,10 +156,10 @@ class Condition(Struct, frozen=True):
     column: ColumnType
     key: Any
     operator: str
-    wanted: Datum
+    operand: Datum
 
-    def holds(self, row: Row) -> bool:
-        """Return whether a row meets it."""
+    def matches(self, row: Row) -> bool:
+        """Return whether a row meets the condition."""
         value = row[self.column.name]
         is_set_operator = self.operator.startswith("{")
         if self.key is None:
@@ -157,7 +170,7 @@ class Condition(Struct, frozen=True):
             actual = (0, (), ())
         else:
             return False
-        return _COMPARISONS[self.operator](actual, self.wanted)
+        return _COMPARISONS[self.operator](actual, self.operand)
 
 
 def _members(value: Datum) -> frozenset[Any]:
@@ -204,7 +217,7 @@ def parse_condition(text: str, types: Mapping[str, ColumnType], table: str) -> C
     try:
         name, word, operator, value = _groups(_CONDITION, text)
         column, key = _column_and_key(name, word, types, table)
-        wanted = _read_datum(
+        operand = _parse_datum(
             value, ColumnType(column.name, "set", column.value) if key is not None else column
         )
     except ValueError as error:
@@ -217,7 +230,7 @@ def parse_condition(text: str, types: Mapping[str, ColumnType], table: str) -> C
             ),
             tr("Write COLUMN[:KEY]=VALUE; a value with special characters in double quotes."),
         ) from None
-    return Condition(column, key, operator, wanted)
+    return Condition(column, key, operator, operand)
 
 
 def split_key(text: str, types: Mapping[str, ColumnType], table: str) -> tuple[ColumnType, Any]:
@@ -249,7 +262,7 @@ def _column_and_key(
     column = column_named(_unescaped(name), types, table)
     if word is not None and column.shape != "map":
         raise ValueError(tr("column {column} has no keys", column=column.name))
-    return column, None if word is None else _atom(word, column.key)
+    return column, None if word is None else _parse_atom(word, column.key)
 
 
 def _unescaped(word: str) -> str:
@@ -257,14 +270,15 @@ def _unescaped(word: str) -> str:
     return re.sub(r'("(?:[^"\\]|\\.)*+")|\\(.)', lambda match: match[1] or match[2], word, flags=re.DOTALL)
 
 
-def _atom(word: str, kind: str) -> Any:
+def _parse_atom(word: str, kind: str) -> Any:
+    """Parse one value of the atomic type ``kind``. Raises ValueError."""
     word = _unescaped(word)
     if kind == "integer" and re.fullmatch(r"[+-]?[0-9]{1,19}", word):
         return int(word)
     if kind == "real" and re.fullmatch(r"[+-]?(?:\d+\.?\d*|\.\d+)(?:[eE][+-]?\d+)?", word, re.ASCII):
         return float(word)
-    if kind == "boolean" and word in _WORDS:
-        return _WORDS[word]
+    if kind == "boolean" and word in _BOOLEANS:
+        return _BOOLEANS[word]
     if kind == "uuid" and UUID.fullmatch(word):
         return word.lower()
     if kind == "string" and word[0] != '"':
@@ -275,32 +289,56 @@ def _atom(word: str, kind: str) -> Any:
     raise ValueError(tr("{word!r} is not a valid {kind}", word=word, kind=kind))
 
 
-def _read_datum(text: str, column: ColumnType) -> Datum:
-    """Return a value as it is written on the command line: ``a``, ``[a, b]``, ``{k=v, l=w}``."""
-    is_map = column.shape == "map"
+def _parse_datum(text: str, column: ColumnType) -> Datum:
+    """Parse a value as written on the command line: ``a``, ``[a, b]`` or ``{k=v, l=w}``. Raises ValueError."""
+    if column.shape == "map":
+        items = _split_items(text, "{}", _PAIR)
+        pairs = sorted(
+            (_parse_atom(key, column.key), _parse_atom(value, column.value)) for key, value in items
+        )
+        keys = tuple(key for key, _ in pairs)
+        values = tuple(value for _, value in pairs)
+    else:
+        items = _split_items(text, "[]", _MEMBER)
+        keys = tuple(sorted(_parse_atom(member, column.key) for (member,) in items))
+        values = ()
+    _check_size(keys, column)
+    _check_choices(keys, column)
+    return len(keys), keys, values
+
+
+def _split_items(text: str, brackets: str, item_pattern: str) -> list[tuple[str, ...]]:
+    """Return the regex groups of each item in a list. Brackets and commas are optional. Raises ValueError."""
     text = text.strip(" ")
-    opening, closing = "{}" if is_map else "[]"
-    item = _PAIR if is_map else _MEMBER
-    inside = text[1:-1] if len(text) > 1 and text[0] == opening and text[-1] == closing else text
-    _groups(re.compile(rf" *+(?:{item} *+,? *+)*+", re.DOTALL), inside if text else opening)
-    pairs = [
-        (_atom(found[0], column.key), _atom(found[1], column.value) if is_map else None)
-        for found in (match.groups() for match in re.finditer(item, inside, re.DOTALL))
-    ]
-    pairs.sort(key=lambda pair: pair[0])
-    keys = tuple(key for key, _ in pairs)
+    if not text:
+        raise ValueError(tr("invalid syntax"))
+    if text[0] + text[-1] == brackets:
+        text = text[1:-1]
+    _groups(re.compile(rf" *+(?:{item_pattern} *+,? *+)*+", re.DOTALL), text)
+    return [match.groups() for match in re.finditer(item_pattern, text, re.DOTALL)]
+
+
+def _check_size(keys: tuple[Any, ...], column: ColumnType) -> None:
+    """Raise ValueError for duplicates, or for more or fewer values than the column holds."""
     if len(set(keys)) < len(keys):
         raise ValueError(tr("duplicate value"))
-    least = 1 if column.shape == "scalar" else column.least
-    if len(keys) < least or (len(keys) > 1 and column.shape in ("scalar", "optional")):
+    min_size = 1 if column.shape == "scalar" else column.min_size
+    if len(keys) < min_size or (len(keys) > 1 and column.shape in ("scalar", "optional")):
         raise ValueError(
             tr("column {column} does not hold {count} values", column=column.name, count=len(keys))
         )
-    if column.choices and (other := [key for key in keys if key not in column.choices]):
-        if isinstance(column.choices, range):
-            low = column.choices[0]
-            high = column.choices[-1]
-            raise ValueError(tr("{key} is not between {low} and {high}", key=other[0], low=low, high=high))
-        choices = ", ".join(map(str, column.choices))
-        raise ValueError(tr("{key!r} is not one of {choices}", key=other[0], choices=choices))
-    return len(keys), keys, tuple(value for _, value in pairs) if is_map else ()
+
+
+def _check_choices(keys: tuple[Any, ...], column: ColumnType) -> None:
+    """Raise ValueError for the first value that the column's constraint does not allow."""
+    choices = column.choices
+    if not choices:
+        return
+    for key in keys:
+        if key in choices:
+            continue
+        if isinstance(choices, range):
+            raise ValueError(
+                tr("{key} is not between {low} and {high}", key=key, low=choices[0], high=choices[-1])
+            )
+        raise ValueError(tr("{key!r} is not one of {choices}", key=key, choices=", ".join(map(str, choices))))

@@ -1,4 +1,4 @@
-"""Records."""
+"""Split an OVSDB file into records: a header line with length and SHA-1, then JSON. Source: ovsdb(5)."""
 
 from __future__ import annotations
 
@@ -13,12 +13,13 @@ from ko_tui.util.regex import regex
 
 MAX_RECORD = 8 << 30
 HEADER_LIMIT = 256
+_MIN_RECORDS = 2  # a truncated file is usable only with this many complete records
 _HEADER = regex(rb"OVSDB (JSON|CLUSTER) (\d{1,12}) ([0-9a-f]{40})\n")
 Magic = Literal["JSON", "CLUSTER"]
 
 
 class DatabaseFileError(KoError):
-    """A database file that cannot be read: not one, cut short, or damaged."""
+    """A file is not an OVSDB file, is truncated, or is damaged."""
 
     title = N_("The database file cannot be read")
 
@@ -26,38 +27,27 @@ class DatabaseFileError(KoError):
 
 
 def records(stream: BinaryIO, name: str) -> Iterator[tuple[Magic, bytes]]:
-    """Yield each record's magic and JSON bytes, in order. ``name`` is the file's, for errors.
+    """Yield the magic and the JSON bytes of each record. ``name`` is the file name for error messages.
 
-    A last record that was cut off in writing is left out, as ovsdb-server does, if whole records precede it.
-    Raises DatabaseFileError when the file is none, is damaged before its end, or holds not one whole record.
+    A truncated last record is skipped, as ovsdb-server does, if complete records precede it. Raises DatabaseFileError
+    if the stream is not an OVSDB file, is damaged before its end, or has no complete record.
     """
     position = 0
     count = 0
-    while True:
-        header = stream.readline(HEADER_LIMIT)
-        if not header:
-            break
+    while header := stream.readline(HEADER_LIMIT):
         fields = _HEADER.fullmatch(header)
         if fields is None:
-            if count == 0:
-                raise DatabaseFileError(
-                    tr("{name} is not an OVSDB file.", name=name),
-                    tr("Give a backup of the northbound or southbound database, or a .kosnap file."),
-                )
-            if not header.endswith(b"\n") and len(header) < HEADER_LIMIT:
-                break  # a header that was being written when the server stopped
-            raise damaged_file_error(
-                name, tr("the record header at byte {position} is missing", position=position)
-            )
+            _check_header_is_truncated(header, name, position)
+            break
         length = int(fields[2])
         if length > MAX_RECORD:
-            raise damaged_file_error(
-                name,
-                tr("the record at byte {position} claims {length} bytes", position=position, length=length),
+            problem = tr(
+                "the record at byte {position} claims {length} bytes", position=position, length=length
             )
+            raise damaged_file_error(name, problem)
         body = stream.read(length)
         if len(body) < length:
-            if count < 2:
+            if count < _MIN_RECORDS:
                 raise DatabaseFileError(
                     tr(
                         "{name} is cut off: its record at byte {position} has {count} of {length} bytes.",
@@ -70,9 +60,8 @@ def records(stream: BinaryIO, name: str) -> Iterator[tuple[Magic, bytes]]:
                 )
             break
         if hashlib.sha1(body, usedforsecurity=False).hexdigest().encode() != fields[3]:
-            raise damaged_file_error(
-                name, tr("the checksum of the record at byte {position} is wrong", position=position)
-            )
+            problem = tr("the checksum of the record at byte {position} is wrong", position=position)
+            raise damaged_file_error(name, problem)
         position += len(header) + length
         count += 1
         yield ("JSON" if fields[1] == b"JSON" else "CLUSTER"), body
@@ -80,14 +69,27 @@ def records(stream: BinaryIO, name: str) -> Iterator[tuple[Magic, bytes]]:
         raise DatabaseFileError(tr("{name} is empty.", name=name), tr("Copy the file again."))
 
 
-def truncation_warning(path: Path) -> str:
-    """Return what is missing when a file can be read but ends within a record, else "". Reads the headers only.
+def _check_header_is_truncated(header: bytes, name: str, position: int) -> None:
+    """Raise DatabaseFileError for an invalid header, unless the server stopped while writing it."""
+    if position == 0:
+        raise DatabaseFileError(
+            tr("{name} is not an OVSDB file.", name=name),
+            tr("Give a backup of the northbound or southbound database, or a .kosnap file."),
+        )
+    if header.endswith(b"\n") or len(header) >= HEADER_LIMIT:
+        raise damaged_file_error(
+            name, tr("the record header at byte {position} is missing", position=position)
+        )
 
-    A server that was stopped while it wrote leaves such a file too. Raises OSError.
+
+def truncation_warning(path: Path) -> str:
+    """Return a warning if a file is readable but ends within a record, else "".
+
+    A server that stops while writing also leaves such a file. Reads only the headers. Raises OSError.
     """
     size = path.stat().st_size
     position = 0
-    whole = 0
+    count = 0
     with path.open("rb") as stream:
         while header := stream.readline(HEADER_LIMIT):
             fields = _HEADER.fullmatch(header)
@@ -95,7 +97,7 @@ def truncation_warning(path: Path) -> str:
                 return ""  # damaged, not cut off
             end = position + len(header) + (int(fields[2]) if fields else 1)
             if end > size:
-                if whole < 2:
+                if count < _MIN_RECORDS:
                     return ""  # nothing can be read
                 return tr(
                     "{name} is cut off: it ends within a record, at byte {size}. The latest changes are "
@@ -105,12 +107,13 @@ def truncation_warning(path: Path) -> str:
                 )
             stream.seek(end)
             position = end
-            whole = whole + 1
+            count += 1
     return ""
 
 
-def damaged_file_error(name: str, what: str) -> DatabaseFileError:
+def damaged_file_error(name: str, problem: str) -> DatabaseFileError:
+    """Return the error for a damaged file."""
     return DatabaseFileError(
-        tr("{name} is damaged: {problem}.", name=name, problem=what),
+        tr("{name} is damaged: {problem}.", name=name, problem=problem),
         tr("Copy the file again, or take another backup."),
     )

@@ -1,7 +1,6 @@
-"""Rows and the types of their columns, as printed by ovn-nbctl, ovn-sbctl and ovs-vsctl and as kept in files.
+"""Decode the rows that ovn-nbctl, ovn-sbctl and ovs-vsctl print with ``--format=json`` (RFC 7047, section 5.1).
 
-Printed with ``--format=json``, a set of one is its member, an empty set None, a larger set a tuple; a map is a dict; a
-UUID is its text (RFC 7047, section 5.1).
+An empty set becomes None, a set of one its member, a larger set a tuple, a map a dict, and a UUID its text.
 """
 
 from __future__ import annotations
@@ -13,6 +12,7 @@ import msgspec
 from ko_tui.i18n import tr
 
 Row = dict[str, Any]
+"""Values by column name."""
 
 
 class InvalidTableError(ValueError):
@@ -29,10 +29,9 @@ TABLE_DECODER = msgspec.json.Decoder(_PrintedTable)
 
 
 def parse_table(text: str | bytes) -> list[Row]:
-    """Return the rows of one table; several tables one after the other are joined. Raises NotATable."""
+    """Return the rows of a printed table, or of several consecutive tables. Raises InvalidTableError."""
     rows: list[Row] = []
-    lines = text.splitlines()
-    for line in lines:
+    for line in text.splitlines():
         if not line.strip():
             continue
         try:
@@ -51,10 +50,17 @@ def value(cell: Any) -> Any:
             return content
         if kind == "set":
             members = tuple(value(member) for member in content)
-            return None if not members else members[0] if len(members) == 1 else members
+            return collapse_set(members)
         if kind == "map":
             return {value(key): value(item) for key, item in content}
     return cell
+
+
+def collapse_set(members: tuple[Any, ...]) -> Any:
+    """Return None for an empty set, the member of a set of one, and a larger set unchanged."""
+    if len(members) == 1:
+        return members[0]
+    return members or None
 
 
 def many(cell: Any) -> tuple[Any, ...]:

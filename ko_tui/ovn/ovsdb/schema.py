@@ -1,4 +1,7 @@
-"""Schema."""
+"""The column types of an OVSDB schema (RFC 7047, sections 3.2 and 5.1).
+
+Decoded, an optional scalar is its value or None, a set a tuple, a map a dict, and a reference the UUID of its row.
+"""
 
 from __future__ import annotations
 
@@ -8,10 +11,6 @@ from typing import Any, Literal
 from msgspec import Struct
 
 from ko_tui.ovn.ovsdb.rows import many, value
-
-#
-# A scalar is itself; an optional scalar itself or None; a set a tuple; a map a dict; a reference the row's UUID.
-
 
 Shape = Literal["scalar", "optional", "set", "map"]
 _DEFAULTS: Mapping[str, Any] = {
@@ -24,73 +23,92 @@ _DEFAULTS: Mapping[str, Any] = {
 
 
 class ColumnType(Struct, frozen=True):
-    """A column's type, as far as reading needs it."""
+    """The parts of a column's type that are needed to read it."""
 
     name: str
     shape: Shape
-    key: str
-    value: str = ""
-    least: int = 0  # how many values a set has at least
-    choices: Sequence[Any] = ()  # the only values that it may hold; () for any
+    key: str  # the atomic type of the value, of the members of a set, or of the keys of a map
+    value: str = ""  # the atomic type of the values of a map
+    min_size: int = 0  # of a set
+    choices: Sequence[Any] = ()  # the allowed values; () for any
 
     def default(self) -> Any:
-        """Return the column's value in a row that does not name it."""
+        """Return the column's value in a row that omits it."""
         if self.shape == "map":
             return {}
         if self.shape == "set":
             return ()
         return None if self.shape == "optional" else _DEFAULTS[self.key]
 
-    def typed(self, json: Any) -> Any:
-        """Return a value in the file's spelling as a Python value. Raises ValueError when it has another shape."""
-        found = value(json)
+    def decode(self, json: Any) -> Any:
+        """Return a value in file notation as a Python value. Raises ValueError if it has the wrong shape."""
+        decoded = value(json)
         if self.shape == "set":
-            return many(found)
-        if isinstance(found, tuple | list) or isinstance(found, dict) is not (self.shape == "map"):
+            return many(decoded)
+        if isinstance(decoded, tuple | list) or isinstance(decoded, dict) is not (self.shape == "map"):
             raise ValueError(f"column {self.name} has an unexpected value")
-        return found
+        return decoded
 
-    def changed(self, old: Any, difference: Any) -> Any:
-        """Apply a difference to ``old``, both in the file's spelling (ovsdb/file.c, ``_is_diff``)."""
+    def apply_diff(self, old: Any, diff: Any) -> Any:
+        """Return ``old`` with a difference applied, all in file notation (ovsdb/file.c, ``_is_diff``)."""
         if self.shape == "map":
-            pairs = {_hashable(k): [k, v] for k, v in _pairs(old)} if old is not None else {}
-            for key, value in _pairs(difference):
-                name = _hashable(key)
-                if name in pairs and pairs[name][1] == value:
-                    del pairs[name]
-                else:
-                    pairs[name] = [key, value]
-            return ["map", list(pairs.values())]
+            return _apply_map_diff(old, diff)
         if self.shape == "set":
-            members = {_hashable(m): m for m in _members(old)} if old is not None else {}
-            for member in _members(difference):
-                if members.pop(_hashable(member), None) is None:
-                    members[_hashable(member)] = member
-            return ["set", list(members.values())]
-        return difference
+            return _apply_set_diff(old, diff)
+        return diff
+
+
+def _apply_map_diff(old: Any, diff: Any) -> list[Any]:
+    """Remove the pairs of ``diff`` that the map has, and set the others."""
+    pairs = {} if old is None else {_hashable(key): [key, item] for key, item in _pairs(old)}
+    for key, item in _pairs(diff):
+        name = _hashable(key)
+        if name in pairs and pairs[name][1] == item:
+            del pairs[name]
+        else:
+            pairs[name] = [key, item]
+    return ["map", list(pairs.values())]
+
+
+def _apply_set_diff(old: Any, diff: Any) -> list[Any]:
+    """Remove the members of ``diff`` that the set has, and add the others."""
+    members = {} if old is None else {_hashable(member): member for member in _members(old)}
+    for member in _members(diff):
+        if members.pop(_hashable(member), None) is None:
+            members[_hashable(member)] = member
+    return ["set", list(members.values())]
 
 
 def columns_of(table: Mapping[str, Any]) -> dict[str, ColumnType]:
-    """Return the columns of one table of a schema. Raises ValueError when it is no schema."""
-    return {name: _column(name, spec["type"]) for name, spec in table["columns"].items()}
+    """Return the columns of one table of a schema. Raises one of ``database.DECODE_ERRORS`` if it is invalid."""
+    return {name: _column_type(name, spec["type"]) for name, spec in table["columns"].items()}
 
 
-def _column(name: str, kind: Any) -> ColumnType:
-    if isinstance(kind, str):
-        return ColumnType(name, "scalar", kind)
-    key = kind["key"]
-    base = key if isinstance(key, str) else key["type"]
-    choices: Sequence[Any] = ()
-    if isinstance(key, dict) and "enum" in key:
-        choices = tuple(_members(key["enum"]))
-    elif isinstance(key, dict) and ("minInteger" in key or "maxInteger" in key):
-        choices = range(key.get("minInteger", 0), key.get("maxInteger", 1 << 62) + 1)
-    if "value" in kind:
-        value = kind["value"]
-        return ColumnType(name, "map", base, value if isinstance(value, str) else value["type"])
-    if kind.get("max", 1) != 1:
-        return ColumnType(name, "set", base, least=kind.get("min", 1), choices=choices)
-    return ColumnType(name, "optional" if kind.get("min", 1) == 0 else "scalar", base, choices=choices)
+def _column_type(name: str, spec: Any) -> ColumnType:
+    if isinstance(spec, str):
+        return ColumnType(name, "scalar", spec)
+    key_type = _atomic_type(spec["key"])
+    choices = _choices(spec["key"])
+    if "value" in spec:
+        return ColumnType(name, "map", key_type, _atomic_type(spec["value"]))
+    if spec.get("max", 1) != 1:
+        return ColumnType(name, "set", key_type, min_size=spec.get("min", 1), choices=choices)
+    return ColumnType(name, "optional" if spec.get("min", 1) == 0 else "scalar", key_type, choices=choices)
+
+
+def _atomic_type(base_type: Any) -> Any:
+    return base_type if isinstance(base_type, str) else base_type["type"]
+
+
+def _choices(base_type: Any) -> Sequence[Any]:
+    """Return the values that a base type allows, or () if it has no constraint."""
+    if not isinstance(base_type, dict):
+        return ()
+    if "enum" in base_type:
+        return tuple(_members(base_type["enum"]))
+    if "minInteger" in base_type or "maxInteger" in base_type:
+        return range(base_type.get("minInteger", 0), base_type.get("maxInteger", 1 << 62) + 1)
+    return ()
 
 
 def _members(json: Any) -> list[Any]:
