@@ -7,6 +7,7 @@ from typing import TYPE_CHECKING, Any, ClassVar
 
 from msgspec import UNSET, Struct, UnsetType, field
 
+from ko_tui.backend.finding import Finding
 from ko_tui.backend.query import Result
 
 if TYPE_CHECKING:  # ``trace --help`` does not load the code that traces
@@ -102,7 +103,7 @@ class OpenFlowRecord(Struct, frozen=True):
     stages: int
     notes: Sequence[str]
     stages_met: int
-    findings: Sequence[Struct]
+    findings: Sequence[Finding]
     passes: Sequence[PassRecord]
     commands: Sequence[CommandRecord]
 
