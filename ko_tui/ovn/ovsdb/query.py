@@ -145,7 +145,6 @@ def column_named(name: str, types: Mapping[str, ColumnType], table: str) -> Colu
     return types[matches[0]]
 
 
-
 Datum = tuple[int, tuple[Any, ...], tuple[Any, ...]]
 """A value as the tools compare it: its size, its sorted members or keys, and the values of these keys."""
 
