@@ -2,9 +2,9 @@
 
 from __future__ import annotations
 
-from ko_tui.ovn.object_ref import ObjectRef
 from ko_tui.ovn.explain.northbound import NbRows, find_owner
 from ko_tui.ovn.explain.objects import owner_label
+from ko_tui.ovn.object_ref import ObjectRef
 from ko_tui.ovn.ovsdb.database import Database
 from ko_tui.ovn.simulate.flow_index import CompiledFlow
 
