@@ -48,9 +48,8 @@ class KoError(Exception):
     """An error that a user can meet in normal use.
 
     ``title`` is a few words, by default those of the class. ``what`` is one or two sentences of fact,
-    ``next_step`` what the user can do about it; both may be templates, filled with ``values``:
-    ``KoError("No node {node}.", node=name)``. ``exit_code`` is the status of the command line (2 usage, 3 cluster or
-    exec failure).
+    and ``next_step`` what the user can do about it. ``exit_code`` is the status of the command line: 2 for a wrong
+    request, 3 for a failure of the cluster.
     The texts may contain hostile characters from the cluster, so they must never be read as markup.
     """
 
@@ -65,11 +64,7 @@ class KoError(Exception):
         *,
         title: str = "",
         exit_code: int | None = None,
-        **values: object,
     ) -> None:
-        if values:
-            what = tr(what, **values)
-            next_step = tr(next_step, **values)
         what = hide_secrets(what)
         next_step = hide_secrets(next_step)
         super().__init__(what)

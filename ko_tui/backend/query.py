@@ -31,7 +31,7 @@ renderer reads from ``query``.
 
 The type of a field decides how it is parsed, so its names must be imported at run time:
 
-- ``bool`` is a flag. ``str``, ``int`` and ``float`` take a value; add ``| None`` to tell "not given" from "".
+- ``bool`` is a flag. ``str``, ``int`` and ``float`` take a value; add ``| None`` to distinguish "not given" from "".
 - ``Literal["a", "b"]`` takes one of these. A ``""`` among them is only for the default.
 - ``tuple[str, ...]`` is an option that may be repeated, or an argument that takes all remaining words.
 - An argument with a default is optional. A field with neither marker is only for callers in Python.

@@ -248,7 +248,7 @@ def told(simulation: Simulation, inport: str, bindings: PortBindings) -> tuple[F
         if step.pipeline == "egress" and step.flow and ActionCall("output") in step.flow.actions
         if (port := step.datapath.ports.get(step.state["outport"] & 0xFFFF)) and port.peer is None
     ]
-    outputs = {*trace.outputs, *map(bindings.outward, trace.outputs)}
+    outputs = {*trace.outputs, *map(bindings.localnet_of_external, trace.outputs)}
     deliveries = frozenset((name, frame) for name, frame in leaving if name in outputs)
     reasons = {outcome.reason for outcome in explained.outcomes}
     kind = {Verdict.DELIVERED: "delivered", Verdict.REPLIED: "replied", Verdict.CONTROLLER: "controller",

@@ -47,7 +47,7 @@ def pods(lab: RunningLab) -> list[Any]:
 @pytest.mark.parametrize("database", ["nb", "sb"])
 def test_status_and_backup(database: str, single: RunningLab, line: CommandLine, tmp_path: Path) -> None:
     done = line(single, database, "status", "--json")
-    (members,) = json.loads(done.out).values()
+    members = json.loads(done.out)["OVN_Northbound" if database == "nb" else "OVN_Southbound"]
     assert done.status == 0, done
     assert [(m["kind"], m["storage"], m["problem"]) for m in members] == [("standalone", "ok", "")]
     shown = line(single, database, "dbstatus")

@@ -386,7 +386,7 @@ def test_an_eip_from_inside(
     run("ip", "netns", "exec", gateway, *NAT.split(), "-A", *nobody.split())
     reread(session, GATEWAY, 4)
     lost = next(one for one in reach(session, parse_words(["vpc2/tenant-a", EIP, "tcp", "8024"])))
-    assert lost.reached is False and "10.16.0.250" in lost.title
+    assert lost.reached is False and "10.16.0.250" in lost.why
     assert traced(session, f"vpc2/tenant-a {EIP} tcp 8024").explained.verdict is Verdict.DROPPED
     assert not connects(own, 99)
     lost = traced(session, f"vpc2/tenant-a {EIP} tcp 99")

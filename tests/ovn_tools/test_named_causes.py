@@ -75,4 +75,4 @@ def test_status_and_the_map_name_each(cluster: Session) -> None:
         ("vpc2-net", "0a:00:00:00:02:02 is assigned to several ports"),
     ):
         assert cause in status
-        assert any(cause in one.text for entry in entries if entry.name == place for one in entry.problems)
+        assert any(cause in one.title for entry in entries if entry.name == place for one in entry.problems)

@@ -44,7 +44,7 @@ def test_joined_texts_stay_phrases() -> None:
 
 
 def test_an_error_is_made_from_templates() -> None:
-    error = UsageError("No node {node}.", "Nodes: {known}.", node="a", known="n1, n2")
+    error = UsageError(tr("No node {node}.", node="a"), tr("Nodes: {known}.", known=["n1", "n2"]))
     assert (error.what, error.next_step) == ("No node a.", "Nodes: n1, n2.")
     assert isinstance(error.what, Phrase)
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import re
 
-from tests.texts import english_templates
+from tests.texts import PACKAGE, english_templates
 
 # What is refused -> what to write instead.
 BANNED: dict[str, str] = {
@@ -61,3 +61,13 @@ def test_a_planted_phrase_is_found() -> None:
     assert faults("Clients of the leader go astray.") == ["'astray' (write: cannot reach)"]
     assert faults(":ns is no command here.")
     assert not faults("Unknown command: ns. Press ? for help.")
+
+
+def test_docstrings_and_comments_are_plain_english() -> None:
+    prose = re.compile(r'""".*?"""|(?<=\s)# [^\n]*', re.DOTALL)
+    found = [
+        f"{path.relative_to(PACKAGE)}: {fault}"
+        for path in sorted(PACKAGE.rglob("*.py"))
+        for fault in faults(re.sub(r"(?i)there\s+is\s+no", "", " | ".join(prose.findall(path.read_text("utf-8")))))
+    ]
+    assert not found, "\n".join(found)
