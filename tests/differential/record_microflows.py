@@ -1,7 +1,7 @@
 """Record which microflows the installed ovn-trace accepts, for every predicate and field.
 
 Run ``python -m tests.differential.record_microflows``, also under ``tests/with-ovn 25.03``.
-tests/unit/test_microflows_recorded.py replays the result.
+tests/unit/ovn/test_microflows_recorded.py replays the result.
 """
 
 from __future__ import annotations

@@ -25,7 +25,7 @@ from ko_tui.render.history.connection import connection_history_lines
 from ko_tui.render.lines import plain
 from tests.differential.history import one_history
 from tests.lab.topology import NODES, mac
-from tests.unit.test_history import history, rewritten
+from tests.unit.history.test_history import history, rewritten
 
 START = 1_797_940_000.0
 PAIR = "default/client default/server tcp 80"

@@ -1,4 +1,4 @@
-"""The tests of ``tests/unit/test_interconnection.py`` that start a process or open a socket."""
+"""The tests of ``tests/unit/trace/test_interconnection.py`` that start a process or open a socket."""
 
 from __future__ import annotations
 
@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 
 from ko_tui.cli.entry import main
-from tests.unit.test_interconnection import CONFIG, zones
+from tests.unit.trace.test_interconnection import CONFIG, zones
 
 __all__ = ["zones"]
 

@@ -1,4 +1,4 @@
-"""The tests of ``tests/unit/test_mcp.py`` that start a process or open a socket."""
+"""The tests of ``tests/unit/cli/test_mcp.py`` that start a process or open a socket."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ from mcp.client.stdio import StdioServerParameters, stdio_client
 from ko_tui.cli.mcp.shorten import MAX_TEXT
 from ko_tui.cli.mcp.tools import DEFAULT_ANSWER, TOOLS
 from tests.lab.handle import ApiOnlyLab
-from tests.unit.test_mcp import API
+from tests.unit.cli.test_mcp import API
 
 SERVER = StdioServerParameters(command=sys.executable, args=["-m", "ko_tui", "--demo", "mcp"])
 WEB = {"destination": "svc/default/web", "protocol": "tcp", "port": 80}

@@ -1,4 +1,4 @@
-"""The tests of ``tests/unit/test_port_states.py`` that take long."""
+"""The tests of ``tests/unit/inventory/test_port_states.py`` that take long."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ from ko_tui.backend.inventory.port_states import NetworkFacts, read_connections,
 from ko_tui.backend.session import Session
 from ko_tui.cli.entry import main
 from tests.changed_demo import NO_NODE, changed_demo
-from tests.unit.test_port_states import demo
+from tests.unit.inventory.test_port_states import demo
 
 __all__ = ["demo"]
 

@@ -1,4 +1,4 @@
-"""The tests of ``tests/unit/test_rbac.py`` that take long."""
+"""The tests of ``tests/unit/guard/test_rbac.py`` that take long."""
 
 from __future__ import annotations
 
@@ -6,7 +6,7 @@ import shlex
 
 from ko_tui.backend.guard.expressions import SEPARATOR
 from tests.lab.api.admission import Admission
-from tests.unit.test_rbac import ALLOWED, OTHER, QUERY, READER, REFUSED, policies
+from tests.unit.guard.test_rbac import ALLOWED, OTHER, QUERY, READER, REFUSED, policies
 
 __all__ = ["policies"]
 

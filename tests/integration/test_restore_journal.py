@@ -1,4 +1,4 @@
-"""The tests of ``tests/unit/test_restore_journal.py`` that take long."""
+"""The tests of ``tests/unit/operations/test_restore_journal.py`` that take long."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ from ko_tui.backend.operations.restore.journal import (
     load,
     save,
 )
-from tests.unit.test_restore_journal import at, journals
+from tests.unit.operations.test_restore_journal import at, journals
 
 
 @given(journals)

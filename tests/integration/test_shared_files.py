@@ -1,4 +1,4 @@
-"""The tests of ``tests/unit/test_shared_files.py`` that start a process or open a socket."""
+"""The tests of ``tests/unit/util/test_shared_files.py`` that start a process or open a socket."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The tests of ``tests/unit/test_timeline.py`` that start a process or open a socket."""
+"""The tests of ``tests/unit/status/test_timeline.py`` that start a process or open a socket."""
 
 from __future__ import annotations
 
@@ -6,7 +6,7 @@ import multiprocessing
 from pathlib import Path
 
 from ko_tui.backend.status.timeline import record_timeline
-from tests.unit.test_timeline import START, cluster, file, query
+from tests.unit.status.test_timeline import START, cluster, file, query
 
 __all__ = ["file"]
 

@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 
 from ko_tui.cli.entry import main
-from tests.unit.test_limits import ANP, SUBNET
+from tests.unit.what_if.test_limits import ANP, SUBNET
 
 needs_ovn = pytest.mark.skipif(
     not shutil.which("ovn-northd", path="/usr/bin:/usr/sbin"), reason="OVN is not installed"

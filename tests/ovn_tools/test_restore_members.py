@@ -9,8 +9,8 @@ from pathlib import Path
 import pytest
 
 from ko_tui.backend.operations.restore.member_files import examine
+from tests.unit.operations.test_restore_members import NB
 from tests.unit.restore_model import member
-from tests.unit.test_restore_members import NB
 
 
 @pytest.mark.skipif(shutil.which("ovsdb-tool") is None, reason="Open vSwitch is not installed here")

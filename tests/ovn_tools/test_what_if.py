@@ -19,7 +19,7 @@ from ko_tui.backend.source import Cancel, ExecCancelledError
 from ko_tui.backend.what_if.what_if_query import WhatIf
 from ko_tui.cli.entry import main
 from tests.lab.places import until
-from tests.unit.test_what_if import GROUP, demo, told_of
+from tests.unit.what_if.test_what_if import GROUP, demo, told_of
 
 __all__ = ["demo"]
 

@@ -1,4 +1,4 @@
-"""The tests of ``tests/unit/test_restore_steps.py`` that take long."""
+"""The tests of ``tests/unit/operations/test_restore_steps.py`` that take long."""
 
 from __future__ import annotations
 
@@ -9,8 +9,7 @@ import pytest
 from ko_tui.backend.operations.restore.journal import PUT_BACK
 from ko_tui.backend.operations.restore.steps import RestoreStoppedError
 from ko_tui.errors import UsageError
-from tests.unit.restore_model import Killed
-from tests.unit.test_restore_steps import (
+from tests.unit.operations.test_restore_steps import (
     Case,
     _no_waiting_for_the_disk,
     again,
@@ -23,6 +22,7 @@ from tests.unit.test_restore_steps import (
     run,
     undone,
 )
+from tests.unit.restore_model import Killed
 
 __all__ = ["_no_waiting_for_the_disk"]
 

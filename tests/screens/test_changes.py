@@ -11,7 +11,7 @@ from ko_tui.backend.session import Session
 from ko_tui.backend.status.overview import RecentChanges
 from tests.screens.conftest import Running, open_demo
 from tests.screens.driving import drives
-from tests.unit.test_history import history, recorded
+from tests.unit.history.test_history import history, recorded
 
 SET_UP = 1798007070.0  # when the recorded lab was ready, and a few changes made
 

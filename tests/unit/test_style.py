@@ -68,6 +68,8 @@ def test_docstrings_and_comments_are_plain_english() -> None:
     found = [
         f"{path.relative_to(PACKAGE)}: {fault}"
         for path in sorted(PACKAGE.rglob("*.py"))
-        for fault in faults(re.sub(r"(?i)there\s+is\s+no", "", " | ".join(prose.findall(path.read_text("utf-8")))))
+        for fault in faults(
+            re.sub(r"(?i)there\s+is\s+no", "", " | ".join(prose.findall(path.read_text("utf-8"))))
+        )
     ]
     assert not found, "\n".join(found)

@@ -1,7 +1,8 @@
 """The rules that decide what happens to a traced packet.
 
 To add a rule: write a function of the trace and the facts in one of the ``*_rules`` modules, add it to ``RULES``, and
-add its texts ``end.KEY`` and ``next.KEY`` to texts/explain.toml. tests/unit/test_rules.py shows how to test it.
+add its texts ``end.KEY`` and ``next.KEY`` to texts/explain.toml. tests/unit/diagnosis/test_rules.py shows how
+to test it.
 """
 
 from __future__ import annotations

@@ -1,0 +1,168 @@
+"""``ko-tui explain`` on logs: the messages that people quote in public reports, each with its meaning."""
+
+from __future__ import annotations
+
+import re
+import tarfile
+from pathlib import Path
+
+import pytest
+
+from ko_tui.backend.cluster.options import SessionOptions
+from ko_tui.backend.explain.text import explain_text
+from ko_tui.backend.session import open_session
+from ko_tui.backend.snapshot.source import SnapshotSource
+from ko_tui.backend.status.clock import cluster_now
+from ko_tui.backend.status.collect import collect_health
+from ko_tui.catalog import read_texts
+from ko_tui.cli.entry import main
+from ko_tui.i18n import LANGUAGES, set_language
+from ko_tui.ovn.explain import catalogue
+from ko_tui.ovn.explain.logs import explain_log, parse_messages
+from ko_tui.ovn.explain.state.outputs import explain_state
+from ko_tui.render.explain.sections import explanation_lines
+from ko_tui.render.lines import plain
+from ko_tui.util.data_files import load_toml
+from ko_tui.util.escaping import utc_time
+
+CATALOGUE = load_toml(Path(catalogue.__file__).parent / "data" / "logs.toml")
+ENTRIES = {key: forms for entries in CATALOGUE.values() for key, forms in entries.items()}
+HEADS = {"kube-ovn": "E0112 07:00:30.000000       7 pod.go:76] ", "kernel": "[1.2] nf_conntrack: "}
+OVS = "2026-01-12T07:00:24.213Z|00033|"
+FILE = Path(__file__).parents[2] / "fixtures" / "logs.txt"  # words of the explanation, and a line of a report
+REPORTS = [line.split("\t") for line in FILE.read_text().splitlines()]
+
+
+@pytest.mark.parametrize(("words", "line"), REPORTS)
+def test_a_quoted_message_is_explained(words: str, line: str) -> None:
+    state = explain_state(line)
+    assert state is not None and state.kind == "log"
+    assert words in " ".join([*state.problems, *state.rows])
+
+
+def test_equal_messages_are_one_line_and_the_weightiest_is_first() -> None:
+    state = explain_log("\n".join(line for _, line in REPORTS for _ in range(3)))
+    assert "3x" in state.problems[0] and "harmless:" not in " ".join(state.problems)
+    assert any("harmless:" in row for row in state.rows)
+
+
+def test_a_port_that_was_released_last_has_no_network() -> None:
+    events = ("Claiming lport a.b for this chassis.", "Releasing lport a.b from this chassis (sb_readonly=0)")
+    lost = explain_log("\n".join(f"{OVS}binding|INFO|{event}" for event in events))
+    assert lost.problems[0].startswith("Released and not bound again: a.b. Normal for a deleted")
+    assert not explain_log("\n".join(f"{OVS}binding|INFO|{event}" for event in events[::-1])).problems
+
+
+def test_all_lines_of_a_node_are_counted_by_one_calendar() -> None:
+    cni = "I0112 07:00:30.000000       7 handler.go:76] add port request for pod default/web-0"
+    told = explain_log(f"{OVS}binding|INFO|Claiming lport a.b for this chassis.\n{cni}")
+    assert told.summary.startswith("Log lines: 2, from 2026-01-12 07:00:24 to 2026-01-12 07:00:30")
+
+
+def test_an_archive_is_explained_log_by_log(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
+    folder, archive = tmp_path / "node-1" / "ovn", tmp_path / "logs.tar.gz"
+    folder.mkdir(parents=True)
+    (folder / "ovn-controller.log").write_text(f"{OVS}chassis|INFO|Need to specify an encap type and ip\n")
+    (folder / "ovn-northd.log").write_text(f"{OVS}memory|INFO|15392 kB peak resident set size\n")
+    with tarfile.open(archive, "w:gz") as made:
+        made.add(tmp_path / "node-1", "node-1")
+    assert main(["explain", str(archive)]) == 0
+    out = capsys.readouterr().out
+    assert "node-1/ovn/ovn-controller.log" in out and "no tunnel address" in out and "northd" not in out
+
+
+def test_an_archive_without_problems_is_not_silent(
+    tmp_path: Path, capsys: pytest.CaptureFixture[str]
+) -> None:
+    tarfile.open(tmp_path / "logs.tar.gz", "w:gz").close()
+    assert main(["explain", str(tmp_path / "logs.tar.gz")]) == 0
+    assert capsys.readouterr().out == "No log has a warning or an error.\n"
+
+
+def test_excerpts_of_forty_reports() -> None:
+    """Not read: a message without any head, and one that a mail program broke in two."""
+    reports = re.findall(r"=== (.*)\n((?:(?!===).*\n)*)", FILE.with_name("log_reports.txt").read_text())
+    explained = [
+        (words, " ".join(map(plain, explanation_lines(explain_text(text), 80)))) for words, text in reports
+    ]
+    missed = {words for words, text in explained if words not in text or "no entry" in text}
+    assert len(reports) == 40
+    assert missed <= {"has not given it an address", "192.168.0.1 is set twice on switch n1"}
+
+
+def test_each_entry_has_its_texts_and_its_source() -> None:
+    texts = read_texts("logs")
+    assert len(ENTRIES) >= 200
+    assert {key for key, text in texts.items() if isinstance(text, dict) and "means" in text} == set(ENTRIES)
+    assert all("next" in texts[key] for weight in ("bad", "warn") for key in CATALOGUE[weight])
+    sources = {source for forms in ENTRIES.values() for source in forms.values()}
+    own = [source for source in sources if source.startswith(("OVN", "Open vSwitch", "Kube-OVN"))]
+    assert all(re.fullmatch(r"\D+\d+\.\d+(\+| to [\d.]+)?, .+", source) for source in own)
+
+
+@pytest.mark.parametrize("language", LANGUAGES)
+def test_no_message_is_hidden_by_another_and_each_fills_its_texts(language: str) -> None:
+    set_language(language)
+    try:
+        for key, form in ((key, form) for key, forms in ENTRIES.items() for form in forms):
+            modules, _, words = form.partition(": ")
+            module = modules.split("|")[0].replace("*", "raft")
+            head = HEADS.get(module, f"{OVS}{module}|WARN|")
+            (message,) = parse_messages([head + re.sub(r"\*|\{\w+\}", "v1", words) + " v2"])
+            assert message.key == key, form
+            assert "logs." not in " ".join(message.explained()).replace("logs. ", ""), form
+    finally:
+        set_language("en")
+
+
+def test_values_of_different_lines_are_not_mixed() -> None:
+    routes = (
+        f"{OVS}northd|WARN|No path for static route 10.{n}.0.0/16; next hop 192.0.2.{n}" for n in (1, 2)
+    )
+    (problem,) = explain_log("\n".join(routes)).problems
+    assert "route to 10.2.0.0/16 is ignored: next hop 192.0.2.2" in problem and "Also: 10.1.0.0/16" in problem
+
+
+def test_failures_of_kube_ovn_are_grouped_by_their_cause() -> None:
+    errors = ("a/b: disk 1 is full", "a/c: disk 2 is full", "a/d: no such thing")
+    problems = explain_log(
+        "\n".join(f"{HEADS['kube-ovn']}failed to add pod {one}" for one in errors)
+    ).problems
+    assert [problem.split()[0] for problem in problems] == ["2x", "1x"]
+
+
+@pytest.mark.parametrize(
+    ("minutes", "keys"),
+    [((3, 2, 1), ["log.repeated"]), ((50, 40, 30), ["log.earlier"]), ((70, 2, 1), []), ((), [])],
+)
+def test_status_finds_a_critical_message_repeated_in_the_last_hour(
+    minutes: tuple[int, ...], keys: list[str], monkeypatch: pytest.MonkeyPatch
+) -> None:
+    session = open_session(SessionOptions(demo=True))
+    times = [utc_time(cluster_now(session) - 60 * ago) for ago in minutes]
+    said = (
+        "patch|WARN|Bridge 'br-a' not found for network 'a'",
+        "timeval|WARN|Unreasonably long 9ms poll interval",
+    )
+    log = "".join(f"{time} {time}|00001|{text}\n" for time in times for text in said).encode()
+    pod = session.ovs("kube-ovn-worker").name
+    monkeypatch.setattr(SnapshotSource, "logs", lambda _, of, **__: log if of.name == pod else b"")
+    found = [finding for finding in collect_health(session).findings if finding.key.startswith("log.")]
+    session.close()
+    assert [finding.key for finding in found] == keys
+    for finding in found:
+        assert finding.object == "kube-ovn-worker" and finding.evidence.startswith("3 times")
+        assert "bridge br-a" in finding.effect and "kube-ovn-cni" in finding.next_step
+
+
+def test_a_long_log_is_read_in_parts_with_the_same_result(
+    tmp_path: Path, capsys: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatch
+) -> None:
+    file, printed = tmp_path / "long.log", []
+    file.write_text("".join(f"{line}\n" for _, line in REPORTS) * 4)
+    for part in (1_000_000, 2000):
+        monkeypatch.setattr("ko_tui.backend.explain.query.PART_BYTES", 2 * part)
+        monkeypatch.setattr("ko_tui.backend.explain.text.LONG_LOG", part)
+        assert main(["explain", "--json", str(file)]) == 0
+        printed.append(capsys.readouterr().out)
+    assert printed[0] == printed[1] and f"Log lines: {4 * len(REPORTS)}," in printed[0]

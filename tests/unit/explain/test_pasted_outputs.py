@@ -1,0 +1,495 @@
+"""``ko-tui explain`` on outputs as people paste them: the first line tells the truth about the packet."""
+
+from __future__ import annotations
+
+import json
+import re
+from collections.abc import Callable, Sequence
+from pathlib import Path
+
+import pytest
+
+from ko_tui.backend.explain.text import explain_text
+from ko_tui.backend.trace.request import parse_line
+from ko_tui.cli.entry import main
+from ko_tui.ovn.explain.objects import port_group_object
+from ko_tui.ovn.explain.trace import explain_trace
+from ko_tui.ovn.explain.verdict import main_outcome
+from ko_tui.ovn.object_ref import ObjectRef
+from ko_tui.ovn.output.ovn_trace import parse
+from ko_tui.ovn.output.sections import sections, shell_command
+from ko_tui.ovn.verdict import Verdict
+from ko_tui.render.explain.sections import explanation_lines
+from ko_tui.render.lines import plain
+from tests.changed_demo import changed_demo
+from tests.unit.explain_fixtures import traces
+
+PASTED = Path(__file__).parents[2] / "fixtures" / "pasted"
+Explain = Callable[..., str]
+
+
+@pytest.fixture
+def explain(monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]) -> Explain:
+    """Run ``ko-tui explain`` on a file of the fixtures; gives what it printed."""
+    monkeypatch.setenv("LANG", "C")
+    monkeypatch.delenv("LC_ALL", raising=False)
+
+    def run(name: str, *options: str) -> str:
+        assert main(["explain", str(PASTED / f"{name}.txt"), *options]) == 0
+        return capsys.readouterr().out
+
+    return run
+
+
+@pytest.mark.parametrize(
+    ("name", "first"),
+    [
+        ("ko-trace-ct-new", "No verdict: the trace has an impossible connection state"),
+        ("ko-trace-ovs-drops", "Open vSwitch on the sender's node drops it: no flow matches in table 10"),
+        ("interconnect-remote", "Leaves ts by ts-az2 for availability zone az2"),
+        ("metered-controller", "Sent to ovn-controller"),
+        ("summary-drop", "Dropped on blue-net on the way out to rates-7.bank"),
+        (
+            "only-the-last-tables",
+            "Dropped in ls_out_acl: blocked by NetworkPolicy bank/onlyfriends.",
+        ),
+        ("anp-name", "egress rule 5 of AdminNetworkPolicy house-rules denies it."),
+        (
+            "tunnel-has-no-route",
+            "Dropped by Open vSwitch: no route to tunnel endpoint 192.0.2.77.",
+        ),
+        ("sender-is-the-router", "the source is one of the router's own"),
+        ("trimmed-by-hand", "Dropped on priv-net in ls_out_acl_eval: subnet priv-net is private"),
+        ("old-acl-drop", "Dropped on net-o in ls_in_acl"),
+        ("redacted-router", "Dropped on CUSTOMER-ROUTER in lr_in_ip_routing: no route."),
+        ("minimal-delivered", "Delivered to b."),
+        ("summary-delivered", "Delivered to b."),
+        ("gateway-snat", "No verdict: ovn-trace stops at the source NAT of router gr"),
+        ("gateway-snat-summary", "No verdict: ovn-trace stops at the source NAT of router gr"),
+        ("summary-arp-reply", "OVN answered client.default"),
+        ("too-many-resubmits", "Dropped by Open vSwitch: too many table lookups"),
+        (
+            "redacted-quotes",
+            "Dropped on REDACTED in ls_in_acl: no NetworkPolicy of namespace team allows it.",
+        ),
+    ],
+)
+def test_the_first_line_is_the_verdict(explain: Explain, name: str, first: str) -> None:
+    assert first in explain(name).splitlines()[0]
+
+
+@pytest.mark.parametrize(
+    ("name", "note"),
+    [
+        ("ko-trace-ct-new", "--ct=new"),
+        ("left-out-nodeport", "A skipped flow is for this packet's port (udp 31977)"),
+        ("no-openflow-for-one-table", "This node has no OpenFlow flow for ls_in_l2_lkup"),
+        ("tunnel-has-no-route", "ovs-appctl ovs/route/show"),
+        ("root-prompt-flows", "OpenFlow table 0"),
+    ],
+)
+def test_what_weakens_the_verdict_is_told(explain: Explain, name: str, note: str) -> None:
+    assert note in explain(name)
+
+
+@pytest.mark.parametrize(
+    ("name", "lines"),
+    [
+        ("show-and-lb-list", ("ports 2.", "tcp 10.60.0.100:80 -> 10.60.0.11:8080, 10.60.0.12:8080")),
+        ("lists-under-bare-commands", ("203.0.113.9 <-> 10.60.0.9", "0.0.0.0/0: next hop 10.60.0.254")),
+        ("words-behind-a-list", ("-> 10.60.0.11:8080, 10.60.0.12:8080\n",)),
+        ("three-lists", ("next hop 169.254.101.2", "31000: if ip4.dst", "source becomes 203.0.113.254")),
+        ("diff-of-switch-traces", ("Dropped by Open vSwitch: a flow in table 21",)),
+        ("flow-broken-by-hand", ("the ARP target IP is 10.60.0.100", "source MAC to 0a:00:00:00:00:13")),
+        ("bfd-session-unused", ("The BFD session to 203.0.113.1 is not used",)),
+        ("static-route-records", ("to 10.70.0.0/16: next hop 169.254.101.2",)),
+        ("port-with-the-routers-mac", ("0a:00:00:00:00:01 on switch net-a: ports vip-a",)),
+        ("conntrack-in-the-nat-gateway", ("10.60.0.2 -> 198.51.100.7 is not translated",)),
+        ("nat-table-without-snat", ("No SNAT rule",)),
+        (
+            "nat-table-of-a-gateway",
+            ("10.60.0.7:8080", "10.60.0.0/25 to any: the source becomes 203.0.113.11"),
+        ),
+    ],
+)
+def test_what_people_paste_is_told(explain: Explain, name: str, lines: Sequence[str]) -> None:
+    out = explain(name)
+    assert [line for line in lines if line not in out] == []
+
+
+@pytest.mark.parametrize(
+    ("name", "told", "untold"),
+    [
+        ("nat-listing-with-legacy-warning", "iptables-legacy has rules too", "No SNAT"),
+        ("nat-listing-of-a-node", "(match-set ovn40subnets-nat src ! match-set ovn40subnets dst)", "RETURN"),
+        (
+            "nat-counters-by-grep",
+            "port 80 from any to 203.0.113.3: the destination becomes 10.60.0.2:80",
+            "dpt",
+        ),
+        ("indented-nat-table", "Other sources are not translated", "```"),
+        (
+            "nat-table-of-a-node",
+            "port 53 from any to 10.96.0.10: the destination becomes 10.16.0.5:53",
+            "comment",
+        ),
+        ("route-n", "default: next hop 10.60.0.1 by eth0", "No default"),
+        ("ovn0-with-another-mac", "100.64.0.2 to MAC 0a:00:00:00:00:f8, but ovn0 has another", "is down"),
+        ("policy-records", "30000: if ip4.dst == 192.0.2.53, send to 100.64.0.2", "Records"),
+        ("policies-without-heading", "Routing policies: 2.", "==="),
+        ("policies-with-comments", "Routing policies: 3.", "=== 3."),
+        ("two-nodes-without-tunnels", "2. ▲ No tunnel", "bridges 2"),
+        ("port-with-an-error", "could not open network device veth1", "br-int not found"),
+        ("chassis-record-and-nodes", "hostname node-a", "NotReady"),
+        ("two-raft-states", "leads a Raft cluster of 3", "never responded"),
+        ("conntrack-of-two-zones", "(zone 16); source translated to 203.0.113.123", "old entry"),
+        ("flows-of-breth0", "not OVN's integration bridge", "ls_in"),
+        ("datapath-flows", "packets seen: 57,097", "bytes:"),
+        ("ko-trace-receiver-drops", "Dropped on blue-net in ls_out_acl", "out of date"),
+        ("tunnel-trace-without-its-option", "table 40  delivery on this node", "too big"),
+        ("diff-of-switch-traces", "it has no route to the destination", "lr_in_nd_ra"),
+        ("dnat-flow-of-a-router", "table 15  lr_in_dnat", "ls_in"),
+        ("acls-of-one-direction", "Refused at the receiver by ACL 1000", "never applies"),
+        ("static-route-records", "learned from another cluster", "No default"),
+        ("default-drop-after-lb", "(apply-after-lb)", "incomplete"),
+    ],
+)
+def test_a_report_gets_its_answer_and_no_wrong_one(
+    explain: Explain, name: str, told: str, untold: str
+) -> None:
+    out = explain(name).replace("! No", "▲ No")
+    assert told in out and untold not in out
+
+
+def words(text: str) -> str:
+    return "\n".join(map(plain, explanation_lines(explain_text(text), 80)))
+
+
+GATEWAY = (PASTED / "nat-table-of-a-gateway.txt").read_text()
+TRACKED = (PASTED / "conntrack-in-the-nat-gateway.txt").read_text()
+GATEWAY_ROUTES = "default via 203.0.113.1 dev net1\n{} dev eth0 proto kernel scope link\n"
+FLOW = " cookie=0x0, duration=1s, table=0, n_packets=0, n_bytes=0, priority=0 actions=drop\n"
+
+
+@pytest.mark.parametrize(
+    ("text", "told", "untold"),
+    [
+        (GATEWAY + GATEWAY_ROUTES.format("10.61.0.0/16"), "No SNAT rule for 10.61.0.0/16:", "only for"),
+        (
+            GATEWAY + GATEWAY_ROUTES.format("10.60.0.0/24"),
+            "10.60.0.0/24, only for 10.60.0.0/25",
+            "No default",
+        ),
+        (GATEWAY + GATEWAY_ROUTES.format("10.60.0.0/26"), "next hop 203.0.113.1", "No SNAT"),
+        ("$ ip route | grep ovn0\n10.16.0.0/16 via 100.64.0.1 dev ovn0\n", "by ovn0", "No default"),
+        (
+            "*mangle\n:POSTROUTING ACCEPT [0:0]\n:FORWARD DROP [0:0]\nCOMMIT\n",
+            "chain FORWARD: packets",
+            "SNAT",
+        ),
+        (
+            "default proto static\n\tnexthop via 10.0.0.1 dev a\n\tnexthop via 10.0.0.2 dev b\n",
+            "1, 10.0.0.2",
+            "No",
+        ),
+        ("IPv4 Routes\n  10.16.0.5  100.64.0.2 src-ip\n", "from 10.16.0.5", "No default"),
+        (
+            "table ip n {\n chain p {\n  ip saddr 10.6.0.0/16 snat to 192.0.2.1\n }\n}\n",
+            "becomes 192.0.2.1",
+            "NAT rules",
+        ),
+        (TRACKED.replace("mark=0", "mark=1"), "conntrack -D -s 10.60.0.2", "An ACL blocks"),
+        (TRACKED.replace("mark=0", "mark=0 zone=7"), "(zone 7)", "zone 0"),
+        (TRACKED.replace("10.60.0.2", "`id`"), "-s '`id`'", "-s `id`"),
+        (re.sub(r"(.{80})", "\\1\n", TRACKED), "source translated to 203.0.113.11", "Not explained"),
+        (
+            'logical_port        : a.b\nchassis             : []\ntype                : ""\n',
+            "a.b is not bound",
+            "[",
+        ),
+        (
+            'ip_prefix           : "10.7.0.0/16"\nnexthop             : "10.6.0.1"\n',
+            "to 10.7.0.0/16",
+            "table",
+        ),
+        (FLOW + "and then the pod lost its network\n", "then drop\n", "dropand"),
+        (TRACKED + "1c1\n<" + FLOW + "---\n>" + FLOW + GATEWAY, "Tracked connections", "Not explained"),
+        ("1c1\n<" + FLOW + "---\n>" + FLOW + GATEWAY, "becomes 10.60.0.7:8080", "Not explained"),
+    ],
+    ids=lambda value: value[:20],
+)
+def test_an_output_is_judged_with_its_context(text: str, told: str, untold: str) -> None:
+    assert told in words(text) and untold not in words(text)
+
+
+def test_a_drop_at_the_sender_that_its_switch_does_not_make_is_told() -> None:
+    text = (PASTED / "ko-trace-receiver-drops.txt").read_text()
+    assert "out of date" in words(text.replace(" 4. ls_out_acl", " 8. ls_in_acl"))
+
+
+def test_a_cluster_gives_its_names_and_its_release(
+    tmp_path: Path, capsys: pytest.CaptureFixture[str]
+) -> None:
+    session = changed_demo()
+    (port,) = session.rows("sb", "Port_Binding", ("chassis",), where=("logical_port=web-0.default",)).value
+    end = main_outcome(
+        session.trace(session.plan(parse_line("default/server prod/api tcp 80"))).explained.trace
+    )
+    assert end is not None and end.decided is not None
+    flow = FLOW.replace("0x0", f"0x{end.decided.uuid}").replace("table=0", "table=46")
+    record = f"$ list\nchassis             : {port['chassis']}\nlogical_port        : web-0.default\n"
+    (tmp_path / "text").write_text(flow + record)
+    assert main(["--demo", "--lang", "en", "explain", str(tmp_path / "text")]) == 0
+    out = capsys.readouterr().out
+    named = ("table 46  ls_out_acl", "NetworkPolicy prod/np1", "Node kube-ovn-worker2", "Pod default/web-0")
+    assert [name for name in named if name not in out] == []
+
+
+HOST = """\
+root@node-1:~# ip a
+3: ovn0: <BROADCAST,MULTICAST> mtu 1400 qdisc noop state DOWN
+    inet 100.64.0.2/16 scope global ovn0
+root@node-1:~# ip route
+10.16.0.0/16 via 100.64.0.1 dev ovn0
+unreachable 10.9.0.0/16
+root@node-1:~# ip neigh
+100.64.0.1 dev ovn0  FAILED
+172.18.0.1 dev eth0 lladdr 02:42:ac:12:00:01 REACHABLE
+root@node-1:~# ip rule
+32766:\tfrom all lookup main
+root@node-1:~# nft list ruleset
+table ip x {
+\tchain f {
+\t\tip saddr 10.1.1.1 counter packets 12 bytes 600 drop
+\t}
+}
+"""
+
+
+def test_the_tools_of_a_node_are_explained(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
+) -> None:
+    monkeypatch.setenv("LANG", "C")
+    (tmp_path / "node.txt").write_text(HOST)
+    assert main(["explain", str(tmp_path / "node.txt")]) == 0
+    out = capsys.readouterr().out
+    for line in (
+        "Device ovn0 is down.",
+        "No default route.",
+        "10.9.0.0/16: refused",
+        "100.64.0.1 does not reply to ARP or neighbour discovery on ovn0.",
+        "32766: from all: table main",
+        "from 10.1.1.1 to any: dropped; packets: 12",
+    ):
+        assert line in out
+
+
+PROMPTS = (
+    "vpc-nat-gw-gw1-0:/kube-ovn# ", "probe-5d9c7-x2k4q:~# ", "ops@host:~/dir$ ", "\u279c  ~ ", "\u276f ", "host% ",
+    "PS C:\\> ", "(prod) ops@host:~$ ", "[ops@host dir]$ ", "bash-5.1# ", "/ # ", "~ $ ", "root@host:/# ",
+    "ops@host ~> ", "12:30:01 ops@host$ ", "[12:00] ops@host:~ \u00bb ", "",
+)  # fmt: skip
+
+
+@pytest.mark.parametrize("prompt", PROMPTS)
+def test_any_prompt_begins_a_command(prompt: str) -> None:
+    assert shell_command(f"{prompt}kubectl ko nbctl show") == "kubectl ko nbctl show"
+
+
+def test_raw_warnings_are_not_repeated(explain: Explain) -> None:
+    assert "|ovntrace|WARN|" not in explain("left-out-nodeport")
+
+
+def test_each_trace_of_a_text_has_its_verdict(explain: Explain) -> None:
+    head = explain("before-and-after").partition("\n\n")[0]
+    assert "tcp 10.55.0.10:10000 -> 10.55.0.20:8080\n" in head
+    assert "Dropped on blue-net in ls_out_acl" in head
+    assert "Delivered to cart-5.shop" in head
+
+
+def test_json_holds_every_output(explain: Explain) -> None:
+    document = json.loads(explain("ko-trace-ovs-drops", "--json"))
+    assert [section["kind"] for section in document["sections"]] == ["trace", "ofproto"]
+    assert [section["explanation"]["verdict"] for section in document["sections"]] == ["delivered", "dropped"]
+    assert document["findings"][0]["key"] == "explain.disagreement"
+    assert "table 10" in document["findings"][0]["title"]
+
+
+def test_a_priority_alone_is_no_use_of_kube_ovn(explain: Explain) -> None:
+    assert "private subnet" not in explain("neutron-priority")
+
+
+def test_the_first_pass_stands_above_its_recirculation(explain: Explain) -> None:
+    out = explain("openflow-trace-without-flow")
+    assert out.index("OpenFlow table 8 ") < out.index("resume conntrack") < out.index("OpenFlow table 9 ")
+
+
+def test_a_sampled_drop_is_a_drop() -> None:
+    trace = parse(
+        'ingress(dp="net", inport="a")\n-----------------------------\n'
+        " 1. ls_in_apply_port_sec (northd.c:9369): reg0[15] == 1, priority 50, uuid a9d6f235\n"
+        "    sample(probability=65535,collector_set=1,obs_domain=1,obs_point=$cookie);\n"
+    )
+    assert trace.verdict is Verdict.DROPPED
+    assert "port security" in explain_trace(trace).headline
+
+
+@pytest.mark.parametrize(
+    ("line", "command"),
+    [
+        ("$ ovn-trace net x", "ovn-trace net x"),
+        ("# kubectl ko nb status", "kubectl ko nb status"),
+        ("root@node-a:~# ovs-vsctl show", "ovs-vsctl show"),
+        ("[root@node-a ~]# ovs-vsctl show", "ovs-vsctl show"),
+        ("sh-4.4# ovs-vsctl show", "ovs-vsctl show"),
+        ("+ kubectl exec pod -- ovn-trace net x", "kubectl exec pod -- ovn-trace net x"),
+        ("# tcp,reg14=0x4,nw_src=10.0.0.1", ""),
+        ("    reg0[0] = 1;", ""),
+        (" 0. in_port=9, priority 100", ""),
+    ],
+)
+def test_a_prompt_is_known(line: str, command: str) -> None:
+    assert shell_command(line) == command
+
+
+def test_a_text_without_prompts_is_one_section() -> None:
+    text = (PASTED / "interconnect-remote.txt").read_text()
+    assert [section.text for section in sections(text)] == [text]
+
+
+def test_an_error_in_place_of_a_trace_is_told(explain: Explain) -> None:
+    head = explain("ko-trace-switch-error").partition("\n\n")[0]
+    assert "Delivered to c.d" in head
+    assert "The trace shows no result: ovs-appctl:" in head
+
+
+def test_each_command_has_its_output(explain: Explain) -> None:
+    head = explain("three-commands").partition("\n\n")[0]
+    assert "Dropped on net" in head
+    assert "Bridge br-ex is not OVN's integration bridge" in head
+    assert "Static routes: 1." in head
+
+
+def test_another_bridge_on_the_way_has_no_tables_of_ovn(explain: Explain) -> None:
+    out = explain("through-another-bridge")
+    assert out.count("from the physical port") == 1
+    assert "Bridge br-external is not OVN's integration bridge" in out
+
+
+def test_a_diff_is_two_traces(explain: Explain) -> None:
+    head = explain("diff-of-two-traces").partition("\n\n")[0]
+    assert "This is a diff of two traces" in head
+    assert "Delivered to cart-5.shop" in head
+    assert "blocked by NetworkPolicy bank/onlyfriends" in head
+
+
+def test_flows_of_another_bridge_have_no_tables_of_ovn(explain: Explain) -> None:
+    out = explain("provider-bridge")
+    assert out.startswith("Bridge br-external is not OVN's integration bridge")
+    assert "IPv4 packets that came in by port 2" in out
+    assert "southbound" not in out
+    assert "logical" not in out
+
+
+def test_openflow_is_told_in_words(explain: Explain) -> None:
+    out = explain("openflow-in-words")
+    assert "IPv6 packets of datapath 4 from fd00:55::3 to 2001:db8::/64" in out
+    assert "set DSCP 48, continue in table 19" in out
+    assert "ls_in_qos_mark" in out
+
+
+STATE_BELOW_A_PROMPT = """\
+root@node-a:~# kubectl ko nb status
+b0b0
+Name: OVN_Northbound
+Cluster ID: c1c1 (c1c10000-1111-4222-8333-444455556666)
+Server ID: b0b0 (b0b00000-1111-4222-8333-444455556666)
+Address: tcp:[192.0.2.11]:6643
+Status: cluster member
+Role: leader
+Term: 88
+Leader: self
+Vote: self
+
+Election timer: 1000
+Log: [7332, 12512]
+Servers:
+    b0b0 (b0b0 at tcp:[192.0.2.11]:6643) (self) next_index=10394 match_index=12511
+    d0d0 (d0d0 at tcp:[192.0.2.13]:6643) next_index=12512 match_index=0
+"""
+
+
+def test_a_state_below_a_prompt_is_explained(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
+) -> None:
+    monkeypatch.setenv("LANG", "C")
+    pasted = tmp_path / "status.txt"
+    pasted.write_text(STATE_BELOW_A_PROMPT)
+    assert main(["explain", str(pasted)]) == 0
+    assert "Member d0d0 (tcp:[192.0.2.13]:6643) has never responded." in capsys.readouterr().out
+
+
+DISABLED_SENDER = """\
+ 0. ls_in_check_port_sec (northd.c:5673): inport == "b", priority 100, uuid a3ffaead
+    reg0[15] = 1;
+    next;
+ 1. ls_in_apply_port_sec (northd.c:8435): reg0[15] == 1, priority 50, uuid d95cc3a9
+    drop;
+"""
+DISABLED_RECEIVER = """\
+25. ls_in_l2_lkup (northd.c:9122): eth.dst == 0a:00:00:00:00:02, priority 50, uuid ede7e06e
+    drop;
+"""
+OWN_ACL = """\
+ 4. ls_out_acl (northd.c:6588): outport == "b" && ip4, priority 2000, uuid 90b75b3d
+    drop;
+"""
+NO_BACKEND = """\
+ 5. ls_in_pre_lb (northd.c:12277): ip4.dst == 10.9.9.9 && tcp && tcp.dst == 80, priority 130, uuid fd2f55f3
+    trigger_event(event = "empty_lb_backends", vip = "10.9.9.9:80", protocol = "tcp", load_balancer = "acb1b388");
+"""
+
+
+@pytest.mark.parametrize(
+    ("tables", "reason"),
+    [
+        (DISABLED_SENDER, "the port is disabled"),
+        (DISABLED_RECEIVER, "the port with the destination MAC is disabled"),
+        (OWN_ACL, "denied by an ACL"),
+        (NO_BACKEND, "the Service has no ready endpoint"),
+    ],
+    ids=["disabled sender", "disabled receiver", "own ACL", "no endpoint"],
+)
+def test_the_reason_is_the_real_one(tables: str, reason: str) -> None:
+    trace = parse(f'ingress(dp="net", inport="b")\n-----------------------------\n{tables}')
+    assert reason in explain_trace(trace).headline
+
+
+def test_a_node_with_a_dot_in_its_name_is_not_guessed() -> None:
+    assert port_group_object("node.ip.10.0.0.1.ec2.internal") is None
+    assert port_group_object("node.worker") == ObjectRef("Node", "worker")
+
+
+@pytest.mark.parametrize("version", ["22.03.8", "25.03.3"])
+def test_a_recorded_trace_is_one_section(version: str) -> None:
+    recorded = traces(version)
+    assert len(recorded) > 100
+    assert [name for name, text in recorded.items() if text and len(sections(text)) != 1] == []
+
+
+def test_traces_without_their_packets_are_told_apart() -> None:
+    text = (PASTED / "before-and-after.txt").read_text()
+    text = "\n".join(line for line in text.split("\n") if line.startswith((" ", "in", "eg", "ct", "--")))
+    assert [parse(section.text).verdict for section in sections(text)] == [Verdict.DROPPED, Verdict.DELIVERED]
+
+
+@pytest.mark.parametrize(("tier", "kind"), [(1, "AdminNetworkPolicy"), (3, "BaselineAdminNetworkPolicy")])
+def test_a_tier_names_the_kind_of_policy_and_its_port_group(tier: int, kind: str) -> None:
+    trace = parse(
+        'egress(dp="net-c", outport="a.team")\n'
+        f" 4. ls_out_acl_eval (x): reg8[30..31] == {tier} && reg0[9] == 1 && (outport == @house.rules && ip),"
+        " priority 30000, uuid 369e6001\n    reg8[17] = 1;\n    next;\n"
+        " 6. ls_out_acl_action (northd.c:6691): reg8[17] == 1, priority 1000, uuid 0cd7e901\n    reg8[17] = 0;\n"
+    )
+    headline = explain_trace(trace).headline
+    assert headline == f"Dropped on net-c in ls_out_acl_eval: {kind} (port group house.rules) denies it."

@@ -1,0 +1,131 @@
+"""TCP segments that are lost, joined, split or sent again, from the bytes of captured packets to the headline."""
+
+from __future__ import annotations
+
+import struct
+from collections.abc import Iterator, Sequence
+from contextlib import closing
+
+import pytest
+
+from ko_tui.backend.capture.decode import decode
+from ko_tui.backend.capture.pcap import CapturedPacket
+from ko_tui.backend.cluster.options import SessionOptions
+from ko_tui.backend.follow import health
+from ko_tui.backend.follow.counts import count_packets
+from ko_tui.backend.follow.model import ObservedPacket, PathCapture
+from ko_tui.backend.follow.segments import is_full_speed
+from ko_tui.backend.session import Session, open_session
+from ko_tui.backend.status.model import Health
+from ko_tui.render.follow import verdict_lines
+from ko_tui.render.lines import plain
+from tests.unit.follow.test_lost_packets import CLIENT, SERVER, loss_of, way
+
+Segment = tuple[int, int, int]  # IP identification, sequence, bytes of data
+SYN, ACK = 0x02, 0x10
+FIRST = 1001  # the sequence of the first byte of data
+MSS = 1348
+HANDSHAKE: list[Segment] = [(1, FIRST - 1, 0), (2, FIRST, 0)]
+ENDS = bytes([10, 16, 0, 10]), bytes([10, 16, 0, 12])
+ETHERNET = 1
+
+
+@pytest.fixture(scope="module")
+def session() -> Iterator[Session]:
+    with closing(open_session(SessionOptions(demo=True))) as opened:
+        yield opened
+
+
+@pytest.fixture(autouse=True)
+def no_status(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(health, "collect_health", lambda *_, **__: Health(0.0))
+
+
+def captured(
+    node: str, interface: str, segment: Segment, tunnel: str = "", *, reply: bool = False
+) -> ObservedPacket:
+    """Return a packet as Linux sends it: a SYN has 20 bytes of options, others 12. A capture cuts off its data."""
+    number, sequence, data = segment
+    flags, options = (SYN, 20) if sequence == FIRST - 1 else (ACK, 12)
+    step = -1 if reply else 1
+    ip = struct.pack("!BxHH2xBB2x4s4s", 0x45, 40 + options + data, number, 64, 6, *ENDS[::step])
+    tcp = struct.pack("!HHI4xBB6x", *(40000, 80)[::step], sequence, (20 + options) << 2, flags)
+    frame = bytes(12) + b"\x08\x00" + ip + tcp + bytes(options)
+    decoded = decode(CapturedPacket(0.0, len(frame) + data, frame, ETHERNET))
+    return ObservedPacket.from_decoded(decoded, node, interface, reported_at=0.0, tunnel_to=tunnel)
+
+
+def followed(session: Session, sent: Sequence[Segment], arrived: Sequence[Segment]) -> PathCapture:
+    """Return the result when some segments leave node a, and others arrive at node b."""
+    path = way(session, "default/client default/web-0 tcp 80", CLIENT, SERVER)
+    spots = (
+        ("a", "c", "", sent),
+        ("a", "eth0", "b", sent),
+        ("b", "eth0", "b", arrived),
+        ("b", "s", "", arrived),
+    )
+    seen = [captured(node, nic, one, tunnel) for node, nic, tunnel, segments in spots for one in segments]
+    seen += [captured(node, nic, (99, 7, 0), tunnel and "a", reply=True) for node, nic, tunnel, _ in spots]
+    count_packets(path, seen, {"a": {"c": CLIENT}, "b": {"s": SERVER}})
+    path.is_full_speed = is_full_speed(path, seen)
+    path.loss = loss_of(path)
+    return path
+
+
+def stream(segments: int, first_number: int = 10) -> list[Segment]:
+    return [(first_number + n, FIRST + n * MSS, MSS) for n in range(segments)]
+
+
+def headline(path: PathCapture) -> str:
+    return plain(verdict_lines(path)[0])
+
+
+def test_a_syn_holds_no_data(session: Session) -> None:
+    path = followed(session, [*HANDSHAKE, (3, FIRST, MSS), (4, FIRST, MSS)], HANDSHAKE)
+    assert "2 of 4 packets" in headline(path)
+
+
+@pytest.mark.parametrize("burst", [0, 40])
+def test_retransmissions_show_an_mtu_black_hole(session: Session, burst: int) -> None:
+    """Few packets are enough, and a fast start does not hide it."""
+    acks = [(100 + n, FIRST, 0) for n in range(burst)]
+    retransmissions = [(20 + n, FIRST, MSS) for n in range(6)]
+    path = followed(session, [*HANDSHAKE, *acks, (3, FIRST, 8000), *retransmissions], [*HANDSHAKE, *acks])
+    assert path.loss is not None
+    assert "loses packets of 1400 bytes and carries those of 60" in path.loss.title
+
+
+def test_retransmissions_alone_do_not_tell_size_from_a_dead_tunnel(session: Session) -> None:
+    path = followed(session, [(20 + n, FIRST, MSS) for n in range(4)], [])
+    assert path.loss is not None
+    assert "Too few packets" in path.loss.title
+
+
+def test_small_segments_are_not_lost_for_their_size(session: Session) -> None:
+    path = followed(session, [*HANDSHAKE, *((20 + n, FIRST, 80) for n in range(4))], HANDSHAKE)
+    assert path.loss is not None
+    assert "loses some of them" in path.loss.title
+
+
+def test_the_segment_behind_one_that_arrived_is_not_joined_to_it(session: Session) -> None:
+    path = followed(session, stream(2), stream(1))
+    assert "1 of 2 packets" in headline(path)
+
+
+def test_a_larger_retransmission_does_not_hide_a_loss(session: Session) -> None:
+    again = (20, FIRST, 3 * MSS)
+    path = followed(session, [*stream(3), again], [again])
+    assert "3 of 4 packets" in headline(path)
+
+
+@pytest.mark.parametrize("first", [FIRST, (1 << 32) - MSS - 1])
+def test_joined_segments_arrive_and_the_counts_are_explained(session: Session, first: int) -> None:
+    sent = [(10 + n, (first + n * MSS) % (1 << 32), MSS) for n in range(4)]
+    shown = [plain(line) for line in verdict_lines(followed(session, sent, [(10, first, 4 * MSS)]))]
+    assert "arrive: 4 of 4" in shown[0]
+    assert "were joined" in shown[1]
+
+
+@pytest.mark.parametrize(("arrived", "shown"), [(39, "✔ Packets"), (39, "39 of 40"), (10, "Only 10 of 40")])
+def test_the_headline_has_the_counts_of_the_table(session: Session, arrived: int, shown: str) -> None:
+    assert shown in headline(followed(session, stream(40), stream(arrived)))

@@ -1,0 +1,105 @@
+"""Where ovn-trace is known to be wrong, the verdict is that of the network, with a line that says so."""
+
+from __future__ import annotations
+
+from pathlib import Path
+
+import pytest
+
+from ko_tui.backend.cluster.options import SessionOptions
+from ko_tui.backend.session import open_session
+from ko_tui.backend.trace.request import parse_line
+from ko_tui.cli.entry import main
+from ko_tui.cli.messages import confirm
+from ko_tui.i18n import set_language, tr
+from ko_tui.ovn.verdict import Verdict
+
+DATABASES = Path(__file__).parents[2] / "fixtures" / "southbound"
+PACKET = (
+    'inport == "a" && eth.src == 0a:00:00:00:00:01 && eth.dst == 0a:00:00:00:00:02 && ip4.src == 10.0.0.1 && '
+    "ip4.dst == 10.0.0.2 && ip.ttl == 64 && tcp.dst == 80"
+)
+
+
+def trace(name: str, capsys: pytest.CaptureFixture[str], *options: str) -> str:
+    """What is printed for PACKET on a database."""
+    database = ["--snapshot", str(DATABASES / f"{name}.db"), "--datapath", "net"]
+    main(["trace", *database, "--ct", "new", "--ct", "new", "--microflow", PACKET, *options])
+    return capsys.readouterr().out
+
+
+@pytest.mark.parametrize(
+    ("name", "verdict", "note"),
+    [
+        ("port-security", "Delivered to b.", "ignores subnets in port security"),
+        ("template", "Dropped on net in ls_in_acl_eval", "skips flows with template variables"),
+        ("missing-set", "Delivered to b.", "its address set does not exist: (ip4.src == $typo)"),
+    ],
+)
+def test_the_verdict_is_that_of_the_network(
+    name: str, verdict: str, note: str, capsys: pytest.CaptureFixture[str]
+) -> None:
+    printed = trace(name, capsys)
+    assert verdict in printed.splitlines()[0]
+    assert note in printed
+
+
+def test_raw_output_stays_that_of_ovn_trace(capsys: pytest.CaptureFixture[str]) -> None:
+    assert "drop;" in trace("port-security", capsys, "--raw")
+    assert 'output to "b"' in trace("template", capsys, "--raw")
+
+
+@pytest.mark.parametrize("port", ["tcp 53", "udp 53", "tcp 9153"])
+def test_a_pod_reaches_itself_by_each_port_of_its_service(port: str) -> None:
+    pod = "kube-system/coredns-7d9c4-abcde"
+    session = open_session(SessionOptions(demo=True))
+    try:
+        result = session.trace(session.plan(parse_line(f"{pod} 10.96.0.10 {port} backend=10.16.0.4")))
+        explained = result.explained
+        assert explained.verdict is Verdict.DELIVERED
+        assert explained.trace.outputs == ["coredns-7d9c4-abcde.kube-system"]
+    finally:
+        session.close()
+
+
+@pytest.mark.parametrize(
+    ("packet", "reached", "note"),
+    [
+        ("10.96.0.10 tcp 9154", "node-kube-ovn-worker", "svc/kube-system/kube-dns has no port tcp 9154"),
+        ("10.16.0.11 tcp 80", "server.default", "default/server is not a Service"),
+        ("192.0.2.9 tcp 80", "node-kube-ovn-worker", "the given endpoint, which no load balancer"),
+        ("default/server tcp 80", "server.default", "default/server is not a Service"),
+        ("svc/kube-system/kube-dns tcp 9154", "node-kube-ovn-worker", "has no port tcp 9154"),
+    ],
+)
+def test_a_given_endpoint_makes_no_service(packet: str, reached: str, note: str) -> None:
+    session = open_session(SessionOptions(demo=True))
+    try:
+        explained = session.trace(
+            session.plan(parse_line(f"default/client {packet} backend=10.16.0.4"))
+        ).explained
+        assert explained.trace.outputs == [reached]
+        assert note in "\n".join([explained.headline, *explained.notes])
+        assert not any("10.16.0.4" in hop.note for hop in explained.hops)
+    finally:
+        session.close()
+
+
+@pytest.mark.parametrize(
+    ("packet", "why"),
+    [
+        ("172.18.0.3 tcp 30080", "No Service has NodePort 30080 for TCP"),
+        ("203.0.113.99 icmp", "203.0.113.99 is not an external address"),
+        ("default/client icmp", "default/client cannot be reached from outside"),
+    ],
+)
+def test_there_is_no_way_in(packet: str, why: str, capsys: pytest.CaptureFixture[str]) -> None:
+    assert main(["--demo", "trace", "203.0.113.1", *packet.split()]) != 0
+    assert why in capsys.readouterr().err
+
+
+def test_a_confirmation_with_values_is_translated(capsys: pytest.CaptureFixture[str]) -> None:
+    set_language("zh")
+    confirm(tr("Sends a few packets as {source}.", source="default/a"), target="a", given="a")
+    set_language("en")
+    assert "以 default/a 的身份发送几个报文。" in capsys.readouterr().err

@@ -1,0 +1,81 @@
+"""Redaction of old transactions, on a real log in which all private rows were deleted again.
+
+fixtures/history/record-deleted.sh recorded it.
+"""
+
+from __future__ import annotations
+
+import gzip
+import io
+import json
+from functools import cache
+
+import pytest
+
+from ko_tui.backend.snapshot.redaction import Redactor, without_comments
+from ko_tui.ovn.explain.changes import find_changes
+from tests.unit.history.test_history import history, recorded, rewritten
+
+PRIVATE = [
+    *("payroll", "ledger", "auditors"),  # a namespace, its pod and its policy
+    *("intranet", "depot", "golden", "sales", "legal"),  # DHCP options
+    "strongbox",  # the path of a key
+    *("mallory", "walrus"),  # comments in a match
+]
+
+
+@cache
+def redacted(log: bytes) -> bytes:
+    packed = Redactor([], key=b"fixed").rewrite("exec/1.out", io.BytesIO(gzip.compress(log)))
+    return gzip.decompress(b"".join(packed))
+
+
+@pytest.mark.parametrize("word", PRIVATE)
+def test_no_private_word_stays_in_an_old_transaction(word: str) -> None:
+    assert word.encode() in recorded("deleted")
+    assert word.encode() not in redacted(recorded("deleted"))
+
+
+def test_deleted_objects_keep_their_kind_and_their_common_namespace() -> None:
+    listed = find_changes(history(redacted(recorded("deleted"))), {}, everything=True, together=-1.0).listed
+    namespaces = {change.object.kind: change.object.namespace for change in listed}
+    assert namespaces["Pod"] == namespaces["NetworkPolicy"] != ""
+
+
+def test_a_converted_log_keeps_its_rows() -> None:
+    end = history(redacted(recorded("converted"))).at()
+    assert (end.version, len(end.table("ACL"))) == ("7.11.0", 3)
+
+
+def test_the_header_of_a_log_is_no_schema_when_it_begins_with_its_name() -> None:
+    log = rewritten(recorded("deleted"), lambda number, record: record if number else {"name": ""} | record)
+    assert b"local_address" not in redacted(log)
+
+
+@pytest.mark.parametrize(
+    ("match", "kept"),
+    [
+        ("ip4 /* a */ && tcp /* b */", "ip4 /**/ && tcp /**/"),
+        ("ip4 // a\n&& tcp", "ip4 //\n&& tcp"),
+        ("ip4 /* never closed", "ip4 /*"),
+        ('inport == "a//b" /* "c" */', 'inport == "a//b" /**/'),
+        ("ip4.src == 10.0.0.0/8", "ip4.src == 10.0.0.0/8"),
+    ],
+)
+def test_comments_in_a_match_are_emptied(match: str, kept: str) -> None:
+    assert json.loads(without_comments(f'{{"match":{json.dumps(match)}}}')) == {"match": kept}
+
+
+def test_a_comment_in_the_acl_of_a_subnet_is_emptied() -> None:
+    subnet = json.dumps([{"spec": {"acls": [{"match": "ip4 /* mallory */"}]}}]).encode()
+    assert b"mallory" not in b"".join(Redactor([]).rewrite("objects/1.json", io.BytesIO(subnet)))
+
+
+def test_the_multicast_groups_of_ovn_keep_their_names() -> None:
+    groups = history(redacted(recorded("sb"))).at().table("Multicast_Group")
+    assert "_MC_flood" in {row["name"] for row in groups.rows()}
+
+
+def test_a_uuid_within_a_name_stays_a_uuid() -> None:
+    uuid = "2c1b7a44-93d0-4be6-8a7e-6f0d1e5b9c22"
+    assert Redactor([], [f"uplink-{uuid}"]).text(uuid) == uuid

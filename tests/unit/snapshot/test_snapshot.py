@@ -1,0 +1,294 @@
+"""Snapshots: saved from a real (scratch) OVN, opened again, and hostile files refused."""
+
+from __future__ import annotations
+
+import gzip
+import io
+import json
+import lzma
+import os
+import re
+import zipfile
+from pathlib import Path
+from typing import Any
+
+import msgspec
+import pytest
+
+from ko_tui.backend.objects import KubeObject, Metadata
+from ko_tui.backend.operations.backup import backup
+from ko_tui.backend.operations.daemon_logs import read_daemon_logs
+from ko_tui.backend.session import Session
+from ko_tui.backend.snapshot.archive import FORMAT, Archive, SnapshotError, write_archive
+from ko_tui.backend.snapshot.redaction import Redactor
+from ko_tui.backend.snapshot.source import SnapshotSource, demo_path, open_snapshot
+from ko_tui.backend.source import PODS, SERVICES, NotInSnapshotError
+from ko_tui.cli.entry import main
+from ko_tui.errors import KoError, UsageError
+from ko_tui.ovn.ovsdb.file import loads
+from ko_tui.ovn.ovsdb.history import read_history
+from ko_tui.ovn.simulate.simulator import Simulator
+from tests.unit.ovn.test_simulate_recorded import member
+
+
+def pod(name: str, app: str, namespace: str = "kube-system", **spec: Any) -> KubeObject:
+    labels = {"app": app} | (
+        {"ovn-sb-leader": "true", "ovn-nb-leader": "true"} if app == "ovn-central" else {}
+    )
+    metadata = Metadata(name=name, namespace=namespace, labels=labels, annotations={"a": "10.1.0.10"})
+    containers = [{"name": app, "env": [{"name": "PASSWORD", "value": "hunter2"}]}]
+    return KubeObject(
+        metadata, spec={"nodeName": "node-one", "containers": containers, **spec}, status={"phase": "Running"}
+    )
+
+
+def test_a_database_file_alone_is_a_source(tmp_path: Path) -> None:
+    file = tmp_path / "backup.db"
+    file.write_bytes(member("25.03.3", "ovnsb.db"))
+    source = open_snapshot(file)
+    assert len(source.database("sb").table("Logical_Flow")) == 884
+    with pytest.raises(NotInSnapshotError, match="northbound"):
+        source.database("nb")
+    with pytest.raises(NotInSnapshotError):
+        source.list(SERVICES)
+
+
+# -- files that are not to be trusted ---------------------------------------------------------------------------
+
+
+def archive(
+    content_of: dict[str, bytes],
+    manifest: dict[str, Any] | None = None,
+    kind: int = zipfile.ZIP_DEFLATED,
+    **changes: Any,
+) -> bytes:
+    """A .kosnap of these members, with a right manifest unless ``changes`` say otherwise."""
+    import hashlib
+
+    listed = {n: {"size": len(c), "sha256": hashlib.sha256(c).hexdigest()} for n, c in content_of.items()}
+    whole = (
+        {"format": FORMAT, "taken_at": "now", "members": listed, **changes} if manifest is None else manifest
+    )
+    stream = io.BytesIO()
+    with zipfile.ZipFile(stream, "w", kind) as file:
+        for name, content in content_of.items():
+            file.writestr(name, content)
+        file.writestr("manifest.json", json.dumps(whole))
+    return stream.getvalue()
+
+
+GOOD = {"db/sb.db": b"OVSDB ..."}
+
+
+@pytest.mark.parametrize(
+    ("content", "said"),
+    [
+        (b"PK\x03\x04 not really", "not a complete snapshot"),
+        (archive(GOOD)[:-30], "not a complete snapshot"),
+        (archive({"../../etc/passwd": b"x"}), "does not belong"),
+        (archive({"/etc/passwd": b"x"}), "does not belong"),
+        (archive({"db/sb.db": b"\0" * (8 << 20)}), "is too large when unpacked"),
+        (archive(GOOD, members={}), "does not name"),
+        (archive({}, members={"db/sb.db": {"size": 1, "sha256": ""}}), "is missing"),
+        (archive(GOOD, members={"db/sb.db": {"size": 1, "sha256": ""}}), "wrong size"),
+        (archive(GOOD, format="kosnap/99"), "this ko-tui reads"),
+        (archive(GOOD, manifest={"what": 1}), "its manifest is invalid"),
+        (archive({}, runs=[{"namespace": "a", "pod": "b", "container": "", "argv": ["x"], "exit_code": 0,
+                            "out": "exec/1.out"}]), "does not list"),
+        (archive(GOOD, kind=zipfile.ZIP_BZIP2), "compressed in another way"),
+        (b"rubbish", "neither a snapshot"),
+        (b"", "neither a snapshot"),
+    ],
+    ids=range(14),  # an archive holds the time at which it was made, and two processes must name a test alike
+)  # fmt: skip
+def test_a_bad_file_is_refused(content: bytes, said: str, tmp_path: Path) -> None:
+    file = tmp_path / "bad.kosnap"
+    file.write_bytes(content)
+    with pytest.raises(SnapshotError, match=said):
+        open_snapshot(file)
+    assert [p.name for p in tmp_path.iterdir()] == ["bad.kosnap"]
+
+
+def test_a_wrong_checksum_is_found_when_the_member_is_read(tmp_path: Path) -> None:
+    content = b"[]"
+    listed = {"objects/1.json": {"size": len(content), "sha256": "0" * 64}}
+    kinds = [{"group": "", "version": "v1", "plural": "pods", "member": "objects/1.json"}]
+    file = tmp_path / "bad.kosnap"
+    file.write_bytes(archive({"objects/1.json": content}, members=listed, objects=kinds))
+    with pytest.raises(SnapshotError, match="checksum"):
+        open_snapshot(file).list(PODS)
+
+
+def test_the_status_of_a_damaged_southbound_database_is_unknown(
+    tmp_path: Path, capsys: pytest.CaptureFixture[str]
+) -> None:
+    demo = Archive(Path(demo_path()))
+    members = {name: demo.read(name) for name in demo.manifest.members}
+    members["db/sb.db"] = members["db/sb.db"][:1000]
+    path = tmp_path / "damaged.kosnap"
+    with write_archive(path) as writer:
+        writer.objects, writer.runs = list(demo.manifest.objects), list(demo.manifest.runs)
+        for name, content in members.items():
+            writer.add(name, content)
+        writer.finish(demo.manifest)
+    assert main(["--snapshot", str(path), "status"]) == 3
+    assert "unknown" in capsys.readouterr().out
+
+
+def test_two_members_of_one_name_are_refused(tmp_path: Path) -> None:
+    file = tmp_path / "bad.kosnap"
+    with zipfile.ZipFile(file, "w") as made, pytest.warns(UserWarning):
+        made.writestr("db/sb.db", b"1")
+        made.writestr("db/sb.db", b"2")
+    with pytest.raises(SnapshotError, match="two members"):
+        open_snapshot(file)
+
+
+def test_a_missing_file_is_an_expected_error(tmp_path: Path) -> None:
+    with pytest.raises(KoError, match="cannot be opened"):
+        open_snapshot(tmp_path / "nothing.kosnap")
+
+
+def test_force_replaces_files_only(tmp_path: Path) -> None:
+    pipe = tmp_path / "pipe"
+    os.mkfifo(pipe)
+    assert main(["--demo", "snapshot", "save", "--force", str(pipe)]) == 2
+    with pytest.raises(UsageError, match="not a regular file"):
+        backup(Session(open_snapshot(demo_path())), "nb", pipe, force=True)
+    assert pipe.is_fifo()
+
+
+def test_a_pipe_is_not_waited_for(tmp_path: Path) -> None:
+    os.mkfifo(tmp_path / "pipe.kosnap")
+    with pytest.raises(SnapshotError, match="is a pipe"):
+        open_snapshot(tmp_path / "pipe.kosnap")
+
+
+# -- redaction --------------------------------------------------------------------------------------------------
+
+
+@pytest.mark.parametrize("word", ["router", "match", "tcp", "leader", "table", "external", "options", "name"])
+def test_an_object_that_is_called_like_a_word_of_ovn_does_no_harm(word: str) -> None:
+    redactor = Redactor([pod(word, "shop", "default")])
+    for text in (
+        '{"match":"tcp.dst == 80","external_ids":["map",[["router","x"]]]}',
+        "table=0, Role: leader",
+    ):
+        assert redactor.text(text) == text
+
+
+def test_names_of_ovn_itself_are_replaced_where_no_object_accounts_for_them() -> None:
+    redactor = Redactor(
+        [pod("web-1", "shop", "default")], ["web-1.shop", "acme_gw", "shop-uplink", "cluster-tcp-lb"]
+    )
+    made = redactor.text('"web-1.shop" "acme_gw" "shop-uplink" "cluster-tcp-lb" @web.1.shop_ip4')
+    assert not re.search("web|shop|acme|uplink", made)
+    assert "cluster-tcp-" in made
+    port = re.match(r'"(n\w+)\.(n\w+)"', made)
+    assert port is not None and f"@{port[1]}.{port[2]}_ip4" in made, "one name, whichever way it is written"
+
+
+@pytest.mark.parametrize(
+    ("text", "kept"),
+    [
+        ('"other_config":["map",[["n","a]]b"],["is-remote","true"]]]', '"other_config":["map",[["is-remote","true"]]]'),
+        ('"options":["map",[["psk","x"],["peer","b"]]]', '"options":["map",[["peer","b"]]]'),
+        ('"external_ids":["map",[["note","hunter2"],["vendor","kube-ovn"]]]',
+         '"external_ids":["map",[["vendor","kube-ovn"]]]'),
+        ('{"data":[["eth0",["map",[["pod_name","a"],["api","hunter2"]]]]],"headings":["name","external_ids"]}',
+         '{"data":[["eth0",["map",[["pod_name","a"]]]]],"headings":["name","external_ids"]}'),
+        ('"records":["map",[["a.example","127.0.0.1"]]]', '"records":["map",[["a.example","127.0.0.1"]]]'),
+        ("external_ids : {login=hunter2, ls=a}", "external_ids : {ls=a}"),
+        ('options: {csum="true", key=flow, psk="a, \\"b}", ttl=5}', 'options: {csum="true", key=flow, ttl=5}'),
+        ("other_config        : {vendor-note=swordfish}", "other_config        : {}"),
+    ],
+)  # fmt: skip
+def test_redaction_keeps_no_secret_and_no_setting_of_others(text: str, kept: str) -> None:
+    assert b"".join(Redactor([]).rewrite("exec/1.out", io.BytesIO(text.encode()))) == kept.encode()
+
+
+def test_redaction_keeps_only_annotations_that_ko_tui_uses() -> None:
+    ours = ("ovn.kubernetes.io/cidr", "net1.default.ovn.kubernetes.io/vlan_id", "k8s.v1.cni.cncf.io/networks")
+    notes = dict.fromkeys((*ours, "example.com/note", "vault.hashicorp.com/role", "a.kubernetes.io/x"), "v")
+    template = {"template": {"metadata": {"annotations": dict(notes)}}}
+    item = KubeObject(Metadata(name="web", annotations=notes), spec=template)
+    content = b"".join(Redactor([]).rewrite("objects/1.json", io.BytesIO(msgspec.json.encode([item]))))
+    (redacted,) = msgspec.json.decode(content, type=list[KubeObject])
+    assert set(redacted.annotations) == set(ours)
+    assert redacted.spec["template"]["metadata"]["annotations"].keys() == set(ours)
+
+
+def test_redacted_addresses_keep_their_subnets() -> None:
+    redactor = Redactor([], key=b"k")
+    text = redactor.text(
+        "10.16.0.9 10.16.0.10 10.16.0.0/16 10.17.0.1 224.0.0.1 fd00:10:16::b fd00:10:16::/64 fe80::1"
+    )
+    nine, ten, net, other, multicast, six, prefix, local = text.split()
+    assert nine.split(".")[:2] == ten.split(".")[:2] == net.split(".")[:2] != other.split(".")[:2]
+    assert net.endswith(".0.0/16")
+    assert (multicast, local) == ("224.0.0.1", "fe80::1")
+    assert six.startswith(prefix.removesuffix("::/64"))
+    assert nine != "10.16.0.9"
+    assert redactor.text("10.16.0.9") == nine
+    assert redactor.text("10.16.0.9/16") == f"{nine}/16"
+
+
+def test_redacting_a_recorded_database_keeps_it_a_database() -> None:
+    redactor = Redactor([pod("web-1", "web", "default")])
+    content = member("25.03.3", "ovnsb.db")
+    made = b"".join(redactor.rewrite("db/sb.db", io.BytesIO(content)))
+    before, after = loads(content, "a"), loads(made, "b")
+    assert {n: len(t) for n, t in before.tables.items()} == {n: len(t) for n, t in after.tables.items()}
+    assert b"web-1" not in made
+    Simulator(after)
+
+
+def test_redacting_the_log_of_a_database_keeps_its_history() -> None:
+    """What a person typed is left out: it may be anything."""
+    file = Path(__file__).parents[2] / "fixtures" / "history" / "nb.db.xz"
+    content = lzma.decompress(file.read_bytes())
+    redactor = Redactor([pod("web-0", "web", "default"), pod("np1", "np1", "prod")])
+    packed = b"".join(redactor.rewrite("exec/1.out", io.BytesIO(gzip.compress(content))))
+    made = gzip.decompress(packed)
+    before, after = (read_history(io.BytesIO(each), "nb") for each in (content, made))
+    assert [each.time for each in before.transactions] == [each.time for each in after.transactions]
+    assert b"web-0" in content and b"acl-add" in content and b"10.16.0.12" in content
+    assert not re.search(rb"web-0|acl-add|10\.16\.0\.12", made)
+
+
+def test_a_manifest_survives_encoding(tmp_path: Path) -> None:
+    file = tmp_path / "empty.kosnap"
+    file.write_bytes(archive({}, cluster="c", failed=[{"what": "db/sb.db", "reason": "no leader"}]))
+    source = open_snapshot(file)
+    assert isinstance(source, SnapshotSource)
+    assert source.info.cluster == "c"
+    with pytest.raises(NotInSnapshotError) as missing:
+        source.database("sb")
+    assert "no leader" in missing.value.next_step
+    assert msgspec.json.encode(source.info) != b""
+
+
+def test_what_was_not_saved_is_told_once_for_each_reason(
+    tmp_path: Path, capsys: pytest.CaptureFixture[str]
+) -> None:
+    file = tmp_path / "part.kosnap"
+    failed = [{"what": f"OpenFlow of n{number}", "reason": "no such container"} for number in range(9)]
+    file.write_bytes(archive({}, cluster="c", failed=[*failed, {"what": "db/sb.db", "reason": "no leader"}]))
+    assert main(["snapshot", "show", str(file)]) == 0
+    told = [line.strip() for line in capsys.readouterr().out.splitlines() if "not saved" in line]
+    first = ", ".join(f"OpenFlow of n{number}" for number in range(5))
+    assert told == [f"not saved: {first} (and 4 more): no such container", "not saved: db/sb.db: no leader"]
+
+
+def test_the_demo_shows_why_a_port_has_no_node(capfd: pytest.CaptureFixture[str]) -> None:
+    """The steps that Status names: the interface is not found, and the log has the reason."""
+    find = ["--demo", "vsctl", "kube-ovn-worker2", "find", "Interface"]
+    assert main([*find, "external_ids:iface-id=tenant-b.vpc2"]) == 0
+    assert capfd.readouterr().out.strip() == ""
+    assert main([*find, "external_ids:iface-id=web-0.default"]) == 0
+    assert capfd.readouterr().out.count("_uuid") == 1
+    session = Session(open_snapshot(demo_path()))
+    logs = read_daemon_logs(session, "kube-ovn-worker2")
+    session.close()
+    released = next(line for line in logs["ovn-controller"] if "Releasing lport tenant-b.vpc2" in line.text)
+    assert released.formatted().startswith("01:07:41 "), "when it happened, not when the runtime read it"
