@@ -83,8 +83,8 @@ def test_alike_ports_send_alike(seed: int) -> None:
         for one, other in pairs(likeness, cluster, to):
             for service in SERVICES:
                 told, steps = ends(simulator, cluster, one, to, service)
-                met = likeness.depended_on(one.name, steps)
-                if likeness.stance(one.name, met) == likeness.stance(other.name, met):
+                met = likeness.dependencies(one.name, steps)
+                if likeness.membership(one.name, met) == likeness.membership(other.name, met):
                     there, _ = ends(simulator, cluster, other, to, service)
                     assert told == there, (one.name, other.name, to, service)
                     compared += 1

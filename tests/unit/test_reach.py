@@ -192,7 +192,7 @@ def test_pods_behind_one_service_are_alike(demo: Session) -> None:
     ]
     likeness = EquivalenceClasses(Simulator(database).index, ends)
     client, web, server = (
-        likeness.stance(f"{name}.default", [row["_uuid"] for row in flows])
+        likeness.membership(f"{name}.default", [row["_uuid"] for row in flows])
         for name in ("client", "web-0", "server")
     )
     assert client == web != server
@@ -292,5 +292,5 @@ def test_one_reason_is_one_sentence_for_all(demo: Session, capsys: pytest.Captur
 
 def test_sources_in_the_group_of_a_policy_differ_from_others() -> None:
     likeness = Reachability(open_session(SessionOptions(demo=True))).port_classes()
-    stances = {likeness.stance(port, {"@np1.prod"}) for port in ("api-6b9f7.prod", "client.default")}
+    stances = {likeness.membership(port, {"@np1.prod"}) for port in ("api-6b9f7.prod", "client.default")}
     assert len(stances) == 2

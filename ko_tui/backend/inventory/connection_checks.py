@@ -99,8 +99,8 @@ def _equivalent_endpoints(
     groups: dict[Hashable, list[Endpoint]] = {}
     for endpoint in possible_sources(endpoints, Endpoint("pod", "")):
         signature = classes.signature(endpoint.lsp)
-        stance = classes.stance(endpoint.lsp, sets_in_acls)
-        key = (signature, placement(cluster, endpoint), stance) if signature else endpoint.key
+        membership = classes.membership(endpoint.lsp, sets_in_acls)
+        key = (signature, placement(cluster, endpoint), membership) if signature else endpoint.key
         groups.setdefault(key, []).append(endpoint)
     return list(groups.values())
 

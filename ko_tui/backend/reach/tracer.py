@@ -190,8 +190,8 @@ class DestinationTracer:
         nodes = classes.nodes_of(source.ips)
 
         def class_of(endpoint: Endpoint) -> Hashable:
-            stance = classes.stance(endpoint.lsp, dependencies)
-            return classes.signature(endpoint.lsp, nodes), stance, placement(self._cluster, endpoint)
+            membership = classes.membership(endpoint.lsp, dependencies)
+            return classes.signature(endpoint.lsp, nodes), membership, placement(self._cluster, endpoint)
 
         traced_class = class_of(pod)
         for other in others:
@@ -215,11 +215,11 @@ class DestinationTracer:
         assert self._classes is not None
         first = traced.reach.source
         dependencies = _dependencies(self._classes, first, traced.check.steps)
-        stance = self._classes.stance(first.lsp, dependencies)
+        membership = self._classes.membership(first.lsp, dependencies)
         equivalent = []
         rest = []
         for source in others:
-            if self._classes.stance(source.lsp, dependencies) == stance and self._gateways_agree(
+            if self._classes.membership(source.lsp, dependencies) == membership and self._gateways_agree(
                 traced, source
             ):
                 equivalent.append(source)
@@ -251,7 +251,7 @@ def _dependencies(
     classes: EquivalenceClasses, endpoint: Endpoint, traces: Sequence[Sequence[Step]]
 ) -> frozenset[str]:
     """Return the groups and flows that decided these traces, for packets from or to an endpoint."""
-    return frozenset().union(*(classes.depended_on(endpoint.lsp, steps) for steps in traces))
+    return frozenset().union(*(classes.dependencies(endpoint.lsp, steps) for steps in traces))
 
 
 def _blocking_object(check: ConnectionCheck) -> ObjectRef | None:

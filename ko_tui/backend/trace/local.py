@@ -186,7 +186,7 @@ def simulation_notes(simulator: Simulator, simulation: Simulation) -> list[Findi
     notes = [
         info_note("corrected", text_for(f"note.network.{key}"), by=key) for key in simulation.corrections[:1]
     ]
-    for match in simulation.without_set:
+    for match in simulation.missing_sets:
         text = tr("A rule has no effect, because its address set does not exist: {match}", match=match)
         notes.append(warning_note("missing_address_set", text, match=match))
     return notes + [

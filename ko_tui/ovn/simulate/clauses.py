@@ -1,4 +1,4 @@
-"""A match taken apart: each clause true, false or unknown for a packet, with the packet's own value beside it."""
+"""Evaluate a match clause by clause: each is true, false or unknown for a packet, and has the packet's value."""
 
 from __future__ import annotations
 
@@ -8,12 +8,11 @@ from typing import Any
 
 from msgspec import Struct
 
-from ko_tui.i18n import tr
+from ko_tui.i18n import plural, tr
 from ko_tui.ovn.explain.values import PROTOCOLS, address_format
 from ko_tui.ovn.language.lexer import Format, format_value, ip4, ip6, mac, parse_number
 from ko_tui.ovn.language.match import (
     AddressSet,
-    Boolean,
     Compare,
     Constant,
     Expression,
@@ -33,43 +32,39 @@ from ko_tui.ovn.simulate.matching import Scope, empty_scope
 from ko_tui.ovn.simulate.microflow import MicroflowError as MicroflowError  # what evaluate raises
 from ko_tui.ovn.simulate.microflow import packet_of, parse_microflow
 from ko_tui.ovn.simulate.packet_format import ct_text
-from ko_tui.ovn.simulate.packet_state import EMPTY, Eth, Proto, State, locate_field
+from ko_tui.ovn.simulate.packet_state import EMPTY, VLAN_PRESENT, Eth, Proto, State, locate_field
 from ko_tui.ovn.versions import DEFAULT, OvnVersion
 
 FAMILIES = {Eth.IP: "IPv4", Eth.IPV6: "IPv6", Eth.ARP: "ARP"}
-MEMBERS = 20
-"""Members of a set that are told with a clause."""
-VLAN_PRESENT = 0x1000  # the bit that Open vSwitch keeps for "has a tag" (ovs-fields(7), vlan_tci)
-NONE = "none: "  # before what the packet is instead, where it has no such field
+MAX_MEMBERS = 20
+"""How many members of a set are listed with a clause."""
+
+_ADDRESS_BITS = {Format.IPV4: 32, Format.IPV6: 128, Format.ETHERNET: 48}
 PortName = Callable[[int], str]
 
 
 class Clause(Struct, frozen=True):
-    """One term of a match. ``value`` None: not known. ``packet`` is what the packet has there, as a person reads it.
-
-    ``note`` is a sentence about sets ("10.16.0.9 is not in $np1.allow"); ``members`` the first of the set's members.
-    ``is_kind``: ``packet`` says what the packet is ("IPv4 TCP"), because the term asks for no value.
-    """
+    """One term of a match, evaluated for a packet."""
 
     text: str
-    value: bool | None
-    packet: str = ""
-    note: str = ""
-    members: tuple[str, ...] = ()
+    value: bool | None  # None: unknown
+    packet: str = ""  # the packet's values of the fields in the term, formatted for display
+    note: str = ""  # about a set: "10.16.0.9 is not in $np1.allow"
+    members: tuple[str, ...] = ()  # the first members of that set
     alternatives: tuple[Clause, ...] = ()  # the terms of an "or"
-    is_kind: bool = False
+    protocol: str = ""  # "IPv4 TCP"; set if the packet has no value for any field in the term
 
     def sentence(self) -> str:
-        """Return what the packet is or has there, without a full stop; "" when there is nothing to say."""
+        """Return what the packet is or has, without a full stop; "" if the term is not about the packet."""
         if self.note or not self.packet:
             return self.note
-        if self.packet.startswith(NONE):
-            return self.packet.removeprefix(NONE)
-        return tr("the packet is {what}" if self.is_kind else "the packet has {what}", what=self.packet)
+        if self.protocol:
+            return tr("the packet is {what}", what=self.protocol)
+        return tr("the packet has {what}", what=self.packet)
 
 
 class View(Struct, dict=True):
-    """A packet to judge matches by. ``known`` says which bits of each key are known; None: all of them."""
+    """A packet and the names in scope. ``known`` has the known bits of each key; None means all bits."""
 
     state: State
     scope: Scope
@@ -78,21 +73,21 @@ class View(Struct, dict=True):
 
     @cached_property
     def scopes(self) -> tuple[Scope, Scope]:
-        """Return what decides whether the packet must match, and whether it may."""
+        """Return the scopes that decide whether the packet must match and whether it may match."""
         return self.scope.partial(self.known)
 
 
 def clauses(expression: Expression, view: View) -> list[Clause]:
-    """Return the terms that must all hold, judged, in written order."""
-    return [clause(term, view) for term in terms(expression)]
+    """Evaluate the terms of the top-level "and", in written order."""
+    return [evaluate_clause(term, view) for term in terms(expression)]
 
 
-def clause(term: Expression, view: View) -> Clause:
-    """Judge one term."""
-    parts = tuple(clause(each, view) for each in term.terms) if isinstance(term, Or) else ()
+def evaluate_clause(term: Expression, view: View) -> Clause:
+    """Evaluate one term."""
+    alternatives = tuple(evaluate_clause(part, view) for part in term.terms) if isinstance(term, Or) else ()
     note, members = _membership(term.term if isinstance(term, Not) else term, view)
-    packet, is_kind = _values(term, view)
-    return Clause(str(term), judge(term, view), packet, note, members, parts, is_kind)
+    packet, protocol = _packet_values(term, view)
+    return Clause(str(term), judge(term, view), packet, note, members, alternatives, protocol)
 
 
 def judge(expression: Expression, view: View) -> bool | None:
@@ -100,165 +95,179 @@ def judge(expression: Expression, view: View) -> bool | None:
     return matching.judge(expression, view.state, view.scopes)
 
 
-# -- Values of the packet --
-def _values(term: Expression, view: View) -> tuple[str, bool]:
-    """Return the values of the fields that a term names, and whether they say only what the packet is.
+def _packet_values(term: Expression, view: View) -> tuple[str, str]:
+    """Return ``Clause.packet`` and ``Clause.protocol`` for a term.
 
-    One value stands as it is, several with their names; predicates and fields that the packet has not are told
-    together by what the packet is instead.
+    A single value is shown alone, several with their field names. The packet's protocol stands in for predicates
+    and for fields that the packet does not have.
     """
-    asked = (value for comparison in comparisons(term) for value in comparison.values)
-    shape = next((value.format for value in asked if isinstance(value, Constant)), None)
-    named = list(dict.fromkeys(fields(term)))
-    what = summary(view, tag=bool(named) and all(ref.name.startswith("vlan.") for ref in named))
-    values: list[tuple[FieldRef, str]] = []
-    absent: list[FieldRef] = []
-    kinds = 0
-    for ref in named:
-        if view.scope.symbols[ref.name].kind == "predicate":
-            kinds += 1
-        elif (value := shown(ref, view, shape)).startswith(NONE):
-            absent.append(ref)
-        elif value:
-            values.append((ref, value))
-    if not values:
-        return (
-            (f"{NONE}{tr('the packet is {what}', what=what)}", False)
-            if absent
-            else (what, True)
-            if kinds
-            else ("", False)
-        )
-    words = (
-        values[0][1] if len(values) + len(absent) + kinds == 1 else ", ".join(f"{r} = {v}" for r, v in values)
-    )
+    refs = list(dict.fromkeys(fields(term)))
+    protocol = _describe_with_vlan(view) if _only_vlan_fields(refs) else describe_protocol(view)
+    has_predicate = any(view.scope.symbols[ref.name].kind == "predicate" for ref in refs)
+    absent = [ref for ref in refs if _lacks_field(ref, view)]
+    values = _field_values(term, [ref for ref in refs if ref not in absent], view)
+    if values:
+        return _describe_values(values, absent, has_predicate, protocol), ""
+    if absent:
+        return f"none: {tr('the packet is {what}', what=protocol)}", protocol
+    return (protocol, protocol) if has_predicate else ("", "")
+
+
+def _only_vlan_fields(refs: list[FieldRef]) -> bool:
+    return bool(refs) and all(ref.name.startswith("vlan.") for ref in refs)
+
+
+def _field_values(term: Expression, refs: list[FieldRef], view: View) -> dict[FieldRef, str]:
+    """Return the packet's values of these fields, in the notation of the term's first constant."""
+    operands = (value for comparison in comparisons(term) for value in comparison.values)
+    notation = next((value.format for value in operands if isinstance(value, Constant)), None)
+    return {
+        ref: value
+        for ref in refs
+        if view.scope.symbols[ref.name].kind != "predicate" and (value := _field_text(ref, view, notation))
+    }
+
+
+def _describe_values(
+    values: dict[FieldRef, str], absent: list[FieldRef], has_predicate: bool, protocol: str
+) -> str:
+    text = ", ".join(f"{ref} = {value}" for ref, value in values.items())
     if absent:
         missing = tr(" and no ").join(map(str, absent))
-        words = tr("{values}, but no {fields}: it is {what}", values=words, fields=missing, what=what)
-    elif kinds:
-        words = tr("{values}, and is {what}", values=words, what=what)
-    return words, False
+        return tr("{values}, but no {fields}: it is {what}", values=text, fields=missing, what=protocol)
+    if has_predicate:
+        return tr("{values}, and is {what}", values=text, what=protocol)
+    return next(iter(values.values())) if len(values) == 1 else text
 
 
-def shown(ref: FieldRef, view: View, shape: Format | None = None) -> str:
-    """Return a field's value for people, or what the packet is instead when it has no such field."""
+def _lacks_field(ref: FieldRef, view: View) -> bool:
+    """Return whether the packet fails the field's prerequisites, as an ARP packet does for ``ip4.src``."""
+    symbol = view.scope.symbols[ref.name]
+    if (
+        symbol.kind == "predicate"
+        or not symbol.prerequisites
+        or locate_field(view.scope.version, ref) is None
+    ):
+        return False
+    _, may_match = view.scopes
+    return not may_match.predicate(symbol.prerequisites)(view.state)
+
+
+def _field_text(ref: FieldRef, view: View, notation: Format | None = None) -> str:
+    """Return the packet's value of a field for display; "" for a field that packets do not store."""
     symbol = view.scope.symbols[ref.name]
     if symbol.kind == "predicate":
-        return summary(view)
-    place = locate_field(view.scope.version, ref)
-    if place is None:
+        return describe_protocol(view)
+    location = locate_field(view.scope.version, ref)
+    if location is None:
         return ""
-    if symbol.prerequisites and not view.scopes[1].predicate(symbol.prerequisites)(view.state):
-        return f"{NONE}{tr('the packet is {what}', what=summary(view))}"
-    if view.known is not None and view.known.get(place.key, 0) & place.mask != place.mask:
+    if view.known is not None and view.known.get(location.key, 0) & location.mask != location.mask:
         return tr("unspecified")
-    return _spelled(ref, place.read(view.state), symbol.width == 0, shape, view)
+    value = location.read(view.state)
+    is_port = symbol.width == 0
+    return view.port_name(value) if is_port else _format_field(str(ref), value, notation)
 
 
-def _spelled(ref: FieldRef, value: int, is_string: bool, shape: Format | None, view: View) -> str:
-    name = str(ref)
-    if is_string:
-        return view.port_name(value)
-    if (form := address_format(name)) is not Format.DECIMAL:
-        return format_value(value, form)
-    if ref.low is None:
-        if name == "ip.proto" and value in PROTOCOLS:
-            return f"{value} ({PROTOCOLS[value]})"
-        if name == "eth.type":
-            return f"{value:#x}" + (f" ({FAMILIES[value]})" if value in FAMILIES else "")
-        if name == "ct_state":
-            return ct_text(value)
-    if shape in (Format.IPV4, Format.IPV6, Format.ETHERNET) and value >> {
-        Format.IPV4: 32, Format.IPV6: 128, Format.ETHERNET: 48}[shape] == 0:  # fmt: skip
-        return format_value(value, shape)
-    return f"{value:#x}" if shape is Format.HEXADECIMAL or value > 0xFFFFF else str(value)
+def _format_field(name: str, value: int, notation: Format | None) -> str:
+    """Format a value in the usual notation of its field, else in ``notation``."""
+    if (address := address_format(name)) is not Format.DECIMAL:
+        return format_value(value, address)
+    if name == "ip.proto" and value in PROTOCOLS:
+        return f"{value} ({PROTOCOLS[value]})"
+    if name == "eth.type":
+        return f"{value:#x} ({FAMILIES[value]})" if value in FAMILIES else f"{value:#x}"
+    if name == "ct_state":
+        return ct_text(value)
+    return _format_number(value, notation)
 
 
-def summary(view: View, *, tag: bool = False) -> str:
-    """Return the packet's protocol in a word or two: ``IPv4 TCP``, ``ARP``; with ``tag`` its VLAN too."""
-    if tag:
-        tci = view.state["vlan.tci"]
-        known = view.known is None or view.known.get("vlan.tci", 0) & VLAN_PRESENT
-        kind = summary(view)
-        if not known:
-            return kind
-        if tci & VLAN_PRESENT:
-            return tr("{kind} in VLAN {vlan}", kind=kind, vlan=tci & 0xFFF)
-        return tr("{kind} without a VLAN tag", kind=kind)
-    state = view.state
-    if view.known is not None and not view.known.get("eth.type"):
+def _format_number(value: int, notation: Format | None) -> str:
+    if notation in _ADDRESS_BITS and value.bit_length() <= _ADDRESS_BITS[notation]:
+        return format_value(value, notation)
+    return f"{value:#x}" if notation is Format.HEXADECIMAL or value > 0xFFFFF else str(value)
+
+
+def describe_protocol(view: View) -> str:
+    """Return the packet's protocol: ``IPv4 TCP``, ``ARP``."""
+    if not _is_specified(view, "eth.type"):
         return tr("of unspecified type")
-    ether = state["eth.type"]
-    family = FAMILIES.get(ether) or tr("of Ethernet type {type}", type=f"{ether:#x}")
-    if ether not in (Eth.IP, Eth.IPV6):
+    eth_type = view.state["eth.type"]
+    family = FAMILIES.get(eth_type) or tr("of Ethernet type {type}", type=f"{eth_type:#x}")
+    if eth_type not in (Eth.IP, Eth.IPV6) or not _is_specified(view, "nw_proto"):
         return family
-    if view.known is not None and not view.known.get("nw_proto"):
-        return family
-    proto = state["nw_proto"]
-    if proto == Proto.ICMPV6 and ether == Eth.IPV6:
+    proto = view.state["nw_proto"]
+    if proto == Proto.ICMPV6 and eth_type == Eth.IPV6:
         return PROTOCOLS[proto]
     return f"{family} {PROTOCOLS.get(proto) or tr('protocol {number}', number=proto)}"
 
 
+def _describe_with_vlan(view: View) -> str:
+    protocol = describe_protocol(view)
+    if not _is_specified(view, "vlan.tci", VLAN_PRESENT):
+        return protocol
+    tci = view.state["vlan.tci"]
+    if tci & VLAN_PRESENT:
+        return tr("{kind} in VLAN {vlan}", kind=protocol, vlan=tci & 0xFFF)
+    return tr("{kind} without a VLAN tag", kind=protocol)
+
+
+def _is_specified(view: View, key: str, bits: int = -1) -> bool:
+    """Return whether any of these bits of a key are known."""
+    return view.known is None or bool(view.known.get(key, 0) & bits)
+
+
 def _membership(term: Expression, view: View) -> tuple[str, tuple[str, ...]]:
-    """Return the sentence and members for a comparison with one named set."""
-    if isinstance(term, Boolean) or not isinstance(term, Compare) or len(term.values) != 1:
+    """Return ``Clause.note`` and ``Clause.members`` for a comparison with one named set."""
+    if not isinstance(term, Compare) or len(term.values) != 1:
         return "", ()
-    value = term.values[0]
-    if isinstance(value, AddressSet):
-        members = view.scope.address_set(value.name)
-    elif isinstance(value, PortGroup):
-        members = view.scope.port_group(value.name)
+    named_set = term.values[0]
+    if isinstance(named_set, AddressSet):
+        members = view.scope.address_set(named_set.name)
+    elif isinstance(named_set, PortGroup):
+        members = view.scope.port_group(named_set.name)
     else:
         return "", ()
     if members is None:
-        return tr("{set} is not in the database", set=value), ()
-    inside = judge(Compare(term.field, "==", term.value), view)
-    packet = shown(term.field, view)
-    if packet.startswith(NONE):
-        return "", members[:MEMBERS]
-    size = (
-        tr("which has {count} members", count=len(members))
-        if len(members) > 1
-        else tr("which has 1 member" if members else "which is empty")
-    )
-    return tr(
-        "{value} is in {set}, {size}" if inside else "{value} is not in {set}, {size}",
-        value=packet,
-        set=value,
-        size=size,
-    ), members[:MEMBERS]
+        return tr("{set} is not in the database", set=named_set), ()
+    listed = members[:MAX_MEMBERS]
+    if _lacks_field(term.field, view):
+        return "", listed
+    value = _field_text(term.field, view)
+    size = plural(len(members), "which has 1 member", "which has {count} members", none="which is empty")
+    if judge(Compare(term.field, "==", term.value), view):
+        return tr("{value} is in {set}, {size}", value=value, set=named_set, size=size), listed
+    return tr("{value} is not in {set}, {size}", value=value, set=named_set, size=size), listed
 
 
 @cache
-def _headers() -> tuple[Symbol, ...]:
-    """Return the fields behind the Ethernet header."""
-    return tuple(each for each in table().values() if each.key and each.prerequisites and not each.shift)
+def _header_fields() -> tuple[Symbol, ...]:
+    """Return the fields of the headers that follow the Ethernet header."""
+    return tuple(
+        symbol for symbol in table().values() if symbol.key and symbol.prerequisites and not symbol.shift
+    )
 
 
 def fields_of(state: State) -> dict[str, str]:
-    """Return the header fields that the packet has, by OVN's names and in its spelling."""
-    found = {"eth.src": mac(state["eth.src"]), "eth.dst": mac(state["eth.dst"])}
-    for field in _headers():
+    """Return the packet's header fields, with OVN's names and notation."""
+    values = {"eth.src": mac(state["eth.src"]), "eth.dst": mac(state["eth.dst"])}
+    for field in _header_fields():
         if empty_scope().predicate(field.written)(state):
-            found[field.name] = format_value(state[field.key], address_format(field.name))
-    return found
+            values[field.name] = format_value(state[field.key], address_format(field.name))
+    return values
 
 
 def next_hop_of(state: State) -> dict[str, str]:
-    """Return the register of a router's next hop and its address; nothing while there is none."""
+    """Return the register that holds a router's next hop, with its address; empty if it is not set."""
     if not (hop := state["xxreg0"]):
         return {}
     return {"xxreg0": ip6(hop)} if state["eth.type"] == Eth.IPV6 else {"reg0": ip4(hop >> 96)}
 
 
-# -- Whether a packet matches, and which clause fails --
-
-
 def evaluate(match: str, microflow: str, *, version: OvnVersion = DEFAULT) -> dict[str, Any]:
-    """Return ``{"value", "clauses"}``; what the microflow does not name is unknown, as are sets and conntrack marks.
+    """Evaluate a match for a microflow, and return ``{"value", "clauses"}``.
 
-    Raises ExpressionError for the match and MicroflowError for the microflow.
+    Fields that the microflow does not set, address sets, port groups and conntrack marks are unknown.
+    Raises ExpressionError for an invalid match and MicroflowError for an invalid microflow.
     """
     names = {"": 0, "none": 0}
     scope = Scope(
@@ -275,26 +284,26 @@ def evaluate(match: str, microflow: str, *, version: OvnVersion = DEFAULT) -> di
     )
     return {
         "value": judge(expression, view),
-        "clauses": [clause_json(each) for each in clauses(expression, view)],
+        "clauses": [clause_json(clause) for clause in clauses(expression, view)],
     }
 
 
 def clause_json(clause: Clause) -> dict[str, Any]:
-    """Return a clause as plain values, without what it does not have."""
-    more = {
+    """Return a clause as plain values, without its empty optional keys."""
+    optional = {
         "note": clause.note,
         "members": list(clause.members),
         "clauses": [clause_json(part) for part in clause.alternatives],
     }
-    made = {"text": clause.text, "value": clause.value, "packet": clause.packet}
-    return made | {name: value for name, value in more.items() if value}
+    required = {"text": clause.text, "value": clause.value, "packet": clause.packet}
+    return required | {name: value for name, value in optional.items() if value}
 
 
 _PROTOCOLS = {Protocol.TCP: Proto.TCP, Protocol.UDP: Proto.UDP, Protocol.SCTP: Proto.SCTP}
 
 
 def state_of(packet: Packet) -> State:
-    """Return the state of a packet whose fields are known, without its port."""
+    """Return the state for a packet's header fields. ``inport`` is not set."""
     state = dict(EMPTY)
     protocol = packet.protocol
     for name, value in packet.fields():
@@ -305,4 +314,7 @@ def state_of(packet: Packet) -> State:
     is_ip = protocol not in (Protocol.ARP_REQUEST, Protocol.ARP_REPLY)
     if is_ip:
         state["nw_proto"] = _PROTOCOLS.get(protocol, Proto.ICMP if v4 else Proto.ICMPV6)
-    return state | {"eth.type": (Eth.IP if v4 else Eth.IPV6) if is_ip else Eth.ARP}
+        state["eth.type"] = Eth.IP if v4 else Eth.IPV6
+    else:
+        state["eth.type"] = Eth.ARP
+    return state

@@ -10,15 +10,15 @@ from msgspec.structs import replace
 
 from ko_tui.ovn.simulate.packet_state import Ct, Eth, Proto, State, apply_late_source, clear_conntrack
 
-_ECHO = {8: 0, 0: 8, 128: 129, 129: 128}
-_REQUESTS = (8, 128)
+_ECHO_COUNTERPART = {8: 0, 0: 8, 128: 129, 129: 128}
+_ECHO_REQUESTS = (8, 128)
 _SYN = 2
 _RST = 4
 _ACK = 16
 
 
 class ConnectionKey(NamedTuple):
-    """What conntrack knows a packet by. For an echo, the first port is its ICMP type."""
+    """The 5-tuple of a packet. For ICMP, ``source_port`` is the type."""
 
     protocol: int
     source: int
@@ -26,115 +26,117 @@ class ConnectionKey(NamedTuple):
     source_port: int
     destination_port: int
 
-    def turned(self) -> ConnectionKey:
-        """Return those of the reply."""
+    def reversed(self) -> ConnectionKey:
+        """Return the key of the reply."""
         ports = (self.destination_port, self.source_port)
         if self.protocol in (Proto.ICMP, Proto.ICMPV6):
-            ports = (_ECHO.get(self.source_port, 0), 0)
+            ports = (_ECHO_COUNTERPART.get(self.source_port, 0), 0)
         return ConnectionKey(self.protocol, self.destination, self.source, *ports)
 
 
 def connection_key(state: State) -> ConnectionKey:
-    """Return the packet's ends."""
-    way = "nw_" if state["eth.type"] == Eth.IP else "ipv6_"
+    """Return the packet's 5-tuple."""
+    prefix = "nw_" if state["eth.type"] == Eth.IP else "ipv6_"
     second = 0 if state["nw_proto"] in (Proto.ICMP, Proto.ICMPV6) else state["tp_dst"]
-    return ConnectionKey(state["nw_proto"], state[f"{way}src"], state[f"{way}dst"], state["tp_src"], second)
+    return ConnectionKey(
+        state["nw_proto"], state[f"{prefix}src"], state[f"{prefix}dst"], state["tp_src"], second
+    )
 
 
 class Connection(Struct, eq=False):
-    """``original`` are the ends of its first packet, ``reply`` those of what answers it, translated."""
+    """A conntrack entry: the key of its first packet, and the key of the reply after NAT."""
 
     original: ConnectionKey
     reply: ConnectionKey
     mark: int = 0
     label: int = 0
-    answered: bool = False
+    has_reply: bool = False
 
 
 class Tracker(Struct):
-    """The connections of each conntrack zone. Kept from one trace to the next, it tells what a reply meets."""
+    """The connections of each conntrack zone. Pass it from one trace to the next to trace a reply."""
 
     zones: dict[Hashable, dict[ConnectionKey, Connection]] = field(default_factory=dict)
-    hairpins: set[ConnectionKey] = field(
-        default_factory=set
-    )  # of replies that turn round, as each node learns them
+    hairpins: set[ConnectionKey] = field(default_factory=set)  # hairpin replies, which nodes learn
 
     def copy(self) -> Tracker:
-        """Return connections that may change without these."""
+        """Return an independent copy."""
         zones: dict[Hashable, dict[ConnectionKey, Connection]] = {}
-        for zone, known in self.zones.items():
-            copies = {id(connection): replace(connection) for connection in known.values()}
-            zones[zone] = {ends: copies[id(connection)] for ends, connection in known.items()}
+        for zone, connections in self.zones.items():
+            copies = {id(connection): replace(connection) for connection in connections.values()}
+            zones[zone] = {key: copies[id(connection)] for key, connection in connections.items()}
         return Tracker(zones, set(self.hairpins))
 
-    def look(self, zone: Hashable, state: State, *, translate: bool) -> Connection | None:
-        """Give the packet the state that its connection has in ``zone``, and with ``translate`` its addresses."""
+    def lookup(self, zone: Hashable, state: State, *, translate: bool) -> Connection | None:
+        """Set the packet's conntrack fields from its connection in ``zone``. With ``translate``, apply its NAT."""
         apply_late_source(state)
-        ends = connection_key(state)
-        known = self.zones.get(zone, {})
-        connection = known.get(ends)
+        key = connection_key(state)
+        connections = self.zones.get(zone, {})
+        connection = connections.get(key)
         clear_conntrack(state)
         if connection is None:
-            state["ct_state"] = Ct.TRK | self._unknown(ends, state, known)
-            self._remember(state, ends)
+            state["ct_state"] = Ct.TRK | self._untracked_state(key, state, connections)
+            self._store_original(state, key)
             return None
-        reply = connection.reply == ends and connection.original != ends
-        connection.answered |= reply
-        state["ct_state"] = Ct.TRK | (Ct.EST if connection.answered else Ct.NEW) | (Ct.RPL if reply else 0)
+        reply = connection.reply == key and connection.original != key
+        connection.has_reply |= reply
+        state["ct_state"] = Ct.TRK | (Ct.EST if connection.has_reply else Ct.NEW) | (Ct.RPL if reply else 0)
         state["ct_mark"] = connection.mark
         state["ct_label"] = connection.label
-        self._remember(state, connection.original)
+        self._store_original(state, connection.original)
         if translate:
-            _translate(state, ends, (connection.original if reply else connection.reply).turned())
+            _translate(state, key, (connection.original if reply else connection.reply).reversed())
         return connection
 
     def commit(self, zone: Hashable, state: State, to: ConnectionKey | None = None) -> Connection | None:
-        """Keep the packet's connection, translated to ``to`` if it is a new one; None for a packet that begins none."""
+        """Return the packet's connection, creating it with NAT to ``to``; None if the packet cannot start one."""
         apply_late_source(state)
-        ends = connection_key(state)
-        known = self.zones.setdefault(zone, {})
-        connection = self.look(zone, state, translate=to is not None)
+        key = connection_key(state)
+        connections = self.zones.setdefault(zone, {})
+        connection = self.lookup(zone, state, translate=to is not None)
         if connection is None and state["ct_state"] & Ct.NEW:
-            translated = to or ends
-            connection = Connection(ends, translated.turned())
-            known[ends] = known[connection.reply] = connection
+            translated = to or key
+            connection = Connection(key, translated.reversed())
+            connections[key] = connections[connection.reply] = connection
             if to is not None:
-                _translate(state, ends, to)
+                _translate(state, key, to)
         return connection
 
-    def _unknown(self, ends: ConnectionKey, state: State, known: dict[ConnectionKey, Connection]) -> int:
-        """Return new, related or invalid: what a packet of no known connection is."""
-        if ends.protocol in (Proto.ICMP, Proto.ICMPV6) and ends.source_port not in _REQUESTS:
-            error = ends.source_port not in _ECHO
-            about = any(
-                c.original.source == ends.destination or c.reply.source == ends.destination
-                for c in known.values()
+    def _untracked_state(
+        self, key: ConnectionKey, state: State, connections: dict[ConnectionKey, Connection]
+    ) -> int:
+        """Return the state of a packet without a connection: new, related or invalid."""
+        if key.protocol in (Proto.ICMP, Proto.ICMPV6) and key.source_port not in _ECHO_REQUESTS:
+            is_error = key.source_port not in _ECHO_COUNTERPART
+            is_related = any(
+                connection.original.source == key.destination or connection.reply.source == key.destination
+                for connection in connections.values()
             )
-            return Ct.REL | Ct.RPL if error and about else Ct.INV
+            return Ct.REL | Ct.RPL if is_error and is_related else Ct.INV
         flags = state["tcp_flags"]
-        if ends.protocol == Proto.TCP and (
+        if key.protocol == Proto.TCP and (
             flags & (_SYN | _ACK) == _SYN | _ACK or not flags & (_SYN | _ACK | _RST)
         ):
             return Ct.INV
         return Ct.NEW
 
-    def _remember(self, state: State, original: ConnectionKey) -> None:
-        way = "ct_nw_" if state["eth.type"] == Eth.IP else "ct_ipv6_"
+    def _store_original(self, state: State, original: ConnectionKey) -> None:
+        prefix = "ct_nw_" if state["eth.type"] == Eth.IP else "ct_ipv6_"
         state["ct_nw_proto"] = original.protocol
-        state[f"{way}src"] = original.source
-        state[f"{way}dst"] = original.destination
+        state[f"{prefix}src"] = original.source
+        state[f"{prefix}dst"] = original.destination
         state["ct_tp_src"] = original.source_port
         state["ct_tp_dst"] = original.destination_port
 
 
-def _translate(state: State, ends: ConnectionKey, to: ConnectionKey) -> None:
-    way = "nw_" if state["eth.type"] == Eth.IP else "ipv6_"
-    if (ends.source, ends.source_port) != (to.source, to.source_port):
+def _translate(state: State, key: ConnectionKey, to: ConnectionKey) -> None:
+    prefix = "nw_" if state["eth.type"] == Eth.IP else "ipv6_"
+    if (key.source, key.source_port) != (to.source, to.source_port):
         state["ct_state"] |= Ct.SNAT
-    if (ends.destination, ends.destination_port) != (to.destination, to.destination_port):
+    if (key.destination, key.destination_port) != (to.destination, to.destination_port):
         state["ct_state"] |= Ct.DNAT
-    state[f"{way}src"] = to.source
-    state[f"{way}dst"] = to.destination
-    if ends.protocol not in (Proto.ICMP, Proto.ICMPV6):
+    state[f"{prefix}src"] = to.source
+    state[f"{prefix}dst"] = to.destination
+    if key.protocol not in (Proto.ICMP, Proto.ICMPV6):
         state["tp_src"] = to.source_port
         state["tp_dst"] = to.destination_port

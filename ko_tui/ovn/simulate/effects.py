@@ -1,7 +1,7 @@
-"""What the actions that do not lead on do to the packet: assignments, look-ups, checks.
+"""The actions that change the packet without leaving the table: assignments, lookups and checks.
 
-Facts: utilities/ovn-trace.c of OVN 22.03.8, 23.03.1 and 25.03.3, and lib/meta-flow.c for when a field is written.
-Where ovn-trace takes something for granted, so does this, and notes it.
+Where ovn-trace makes an assumption, the simulator makes the same one and records it.
+Source: utilities/ovn-trace.c of OVN 22.03.8, 23.03.1 and 25.03.3; lib/meta-flow.c for when a field is written.
 """
 
 from __future__ import annotations
@@ -27,18 +27,18 @@ from ko_tui.ovn.simulate.packet_state import (
 from ko_tui.ovn.simulate.port_security import denied_in, denied_out
 from ko_tui.ovn.simulate.southbound import V4_MAPPED, Datapath, Southbound, Vip
 
-# What the packet has now stands for what it had at first (25.09 and later).
+# ovn-trace uses the packet's current fields as those of the original direction (25.09 and later).
 _ORIGINAL = {"ct_tp_dst": "tp_dst", "ct_proto": "nw_proto"}
 
 
 class Effects:
-    """Carries out actions for one trace."""
+    """Runs these actions for one trace."""
 
     def __init__(self, southbound: Southbound, choices: Choices) -> None:
         self.southbound = southbound
         self.choices = choices
 
-    def place(self, field: FieldRef) -> FieldLocation | None:
+    def locate(self, field: FieldRef) -> FieldLocation | None:
         return locate_field(self.southbound.version, field)
 
     def apply(
@@ -56,7 +56,7 @@ class Effects:
         elif isinstance(action, Exchange):
             self._exchange(action, state)
         elif isinstance(action, ResultCall):
-            self._result(action, datapath, state, parent)
+            self._apply_result(action, datapath, state, parent)
         elif isinstance(action, ActionCall):
             match action.name:
                 case "ip.ttl--":
@@ -66,21 +66,19 @@ class Effects:
                 case "log":
                     self._log(action, state, pipeline, parent)
                 case _:
-                    self._call(action, datapath, state, parent)
+                    self._apply_call(action, datapath, state, parent)
 
     def advertise(self, state: State) -> None:
         """Turn a router solicitation into the advertisement: ovn-trace leaves it as it is."""
 
-    # -- assignments ------------------------------------------------------------------------------------------
-
     def _assign(self, action: Assign, datapath: Datapath, state: State) -> None:
-        target = self.place(action.field)
+        target = self.locate(action.field)
         value = action.value
-        if target is None or not self._allows(target, state):
+        if target is None or not self._is_writable(target, state):
             return
         if isinstance(value, FieldRef):
-            source = self.place(value)
-            if source is not None and self._allows(source, state):
+            source = self.locate(value)
+            if source is not None and self._is_writable(source, state):
                 target.write(state, source.read(state))
         elif isinstance(value, StringConstant):
             target.write(state, self.southbound.port_number(datapath, value.value) or 0)
@@ -88,14 +86,14 @@ class Effects:
             kept = 0 if value.mask is None else target.read(state) & ~value.mask
             target.write(state, kept | value.value)
 
-    def _allows(self, place: FieldLocation, state: State) -> bool:
+    def _is_writable(self, location: FieldLocation, state: State) -> bool:
         """Return whether Open vSwitch would write the field."""
-        return empty_scope().predicate(place.prerequisite)(state)
+        return empty_scope().predicate(location.prerequisite)(state)
 
     def _exchange(self, action: Exchange, state: State) -> None:
-        left = self.place(action.left)
-        right = self.place(action.right)
-        if left and right and self._allows(left, state) and self._allows(right, state):
+        left = self.locate(action.left)
+        right = self.locate(action.right)
+        if left and right and self._is_writable(left, state) and self._is_writable(right, state):
             first = left.read(state)
             second = right.read(state)
             left.write(state, second)
@@ -115,9 +113,7 @@ class Effects:
         elif stack:
             self.write(action.arguments["field"], state, stack.pop())
 
-    # -- calls ------------------------------------------------------------------------------------------------
-
-    def _call(self, action: ActionCall, datapath: Datapath, state: State, parent: OutputNode) -> None:
+    def _apply_call(self, action: ActionCall, datapath: Datapath, state: State, parent: OutputNode) -> None:
         name = action.name
         if name == "ct_clear":
             clear_conntrack(state)
@@ -142,64 +138,43 @@ class Effects:
         return datapath.neighbours.get(neighbour, ())
 
     def _neighbour(self, action: ActionCall, state: State) -> tuple[int, int]:
-        """Return port key and address that are looked up."""
+        """Return the port key and the address to look up."""
         port = self._read(action, "port", state)
         address = self._read(action, "address", state)
-        place = self.place(action.arguments["address"])
-        return port & 0xFFFF, V4_MAPPED | address if place and place.width == 32 else address
+        location = self.locate(action.arguments["address"])
+        return port & 0xFFFF, V4_MAPPED | address if location and location.width == 32 else address
 
     def _read(self, action: ActionCall, name: str, state: State) -> int:
         """Return the value of the field that is an argument."""
-        place = self.place(action.arguments[name])
-        return place.read(state) if place is not None else 0
+        location = self.locate(action.arguments[name])
+        return location.read(state) if location is not None else 0
 
-    # -- look-ups ---------------------------------------------------------------------------------------------
-
-    def _result(self, action: ResultCall, datapath: Datapath, state: State, parent: OutputNode) -> None:
-        failed = "lookup failed - No MAC binding."
+    def _apply_result(self, action: ResultCall, datapath: Datapath, state: State, parent: OutputNode) -> None:
+        """Run an action of the form ``field = name(...)``."""
         match action.name:
-            case "lookup_arp" | "lookup_nd":
-                known = self._read(action, "mac", state) in self.macs(
-                    datapath, self._neighbour(action, state)
-                )
-                note = f"MAC binding to {mac(state['eth.dst'])} found." if known else failed
-                self._answer(action, state, parent, int(known), f"/* {note} */")
-            case "lookup_arp_ip" | "lookup_nd_ip":
-                known = bool(self.macs(datapath, self._neighbour(action, state)))
-                self._answer(
-                    action, state, parent, int(known), f"/* {'MAC binding found.' if known else failed} */"
-                )
+            case "lookup_arp" | "lookup_nd" | "lookup_arp_ip" | "lookup_nd_ip":
+                self._lookup_neighbour(action, datapath, state, parent)
             case "lookup_fdb":
-                port = self._read(action, "port", state) & 0xFFFF
-                known = datapath.stations.get(self._read(action, "mac", state)) == port
-                found = f"/* MAC lookup for {mac(state['eth.dst'])} found in FDB. */"
-                note = found if known else "/* lookup mac failed in mac learning table. */"
-                self._answer(action, state, parent, int(known), note)
+                self._lookup_fdb(action, datapath, state, parent)
             case "get_fdb":
-                self.write(action.field, state, datapath.stations.get(self._read(action, "mac", state), 0))
+                self.write(action.field, state, datapath.fdb.get(self._read(action, "mac", state), 0))
             case "check_in_port_sec" | "check_out_port_sec":
                 self._check_security(action, datapath, state)
             case "chk_lb_hairpin" | "chk_lb_hairpin_reply":
                 self._hairpin(action, state, parent)
             case "dns_lookup":
                 self.choices.assume("dns_lookup")
-                self.write(action.field, state, 0)
-                parent.add("*** dns_lookup action not implemented")
+                self._store_result(action, state, parent, 0, "*** dns_lookup action not implemented")
             case "ct_tp_dst" | "ct_proto" if not self.southbound.before("25.09"):
                 self.write(action.field, state, state[_ORIGINAL[action.name]])
             case "get_remote_fdb":
                 self.choices.assume(action.name)
                 parent.add("/* The remote FDB table is different per each chassis. */")
             case "chk_evpn_arp":
-                self.choices.assume(action.name)
-                address = self._read(action, "address", state)
-                place = self.place(action.arguments["address"])
-                text = ip4(address) if place and place.width == 32 else ip6(address)
-                note = f"/* EVPN ARP lookup for {text}: not available in trace. */"
-                self._answer(action, state, parent, 0, note)
+                self._lookup_evpn(action, state, parent)
             case "ct_state_save":
                 saved = state["ct_state"] & 0xFF if state["ct_state"] & Ct.TRK else 0
-                self._answer(action, state, parent, saved, f"/* {action.field} = {saved}; */")
+                self._store_result(action, state, parent, saved, f"/* {action.field} = {saved}; */")
             case "put_dhcp_opts" | "put_dhcpv6_opts":
                 self._assume_dhcp(parent)
                 self.write(action.field, state, 1)
@@ -211,16 +186,50 @@ class Effects:
             case _:
                 self.choices.assume(action.name)
 
-    def _answer(self, action: ResultCall, state: State, parent: OutputNode, value: int, note: str) -> None:
-        """Write what a look-up gave, with ovn-trace's remark."""
+    def _lookup_neighbour(
+        self, action: ResultCall, datapath: Datapath, state: State, parent: OutputNode
+    ) -> None:
+        macs = self.macs(datapath, self._neighbour(action, state))
+        if action.name.endswith("_ip"):
+            is_bound = bool(macs)
+            note = "MAC binding found."
+        else:
+            is_bound = self._read(action, "mac", state) in macs
+            note = f"MAC binding to {mac(state['eth.dst'])} found."
+        if not is_bound:
+            note = "lookup failed - No MAC binding."
+        self._store_result(action, state, parent, int(is_bound), f"/* {note} */")
+
+    def _lookup_fdb(self, action: ResultCall, datapath: Datapath, state: State, parent: OutputNode) -> None:
+        port = self._read(action, "port", state) & 0xFFFF
+        if datapath.fdb.get(self._read(action, "mac", state)) == port:
+            self._store_result(
+                action, state, parent, 1, f"/* MAC lookup for {mac(state['eth.dst'])} found in FDB. */"
+            )
+        else:
+            self._store_result(action, state, parent, 0, "/* lookup mac failed in mac learning table. */")
+
+    def _lookup_evpn(self, action: ResultCall, state: State, parent: OutputNode) -> None:
+        self.choices.assume(action.name)
+        address = self._read(action, "address", state)
+        location = self.locate(action.arguments["address"])
+        text = ip4(address) if location and location.width == 32 else ip6(address)
+        self._store_result(
+            action, state, parent, 0, f"/* EVPN ARP lookup for {text}: not available in trace. */"
+        )
+
+    def _store_result(
+        self, action: ResultCall, state: State, parent: OutputNode, value: int, note: str
+    ) -> None:
+        """Write the result of a lookup, and add ovn-trace's remark."""
         parent.add(note)
         self.write(action.field, state, value)
 
     def write(self, field: FieldRef, state: State, value: int) -> None:
         """Give a field a value."""
-        place = self.place(field)
-        if place is not None:
-            place.write(state, value)
+        location = self.locate(field)
+        if location is not None:
+            location.write(state, value)
 
     def _check_security(self, action: ResultCall, datapath: Datapath, state: State) -> None:
         incoming = action.name == "check_in_port_sec"
@@ -232,8 +241,6 @@ class Effects:
         else:
             denied = (denied_in if incoming else denied_out)(state, port.security)
         self.write(action.field, state, int(denied))
-
-    # -- load balancers ---------------------------------------------------------------------------------------
 
     def _vip(self, state: State) -> Vip | None:
         """Return the load balancer address that the packet was sent to before its translation."""
@@ -247,19 +254,21 @@ class Effects:
     def _hairpin(self, action: ResultCall, state: State, parent: OutputNode) -> None:
         reply = action.name == "chk_lb_hairpin_reply"
         family = {Eth.IP: 4, Eth.IPV6: 6}.get(state["eth.type"], 0)
-        same = state["nw_src"] == state["nw_dst"] if family == 4 else state["ipv6_src"] == state["ipv6_dst"]
-        answer = family != 0 and bool(state["ct_state"] & Ct.DNAT) and same
+        same_address = (
+            state["nw_src"] == state["nw_dst"] if family == 4 else state["ipv6_src"] == state["ipv6_dst"]
+        )
+        is_hairpin = family != 0 and bool(state["ct_state"] & Ct.DNAT) and same_address
         if self.southbound.before("22.09"):
             if reply:
-                answer = False
+                is_hairpin = False
                 self.write(action.field, state, 0)
                 self.choices.assume("not_implemented")
                 parent.add("*** chk_lb_hairpin_reply action not implemented")
         else:
             vip = self._vip(state)
             port = state["tp_dst"] if reply else state["ct_tp_dst"]
-            answer = answer and vip is not None and vip.port == port
-        self.write(action.field, state, int(answer))
+            is_hairpin = is_hairpin and vip is not None and vip.port == port
+        self.write(action.field, state, int(is_hairpin))
 
     def _snat_to_vip(self, datapath: Datapath, state: State, parent: OutputNode) -> None:
         if self.southbound.before("22.09"):
@@ -267,13 +276,11 @@ class Effects:
             return
         vip = self._vip(state)
         if vip is not None and vip.port == state["ct_tp_dst"]:
-            right = vip.address == (
+            is_original_destination = vip.address == (
                 V4_MAPPED | state["ct_nw_dst"] if vip.family == 4 else state["ct_ipv6_dst"]
             )
-            if right:
+            if is_original_destination:
                 parent.add(f"/* nat(src={vip.text}) */")
-
-    # -- the rest ---------------------------------------------------------------------------------------------
 
     def _assume_dhcp(self, parent: OutputNode) -> None:
         self.choices.assume("dhcp")
@@ -295,9 +302,9 @@ class Effects:
 
     def _log(self, action: ActionCall, state: State, pipeline: Pipeline, parent: OutputNode) -> None:
         direction = "IN" if pipeline == "ingress" else "OUT"
-        given = action.arguments
-        name = given["name"].value if "name" in given else ""
+        arguments = action.arguments
+        name = arguments["name"].value if "name" in arguments else ""
         parent.title(
-            f"LOG: ACL name={name or '<unnamed>'}, direction={direction}, verdict={given['verdict']}, "
-            f'severity={given["severity"]}, packet="{flow_text(state)}"'
+            f"LOG: ACL name={name or '<unnamed>'}, direction={direction}, verdict={arguments['verdict']}, "
+            f'severity={arguments["severity"]}, packet="{flow_text(state)}"'
         )

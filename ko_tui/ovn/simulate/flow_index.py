@@ -1,4 +1,4 @@
-"""Logical flows of a southbound database, found by datapath, pipeline and table, decoded when they are needed."""
+"""The logical flows of a southbound database, indexed by datapath, pipeline and table, and decoded on demand."""
 
 from __future__ import annotations
 
@@ -17,6 +17,7 @@ from ko_tui.ovn.language.match_parser import parse_or_none
 from ko_tui.ovn.output.trace_model import Stage as Visited
 from ko_tui.ovn.ovsdb.database import Table
 from ko_tui.ovn.ovsdb.order import RowPlaces, bucket, chain, mask_for
+from ko_tui.ovn.simulate.classifier import Classifier
 from ko_tui.ovn.simulate.matching import (
     Scope,
     Test,
@@ -28,116 +29,25 @@ from ko_tui.ovn.simulate.matching import (
 )
 from ko_tui.ovn.simulate.packet_state import Eth, Proto, State
 from ko_tui.ovn.simulate.prerequisites import prerequisites
-from ko_tui.ovn.simulate.signature import Dimension, Key, signature
+from ko_tui.ovn.simulate.signature import signature
 from ko_tui.ovn.simulate.southbound import Datapath, Southbound
 from ko_tui.util.regex import regex
 
 _LOG = regex(r"log\([^)]*\); *")
 
 
-class Group:
-    """Flows whose matches test the same bits."""
-
-    __slots__ = ("buckets", "dimensions", "port_group", "priority", "signature")
-
-    def __init__(self, dimensions: tuple[Dimension, ...]) -> None:
-        self.signature = dimensions
-        self.dimensions = tuple(d for d in dimensions if d[1])
-        self.port_group = next((d[0] for d in dimensions if not d[1]), "")
-        self.buckets: dict[Key, list[CompiledFlow]] = {}
-        self.priority = 0  # the highest of its flows
-
-    def candidates(self, state: State, members: Mapping[int, tuple[str, ...]]) -> Sequence[CompiledFlow]:
-        """Return the flows that may match, by priority within each bucket."""
-        key = tuple([state[name] & mask for name, mask in self.dimensions])
-        if not self.port_group:
-            return self.buckets.get(key, ())
-        names = members.get(state[self.port_group], ())
-        return [flow for name in names for flow in self.buckets.get((*key, name), ())]
-
-
-class Classifier:
-    """The flows of one stage, ready for look-ups."""
-
-    def __init__(self, scope: Scope, members: Mapping[int, tuple[str, ...]]) -> None:
-        self.members = members
-        self._scope = scope
-        self._groups: dict[tuple[Dimension, ...], Group] = {}
-        self.groups: list[Group] = []
-
-    def change(self, removed: Iterable[CompiledFlow], added: Iterable[CompiledFlow]) -> None:
-        """Remove some flows and add others."""
-        touched: dict[Group, set[Key]] = {}
-        for flows, change in ((removed, list.remove), (added, list.append)):
-            for flow in flows:
-                for group, key in self._home(flow):
-                    change(group.buckets.setdefault(key, []), flow)
-                    touched.setdefault(group, set()).add(key)
-        for group, keys in touched.items():
-            for key in keys:
-                if bucket := group.buckets[key]:
-                    bucket.sort(key=lambda flow: -flow.priority)
-                else:
-                    del group.buckets[key]
-            if group.buckets:
-                group.priority = max(bucket[0].priority for bucket in group.buckets.values())
-            else:
-                del self._groups[group.signature]
-        self.groups = sorted(self._groups.values(), key=lambda group: -group.priority)
-        only = [
-            flow for group in self.groups[:2] for bucket in [*group.buckets.values()][:2] for flow in bucket
-        ]
-        self._sole = only[0] if len(only) == 1 else None  # most tables have one flow that goes on to the next
-
-    def _home(self, flow: CompiledFlow) -> Iterator[tuple[Group, Key]]:
-        """Yield the flow's group and key; nothing when it names a port that this datapath does not have."""
-        bits = signature(flow.match, self._scope)
-        if bits is not None:
-            dimensions, key = bits
-            group = self._groups.get(dimensions)
-            if group is None:
-                group = self._groups[dimensions] = Group(dimensions)
-            yield group, key
-
-    def matching(self, state: State) -> tuple[CompiledFlow, ...]:
-        """Return the flow that the packet hits, and those that match as well: of its priority, with other actions.
-
-        Other actions for logging do not count. These flows are in the order of their UUIDs.
-        """
-        if self._sole is not None:
-            return (self._sole,) if self._sole.matches(state) else ()
-        found: list[CompiledFlow] = []
-        priority = -1  # of those found
-        for group in self.groups:
-            if priority > group.priority:
-                break
-            for flow in group.candidates(state, self.members):
-                if priority > flow.priority:
-                    if not group.port_group:
-                        break
-                elif flow.matches(state):
-                    found = [*found, flow] if priority == flow.priority else [flow]
-                    priority = flow.priority
-        if len(found) < 2:
-            return tuple(found)
-        best = found[0].stage.index.first(found)
-        actions = _LOG.sub("", best.actions_text)
-        others = [flow for flow in found if _LOG.sub("", flow.actions_text) != actions]
-        return best, *sorted(others, key=lambda flow: flow.uuid)
-
-
 def is_arp_or_nd(match: str) -> bool:
-    """Return whether a match is one for ARP or neighbour discovery alone: each port of a large switch has several."""
+    """Return whether a match applies only to ARP or neighbour discovery. Each switch port has several."""
     return match.startswith(("arp.", "nd_ns ")) and "||" not in match
 
 
 _VARIABLE = regex(r"\^(\w+)")
 _STRING = regex(r'"((?:[^"\\]|\\.)*)"')
-_shared = cache(int)  # one object for the priority of thousands of flows
+_intern_int = cache(int)  # one object for the priority of thousands of flows
 
 
-class _Head(msgspec.Struct, gc=False):
-    """What of a Logical_Flow says where it belongs."""
+class _Position(msgspec.Struct, gc=False):
+    """The columns of a Logical_Flow that determine its datapaths and table."""
 
     pipeline: str = ""
     table_id: int = 0
@@ -146,7 +56,7 @@ class _Head(msgspec.Struct, gc=False):
 
 
 class _Body(msgspec.Struct, gc=False):
-    """What a packet meets."""
+    """The columns of a Logical_Flow that apply to packets."""
 
     priority: int = 0
     match: str = ""
@@ -154,24 +64,25 @@ class _Body(msgspec.Struct, gc=False):
 
 
 class _Origin(msgspec.Struct, gc=False):
-    """Where it comes from."""
+    """The column of a Logical_Flow in which northd records its stage and source."""
 
     external_ids: tuple[Any, ...] = ()
 
 
-_head = msgspec.json.Decoder(_Head)
-_body = msgspec.json.Decoder(_Body)
-_origin = msgspec.json.Decoder(_Origin)
+_decode_position = msgspec.json.Decoder(_Position)
+_decode_body = msgspec.json.Decoder(_Body)
+_decode_origin = msgspec.json.Decoder(_Origin)
 
 
-def _homes_of(head: _Head) -> Iterator[tuple[str, tuple[str, int]]]:
-    for reference in (head.logical_datapath, head.logical_dp_group):
+def _locations_of(position: _Position) -> Iterator[tuple[str, tuple[str, int]]]:
+    """Yield the datapath or datapath group of a flow, with its pipeline and table."""
+    for reference in (position.logical_datapath, position.logical_dp_group):
         if reference and reference[0] == "uuid":
-            yield reference[1], (head.pipeline, head.table_id)
+            yield reference[1], (position.pipeline, position.table_id)
 
 
 class CompiledFlow(msgspec.Struct, eq=False):
-    """A logical flow as one datapath has it. Large clusters have many."""
+    """A logical flow in one datapath. Its match and actions are compiled on first use."""
 
     uuid: str
     priority: int
@@ -180,12 +91,12 @@ class CompiledFlow(msgspec.Struct, eq=False):
     actions_text: str
     test: Test | None = None
     actions: Sequence[Action] = ()
-    shown: Visited | None = None  # with its actions, as a trace has it, once one does
+    shown: Visited | None = None  # the flow as traces print it, cached
     broken: str = ""  # why ovn-trace would leave the flow out
     filled: Mapping[int, CompiledFlow] | None = None  # by node, with its template variables filled in
-    written: str = ""  # of a flow that is filled in: match and actions as they are in the database
+    written: str = ""  # of a filled-in flow: its match and actions in the database
     trivial: bool = False  # matches everything and goes on to the next table: not shown
-    ids: dict[str, str] | None = None  # external_ids, once they were asked for
+    ids: dict[str, str] | None = None  # external_ids, cached
 
     @property
     def rank(self) -> tuple[int, int]:
@@ -194,9 +105,9 @@ class CompiledFlow(msgspec.Struct, eq=False):
 
     @property
     def external_ids(self) -> dict[str, str]:
-        """Return what northd notes of the flow."""
+        """Return the flow's external_ids."""
         if self.ids is None:
-            ids = self.stage.index.rows.struct(self.uuid, _origin).external_ids
+            ids = self.stage.index.rows.struct(self.uuid, _decode_origin).external_ids
             self.ids = dict(ids[1]) if ids else {}
         return self.ids
 
@@ -218,13 +129,13 @@ class CompiledFlow(msgspec.Struct, eq=False):
         return test(state)
 
     def ready(self) -> None:
-        """Compile if that has not been done."""
+        """Compile the flow, unless it is compiled already."""
         if self.test is None:
             self.stage.compile(self)
 
 
 class Step(msgspec.Struct, eq=False):
-    """A visit to a table: the packet as it came, the flow that it hit (None: dropped), and what is printed."""
+    """A visit to a table: the packet on arrival, the flow that it hit (None: implicit drop), and the output."""
 
     datapath: Datapath
     pipeline: Pipeline
@@ -243,31 +154,40 @@ class FlowTable:
         self.pipeline: Pipeline = pipeline
         self.table = table
         self.flows: list[CompiledFlow] = []
-        """Those for ARP and neighbour discovery alone are left out until they are needed: see ``all_flows``."""
+        """Without the flows for ARP and neighbour discovery until a packet needs them: see ``all_flows``."""
         self.scope = index.scope(datapath)
-        self.without_set: dict[str, None] = {}
-        """Matches that name an unknown address set, of those that were looked at: OVN leaves such a flow out."""
-        self._left_out: list[str] = []
-        self._classifier = Classifier(self.scope, index.groups_of(datapath))
+        self.missing_sets: dict[str, None] = {}
+        """The matches compiled so far that name an unknown address set. OVN skips such flows."""
+        self._deferred: list[str] = []
+        self._classifier: Classifier[CompiledFlow] = Classifier(self.scope, index.groups_of(datapath))
 
     @property
     def name(self) -> str | None:
         """Return the stage's name; None when the datapath has no flow in it."""
-        return min(self.flows, key=lambda f: f.rank).name if self.flows or self.all_flows() else None
+        return min(self.flows, key=lambda flow: flow.rank).name if self.flows or self.all_flows() else None
 
     def all_flows(self) -> list[CompiledFlow]:
-        """Return the flows with those for ARP and neighbour discovery."""
-        if self._left_out:
-            self.change(set(self._left_out), self._left_out, every=True)
+        """Return all flows, including those for ARP and neighbour discovery."""
+        if self._deferred:
+            self.change(set(self._deferred), self._deferred, defer=False)
         return self.flows
 
-    def matching(self, state: State) -> tuple[CompiledFlow, ...]:
-        """Return the flow that the packet hits, then those that match as well and do something else."""
-        if self._left_out and (
+    def matching(self, state: State) -> Sequence[CompiledFlow]:
+        """Return the flow that the packet hits, then its rivals in UUID order.
+
+        A rival matches with the same priority and has different actions, apart from logging.
+        """
+        if self._deferred and (
             state["eth.type"] not in (Eth.IP, Eth.IPV6) or state["nw_proto"] == Proto.ICMPV6
         ):
             self.all_flows()
-        return self._classifier.matching(state)
+        flows = self._classifier.matching(state)
+        if len(flows) < 2:
+            return flows
+        hit = self.index.first(flows)
+        actions = _LOG.sub("", hit.actions_text)
+        rivals = [flow for flow in flows if _LOG.sub("", flow.actions_text) != actions]
+        return hit, *sorted(rivals, key=lambda flow: flow.uuid)
 
     def lookup(self, state: State) -> CompiledFlow | None:
         """Return the flow that the packet hits, or None."""
@@ -277,36 +197,38 @@ class FlowTable:
         """Return the flows of the same priority that match too and do something else, by UUID."""
         return [flow for flow in self.matching(state) if flow is not chosen]
 
-    def change(self, gone: Container[str], new: Iterable[str], *, every: bool = False) -> None:
-        """Remove flows and read others, by their UUIDs."""
+    def change(self, gone: Container[str], new: Iterable[str], *, defer: bool = True) -> None:
+        """Remove the flows ``gone`` and read the flows ``new``, by UUID. ``defer`` postpones ARP and ND flows."""
         removed = [flow for flow in self.flows if flow.uuid in gone]
         added = []
-        self._left_out = [uuid for uuid in self._left_out if uuid not in gone]
+        self._deferred = [uuid for uuid in self._deferred if uuid not in gone]
         for uuid in new:
-            body = self.index.rows.struct(uuid, _body)
-            if every or not is_arp_or_nd(body.match):
-                added.append(CompiledFlow(uuid, _shared(body.priority), self, body.match, body.actions))
+            body = self.index.rows.struct(uuid, _decode_body)
+            if not defer or not is_arp_or_nd(body.match):
+                added.append(CompiledFlow(uuid, _intern_int(body.priority), self, body.match, body.actions))
             else:
-                self._left_out.append(uuid)
+                self._deferred.append(uuid)
         self.flows = [*(flow for flow in self.flows if flow.uuid not in gone), *added]
         self._classifier.change(removed, added)
 
     def compile(self, flow: CompiledFlow) -> Test:
         """Parse a flow's match and actions; a flow that cannot be read never matches."""
-        sb = self.index.southbound
+        southbound = self.index.southbound
         try:
             version = self.scope.version
             tree = parse_or_none(flow.match, version) or parse_match(flow.match, version=version)
             match = compile_match(tree, self.scope)
             flow.actions = self.index.actions(flow.actions_text, self.pipeline, self.table)
-            needed = prerequisites(flow.actions, self.scope.symbols, any_family=not sb.before("25.03"))
+            needed = prerequisites(
+                flow.actions, self.scope.symbols, any_family=not southbound.before("25.03")
+            )
             flow.test = all_of([match, *map(self.scope.predicate, needed)])
         except (LanguageError, UnknownName) as error:
             flow.broken = f"{error}"
             if flow.broken.startswith("$"):
-                self.without_set[flow.match] = None
-            sb.warnings.append(f"flow {flow.uuid[:8]} is left out: {error}")
-            flow.test = self._filled_in(flow) if "^" in f"{flow.match}{flow.actions_text}" else never
+                self.missing_sets[flow.match] = None
+            southbound.warnings.append(f"flow {flow.uuid[:8]} is left out: {error}")
+            flow.test = self._compile_template(flow) if "^" in f"{flow.match}{flow.actions_text}" else never
         flow.trivial = (
             flow.test is always
             and len(flow.actions) == 1
@@ -315,26 +237,26 @@ class FlowTable:
         )
         return flow.test
 
-    def _filled_in(self, flow: CompiledFlow) -> Test:
+    def _compile_template(self, flow: CompiledFlow) -> Test:
         """Return the test of a flow with template variables, which nodes fill in and ovn-trace does not."""
         filled: dict[int, CompiledFlow] = {}
         for node, variables in self.index.southbound.variables().items():
             texts = [_fill_in(text, variables) for text in (flow.match, flow.actions_text)]
             if "^" not in "".join(texts):
-                made = msgspec.structs.replace(
+                variant = msgspec.structs.replace(
                     flow,
                     match=texts[0],
                     actions_text=texts[1],
                     test=None,
                     written=f"{flow.match} {flow.actions_text}",
                 )
-                self.compile(made)
-                filled[node] = made
+                self.compile(variant)
+                filled[node] = variant
         flow.filled = filled
 
         def matches(state: State) -> bool:
-            own = filled.get(state["chassis"])
-            return own is not None and own.matches(state)
+            variant = filled.get(state["chassis"])
+            return variant is not None and variant.matches(state)
 
         return matches
 
@@ -345,98 +267,104 @@ def _fill_in(text: str, variables: Mapping[str, str]) -> str:
 
 StageKey = tuple[str, int]
 """Pipeline and table."""
-Homes = dict[str, dict[StageKey, list[str]]]
-"""Datapath or datapath group -> the UUIDs of its flows, by place."""
+FlowsByOwner = dict[str, dict[StageKey, list[str]]]
+"""Datapath or datapath group -> the UUIDs of its flows, by pipeline and table."""
 
 
 StepsByTable = Mapping[StageKey, Sequence["Step"]]
 
 
 def steps_by_table(runs: Iterable[Sequence[Step]]) -> StepsByTable:
-    """Return the packets of some traces by each table that they came to.
+    """Return the distinct packets of some traces, by each table that they reached.
 
-    Tables with nothing to do are no steps: a packet passed them as it came to the next one.
+    A table that only runs ``next;`` has no step of its own, so it gets the following step, whose packet is the same.
     """
     passed: dict[StageKey, dict[tuple[object, ...], Step]] = {}
     for steps in runs:
-        since: dict[tuple[str, str], int] = {}
+        last_table: dict[tuple[str, str], int] = {}
         for step in steps:
-            place = (step.datapath.uuid, step.pipeline)
-            last = since.get(place, -1)
-            since[place] = step.table
+            key = (step.datapath.uuid, step.pipeline)
+            last = last_table.get(key, -1)
+            last_table[key] = step.table
             for table in range((last if last < step.table else -1) + 1, step.table + 1):
-                same = (step.datapath.uuid, *step.state.values())
-                passed.setdefault((step.pipeline, table), {})[same] = step
-    return {place: [*steps.values()] for place, steps in passed.items()}
+                packet = (step.datapath.uuid, *step.state.values())
+                passed.setdefault((step.pipeline, table), {})[packet] = step
+    return {key: [*steps.values()] for key, steps in passed.items()}
 
 
 class FlowIndex:
-    """Where each logical flow belongs, and the stages that were looked at so far."""
+    """The location of every logical flow, and the tables that have been loaded so far."""
 
-    def __init__(self, southbound: Southbound, homes: Homes | None = None) -> None:
+    def __init__(self, southbound: Southbound, flows_by_owner: FlowsByOwner | None = None) -> None:
         self.southbound = southbound
         self.rows = southbound.database.table("Logical_Flow")
         self.mask = mask_for(len(self.rows))
-        self._places: RowPlaces | None = None
-        self._homes: Homes = {} if homes is None else homes
+        self._row_places: RowPlaces | None = None
+        self._flows_by_owner: FlowsByOwner = {} if flows_by_owner is None else flows_by_owner
         self._groups: dict[str, list[str]] = {}  # datapath -> datapath groups
         self._stages: dict[tuple[str, str, int], FlowTable] = {}
         self._scopes: dict[str, Scope] = {}
         self._members: dict[str, dict[int, tuple[str, ...]]] = {}
         self._actions: dict[tuple[str, str, int], list[Action]] = {}
         self._texts: dict[str, str] = {}
-        if homes is None:
-            for uuid, head in self.rows.structs(_Head):
-                for home, place in _homes_of(head):
-                    self._homes.setdefault(home, {}).setdefault(place, []).append(uuid)
+        if flows_by_owner is None:
+            for uuid, position in self.rows.structs(_Position):
+                for owner, place in _locations_of(position):
+                    self._flows_by_owner.setdefault(owner, {}).setdefault(place, []).append(uuid)
         for row in southbound.database.table("Logical_DP_Group").rows():
             for datapath in row["datapaths"]:
                 self._groups.setdefault(datapath, []).append(row["_uuid"])
 
     def updated(self, southbound: Southbound, flows: Iterable[str]) -> FlowIndex:
-        """Return the index of ``southbound``, which differs by these flows, and only by them if it is the same object.
+        """Return the index of ``southbound``, in which the flows with these UUIDs changed.
 
-        This one is not to be used any more. Stages that were looked at are brought up to date.
+        If ``southbound`` is this index's own object, only flows changed, and the loaded tables move to the new index.
+        Do not use this index afterwards.
         """
-        homes = dict(self._homes)
-        mine = set[str]()
+        flows_by_owner = dict(self._flows_by_owner)
+        copied = set[str]()
         rows = southbound.database.table("Logical_Flow")
         touched: dict[tuple[str, StageKey], set[str]] = {}
         for uuid in flows:
-            before = self._home_set(self.rows, uuid)
-            after = self._home_set(rows, uuid)
-            for each in before | after:
-                touched.setdefault(each, set()).add(uuid)
-            for home, place in before ^ after:
-                if home not in mine:
-                    mine.add(home)
-                    homes[home] = {where: [*uuids] for where, uuids in homes.get(home, {}).items()}
-                if (home, place) in after:
-                    homes[home].setdefault(place, []).append(uuid)
+            before = self._locations(self.rows, uuid)
+            after = self._locations(rows, uuid)
+            for location in before | after:
+                touched.setdefault(location, set()).add(uuid)
+            for owner, key in before ^ after:
+                if owner not in copied:
+                    copied.add(owner)
+                    tables = flows_by_owner.get(owner, {})
+                    flows_by_owner[owner] = {table: [*uuids] for table, uuids in tables.items()}
+                if (owner, key) in after:
+                    flows_by_owner[owner].setdefault(key, []).append(uuid)
                 else:
-                    homes[home][place].remove(uuid)
-        index = FlowIndex(southbound, homes)
+                    flows_by_owner[owner][key].remove(uuid)
+        index = FlowIndex(southbound, flows_by_owner)
         if southbound is self.southbound:
-            index._scopes = self._scopes
-            index._members = self._members
-            index._actions = self._actions
-            for (datapath, pipeline, table), stage in self._stages.items():
-                stage.index = index
-                place = (pipeline, table)
-                index._stages[datapath, pipeline, table] = stage
-                changed = set[str]()
-                present = set[str]()
-                for home in (datapath, *self._groups.get(datapath, ())):
-                    if (home, place) in touched:
-                        changed |= touched[home, place]
-                        present.update(homes[home].get(place, ()))
-                if changed:
-                    stage.change(changed, sorted(changed & present))
+            index._adopt_tables(self, touched)
         return index
 
+    def _adopt_tables(self, previous: FlowIndex, touched: Mapping[tuple[str, StageKey], set[str]]) -> None:
+        """Take over the caches and loaded tables of ``previous``, and reload the ``touched`` flows in them."""
+        self._scopes = previous._scopes
+        self._members = previous._members
+        self._actions = previous._actions
+        self._stages = dict(previous._stages)
+        for (datapath, pipeline, table), stage in self._stages.items():
+            stage.index = self
+            key = (pipeline, table)
+            changed = set[str]()
+            present = set[str]()
+            for owner in (datapath, *previous._groups.get(datapath, ())):
+                if (owner, key) in touched:
+                    changed |= touched[owner, key]
+                    present.update(self._flows_by_owner[owner].get(key, ()))
+            if changed:
+                stage.change(changed, sorted(changed & present))
+
     @staticmethod
-    def _home_set(rows: Table, uuid: str) -> set[tuple[str, StageKey]]:
-        return set(_homes_of(rows.struct(uuid, _head))) if uuid in rows else set()
+    def _locations(rows: Table, uuid: str) -> set[tuple[str, StageKey]]:
+        return set(_locations_of(rows.struct(uuid, _decode_position))) if uuid in rows else set()
 
     def stage(self, datapath: Datapath, pipeline: Pipeline, table: int) -> FlowTable:
         """Return a stage of a datapath, without flows when the datapath has none there."""
@@ -444,28 +372,35 @@ class FlowIndex:
         stage = self._stages.get(key)
         if stage is None:
             stage = self._stages[key] = FlowTable(self, datapath, pipeline, table)
-            homes = (
-                self._homes.get(home, {}) for home in (datapath.uuid, *self._groups.get(datapath.uuid, ()))
+            tables_by_owner = (
+                self._flows_by_owner.get(owner, {})
+                for owner in (datapath.uuid, *self._groups.get(datapath.uuid, ()))
             )
-            stage.change((), [uuid for home in homes for uuid in home.get((pipeline, table), ())])
+            stage.change((), [uuid for owner in tables_by_owner for uuid in owner.get((pipeline, table), ())])
         return stage
 
     def may_hit(self, passed: StepsByTable, row: bytes) -> bool:
-        """Return whether a packet may hit a new flow in the tables that it passed, by the bits that it requires."""
-        head = _head.decode(row)
-        steps = passed.get((head.pipeline, head.table_id), ())
-        if not head.pipeline or not steps:
-            return b'"logical_d' in row and not head.pipeline  # a known flow now belongs to other datapaths
-        body = _body.decode(row)
+        """Return whether a packet in ``passed`` may hit a new or changed Logical_Flow row, judging by its signature."""
+        position = _decode_position.decode(row)
+        if not position.pipeline:
+            return b'"logical_d' in row  # an existing flow has moved to other datapaths
+        steps = passed.get((position.pipeline, position.table_id))
+        if not steps:
+            return False
+        body = _decode_body.decode(row)
         for step in steps:
-            if step.flow and head.table_id == step.table and body.priority < step.flow.priority:
-                continue
-            bits = signature(body.match, self.scope(step.datapath))
-            if bits is not None and all(
-                not mask or step.state[key] & mask == value for (key, mask), value in zip(*bits, strict=True)
-            ):
+            is_outranked = (
+                step.flow and position.table_id == step.table and body.priority < step.flow.priority
+            )
+            if not is_outranked and self._fits_signature(body.match, step):
                 return True
         return False
+
+    def _fits_signature(self, match: str, step: Step) -> bool:
+        bits = signature(match, self.scope(step.datapath))
+        return bits is not None and all(
+            not mask or step.state[key] & mask == value for (key, mask), value in zip(*bits, strict=True)
+        )
 
     def first(self, flows: Sequence[CompiledFlow]) -> CompiledFlow:
         """Return the one of several flows that ovn-trace tries first."""
@@ -473,21 +408,21 @@ class FlowIndex:
         equal = [flow for flow in flows if flow.rank == rank]
         if len(equal) == 1:
             return equal[0]
-        self._places = self._places or RowPlaces(self.rows, len(self.rows))
-        return chain([(self._places.of(flow.uuid), flow) for flow in equal], len(self.rows))[0]
+        self._row_places = self._row_places or RowPlaces(self.rows, len(self.rows))
+        return chain([(self._row_places.of(flow.uuid), flow) for flow in equal], len(self.rows))[0]
 
     def scope(self, datapath: Datapath) -> Scope:
-        """Return what names mean in matches of a datapath."""
+        """Return the scope that resolves names in the matches of a datapath."""
         scope = self._scopes.get(datapath.uuid)
         if scope is None:
-            sb = self.southbound
+            southbound = self.southbound
             scope = self._scopes[datapath.uuid] = Scope(
-                sb.version,
-                sb.address_sets.get,
-                lambda group: sb.group_ports(datapath.tunnel_key, group),
-                lambda port: sb.port_number(datapath, port),
-                sb.resident,
-                sb.chassis_of,
+                southbound.version,
+                southbound.address_sets.get,
+                lambda group: southbound.group_ports(datapath.tunnel_key, group),
+                lambda port: southbound.port_number(datapath, port),
+                southbound.resident,
+                southbound.chassis_of,
             )
         return scope
 
@@ -496,12 +431,12 @@ class FlowIndex:
         groups = self._members.get(datapath.uuid)
         if groups is None:
             prefix = f"{datapath.tunnel_key}_"
-            sb = self.southbound
+            southbound = self.southbound
             gathered = dict[int, list[str]]()
-            for name, ports in sb.port_groups.items():
+            for name, ports in southbound.port_groups.items():
                 if name.startswith(prefix):
                     for port in ports:
-                        number = sb.port_number(datapath, port)
+                        number = southbound.port_number(datapath, port)
                         if number is not None:
                             gathered.setdefault(number, []).append(name[len(prefix) :])
             groups = self._members[datapath.uuid] = {k: tuple(v) for k, v in gathered.items()}
@@ -520,7 +455,7 @@ class FlowIndex:
         try:
             parsed = parse_actions(text, version=version, pipeline=pipeline, table=table)
         except LanguageError as error:
-            # A release between two known ones may know more than the older of them.
+            # A release between two known ones may support more actions than the older one.
             parsed = parse_actions(text, version=version, pipeline=pipeline, table=table, strict=False)
             if any(isinstance(action, UnknownAction) for action in parsed):
                 raise error from None

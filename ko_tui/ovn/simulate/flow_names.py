@@ -15,28 +15,32 @@ def saved_rows(database: Database) -> NbRows:
 
 
 class FlowNames:
-    """Names flows by the object that they were made from."""
+    """Looks up the object behind a flow, by the flow's ``stage-hint``."""
 
     def __init__(self, northbound: NbRows | None) -> None:
         self._rows = northbound
-        self._known: dict[str, ObjectRef | None] = {}
+        self._owners: dict[str, ObjectRef | None] = {}
 
     def owner(self, flow: CompiledFlow) -> ObjectRef | None:
         """Return the NB row behind a flow, with the Kubernetes object as its ``owner``; None when unknown."""
         hint = flow.external_ids.get("stage-hint", "")
         if not hint or self._rows is None:
             return None
-        if hint not in self._known:
-            self._known[hint] = find_owner(hint, self._rows, flow.match, flow.priority)
-        return self._known[hint]
+        if hint not in self._owners:
+            self._owners[hint] = find_owner(hint, self._rows, flow.match, flow.priority)
+        return self._owners[hint]
+
+    def source(self, flow: CompiledFlow) -> ObjectRef | None:
+        """Return the Kubernetes object behind a flow, else its NB row; None if it is unknown or has no name."""
+        row = self.owner(flow)
+        if row is None:
+            return None
+        source = row.owner or row
+        # northd merges equal flows of several datapaths, and keeps the hint of only one of them.
+        if source.kind in ("Subnet", "Vpc") and source.name != flow.stage.datapath.friendly:
+            return None
+        return source if source.path else None
 
     def __call__(self, flow: CompiledFlow) -> str:
-        """Return ``NetworkPolicy prod/np1``, ``ACL np1``, or "" when unknown.
-
-        Equal flows of several datapaths are one, with the hint of only one of them.
-        """
-        owner = self.owner(flow)
-        behind = (owner.owner or owner) if owner is not None else None
-        if behind is not None and behind.kind in ("Subnet", "Vpc"):
-            return owner_label(owner) if behind.name == flow.stage.datapath.friendly else ""
-        return owner_label(owner)
+        """Return ``NetworkPolicy prod/np1`` or ``ACL np1``; "" if the object is unknown."""
+        return owner_label(self.owner(flow)) if self.source(flow) else ""

@@ -1,8 +1,8 @@
-"""Matches compiled to functions of a packet's state.
+"""Compile matches to functions of a packet's state.
 
-What OVN does with a match before it looks at a packet is done here once: negation moves inward, each field brings
-its prerequisites (which stay positive under negation), subfields become bits of their field, and predicates what
-they stand for. Facts: lib/expr.c of OVN.
+The work that does not depend on the packet is done once: negation moves inward, each field adds its prerequisites
+(which stay positive under negation), subfields become bits of their field, and predicates are expanded.
+Source: lib/expr.c of OVN.
 """
 
 from __future__ import annotations
@@ -33,7 +33,7 @@ UNMATCHED = frozenset({"ip.dscp", "ip.ecn"})
 
 
 class UnknownName(Exception):
-    """A match needs what is unknown: mostly a set that the database does not have. ovn-trace skips such a flow."""
+    """A match refers to something unknown, usually a missing address set. ovn-trace skips such a flow."""
 
 
 def always(state: State) -> bool:
@@ -48,7 +48,7 @@ def never(state: State) -> bool:
 
 @cache
 def definition(text: str, version: OvnVersion) -> match.Expression:
-    """Return the prerequisites of a symbol, or what a predicate stands for, as a tree."""
+    """Parse the prerequisites of a symbol or the expansion of a predicate."""
     return match_parser.parse(text, version=version)
 
 
@@ -56,7 +56,7 @@ _CONSTANT = {True: always, False: never}
 
 
 class Scope:
-    """What the names in a match mean: ports and groups of one datapath, address sets of the database."""
+    """Resolves the names in a match: the ports and groups of one datapath, and the database's address sets."""
 
     def __init__(
         self,
@@ -75,20 +75,20 @@ class Scope:
         self.resident = resident
         self.chassis = chassis
         self.unknown: bool | None = None
-        """What a comparison with something unknown counts as; None: everything is known."""
+        """The result of a comparison with something unknown. None: such a comparison raises UnknownName."""
         self.known: Mapping[str, int] | None = None
         """Which bits of a packet's state are known; None: all of them."""
         self.opposite = self
-        self.doubts: Callable[[str, int], bool] | None = None
-        """Whether a set or group may hold a value of a key, though its members do not say so."""
+        self.may_contain: Callable[[str, int], bool] | None = None
+        """Given a key and its value, whether to treat the value as a member of every set and group."""
         self._predicates: dict[str, Test] = {}
         self._constants: dict[match.Value, Sequence[tuple[int, int]]] = {}
         self._numbers: dict[str, int | None] = {}
 
     def partial(self, known: Mapping[str, int] | None) -> tuple[Scope, Scope]:
-        """Return two scopes for packets of which only ``known`` is known: what must match, and what may.
+        """Return the "must match" and "may match" scopes for packets of which only the bits ``known`` are known.
 
-        In both a match may name sets that are unknown, and ask where a port is.
+        In both, unknown sets and ``is_chassis_resident`` count as unknown values.
         """
         must = copy(self)
         may = copy(self)
@@ -100,37 +100,40 @@ class Scope:
         return must, may
 
     def number(self, port: str) -> int | None:
-        """Return a port's number, from the cache after the first time."""
+        """Return a port's number, cached."""
         if port not in self._numbers:
             self._numbers[port] = self.port_number(port)
         return self._numbers[port]
 
     def constants(self, value: match.Value) -> Sequence[tuple[int, int]]:
-        """Return what a comparison with ``value`` asks for, as (value, mask); ports as their numbers.
+        """Return the (value, mask) pairs that ``value`` stands for. Raises UnknownName.
 
-        Those that the datapath does not have are UNKNOWN_PORT. Raises UnknownName.
+        Ports become their numbers, or UNKNOWN_PORT if the datapath does not have them.
         """
         if isinstance(value, match.Constant):
             return ((value.value, -1 if value.mask is None else value.mask),)
-        known = self._constants.get(value)
-        if known is None:
-            known = self._constants[value] = self._read(value)
-        return known
+        constants = self._constants.get(value)
+        if constants is None:
+            constants = self._constants[value] = self._resolve(value)
+        return constants
 
-    def _read(
+    def _resolve(
         self, value: match.AddressSet | match.PortGroup | match.StringConstant
     ) -> Sequence[tuple[int, int]]:
-        if isinstance(value, match.AddressSet):
-            texts = self.address_set(value.name)
-            numbers = map(parse_number, texts or ())  # ovn-trace leaves out what is no number
-            found = [(n.value, -1 if n.mask is None else n.mask) for n in numbers if n is not None]
-        else:
-            texts = self.port_group(value.name) if isinstance(value, match.PortGroup) else (value.value,)
-            ports = map(self.number, texts or ())
-            found = [(UNKNOWN_PORT if port is None else port, -1) for port in ports]
-        if texts is None:
+        if isinstance(value, match.StringConstant):
+            return [self._port_constant(value.value)]
+        is_group = isinstance(value, match.PortGroup)
+        members = self.port_group(value.name) if is_group else self.address_set(value.name)
+        if members is None:
             raise UnknownName(str(value))
-        return found
+        if is_group:
+            return [self._port_constant(port) for port in members]
+        numbers = [number for number in map(parse_number, members) if number is not None]  # as ovn-trace does
+        return [(number.value, -1 if number.mask is None else number.mask) for number in numbers]
+
+    def _port_constant(self, port: str) -> tuple[int, int]:
+        number = self.number(port)
+        return UNKNOWN_PORT if number is None else number, -1
 
     def predicate(self, name: str) -> Test:
         """Return the test for a predicate or prerequisite, given as its expression."""
@@ -161,7 +164,7 @@ def compile_match(expression: match.Expression, scope: Scope) -> Test:
 
 def _compile_term(scope: Scope, term: match.Term, negated: bool) -> Test:
     if isinstance(term, match.Compare):
-        return _compare(term.negated if negated else term, scope)
+        return _compile_comparison(term.negated if negated else term, scope)
     if isinstance(term, match.Boolean):
         return _CONSTANT[term.value is not negated]
     if scope.unknown is not None:
@@ -174,8 +177,10 @@ def _compile_term(scope: Scope, term: match.Term, negated: bool) -> Test:
 def all_of(tests: Iterable[Test]) -> Test:
     """Return a test that is True when all tests are."""
     kept = [test for test in tests if test is not always]
-    if never in kept or len(kept) < 2:
-        return never if never in kept else kept[0] if kept else always
+    if never in kept:
+        return never
+    if len(kept) < 2:
+        return kept[0] if kept else always
     first, *others = kept
     if len(others) == 1:
         second = others[0]
@@ -193,8 +198,10 @@ def all_of(tests: Iterable[Test]) -> Test:
 def any_of(tests: Iterable[Test]) -> Test:
     """Return a test that is True when any test is."""
     kept = [test for test in tests if test is not never]
-    if always in kept or len(kept) < 2:
-        return always if always in kept else kept[0] if kept else never
+    if always in kept:
+        return always
+    if len(kept) < 2:
+        return kept[0] if kept else never
 
     def some(state: State) -> bool:
         for test in kept:  # noqa: SIM110
@@ -205,96 +212,129 @@ def any_of(tests: Iterable[Test]) -> Test:
     return some
 
 
-def _compare(term: match.Compare, scope: Scope) -> Test:
-    ref = term.field
-    op = term.op
-    values = term.values
-    symbol = scope.symbols[ref.name]
+def _compile_comparison(term: match.Compare, scope: Scope) -> Test:
+    symbol = scope.symbols[term.field.name]
     if symbol.kind == "predicate":
-        positive = [(v.value & 1 == 1) is not (op == "!=") for v in values if isinstance(v, match.Constant)]
-        expansion = symbol.expansion
-        tests = [
-            scope.predicate(expansion) if p else _negation(scope.opposite.predicate(expansion))
-            for p in positive
-        ]
-        return any_of(tests) if op == "==" else all_of(tests)
-    place = locate_field(scope.version, ref)
-    if place is None:
+        return _compile_predicate(term, symbol.expansion, scope)
+    location = locate_field(scope.version, term.field)
+    if location is None:
         return never
-    try:
-        if scope.known is not None and _tested_bits(place, values) & ~scope.known.get(place.key, 0):
-            raise UnknownName(ref.name)
-        test = _test(place, op, values, scope)
-    except UnknownName:
-        if scope.unknown is None:
-            raise
-        test = _CONSTANT[scope.unknown]
-    if scope.doubts is not None and any(
-        isinstance(value, match.AddressSet | match.PortGroup) for value in values
+    test = _compare_if_known(location, term, scope)
+    if scope.may_contain is not None and any(
+        isinstance(value, match.AddressSet | match.PortGroup) for value in term.values
     ):
-        key = place.key
-        by_members = test
-        doubts = scope.doubts
-        test = lambda state: doubts(key, state[key]) or by_members(state)  # noqa: E731
-    if ref.name in UNMATCHED:
-        as_written = test
-        test = lambda state: state["chassis"] != 0 or as_written(state)  # noqa: E731
+        test = _or_assumed_member(test, location.key, scope.may_contain)
+    if term.field.name in UNMATCHED:
+        test = _true_on_nodes(test)
     if symbol.prerequisites:
         return all_of([scope.predicate(symbol.prerequisites), test])
     return test
 
 
-def _tested_bits(place: FieldLocation, values: tuple[match.Value, ...]) -> int:
+def _compile_predicate(term: match.Compare, expansion: str, scope: Scope) -> Test:
+    """Compile the comparison of a predicate such as ``tcp`` with 0 or 1."""
+    tests = []
+    for value in term.values:
+        if isinstance(value, match.Constant):
+            must_hold = bool(value.value & 1) is not (term.op == "!=")
+            tests.append(
+                scope.predicate(expansion) if must_hold else _negation(scope.opposite.predicate(expansion))
+            )
+    return any_of(tests) if term.op == "==" else all_of(tests)
+
+
+def _compare_if_known(location: FieldLocation, term: match.Compare, scope: Scope) -> Test:
+    """Compile a comparison; its result is ``scope.unknown`` if it needs unknown bits or an unknown set."""
+    try:
+        if scope.known is not None and _tested_bits(location, term.values) & ~scope.known.get(
+            location.key, 0
+        ):
+            raise UnknownName(term.field.name)
+        return _compare_bits(location, term.op, term.values, scope)
+    except UnknownName:
+        if scope.unknown is None:
+            raise
+        return _CONSTANT[scope.unknown]
+
+
+def _or_assumed_member(test: Test, key: str, may_contain: Callable[[str, int], bool]) -> Test:
+    return lambda state: may_contain(key, state[key]) or test(state)
+
+
+def _true_on_nodes(test: Test) -> Test:
+    """Return a test that applies only when simulating ovn-trace, where the packet has no chassis."""
+    return lambda state: state["chassis"] != 0 or test(state)
+
+
+def _tested_bits(location: FieldLocation, values: tuple[match.Value, ...]) -> int:
     """Return the bits of the state that a comparison looks at."""
     masks = [value.mask if isinstance(value, match.Constant) else None for value in values]
-    return place.mask & (masks[0] << place.shift if len(masks) == 1 and masks[0] is not None else -1)
+    return location.mask & (masks[0] << location.shift if len(masks) == 1 and masks[0] is not None else -1)
 
 
 def _negation(test: Test) -> Test:
     return lambda state: not test(state)
 
 
-def _test(place: FieldLocation, op: str, values: tuple[match.Value, ...], scope: Scope) -> Test:
-    """Compare some bits of a field. OVN truncates a longer value to its lowest bits."""
-    key = place.key
-    shift = place.shift
-    field_mask = place.mask
-    found = [constant for value in values for constant in scope.constants(value)]
-    wanted = [
+def _compare_bits(location: FieldLocation, op: str, values: tuple[match.Value, ...], scope: Scope) -> Test:
+    """Compile a comparison of a field's bits. OVN truncates a longer value to its lowest bits."""
+    shift = location.shift
+    field_mask = location.mask
+    constants = [constant for value in values for constant in scope.constants(value)]
+    operands = [
         (value << shift & mask << shift & field_mask, mask << shift & field_mask)
-        for value, mask in found
+        for value, mask in constants
         if value != UNKNOWN_PORT
     ]
-    if op != "==" and len(wanted) < len(found):
-        return never  # a name that is no port here compares as false, for != too
-    if op in _COMPARE:  # ovn-trace compares with each member of a set in turn
-        relation = _COMPARE[op]
-        ignored = {">=": 0, "<=": field_mask}.get(op)
+    if op != "==" and len(operands) < len(constants):
+        return never  # a comparison with an unknown port is false, even with !=
+    if op in _COMPARE:
+        return _compare_order(location, op, operands)
+    if len(operands) == 1:
+        return _compare_equal(location.key, op, *operands[0])
+    is_member = _member_test(location, operands)
+    return is_member if op == "==" else _negation(is_member)
 
-        def beyond(bound: int) -> Test:
-            return lambda state: relation(state[key] & field_mask, bound)
 
-        bounds = [value for value, mask in wanted if mask == field_mask and value != ignored]
-        return all_of(map(beyond, bounds))
-    if len(wanted) == 1:
-        ((expected, mask),) = wanted
-        if not mask:
-            return _CONSTANT[op == "=="]
-        if op == "==":
-            return lambda state: state[key] & mask == expected
-        return lambda state: state[key] & mask != expected
-    members = frozenset(v for v, mask in wanted if mask == field_mask)
-    pairs = [(v, mask) for v, mask in wanted if mask != field_mask]
+def _compare_order(location: FieldLocation, op: str, operands: list[tuple[int, int]]) -> Test:
+    """Compile ``<``, ``<=``, ``>`` or ``>=``. ovn-trace compares with each member of a set in turn."""
+    key = location.key
+    field_mask = location.mask
+    relation = _COMPARE[op]
+    trivial_bound = {">=": 0, "<=": field_mask}.get(op)
 
-    def within(state: State) -> bool:
+    def compare_with(bound: int) -> Test:
+        return lambda state: relation(state[key] & field_mask, bound)
+
+    return all_of(
+        compare_with(value) for value, mask in operands if mask == field_mask and value != trivial_bound
+    )
+
+
+def _compare_equal(key: str, op: str, expected: int, mask: int) -> Test:
+    if not mask:
+        return _CONSTANT[op == "=="]
+    if op == "==":
+        return lambda state: state[key] & mask == expected
+    return lambda state: state[key] & mask != expected
+
+
+def _member_test(location: FieldLocation, operands: list[tuple[int, int]]) -> Test:
+    """Return a test for whether a field has one of several values or prefixes."""
+    if not operands:
+        return never
+    key = location.key
+    field_mask = location.mask
+    exact = frozenset(value for value, mask in operands if mask == field_mask)
+    prefixes = [(value, mask) for value, mask in operands if mask != field_mask]
+
+    def is_member(state: State) -> bool:
         value = state[key] & field_mask
-        if value in members:
+        if value in exact:
             return True
-        for prefix, mask in pairs:  # noqa: SIM110
+        for prefix, mask in prefixes:  # noqa: SIM110 (half the time of any())
             if value & mask == prefix:
                 return True
         return False
 
-    if op == "==":
-        return within if wanted else never
-    return _negation(within)
+    return is_member

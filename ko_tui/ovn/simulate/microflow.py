@@ -1,7 +1,7 @@
-"""The packet that a microflow describes, as ovn-trace(8) takes it.
+"""Build the packet that a microflow describes, as ovn-trace(8) does.
 
-Each term sets bits of the packet, and implies what its symbol needs: ``tcp.dst == 80`` makes it TCP. Where a term
-leaves a choice (``ip`` is IPv4 or IPv6), the others have to decide it. Bits that no term sets are 0.
+Each term sets bits of the packet and implies its prerequisites: ``tcp.dst == 80`` makes it TCP. If a term leaves a
+choice (``ip`` is IPv4 or IPv6), the other terms must decide it. Bits that no term sets are 0.
 """
 
 from __future__ import annotations
@@ -30,15 +30,15 @@ from ko_tui.ovn.simulate.packet_state import EMPTY, FieldLocation, State, locate
 from ko_tui.ovn.simulate.southbound import Datapath, Southbound
 from ko_tui.ovn.versions import OvnVersion
 
-MOST_PATTERNS = 2_000
-"""A microflow that leaves more choices than this on the way counts as ambiguous."""
+MAX_PATTERNS = 2_000
+"""A microflow that needs more intermediate patterns than this counts as ambiguous."""
 _KEY_BITS = 128
 _KEY_MASK = (1 << _KEY_BITS) - 1
 _OFFSETS = {key: number * _KEY_BITS for number, key in enumerate(EMPTY)}
 
 
 class MicroflowError(ValueError):
-    """What is printed instead of a trace."""
+    """The microflow is invalid. The message is printed instead of a trace."""
 
 
 def find_datapath(southbound: Southbound, datapath: str | None, microflow: Expression) -> Datapath:
@@ -48,12 +48,11 @@ def find_datapath(southbound: Southbound, datapath: str | None, microflow: Expre
         if named is None:
             raise MicroflowError(f'unknown datapath "{datapath}"\n')
         return named
-    compared = (term for term in comparisons(microflow) if term.field.name == "inport")
-    inports = {value.value for term in compared for value in term.values if isinstance(value, StringConstant)}
+    inports = _inports(microflow)
     if len(inports) != 1:
-        found = ", ".join(sorted(inports)) or "none"
-        raise _failed(
-            f'the packet needs one inport, but has {found}. Write inport == "PORT" or name a datapath'
+        listed = ", ".join(sorted(inports)) or "none"
+        raise _parse_error(
+            f'the packet needs one inport, but has {listed}. Write inport == "PORT" or name a datapath'
         )
     port = southbound.ports.get(name := inports.pop())
     if port is None:
@@ -61,19 +60,24 @@ def find_datapath(southbound: Southbound, datapath: str | None, microflow: Expre
     return port.datapath
 
 
+def _inports(microflow: Expression) -> set[str]:
+    compared = (term for term in comparisons(microflow) if term.field.name == "inport")
+    return {value.value for term in compared for value in term.values if isinstance(value, StringConstant)}
+
+
 def parse_microflow(text: str, version: OvnVersion) -> Expression:
     """Return a microflow as a tree. Raises MicroflowError."""
     try:
         return parse(text, version=version)
     except ExpressionError as error:
-        raise _failed(str(error)) from None
+        raise _parse_error(str(error)) from None
 
 
 def initial_state(microflow: Expression, scope: Scope) -> State:
-    """Return the state of the packet as ovn-trace begins with it. Raises MicroflowError.
+    """Return the state with which ovn-trace starts. Raises MicroflowError.
 
-    ``ip.dscp`` and ``ip.ecn`` are 0 whatever the microflow says: Open vSwitch's match takes no part of that byte from
-    ovn-trace (mf_set in lib/meta-flow.c). Of ``ct_state`` it has room for 8 bits.
+    ``ip.dscp`` and ``ip.ecn`` are always 0, because Open vSwitch's match takes no part of that byte (mf_set in
+    lib/meta-flow.c). It stores only 8 bits of ``ct_state``.
     """
     state = packet_of(microflow, scope)[0]
     state["nw_tos"] = 0
@@ -85,10 +89,10 @@ def packet_of(microflow: Expression, scope: Scope) -> tuple[State, dict[str, int
     """Return the state and, for each key, which bits the microflow sets. Raises MicroflowError."""
     patterns = [_Pattern(0, 0)]
     undecided: Expression = microflow
-    for term in sorted(terms(microflow), key=_choices):
+    for term in sorted(terms(microflow), key=_ambiguity):
         narrowed = _narrow_term(patterns, term, scope)
         if not narrowed:
-            raise _failed(f"{term} contradicts the rest of the packet. Leave one of them out")
+            raise _parse_error(f"{term} contradicts the rest of the packet. Leave one of them out")
         if _widest(patterns) and not _widest(narrowed):
             undecided = term
         patterns = narrowed
@@ -121,23 +125,23 @@ class _Pattern(NamedTuple):
 
 
 class _TooManyPatterns(Exception):
-    """There are more than MOST_PATTERNS."""
+    """There are more than MAX_PATTERNS."""
 
 
 def _narrow_term(patterns: list[_Pattern], term: Expression, scope: Scope) -> list[_Pattern]:
-    """Return the part of the patterns that fulfils a term of a microflow. Raises MicroflowError."""
+    """Return the part of the patterns that satisfies a term of a microflow. Raises MicroflowError."""
     try:
         return _narrow(patterns, term, scope)
     except _TooManyPatterns:
         raise _ambiguous(term) from None
     except UnknownName as error:
-        raise _failed(f"{error} is unknown. Write one value in its place") from None
+        raise _parse_error(f"{error} is unknown. Write one value in its place") from None
 
 
 def _narrow(
     patterns: list[_Pattern], term: Expression, scope: Scope, negated: bool = False
 ) -> list[_Pattern]:
-    """Return the part of the patterns that fulfils a term, or its negation."""
+    """Return the part of the patterns that satisfies a term, or its negation."""
     match term:
         case Not(inner):
             return _narrow(patterns, inner, scope, not negated)
@@ -156,7 +160,9 @@ def _narrow(
 
 def _narrow_joined(patterns: list[_Pattern], joined: And | Or, scope: Scope, negated: bool) -> list[_Pattern]:
     if isinstance(joined, Or) is not negated:
-        return _distinct(one for term in joined.terms for one in _narrow(patterns, term, scope, negated))
+        return _distinct(
+            pattern for term in joined.terms for pattern in _narrow(patterns, term, scope, negated)
+        )
     for term in joined.terms:
         patterns = _narrow(patterns, term, scope, negated)
     return patterns
@@ -168,19 +174,19 @@ def _narrow_compared(patterns: list[_Pattern], term: Compare, scope: Scope) -> l
         return _narrow_predicate(patterns, term, scope)
     if symbol.prerequisites:  # they hold under negation too
         patterns = _narrow(patterns, definition(symbol.prerequisites, scope.version), scope)
-    place = locate_field(scope.version, term.field)
-    if place is None:
+    location = locate_field(scope.version, term.field)
+    if location is None:
         return []
-    named = [_placed(place, value, mask) for value, mask in _values(term, place.width, scope)]
+    named = [_pattern_at(location, value, mask) for value, mask in _values(term, location.width, scope)]
     if symbol.level == "nominal":  # ovn-trace takes such a field whole, or leaves it out
-        whole = _placed(place, 0, -1).mask
-        named = [one if one.mask == whole else _Pattern(0, 0) for one in named]
+        whole = _pattern_at(location, 0, -1).mask
+        named = [pattern if pattern.mask == whole else _Pattern(0, 0) for pattern in named]
     return _subtract(patterns, named) if term.op == "!=" else _intersect(patterns, named)
 
 
 def _narrow_predicate(patterns: list[_Pattern], term: Compare, scope: Scope) -> list[_Pattern]:
     expansion = definition(scope.symbols[term.field.name].expansion, scope.version)
-    named = {value & 1 for each in term.values for value, _ in scope.constants(each)}
+    named = {value & 1 for operand in term.values for value, _ in scope.constants(operand)}
     allowed = named if term.op == "==" else {0, 1} - named
     if allowed == {0, 1}:
         return patterns
@@ -189,11 +195,11 @@ def _narrow_predicate(patterns: list[_Pattern], term: Compare, scope: Scope) -> 
 
 
 def _values(term: Compare, width: int, scope: Scope) -> Iterator[tuple[int, int]]:
-    """Yield value and mask of what a comparison names; of ``<`` and the like, the prefixes that fulfil it."""
-    for each in term.values:
-        for value, mask in scope.constants(each):
+    """Yield value and mask of what a comparison names; of ``<`` and the like, the prefixes that satisfy it."""
+    for operand in term.values:
+        for value, mask in scope.constants(operand):
             if value == UNKNOWN_PORT:
-                raise MicroflowError(f"unknown port {each} in this datapath\n")
+                raise MicroflowError(f"unknown port {operand} in this datapath\n")
             if term.op in ("==", "!="):
                 yield value, mask
             else:
@@ -219,31 +225,33 @@ def _prefixes(op: str, bound: int, width: int) -> Iterator[tuple[int, int]]:
         yield bound & -bit & ~bit, most & -bit
 
 
-def _placed(place: FieldLocation, value: int, mask: int) -> _Pattern:
-    bits = mask << place.shift & place.mask & _KEY_MASK
-    offset = _OFFSETS[place.key]
-    return _Pattern((value << place.shift & bits) << offset, bits << offset)
+def _pattern_at(location: FieldLocation, value: int, mask: int) -> _Pattern:
+    bits = mask << location.shift & location.mask & _KEY_MASK
+    offset = _OFFSETS[location.key]
+    return _Pattern((value << location.shift & bits) << offset, bits << offset)
 
 
 def _intersect(patterns: Sequence[_Pattern], others: Sequence[_Pattern]) -> list[_Pattern]:
-    pairs = ((one, other) for one in patterns for other in others if one.overlaps(other))
-    return _distinct(_Pattern(one.value | other.value, one.mask | other.mask) for one, other in pairs)
+    pairs = ((pattern, other) for pattern in patterns for other in others if pattern.overlaps(other))
+    return _distinct(
+        _Pattern(pattern.value | other.value, pattern.mask | other.mask) for pattern, other in pairs
+    )
 
 
 def _subtract(patterns: list[_Pattern], others: Sequence[_Pattern]) -> list[_Pattern]:
     for other in others:
-        patterns = _distinct(rest for one in patterns for rest in one.without(other))
+        patterns = _distinct(rest for pattern in patterns for rest in pattern.without(other))
     return patterns
 
 
 def _distinct(patterns: Iterable[_Pattern]) -> list[_Pattern]:
     """Return each pattern once. Raises _TooManyPatterns."""
-    found: dict[_Pattern, None] = {}
+    distinct: dict[_Pattern, None] = {}
     for pattern in patterns:
-        found[pattern] = None
-        if len(found) > MOST_PATTERNS:
+        distinct[pattern] = None
+        if len(distinct) > MAX_PATTERNS:
             raise _TooManyPatterns
-    return [*found]
+    return [*distinct]
 
 
 def _widest(patterns: Sequence[_Pattern]) -> _Pattern | None:
@@ -252,15 +260,15 @@ def _widest(patterns: Sequence[_Pattern]) -> _Pattern | None:
     return widest if all(map(widest.covers, patterns)) else None
 
 
-def _choices(term: Expression) -> int:
-    """Return the rank of a term by the choices that it may leave. Few choices first keep the patterns few."""
+def _ambiguity(term: Expression) -> int:
+    """Rank a term by how many choices it may leave. Applying unambiguous terms first keeps the patterns few."""
     if isinstance(term, Compare) and term.op == "==" and len(term.values) == 1:
         return 0
     return 1 if isinstance(term, FieldRef) else 2
 
 
 def _bits(number: int) -> Iterator[int]:
-    """Yield the powers of two that a number is the sum of."""
+    """Yield the set bits of a number, lowest first."""
     while number:
         yield number & -number
         number &= number - 1
@@ -271,8 +279,8 @@ def _by_key(number: int) -> State:
 
 
 def _ambiguous(term: Expression) -> MicroflowError:
-    return _failed(f"{term} leaves more than one packet. Give each field one value, as in tcp.dst == 80")
+    return _parse_error(f"{term} leaves more than one packet. Give each field one value, as in tcp.dst == 80")
 
 
-def _failed(message: str) -> MicroflowError:
+def _parse_error(message: str) -> MicroflowError:
     return MicroflowError(f"error parsing flow: {message}.\n")

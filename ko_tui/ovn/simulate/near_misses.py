@@ -6,33 +6,37 @@ from collections.abc import Sequence
 
 from msgspec import Struct
 
-from ko_tui.catalog import text_for
 from ko_tui.i18n import tr
 from ko_tui.ovn.language.match_parser import parse
 from ko_tui.ovn.simulate.clauses import Clause, View, clauses
 from ko_tui.ovn.simulate.flow_index import CompiledFlow, FlowTable, Step
 from ko_tui.ovn.simulate.prerequisites import prerequisites
+from ko_tui.ovn.simulate.signature import signature
 from ko_tui.ovn.simulate.simulator import Simulator
 from ko_tui.util.regex import regex
 
-LOOKED_AT = 300
-"""Flows of a stage that are judged in full; of more, those that come nearest by their fixed bits."""
-# How far off a failed clause puts a flow: one for another port is about somebody else.
+MAX_EVALUATED = 300
+"""How many flows of a table are evaluated in full. In a larger table they are preselected by signature."""
+_PORT_CLAUSE = regex(r"(?:in|out)port\b")
+# The distance that a failed clause adds. A flow for another port is the least relevant.
 _WEIGHTS = (
-    (regex(r"(?:in|out)port\b"), 6.0),
+    (_PORT_CLAUSE, 6.0),
     (regex(r"(?:eth\.type|ip4|ip6|ip|arp|nd\w*|icmp[46]?|tcp|udp|sctp|ip\.proto)(?![\w.])"), 2.0),
     (regex(r"eth\."), 1.5),
     (regex(r"ct[._]|x*reg\d|flags"), 1.2),
     (regex(r"(?:tcp|udp|sctp)\."), 0.8),
 )
-_HINT = regex(r"reg0\[\d+\] == 1")
-OF_THIS_PORT = 0.7
-"""A flow that speaks of this very port or of a group that holds it comes nearer by this."""
+CONNTRACK_HINT = regex(r"reg0\[\d+\] == 1")
+SAME_PORT_BONUS = 0.7
+"""Subtracted from the distance of a flow that names the packet's port, or a group that contains it."""
 
 
 class NearMiss(Struct, frozen=True):
-    """A flow that was not hit. ``outranked`` is True when it matches too, but another flow won: one of higher priority,
-    or with ``same_priority`` one that OVN may take as well."""
+    """A flow that the packet did not hit.
+
+    ``outranked`` means that it matches too, but another flow won: one of higher priority or, with ``same_priority``,
+    one of the same priority, in which case OVN may use either.
+    """
 
     flow: CompiledFlow
     clauses: tuple[Clause, ...]
@@ -43,40 +47,45 @@ class NearMiss(Struct, frozen=True):
     @property
     def failed(self) -> list[Clause]:
         """Return the clauses that do not match."""
-        return [c for c in self.clauses if c.value is False]
+        return [clause for clause in self.clauses if clause.value is False]
 
     def sentence(self) -> str:
-        """Return what the packet would need to match, in one sentence without its full stop."""
+        """Return what the packet would need in order to match, as a sentence without a full stop."""
+        if self.outranked and self.same_priority:
+            return tr("it also matches, with the same priority: a node may use either flow")
         if self.outranked:
-            return tr(
-                "it also matches, with the same priority: a node may use either flow"
-                if self.same_priority
-                else "it also matches, but has lower priority"
-            )
-        # What northd noted of the connection speaks only where nothing else does.
-        failed = [c for c in self.failed if not _HINT.fullmatch(c.text)]
+            return tr("it also matches, but has lower priority")
+        # northd's conntrack hints are mentioned only if no other clause failed.
+        failed = [clause for clause in self.failed if not CONNTRACK_HINT.fullmatch(clause.text)]
         if not failed and self.failed:
             return tr("it is for connections in another state")
-        required: dict[str, list[str]] = {}  # what the packet is or has -> what is asked for instead
-        for clause in failed:
-            required.setdefault(clause.sentence(), []).extend([] if clause.note else [clause.text])
-        parts = [
-            tr("it requires {text}; {packet}", text=tr(" and ").join(texts), packet=packet)
-            if texts
-            else packet
-            for packet, texts in required.items()
-        ]
-        return text_for("miss.join").join(parts) or tr("it requires a value that is unknown")
+        return _describe_failures(failed) or tr("it requires a value that is unknown")
+
+
+def _describe_failures(failed: list[Clause]) -> str:
+    """Return what the clauses require, grouped by what the packet has instead."""
+    required: dict[str, list[str]] = {}
+    for clause in failed:
+        texts = required.setdefault(clause.sentence(), [])
+        if not clause.note:
+            texts.append(clause.text)
+    parts = [
+        tr("it requires {text}; {packet}", text=tr(" and ").join(texts), packet=packet) if texts else packet
+        for packet, texts in required.items()
+    ]
+    return tr("; ").join(parts)
 
 
 def view_of(stage: FlowTable, step: Step) -> View:
-    """Return the packet of a step, ready to judge matches of its stage."""
+    """Return the packet of a step, with the names that are in scope in its table."""
     datapath = step.datapath
 
     def port_name(key: int) -> str:
-        port = datapath.ports.get(key & 0xFFFF)
-        group = next((g for g in datapath.groups if g.tunnel_key == key), None)
-        return port.friendly if port else group.name if group else "" if not key else f"port {key}"
+        if port := datapath.ports.get(key & 0xFFFF):
+            return port.friendly
+        if group := datapath.multicast_group(key):
+            return group.name
+        return f"port {key}" if key else ""
 
     return View(step.state, stage.scope, port_name)
 
@@ -85,32 +94,45 @@ def near_misses(simulator: Simulator, step: Step, *, limit: int) -> list[NearMis
     """Return the other flows of the step's stage, nearest first, at most ``limit``."""
     stage = simulator.index.stage(step.datapath, step.pipeline, step.table)
     view = view_of(stage, step)
-    misses = [m for f in _likely(stage, step) if f is not step.flow and (m := evaluate_flow(f, step, view))]
-    misses.sort(key=lambda m: (m.outranked, m.distance, m.flow.rank))
+    misses = [
+        miss
+        for flow in _candidates(stage, step)
+        if flow is not step.flow and (miss := evaluate_flow(flow, step, view))
+    ]
+    misses.sort(key=lambda miss: (miss.outranked, miss.distance, miss.flow.rank))
     return misses[:limit]
 
 
 def evaluate_flow(flow: CompiledFlow, step: Step, view: View) -> NearMiss | None:
-    """Judge one flow; None when its match cannot be parsed."""
+    """Evaluate one flow for the packet of a step; None if the flow cannot be compiled."""
     flow.ready()
     if flow.broken:
         return None
-    version = view.scope.version
-    judged = clauses(parse(flow.match, version=version), view)
-    newer = not flow.stage.index.southbound.before("25.03")
-    for needed in prerequisites(flow.actions, view.scope.symbols, any_family=newer):
-        written = {c.text for c in judged}
-        extra = clauses(parse(needed, version=version), view)
-        judged += [c for c in extra if c.value is not True and c.text not in written]
-    distance = sum(_weight(c) for c in judged if c.value is not True)
-    if any(c.value and _WEIGHTS[0][0].match(c.text) for c in judged):
-        distance -= OF_THIS_PORT
+    evaluated = _flow_clauses(flow, view)
     hit = step.flow
-    outranked = (
-        hit is not None and hit.priority >= flow.priority and all(c.value is not False for c in judged)
-    )
+    may_match = all(clause.value is not False for clause in evaluated)
+    outranked = hit is not None and hit.priority >= flow.priority and may_match
     same_priority = hit is not None and hit.priority == flow.priority
-    return NearMiss(flow, tuple(judged), distance, outranked, same_priority)
+    return NearMiss(flow, tuple(evaluated), _distance(evaluated), outranked, same_priority)
+
+
+def _flow_clauses(flow: CompiledFlow, view: View) -> list[Clause]:
+    """Return the clauses of a flow's match, and the prerequisites of its actions that do not hold."""
+    version = view.scope.version
+    evaluated = clauses(parse(flow.match, version=version), view)
+    any_family = not flow.stage.index.southbound.before("25.03")
+    for prerequisite in prerequisites(flow.actions, view.scope.symbols, any_family=any_family):
+        listed = {clause.text for clause in evaluated}
+        implied = clauses(parse(prerequisite, version=version), view)
+        evaluated += [clause for clause in implied if clause.value is not True and clause.text not in listed]
+    return evaluated
+
+
+def _distance(evaluated: list[Clause]) -> float:
+    distance = sum(_weight(clause) for clause in evaluated if clause.value is not True)
+    if any(clause.value and _PORT_CLAUSE.match(clause.text) for clause in evaluated):
+        distance -= SAME_PORT_BONUS
+    return distance
 
 
 def _weight(clause: Clause) -> float:
@@ -125,13 +147,11 @@ def _weight(clause: Clause) -> float:
     return 1.0
 
 
-def _likely(stage: FlowTable, step: Step) -> Sequence[CompiledFlow]:
+def _candidates(stage: FlowTable, step: Step) -> Sequence[CompiledFlow]:
     """Return all flows of a small stage; of a large one those with the fewest differing fixed bits."""
-    flows = sorted(stage.all_flows(), key=lambda f: f.rank)
-    if len(flows) <= LOOKED_AT:
+    flows = sorted(stage.all_flows(), key=lambda flow: flow.rank)
+    if len(flows) <= MAX_EVALUATED:
         return flows
-    from ko_tui.ovn.simulate.signature import signature
-
     members = stage.index.groups_of(step.datapath)
     ranked: list[tuple[int, int, CompiledFlow]] = []
     for number, flow in enumerate(flows):
@@ -146,4 +166,4 @@ def _likely(stage: FlowTable, step: Step) -> Sequence[CompiledFlow]:
                 wrong += expected not in members.get(step.state[key], ())
         ranked.append((wrong, number, flow))
     ranked.sort(key=lambda item: item[:2])
-    return [flow for _, _, flow in ranked[:LOOKED_AT]]
+    return [flow for _, _, flow in ranked[:MAX_EVALUATED]]

@@ -1,4 +1,4 @@
-"""What a simulated trace is told beyond the packet: the options of ovn-trace(8)."""
+"""The options of a simulated trace, which correspond to those of ovn-trace(8)."""
 
 from __future__ import annotations
 
@@ -18,23 +18,26 @@ ASSUMED_MAC = "00:00:5e:00:53:01"  # reserved for documentation (RFC 7042)
 
 
 class SimulationOptions(Struct, frozen=True):
-    """``ct`` are the states of each pass through the tracker, in order, as ``--ct`` takes them; ``lb_dst`` is
-    ``ADDRESS[:PORT]``; ``select_id`` 0 means none; ``version`` overrides the OVN release found in the database.
-    Where ovn-trace throws dice, ``picks`` says which of the alternatives to take, in turn; the first otherwise.
-    With ``tracker`` the packet fares as in the network, also where ovn-trace is known to be wrong; ``ct`` then goes
-    unused. With ``next_hop_replies`` a next hop without a MAC binding has ``ASSUMED_MAC``."""
+    """How to trace a packet."""
 
     ct: tuple[str, ...] = ()
+    """The state for each pass through conntrack, in order, as ``--ct`` takes it."""
     lb_dst: str = ""
+    """The load balancer backend to use, as ``ADDRESS[:PORT]``."""
     select_id: int = 0
+    """The member that ``select`` uses; 0 for no preference."""
     version: str = ""
+    """Overrides the OVN release that is recorded in the database."""
     picks: tuple[int, ...] = ()
+    """The alternative to take at each of ovn-trace's random choices, in order. The default is the first."""
     tracker: Tracker | None = None
+    """If set, simulate the real network with these connections instead of ovn-trace. ``ct`` is then ignored."""
     next_hop_replies: bool = False
+    """Use ``ASSUMED_MAC`` for a next hop without a MAC binding."""
 
 
 class Choices(Struct):
-    """The options as the engine uses them up."""
+    """The options that a running trace has not consumed yet, and the assumptions that it has made."""
 
     states: list[int]
     lb_family: int = 0  # 4 or 6; 0 once the destination was used
@@ -42,38 +45,38 @@ class Choices(Struct):
     lb_port: int = 0
     select_id: int = 0
     picks: list[int] = field(default_factory=list)
-    alternatives: list[int] = field(default_factory=list)  # how many there were at each throw of dice
+    alternatives: list[int] = field(default_factory=list)  # how many there were at each random choice
     assumptions: list[str] = field(default_factory=list)
     corrections: list[str] = field(default_factory=list)  # where the network differs from ovn-trace
     assumed_macs: tuple[int, ...] = ()  # of a next hop without a MAC binding
 
     def correct(self, key: str) -> None:
-        """Note that the network does something else here than ovn-trace, once."""
+        """Record that the network behaves differently from ovn-trace here."""
         if key not in self.corrections:
             self.corrections.append(key)
 
-    def pick(self, count: int, why: str = "") -> int:
-        """Return which of ``count`` equal alternatives to take; with several, note the assumption ``why``."""
-        if count > 1 and why:
-            self.assume(why)
+    def pick(self, count: int, assumption: str = "") -> int:
+        """Return which of ``count`` equal alternatives to take. If there are several, record ``assumption``."""
+        if count > 1 and assumption:
+            self.assume(assumption)
         self.alternatives.append(count)
         return min(self.picks.pop(0), count - 1) if self.picks else 0
 
     def next_state(self) -> tuple[int, str]:
-        """Return the next conntrack state, and the comment that ovn-trace puts beside the one that it assumes."""
+        """Return the next conntrack state, and the comment that ovn-trace prints if it is the default."""
         if self.states:
             return self.states.pop(0), ""
         self.assume("default_ct")
         return DEFAULT_CT, " /* default (use --ct to customize) */"
 
     def assume(self, key: str) -> None:
-        """Note that something was assumed, once."""
+        """Record an assumption."""
         if key not in self.assumptions:
             self.assumptions.append(key)
 
 
-def choices(options: SimulationOptions) -> Choices:
-    """Check the options. Raises UsageError."""
+def initial_choices(options: SimulationOptions) -> Choices:
+    """Validate the options and return the choices for one trace. Raises UsageError."""
     states = [ct_state(text) for text in options.ct]
     choices = Choices(states, select_id=options.select_id, picks=list(options.picks))
     if options.next_hop_replies:
@@ -94,11 +97,11 @@ def choices(options: SimulationOptions) -> Choices:
 def ct_state(text: str) -> int:
     """Return ``new``, ``est,rpl`` ... as bits; ``trk`` is always set. Raises UsageError."""
     state = Ct.TRK
-    for word in filter(None, re.split("[, ]+", text)):
-        if word not in CT_STATES:
+    for name in filter(None, re.split("[, ]+", text)):
+        if name not in CT_STATES:
             raise UsageError(
-                tr("Unknown connection tracking state: {word}.", word=word),
+                tr("Unknown connection tracking state: {word}.", word=name),
                 tr("Use {ct_bits}.", ct_bits=", ".join(CT_STATES)),
             )
-        state |= 1 << CT_STATES.index(word)
+        state |= 1 << CT_STATES.index(name)
     return state

@@ -12,7 +12,7 @@ DROP = "drop;"
 
 
 class OutputNode(msgspec.Struct, eq=False):
-    """A title of the trace, or the line of a table, and what follows from it: lines, and nodes of its own."""
+    """A title or a table's line in a trace, with the lines and nodes that follow from it."""
 
     text: str = ""  # of a title
     stage: Stage | None = None  # of a table
@@ -31,18 +31,18 @@ class OutputNode(msgspec.Struct, eq=False):
 
 
 def layout(root: OutputNode) -> Iterator[tuple[int, OutputNode | TraceLine | str]]:
-    """Yield what is below ``root`` in printed order with its column. A last node is not indented."""
+    """Yield the column and content of everything below ``root``, in printed order. A last child is not indented."""
     stack: list[tuple[list[OutputNode | TraceLine | str], int, int]] = [(root.children, 0, 0)]
     while stack:
-        nodes, at, level = stack.pop()
-        for number in range(at, len(nodes)):
+        nodes, start, level = stack.pop()
+        for number in range(start, len(nodes)):
             node = nodes[number]
             if not isinstance(node, OutputNode):
                 yield 4 * (level + 1), node
                 continue
-            more = number + 1 < len(nodes) or node.always_indent
-            yield 4 * (level + more), node
-            stack += [(nodes, number + 1, level), (node.children, 0, level + 2 * more)]
+            is_indented = number + 1 < len(nodes) or node.always_indent
+            yield 4 * (level + is_indented), node
+            stack += [(nodes, number + 1, level), (node.children, 0, level + 2 * is_indented)]
             break
 
 

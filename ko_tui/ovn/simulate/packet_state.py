@@ -1,8 +1,8 @@
-"""The packet as it stands at some point of a trace: header fields, conntrack state and registers as numbers.
+"""The state of a packet at one point of a trace: header fields, conntrack state and registers, as numbers.
 
-A state is a plain dict so that it copies and compares fast. Its keys are those of Open vSwitch's ``struct flow``:
-TCP, UDP and SCTP ports and ICMP type and code share ``tp_src`` and ``tp_dst``, ARP shares the IPv4 addresses,
-and so on, as ovn-trace's results depend on it. Facts: lib/flow.h, lib/meta-flow.c, OVN's lib/logical-fields.c.
+A state is a plain dict so that it is fast to copy and compare. Its keys follow Open vSwitch's ``struct flow``, because
+ovn-trace's results depend on that layout: TCP, UDP and SCTP ports and the ICMP type and code share ``tp_src`` and
+``tp_dst``, ARP shares the IPv4 addresses, and so on. Source: lib/flow.h, lib/meta-flow.c, OVN's lib/logical-fields.c.
 """
 
 from __future__ import annotations
@@ -44,6 +44,10 @@ class Ct:
     NEW, EST, REL, RPL, INV, TRK, SNAT, DNAT = (1 << n for n in range(8))
 
 
+ARP_REQUEST = 1
+ND_SOLICITATION = 135
+ND_ADVERTISEMENT = 136
+VLAN_PRESENT = 0x1000  # the bit that marks a tagged packet (ovs-fields(7), vlan_tci)
 FRAG_ANY = 1
 FRAG_LATER = 2
 LOOPBACK = 1 << 0
@@ -54,15 +58,15 @@ tp_dst tcp_flags arp_sha arp_tha nd_target pkt.mark
 ct_state ct_mark ct_label ct_nw_proto ct_nw_src ct_nw_dst ct_ipv6_src ct_ipv6_dst ct_tp_src ct_tp_dst
 xxreg0 xxreg1 xreg4 flags reg11 reg12 reg13 inport outport remote_outport chassis
 """
-# ``chassis``: the number of the node that has the packet (NO_NODE: not known); 0 where a trace is as of ovn-trace.
+# ``chassis``: the number of the node that has the packet (NO_NODE: unknown); 0 when simulating ovn-trace.
 NO_NODE = -1
 EMPTY: State = dict.fromkeys(_KEYS.split(), 0)
 
 
 class FieldLocation(Struct, frozen=True, gc=False):
-    """Where a field lives: the bits ``mask`` of ``key``, the lowest of them at ``shift``.
+    """Where a field is stored: the bits ``mask`` of ``key``, the lowest of them at ``shift``.
 
-    ``prerequisite`` is the match that Open vSwitch asks of the packet before it writes the field.
+    Open vSwitch writes the field only if the packet matches ``prerequisite``.
     """
 
     key: str
@@ -76,7 +80,7 @@ class FieldLocation(Struct, frozen=True, gc=False):
         return (state[self.key] & self.mask) >> self.shift
 
     def write(self, state: State, value: int) -> None:
-        """Write without asking for the prerequisite."""
+        """Write the field without checking the prerequisite."""
         state[self.key] = state[self.key] & ~self.mask | value << self.shift & self.mask
 
 
@@ -133,6 +137,6 @@ LATE_SOURCE = "late_source"
 
 
 def apply_late_source(state: State) -> None:
-    """Give the packet the addresses that it really has: tables see them behind conntrack and on another node."""
+    """Apply a pending source NAT. Flow tables see it only after conntrack or on another node."""
     if late := state.pop(LATE_SOURCE, 0):
         state["nw_src" if state["eth.type"] == Eth.IP else "ipv6_src"] = late

@@ -1,4 +1,4 @@
-"""The port security checks of OVN 22.06 and later, as ovn-trace and as the nodes apply them."""
+"""The port security checks of OVN 22.06 and later."""
 
 from __future__ import annotations
 
@@ -6,6 +6,8 @@ from collections.abc import Sequence
 
 from ko_tui.ovn.packet import link_local
 from ko_tui.ovn.simulate.packet_state import (
+    ND_ADVERTISEMENT,
+    ND_SOLICITATION,
     Eth,
     Proto,
     State,
@@ -16,40 +18,48 @@ _BROADCAST4 = 0xFFFFFFFF
 
 
 def denied_in(state: State, allowed: Sequence[AllowedAddresses]) -> bool:
-    """Return whether port security drops the packet on its way in."""
+    """Return whether port security drops a packet that the port sends."""
     if not allowed:
         return False
-    entry = next((a for a in allowed if a.mac == state["eth.src"]), None)
+    entry = next((entry for entry in allowed if entry.mac == state["eth.src"]), None)
     if entry is None:
         return True
-    kind = state["eth.type"]
-    if kind == Eth.IP:
-        return not _in_ip4(state, entry)
-    if kind == Eth.ARP:
+    eth_type = state["eth.type"]
+    if eth_type == Eth.IP:
+        return not _allows_ip4_source(state, entry)
+    if eth_type == Eth.ARP:
         return state["arp_sha"] != entry.mac or bool(entry.ipv4 and state["nw_src"] not in entry.ipv4)
-    return kind == Eth.IPV6 and not _in_ip6(state, entry)
+    return eth_type == Eth.IPV6 and not _allows_ip6_source(state, entry)
 
 
 def denied_out(state: State, allowed: Sequence[AllowedAddresses]) -> bool:
-    """Return whether port security drops the packet on its way out."""
+    """Return whether port security drops a packet that is sent to the port."""
     if not allowed:
         return False
-    entry = next((a for a in allowed if a.mac == state["eth.dst"]), None)
-    if entry is None:
-        return True
+    entry = next((entry for entry in allowed if entry.mac == state["eth.dst"]), None)
+    return entry is None or not _allows_destination(state, entry)
+
+
+def _allows_destination(state: State, entry: AllowedAddresses) -> bool:
+    """Return whether the destination is an address of the entry, or broadcast or multicast in one of its families."""
     if not entry.ipv4 and not entry.ipv6:
-        return False
-    kind = state["eth.type"]
-    if kind == Eth.IP:
-        to = state["nw_dst"]
-        return not entry.ipv4 or not (to in entry.ipv4 or to == _BROADCAST4 or to >> 28 == 0xE)
-    if kind == Eth.IPV6:
-        to = state["ipv6_dst"]
-        return not entry.ipv6 or not (to in entry.ipv6 or to == link_local(entry.mac) or to >> 120 == 0xFF)
-    return False
+        return True
+    if state["eth.type"] == Eth.IP:
+        address = state["nw_dst"]
+        is_group = address == _BROADCAST4 or address >> 28 == 0xE
+        return bool(entry.ipv4) and (address in entry.ipv4 or is_group)
+    if state["eth.type"] == Eth.IPV6:
+        address = state["ipv6_dst"]
+        return bool(entry.ipv6) and (_has_ip6(entry, address) or address >> 120 == 0xFF)
+    return True
 
 
-def _in_ip4(state: State, entry: AllowedAddresses) -> bool:
+def _has_ip6(entry: AllowedAddresses, address: int) -> bool:
+    return address in entry.ipv6 or address == link_local(entry.mac)
+
+
+def _allows_ip4_source(state: State, entry: AllowedAddresses) -> bool:
+    """Return whether the source is an address of the entry, or the packet is a DHCP discovery."""
     if (not entry.ipv4 and not entry.ipv6) or state["nw_src"] in entry.ipv4:
         return True
     return (
@@ -59,18 +69,16 @@ def _in_ip4(state: State, entry: AllowedAddresses) -> bool:
     )
 
 
-def _in_ip6(state: State, entry: AllowedAddresses) -> bool:
+def _allows_ip6_source(state: State, entry: AllowedAddresses) -> bool:
+    """Return whether the source, and the addresses in a neighbour discovery message, belong to the entry."""
     if not entry.ipv4 and not entry.ipv6:
         return True
-    own = link_local(entry.mac)
-    if state["ipv6_src"] not in entry.ipv6 and state["ipv6_src"] != own:
+    if not _has_ip6(entry, state["ipv6_src"]):
         return False
     if state["nw_proto"] != Proto.ICMPV6:
         return True
-    if state["tp_src"] == 135:
+    if state["tp_src"] == ND_SOLICITATION:
         return state["arp_sha"] in (0, entry.mac)
-    if state["tp_src"] == 136:
-        if state["arp_tha"] not in (0, entry.mac):
-            return False
-        return not entry.ipv6 or state["nd_target"] in entry.ipv6 or state["nd_target"] == own
+    if state["tp_src"] == ND_ADVERTISEMENT:
+        return state["arp_tha"] in (0, entry.mac) and (not entry.ipv6 or _has_ip6(entry, state["nd_target"]))
     return True

@@ -8,7 +8,7 @@ from ko_tui.ovn.language import match
 from ko_tui.ovn.language.actions import Action, ActionCall
 from ko_tui.ovn.language.symbols import SymbolTable
 
-_NEEDS = {
+_ACTIONS_BY_PREREQUISITE = {
     "ip": "ip.ttl-- ct_next ct_commit ct_commit_nat ct_commit_to_zone ct_dnat ct_snat ct_dnat_in_czone "
     "ct_snat_in_czone ct_lb ct_lb_mark ct_lb_mark_local",
     "ip4": "icmp4 icmp4_error arp",
@@ -18,7 +18,9 @@ _NEEDS = {
     "sctp": "sctp_abort",
     "nd_ns": "nd_na nd_na_router",
 }
-_NEEDED = {name: needed for needed, names in _NEEDS.items() for name in names.split()}
+_PREREQUISITES = {
+    name: prerequisite for prerequisite, names in _ACTIONS_BY_PREREQUISITE.items() for name in names.split()
+}
 
 
 def prerequisites(actions: Iterable[Action], symbols: SymbolTable, *, any_family: bool) -> list[str]:
@@ -26,21 +28,21 @@ def prerequisites(actions: Iterable[Action], symbols: SymbolTable, *, any_family
 
     ``any_family``: ``arp`` and ``nd_ns`` take packets of either family (25.03 and later), not just their own.
     """
-    return list(dict.fromkeys(_asked(actions, symbols, any_family)))
+    return list(dict.fromkeys(_all_prerequisites(actions, symbols, any_family)))
 
 
-def _asked(actions: Iterable[Action], symbols: SymbolTable, any_family: bool) -> Iterator[str]:
+def _all_prerequisites(actions: Iterable[Action], symbols: SymbolTable, any_family: bool) -> Iterator[str]:
     for action in actions:
         if isinstance(action, ActionCall):
             if action.name in ("clone", "reject"):
-                yield from _asked(action.actions, symbols, any_family)
+                yield from _all_prerequisites(action.actions, symbols, any_family)
             elif any_family and action.name in ("arp", "nd_ns"):
                 yield "ip"
-            elif action.name in _NEEDED:
-                yield _NEEDED[action.name]
+            elif action.name in _PREREQUISITES:
+                yield _PREREQUISITES[action.name]
         for ref in _fields(action):
-            if needed := symbols[ref.name].prerequisites:
-                yield needed
+            if prerequisite := symbols[ref.name].prerequisites:
+                yield prerequisite
 
 
 def _fields(action: Action) -> Iterator[match.FieldRef]:

@@ -18,14 +18,14 @@ from ko_tui.ovn.versions import OvnVersion
 from ko_tui.util.regex import regex
 
 Key = tuple[object, ...]
-# A dimension of a group: a key of the state and which of its bits; for a port group, the port's field and no bits.
+# A key of the state and a mask of its bits. For a port group: the port field, with mask 0.
 Dimension = tuple[str, int]
 _CONSTANT = regex(
     r"""( \{[^{}"]*(?:"[^"\\]*"[^{}"]*)*\} | "[^"\\]*(?:\\.[^"\\]*)*"
         | (?<=[=<>][ ])(?: [@$][\w.]+ | [0-9a-fA-F:][0-9a-fA-F:.x/]* ) )""",
     re.VERBOSE | re.DOTALL,
 )
-"""What a comparison is made with: at most one text of each comparison."""
+"""The right-hand side of a comparison. It matches at most once in each comparison."""
 _SEVERAL = regex(r'[, \\]|""')
 
 
@@ -34,37 +34,37 @@ def signature(match: str, scope: Scope) -> tuple[tuple[Dimension, ...], Key] | N
 
     Matches that differ by their constants alone are parsed once: a cluster has thousands of them.
     """
-    texts = _CONSTANT.split(match)
+    parts = _CONSTANT.split(match)
     shapes = _shapes(scope.version)
-    shape = "?".join(texts[::2])
+    shape = "?".join(parts[::2])
     if shape not in shapes:
         tree = parse_or_none(match, scope.version)
         if tree is None:
             return (), ()
-        shapes[shape] = list(_required(tree, len(texts) // 2, scope.version))
+        shapes[shape] = list(_required(tree, len(parts) // 2, scope.version))
     bits: dict[str, tuple[int, int]] = {}
     group: tuple[str, str] | None = None
-    for at, place in shapes[shape]:
-        text = texts[at].strip("{ }")
+    for position, location in shapes[shape]:
+        text = parts[position].strip("{ }")
         if _SEVERAL.search(text):
             continue
-        mask = place.mask
+        mask = location.mask
         if text[0] == "@":
-            group = group or (place.key, text[1:])
+            group = group or (location.key, text[1:])
             continue
         if text[0] == '"':
             value = scope.number(text[1:-1])
             if value is None:
                 return None
         elif (constant := parse_number(text)) is not None:
-            value = constant.value << place.shift
+            value = constant.value << location.shift
             if constant.mask is not None:
-                mask &= constant.mask << place.shift
+                mask &= constant.mask << location.shift
         else:
             continue
         if mask:
-            old_mask, old_value = bits.get(place.key, (0, 0))
-            bits[place.key] = (old_mask | mask, old_value | value & mask)
+            old_mask, old_value = bits.get(location.key, (0, 0))
+            bits[location.key] = (old_mask | mask, old_value | value & mask)
     names = sorted(bits)
     dimensions = tuple((name, bits[name][0]) for name in names)
     values: Key = tuple(bits[name][1] for name in names)
@@ -75,16 +75,18 @@ def signature(match: str, scope: Scope) -> tuple[tuple[Dimension, ...], Key] | N
 
 @cache
 def _shapes(version: OvnVersion) -> dict[str, list[tuple[int, FieldLocation]]]:
-    """Return what is known of matches without their constants: where the constant of each required field is."""
+    """Return the cache from a match without its constants to the result of ``_required``."""
     return {}
 
 
 def _required(match: Expression, constants: int, version: OvnVersion) -> Iterator[tuple[int, FieldLocation]]:
-    """Yield the place of each field that a match requires to have one value, and the position of the value's text."""
-    required = {id(term) for term in terms(match)}
+    """Yield the position of the constant in the split match, and the field, for each top-level ``==``."""
+    top_level = {id(term) for term in terms(match)}
     compared = [term for term in walk(match) if isinstance(term, Compare | Range | ChassisResident)]
-    for at, term in enumerate(compared if len(compared) == constants else ()):  # 80 == tcp.dst has no text
-        if id(term) in required and isinstance(term, Compare) and term.op == "==":
-            place = locate_field(version, term.field)
-            if place is not None and term.field.name not in UNMATCHED:
-                yield 2 * at + 1, place
+    if len(compared) != constants:
+        return  # _CONSTANT missed one, as in 80 == tcp.dst, so the positions would be wrong
+    for number, term in enumerate(compared):
+        if id(term) in top_level and isinstance(term, Compare) and term.op == "==":
+            location = locate_field(version, term.field)
+            if location is not None and term.field.name not in UNMATCHED:
+                yield 2 * number + 1, location

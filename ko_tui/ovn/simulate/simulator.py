@@ -20,7 +20,7 @@ from ko_tui.ovn.simulate.flow_index import FlowIndex, Step
 from ko_tui.ovn.simulate.matching import UNMATCHED, Scope
 from ko_tui.ovn.simulate.microflow import MicroflowError, find_datapath, initial_state, parse_microflow
 from ko_tui.ovn.simulate.network import NetworkWalker
-from ko_tui.ovn.simulate.options import SimulationOptions, choices, ct_state
+from ko_tui.ovn.simulate.options import SimulationOptions, ct_state, initial_choices
 from ko_tui.ovn.simulate.output_tree import OutputNode, format_detailed, layout
 from ko_tui.ovn.simulate.packet_format import flow_text
 from ko_tui.ovn.simulate.packet_state import Ct, Proto, State
@@ -29,16 +29,16 @@ from ko_tui.ovn.simulate.walker import PacketLoopError, Walker
 
 
 class Simulation(Struct):
-    """A simulated trace: the tables visited, what was assumed, and the same as ovn-trace prints it.
+    """A simulated trace: the tables visited, the assumptions made, and the output of ovn-trace for it.
 
-    ``message`` is ovn-trace's own where the request itself was wrong. ``asked`` is what was traced.
-    ``corrections`` are keys of what the network does otherwise than ovn-trace, and ``tracker``
-    has the connections that the packet left. ``alternatives`` is how many equal choices there were wherever ovn-trace
-    throws dice (see SimulationOptions.picks). ``without_set`` are matches on the way that name an unknown address set.
+    ``message`` is ovn-trace's error for an invalid request. ``request`` is what was traced. ``alternatives`` has the
+    number of alternatives at each random choice (see ``SimulationOptions.picks``). ``missing_sets`` are the matches on
+    the path that name an unknown address set. With ``SimulationOptions.tracker``, ``corrections`` has the keys of the
+    differences from ovn-trace, and ``tracker`` has the connections after the packet.
     """
 
     message: str = ""
-    asked: tuple[Datapath, State, SimulationOptions] | None = None
+    request: tuple[Datapath, State, SimulationOptions] | None = None
     flow: str = ""
     root: OutputNode = field(default_factory=OutputNode)
     steps: list[Step] = field(default_factory=list)
@@ -46,7 +46,7 @@ class Simulation(Struct):
     alternatives: tuple[int, ...] = ()
     corrections: tuple[str, ...] = ()
     tracker: Tracker | None = None
-    without_set: tuple[str, ...] = ()
+    missing_sets: tuple[str, ...] = ()
     _trace: Trace | None = None
 
     @property
@@ -62,28 +62,33 @@ class Simulation(Struct):
         return trace.text
 
     def stages(self) -> list[ExplainedStage]:
-        """Return the tables visited without words: the packet as it came where a way ended, else its next hop."""
+        """Return the visited tables without explanations.
+
+        Each has the next hop if it is in a router, and the packet's fields if a branch ends there.
+        """
         trace = self.tree()
         stages = []
-        ends = {id(end.stage) for end in trace.outcomes} | {id(step.visited) for step in self.steps[-1:]}
+        last_stages = {id(outcome.stage) for outcome in trace.outcomes} | {
+            id(step.visited) for step in self.steps[-1:]
+        }
         for (block, stage), step in zip(trace.stages(), self.steps, strict=True):
-            place = step.datapath
+            datapath = step.datapath
             packet = next_hop_of(step.state) if step.datapath.kind == "router" else {}
-            if id(stage) in ends:
+            if id(stage) in last_stages:
                 packet |= fields_of(step.state)
-            made = ExplainedStage(stage, block, 0, place.friendly, step.pipeline, "", "", known=True)
-            made.packet = packet
-            stages.append(made)
+            explained = ExplainedStage(stage, block, 0, datapath.friendly, step.pipeline, "", "", known=True)
+            explained.packet = packet
+            stages.append(explained)
         return stages
 
     def trace(self) -> Trace:
-        """Return the trace as the parser of ovn-trace's output does: the same one each time."""
+        """Return the trace as if it were parsed from ovn-trace's output. Every call returns the same object."""
         trace = self.tree()
         trace.text = self.text
         return trace
 
     def tree(self) -> Trace:
-        """Return the trace, whose text is left out unless it was asked for."""
+        """Return the same object as ``trace``, without the cost of formatting its text."""
         if self._trace is None:
             self._trace = trace = Trace("", flow=self.flow)
             builder = Builder(trace)
@@ -111,7 +116,7 @@ class Simulator:
     def updated(self, database: Database, changed: Iterable[tuple[str, str]]) -> Simulator:
         """Return the simulator of ``database``, which differs in these rows (table and UUID). It replaces this one.
 
-        Most of what is written are logical flows: only the stages that they belong to are read again.
+        Most changes are to logical flows; then only the affected tables are reloaded.
         """
         rows = set(changed)
         flows = {uuid for table, uuid in rows if table == "Logical_Flow"}
@@ -133,58 +138,68 @@ class Simulator:
         Raises UsageError for options that are wrong; a microflow that is wrong gives a failed simulation.
         """
         options = options or SimulationOptions()
-        sb = self.southbound
-        choices(options)  # refuses wrong options first, as ovn-trace does
+        southbound = self.southbound
+        initial_choices(options)  # refuses wrong options first, as ovn-trace does
         try:
-            packet = parse_microflow(microflow, sb.version)
-            entry = find_datapath(sb, datapath, packet)
-            state = initial_state(packet, self._scope(lambda port: sb.port_number(entry, port)))
+            packet = parse_microflow(microflow, southbound.version)
+            entry = find_datapath(southbound, datapath, packet)
+            state = initial_state(packet, self._scope(lambda port: southbound.port_number(entry, port)))
         except MicroflowError as error:
             return Simulation(str(error))
-        if not state["inport"] & 0xFFFF and not sb.before("24.03"):
+        if not state["inport"] & 0xFFFF and not southbound.before("24.03"):
             return Simulation("microflow does not specify ingress port")
-        made = self.send(entry, state, options)
+        simulation = self.send(entry, state, options)
         if state["nw_proto"] == Proto.TCP and "tcp.flags" not in microflow:
-            made.asked = entry, state | {"tcp_flags": TCP_SYN}, options  # others would begin no connection
-        return made
+            simulation.request = (
+                entry,
+                state | {"tcp_flags": TCP_SYN},
+                options,
+            )  # only a SYN starts a connection
+        return simulation
 
     def send(self, datapath: Datapath, packet: State, options: SimulationOptions) -> Simulation:
         """Trace a packet that enters ``datapath`` by its inport. Raises UsageError for options that are wrong."""
         port = datapath.ports.get(packet["inport"] & 0xFFFF)
         name = port.friendly if port is not None else "(unnamed)"
         entrance = f'ingress(dp="{datapath.friendly}", inport="{name}")'
-        for wary in (False, True):
+        for stop_loops in (False, True):
             root = OutputNode()
-            settled = choices(options)
-            if wary:
-                settled.assume("loop")
-            walker = Walker(self.index, settled, wary=wary)
+            choices = initial_choices(options)
+            if stop_loops:
+                choices.assume("loop")
+            walker = Walker(self.index, choices, stop_loops=stop_loops)
             if options.tracker is not None:
-                walker = NetworkWalker(self.index, settled, options.tracker.copy(), wary=wary)
+                walker = NetworkWalker(self.index, choices, options.tracker.copy(), stop_loops=stop_loops)
             with suppress(PacketLoopError):
-                walker.table(
-                    datapath, walker.begin(datapath, dict(packet)), 0, "ingress", root.title(entrance)
+                walker.enter_table(
+                    datapath, walker.on_entry(datapath, dict(packet)), 0, "ingress", root.title(entrance)
                 )
                 break
-        if walker.tracker is not None and settled.lb_family:
-            settled.corrections.insert(0, "backend")  # ovn-trace uses it where no load balancer does
+        if walker.tracker is not None and choices.lb_family:
+            choices.corrections.insert(
+                0, "backend"
+            )  # ovn-trace applies --lb-dst even without a load balancer
         return Simulation(
-            asked=(datapath, packet, options),
+            request=(datapath, packet, options),
             flow=flow_text(packet),
             root=root,
             steps=walker.steps,
-            assumptions=settled.assumptions,
-            alternatives=tuple(settled.alternatives),
-            corrections=tuple(settled.corrections),
+            assumptions=choices.assumptions,
+            alternatives=tuple(choices.alternatives),
+            corrections=tuple(choices.corrections),
             tracker=walker.tracker,
-            without_set=tuple(walker.without_set),
+            missing_sets=tuple(walker.missing_sets),
         )
 
     def _scope(self, port_number: Callable[[str], int | None]) -> Scope:
         """Return the names that a microflow may use: port groups are those of no datapath."""
-        sb = self.southbound
+        southbound = self.southbound
         return Scope(
-            sb.version, sb.address_sets.get, lambda group: sb.group_ports(0, group), port_number, sb.resident
+            southbound.version,
+            southbound.address_sets.get,
+            lambda group: southbound.group_ports(0, group),
+            port_number,
+            southbound.resident,
         )
 
 
@@ -200,53 +215,72 @@ def simulate(
     return Simulator(database, version=version).run(datapath, microflow, options).trace()
 
 
-def _known_faults(made: Simulation) -> tuple[str, ...]:
+def _known_differences(simulation: Simulation) -> tuple[str, ...]:
     """Return the keys of what ovn-trace is known to get wrong on the path of a simulation."""
-    flows = [step.flow for step in made.steps if step.flow is not None]
-    faults = list(made.corrections)
+    flows = [step.flow for step in simulation.steps if step.flow is not None]
+    differences = list(simulation.corrections)
     if any(field in flow.match for flow in flows for field in UNMATCHED):
-        faults.append("dscp")
+        differences.append("dscp")
     if any("^" in flow.written for flow in flows):
-        faults.append("template")
-    return tuple(dict.fromkeys(faults))
+        differences.append("template")
+    return tuple(dict.fromkeys(differences))
 
 
 def simulate_in_network(
     simulator: Simulator, plain: Simulation, *, begins: bool = False, any_path: bool = False
 ) -> Simulation | None:
-    """Trace the packet as the network treats it; None when ``plain``, as ovn-trace has it, comes to the same end.
+    """Trace the packet of ``plain`` as the real network treats it; None if the result is that of ``plain``.
 
-    Then ``plain`` gets the connections that the packet leaves.
+    ``plain`` is a simulation of ovn-trace, with no conntrack state other than new. Its ``tracker`` is set to the
+    connections after the packet.
 
-    ``begins``: the packet begins a connection, so conntrack's states count, not those of its options. Without it, a
-    known fault of ovn-trace must be behind the difference, and no state but new may be given. With ``any_path`` a trace
-    is returned also if only its path differs.
+    By default, a different result counts only if a known fault of ovn-trace explains it. With ``begins``, the packet
+    starts a connection, and a difference caused by real conntrack states counts too. With ``any_path``, the trace is
+    also returned if only its path differs.
     """
-    if plain.asked is None or any(ct_state(text) != Ct.NEW | Ct.TRK for text in plain.asked[2].ct):
+    if plain.request is None or not _is_first_packet(plain, plain.request[2], begins):
         return None
-    as_traced = plain.trace()
-    if begins and states_for_answer(as_traced):
-        return None  # a ping of a router, whose later requests are traced
-    datapath, packet, options = plain.asked
-    made = simulator.send(datapath, packet, replace(options, ct=(), tracker=Tracker()))
-    plain.tracker = made.tracker
-    if made.text == plain.text:
+    datapath, packet, options = plain.request
+    network = simulator.send(datapath, packet, replace(options, ct=(), tracker=Tracker()))
+    plain.tracker = network.tracker
+    if network.text == plain.text:
         return None
-    found = _known_faults(made)
-    in_fact = made.trace()
-    same = _ends(in_fact) == _ends(as_traced) and (not found or _drops(in_fact) == _drops(as_traced))
-    if same or not (found or begins):
-        made.corrections = ()
-        return made if same and any_path else None
-    made.corrections = found or ("connections",)
-    return made
+    differences = _known_differences(network)
+    if _same_result(network.trace(), plain.trace(), compare_drops=bool(differences)):
+        network.corrections = ()
+        return network if any_path else None
+    if not differences and not begins:
+        return None
+    network.corrections = differences or ("connections",)
+    return network
 
 
-def _ends(trace: Trace) -> tuple[Verdict, set[str], bool]:
-    """Return what counts of a trace: its verdict, the ports that it reaches, and whether OVN's answer arrives."""
-    return trace.verdict, set(trace.outputs), any(end.verdict is Verdict.REPLIED for end in trace.outcomes)
+def _is_first_packet(plain: Simulation, options: SimulationOptions, begins: bool) -> bool:
+    """Return whether the traced packet can be simulated with an empty connection table."""
+    if any(ct_state(text) != Ct.NEW | Ct.TRK for text in options.ct):
+        return False
+    return not (
+        begins and states_for_answer(plain.trace())
+    )  # for a ping of a router, a later request is traced
+
+
+def _same_result(trace: Trace, other: Trace, *, compare_drops: bool) -> bool:
+    return _result_of(trace) == _result_of(other) and (not compare_drops or _drops(trace) == _drops(other))
+
+
+def _result_of(trace: Trace) -> tuple[Verdict, set[str], bool]:
+    """Return a trace's verdict, the ports that it reaches, and whether a reply from OVN arrives."""
+    return (
+        trace.verdict,
+        set(trace.outputs),
+        any(outcome.verdict is Verdict.REPLIED for outcome in trace.outcomes),
+    )
 
 
 def _drops(trace: Trace) -> set[str]:
     """Return the stages that drop the packet or copies of it."""
-    return {end.stage.name for end in trace.outcomes if end.verdict is Verdict.DROPPED and end.stage}
+    return {
+        outcome.stage.name
+        for outcome in trace.outcomes
+        if outcome.verdict is Verdict.DROPPED and outcome.stage
+    }

@@ -1,6 +1,6 @@
-"""What ovn-trace reads of the southbound database, in the order in which it does: all but the logical flows.
+"""The southbound tables other than Logical_Flow, read in the same order as ovn-trace reads them.
 
-Facts: ovn-sb(5), utilities/ovn-trace.c.
+Source: ovn-sb(5), utilities/ovn-trace.c.
 """
 
 from __future__ import annotations
@@ -27,11 +27,19 @@ _MAC = regex(r"\s*([0-9a-fA-F]{1,2}(?::[0-9a-fA-F]{1,2}){5})")
 V4_MAPPED = 0xFFFF << 32
 TRACED_TABLES = frozenset(
     {
-        "Address_Set", "Datapath_Binding", "FDB", "Load_Balancer", "Logical_DP_Group", "Logical_Flow",
-        "MAC_Binding", "Multicast_Group", "Port_Binding", "Port_Group",
+        "Address_Set",
+        "Datapath_Binding",
+        "FDB",
+        "Load_Balancer",
+        "Logical_DP_Group",
+        "Logical_Flow",
+        "MAC_Binding",
+        "Multicast_Group",
+        "Port_Binding",
+        "Port_Group",
     }
-)  # fmt: skip
-"""The tables that a trace depends on, but for the release in SB_Global, which changes with all flows."""
+)
+"""The tables that a trace depends on. SB_Global is omitted: when its release changes, all flows do too."""
 
 
 class AllowedAddresses(NamedTuple):
@@ -64,8 +72,15 @@ class Datapath(Struct, eq=False):
     ports: dict[int, Port] = field(default_factory=dict)  # by tunnel key
     groups: list[MulticastGroup] = field(default_factory=list)
     neighbours: dict[tuple[int, int], list[int]] = field(default_factory=dict)  # (port key, address) -> MACs
-    stations: dict[int, int] = field(default_factory=dict)  # FDB: MAC -> port key
+    fdb: dict[int, int] = field(default_factory=dict)  # MAC -> port key
     has_l3gateway: bool = False
+
+    def multicast_group(self, key: int) -> MulticastGroup | None:
+        """Return the multicast group with this tunnel key."""
+        for group in self.groups:
+            if group.tunnel_key == key:
+                return group
+        return None
 
 
 class Port(Struct, eq=False):
@@ -95,7 +110,7 @@ class MulticastGroup(Struct, eq=False):
 
 
 class _PortRow(msgspec.Struct, gc=False):
-    """A Port_Binding as the file spells it, as far as it is needed: large clusters have many."""
+    """The needed columns of a Port_Binding, in OVSDB's JSON notation. Large clusters have many rows."""
 
     logical_port: str = ""
     type: str = ""
@@ -106,11 +121,11 @@ class _PortRow(msgspec.Struct, gc=False):
     port_security: Any = None
 
 
-def _map(json: list[Any]) -> dict[str, str]:
+def _decode_map(json: list[Any]) -> dict[str, str]:
     return dict(json[1]) if len(json) == 2 else {}
 
 
-def _set(json: Any) -> list[str]:
+def _decode_set(json: Any) -> list[str]:
     if isinstance(json, list) and len(json) == 2 and json[0] == "set":
         return list(json[1])
     return [json] if isinstance(json, str) else []
@@ -139,19 +154,17 @@ class Southbound:
         self._chassis: dict[str, int] | None = None
 
     def derived(self, table: str, make: Callable[[Table], T]) -> T:
-        """Return what ``make`` gives for a table. It is kept until the table changes: there is one for each table."""
+        """Return ``make(table)``, cached until the table changes. Use only one ``make`` for each table."""
         rows = self.database.table(table)
-        kept = self._derived.get(table)
-        if kept is None or kept[0] is not rows:
-            kept = self._derived[table] = (rows, make(rows))
-        value: T = kept[1]
+        cached = self._derived.get(table)
+        if cached is None or cached[0] is not rows:
+            cached = self._derived[table] = (rows, make(rows))
+        value: T = cached[1]
         return value
 
     def before(self, release: str) -> bool:
         """Return whether the database was written by a northd older than ``release`` (``22.12``, ``24.03.4``)."""
         return release_key(self.release) < release_key(release)
-
-    # -- reading --------------------------------------------------------------------------------------------
 
     def _friendly(self, name: str) -> str:
         """Return the name as ovn-trace prints it: a UUID at its end is cut to six characters."""
@@ -182,8 +195,8 @@ class Southbound:
             if datapath is None or name in self.ports:
                 self.warnings.append(f"port {name} has no datapath, or there are two of that name")
                 continue
-            ids = _map(row.external_ids)
-            options = _map(row.options)
+            ids = _decode_map(row.external_ids)
+            options = _decode_map(row.options)
             # An empty name is a name too: ovn-trace then shows none.
             friendly = self._friendly(ids.get("name", name))
             port = Port(
@@ -199,7 +212,7 @@ class Southbound:
                     peer.peer = port
             elif port.type == "chassisredirect":
                 redirects.append((port, options.get("distributed-port", "")))
-            port.allowed = tuple(_set(row.port_security))
+            port.allowed = tuple(_decode_set(row.port_security))
         for port, target in redirects:
             distributed = self.ports.get(target)
             if distributed is not None and distributed.datapath is port.datapath:
@@ -210,8 +223,12 @@ class Southbound:
             datapath = self.datapaths.get(row["datapath"])
             if datapath is None:
                 continue
-            ports = [p for u in row["ports"] if (p := self._port_of.get(u)) and p.datapath is datapath]
-            ports.sort(key=lambda p: p.name.encode())
+            ports = [
+                port
+                for uuid in row["ports"]
+                if (port := self._port_of.get(uuid)) and port.datapath is datapath
+            ]
+            ports.sort(key=lambda port: port.name.encode())
             datapath.groups.append(MulticastGroup(row["name"], row["tunnel_key"] & 0xFFFF, ports))
 
     def _read_bindings(self) -> None:
@@ -227,9 +244,7 @@ class Southbound:
             datapath = by_key.get(row["dp_key"])
             mac = parse_mac(row["mac"])
             if datapath is not None and mac is not None:
-                datapath.stations[mac] = row["port_key"] & 0xFFFF
-
-    # -- looking up -----------------------------------------------------------------------------------------
+                datapath.fdb[mac] = row["port_key"] & 0xFFFF
 
     def vips(self) -> list[Vip]:
         """Return every load balancer's addresses, in the order in which ovn-trace reads them."""
@@ -248,26 +263,21 @@ class Southbound:
         if len(name) < 4:
             return None
         matching = [
-            d for d in self.datapaths.values() if d.uuid.startswith(name) or d.nb_uuid.startswith(name)
+            datapath
+            for datapath in self.datapaths.values()
+            if datapath.uuid.startswith(name) or datapath.nb_uuid.startswith(name)
         ]
         return matching[0] if len(matching) == 1 else None
 
     def port(self, name: str) -> Port | None:
-        """Find a port by its name, the CMS's name for it, or four characters of its UUID; None if ambiguous."""
+        """Find a port by its name, its CMS name, or four or more characters of its UUID; None if ambiguous."""
         exact = self.ports.get(name)
-        if exact is not None:
+        if exact is not None or not name:
             return exact
-        matching = [p for p in self.ports.values() if p.name2 == name and name]
-        if len(matching) > 1:
-            return None
-        if len(name) >= 4 and re.fullmatch(r"[0-9a-fA-F-]{4,36}", name):
-            for port in self.ports.values():
-                by_name = _UUID.fullmatch(port.name) and port.name.lower().startswith(name)
-                if port.uuid.startswith(name) or by_name:
-                    if matching and matching[0] is not port:
-                        return None
-                    matching = [port]
-        return matching[0] if matching else None
+        matching = {port for port in self.ports.values() if port.name2 == name}
+        if re.fullmatch(r"[0-9a-fA-F-]{4,36}", name):
+            matching.update(port for port in self.ports.values() if _has_uuid_prefix(port, name))
+        return matching.pop() if len(matching) == 1 else None
 
     def port_number(self, datapath: Datapath, name: str) -> int | None:
         """Return the key of a port or multicast group in matches of ``datapath``; None when it has none."""
@@ -290,11 +300,11 @@ class Southbound:
         return self._chassis.get(name, 0)
 
     def variables(self) -> dict[int, dict[str, str]]:
-        """Return the template variables of each node, by its number. Those of the first are NO_NODE's too."""
-        names = {row["name"]: n for n, row in enumerate(self.database.table("Chassis").rows(), 1)}
+        """Return the template variables of each node, by its number. NO_NODE gets those of the first."""
+        names = {row["name"]: number for number, row in enumerate(self.database.table("Chassis").rows(), 1)}
         rows = self.database.table("Chassis_Template_Var").rows()
-        found = {names.get(row["chassis"], NO_NODE): dict(row["variables"]) for row in rows}
-        return found and {NO_NODE: next(iter(found.values())), **found}
+        variables = {names.get(row["chassis"], NO_NODE): dict(row["variables"]) for row in rows}
+        return variables and {NO_NODE: next(iter(variables.values())), **variables}
 
     def resident(self, name: str) -> bool:
         """Return ``is_chassis_resident`` as ovn-trace does: True for every port that exists."""
@@ -303,6 +313,13 @@ class Southbound:
     def group_ports(self, key: int, group: str) -> tuple[str, ...] | None:
         """Return the members of a port group in the datapath of that key; None when there is no such group."""
         return self.port_groups.get(f"{key}_{group}", self.port_groups.get(group))
+
+
+def _has_uuid_prefix(port: Port, prefix: str) -> bool:
+    """Return whether the port's UUID starts with ``prefix``, or its name does and is a UUID."""
+    return port.uuid.startswith(prefix) or bool(
+        _UUID.fullmatch(port.name) and port.name.lower().startswith(prefix)
+    )
 
 
 def rows_in_idl_order(database: Database, table: str) -> list[Row]:
@@ -321,17 +338,19 @@ def release_of(database: Database) -> str:
 
 @cache
 def release_key(text: str) -> tuple[int, int, int]:
+    """Return a release as a sortable tuple. An unknown release sorts as the newest."""
     release = re.match(r"(\d+)\.(\d+)(?:\.(\d+))?", text)
     return (int(release[1]), int(release[2]), int(release[3] or 0)) if release else (99, 0, 0)
 
 
 def parse_mac(text: str) -> int | None:
+    """Return the MAC address at the start of a text as a number, or None."""
     mac = _MAC.match(text)
     return int("".join(p.zfill(2) for p in mac[1].split(":")), 16) if mac else None
 
 
 def parse_address(text: str) -> int | None:
-    """Return an address as a number of 128 bits, IPv4 mapped; None when it is none."""
+    """Return an IP address as a 128-bit number, with IPv4 mapped into IPv6; None if it is invalid."""
     try:
         return V4_MAPPED | int.from_bytes(socket.inet_pton(socket.AF_INET, text), "big")
     except OSError:

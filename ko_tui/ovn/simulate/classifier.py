@@ -1,0 +1,113 @@
+"""Find the matching flows of a table without testing each one: a tuple space search, as in Open vSwitch."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Mapping, Sequence
+from typing import Generic, Protocol, TypeVar
+
+from ko_tui.ovn.simulate.matching import Scope
+from ko_tui.ovn.simulate.packet_state import State
+from ko_tui.ovn.simulate.signature import Dimension, Key, signature
+
+PortGroups = Mapping[int, tuple[str, ...]]
+"""The names of the port groups that each port is in, by port key."""
+
+
+class ClassifierRule(Protocol):
+    """What the classifier needs of a flow."""
+
+    priority: int
+    match: str
+
+    def matches(self, state: State) -> bool: ...
+
+
+FlowT = TypeVar("FlowT", bound=ClassifierRule)
+
+
+class Subtable(Generic[FlowT]):
+    """Flows whose matches test the same bits, in buckets by the values of those bits."""
+
+    __slots__ = ("buckets", "dimensions", "port_field", "priority", "signature")
+
+    def __init__(self, dimensions: tuple[Dimension, ...]) -> None:
+        self.signature = dimensions
+        self.dimensions = tuple((key, mask) for key, mask in dimensions if mask)
+        self.port_field = next(
+            (key for key, mask in dimensions if not mask), ""
+        )  # compared with a port group
+        self.buckets: dict[Key, list[FlowT]] = {}
+        self.priority = 0  # the highest of its flows
+
+    def candidates(self, state: State, port_groups: PortGroups) -> Sequence[FlowT]:
+        """Return the flows that may match, by priority within each bucket."""
+        key = tuple([state[name] & mask for name, mask in self.dimensions])
+        if not self.port_field:
+            return self.buckets.get(key, ())
+        names = port_groups.get(state[self.port_field], ())
+        return [flow for name in names for flow in self.buckets.get((*key, name), ())]
+
+    def reorder(self, keys: Iterable[Key]) -> None:
+        """Sort these buckets after a change, and delete the empty ones."""
+        for key in keys:
+            if bucket := self.buckets[key]:
+                bucket.sort(key=lambda flow: -flow.priority)
+            else:
+                del self.buckets[key]
+        self.priority = max((bucket[0].priority for bucket in self.buckets.values()), default=0)
+
+
+class Classifier(Generic[FlowT]):
+    """The flows of one table, indexed for lookups."""
+
+    def __init__(self, scope: Scope, port_groups: PortGroups) -> None:
+        self._scope = scope
+        self._port_groups = port_groups
+        self._subtables: dict[tuple[Dimension, ...], Subtable[FlowT]] = {}
+        self._by_priority: list[Subtable[FlowT]] = []
+        self._only_flow: FlowT | None = None  # a shortcut: most tables have just one flow, "next;"
+
+    def change(self, removed: Iterable[FlowT], added: Iterable[FlowT]) -> None:
+        """Remove some flows and add others."""
+        touched: dict[Subtable[FlowT], set[Key]] = {}
+        for flows, apply in ((removed, list.remove), (added, list.append)):
+            for flow in flows:
+                bits = signature(flow.match, self._scope)
+                if bits is None:
+                    continue  # it names a port that this datapath does not have
+                dimensions, key = bits
+                subtable = self._subtables.get(dimensions)
+                if subtable is None:
+                    subtable = self._subtables[dimensions] = Subtable(dimensions)
+                apply(subtable.buckets.setdefault(key, []), flow)
+                touched.setdefault(subtable, set()).add(key)
+        for subtable, keys in touched.items():
+            subtable.reorder(keys)
+            if not subtable.buckets:
+                del self._subtables[subtable.signature]
+        self._by_priority = sorted(self._subtables.values(), key=lambda subtable: -subtable.priority)
+        self._only_flow = self._find_only_flow()
+
+    def _find_only_flow(self) -> FlowT | None:
+        if len(self._by_priority) != 1 or len(self._by_priority[0].buckets) != 1:
+            return None
+        (bucket,) = self._by_priority[0].buckets.values()
+        return bucket[0] if len(bucket) == 1 else None
+
+    def matching(self, state: State) -> Sequence[FlowT]:
+        """Return the matching flows of the highest priority, in no particular order."""
+        if self._only_flow is not None:
+            return (self._only_flow,) if self._only_flow.matches(state) else ()
+        best: list[FlowT] = []
+        priority = -1
+        for subtable in self._by_priority:
+            if priority > subtable.priority:
+                break
+            for flow in subtable.candidates(state, self._port_groups):
+                if priority > flow.priority:
+                    if not subtable.port_field:  # a single bucket, so the rest have lower priorities too
+                        break
+                elif flow.matches(state):
+                    best = [*best, flow] if priority == flow.priority else [flow]
+                    priority = flow.priority
+        return best
