@@ -95,7 +95,7 @@ class CompiledFlow(msgspec.Struct, eq=False):
     broken: str = ""  # why ovn-trace would leave the flow out
     filled: Mapping[int, CompiledFlow] | None = None  # by node, with its template variables filled in
     written: str = ""  # of a filled-in flow: its match and actions in the database
-    trivial: bool = False  # matches everything and goes on to the next table: not shown
+    trivial: bool = False  # matches everything and only runs "next;", so traces omit it
     ids: dict[str, str] | None = None  # external_ids, cached
 
     @property
@@ -309,8 +309,8 @@ class FlowIndex:
         self._texts: dict[str, str] = {}
         if flows_by_owner is None:
             for uuid, position in self.rows.structs(_Position):
-                for owner, place in _locations_of(position):
-                    self._flows_by_owner.setdefault(owner, {}).setdefault(place, []).append(uuid)
+                for owner, key in _locations_of(position):
+                    self._flows_by_owner.setdefault(owner, {}).setdefault(key, []).append(uuid)
         for row in southbound.database.table("Logical_DP_Group").rows():
             for datapath in row["datapaths"]:
                 self._groups.setdefault(datapath, []).append(row["_uuid"])

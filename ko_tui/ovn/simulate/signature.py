@@ -30,24 +30,10 @@ _SEVERAL = regex(r'[, \\]|""')
 
 
 def signature(match: str, scope: Scope) -> tuple[tuple[Dimension, ...], Key] | None:
-    """Return the bits that a match tests for equality and their values; None when it can never match here.
-
-    Matches that differ by their constants alone are parsed once: a cluster has thousands of them.
-    """
-    parts = _CONSTANT.split(match)
-    shapes = _shapes(scope.version)
-    shape = "?".join(parts[::2])
-    if shape not in shapes:
-        tree = parse_or_none(match, scope.version)
-        if tree is None:
-            return (), ()
-        shapes[shape] = list(_required(tree, len(parts) // 2, scope.version))
-    bits: dict[str, tuple[int, int]] = {}
-    group: tuple[str, str] | None = None
-    for position, location in shapes[shape]:
-        text = parts[position].strip("{ }")
-        if _SEVERAL.search(text):
-            continue
+    """Return the bits that a match tests for equality, and their values; None if it names an unknown port."""
+    bits: dict[str, tuple[int, int]] = {}  # key of the state -> mask and value
+    group: tuple[str, str] | None = None  # the port field and the name of the first port group
+    for location, text in _equalities(match, scope.version):
         mask = location.mask
         if text[0] == "@":
             group = group or (location.key, text[1:])
@@ -65,12 +51,31 @@ def signature(match: str, scope: Scope) -> tuple[tuple[Dimension, ...], Key] | N
         if mask:
             old_mask, old_value = bits.get(location.key, (0, 0))
             bits[location.key] = (old_mask | mask, old_value | value & mask)
-    names = sorted(bits)
-    dimensions = tuple((name, bits[name][0]) for name in names)
-    values: Key = tuple(bits[name][1] for name in names)
+    keys = sorted(bits)
+    dimensions = tuple((key, bits[key][0]) for key in keys)
+    values: Key = tuple(bits[key][1] for key in keys)
     if group is not None:
         return (*dimensions, (group[0], 0)), (*values, group[1])
     return dimensions, values
+
+
+def _equalities(match: str, version: OvnVersion) -> Iterator[tuple[FieldLocation, str]]:
+    """Yield the field and the constant's text for each top-level ``==`` with a single value.
+
+    Matches that differ only in their constants are parsed once, because a cluster has thousands of them.
+    """
+    parts = _CONSTANT.split(match)
+    shapes = _shapes(version)
+    shape = "?".join(parts[::2])
+    if shape not in shapes:
+        tree = parse_or_none(match, version)
+        if tree is None:
+            return
+        shapes[shape] = list(_required(tree, len(parts) // 2, version))
+    for position, location in shapes[shape]:
+        text = parts[position].strip("{ }")
+        if not _SEVERAL.search(text):
+            yield location, text
 
 
 @cache

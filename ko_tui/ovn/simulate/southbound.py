@@ -370,11 +370,11 @@ def parse_allowed(text: str) -> AllowedAddresses | None:
     assert mac is not None
     ipv4: set[int] = set()
     ipv6: set[int] = set()
-    for word in text[entry.end() :].split():
-        number = parse_address(word.split("/", 1)[0])
+    for address in text[entry.end() :].split():
+        number = parse_address(address.split("/", 1)[0])
         if number is None:
             break
-        if number >> 32 == 0xFFFF and ":" not in word:
+        if number >> 32 == 0xFFFF and ":" not in address:
             ipv4.add(number & 0xFFFFFFFF)
         else:
             ipv6.add(number)

@@ -152,8 +152,8 @@ class Walker:
             if flow.shown is None:
                 match = self.index.friendly(flow.match)
                 lines = self._lines(flow.actions, pipeline, table)
-                place = (table, flow.name, flow.source)
-                flow.shown = Visited(*place, match, flow.priority, flow.uuid[:8], lines=lines)
+                heading = (table, flow.name, flow.source)
+                flow.shown = Visited(*heading, match, flow.priority, flow.uuid[:8], lines=lines)
             shown = flow.shown
             visited = replace(shown, lines=[])
         node = OutputNode(stage=visited)
