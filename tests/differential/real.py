@@ -15,12 +15,12 @@ from ko_tui.backend.diagnosis.bindings import stop_at_unbound_ports
 from ko_tui.backend.trace.local import equal_priority_notes
 from ko_tui.ovn.explain.trace import explain_trace
 from ko_tui.ovn.language.actions import ActionCall
-from ko_tui.ovn.output.trace_model import Verdict
 from ko_tui.ovn.ovsdb.file import loads
 from ko_tui.ovn.simulate.conntrack import Tracker
 from ko_tui.ovn.simulate.options import SimulationOptions
 from ko_tui.ovn.simulate.packet_state import Eth, Proto, State, apply_late_source
 from ko_tui.ovn.simulate.simulator import Simulation, Simulator
+from ko_tui.ovn.verdict import Verdict
 from tests.differential.cluster import Maker
 from tests.differential.dataplane import DataPlane
 from tests.differential.frames import Frame, decode, encode

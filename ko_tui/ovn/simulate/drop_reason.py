@@ -12,7 +12,6 @@ from ko_tui.catalog import find_text, text_for
 from ko_tui.i18n import N_, tr
 from ko_tui.ovn.explain.values import PROTOCOLS
 from ko_tui.ovn.language.lexer import ip4, ip6, mac
-from ko_tui.ovn.output.trace_model import Verdict
 from ko_tui.ovn.ovsdb.database import Database
 from ko_tui.ovn.simulate.clauses import View, fields_of, next_hop_of
 from ko_tui.ovn.simulate.flow_index import CompiledFlow, Step
@@ -22,6 +21,7 @@ from ko_tui.ovn.simulate.packet_state import ARP_REQUEST, ND_SOLICITATION, Eth, 
 from ko_tui.ovn.simulate.policy_rules import describe_policy_rule, describe_ports
 from ko_tui.ovn.simulate.simulator import Simulation, Simulator
 from ko_tui.ovn.simulate.southbound import AllowedAddresses
+from ko_tui.ovn.verdict import Verdict
 from ko_tui.util.regex import regex
 
 MAX_NEAREST = 8

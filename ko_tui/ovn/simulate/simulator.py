@@ -11,7 +11,7 @@ from msgspec.structs import replace
 from ko_tui.ovn.explain.model import ExplainedStage
 from ko_tui.ovn.output.outcomes import judge
 from ko_tui.ovn.output.ovn_trace import Builder
-from ko_tui.ovn.output.trace_model import Trace, TraceLine, Verdict, states_for_answer
+from ko_tui.ovn.output.trace_model import Trace, TraceLine, states_for_answer
 from ko_tui.ovn.ovsdb.database import Database
 from ko_tui.ovn.packet import TCP_SYN
 from ko_tui.ovn.simulate.clauses import fields_of, next_hop_of
@@ -26,6 +26,7 @@ from ko_tui.ovn.simulate.packet_format import flow_text
 from ko_tui.ovn.simulate.packet_state import Ct, Proto, State
 from ko_tui.ovn.simulate.southbound import TRACED_TABLES, Datapath, Southbound
 from ko_tui.ovn.simulate.walker import PacketLoopError, Walker
+from ko_tui.ovn.verdict import Verdict
 
 
 class Simulation(Struct):

@@ -9,8 +9,9 @@ from ko_tui.i18n import tr
 from ko_tui.ovn.simulate.drop_reason import dropped_branches
 from ko_tui.ovn.simulate.near_misses import NearMiss, near_misses
 from ko_tui.render.flows.logical import priority_label
+from ko_tui.render.glyphs import glyphs
 from ko_tui.render.highlight import code_line
-from ko_tui.render.lines import BLANK, Line, Piece, glyphs, text_lines
+from ko_tui.render.lines import BLANK, Line, Piece, text_lines
 from ko_tui.util.escaping import one_line, visible
 
 if TYPE_CHECKING:
