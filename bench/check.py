@@ -18,7 +18,7 @@ def main() -> None:
     names = [
         end.key
         for end in session.inventory().endpoints
-        if end.kind == "pod" and end.lsp and not end.traceable
+        if end.kind == "pod" and end.lsp and not end.why_untraceable
     ]
     pairs = ((a, b, port) for port in range(80, 90) for a, b in itertools.permutations(names, 2))
     text = "".join(

@@ -51,8 +51,8 @@ def endpoint_lines(endpoint: Endpoint, state: Finding | None = None) -> list[Lin
     lines: list[Line] = [[(f"{kind} ", "dim"), (one_line(endpoint.title), "strong")]]
     if state is not None:
         lines.append([state_piece(state, brief=False)])
-    if endpoint.traceable and endpoint.kind != "service":
-        lines += warnings([endpoint.traceable], "")
+    if endpoint.why_untraceable and endpoint.kind != "service":
+        lines += warnings([endpoint.why_untraceable], "")
     lines.append(BLANK)
     lines += [_fact_line(label, value) for label, value in _facts(endpoint) if value.strip(", ")]
     lines += [_fact_line("" if index else tr("ports"), port) for index, port in enumerate(endpoint.ports)]

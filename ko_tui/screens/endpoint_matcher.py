@@ -81,7 +81,7 @@ class EndpointMatcher:
 def _can_trace(endpoint: Endpoint, as_source: bool) -> bool:
     if endpoint.kind == "service":
         return not as_source and bool(endpoint.ips)
-    return not endpoint.traceable
+    return not endpoint.why_untraceable
 
 
 def _search_text(endpoint: Endpoint) -> str:

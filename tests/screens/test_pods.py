@@ -520,7 +520,7 @@ async def test_a_pod_of_another_cni_is_traced_when_it_has_a_nic_of_kube_ovn(runn
     async with running((80, 24), open_session=open_demo) as driven:
         table = screen_of(driven).table
         first, nic = (e for e in table.rows if e.name == "multi")
-        other = replace(first, lsp="", traceable="its network comes from another CNI")
+        other = replace(first, lsp="", why_untraceable="its network comes from another CNI")
         for rows in ([other], [other, nic]):
             assert driven.app.current_mode == "pods"
             table.show(rows)

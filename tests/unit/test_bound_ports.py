@@ -19,7 +19,7 @@ from ko_tui.errors import KoError
 
 # What only Kubernetes knows: a node's own addresses, and the gateway of a subnet that no router serves.
 LEFT_OUT = {"tenant-b": {"node"}, "node": {"ips"}, "underlay": {"vpc", "gateway", "cidr"}}
-COMPARED = ("ips", "mac", "switch", "vpc", "node", "lsp", "provider", "gateway", "cidr", "traceable")
+COMPARED = ("ips", "mac", "switch", "vpc", "node", "lsp", "provider", "gateway", "cidr", "why_untraceable")
 
 
 def archive_member(name: str) -> bytes:
@@ -49,7 +49,7 @@ def test_the_ports_are_those_that_kubernetes_names(whole: Session, alone: Sessio
     found = alone.inventory()
     assert not found.complete and "no Kubernetes objects" in found.problems[0]
     ours = {e.key: e for e in found.endpoints}
-    assert set(ours) == {key for key, e in theirs.items() if not e.traceable} and len(ours) > 15
+    assert set(ours) == {key for key, e in theirs.items() if not e.why_untraceable} and len(ours) > 15
     for key, mine in ours.items():
         left_out = LEFT_OUT.get(mine.kind, set()) | LEFT_OUT.get(mine.name, set())
         for name in set(COMPARED) - left_out:

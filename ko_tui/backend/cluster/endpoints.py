@@ -28,7 +28,7 @@ class Endpoint(Struct, frozen=True):
 
     A VM is one endpoint, with the name of its pod in ``name`` and its own in ``vm``. Each NIC from a network attachment
     is a separate endpoint with its ``provider``. ``lsp`` is the logical switch port, or "" outside of OVN.
-    ``traceable`` is empty, or the reason why no trace can start here.
+    ``why_untraceable`` is empty, or the reason why no trace can start here.
     """
 
     kind: EndpointKind
@@ -51,7 +51,7 @@ class Endpoint(Struct, frozen=True):
     restarts: int = 0
     uid: str = ""
     workload: str = ""  # the Deployment, StatefulSet or other owner of a pod
-    traceable: str = ""
+    why_untraceable: str = ""
     ports: tuple[str, ...] = ()  # of a Service or pod, as "80/TCP -> 8080 (http)"
     outside: tuple[str, ...] = ()  # the load balancer addresses and externalIPs of a Service
     security_groups: tuple[str, ...] = ()
@@ -170,9 +170,9 @@ def _ovn_nic(pod: Pod, provider: str, common: Endpoint) -> Endpoint:
     ips = split_addresses(annotation("ip_address", provider))
     switch = annotation("logical_switch", provider)
     kind: EndpointKind = "vm" if vm else "pod"
-    traceable = _why_ended(common.phase)
-    if not traceable and not (ips and switch):
-        traceable = tr("No address yet.")
+    why_untraceable = _why_ended(common.phase)
+    if not why_untraceable and not (ips and switch):
+        why_untraceable = tr("No address yet.")
     return replace(
         common,
         kind=kind if provider == DEFAULT_PROVIDER else "attachment",
@@ -186,7 +186,7 @@ def _ovn_nic(pod: Pod, provider: str, common: Endpoint) -> Endpoint:
         gateway=intern(annotation("gateway", provider)),
         cidr=intern(annotation("cidr", provider)),
         vlan=annotation("vlan_id", provider),
-        traceable=traceable,
+        why_untraceable=why_untraceable,
         security_groups=tuple(map(intern, split_addresses(annotation("security_groups", provider)))),
     )
 
@@ -194,14 +194,14 @@ def _ovn_nic(pod: Pod, provider: str, common: Endpoint) -> Endpoint:
 def _nic_outside_ovn(pod: Pod, common: Endpoint) -> Endpoint:
     """Return the primary NIC of a pod that uses the network of its node or another CNI, or has no network yet."""
     if pod.host_network:
-        traceable = ""
+        why_untraceable = ""
     elif common.phase == "Pending":
-        traceable = tr("Pending, no address yet.")
+        why_untraceable = tr("Pending, no address yet.")
     else:
-        traceable = _why_ended(common.phase) or tr(
+        why_untraceable = _why_ended(common.phase) or tr(
             "No Kube-OVN annotations: its network comes from another CNI."
         )
-    return replace(common, ips=tuple(pod.ips), host_network=pod.host_network, traceable=traceable)
+    return replace(common, ips=tuple(pod.ips), host_network=pod.host_network, why_untraceable=why_untraceable)
 
 
 def _why_ended(phase: str) -> str:
@@ -229,7 +229,7 @@ def node_endpoint(item: KubeObject) -> Endpoint:
         cidr=node.ovn_annotation("cidr"),
         ready=node.is_ready,
         uid=node.uid,
-        traceable="" if mac else tr("Kube-OVN has not given this node a join port yet."),
+        why_untraceable="" if mac else tr("Kube-OVN has not given this node a join port yet."),
     )
 
 
@@ -251,7 +251,7 @@ def service_endpoint(item: KubeObject) -> Endpoint:
         outside=(*service.load_balancer_ips, *service.external_ips),
         uid=service.uid,
         ready=bool(ips),
-        traceable=tr("A Service is a destination, not a source."),
+        why_untraceable=tr("A Service is a destination, not a source."),
     )
 
 

@@ -165,11 +165,11 @@ def find_source(cluster: Cluster, text: str, namespace: str) -> Endpoint:
     endpoint = find_endpoint(cluster, text, namespace)
     if endpoint.host_network and endpoint.node:
         return _node(cluster, endpoint.node)
-    if endpoint.traceable:
+    if endpoint.why_untraceable:
         advice = tr("Choose a running pod, VM or node.")
         if endpoint.phase == "Pending":
             advice = tr("Find the reason: ko-tui why {key}", key=endpoint.key)
-        raise NotTraceableError(tr("{key}: {why}", key=endpoint.key, why=endpoint.traceable), advice)
+        raise NotTraceableError(tr("{key}: {why}", key=endpoint.key, why=endpoint.why_untraceable), advice)
     return endpoint
 
 
@@ -299,7 +299,7 @@ def _pod_of_owner(cluster: Cluster, namespace: str, name: str) -> list[Endpoint]
     pods = (
         pod for pod in list_or_empty(cluster, PODS, namespace=namespace) if pod.name.startswith(f"{name}-")
     )
-    running = [nic for nic in map(_main_nic, map(pod_endpoints, pods)) if not nic.traceable]
+    running = [nic for nic in map(_main_nic, map(pod_endpoints, pods)) if not nic.why_untraceable]
     if len(running) < 2:
         return running
     keys = [nic.key for nic in running]
@@ -371,7 +371,7 @@ def owner_of_address(cluster: Cluster, address: str) -> Endpoint | None:
     nics = [nic for pod in pods for nic in pod_endpoints(pod)]
     if not nics and ":" in address:
         nics = _nics_by_port_binding(cluster, address)
-    return next((nic for nic in nics if address in nic.ips and not nic.traceable), None)
+    return next((nic for nic in nics if address in nic.ips and not nic.why_untraceable), None)
 
 
 def _nics_by_port_binding(cluster: Cluster, address: str) -> list[Endpoint]:

@@ -83,7 +83,7 @@ def _endpoint(binding: Row, switch: str, gateway: _Gateway, node: str) -> Endpoi
     mac, ips = _mac_and_addresses(binding)
     if mac.count(":") == 5 and ips:
         return replace(endpoint, mac=mac, ips=tuple(ips))
-    return replace(endpoint, traceable=tr("Its port has no addresses in the southbound database."))
+    return replace(endpoint, why_untraceable=tr("Its port has no addresses in the southbound database."))
 
 
 def _owner(port: str, external_ids: Mapping[str, str]) -> Endpoint:

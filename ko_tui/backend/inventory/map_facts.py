@@ -67,7 +67,7 @@ class MapFacts:
 
     def _add_endpoints(self, endpoints: Sequence[Endpoint]) -> None:
         for endpoint in endpoints:
-            if endpoint.lsp and endpoint.ips and not endpoint.traceable:
+            if endpoint.lsp and endpoint.ips and not endpoint.why_untraceable:
                 self.endpoints[endpoint.switch].append(endpoint)
             if endpoint.kind == "node" and not endpoint.ready:
                 self.unready_nodes.add(endpoint.name)

@@ -101,7 +101,7 @@ def comparable_endpoints(endpoints: Sequence[Endpoint]) -> tuple[Endpoint, ...]:
         if endpoint.lsp
         and endpoint.ips
         and endpoint.mac
-        and not endpoint.traceable
+        and not endpoint.why_untraceable
         and not endpoint.host_network
     )
 

@@ -254,7 +254,7 @@ def possible_sources(endpoints: Iterable[Endpoint], destination: Endpoint) -> li
     return [
         endpoint
         for endpoint in with_port
-        if not endpoint.traceable and not endpoint.host_network and endpoint.lsp != destination.lsp
+        if not endpoint.why_untraceable and not endpoint.host_network and endpoint.lsp != destination.lsp
     ]
 
 

@@ -51,7 +51,7 @@ class EndpointSelector:
         self._cancel = cancel
         self.endpoints = cluster.inventory(cancel=cancel).endpoints
         self.pods = [pod for pod in self.endpoints if pod.kind in ("pod", "vm") and _has_port(pod)]
-        self._nodes = [node for node in self.endpoints if node.kind == "node" and not node.traceable]
+        self._nodes = [node for node in self.endpoints if node.kind == "node" and not node.why_untraceable]
         self._by_namespace = group_by(self.pods, lambda pod: pod.namespace)
         self._by_address = by_address(self.pods)
         self._cache: dict[str, SelectedEndpoints] = {}
@@ -200,8 +200,8 @@ class EndpointSelector:
                 tr("{text} uses the network of its node.", text=text),
                 tr("Write {node}.", node=f"{_NODE_PREFIX}{pod.node}"),
             )
-        if pod.traceable:
-            raise NotFoundError(tr("{text}: {why}", text=text, why=pod.traceable), tr("Name a running pod."))
+        if pod.why_untraceable:
+            raise NotFoundError(tr("{text}: {why}", text=text, why=pod.why_untraceable), tr("Name a running pod."))
 
 
 def workload_name(pod: Endpoint) -> str:
@@ -225,7 +225,7 @@ def group_by(endpoints: Iterable[Endpoint], key: Callable[[Endpoint], str]) -> d
 
 
 def _has_port(pod: Endpoint) -> bool:
-    return bool(pod.lsp) and not pod.traceable and not pod.host_network
+    return bool(pod.lsp) and not pod.why_untraceable and not pod.host_network
 
 
 def _pods_named(pods: Iterable[Endpoint], namespace: str, name: str) -> list[Endpoint]:

@@ -61,9 +61,9 @@ def pod_network(cluster: Cluster, nic: Endpoint, *other_nics: Endpoint) -> Repor
 def _why_not_in_ovn(nic: Endpoint) -> str:
     """Return why a NIC is not meant to have a logical port; "" if it is."""
     if nic.host_network:
-        return nic.traceable or tr("it uses the network of its node (hostNetwork)")
+        return nic.why_untraceable or tr("it uses the network of its node (hostNetwork)")
     if nic.phase in ENDED_PHASES or (nic.ips and not nic.lsp):
-        return nic.traceable or tr("it is being deleted")
+        return nic.why_untraceable or tr("it is being deleted")
     return ""
 
 

@@ -90,7 +90,7 @@ def plan_between(
 ) -> TracePlan:
     """Return the plan for a checked request between known endpoints. Raises as :func:`make_plan` does."""
     if not destination.ips:
-        why = destination.traceable or tr("It has no address.")
+        why = destination.why_untraceable or tr("It has no address.")
         raise NotTraceableError(
             tr("{key}: {why}", key=destination.key, why=why), tr("Choose a destination that has an address.")
         )

@@ -43,7 +43,7 @@ def put_admin_policy(cluster: Cluster, policy: ObjectManifest, transaction: Nort
         for index, rule in enumerate(policy.spec.get(direction.name) or []):
             acls += _rule_acls(policy, direction, index, rule, workloads, transaction)
     subject = policy.spec.get("subject") or {}
-    pods = [pod for pod in workloads.pods(*_selectors(subject)) if not pod.traceable]
+    pods = [pod for pod in workloads.pods(*_selectors(subject)) if not pod.why_untraceable]
     names = PolicyNames.of(policy)
     transaction.put_port_group(names.port_group, [pod.lsp for pod in pods], acls, names.port_group_ids())
     transaction.notes.append(selection_note(policy, pods, _subject_text(subject)))

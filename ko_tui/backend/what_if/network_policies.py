@@ -64,7 +64,7 @@ class _PolicyWriter:
         self._workloads = Workloads(cluster, transaction.notes)
         self._names = PolicyNames.of(policy)
         selected = self._workloads.pods(policy.spec.get("podSelector"), None, policy.namespace)
-        self._pods = [pod for pod in selected if not pod.traceable]
+        self._pods = [pod for pod in selected if not pod.why_untraceable]
         addresses = [ip for pod in self._pods for ip in pod.ips]
         self._families = [family for family in FAMILIES if family.select(addresses)]
         self._is_lax = transaction.release >= _FIRST_LAX_RELEASE and _is_lax(policy, transaction)

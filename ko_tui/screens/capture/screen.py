@@ -259,7 +259,7 @@ class CaptureScreen(FormScreen):
         if packet is None:
             return
         address, _ = split_port(packet.decoded.source)
-        senders = (endpoint for endpoint in self.matcher.endpoints if not endpoint.traceable)
+        senders = (endpoint for endpoint in self.matcher.endpoints if not endpoint.why_untraceable)
         sender = next((endpoint for endpoint in senders if address in endpoint.ips), None)
         if sender is None:
             self.notices.warn(

@@ -105,4 +105,4 @@ def _name(endpoint: Endpoint) -> str:
 
 
 def _name_tone(endpoint: Endpoint) -> Tone:
-    return "dim" if endpoint.traceable and endpoint.kind != "service" else ""
+    return "dim" if endpoint.why_untraceable and endpoint.kind != "service" else ""

@@ -33,8 +33,8 @@ class EndpointCommands:
             self._notices.warn(
                 tr("A Service cannot send packets. Choose one of its pods, or press T to trace to it.")
             )
-        elif endpoint.traceable and not self._has_ovn_attachment(endpoint):
-            self._notices.warn(endpoint.traceable)
+        elif endpoint.why_untraceable and not self._has_ovn_attachment(endpoint):
+            self._notices.warn(endpoint.why_untraceable)
         else:
             await self._navigator.visit("trace", f"from {endpoint.key}")
 
@@ -42,7 +42,7 @@ class EndpointCommands:
         """Return whether a pod of another CNI has a NIC of Kube-OVN, from which packets can be traced."""
         table = self._screen.table
         rows = (table.rows[index] for index in table.order)
-        return not pod.lsp and any(row.uid == pod.uid and row.lsp and not row.traceable for row in rows)
+        return not pod.lsp and any(row.uid == pod.uid and row.lsp and not row.why_untraceable for row in rows)
 
     async def action_trace_to(self) -> None:
         if (endpoint := self._screen.selected_row()) is not None:

@@ -142,7 +142,7 @@ class BuilderScreen(FormScreen):
         inventory, _ = result
         self.mark_loaded(tr("{count:,} items", count=len(inventory.endpoints)), inventory.taken_at)
         if self._wants_first_source and not self.field("source").value:
-            sources = (endpoint.key for endpoint in inventory.endpoints if not endpoint.traceable)
+            sources = (endpoint.key for endpoint in inventory.endpoints if not endpoint.why_untraceable)
             self.field("source").value = next(sources, "")
         self._wants_first_source = False
         self.previewer.forget_endpoints()
