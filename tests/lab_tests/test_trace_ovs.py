@@ -192,7 +192,9 @@ def test_a_saved_cluster_has_no_switch(capsys: pytest.CaptureFixture[str]) -> No
     assert "--ovs needs the live Open vSwitch" in capsys.readouterr().err
     saved = open_session(SessionOptions(demo=True))
     try:
-        source = next(e for e in saved.inventory().endpoints if e.kind == "pod" and e.lsp and not e.why_untraceable)
+        source = next(
+            e for e in saved.inventory().endpoints if e.kind == "pod" and e.lsp and not e.why_untraceable
+        )
         other = next(e for e in saved.inventory().endpoints if e.kind == "pod" and e.lsp and e is not source)
         result = saved.trace(saved.plan(TraceRequest(source.key, other.key)))
         with pytest.raises(NoDatapathTrace) as caught:

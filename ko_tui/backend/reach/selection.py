@@ -201,7 +201,9 @@ class EndpointSelector:
                 tr("Write {node}.", node=f"{_NODE_PREFIX}{pod.node}"),
             )
         if pod.why_untraceable:
-            raise NotFoundError(tr("{text}: {why}", text=text, why=pod.why_untraceable), tr("Name a running pod."))
+            raise NotFoundError(
+                tr("{text}: {why}", text=text, why=pod.why_untraceable), tr("Name a running pod.")
+            )
 
 
 def workload_name(pod: Endpoint) -> str:
