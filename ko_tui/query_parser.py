@@ -26,7 +26,15 @@ _TEMPLATES = (
 
 
 class ArgumentsError(UsageError):
-    """The words do not fit the fields of the query. ``what`` can have several lines."""
+    """The words do not fit the fields of the query.
+
+    ``problem`` is the mistake, and each of the ``details`` helps to correct it. ``what`` has them all on one line.
+    """
+
+    def __init__(self, problem: str, details: Sequence[str] = ()) -> None:
+        super().__init__(join("; ", (problem, *details)))
+        self.problem = problem
+        self.details = details
 
 
 class QueryParser(GroupedParser):
@@ -60,11 +68,13 @@ class QueryParser(GroupedParser):
 
     def error(self, message: str) -> NoReturn:
         """Raise ArgumentsError. It has no usage text, which would push the mistake off a small screen."""
-        lines = self._describe_missing(message) if message.startswith(_MISSING) else [_translate(message)]
+        problem, *details = (
+            self._describe_missing(message) if message.startswith(_MISSING) else [_translate(message)]
+        )
         tool = self.query_type.external_tool
         if tool and any(phrase in message for phrase in _UNKNOWN_OPTION):
-            lines.append(tr("  ko-tui is read-only, so only known options are passed to {tool}.", tool=tool))
-        raise ArgumentsError(join("\n", lines))
+            details.append(tr("ko-tui is read-only, so only known options are passed to {tool}.", tool=tool))
+        raise ArgumentsError(problem, details)
 
     def _describe_missing(self, message: str) -> list[str]:
         """Return a line with the names of the missing arguments, and one with the help of each."""
@@ -75,9 +85,9 @@ class QueryParser(GroupedParser):
         lines = [tr("missing argument: {names}", names=", ".join(field.label for field in missing))]
         for field in missing:
             if field.choices:
-                lines.append(tr("  {name}: {choices}", name=field.name, choices=", ".join(field.choices)))
+                lines.append(join(": ", (field.name, ", ".join(field.choices))))
             elif field.parameter.help:
-                lines.append(f"  {field.label}: {tr(field.parameter.help)}")
+                lines.append(f"{field.label}: {tr(field.parameter.help)}")
         return lines
 
 

@@ -19,8 +19,11 @@ parts; ``whois`` is a short example of each.
 
         def execute(self, cluster: Cluster, cancel: Cancel, frontend: Frontend) -> PingResult:
             with frontend.interruptible(tr("stopping")):
+                subnets = [Subnet(item) for item in cluster.source.list(SUBNETS).items]
                 ...
             return PingResult(replies, ok=replies > 0)
+
+``SUBNETS`` and the other kinds are in ``backend/source.py``; views such as ``Subnet`` are in ``backend/views.py``.
 
 **2. The renderer**, in ``render/``: ``def render_ping(result, query, page) -> Iterable[Block]``. See
 ``render/page.py``. Options that only change the output, such as ``--all`` or ``--csv``, are ordinary fields, which the

@@ -132,7 +132,7 @@ def read_only_view(cluster: Cluster, namespace: str = "") -> Cluster:
     mode = "read-only" if options.mode == "allow-write" else options.mode
     view = copy(cluster)
     view.pool = cluster.pool
-    view.options = replace(options, mode=mode, namespace=namespace or options.namespace, stays=False)
+    view.options = replace(options, mode=mode, namespace=namespace or options.namespace, is_long_lived=False)
     view.runner = cluster.runner.read_only()
     return view
 

@@ -15,12 +15,13 @@ from ko_tui.backend.operations.tool_query import RunTool
 from ko_tui.backend.query import Query, Result
 from ko_tui.cli.frontend import MessageFrontend
 from ko_tui.cli.global_options import COMMON_OPTIONS, default_args, optional_options, peek_option
-from ko_tui.cli.parser import HelpFormatter, add_global_options, fold_help
+from ko_tui.cli.parser import add_global_options
 from ko_tui.cli.tool_help import tool_help
 from ko_tui.errors import KoError
 from ko_tui.i18n import tr
 from ko_tui.queries import QUERIES
 from ko_tui.query_parser import ArgumentsError, QueryParser
+from ko_tui.render.help_formatter import HelpFormatter, fold_help
 
 _HELP = {"--help", "-h"}
 
@@ -68,7 +69,8 @@ def parse_command(name: str, before: list[str], after: list[str]) -> tuple[Query
         return parser.parse_query([*before, *parser.query_type.rewrite_args(after, MessageFrontend())])
     except ArgumentsError as error:
         hint = tr("  See {program} --help.", program=f"ko-tui {name}")
-        print(f"ko-tui {name}: {error.what}\n{hint}", file=sys.stderr)
+        details = [f"  {detail}" for detail in error.details]
+        print(f"ko-tui {name}: {error.problem}", *details, hint, sep="\n", file=sys.stderr)
         raise SystemExit(QUERIES[name].load_query().error_status or error.exit_code) from None
 
 

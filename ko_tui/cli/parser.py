@@ -3,34 +3,14 @@
 from __future__ import annotations
 
 import argparse
-import textwrap
 from collections.abc import Iterable, Sequence
-from typing import Any
 
 from ko_tui import __version__
 from ko_tui.cli.global_options import SCREEN_OPTIONS, GlobalOption
 from ko_tui.i18n import tr
 from ko_tui.queries import QUERIES
+from ko_tui.render.help_formatter import HelpFormatter
 from ko_tui.util.arguments import GroupedParser
-
-
-def fold_help(text: str, width: int) -> list[str]:
-    """Return a text in rows of ``width`` cells. Chinese has wide characters and no spaces."""
-    if text.isascii():
-        return textwrap.wrap(text, width)
-    from ko_tui.render.folding import wrapped
-
-    return wrapped(" ".join(text.split()), width)
-
-
-class HelpFormatter(argparse.RawDescriptionHelpFormatter):
-    """Formats help in any language."""
-
-    def add_usage(self, usage: str | None, actions: Any, groups: Any, prefix: str | None = None) -> None:
-        super().add_usage(usage, actions, groups, str(tr("usage: ")) if prefix is None else prefix)
-
-    def _split_lines(self, text: str, width: int) -> list[str]:
-        return fold_help(text, width)
 
 
 def add_global_options(parser: GroupedParser, options: Iterable[GlobalOption]) -> None:

@@ -17,7 +17,7 @@ def tool_help(name: str) -> str:
     tool = TOOLS[name]
     node = "NODE " if tool.place == "node" else ""
     paragraphs = [
-        f"usage: ko-tui {name} {node}COMMAND [ARGUMENT ...]",
+        tr("usage: ") + f"ko-tui {name} {node}COMMAND [ARGUMENT ...]",
         tr(
             "Runs {program} in the right pod. Options of ko-tui come before {word}.",
             program=tool.program,

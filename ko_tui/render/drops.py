@@ -10,7 +10,7 @@ from rich.cells import cell_len
 
 from ko_tui.backend.drops.query import DropsResult, PacketRow
 from ko_tui.catalog import find_text
-from ko_tui.i18n import N_, plural, tr
+from ko_tui.i18n import N_, english, plural, tr
 from ko_tui.ovn.explain.objects import owner_label
 from ko_tui.render.capture import time_of_day
 from ko_tui.render.flows.logical import logical_flow_lines
@@ -126,7 +126,7 @@ def top_rule(rows: Iterable[RuleDrops]) -> str:
         totals[_rule_name(row)] += row.packets
     if len(totals) < 2:
         return ""
-    rule = max(sorted(totals), key=totals.__getitem__)
+    rule = max(sorted(totals, key=english), key=totals.__getitem__)
     return tr("Most drops: {rule} ({count:,})", rule=rule, count=totals[rule])
 
 

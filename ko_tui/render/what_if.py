@@ -6,7 +6,7 @@ from collections import Counter
 from collections.abc import Collection, Iterable, Iterator, Sequence
 from typing import TYPE_CHECKING, NamedTuple
 
-from ko_tui.i18n import join, plural, tr
+from ko_tui.i18n import english, join, plural, tr
 from ko_tui.render.connectivity import connectivity_lines, unreadable_text
 from ko_tui.render.lines import BLANK, Line, Tone, text_lines
 from ko_tui.util.escaping import visible
@@ -184,8 +184,10 @@ def _merge_destinations(entries: Iterable[_Entry]) -> list[_Entry]:
 def _names(endpoints: Collection[Endpoint], limit: int) -> str:
     """Return the names of the endpoints or, above ``limit``, their number in each namespace."""
     if len(endpoints) <= limit:
-        return ", ".join(sorted(map(_name, endpoints)))
-    counts = sorted(Counter(map(_namespace, endpoints)).items(), key=lambda item: (-item[1], item[0]))
+        return ", ".join(sorted(map(_name, endpoints), key=english))
+    counts = sorted(
+        Counter(map(_namespace, endpoints)).items(), key=lambda item: (-item[1], english(item[0]))
+    )
     shown = ", ".join(f"{namespace} ({count:,})" for namespace, count in counts[:limit])
     if len(counts) <= limit:
         return shown

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
+from functools import partial
 from typing import Any
 
 from ko_tui.backend.cluster.connection import Cluster
@@ -14,6 +15,7 @@ from ko_tui.i18n import tr
 from ko_tui.queries import QUERIES
 from ko_tui.query_parser import QueryParser
 from ko_tui.render.blocks import block_lines, verbatim_lines
+from ko_tui.render.help_formatter import HelpFormatter, fold_help
 from ko_tui.render.lines import Line
 from ko_tui.render.page import Page
 from ko_tui.screens.command_words import SCREEN_EQUIVALENTS
@@ -29,8 +31,9 @@ def run_inline(
     written to either, even with ``--allow-write``.
     """
     name, *words = args
-    parser = _make_parser(name)
+    parser = _make_parser(name, columns)
     if {"-h", "--help"} & set(words):
+        parser.description = "\n".join(fold_help(tr(parser.query_type.help()), columns))
         return verbatim_lines(parser.format_help())
     _refuse_cluster_options(name, words)
     query, options = parser.parse_query(parser.query_type.rewrite_args(words, Frontend()))
@@ -47,8 +50,10 @@ def run_inline(
     return frontend.lines
 
 
-def _make_parser(name: str) -> QueryParser:
-    parser = QueryParser(f":{name}", QUERIES[name].load_query())
+def _make_parser(name: str, columns: int) -> QueryParser:
+    parser = QueryParser(
+        f":{name}", QUERIES[name].load_query(), formatter_class=partial(HelpFormatter, width=columns)
+    )
     parser.set_defaults(namespace="", large=False)
     if "--namespace" in parser.query_type.cluster_options:
         help = tr("namespace of pods and Services (default: that of the context)")

@@ -12,5 +12,5 @@ from ko_tui.backend.session import Session, in_context, open_session
 
 def open_app_session(args: argparse.Namespace, context: str = "") -> Session:
     """Open a long-lived session for the options of the command line, or for another kubeconfig ``context``."""
-    options = replace(session_options(args), stays=True)
+    options = replace(session_options(args), is_long_lived=True)
     return open_session(in_context(options, context) if context else options)

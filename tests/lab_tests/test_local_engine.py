@@ -55,7 +55,7 @@ def test_contents_are_fetched_again_only_when_something_was_written(
 
 def test_a_session_that_stays_gets_what_is_written_and_nothing_else(running_lab: RunningLab) -> None:
     """Every state of the database is the one that a whole fetch gives, and the contents are fetched once."""
-    options = SessionOptions(kubeconfig=str(running_lab.kubeconfig), context="admin", stays=True)
+    options = SessionOptions(kubeconfig=str(running_lab.kubeconfig), context="admin", is_long_lived=True)
     session = open_session(options)
     nbctl = running_lab.cluster.nbctl
     request = replace(parse_line("default/client default/server tcp 8080"), engine="local")
@@ -95,7 +95,7 @@ def test_a_session_that_stays_gets_what_is_written_and_nothing_else(running_lab:
 
 
 def test_a_follower_that_is_cut_off_is_begun_anew(running_lab: RunningLab) -> None:
-    options = SessionOptions(kubeconfig=str(running_lab.kubeconfig), context="admin", stays=True)
+    options = SessionOptions(kubeconfig=str(running_lab.kubeconfig), context="admin", is_long_lived=True)
     session = open_session(options)
     try:
         first = load_simulator(session).value
@@ -116,7 +116,7 @@ def test_a_follower_that_is_cut_off_is_begun_anew(running_lab: RunningLab) -> No
 
 
 def test_strict_mode_and_single_traces_follow_nothing(running_lab: RunningLab) -> None:
-    for options in ({"stays": True, "mode": "strict"}, {"stays": False}):
+    for options in ({"is_long_lived": True, "mode": "strict"}, {"is_long_lived": False}):
         session = open_session(SessionOptions(str(running_lab.kubeconfig), "admin", **options))  # type: ignore[arg-type]
         with suppress(PolicyRefusal):
             load_simulator(session)

@@ -17,7 +17,7 @@ from tests.unit.test_interconnection import unpacked
 async def test_the_other_cluster_follows_the_first(running: Running, tmp_path: Path) -> None:
     unpacked(tmp_path)
     options = SessionOptions(
-        snapshot=str(tmp_path / "az1-sb.db"), continue_in=str(tmp_path / "az2-sb.db"), stays=True
+        snapshot=str(tmp_path / "az1-sb.db"), continue_in=str(tmp_path / "az2-sb.db"), is_long_lived=True
     )
     async with running((160, 48), open_session=lambda: open_session(options)) as driven:
         trace = await driven.traced("client 10.17.0.12 tcp 80")

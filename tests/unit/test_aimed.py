@@ -4,8 +4,9 @@ from __future__ import annotations
 
 import pytest
 
-from ko_tui.backend.cluster.options import SessionOptions
+from ko_tui.backend.cluster.options import COMMAND_NAMES, SessionOptions
 from ko_tui.i18n import set_language, tr
+from ko_tui.queries import QUERIES
 
 
 @pytest.mark.parametrize(
@@ -30,17 +31,24 @@ def test_lines(options: SessionOptions, line: str, aimed: str) -> None:
 
 def test_commands_that_a_sentence_names() -> None:
     said = "kubectl logs -n a b may say why; kubectl ko fails, ko-tui is read-only. ko-tui --allow-write nb restore"
-    assert SessionOptions().add_cluster_flags_in(said) == said
-    assert SessionOptions(context="prod").add_cluster_flags_in(said) == (
+    assert SessionOptions().add_cluster_flags_to_advice(said) == said
+    assert SessionOptions(context="prod").add_cluster_flags_to_advice(said) == (
         "kubectl --context prod logs -n a b may say why; kubectl ko fails, ko-tui is read-only. "
         "ko-tui --context prod --allow-write nb restore"
     )
 
 
+def test_every_command_is_recognized_in_a_sentence() -> None:
+    assert sorted(COMMAND_NAMES) == sorted(QUERIES)
+    for name in QUERIES:
+        sentence = SessionOptions(demo=True).add_cluster_flags_to_advice(f"Run ko-tui {name}.")
+        assert sentence == f"Run ko-tui --demo {name}."
+
+
 def test_a_phrase_stays_translatable() -> None:
     """Status shows its next steps in Chinese too."""
     said = tr("See kubectl describe and the events in {namespace}.", namespace="kube-system")
-    aimed = SessionOptions(context="prod").add_cluster_flags_in(said)
+    aimed = SessionOptions(context="prod").add_cluster_flags_to_advice(said)
     assert aimed == "See kubectl --context prod describe and the events in kube-system."
     set_language("zh")
     try:

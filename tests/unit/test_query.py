@@ -156,3 +156,15 @@ def test_a_command_uses_the_earlier_time_if_it_can(demo: Any, line: str, is_note
     with closing(cluster_at(demo, "1m")) as past:
         first = plain(inline(line, demo, past)[0])
     assert ("as it is now" in first) is is_noted
+
+
+@pytest.mark.parametrize("line", ["whois", "why", "nb", "tcpdump default/client --nonsense"])
+def test_a_mistake_on_the_screen_is_one_line(demo: Cluster, line: str) -> None:
+    with pytest.raises(UsageError) as raised:
+        inline(line, demo)
+    assert "\n" not in raised.value.what
+
+
+@pytest.mark.parametrize(("lang", "start"), [("en", "usage: :why"), ("zh", "用法：:why")])
+def test_help_on_the_screen_is_translated(demo: Cluster, lang: str, start: str) -> None:
+    assert plain(inline("why --help", demo)[0]).startswith(start)

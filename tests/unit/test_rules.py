@@ -232,3 +232,18 @@ def test_the_note_on_a_gateway_has_its_key() -> None:
     result = session.trace(session.plan(parse_line("default/dhcp-pod 8.8.8.8 icmp")))
     assert TUNNEL_NOT_SHOWN in {note.key for note in flow_notes(explain_trace(result.flows.trace))}
     assert result.diagnosis.find({TUNNEL_NOT_SHOWN}) is None
+
+
+@pytest.mark.parametrize(
+    "ends",
+    [
+        "default/client default/client",
+        "default/client 10.16.0.10",
+        "node//kube-ovn-worker node//kube-ovn-worker",
+    ],
+)
+def test_the_path_of_a_packet_to_its_sender_is_only_the_sender(ends: str) -> None:
+    session = changed_demo()
+    result = session.trace(session.plan(parse_line(f"{ends} tcp 22")))
+    assert result.diagnosis.deciding.key == "to_itself"
+    assert [hop.name for hop in result.whole.hops] == [result.plan.source.lsp]

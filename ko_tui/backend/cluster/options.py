@@ -18,13 +18,58 @@ from ko_tui.util.regex import regex
 if TYPE_CHECKING:
     import argparse
 
-_CENTRAL = regex(r"(?:(?!kubectl ).)*?\bovn-central\b")  # the rest of a command on ovn-central
+COMMAND_NAMES = (
+    "acl-sample",
+    "appctl",
+    "changes",
+    "check",
+    "cleanup",
+    "config",
+    "diagnose",
+    "dpctl",
+    "drops",
+    "env-check",
+    "explain",
+    "fix",
+    "follow",
+    "icnbctl",
+    "icsbctl",
+    "log",
+    "map",
+    "mcp",
+    "nb",
+    "nbctl",
+    "ofctl",
+    "ovn-trace",
+    "perf",
+    "pods",
+    "preflight",
+    "rbac",
+    "reach",
+    "reload",
+    "sb",
+    "sbctl",
+    "snapshot",
+    "status",
+    "tcpdump",
+    "trace",
+    "tuning",
+    "vsctl",
+    "what-if",
+    "when",
+    "whois",
+    "why",
+)
+"""The keys of ``ko_tui.queries.QUERIES``, which the backend may not import. A test compares the two."""
+
+# Matches after "kubectl" if ovn-central is named before the next kubectl command. Such a command needs the context
+# of --central-context, because ovn-central then runs in another cluster.
+_TARGETS_OVN_CENTRAL = regex(r"(?:(?!kubectl ).)*?\bovn-central\b")
 _PROGRAM_AT_START = regex(r"^(?:kubectl|ko-tui)(?= )")
 # Commands within a sentence; "kubectl ko" and "ko-tui" alone are only names there.
 _PROGRAM_IN_SENTENCE = regex(
     r"\bkubectl(?= (?:delete|describe|edit|exec|get|label|logs|rollout|scale) )"
-    r"|\bko-tui(?= (?:--allow-write|changes|diagnose|drops|env-check|fix|follow|[ns]b(?:ctl)?|reach|status"
-    r"|tcpdump|trace|whois|why)\b)"
+    rf"|\bko-tui(?= (?:--allow-write|{'|'.join(COMMAND_NAMES)})\b)"
 )
 
 
@@ -45,14 +90,16 @@ class SessionOptions(Struct, frozen=True):
     as_groups: tuple[str, ...] = ()
     as_uid: str = ""
     config: str = ""  # the configuration file, if not the default one
-    stays: bool = False  # the session belongs to a screen, so its southbound contents are kept current
+    is_long_lived: bool = (
+        False  # true in the terminal UI, which keeps its copy of the southbound database current
+    )
 
     def add_cluster_flags(self, line: str) -> str:
         """Return ``kubectl ...`` or ``ko-tui ...`` with the options that select this session's cluster and user."""
         return _PROGRAM_AT_START.sub(self._with_cluster, line)
 
-    def add_cluster_flags_in(self, sentence: str) -> str:
-        """Return a sentence with these options in every command that it names."""
+    def add_cluster_flags_to_advice(self, sentence: str) -> str:
+        """Return a sentence with the options that select this cluster and user in every command that it names."""
         if isinstance(sentence, Phrase):
             return sentence.edited(partial(_PROGRAM_IN_SENTENCE.sub, self._with_cluster))
         return _PROGRAM_IN_SENTENCE.sub(self._with_cluster, sentence)
@@ -60,7 +107,7 @@ class SessionOptions(Struct, frozen=True):
     def _with_cluster(self, program: re.Match[str]) -> str:
         context = self.context
         central = self.central_context
-        if central and program[0] == "kubectl" and _CENTRAL.match(program.string, program.end()):
+        if central and program[0] == "kubectl" and _TARGETS_OVN_CENTRAL.match(program.string, program.end()):
             context = central
         values = {
             "--kubeconfig": self.kubeconfig,

@@ -48,7 +48,7 @@ def diagnose_in_detail(trace: TracedPacket, facts: ClusterFacts, fix_args: Seque
 
 def with_cluster_options(step: NextStep, facts: ClusterFacts) -> NextStep:
     """Return a step whose commands have the options, such as ``--context``, that select the traced cluster."""
-    add_options = facts.cluster.options.add_cluster_flags_in
+    add_options = facts.cluster.options.add_cluster_flags_to_advice
     return NextStep(step.key, add_options(step.text), add_options(step.text_after_openflow))
 
 

@@ -6,6 +6,7 @@ from ko_tui.backend.cluster.addresses import parse_networks
 from ko_tui.backend.cluster.endpoints import Endpoint
 from ko_tui.backend.cluster.packet_findings import info_note, packet_finding
 from ko_tui.backend.diagnosis.facts import ClusterFacts
+from ko_tui.backend.diagnosis.model import TO_ITSELF
 from ko_tui.backend.diagnosis.traced_packet import WORKLOAD_KINDS, TracedPacket
 from ko_tui.backend.finding import Finding
 from ko_tui.i18n import tr
@@ -80,7 +81,7 @@ def to_itself(trace: TracedPacket, facts: ClusterFacts) -> Finding | None:
     """Report a packet that stays in the kernel of its sender."""
     if not trace.is_direct_request or not is_to_sender(trace):
         return None
-    return packet_finding("to_itself", Verdict.DELIVERED, end=trace.source.key)
+    return packet_finding(TO_ITSELF, Verdict.DELIVERED, end=trace.source.key)
 
 
 def is_to_sender(trace: TracedPacket) -> bool:

@@ -16,6 +16,7 @@ from ko_tui.ovn.verdict import Verdict
 
 LOST_REPLY = "reply_lost"  # the key for a packet that arrives, but whose reply does not
 SERVICE_SUMMARY = "endpoints"  # the key of the verdict on all endpoints of a Service
+TO_ITSELF = "to_itself"  # the key for a packet that stays in the kernel of its sender
 ENDPOINT_NOTES = frozenset({"random_endpoint", "shown_endpoint", "responding_endpoints"})
 KERNEL_ROUTES = frozenset({"node_sends", "nic_sends", "nic_answers"})
 """The keys of findings where the routes of a kernel decide: those of ``facts["place"]`` to ``facts["address"]``."""
@@ -116,13 +117,17 @@ class Diagnosis(Struct, frozen=True):
         return replace(self, next_steps=tuple(steps))
 
     def applied_to(self, flows: ExplainedTrace) -> ExplainedTrace:
-        """Return the explanation of the flows with the verdict and texts of this diagnosis, for renderers."""
+        """Return the explanation of the flows with the verdict and texts of this diagnosis, for renderers.
+
+        The path of a packet that never enters OVN is only its sender, whatever the flows would do with it.
+        """
         deciding = self.deciding
         is_by_flows = self.is_by_flows
         return replace(
             flows,
             verdict=deciding.verdict,
             headline=deciding.title,
+            hops=flows.hops[:1] if self.find({TO_ITSELF}) else flows.hops,
             rule_verdict=None if is_by_flows else self.of_packet.verdict,
             reason=flows.reason if is_by_flows else self.of_packet.title,
             decided=flows.decided if is_by_flows else "",

@@ -2,6 +2,7 @@
 
 To add a rule: write a function of the trace and the facts in one of the ``*_rules`` modules, add it to ``RULES``, and
 add its texts ``end.KEY`` and ``next.KEY`` to texts/explain.toml. tests/unit/test_rules.py shows how to test it.
+A rule that needs only the two endpoints may also belong in ``_RULES_WITHOUT_FLOWS``; see there.
 """
 
 from __future__ import annotations
@@ -100,6 +101,12 @@ _RULES_WITHOUT_FLOWS: tuple[DiagnosisRule, ...] = (
     endpoint_rules.to_itself,
     endpoint_rules.no_dhcp,
 )
+"""The rules that also run before the trace, when no destination MAC address can be found for the packet.
+
+Add a rule here, as well as to ``RULES``, if it needs only the packet and its two endpoints, and its finding explains
+more than the error about the MAC address. It gets empty flows and ``NoFacts``. If it matches, the packet is traced
+with a placeholder address, and the error is not raised.
+"""
 
 
 def diagnose(trace: TracedPacket, facts: ClusterFacts) -> Diagnosis:

@@ -18,7 +18,7 @@ from ko_tui.backend.inventory.port_states import read_states
 from ko_tui.backend.query import Frontend, Query, Result, all_ok, argument, option
 from ko_tui.backend.source import Cancel
 from ko_tui.errors import UsageError
-from ko_tui.i18n import tr
+from ko_tui.i18n import english, tr
 
 
 class NetworkRow(Struct, frozen=True, kw_only=True):
@@ -106,7 +106,7 @@ class Pods(Query[PodsResult], frozen=True):
         pairs = [(endpoint, states[endpoint.key]) for endpoint in selected if endpoint.key in states]
         if self.problems:
             pairs = [(endpoint, state) for endpoint, state in pairs if not _is_ok(state)]
-        return sorted(pairs, key=lambda pair: (RANK[pair[1].severity], pair[1].title))
+        return sorted(pairs, key=lambda pair: (RANK[pair[1].severity], english(pair[1].title)))
 
 
 def _is_ok(state: Finding) -> bool | None:

@@ -51,7 +51,7 @@ def explain_network(cluster: Cluster, nic: Endpoint, cancel: Cancel | None = Non
             title = tr("{pod} has a network. Problem: {cause}", pod=nic.key, cause=state.title)
             report = Report(title, [*report.checks, state])
     checks = [
-        replace(check, next_step=cluster.options.add_cluster_flags_in(check.next_step))
+        replace(check, next_step=cluster.options.add_cluster_flags_to_advice(check.next_step))
         for check in report.checks
     ]
     return Report(report.title, checks)

@@ -16,6 +16,7 @@ from ko_tui.backend.reach.result import Reach
 from ko_tui.backend.source import Cancel
 from ko_tui.backend.trace.request import TraceRequest
 from ko_tui.errors import ClusterError, UsageError
+from ko_tui.i18n import english
 
 Grouping = Literal["namespace", "subnet", "node", "pod"]
 GROUPINGS: tuple[Grouping, ...] = get_args(Grouping)
@@ -172,4 +173,4 @@ def failure_reasons(results: Iterable[Reach]) -> list[tuple[str, list[str]]]:
     for reach in results:
         if not reach.reached:
             sources.setdefault(reach.why, []).append(reach.source.short_key)
-    return sorted(sources.items(), key=lambda reason: (-len(reason[1]), reason[0]))
+    return sorted(sources.items(), key=lambda reason: (-len(reason[1]), english(reason[0])))

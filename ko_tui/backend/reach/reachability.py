@@ -23,7 +23,7 @@ from ko_tui.backend.source import Cancel
 from ko_tui.backend.trace.request import TraceRequest, check_request
 from ko_tui.backend.trace.simulator_cache import lock_simulator
 from ko_tui.errors import UsageError
-from ko_tui.i18n import join, tr
+from ko_tui.i18n import english, join, tr
 from ko_tui.ovn.object_ref import ObjectRef
 from ko_tui.ovn.simulate.equivalence import EquivalenceClasses
 from ko_tui.ovn.simulate.simulator import Simulator
@@ -119,7 +119,12 @@ class Reachability:
             results = [_with_warnings(result, destination, warnings) for result in results]
         return sorted(
             results,
-            key=lambda result: (_WORST_FIRST[result.reached], result.partly, result.why, result.source.key),
+            key=lambda result: (
+                _WORST_FIRST[result.reached],
+                result.partly,
+                english(result.why),
+                result.source.key,
+            ),
         )
 
     def port_classes(self) -> EquivalenceClasses:

@@ -165,7 +165,7 @@ def _add_findings(cluster: Cluster, health: Health, nodes: Collection[str], subn
         health.timeline = record_timeline(cluster, health) if cluster.live else None
     trends.add(health)
     health.findings = [
-        replace(finding, next_step=cluster.options.add_cluster_flags_in(finding.next_step))
+        replace(finding, next_step=cluster.options.add_cluster_flags_to_advice(finding.next_step))
         for finding in evaluate_health(health, trends)
     ]
     trends.add_finding_count(len(health.findings))

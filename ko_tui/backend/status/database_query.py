@@ -219,7 +219,7 @@ def _raft_findings(cluster: Cluster, members: dict[DatabaseName, list[RaftMember
     """Return the findings of ``ko-tui status`` about these databases, such as a lost quorum."""
     health = Health(time.time(), cluster.namespace, members=members)
     health.central_namespace = next((pod.namespace for pod in cluster.app_pods(CENTRAL)), cluster.namespace)
-    add_flags = cluster.options.add_cluster_flags_in
+    add_flags = cluster.options.add_cluster_flags_to_advice
     return [replace(finding, next_step=add_flags(finding.next_step)) for finding in check_raft(health)]
 
 

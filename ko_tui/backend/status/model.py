@@ -11,7 +11,7 @@ from ko_tui.backend.cluster.databases import DatabaseName
 from ko_tui.backend.finding import RANK, Finding, Severity
 from ko_tui.backend.operations.members import RaftMember, describe_unreached
 from ko_tui.backend.status.raft_state import accepts_writes, is_down
-from ko_tui.i18n import N_, join, tr
+from ko_tui.i18n import N_, english, join, tr
 
 CONNECTED = "connected"  # ovn-controller's connection-status while it has the southbound database
 
@@ -240,13 +240,14 @@ class Health(Struct):
         parts_by_reason: dict[str, list[str]] = {}
         for part, reason in sorted(self.unread.items()):
             parts_by_reason.setdefault(reason, []).append(tr(part))
-        return sorted((join(", ", parts), reason) for reason, parts in parts_by_reason.items())
+        pairs = [(join(", ", parts), reason) for reason, parts in parts_by_reason.items()]
+        return sorted(pairs, key=lambda pair: english(pair[0]))
 
     @property
     def partial(self) -> list[str]:
         """A sentence for everything that could not be read or was skipped."""
         sentences = [join(": ", pair) for pair in self.not_read]
-        return sorted([*sentences, self.skipped] if self.skipped else sentences)
+        return sorted([*sentences, self.skipped] if self.skipped else sentences, key=english)
 
     @property
     def exit_code(self) -> int:

@@ -130,7 +130,7 @@ def copy_notes(cluster: Cluster) -> list[Finding]:
 
 def _start_following(cluster: Cluster) -> None:
     """Follow the southbound database, if the connection stays open and its mode allows that."""
-    if not cluster.options.stays or cluster.options.mode == "strict":
+    if not cluster.options.is_long_lived or cluster.options.mode == "strict":
         return
     if cluster.southbound_follower is not None:
         cluster.southbound_follower.stop()

@@ -11,7 +11,7 @@ from typing import NamedTuple
 from msgspec import Struct
 
 from ko_tui.catalog import text_for
-from ko_tui.i18n import join, tr
+from ko_tui.i18n import english, join, tr
 from ko_tui.ovn.explain.northbound import NbRow, NbRows, describe_row, policy_next_hops
 from ko_tui.ovn.object_ref import ObjectRef
 from ko_tui.ovn.ovsdb.rows import many
@@ -233,7 +233,7 @@ def summarize(balance: Mapping[RowFact, int]) -> list[FactChange]:
     ``balance`` has, for each fact that changed, how many more rows have it now (negative for fewer).
     """
     changes: dict[tuple[str, str], FactChange] = {}
-    for fact in sorted(_without_implied(balance)):
+    for fact in sorted(_without_implied(balance), key=lambda fact: tuple(map(english, fact))):
         change = changes.setdefault((fact.form, fact.about), FactChange(fact.form, fact.about, [], []))
         values = change.new if balance[fact] > 0 else change.old
         values.append(fact.value)

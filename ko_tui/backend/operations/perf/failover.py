@@ -18,7 +18,7 @@ from ko_tui.backend.operations.rollout import RolloutStuckError, Waiter, find_wo
 from ko_tui.backend.source import PODS, Cancel
 from ko_tui.backend.views import Pod
 from ko_tui.errors import ClusterError, KoError
-from ko_tui.i18n import N_, tr
+from ko_tui.i18n import N_, english, tr
 from ko_tui.ovn.output.northd_status import parse_northd
 
 LeaderRole = Literal["nb", "sb", "northd"]
@@ -53,7 +53,10 @@ def check_members_healthy(cluster: Cluster) -> None:
         }
     if problems := problems - {""}:
         raise UnsafeFailoverError(
-            tr("Unhealthy ovn-central members: {problems}.", problems="; ".join(sorted(problems)[:4])),
+            tr(
+                "Unhealthy ovn-central members: {problems}.",
+                problems="; ".join(sorted(problems, key=english)[:4]),
+            ),
             tr("With a member down, killing a leader may cost the quorum; see ko-tui status."),
         )
 

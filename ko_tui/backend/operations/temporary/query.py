@@ -10,7 +10,7 @@ from ko_tui.backend.operations.temporary.journal import RunJournal, describe_set
 from ko_tui.backend.operations.temporary.leftovers import find_leftovers, remove_leftovers
 from ko_tui.backend.query import Frontend, Query, Result, option
 from ko_tui.backend.source import Cancel
-from ko_tui.i18n import tr
+from ko_tui.i18n import english, tr
 
 
 class CleanupResult(Result, frozen=True):
@@ -39,7 +39,7 @@ class Cleanup(Query[CleanupResult], frozen=True):
     def execute(self, cluster: Cluster, cancel: Cancel, frontend: Frontend) -> CleanupResult:
         unread: list[str] = []
         leftovers = find_leftovers(cluster, unread=unread)
-        for problem in sorted(unread):
+        for problem in sorted(unread, key=english):
             frontend.note(tr("not read: {problem}", problem=problem))
         if not leftovers:
             frontend.note(tr("leftovers unknown") if unread else tr("no leftovers in the cluster"))

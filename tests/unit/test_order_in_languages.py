@@ -1,0 +1,45 @@
+"""Results have the same order in every language."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+
+import pytest
+
+from ko_tui.backend.finding import Finding, Severity
+from ko_tui.backend.inventory import pods
+from ko_tui.i18n import LANGUAGES, english, set_language, tr
+from ko_tui.ovn.explain.row_facts import RowFact, summarize
+from tests.changed_demo import changed_demo
+
+
+def directions() -> tuple[str, str]:
+    """Return two texts that sort one way in English and the other way in Chinese."""
+    return tr("ingress"), tr("egress")
+
+
+def in_each_language(read: Callable[[], list[str]]) -> list[list[str]]:
+    results = []
+    for language in LANGUAGES:
+        set_language(language)
+        results.append([english(text) for text in read()])
+    return results
+
+
+def test_the_parts_of_a_change() -> None:
+    def parts() -> list[str]:
+        balance = {RowFact("allows", direction, "TCP 80"): 1 for direction in directions()}
+        return [change.about for change in summarize(balance)]
+
+    assert in_each_language(parts) == [["egress", "ingress"]] * len(LANGUAGES)
+
+
+def test_pods_with_problems(monkeypatch: pytest.MonkeyPatch) -> None:
+    def read_states(*_: object) -> dict[str, Finding]:
+        titles = zip(("default/client", "default/server"), directions(), strict=True)
+        return {pod: Finding(Severity.CRITICAL, "broken", title) for pod, title in titles}
+
+    monkeypatch.setattr(pods, "read_states", read_states)
+    cluster = changed_demo()
+    names = in_each_language(lambda: [row.name for row in pods.Pods(problems=True).run(cluster).pods])
+    assert names == [["server", "client"]] * len(LANGUAGES)
