@@ -12,7 +12,6 @@ import os
 import signal
 import sys
 from collections.abc import Sequence
-from difflib import get_close_matches
 from typing import Any
 
 from ko_tui.cli.crash import report_crash
@@ -72,6 +71,8 @@ def _dispatch(args: list[str]) -> int:
 
 
 def _report_unknown(name: str) -> None:
+    from difflib import get_close_matches  # only this error needs it
+
     matches = get_close_matches(name, QUERIES, 1)
     hint = tr("Did you mean ko-tui {near}?", near=matches[0]) if matches else tr("See ko-tui --help.")
     note(tr("unknown command: {word!r}. {meant}", word=visible(name), meant=hint))

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import difflib
 from collections.abc import Sequence
 
 from ko_tui.backend.containers import ContainerStatus
@@ -139,6 +138,8 @@ def _not_ready(pods: Sequence[Pod], node: str) -> OvsNotReadyError:
 
 def _no_pod_on_node(pods: Sequence[KubeObject], node: str) -> ComponentNotFoundError:
     """Return the error for a node without a pod. It suggests other nodes, those with a similar name first."""
+    import difflib  # only this error needs it
+
     others = sorted({Pod(pod).node for pod in pods} - {""})
     similar = difflib.get_close_matches(node, others, MAX_SUGGESTED_NODES, 0.6)
     others.sort(key=lambda other: (node not in other, other not in similar))

@@ -9,7 +9,6 @@ from __future__ import annotations
 import hashlib
 import io
 import itertools
-import tempfile
 import threading
 import zipfile
 import zlib
@@ -275,6 +274,8 @@ class ArchiveWriter:
     @contextmanager
     def member(self, name: str) -> Iterator[IO[bytes]]:
         """Yield a file for a member's content; it is added when the block ends without an error."""
+        import tempfile  # slow to import, and reading a snapshot does not need it
+
         with tempfile.SpooledTemporaryFile(SPOOL_BYTES, dir=self._spool_directory) as spool:
             yield spool
             spool.seek(0)

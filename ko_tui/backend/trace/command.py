@@ -31,7 +31,6 @@ from ko_tui.backend.trace.single_packet import NO_QUORUM
 from ko_tui.backend.trace.whole import check_return_path, cluster_of, trace_whole_path, trace_whole_reply
 from ko_tui.errors import ClusterError, KoError
 from ko_tui.i18n import tr
-from ko_tui.ovn.explain.comparison import compare
 from ko_tui.ovn.verdict import Verdict
 
 
@@ -69,6 +68,8 @@ def _plan_report(cluster: Cluster, plan: TracePlan) -> PlanReport:
 
 
 def _compare(cluster: Cluster, first: TraceResult, other_packet: str, cancel: Cancel) -> ComparisonReport:
+    from ko_tui.ovn.explain.comparison import compare  # only --compare needs it
+
     request = parse_other(other_packet, first.plan.request)
     second = trace_whole_path(cluster, cluster.other, make_plan(cluster, request), cancel=cancel)
     comparison = compare(first.whole, second.whole)

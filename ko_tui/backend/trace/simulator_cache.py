@@ -14,7 +14,6 @@ from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.leader import role_command
 from ko_tui.backend.cluster.packet_findings import warning_note
 from ko_tui.backend.cluster.southbound import fetch_from_leader, fetch_southbound
-from ko_tui.backend.cluster.southbound_monitor import SouthboundMonitor
 from ko_tui.backend.finding import Finding
 from ko_tui.backend.source import Cancel
 from ko_tui.errors import KoError
@@ -132,6 +131,10 @@ def _start_following(cluster: Cluster) -> None:
     """Follow the southbound database, if the connection stays open and its mode allows that."""
     if not cluster.options.stays or cluster.options.mode == "strict":
         return
+    from ko_tui.backend.cluster.southbound_monitor import (
+        SouthboundMonitor,  # a single command does not need it
+    )
+
     if cluster.southbound_follower is not None:
         cluster.southbound_follower.stop()
     follower = SouthboundMonitor(cluster)

@@ -18,14 +18,11 @@ from ko_tui.backend.trace.reports import (
 )
 from ko_tui.i18n import tr
 from ko_tui.render.lines import BLANK
-from ko_tui.render.openflow import datapath_lines
 from ko_tui.render.page import Block, Page, Unfolded, Verbatim
 from ko_tui.render.trace.commands import command_lines, trace_command
-from ko_tui.render.trace.comparison import comparison_lines
+from ko_tui.render.trace.path import path_lines
 from ko_tui.render.trace.plan import packet_lines
-from ko_tui.render.trace.stages import explained_trace_lines, path_lines
 from ko_tui.render.trace.verdict import entry_point_lines, note_lines, return_path_piece, verdict_line
-from ko_tui.render.trace.why_not import why_not_lines
 from ko_tui.util.escaping import visible
 
 
@@ -37,6 +34,8 @@ def render_trace(report: AnyTraceReport, query: TraceOptions, page: Page) -> Ite
         case TraceReport():
             yield from _explained_output(report.trace, query, page)
         case FlowsReport():
+            from ko_tui.render.trace.stages import explained_trace_lines  # a plain trace lists no stages
+
             yield from explained_trace_lines(report.explained, page.width)
         case PlanReport():
             yield [(visible(report.line), "strong")]
@@ -45,10 +44,14 @@ def render_trace(report: AnyTraceReport, query: TraceOptions, page: Page) -> Ite
                 [[(visible(line), "dim")] for line in (trace_command(report.plan), report.command)]
             )
         case ComparisonReport():
+            from ko_tui.render.trace.comparison import comparison_lines  # only --compare needs it
+
             yield from comparison_lines(report.comparison, (report.a, report.b))
         case SimulatorOutput():
             yield Verbatim(report.text)
     if isinstance(report, FlowsReport) and report.why_not is not UNSET:
+        from ko_tui.render.trace.why_not import why_not_lines  # only --why-not needs it
+
         yield from [BLANK, *why_not_lines(report.why_not)]
 
 
@@ -68,8 +71,15 @@ def _explained_output(result: TraceResult, query: TraceOptions, page: Page) -> I
         yield [return_path_piece(result.return_path)]
     yield from entry_point_lines(result)
     yield from note_lines(explained)
-    yield from path_lines(explained, page.width, verbose=is_verbose)
+    if is_verbose:
+        from ko_tui.render.trace.stages import verbose_path_lines  # a plain trace lists no stages
+
+        yield from verbose_path_lines(explained, page.width)
+    else:
+        yield from path_lines(explained, page.width)
     if result.datapath is not None:
+        from ko_tui.render.openflow import datapath_lines  # only --ovs needs it
+
         yield from [BLANK, *datapath_lines(result.datapath, everything=False)]
     for difference in result.differences:
         yield [(visible(difference), "warn")]

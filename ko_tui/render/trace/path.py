@@ -4,10 +4,11 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
 
+from msgspec.structs import replace
 from rich.cells import cell_len, set_cell_size
 
 from ko_tui.i18n import N_, tr
-from ko_tui.ovn.explain.model import Hop
+from ko_tui.ovn.explain.model import ExplainedTrace, Hop
 from ko_tui.render.glyphs import glyphs
 from ko_tui.render.lines import Line, Piece, Tone, cut
 from ko_tui.util.escaping import one_line
@@ -36,6 +37,21 @@ def picture(hops: Sequence[Hop], width: int, *, boxes: bool = True, nodes: Seque
         return []
     lines = _box_lines(hops, width) if boxes else []
     return [*(lines or _chain_lines(hops, width)), *_node_lines(nodes), *_note_lines(hops)]
+
+
+def path_lines(trace: ExplainedTrace, width: int) -> list[Line]:
+    """Return the path of a traced packet as a chain of names, for ``width`` cells."""
+    ending = trace.resumed or trace
+    hops = without_repeated_notes(ending.hops, trace.headline)
+    return picture(hops, width, boxes=False, nodes=ending.nodes)
+
+
+def without_repeated_notes(hops: Sequence[Hop], headline: str) -> list[Hop]:
+    """Return the hops without the notes that are already on the screen, in the headline or in their own names."""
+    return [
+        replace(hop, note="") if hop.kind == "drop" or hop.note in f"{headline} {hop.name}" else hop
+        for hop in hops
+    ]
 
 
 def _box_lines(hops: Sequence[Hop], width: int) -> list[Line]:

@@ -6,11 +6,10 @@ from collections.abc import Iterator, Sequence
 from itertools import groupby
 
 from msgspec import Struct
-from msgspec.structs import replace
 
 from ko_tui.catalog import text_for
 from ko_tui.i18n import N_, tr
-from ko_tui.ovn.explain.model import ExplainedStage, ExplainedTrace, Hop
+from ko_tui.ovn.explain.model import ExplainedStage, ExplainedTrace
 from ko_tui.ovn.explain.rail import make_rail
 from ko_tui.ovn.explain.symbolic_packet import UNKNOWN, register_bits
 from ko_tui.ovn.output.trace_model import Outcome
@@ -27,7 +26,7 @@ from ko_tui.render.glyphs import glyphs
 from ko_tui.render.highlight import code_line
 from ko_tui.render.lines import BLANK, Line, Piece, Tone, points, section, spaced, text_lines
 from ko_tui.render.trace.packet import state_lines
-from ko_tui.render.trace.path import picture
+from ko_tui.render.trace.path import picture, without_repeated_notes
 from ko_tui.render.trace.rail import datapath_label, verbose_rail_lines
 from ko_tui.render.trace.stage_card import read_items
 from ko_tui.render.trace.verdict import note_lines, verdict_line
@@ -59,30 +58,17 @@ def explained_trace_lines(explained: ExplainedTrace, width: int, *, everything: 
     ]
 
 
-def path_lines(trace: ExplainedTrace, width: int, *, verbose: bool) -> list[Line]:
-    """Return the path of the packet for ``width`` cells: as a chain of names, or if ``verbose`` as its whole rail."""
-    if verbose:
-        return section(tr("Stages"), verbose_rail_lines(make_rail(trace), width))
-    ending = trace.resumed or trace
-    return picture(
-        _without_repeated_notes(ending.hops, trace.headline), width, boxes=False, nodes=ending.nodes
-    )
+def verbose_path_lines(trace: ExplainedTrace, width: int) -> list[Line]:
+    """Return the path of the packet as its whole rail, for ``width`` cells."""
+    return section(tr("Stages"), verbose_rail_lines(make_rail(trace), width))
 
 
 def trace_lines(trace: ExplainedTrace, width: int, *, everything: bool = False) -> list[Line]:
     """Return the path for ``width`` cells, then the stages: in brief, or in full with ``everything``."""
     lines = section(
-        tr("Path"), picture(_without_repeated_notes(trace.hops, trace.headline), width, nodes=trace.nodes)
+        tr("Path"), picture(without_repeated_notes(trace.hops, trace.headline), width, nodes=trace.nodes)
     )
     return lines + section(tr("Stages"), _full_stage_list(trace) if everything else _brief_stage_list(trace))
-
-
-def _without_repeated_notes(hops: Sequence[Hop], headline: str) -> list[Hop]:
-    """Return the hops without the notes that are already on the screen, in the headline or in their own names."""
-    return [
-        replace(hop, note="") if hop.kind == "drop" or hop.note in f"{headline} {hop.name}" else hop
-        for hop in hops
-    ]
 
 
 def _full_stage_list(trace: ExplainedTrace) -> Iterator[Line]:
