@@ -42,7 +42,9 @@ def frame(packet: Packet, *, size: int = 0, number: int = 1) -> bytes:
 def _transport_header(packet: Packet, length: int, number: int) -> tuple[int, bytes, int]:
     """Return the IP protocol number, the header with a checksum of 0, and the offset of that checksum."""
     if packet.protocol is Protocol.ICMP:
-        header = struct.pack("!BBHHH", packet.echo_type, packet.icmp_code, 0, packet.src_port or 1, number)
+        header = struct.pack(
+            "!BBHHH", packet.effective_icmp_type, packet.icmp_code, 0, packet.src_port or 1, number
+        )
         return _ICMP if packet.family == 4 else _ICMP6, header, 2
     if packet.protocol is Protocol.TCP:
         flags = 5 << 12 | packet.tcp_flags  # with a header length of five words

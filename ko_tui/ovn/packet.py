@@ -34,18 +34,18 @@ PORT_PROTOCOLS = frozenset(map(Protocol, TRANSPORTS))
 IP_PROTOCOLS = PORT_PROTOCOLS | {Protocol.ICMP}
 BROADCAST = "ff:ff:ff:ff:ff:ff"
 DEFAULT_TTL = 64
-DEFAULT_SOURCE_PORT = 40000  # among those that Linux chooses: 32768 to 60999 (ip_local_port_range)
+DEFAULT_SOURCE_PORT = 40000  # in the ephemeral range of Linux, 32768 to 60999 (ip_local_port_range)
 TCP_SYN = 2
 TCP_FLAGS = ("fin", "syn", "rst", "psh", "ack", "urg", "ece", "cwr")  # in bit order, lowest first
 CT_STATES = ("new", "est", "rel", "rpl", "inv", "trk", "snat", "dnat")  # in bit order
-MAC = regex(r"[0-9a-fA-F]{1,2}(:[0-9a-fA-F]{1,2}){5}")  # 0:0:0:1b:3e:8b, which kubectl ko accepts too
+MAC = regex(r"[0-9a-fA-F]{1,2}(:[0-9a-fA-F]{1,2}){5}")  # leading zeros are optional, as in kubectl ko
 
 
 class Packet(Struct, frozen=True):
     """A packet that enters a logical switch.
 
-    Ports are 0 where the protocol has none. ``ct`` is the conntrack state for each pass through the tracker,
-    in order (``new``, ``est``, ``est,rpl`` ...). ``target_ip`` of ARP and neighbour solicitation is ``ip_dst``.
+    Ports are 0 if the protocol has none. For ARP and neighbour solicitation, ``ip_dst`` is the target address.
+    ``ct`` has the result of each conntrack lookup, in order (``new``, ``est``, ``est,rpl`` ...).
     """
 
     inport: str
@@ -65,12 +65,12 @@ class Packet(Struct, frozen=True):
 
     @property
     def family(self) -> int:
-        """Return 4 or 6."""
+        """The IP version: 4 or 6."""
         return 6 if ":" in self.ip_src else 4
 
     @property
-    def echo_type(self) -> int:
-        """Return the ICMP type: as given, else echo request of the family."""
+    def effective_icmp_type(self) -> int:
+        """``icmp_type`` if it is set, otherwise the type of an echo request in this IP version."""
         if self.icmp_type is not None:
             return self.icmp_type
         return 8 if self.family == 4 else 128
@@ -81,15 +81,20 @@ class Packet(Struct, frozen=True):
         return " && ".join([f'inport == "{_checked_port_name(self.inport)}"', *fields])
 
     def openflow(self, in_port: str | int) -> str:
-        """Return the flow for ``ofproto/trace br-int FLOW`` (ovs-fields(7)) of the same packet at ``in_port``."""
-        kind = {Protocol.ARP_REQUEST: "arp", Protocol.ARP_REPLY: "arp", Protocol.ND_NS: "icmp6"}.get(
-            self.protocol, f"{self.protocol}{'' if self.family == 4 else '6'}"
-        )
+        """Return the packet, arriving at ``in_port``, as the FLOW of ``ofproto/trace br-int FLOW`` (ovs-fields(7))."""
         fields = [f"{openflow_name(name)}={value}" for name, value in self.fields()]
-        return ",".join([kind, f"in_port={in_port}", *fields])
+        return ",".join([self._openflow_protocol(), f"in_port={in_port}", *fields])
+
+    def _openflow_protocol(self) -> str:
+        """Return the protocol shorthand of ovs-fields(7), such as ``arp`` or ``tcp6``."""
+        if self.protocol in (Protocol.ARP_REQUEST, Protocol.ARP_REPLY):
+            return "arp"
+        if self.protocol is Protocol.ND_NS:
+            return "icmp6"
+        return str(self.protocol) if self.family == 4 else f"{self.protocol}6"
 
     def fields(self) -> list[tuple[str, str | int]]:
-        """Return the name of each field in OVN, and its value."""
+        """Return the header fields as pairs of OVN field name and value."""
         family = self.family
         ethernet: list[tuple[str, str | int]] = [("eth.src", self.eth_src), ("eth.dst", self.eth_dst)]
         if self.protocol in (Protocol.ARP_REQUEST, Protocol.ARP_REPLY):
@@ -120,7 +125,11 @@ class Packet(Struct, frozen=True):
             (f"ip{family}.dst", self.ip_dst),
         ]
         if self.protocol is Protocol.ICMP:
-            return [*fields, (f"icmp{family}.type", self.echo_type), (f"icmp{family}.code", self.icmp_code)]
+            return [
+                *fields,
+                (f"icmp{family}.type", self.effective_icmp_type),
+                (f"icmp{family}.code", self.icmp_code),
+            ]
         fields += [(f"{self.protocol}.src", self.src_port), (f"{self.protocol}.dst", self.dst_port)]
         return [*fields, ("tcp.flags", self.tcp_flags)] if self.protocol is Protocol.TCP else fields
 
@@ -129,13 +138,13 @@ _OPENFLOW_PREFIXES = {"eth": "dl", "ip": "nw", "ip4": "nw", "ip6": "ipv6", "icmp
 
 
 def openflow_name(field: str) -> str:
-    """Return the name that a field of OVN has in Open vSwitch (ovs-fields(7)): ``dl_src`` for ``eth.src``."""
+    """Return the Open vSwitch name (ovs-fields(7)) of an OVN field: ``dl_src`` for ``eth.src``."""
     layer, _, part = field.partition(".")
     return f"{_OPENFLOW_PREFIXES.get(layer, layer)}_{part}" if part else field
 
 
 def split_port(endpoint: str) -> tuple[str, str]:
-    """Return address and port of ``10.16.0.5:80`` or ``[fd00::5]:80``; the port is "" where there is none."""
+    """Split ``10.16.0.5:80`` or ``[fd00::5]:80`` into address and port. A missing port is ""."""
     if endpoint.startswith("["):
         address, _, port = endpoint[1:].partition("]")
         return address, port.removeprefix(":")
@@ -159,7 +168,7 @@ def solicited_node(address: str) -> str:
 
 
 def link_local(mac: int) -> int:
-    """Return the IPv6 link-local address that a MAC address gives (RFC 4291, appendix A)."""
+    """Return the IPv6 link-local address derived from a MAC address, both as integers (RFC 4291, appendix A)."""
     high = mac >> 24
     low = mac & 0xFFFFFF
     return 0xFE80 << 112 | (high ^ 0x020000) << 40 | 0xFFFE << 24 | low
@@ -217,7 +226,7 @@ def parse_tcp_flags(text: str) -> int:
 
 
 def parse_ct(text: str) -> str:
-    """Return a ``--ct`` value in normal form. Raises UsageError for a state that ovn-trace(8) does not accept."""
+    """Return a ``--ct`` value as a comma-separated list. Raises UsageError if ovn-trace(8) would reject it."""
     states = [state for state in re.split(r"[,+| ]+", text.strip().lower()) if state]
     unknown = [state for state in states if state not in CT_STATES]
     if unknown or not states:
@@ -229,14 +238,14 @@ def parse_ct(text: str) -> str:
 
 
 def _checked_port_name(name: str) -> str:
-    """Return a port name for use within double quotes. Raises UsageError when it has a quote or control character."""
+    """Return a port name that is safe in double quotes. Raises UsageError if it is not."""
     if any(char in '"\\' or ord(char) < 32 or ord(char) == 127 for char in name):
         raise UsageError(tr("The port name {name!r} cannot be used in a packet description.", name=name))
     return name
 
 
 def is_address(text: str) -> bool:
-    """Return whether a text is an IP address, in brackets or not."""
+    """Return whether a text is an IP address, with or without brackets."""
     try:
         ipaddress.ip_address(text.strip("[]"))
     except ValueError:

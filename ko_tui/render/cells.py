@@ -41,7 +41,7 @@ class CellWriter(Generic[T]):
         ]
 
     def height(self, row: T) -> int:
-        """Return the number of lines in which nothing of a row is cut that can wrap."""
+        """Return the number of lines that a row needs when its cells wrap."""
         return max(
             (len(_wrap(column, self._text(column, row), size)) for column, size in self._shown), default=1
         )
@@ -60,7 +60,7 @@ class CellWriter(Generic[T]):
         return one_line(self._hosts[column.title].get(text, text) if column.is_host else text)
 
     def _texts(self, column: Column[T], row: T, width: int, height: int) -> list[str]:
-        """Return a text for each line of a cell; the last has all that is left."""
+        """Return a text for each line of a cell; the last line gets the remainder."""
         text = self._text(column, row)
         texts = _wrap(column, text, width) if height > 1 else [text]
         texts[height - 1 :] = [" ".join(texts[height - 1 :])]
@@ -103,9 +103,9 @@ def _cuts(text: str, width: int) -> Iterator[str]:
 
 
 def short_hosts(names: Collection[str], width: int) -> dict[str, str]:
-    """Return host names without the domain, then without the first words, that all of them share.
+    """Return a short form of each host name: first without the common domain, then without the common prefix.
 
-    Nothing is left out once the longest fits ``width``: ``kube-ovn-worker2`` -> ``…worker2``.
+    Shortening stops once the longest fits ``width``: ``kube-ovn-worker2`` -> ``…worker2``.
     """
     short = {name: name for name in names if name}
     domains = {name.partition(".")[2] for name in short}
@@ -127,9 +127,11 @@ def _wrap(column: Column[T], text: str, width: int) -> list[str]:
 
 
 def share_rows(needs: Sequence[int], available: int) -> list[int]:
-    """Return a height for each row: one line, and in turn one more of the ``available`` for those that need it."""
+    """Return a height for each row: one line each, then the spare lines go round-robin to rows that need more."""
     heights = [1] * len(needs)
-    wishes = sorted((line, row) for row, need in enumerate(needs) for line in range(1, min(need, available)))
-    for _, row in wishes[: max(0, available - len(needs))]:
+    requests = sorted(
+        (line, row) for row, need in enumerate(needs) for line in range(1, min(need, available))
+    )
+    for _, row in requests[: max(0, available - len(needs))]:
         heights[row] += 1
     return heights

@@ -15,10 +15,10 @@ if TYPE_CHECKING:
     from ko_tui.render.highlight import Syntax
 
 T = TypeVar("T")
-SPARE = 6  # the rank from which on a column is shown only where those of rank 0 need not be cut
-ANSWER_SHARE = 0.38  # of the width: the answer gets as much before other columns get more than their least
-NARROWEST = 4
-FEW_ROWS = 6  # have room to wrap on any screen
+OPTIONAL_RANK = 6  # columns of this rank or higher are hidden before a column of rank 0 is cut
+ANSWER_SHARE = 0.38  # the share of the table width that an answer column gets before the others grow
+MIN_WIDTH = 4
+FEW_ROWS = 6  # up to this many rows have room to wrap on any screen
 
 
 @dataclass(frozen=True, slots=True)
@@ -30,7 +30,7 @@ class Column(Generic[T]):
     title: str
     text: Callable[[T], str]
     tone: Callable[[T], Tone] | Tone = ""
-    least: int = NARROWEST
+    least: int = MIN_WIDTH
     most: int = 40
     rank: int = 0
     right: bool = False
@@ -39,7 +39,7 @@ class Column(Generic[T]):
     shown: Callable[[T], str] | None = None  # shorter than ``text``, which is what is searched and saved
     language: Syntax = "plain"  # whose syntax is highlighted
     is_id: bool = False  # random characters, which the filter ignores
-    is_answer: bool = False  # what the table is opened for: it gets the width, and the table wraps
+    is_answer: bool = False  # the main content of the table: it takes the spare width, and may wrap
     is_host: bool = False  # names of nodes: what all of them share is left out first
 
     def cell(self, row: T) -> str:
@@ -61,15 +61,16 @@ class TableLayout(NamedTuple):
 def lay_out(columns: Sequence[Column[T]], rows: Sequence[T], width: int) -> TableLayout:
     """Return the layout of these rows in ``width`` cells.
 
-    Columns leave by rank until the answer has its share. The others are cut next, and the answer takes what is left.
+    Columns are hidden by rank until the answer column has its share. The rest are narrowed to fit, and the answer
+    column takes the remaining width.
     """
     longest = [_longest(column, rows) for column in columns]
-    needs = {n: _need(column, longest[n]) for n, column in enumerate(columns) if longest[n]}
-    least = {n: min(need, _least(columns[n], width)) for n, need in needs.items()}
-    widths = _with_room(columns, needs, least, width)
-    _shrink(columns, widths, _floors(columns, least), width)
+    needs = {n: _full_width(column, longest[n]) for n, column in enumerate(columns) if longest[n]}
+    least = {n: min(need, _min_width(columns[n], width)) for n, need in needs.items()}
+    widths = _columns_that_fit(columns, needs, least, width)
+    _shrink(columns, widths, _shrink_limits(columns, least), width)
     for number in (n for n in widths if columns[n].is_answer):
-        widths[number] += max(0, min(_free(widths, width), longest[number] - widths[number]))
+        widths[number] += max(0, min(_free_cells(widths, width), longest[number] - widths[number]))
     gap = _widen_gaps(columns, widths, least, width, wraps=len(rows) <= FEW_ROWS)
     return TableLayout(tuple(widths.get(n, 0) for n in range(len(columns))), gap)
 
@@ -84,35 +85,35 @@ def _longest(column: Column[T], rows: Sequence[T]) -> int:
     return max(lengths)
 
 
-def _need(column: Column[T], longest: int) -> int:
-    """Return the width in which nothing is cut. An answer keeps room for rows that were not looked at."""
+def _full_width(column: Column[T], longest: int) -> int:
+    """Return the width in which nothing is cut. An answer keeps room for rows outside the sample."""
     reserved = column.least if column.is_answer else 0
     return min(column.most, max(longest, reserved, cell_len(tr(column.title)) + 1))
 
 
-def _least(column: Column[T], width: int) -> int:
+def _min_width(column: Column[T], width: int) -> int:
     return max(column.least, int(width * ANSWER_SHARE)) if column.is_answer else column.least
 
 
-def _free(widths: dict[int, int], width: int) -> int:
+def _free_cells(widths: dict[int, int], width: int) -> int:
     return width - sum(widths.values()) - len(widths)
 
 
-def _with_room(
+def _columns_that_fit(
     columns: Sequence[Column[T]], needs: dict[int, int], least: dict[int, int], width: int
 ) -> dict[int, int]:
-    """Return the needs of the columns that stay."""
+    """Return the full width of each column that is not hidden, by its index."""
     widths = dict(needs)
     for number in sorted(needs, key=lambda n: -columns[n].rank):
         rank = columns[number].rank
-        wanted = {n: needs[n] if rank >= SPARE and not columns[n].rank else least[n] for n in widths}
-        if rank == 0 or _free(wanted, width) >= 0:
+        wanted = {n: needs[n] if rank >= OPTIONAL_RANK and not columns[n].rank else least[n] for n in widths}
+        if rank == 0 or _free_cells(wanted, width) >= 0:
             break
         del widths[number]
     return widths
 
 
-def _floors(columns: Sequence[Column[T]], least: dict[int, int]) -> dict[int, int]:
+def _shrink_limits(columns: Sequence[Column[T]], least: dict[int, int]) -> dict[int, int]:
     """Return how narrow each column gets before an answer loses its share: names give up a sixth more."""
     if not any(column.is_answer for column in columns):
         return least
@@ -121,7 +122,7 @@ def _floors(columns: Sequence[Column[T]], least: dict[int, int]) -> dict[int, in
 
 
 def _shrink(columns: Sequence[Column[T]], widths: dict[int, int], least: dict[int, int], width: int) -> None:
-    """Narrow the columns until they fit: the answer to its share, those that might have left, then the widest."""
+    """Narrow the columns until they fit: the answer to its share, those that can be hidden, then the widest."""
 
     def order(number: int) -> tuple[bool, bool, int]:
         column = columns[number]
@@ -130,7 +131,7 @@ def _shrink(columns: Sequence[Column[T]], widths: dict[int, int], least: dict[in
             return column.is_answer, column.rank > 0, room + width
         return False, False, widths[number] - column.least
 
-    while _free(widths, width) < 0 and (wide := [n for n, size in widths.items() if size > NARROWEST]):
+    while _free_cells(widths, width) < 0 and (wide := [n for n, size in widths.items() if size > MIN_WIDTH]):
         widths[max(wide, key=order)] -= 1
 
 
@@ -138,7 +139,7 @@ def _widen_gaps(
     columns: Sequence[Column[T]], widths: dict[int, int], least: dict[int, int], width: int, *, wraps: bool
 ) -> int:
     """Return the spaces between columns: two where there is room, which an answer that ``wraps`` makes."""
-    missing = len(widths) - _free(widths, width)
+    missing = len(widths) - _free_cells(widths, width)
     if missing <= 0:
         return 2
     for number in widths:

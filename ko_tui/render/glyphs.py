@@ -79,8 +79,8 @@ def use_glyphs(wanted: str, environment: Mapping[str, str] | None = None) -> Gly
     return _in_use
 
 
-def in_use(text: str) -> str:
-    """Return the text with the signs of the set in use."""
+def adapt_glyphs(text: str) -> str:
+    """Return the text with its Unicode signs replaced by ASCII, if the ASCII set is in use."""
     return text if _in_use is UNICODE or text.isascii() else text.translate(ASCII_SIGNS)
 
 

@@ -51,7 +51,7 @@ def datapath_lines(trace: DatapathTrace, *, everything: bool = True) -> list[Lin
     for node_pass in trace.passes:
         port = tr("in by {port}", port=one_line(node_pass.port))
         lines += [BLANK, [(one_line(node_pass.node), "head"), (f"  {port}", "dim")]]
-        lines += text_lines(node_pass.why, tone="warn", indent="   ")
+        lines += text_lines(node_pass.continuation, tone="warn", indent="   ")
         lines += _lookup_rows(node_pass, everything)
         lines += points(node_pass.actions, "   ")
         lines += warnings((tr("slow path: {why}", why=reason) for reason in node_pass.slow_path), "   ")
@@ -64,7 +64,7 @@ def pass_lines(node_pass: NodePass) -> list[Line]:
     return [
         [(tr("Node {node}", node=one_line(node_pass.node)), "head")],
         [(tr("in by {port}", port=one_line(node_pass.port)), "name")],
-        *spaced(text_lines(node_pass.why, tone="warn")),
+        *spaced(text_lines(node_pass.continuation, tone="warn")),
         *section(tr("The packet"), [code_line(node_pass.flow, "openflow")]),
         *section(tr("What the datapath does"), points(node_pass.actions)),
         BLANK,
@@ -73,39 +73,41 @@ def pass_lines(node_pass: NodePass) -> list[Line]:
 
 
 def step_lines(
-    trace: DatapathTrace, node_pass: NodePass, step: TableLookup, count: FlowCount | None = None
+    trace: DatapathTrace, node_pass: NodePass, lookup: TableLookup, count: FlowCount | None = None
 ) -> list[Line]:
     """Return the details of one lookup: how it fits the logical trace, its counters, its flow and its actions."""
-    title = step.title or step.stage or tr("A table of bridge {bridge}", bridge=step.bridge)
+    title = lookup.title or lookup.stage or tr("A table of bridge {bridge}", bridge=lookup.bridge)
     place = tr(
         "OpenFlow table {table} of {bridge} on {node}",
-        table=step.rule.table,
-        bridge=step.bridge,
+        table=lookup.rule.table,
+        bridge=lookup.bridge,
         node=node_pass.node,
     )
     return [
         [(one_line(title), "head")],
-        [(one_line(step.stage or step.bridge), "name"), (f"  {one_line(place)}", "dim")],
-        *_fit_lines(trace, step),
+        [(one_line(lookup.stage or lookup.bridge), "name"), (f"  {one_line(place)}", "dim")],
+        *_fit_lines(trace, lookup),
         *_count_lines(count),
-        *_match_lines(step),
-        *_origin_lines(step),
-        *section(tr("Then"), _action_lines(step)),
+        *_match_lines(lookup),
+        *_origin_lines(lookup),
+        *section(tr("Then"), _action_lines(lookup)),
     ]
 
 
 def _lookup_rows(node_pass: NodePass, everything: bool) -> list[Line]:
     lines: list[Line] = []
-    for is_hidden, steps in groupby(node_pass.steps, lambda step: step.fit == "quiet" and not everything):
+    for is_hidden, lookups in groupby(
+        node_pass.lookups, lambda lookup: lookup.fit == "quiet" and not everything
+    ):
         if is_hidden:
-            lines += text_lines(tr("   {count} tables without effect", count=len(list(steps))), tone="dim")
+            lines += text_lines(tr("   {count} tables without effect", count=len(list(lookups))), tone="dim")
         else:
-            lines += [line for step in steps for line in _lookup_row(step)]
+            lines += [line for lookup in lookups for line in _lookup_row(lookup)]
     return lines
 
 
-def _lookup_row(step: TableLookup) -> list[Line]:
-    rule = step.rule
+def _lookup_row(lookup: TableLookup) -> list[Line]:
+    rule = lookup.rule
     if rule.no_match:
         flow = tr("no flow matches")
     else:
@@ -113,22 +115,22 @@ def _lookup_row(step: TableLookup) -> list[Line]:
             "{match}, priority {priority}", match=rule.match or tr("any packet"), priority=rule.priority
         )
     row: Line = [
-        (f"   {'  ' * min(step.depth, 4)}{rule.table:>3} ", "dim"),
-        (f"{one_line(step.stage or step.bridge):<25} ", "name"),
-        (visible(flow), _ROW_TONES.get(step.fit, "")),
-        (f"  {step.uuid}", "dim"),
+        (f"   {'  ' * min(lookup.depth, 4)}{rule.table:>3} ", "dim"),
+        (f"{one_line(lookup.stage or lookup.bridge):<25} ", "name"),
+        (visible(flow), _ROW_TONES.get(lookup.fit, "")),
+        (f"  {lookup.uuid}", "dim"),
     ]
-    return [row, *text_lines(step.why, tone="warn", indent="       ")]
+    return [row, *text_lines(lookup.fit_reason, tone="warn", indent="       ")]
 
 
-def _fit_lines(trace: DatapathTrace, step: TableLookup) -> list[Line]:
-    if step.fit not in _FIT_TEXTS:
+def _fit_lines(trace: DatapathTrace, lookup: TableLookup) -> list[Line]:
+    if lookup.fit not in _FIT_TEXTS:
         return []
-    text, tone = _FIT_TEXTS[step.fit]
-    lines: list[Line] = [BLANK, [(tr(text), tone)], *text_lines(step.why, tone=tone)]
+    text, tone = _FIT_TEXTS[lookup.fit]
+    lines: list[Line] = [BLANK, [(tr(text), tone)], *text_lines(lookup.fit_reason, tone=tone)]
     if trace.findings:
         first = trace.findings[0]
-        if step.fit == "parts" or 0 <= step.stage_index == first.facts["stage"]:
+        if lookup.fit == "parts" or 0 <= lookup.stage_index == first.facts["stage"]:
             lines += section(tr("Next steps"), [[(visible(first.next_step), "")]])
     return lines
 
@@ -142,29 +144,29 @@ def _count_lines(count: FlowCount | None) -> list[Line]:
     )
 
 
-def _match_lines(step: TableLookup) -> list[Line]:
-    rule = step.rule
+def _match_lines(lookup: TableLookup) -> list[Line]:
+    rule = lookup.rule
     if rule.no_match:
         return [BLANK, [(tr("No flow of this table matched."), "head")]]
     match = code_line(rule.match or tr("any packet"), "openflow")
     return section(tr("When"), [match], (tr("  priority {priority}", priority=rule.priority), "dim"))
 
 
-def _origin_lines(step: TableLookup) -> list[Line]:
-    if step.match:
+def _origin_lines(lookup: TableLookup) -> list[Line]:
+    if lookup.match:
         return section(
-            tr("Created from logical flow"), [code_line(step.match, "match")], (f"  {step.uuid}", "dim")
+            tr("Created from logical flow"), [code_line(lookup.match, "match")], (f"  {lookup.uuid}", "dim")
         )
-    if step.uuid:
+    if lookup.uuid:
         text = tr(
-            "No logical flow has cookie {uuid}: ovn-controller created this flow itself.", uuid=step.uuid
+            "No logical flow has cookie {uuid}: ovn-controller created this flow itself.", uuid=lookup.uuid
         )
         return [BLANK, [(text, "dim")]]
     return []
 
 
-def _action_lines(step: TableLookup) -> Iterator[Line]:
-    for line in step.rule.lines:
+def _action_lines(lookup: TableLookup) -> Iterator[Line]:
+    for line in lookup.rule.lines:
         if line.startswith("->"):  # a remark of ofproto/trace on the action before it
             yield [(f"     {glyphs().arrow} {visible(line[2:].strip())}", "dim")]
         elif line:

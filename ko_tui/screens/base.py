@@ -91,8 +91,8 @@ class BaseScreen(ContentScreen):
         """Return the keys that replace all others in the key bar while the prompt is open."""
         return self.prompt.hints()
 
-    def open_line(self) -> None:
-        """Open what the current line stands for (Enter)."""
+    def activate_line(self) -> None:
+        """Handle Enter on the current line. Most screens open its object."""
         self.notices.explain_key(tr("This line cannot be opened."))
 
     def prompt_submitted(self, sign: str, text: str) -> None:
@@ -187,7 +187,7 @@ class BaseScreen(ContentScreen):
     def on_screen_suspend(self) -> None:
         self.ko.key_order.release(self)
         for prompt in self.query(PromptLine):
-            prompt.clear_answer()
+            prompt.clear_feedback()
         for view in self.query(LineView):
             clear_rendered_lines(view)
 
@@ -207,13 +207,13 @@ class BaseScreen(ContentScreen):
     def on_line_view_moved(self, event: LineView.Moved) -> None:
         event.stop()
         if event.view.has_focus:  # output that arrives in another view moves its cursor too
-            self.prompt.clear_answer(event.time)
+            self.prompt.clear_feedback(event.time)
         if event.view is self.list_view():
             self.show_details()
 
     def on_line_view_chosen(self, event: LineView.Chosen) -> None:
         event.stop()
-        self.open_line()
+        self.activate_line()
 
     @on(PromptLine.Changed)
     def _filter_while_typing(self, event: PromptLine.Changed) -> None:

@@ -169,6 +169,12 @@ def split_words(text: str) -> list[str]:
     return [_unquoted(word) for word in _WORD.findall(text)]
 
 
+def split_filter(text: str) -> tuple[str, str]:
+    """Split ``ARGUMENTS /FILTER`` at the first word that begins with a slash. ``ns/name`` is not split."""
+    arguments, _, filter_text = f" {text}".partition(" /")  # the space lets the first word be the filter
+    return arguments.strip(), filter_text
+
+
 def option_names(mode: str, typed: str) -> list[str]:
     """Return the names of a mode's options that begin with a text."""
     return [name for option in screen_options(mode) for name in option.names if name.startswith(typed)]

@@ -179,7 +179,7 @@ def paragraph_lines(paragraphs: Sequence[str]) -> list[Line]:
 
 def _filtered_count(table: LineTable[Any], total: str) -> str:
     """Return a count such as "3 of 12 items" for a filtered table."""
-    count = tr("{count:,} of {rows}", count=len(table.kept), rows=total)
+    count = tr("{count:,} of {rows}", count=len(table.matching), rows=total)
     if table.closest and table.behind:
         return tr("{name}: {text}", name=table.behind, text=count)
     if table.closest:

@@ -51,7 +51,7 @@ class ErrorBanner:
     def draw(self) -> None:
         """Draw the error; without one, a warning while the API server is slow."""
         line = self._error_line(self.error) if self.error is not None else self._slow_api_line()
-        self._screen.query_one(Banner).tell(line)
+        self._screen.query_one(Banner).show_message(line)
 
     def _error_line(self, error: KoError) -> Line:
         retry = ""

@@ -59,24 +59,24 @@ class FormScreen(BaseScreen):
         return None
 
     def begin_editing(self, field: FieldInput) -> bool:
-        """Handle Enter in a field. Return True if it only starts editing, as it does in an empty, resting field."""
-        begins = field.resting and not field.value
-        field.resting = False
+        """Handle Enter in a field. Return True if it only starts editing, as it does in an empty, idle field."""
+        begins = field.idle and not field.value
+        field.idle = False
         return begins
 
     def on_screen_resume(self) -> None:
-        """Let the focused field rest, so that the keys of the tabs work until editing begins."""
+        """Make the focused field idle, so that the keys of the tabs work until editing begins."""
         field = self.focused if self._was_shown else self.query(FieldInput).first()
         self._was_shown = True
         if isinstance(field, FieldInput):
-            field.resting = True
+            field.idle = True
 
     def on_descendant_focus(self) -> None:
         self.offer_choices()
 
     def on_field_input_stepped(self, event: FieldInput.Stepped) -> None:
         event.stop()
-        if event.key != "tab" and self.choices.marked:
+        if event.key != "tab" and self.choices.has_selection:
             self.choices.action_step(event.step)
             return
         following = self._widget_after(event)

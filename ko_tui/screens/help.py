@@ -37,8 +37,11 @@ def palette_rows(screen: Screen[Any]) -> Iterator[SystemCommand]:
 def help_lines(screen: Screen[Any], mode: str) -> list[Line]:
     """Return the help text: every command that is available on a screen, with its current keys."""
     lines: list[Line] = []
-    if (place := BY_MODE.get(mode)) is not None:
-        lines += [[(tr("{name}: {text}", name=tr(place.title), text=tr(place.summary)), "head")], BLANK]
+    if (screen_mode := BY_MODE.get(mode)) is not None:
+        lines += [
+            [(tr("{name}: {text}", name=tr(screen_mode.title), text=tr(screen_mode.summary)), "head")],
+            BLANK,
+        ]
     width = min(screen.size.width, MAX_WIDTH) - FRAME
     keys = keys_of(screen)
     rows: dict[str, list[Line]] = defaultdict(list)

@@ -28,7 +28,7 @@ class ListSearch:
         if view is None:
             return
         problem = view.set_filter(text).problem
-        screen.prompt.understood(problem)
+        screen.prompt.show_filter_status(problem)
         if view.line_search is None:  # another row may be under the cursor now
             screen.show_details()
         if problem:
@@ -64,7 +64,7 @@ class ListSearch:
         if not done:
             count = tr("{matches} so far", matches=count)
         prompt = self._screen.prompt
-        prompt.understood(prompt.problem, count)
+        prompt.show_filter_status(prompt.problem, count)
         if hits:
             self._screen.notices.show(tr("{matches}; n next, N previous", matches=count))
         else:

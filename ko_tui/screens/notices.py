@@ -39,13 +39,13 @@ class Notices:
     def show_line(self, line: Line) -> None:
         """Show a message in several tones. It waits for the screen to be mounted: another screen may send it."""
         if self._screen.is_mounted:
-            self._screen.query_one(PromptLine).tell(line)
+            self._screen.query_one(PromptLine).show_message(line)
         else:
             self._screen.call_later(self.show_line, line)
 
     def explain_key(self, text: str) -> None:
         """Show why a key has no effect. The previous message returns when the cursor moves."""
-        self._screen.query_one(PromptLine).interject([(tr(text), "warn")])
+        self._screen.query_one(PromptLine).show_feedback([(tr(text), "warn")])
 
     def show_error(self, error: KoError) -> None:
         """Show why a command failed; on a screen of its own if the message would be cut or not be seen."""
@@ -60,4 +60,4 @@ class Notices:
         if not self._screen.is_current:
             return False
         prompt = self._screen.query_one(PromptLine)
-        return not prompt.sign and prompt.words.has_room(line)
+        return not prompt.sign and prompt.message_bar.has_room(line)

@@ -6,7 +6,7 @@ from textual.events import Key
 
 from ko_tui.i18n import tr
 from ko_tui.screens.worker import WorkerScreen
-from ko_tui.widgets.commands import PLACES
+from ko_tui.widgets.commands import SCREEN_MODES
 from ko_tui.widgets.prompt import PromptLine
 from ko_tui.widgets.textual_compat import bound_actions
 
@@ -44,5 +44,9 @@ def _why_no_effect(screen: WorkerScreen, event: Key) -> str:
     if disabled_actions and screen.ko.dashboard:
         return tr("{key} is turned off on the dashboard. Start ko-tui without --dashboard.", key=key)
     if key.isdigit():
-        return tr("No tab {key}. The tabs are 1 to {last}.", key=key, last=max(place.key for place in PLACES))
+        return tr(
+            "No tab {key}. The tabs are 1 to {last}.",
+            key=key,
+            last=max(screen_mode.key for screen_mode in SCREEN_MODES),
+        )
     return tr("{key} has no effect on this screen. Press ? for its keys.", key=key)

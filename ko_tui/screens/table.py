@@ -52,7 +52,7 @@ class TableScreen(BaseScreen, Generic[R]):
             self.notices.warn(tr("No row selected."))
         return self.table.current
 
-    def open_line(self) -> None:
+    def activate_line(self) -> None:
         if (row := self.selected_row()) is not None:
             self.open_row(row)
 
@@ -114,7 +114,7 @@ class DetailsScreen(TableScreen[R]):
     def on_resize(self) -> None:
         self.call_after_refresh(self.share_height)
 
-    def open_line(self) -> None:
+    def activate_line(self) -> None:
         if self.pane.display:
             self.notices.explain_key(
                 tr("The details are open and follow the cursor. Press Tab to scroll them.")

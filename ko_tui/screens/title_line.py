@@ -9,7 +9,7 @@ from ko_tui.render.glyphs import glyphs
 from ko_tui.render.lines import Piece, cut
 from ko_tui.screens.age import age_piece, content_time, is_old
 from ko_tui.screens.content import ContentScreen
-from ko_tui.widgets.bars import CrumbBar, age_words
+from ko_tui.widgets.bars import CrumbBar, age_text
 from ko_tui.widgets.commands import BY_MODE
 
 if TYPE_CHECKING:
@@ -51,7 +51,7 @@ class TitleLine:
                 optional.append((tr("read-only"), "dim"))
             if not session.live:
                 optional.append((tr("past") if session.is_past else tr("snapshot"), "accent"))
-        screen.query_one(CrumbBar).place(self._crumbs(paused), facts, optional)
+        screen.query_one(CrumbBar).show(self._crumbs(paused), facts, optional)
 
     def _crumbs(self, paused: bool) -> list[str]:
         screen = self._screen
@@ -77,7 +77,7 @@ class TitleLine:
         facts: list[Piece] = [(tr(text), tone) for text, tone in screen.facts()]
         if activity := self._activity():
             return [(activity, "warn"), *facts[:1]]
-        if age := age_words(content_time(screen.session, screen.taken_at)):
+        if age := age_text(content_time(screen.session, screen.taken_at)):
             facts.append(age_piece(age, old=is_old(screen.session, screen.taken_at)))
         return facts
 

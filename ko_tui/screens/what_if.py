@@ -49,7 +49,7 @@ class WhatIfScreen(TextScreen):
     def hints(self) -> Sequence[tuple[str, str]]:
         return (("enter", self.enter_hint),)
 
-    def open_line(self) -> None:
+    def activate_line(self) -> None:
         open_command_prompt(self, "what-if ")
 
     def apply_args(self, args: str) -> None:

@@ -15,7 +15,7 @@ from ko_tui.render.glyphs import glyphs
 from ko_tui.render.lines import Line, Piece, plain
 from ko_tui.util.clock import now
 from ko_tui.util.escaping import one_line
-from ko_tui.widgets.commands import BY_MODE, PLACES
+from ko_tui.widgets.commands import BY_MODE, SCREEN_MODES
 from ko_tui.widgets.content import content
 
 HELP = "app.help"
@@ -36,7 +36,7 @@ class Bar(Static):
         """Its width. Before the first layout it is the app's, so that the first frame is not cut."""
         return self.size.width or self.app.size.width
 
-    def say(self, line: Line) -> None:
+    def set_line(self, line: Line) -> None:
         safe = _one_line(line)
         if safe != self.shown:
             self.shown = safe
@@ -57,7 +57,7 @@ class FoldedBar(Bar):
         """Return whether all of a text can be shown."""
         return len(fold(line, self.app.size.width - 1, hanging=1)) <= self.MAX_LINES
 
-    def say(self, line: Line) -> None:
+    def set_line(self, line: Line) -> None:
         safe = _one_line(line)
         width = self.app.size.width
         if safe == self.shown and width == self._folded_to:
@@ -74,11 +74,11 @@ class FoldedBar(Bar):
         self.update(content(rows), layout=False)
 
     def on_resize(self) -> None:
-        self.say(self.shown)
+        self.set_line(self.shown)
 
 
 class ModeBar(Bar):
-    """``1 Status  2 Pods ...`` with the one that is open marked."""
+    """``1 Status  2 Pods ...`` with the current tab highlighted."""
 
     def __init__(self, mode: str) -> None:
         super().__init__()
@@ -92,7 +92,11 @@ class ModeBar(Bar):
 
     def lay_out(self) -> None:
         current = _tab_key(self.mode)
-        labels = {place.key: f" {place.key} {tr(place.tab or place.title)} " for place in PLACES if place.key}
+        labels = {
+            screen_mode.key: f" {screen_mode.key} {tr(screen_mode.tab or screen_mode.title)} "
+            for screen_mode in SCREEN_MODES
+            if screen_mode.key
+        }
         if sum(map(cell_len, labels.values())) > self.room:
             labels = {key: label if key == current else f" {key} " for key, label in labels.items()}
         self.update(
@@ -105,7 +109,14 @@ def _tab_key(mode: str) -> str:
     if mode not in BY_MODE:
         return ""
     title = BY_MODE[mode].tab or BY_MODE[mode].title
-    return next((place.key for place in PLACES if place.key and (place.tab or place.title) == title), "")
+    return next(
+        (
+            screen_mode.key
+            for screen_mode in SCREEN_MODES
+            if screen_mode.key and (screen_mode.tab or screen_mode.title) == title
+        ),
+        "",
+    )
 
 
 def _tab(label: str, is_current: bool) -> Content:
@@ -121,7 +132,7 @@ class CrumbBar(Bar):
         self.facts: Line = ()
         self.spare: Line = ()
 
-    def place(self, crumbs: Sequence[str], facts: Line, spare: Line = ()) -> None:
+    def show(self, crumbs: Sequence[str], facts: Line, spare: Line = ()) -> None:
         """Show breadcrumbs and ``facts``, the most important first. ``spare`` facts are only shown if all fits."""
         self.crumbs = crumbs
         self.facts = facts
@@ -143,7 +154,7 @@ class CrumbBar(Bar):
         text = _cut(_crumb_separator().join(crumbs), max(8, room))
         parents, separator, current = text.rpartition(_crumb_separator())
         gap = " " * max(1, room - cell_len(text))
-        self.say([(" " + parents + separator, "dim"), (current, "strong"), (gap, ""), *right])
+        self.set_line([(" " + parents + separator, "dim"), (current, "strong"), (gap, ""), *right])
 
 
 def _shorten(crumbs: list[str], facts: list[Piece], spare: list[Piece], width: int) -> None:
@@ -196,8 +207,8 @@ class Banner(FoldedBar):
     def on_mount(self) -> None:
         self.display = False
 
-    def tell(self, line: Line) -> None:
-        self.say(line)
+    def show_message(self, line: Line) -> None:
+        self.set_line(line)
         self.display = bool(line)
 
 
@@ -223,11 +234,11 @@ class KeyBar(Bar):
         entries = [(key, f" {tr(label)}") for key, label in hints]
         if not typing_hints:
             room = self.room - sum(cell_len(key + label) + 2 for key, label in entries)
-            entries += map(self._words, self._fitting(self._labelled_bindings(), room))
+            entries += map(self._key_and_label, self._fitting(self._labelled_bindings(), room))
         pieces: list[Piece] = []
         for key, label in entries:
             pieces += [(" ", ""), (key, "head"), (f"{label} ", "dim")]
-        self.say(pieces)
+        self.set_line(pieces)
 
     def _labelled_bindings(self) -> list[Binding]:
         """Return one binding for each action: those of the screen, then of its widgets, then of the app."""
@@ -255,7 +266,7 @@ class KeyBar(Bar):
                 room -= self._cells(binding)
                 yield binding
 
-    def _words(self, binding: Binding) -> tuple[str, str]:
+    def _key_and_label(self, binding: Binding) -> tuple[str, str]:
         """Return the current key of a binding, and its label without a leading copy of that key."""
         key = self.app.get_key_display(binding)
         label = tr(binding.description)
@@ -263,13 +274,13 @@ class KeyBar(Bar):
 
     def _cells(self, binding: Binding) -> int:
         """Return the cells that a binding takes, with a space on either side."""
-        return cell_len("".join(self._words(binding))) + 2
+        return cell_len("".join(self._key_and_label(binding))) + 2
 
 
 CLOCK_SKEW_SECONDS = 60.0
 
 
-def age_words(taken_at: float, at: float | None = None) -> str:
+def age_text(taken_at: float, at: float | None = None) -> str:
     """Return ``12 s ago``, rounded so that it seldom changes; ``taken_at`` is a time of ``clock.now``, 0 is never."""
     if not taken_at:
         return ""

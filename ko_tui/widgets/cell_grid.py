@@ -22,7 +22,7 @@ SIDEWAYS: tuple[Command, ...] = (
 
 
 class CellGrid(LineView):
-    """A grid whose ``place`` is the row and column of the cursor in the unfiltered cells."""
+    """A grid whose ``position`` is the row and column of the cursor in the unfiltered cells."""
 
     commands: ClassVar[tuple[Command, ...]] = (
         *(command for command in MOVES if command.id not in ("list.left", "list.right")),
@@ -34,14 +34,14 @@ class CellGrid(LineView):
     def __init__(self, *, empty: str, id: str | None = None) -> None:
         super().__init__(id=id)
         self.empty = empty
-        self.corner = ""  # the title of the names
+        self.corner = ""  # the title above the row names
         self.names: Sequence[str] = ()
         self.titles: Sequence[str] = ()
         self._cell: Callable[[int, int], Line] = lambda _row, _column: ()
-        self._rows: Sequence[int] = ()  # that the filter lets through
+        self._rows: Sequence[int] = ()  # the indexes that pass the filter
         self._columns: Sequence[int] = ()
-        self._at = 0  # of these columns
-        self._first = 0  # the leftmost in sight
+        self._column_cursor = 0  # an index into ``_columns``
+        self._first_visible = 0  # also an index into ``_columns``
         self._widths: list[int] = []
 
     def show(self, names: Sequence[str], titles: Sequence[str], cell: Callable[[int, int], Line]) -> None:
@@ -56,14 +56,14 @@ class CellGrid(LineView):
             for column, title in enumerate(titles)
         ]
         self._narrow()
-        kept = [names[row] for row in self._rows]
-        self.lines_changed(cursor=kept.index(name) if name in kept else None)
+        shown_names = [names[row] for row in self._rows]
+        self.lines_changed(cursor=shown_names.index(name) if name in shown_names else None)
 
     @property
-    def place(self) -> tuple[int, int] | None:
+    def position(self) -> tuple[int, int] | None:
         if not self._rows or not self._columns:
             return None
-        return self._rows[min(self.cursor, len(self._rows) - 1)], self._columns[self._at]
+        return self._rows[min(self.cursor, len(self._rows) - 1)], self._columns[self._column_cursor]
 
     def set_filter(self, text: str) -> Filter:
         """Show the rows and columns whose names match. If no row or no column matches, show all of those."""
@@ -77,34 +77,34 @@ class CellGrid(LineView):
         self._rows = rows = range(len(self.names))
         self._columns = columns = range(len(self.titles))
         if test is not None:
-            kept = [row for row in rows if test(self.names[row])]
-            among = [column for column in columns if test(self.titles[column])]
-            self._rows = kept or (rows if among else ())
-            self._columns = among or (columns if kept else ())
-        self._at = max(0, min(self._at, len(self._columns) - 1))
-        self._first = min(self._first, self._at)
+            matching_rows = [row for row in rows if test(self.names[row])]
+            matching_columns = [column for column in columns if test(self.titles[column])]
+            self._rows = matching_rows or (rows if matching_columns else ())
+            self._columns = matching_columns or (columns if matching_rows else ())
+        self._column_cursor = max(0, min(self._column_cursor, len(self._columns) - 1))
+        self._first_visible = min(self._first_visible, self._column_cursor)
 
     def action_sideways(self, step: int) -> None:
-        at = max(0, min(self._at + step, len(self._columns) - 1))
-        if at != self._at:
-            self._at = at
+        index = max(0, min(self._column_cursor + step, len(self._columns) - 1))
+        if index != self._column_cursor:
+            self._column_cursor = index
             self.refresh()
             self.post_message(self.Moved(self, self.cursor))
 
-    def _in_sight(self) -> list[int]:
-        """Return the columns that there is room for, so that the current one is among them."""
-        self._first = min(self._first, self._at)
+    def _visible_columns(self) -> list[int]:
+        """Return the columns that fit, after scrolling the current one into view."""
+        self._first_visible = min(self._first_visible, self._column_cursor)
         while True:
             room = self.size.width - self._name_width()
-            found: list[int] = []
-            for column in self._columns[self._first :]:
+            visible: list[int] = []
+            for column in self._columns[self._first_visible :]:
                 room -= self._widths[column]
-                if room < 0 and found:
+                if room < 0 and visible:
                     break
-                found.append(column)
-            if self._at < self._first + len(found) or not found:
-                return found
-            self._first += 1
+                visible.append(column)
+            if self._column_cursor < self._first_visible + len(visible) or not visible:
+                return visible
+            self._first_visible += 1
 
     def _name_width(self) -> int:
         return name_width(self.names, "namespace") + 1
@@ -112,25 +112,25 @@ class CellGrid(LineView):
     def line_count(self) -> int:
         return max(1, len(self._rows))
 
-    def columns_in_sight(self) -> str:
-        """Return which of the columns are shown, in words; "" when all are."""
-        shown = len(self._in_sight())
+    def describe_visible_columns(self) -> str:
+        """Return the range of visible columns as a text, or "" if all are visible."""
+        shown = len(self._visible_columns())
         if shown == len(self._columns):
             return ""
         return tr(
             "columns {first} to {last} of {count}",
-            first=self._first + 1,
-            last=self._first + shown,
+            first=self._first_visible + 1,
+            last=self._first_visible + shown,
             count=len(self._columns),
         )
 
     def header(self, row: int) -> Line:
-        here = self.place
+        position = self.position
         pieces: list[Piece] = [(padded(tr(self.corner), self._name_width()), "head")]
-        for column in self._in_sight():
+        for column in self._visible_columns():
             width = self._widths[column]
             title = padded(f" {cut(one_line(self.titles[column]), width - 2, middle=True)}", width)
-            pieces.append((title, "strong" if here is not None and column == here[1] else "head"))
+            pieces.append((title, "strong" if position is not None and column == position[1] else "head"))
         return pieces
 
     def line(self, index: int) -> Line:
@@ -141,10 +141,10 @@ class CellGrid(LineView):
         pieces: list[Piece] = [
             (padded(cut(one_line(self.names[row]), width - 1, middle=True), width), "name")
         ]
-        here = self.place
-        for column in self._in_sight():
+        position = self.position
+        for column in self._visible_columns():
             cell = self._cell(row, column)
-            left, right = "[]" if here == (row, column) and len(self._columns) > 1 else "  "
+            left, right = "[]" if position == (row, column) and len(self._columns) > 1 else "  "
             room = self._widths[column] - cell_len(plain(cell)) - 1
             pieces += [(left, ""), *cell, (padded(right, room), "")]
         return pieces

@@ -33,7 +33,7 @@ def matches_title(items: Sequence[ChoiceItem]) -> str:
 
 
 class ChoiceList(LineView):
-    """Items with one marked; the cursor can be moved from outside while another widget has the focus."""
+    """A list of choices. Its cursor can be moved from outside while another widget has the focus."""
 
     header_rows = 1
 
@@ -41,13 +41,13 @@ class ChoiceList(LineView):
         super().__init__(id=id)
         self.items: Sequence[ChoiceItem] = ()
         self.title = ""
-        self.marked = False  # Enter elsewhere takes the item under the cursor
+        self.has_selection = False  # if set, Enter in a field accepts the item under the cursor
         self._longest = 0  # cells of an item's text
 
-    def offer(self, title: str, items: Sequence[ChoiceItem], *, marked: bool = False) -> None:
+    def offer(self, title: str, items: Sequence[ChoiceItem], *, select_first: bool = False) -> None:
         self.title = title
         self.items = items
-        self.marked = marked and bool(items)
+        self.has_selection = select_first and bool(items)
         self._longest = max((cell_len(item.text) for item in items), default=0)
         self.lines_changed(cursor=0)
 
@@ -57,19 +57,19 @@ class ChoiceList(LineView):
 
     @property
     def shows_cursor(self) -> bool:
-        return self.marked
+        return self.has_selection
 
     def move_to(self, index: int, *, step: int = 1) -> None:
         super().move_to(index, step=step)
-        self.marked = bool(self.items)
+        self.has_selection = bool(self.items)
         self.refresh()
         self.post_message(self.Moved(self, self.cursor))
 
     def action_step(self, step: int) -> None:
-        super().action_step(step if self.marked else 0)
+        super().action_step(step if self.has_selection else 0)
 
     def action_choose(self) -> None:
-        if not self.marked:
+        if not self.has_selection:
             raise SkipAction  # Enter is for the form
         super().action_choose()
 

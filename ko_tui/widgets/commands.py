@@ -61,20 +61,24 @@ def bindings(commands: Iterable[Command]) -> list[BindingType]:
     ]
 
 
-def object_command(place: str) -> Command:
+def object_command(id_prefix: str) -> Command:
     """Return the command of a screen that opens the object behind the current line."""
-    return Command(f"{place}.object", "o,Y", tr("Show the object behind this line as YAML"), N_("object"))
+    return Command(f"{id_prefix}.object", "o,Y", tr("Show the object behind this line as YAML"), N_("object"))
 
 
-def logs_command(place: str) -> Command:
+def logs_command(id_prefix: str) -> Command:
     """Return the command of a screen that shows the logs of the current line's node."""
     summary = tr("Follow the logs of ovn-controller and kube-ovn-cni on its node")
-    return Command(f"{place}.logs", "L", summary, N_("logs"), colon=("logs",))
+    return Command(f"{id_prefix}.logs", "L", summary, N_("logs"), colon=("logs",))
 
 
 @dataclass(frozen=True, slots=True)
-class Place:
-    """A mode, with its title, ``:`` names and key; ``tab``: the title of its tab, where that is not its own."""
+class ScreenMode:
+    """A top-level screen, which is a mode of Textual, and the command that opens it.
+
+    ``key`` is the digit of its tab, or "" if it has no tab of its own. ``tab`` is the title of the tab that it is shown
+    under, if that differs from ``title``. ``colon``, ``usage`` and ``complete`` are as in :class:`Command`.
+    """
 
     mode: str
     key: str
@@ -101,9 +105,9 @@ class Place:
 _REACH = "[DESTINATION [PROTOCOL] [PORT] | --from REGEX]"
 _TRACE = "[SOURCE DESTINATION[:PORT] [PROTOCOL] [PORT]]"
 _PODS = "[-n NAMESPACE] [-l SELECTOR] [FILTER]"
-PLACES: tuple[Place, ...] = (
-    Place("status", "1", N_("Status"), N_("control plane health"), ("status", "health")),
-    Place(
+SCREEN_MODES: tuple[ScreenMode, ...] = (
+    ScreenMode("status", "1", N_("Status"), N_("control plane health"), ("status", "health")),
+    ScreenMode(
         "pods",
         "2",
         N_("Pods"),
@@ -112,8 +116,10 @@ PLACES: tuple[Place, ...] = (
         _PODS,
         "endpoint",
     ),
-    Place("trace", "3", N_("Trace"), N_("where a packet goes, and why"), ("trace", "t"), _TRACE, "trace"),
-    Place(
+    ScreenMode(
+        "trace", "3", N_("Trace"), N_("where a packet goes, and why"), ("trace", "t"), _TRACE, "trace"
+    ),
+    ScreenMode(
         "pipeline",
         "4",
         N_("Flows"),
@@ -122,7 +128,7 @@ PLACES: tuple[Place, ...] = (
         "[DATAPATH [STAGE]] [/FILTER]",
         "datapath",
     ),
-    Place(
+    ScreenMode(
         "reach",
         "5",
         N_("Reach"),
@@ -131,7 +137,7 @@ PLACES: tuple[Place, ...] = (
         _REACH,
         "endpoint",
     ),
-    Place(
+    ScreenMode(
         "changes",
         "6",
         N_("Changes"),
@@ -139,11 +145,11 @@ PLACES: tuple[Place, ...] = (
         ("changes",),
         "[OBJECT] [--since TIME]",
     ),
-    Place(
+    ScreenMode(
         "drops", "7", N_("Drops"), N_("dropped packets, each with its rule"), ("drops",), "[--all] [FILTER]"
     ),
-    Place("map", "8", N_("Map"), N_("VPCs, subnets and gateways"), ("map",), "[FILTER]"),
-    Place(
+    ScreenMode("map", "8", N_("Map"), N_("VPCs, subnets and gateways"), ("map",), "[FILTER]"),
+    ScreenMode(
         "what-if",
         "",
         N_("What-if"),
@@ -151,7 +157,7 @@ PLACES: tuple[Place, ...] = (
         ("what-if",),
         N_("FILE | nbctl COMMAND"),
     ),
-    Place(
+    ScreenMode(
         "openflow",
         "",
         N_("OpenFlow"),
@@ -161,7 +167,7 @@ PLACES: tuple[Place, ...] = (
         "node",
         "Flows",
     ),
-    Place(
+    ScreenMode(
         "console",
         "",
         N_("Console"),
@@ -170,7 +176,7 @@ PLACES: tuple[Place, ...] = (
         "[TOOL ARGUMENTS...]",
         "tool",
     ),
-    Place(
+    ScreenMode(
         "capture",
         "",
         N_("Capture"),
@@ -179,8 +185,8 @@ PLACES: tuple[Place, ...] = (
         "[ENDPOINT [FILTER]]",
         "endpoint",
     ),
-    Place("operations", "", N_("Operations"), N_("checks and repairs"), ("operations", "ops"), "[NAME]"),
-    Place(
+    ScreenMode("operations", "", N_("Operations"), N_("checks and repairs"), ("operations", "ops"), "[NAME]"),
+    ScreenMode(
         "netpol",
         "",
         N_("NetworkPolicies"),
@@ -189,7 +195,7 @@ PLACES: tuple[Place, ...] = (
         "[FILTER]",
         tab="Pods",
     ),
-    Place(
+    ScreenMode(
         "sg",
         "",
         N_("Security groups"),
@@ -209,9 +215,9 @@ KINDS_BY_NAME = {
     "services": "svc",
     "vm": "vm",
 }
-BY_MODE = {place.mode: place for place in PLACES}
+BY_MODE = {screen_mode.mode: screen_mode for screen_mode in SCREEN_MODES}
 EVERYWHERE: tuple[Command, ...] = (
-    *(place.command for place in PLACES),
+    *(screen_mode.command for screen_mode in SCREEN_MODES),
     Command(
         "app.command", "colon", N_("Type a command with arguments"), N_(":command"), action="command_line"
     ),

@@ -9,7 +9,7 @@ from textual.content import Content
 from textual.visual import Visual
 
 from ko_tui.render.folding import fold, is_paragraph
-from ko_tui.render.glyphs import in_use
+from ko_tui.render.glyphs import adapt_glyphs
 from ko_tui.render.lines import Line, Piece, Tone
 
 if TYPE_CHECKING:
@@ -42,7 +42,7 @@ def content(lines: Sequence[Line]) -> Content:
     for number, line in enumerate(lines):
         if number:
             parts.append("\n")
-        parts += [(in_use(text), STYLES[tone]) if tone else in_use(text) for text, tone in line]
+        parts += [(adapt_glyphs(text), STYLES[tone]) if tone else adapt_glyphs(text) for text, tone in line]
     return Content.assemble(*parts)
 
 

@@ -16,14 +16,16 @@ from textual.widgets import Input, Static
 from ko_tui.i18n import N_, tr
 from ko_tui.render.lines import padded
 from ko_tui.util.escaping import one_line
-from ko_tui.widgets.commands import PLACES, Command
+from ko_tui.widgets.commands import SCREEN_MODES, Command
 
 FIELD_KEYS: tuple[Command, ...] = (
     Command("form.next", "tab,down", N_("Next field or match"), action="step(1)"),
     Command("form.previous", "shift+tab,up", N_("Previous field or match"), action="step(-1)"),
 )
 LABEL = 12  # cells
-SCREEN_KEYS = frozenset({*(place.key for place in PLACES if place.key), "colon", "question_mark"})
+SCREEN_KEYS = frozenset(
+    {*(screen_mode.key for screen_mode in SCREEN_MODES if screen_mode.key), "colon", "question_mark"}
+)
 
 
 class LineInput(Input):
@@ -65,34 +67,34 @@ class FieldInput(LineInput):
         key: str
 
     @property
-    def resting(self) -> bool:
-        """Whether it got the focus by default. Then the keys of the tabs, : and ? keep their usual meaning."""
-        return self.has_class("-resting")
+    def idle(self) -> bool:
+        """Whether it has the focus but is not being edited. Then the tab keys, : and ? are commands, not text."""
+        return self.has_class("-idle")
 
-    @resting.setter
-    def resting(self, resting: bool) -> None:
-        if resting != self.resting:
-            self.set_class(resting, "-resting")
+    @idle.setter
+    def idle(self, idle: bool) -> None:
+        if idle != self.idle:
+            self.set_class(idle, "-idle")
             self.refresh_bindings()
 
     def focus(self, scroll_visible: bool = True) -> Self:
-        self.resting = False
+        self.idle = False
         return super().focus(scroll_visible)
 
     def check_consume_key(self, key: str, character: str | None) -> bool:
-        return super().check_consume_key(key, character) and not (self.resting and key in SCREEN_KEYS)
+        return super().check_consume_key(key, character) and not (self.idle and key in SCREEN_KEYS)
 
     def on_key(self, event: Key) -> None:
-        if self.resting and event.key in SCREEN_KEYS:
+        if self.idle and event.key in SCREEN_KEYS:
             event.prevent_default()
         elif event.key not in ("enter", "escape"):
-            self.resting = False
+            self.idle = False
 
     def on_mouse_down(self) -> None:
-        self.resting = False
+        self.idle = False
 
     def on_paste(self, event: Paste) -> None:
-        self.resting = False
+        self.idle = False
 
     def action_step(self, step: int, key: str = "tab") -> None:
         self.post_message(self.Stepped(self.query_ancestor(Field), step, key))

@@ -19,7 +19,7 @@ from ko_tui.widgets.wrapping_view import WrappingView
 __all__ = ["SORTING", "Column", "LineTable", "haystack_of"]
 
 T = TypeVar("T")
-SAMPLE = 2000  # rows looked at for column widths
+SAMPLE_ROWS = 2000  # the first rows, which decide the column widths
 
 
 SORTING: tuple[Command, ...] = (
@@ -29,7 +29,10 @@ SORTING: tuple[Command, ...] = (
 
 
 class LineTable(WrappingView, Generic[T]):
-    """Rows of any type in columns. :meth:`show` replaces all rows, and keeps the filter and the cursor."""
+    """Rows of any type in columns. :meth:`show` replaces all rows, and keeps the filter and the cursor.
+
+    ``order`` and ``matching`` hold indexes into ``rows``. A line, such as the cursor, is a position in ``matching``.
+    """
 
     commands: ClassVar[tuple[Command, ...]] = (*MOVES, *SORTING)
     BINDINGS = bindings(SORTING)
@@ -41,27 +44,27 @@ class LineTable(WrappingView, Generic[T]):
         *,
         identity: Callable[[T], object] = id,
         empty: str = "Empty.",
-        otherwise: str = "",
+        no_match_hint: str = "",
         id: str | None = None,
     ) -> None:
         super().__init__(id=id)
         self.columns = self.all_columns = tuple(columns)
         self.identity = identity
         self.empty = empty
-        self.otherwise = otherwise  # a hint for when no row matches
+        self.no_match_hint = no_match_hint
         self.rows: Sequence[T] = ()
-        self.order: Sequence[int] = range(0)
-        self.kept: Sequence[int] = range(0)  # the part of ``order`` that passes the filter
+        self.order: Sequence[int] = range(0)  # all rows, sorted
+        self.matching: Sequence[int] = range(0)  # the part of ``order`` that passes the filter
         self.allowed: Callable[[T], bool] | None = None  # a condition in addition to the filter
         self.typed = ""  # the whole filter as it was typed, if it has options too
-        self.closest = False  # no row matches the filter: ``kept`` has those that are most like it
+        self.closest = False  # no row matches the filter: ``matching`` has those that are most like it
         self.behind = ""  # or the rows behind this object, whose name matches
         self.instead: Sequence[str] = ()  # texts that replace the rows if none matches
-        self.sorted_by = -1
+        self.sorted_by = -1  # the index of the sort column; -1 for the default order
         self.reversed = False
         self._haystack: list[str] | None = None
         self._cells: CellWriter[T] = CellWriter((), (), 0)
-        self._laid_out = -1
+        self._layout_width: int | None = None  # that ``_cells`` was made for; None forces a new layout
 
     def show(self, rows: Sequence[T], haystack: list[str] | None = None, *, follow: bool = False) -> None:
         """Show other rows; the cursor stays on the row of the same identity. ``haystack``: see haystack_of.
@@ -76,21 +79,21 @@ class LineTable(WrappingView, Generic[T]):
         self._draw_again(current)
 
     def _line_of(self, row: T | None) -> int:
-        """Return the line of the row with the same identity, else the current one."""
+        """Return the line of the row with the same identity, or the cursor's line if there is none."""
         wanted = self.identity(row) if row is not None else None
-        same = (i for i, place in enumerate(self.kept) if self.identity(self.rows[place]) == wanted)
+        same = (line for line, index in enumerate(self.matching) if self.identity(self.rows[index]) == wanted)
         return next(same, self.cursor) if row is not None else self.cursor
 
     @property
     def current(self) -> T | None:
         """The row under the cursor."""
-        if 0 <= self.cursor < len(self.kept) and self.kept[self.cursor] < len(self.rows):
-            return self.rows[self.kept[self.cursor]]
+        if 0 <= self.cursor < len(self.matching) and self.matching[self.cursor] < len(self.rows):
+            return self.rows[self.matching[self.cursor]]
         return None
 
     def shown(self) -> list[T]:
         """Return the rows that the filter lets through, in order."""
-        return [self.rows[i] for i in self.kept]
+        return [self.rows[i] for i in self.matching]
 
     def haystack(self) -> list[str]:
         """Return the searchable text of each row."""
@@ -100,11 +103,11 @@ class LineTable(WrappingView, Generic[T]):
 
     def set_filter(self, text: str) -> Filter:
         """Show the rows that match ``text``; return the filter as it was read."""
-        older = self.filter
+        previous = self.filter
         self.filter = read_filter(text)
         self.instead = ()
         current = self.current
-        self._narrow(older)
+        self._narrow(previous)
         self.pattern = self.filter.pattern
         self.lines_changed(cursor=0 if text or current is None else self._line_of(current))
         return self.filter
@@ -124,7 +127,7 @@ class LineTable(WrappingView, Generic[T]):
 
     def show_closest(self, indexes: Sequence[int], behind: str = "", instead: Sequence[str] = ()) -> None:
         """Show substitutes when no row matches: the most similar rows, or those ``behind`` an object that does."""
-        self.kept = indexes
+        self.matching = indexes
         self.closest = True
         self.behind = behind
         self.instead = instead
@@ -133,22 +136,22 @@ class LineTable(WrappingView, Generic[T]):
 
     def _narrow_again(self) -> None:
         """Apply the filter again. While no row matches, keep the substitutes that still exist."""
-        closest = self.kept if self.closest else ()
+        closest = self.matching if self.closest else ()
         self._narrow(None)
-        if closest and not len(self.kept):
+        if closest and not len(self.matching):
             existing = set(self.order)
-            self.kept = [place for place in closest if place in existing]
-            self.closest = bool(self.kept)
+            self.matching = [index for index in closest if index in existing]
+            self.closest = bool(self.matching)
 
-    def _narrow(self, older: Filter | None) -> None:
-        """Apply the filter. If it only narrows the ``older`` one, search only the rows that passed that."""
-        kept = self.order
+    def _narrow(self, previous: Filter | None) -> None:
+        """Apply the filter. If it only narrows the ``previous`` one, search only the rows that passed that."""
+        matching = self.order
         if self.allowed is not None:
-            kept = [place for place in kept if self.allowed(self.rows[place])]
+            matching = [index for index in matching if self.allowed(self.rows[index])]
         if self.filter.words:
-            narrower = older is not None and self.filter.narrows(older) and not self.closest
-            kept = self.filter.keep(self.haystack(), self.kept if narrower else kept)
-        self.kept = kept
+            narrower = previous is not None and self.filter.narrows(previous) and not self.closest
+            matching = self.filter.keep(self.haystack(), self.matching if narrower else matching)
+        self.matching = matching
         self.closest = False
 
     def _sort(self) -> None:
@@ -162,7 +165,7 @@ class LineTable(WrappingView, Generic[T]):
         column = self.columns[self.sorted_by]
         rows = self.rows
         key = column.key or column.text
-        return lambda place: key(rows[place])
+        return lambda index: key(rows[index])
 
     def action_sort(self) -> None:
         self.sort_by(self.sorted_by + 1 if self.sorted_by + 1 < len(self.columns) else -1)
@@ -187,30 +190,30 @@ class LineTable(WrappingView, Generic[T]):
         self._draw_again(current)
 
     def _draw_again(self, current: T | None) -> None:
-        self._laid_out = -1
+        self._layout_width = None
         self._narrow_again()
         self.lines_changed(cursor=self._line_of(current))
 
     def line_count(self) -> int:
-        return len(self.kept) if len(self.kept) else len(self._empty_lines())
+        return len(self.matching) if len(self.matching) else len(self._empty_lines())
 
     def _empty_lines(self) -> list[str]:
-        """Return what is shown instead of rows, when there is none."""
+        """Return the message that is shown if there are no rows."""
         if self.instead:
             return [part for text in self.instead for part in wrapped(text, max(20, self.size.width - 1))]
-        words = tr(self.empty)
+        message = tr(self.empty)
         if self.narrowed and len(self.rows):
-            nothing = tr("No match for {text!r}.", text=self.typed or self.filter.text)
-            words = f"{nothing} {tr(self.otherwise)}{tr('Esc clears the filter.')}"
-        return wrapped(words, max(20, self.size.width - 1))
+            no_match = tr("No match for {text!r}.", text=self.typed or self.filter.text)
+            message = f"{no_match} {tr(self.no_match_hint)}{tr('Esc clears the filter.')}"
+        return wrapped(message, max(20, self.size.width - 1))
 
     def widths(self) -> tuple[int, ...]:
         """Return a width for each column, 0 for those without room."""
         width = self.size.width
-        if self._laid_out != width:
-            first = [self.rows[place] for place in self.order[:SAMPLE]]
+        if self._layout_width != width:
+            first = [self.rows[index] for index in self.order[:SAMPLE_ROWS]]
             self._cells = CellWriter(self.columns, first, width)
-            self._laid_out = width
+            self._layout_width = width
         return self._cells.widths
 
     def header(self, row: int) -> Line:
@@ -219,40 +222,42 @@ class LineTable(WrappingView, Generic[T]):
         return self._cells.header([arrows.get(n, "") + tr(c.title) for n, c in enumerate(self.columns)])
 
     def line(self, index: int) -> Line:
-        if not len(self.kept):
+        if not len(self.matching):
             return [(one_line(self._empty_lines()[index]), "dim")]
         self.widths()
-        return self._cells.lines(self.rows[self.kept[index]])[0]
+        return self._cells.lines(self.rows[self.matching[index]])[0]
 
     def wrapped_lines(self, available: int) -> list[tuple[int, Line]]:
-        if len(self.kept) >= available or not any(column.is_answer for column in self.columns):
+        if len(self.matching) >= available or not any(column.is_answer for column in self.columns):
             return []
         self.widths()
         rows = self.shown()
         heights = share_rows([self._cells.height(row) for row in rows], available)
         return [(n, line) for n, row in enumerate(rows) for line in self._cells.lines(row, heights[n])]
 
-    def wanted_height(self, most: int) -> int:
-        """Return the lines in which all rows and their header are shown whole, up to ``most``."""
-        if not self.rows or len(self.order) >= most:
-            return most
+    def wanted_height(self, limit: int) -> int:
+        """Return the lines in which all rows and their header are shown whole, up to ``limit``."""
+        if not self.rows or len(self.order) >= limit:
+            return limit
         self.widths()
-        return min(most, self.header_rows + sum(self._cells.height(self.rows[place]) for place in self.order))
+        return min(
+            limit, self.header_rows + sum(self._cells.height(self.rows[index]) for index in self.order)
+        )
 
     def plain(self, index: int) -> str:
-        if not len(self.kept):
+        if not len(self.matching):
             return self._empty_lines()[index]
-        row = self.rows[self.kept[index]]
+        row = self.rows[self.matching[index]]
         return "  ".join(c.text(row) for c in self.columns)
 
     def action_choose(self) -> None:
-        if len(self.kept) or (self.otherwise and self.filter.words):
+        if len(self.matching) or (self.no_match_hint and self.filter.words):
             super().action_choose()
 
     def as_text(self) -> str:
         """Return the rows that the filter lets through, for saving: columns separated by tabs."""
         lines = ["\t".join(tr(c.title) for c in self.columns)]
-        lines += ["\t".join(one_line(c.text(self.rows[i])) for c in self.columns) for i in self.kept]
+        lines += ["\t".join(one_line(c.text(self.rows[i])) for c in self.columns) for i in self.matching]
         return "\n".join(lines) + "\n"
 
 

@@ -23,7 +23,7 @@ from textual.strip import Strip
 from textual.widget import Widget
 
 from ko_tui.i18n import N_
-from ko_tui.render.glyphs import in_use
+from ko_tui.render.glyphs import adapt_glyphs
 from ko_tui.render.lines import Line, plain
 from ko_tui.util.escaping import one_line
 from ko_tui.widgets.commands import Command, bindings
@@ -46,7 +46,7 @@ MOVES: tuple[Command, ...] = (
     Command("list.choose", "enter", N_("Open the selected line"), action="choose"),
 )
 _TONES = ("dim", "name", "good", "bad", "warn", "accent", "head", "strong", "match", "code", "change")
-VERDICTS = frozenset({"good", "bad", "warn", "change"})
+VERDICT_TONES = frozenset({"good", "bad", "warn", "change"})
 
 
 class LineView(ScrollView, can_focus=True):
@@ -280,10 +280,10 @@ def paint_line(
         style = base
         if tone and not is_cursor:
             style += _style(view, tone)
-        elif tone in VERDICTS and not base.reverse:
+        elif tone in VERDICT_TONES and not base.reverse:
             # Under the cursor only verdicts keep their colour: that is easier to read, and sends fewer bytes.
             style += _style(view, tone) + Style(bgcolor=base.bgcolor)
-        shown = in_use(one_line(text))
+        shown = adapt_glyphs(one_line(text))
         if marks_matches and view.pattern is not None:
             segments += _marked(shown, view.pattern, style, style + _style(view, "match"))
         else:

@@ -7,7 +7,7 @@ from textual.content import Content
 from textual.widget import Widget
 
 from ko_tui.i18n import tr
-from ko_tui.render.glyphs import in_use
+from ko_tui.render.glyphs import adapt_glyphs
 from ko_tui.util.escaping import one_line
 
 
@@ -36,4 +36,4 @@ class ListPanel(Panel):
 
 def border_label(text: str) -> Content | None:
     """Return a text for a border; it is not read as markup."""
-    return Content(in_use(one_line(tr(text)))) if text else None
+    return Content(adapt_glyphs(one_line(tr(text)))) if text else None

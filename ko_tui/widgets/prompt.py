@@ -28,8 +28,8 @@ if TYPE_CHECKING:
     from ko_tui.widgets.form import LineInput
 
 
-SHOWN = 7
-Completer = Callable[[str], Sequence[tuple[str, str]]]  # text -> (whole new text, what it is)
+MAX_CANDIDATES = 7
+Completer = Callable[[str], Sequence[tuple[str, str]]]  # text -> (the completed text, its description)
 
 
 class Candidates(Static):
@@ -41,28 +41,29 @@ class Candidates(Static):
     def on_mount(self) -> None:
         self.display = False
 
-    def offer(self, candidates: Sequence[tuple[str, str]], chosen: int = -1) -> None:
-        first = max(0, min(chosen - SHOWN + 1, len(candidates) - SHOWN))
+    def offer(self, candidates: Sequence[tuple[str, str]], selected: int = -1) -> None:
+        first = max(0, min(selected - MAX_CANDIDATES + 1, len(candidates) - MAX_CANDIDATES))
         lines: list[Line] = []
-        width = max((len(text) for text, _ in candidates[first : first + SHOWN]), default=0)
-        for number, (text, what) in enumerate(candidates[first : first + SHOWN], first):
-            tone: Tone = "strong" if number == chosen else "name"
-            sign = "> " if number == chosen else "  "
+        width = max((len(text) for text, _ in candidates[first : first + MAX_CANDIDATES]), default=0)
+        for number, (text, description) in enumerate(candidates[first : first + MAX_CANDIDATES], first):
+            tone: Tone = "strong" if number == selected else "name"
+            sign = "> " if number == selected else "  "
             lines.append(
                 [
                     (sign, "head"),
                     (one_line(text).ljust(min(width, 60)), tone),
-                    ("  " + one_line(tr(what)), "dim"),
+                    ("  " + one_line(tr(description)), "dim"),
                 ]
             )
-        if len(candidates) > SHOWN:
+        if len(candidates) > MAX_CANDIDATES:
             lines.append([(tr("  {count:,} in all", count=len(candidates)), "dim")])
         self.display = bool(lines)
         self.update(content(lines))
 
 
-def _is_answer(message: Line) -> bool:
-    return any(tone in ("bad", "warn", "good") for _, tone in message[1:2])  # behind the margin
+def _is_feedback(message: Line) -> bool:
+    """Return whether a message reports a result, by the tone of its first piece after the margin."""
+    return any(tone in ("bad", "warn", "good") for _, tone in message[1:2])
 
 
 class PromptLine(Horizontal):
@@ -77,7 +78,7 @@ class PromptLine(Horizontal):
     ]
 
     class Typed(Message):
-        """``text`` is behind ``sign`` now."""
+        """The input: ``sign`` is the prompt, such as / or :, and ``text`` is what follows it."""
 
         def __init__(self, sign: str, text: str = "") -> None:
             super().__init__()
@@ -85,7 +86,7 @@ class PromptLine(Horizontal):
             self.text = text
 
     class Changed(Typed):
-        """It is being typed."""
+        """The text was edited."""
 
     class Submitted(Typed):
         """Enter was pressed."""
@@ -96,15 +97,15 @@ class PromptLine(Horizontal):
     def __init__(self) -> None:
         super().__init__()
         self.sign = ""
-        self.told_at = 0.0
-        self._covered: Line | None = None  # the hint that an answer hides
+        self._message_at = 0.0
+        self._hidden_hint: Line | None = None  # restored when the feedback is cleared
         self.problem = ""  # why the input is invalid
-        self.found = ""  # the number of matches, for a list that is searched and not filtered
+        self._match_count = ""  # the number of matches, for a list that is searched and not filtered
         self.history: list[str] = []
         self.completer: Completer | None = None
-        self._walk: HistoryCursor | None = None
+        self._history_cursor: HistoryCursor | None = None
         self._candidates: Sequence[tuple[str, str]] = ()
-        self._chosen = -1
+        self._selected = -1
         self._field: LineInput | None = None
 
     def compose(self) -> ComposeResult:
@@ -122,30 +123,30 @@ class PromptLine(Horizontal):
         return self._field
 
     @property
-    def words(self) -> FoldedBar:
+    def message_bar(self) -> FoldedBar:
         return self.query_one("#prompt-words", FoldedBar)
 
-    def tell(self, line: Line) -> None:
-        """Show a message until the next."""
+    def show_message(self, line: Line) -> None:
+        """Show a message until the next one replaces it. Ignored while the user types."""
         if not self.sign:
-            self.told_at = event_clock()
-            self._covered = None
-            self.words.say([(" ", ""), *line])
+            self._message_at = event_clock()
+            self._hidden_hint = None
+            self.message_bar.set_line([(" ", ""), *line])
 
-    def interject(self, line: Line) -> None:
+    def show_feedback(self, line: Line) -> None:
         """Show feedback on a key in place of a hint. The hint returns when the feedback is cleared."""
-        covered = self.words.shown if self._covered is None else self._covered
-        self.tell(line)
-        self._covered = () if _is_answer(covered) else covered
+        hint = self.message_bar.shown if self._hidden_hint is None else self._hidden_hint
+        self.show_message(line)
+        self._hidden_hint = () if _is_feedback(hint) else hint
 
-    def clear_answer(self, at: float = inf) -> None:
+    def clear_feedback(self, at: float = inf) -> None:
         """Clear the feedback on a key if it was shown before the time ``at``. Hints and details stay."""
-        if at <= self.told_at:
+        if at <= self._message_at:
             return
-        for words in self.query(FoldedBar):  # There is none while the screen is composed.
-            if _is_answer(words.shown):
-                words.say(self._covered or ())
-                self._covered = None
+        for bar in self.query(FoldedBar):  # There is none while the screen is composed.
+            if _is_feedback(bar.shown):
+                bar.set_line(self._hidden_hint or ())
+                self._hidden_hint = None
 
     def open(
         self,
@@ -158,11 +159,11 @@ class PromptLine(Horizontal):
         self.sign = sign
         self.history = history or []
         self.completer = completer
-        self.problem = self.found = ""
-        self._walk = None
+        self.problem = self._match_count = ""
+        self._history_cursor = None
         self.add_class("-typing")
-        self.words.say([(sign, "head")])
-        self.words.styles.width = cell_len(sign)
+        self.message_bar.set_line([(sign, "head")])
+        self.message_bar.styles.width = cell_len(sign)
         field = self.field
         field.display = True
         field.put(text)
@@ -180,8 +181,8 @@ class PromptLine(Horizontal):
         self.sign = ""
         self.remove_class("-typing")
         self.field.display = False
-        self.words.styles.clear_rule("width")
-        self.words.say([])
+        self.message_bar.styles.clear_rule("width")
+        self.message_bar.set_line([])
         self._show(())
         if submitted:
             self.post_message(self.Submitted(sign, text))
@@ -191,11 +192,11 @@ class PromptLine(Horizontal):
     def action_close(self) -> None:
         self.close(submitted=False)
 
-    def understood(self, problem: str, found: str = "") -> None:
-        """Show in the key bar what is wrong with the typed filter ("": nothing), and how much it finds."""
-        if (problem, found) != (self.problem, self.found):
+    def show_filter_status(self, problem: str, match_count: str = "") -> None:
+        """Show in the key bar why the typed filter is invalid ("" if it is valid), and its number of matches."""
+        if (problem, match_count) != (self.problem, self._match_count):
             self.problem = problem
-            self.found = found
+            self._match_count = match_count
             self.screen.query_one(KeyBar).lay_out()
 
     def hints(self) -> Sequence[tuple[str, str]]:
@@ -205,30 +206,30 @@ class PromptLine(Horizontal):
         if self.sign == "/" and self.problem:
             return ((glyphs().warn, self.problem), ("esc", "clear"))
         if self.sign == "/":
-            found = (("", self.found),) if self.found else ()
-            return (*found, ("enter", "apply"), ("esc", "clear"), ("!", "inverts"))
-        more = [("tab", "complete")] if self.completer is not None else []
+            match_count = (("", self._match_count),) if self._match_count else ()
+            return (*match_count, ("enter", "apply"), ("esc", "clear"), ("!", "inverts"))
+        extra = [("tab", "complete")] if self.completer is not None else []
         if self.history:
-            more.append(("up", "history"))
-        return (("enter", "run"), *more, ("esc", "back"))
+            extra.append(("up", "history"))
+        return (("enter", "run"), *extra, ("esc", "back"))
 
     def insert(self, character: str) -> None:
         """Insert a key that was pressed before the field had the focus."""
         self.field.replace(character, *self.field.selection)
 
     def action_walk(self, step: int) -> None:
-        if self._walk is None:
-            self._walk = HistoryCursor(self.history, self.field.value)
-        kept = self._walk
-        self._set(self._walk.older() if step < 0 else self._walk.newer())
-        self._walk = kept
+        if self._history_cursor is None:
+            self._history_cursor = HistoryCursor(self.history, self.field.value)
+        cursor = self._history_cursor
+        self._set(self._history_cursor.older() if step < 0 else self._history_cursor.newer())
+        self._history_cursor = cursor
 
     def action_complete(self, step: int) -> None:
         if not self._candidates:
             return
-        self._chosen = (self._chosen + step) % len(self._candidates)
-        self._set(self._candidates[self._chosen][0], offer=False)
-        self._show(self._candidates, self._chosen)
+        self._selected = (self._selected + step) % len(self._candidates)
+        self._set(self._candidates[self._selected][0], offer=False)
+        self._show(self._candidates, self._selected)
 
     def _set(self, text: str, *, offer: bool = True) -> None:
         self.field.put(text)
@@ -236,23 +237,23 @@ class PromptLine(Horizontal):
             self._offer(text)
 
     def offer_again(self) -> None:
-        """Complete again with names that have arrived since."""
-        if self.sign and self._chosen < 0:
+        """Refresh the completions, after more names were loaded."""
+        if self.sign and self._selected < 0:
             self._offer(self.field.value)
 
     def _offer(self, text: str) -> None:
         self._candidates = self.completer(text) if self.completer is not None else ()
-        self._chosen = -1
+        self._selected = -1
         self._show(self._candidates)
 
-    def _show(self, candidates: Sequence[tuple[str, str]], chosen: int = -1) -> None:
-        self.screen.query_one(Candidates).offer(candidates, chosen)
+    def _show(self, candidates: Sequence[tuple[str, str]], selected: int = -1) -> None:
+        self.screen.query_one(Candidates).offer(candidates, selected)
 
     def on_input_changed(self, event: Input.Changed) -> None:
         event.stop()
         if not self.sign:
             return
-        self._walk = None
+        self._history_cursor = None
         self._offer(event.value)
         self.post_message(self.Changed(self.sign, event.value))
 

@@ -21,11 +21,11 @@ from ko_tui.render.lines import Line, cut
 from ko_tui.widgets.line_view import LineView
 
 HEADINGS = {"ingress": tr("INGRESS"), "egress": tr("EGRESS")}
-SAMPLE = 60  # rules that decide the widths of the columns
+SAMPLE_RULES = 60  # rules that decide the widths of the columns
 
 
 class PaneList(LineView):
-    """A list beside another one: left and right go there."""
+    """One of two lists side by side. Left and right move the focus between them."""
 
     @dataclass
     class Sideways(Message):
@@ -38,7 +38,7 @@ class PaneList(LineView):
 
 
 class TableList(PaneList):
-    """Tables below the headings of their pipelines, then other datapaths to look at."""
+    """Tables below the headings of their pipelines, then related datapaths."""
 
     def __init__(self, *, id: str) -> None:
         super().__init__(id=id)
@@ -83,7 +83,7 @@ class TableList(PaneList):
 
 
 class RuleList(PaneList):
-    """Rules, put into words when they come into sight. Where all have room, their conditions wrap."""
+    """Rules, each described only when it becomes visible. If all of them fit, their conditions wrap."""
 
     header_rows = 1
 
@@ -94,33 +94,35 @@ class RuleList(PaneList):
         self.empty = ""  # shown in place of rules
         self._columns = rule_columns((), 0)
         self._lines: list[Line] = []  # of wrapped rules, or of ``empty``
-        self._places: list[int] = []  # the rule of each wrapped line
+        self._rule_of_line: list[int] = []  # an index into ``rules`` for each wrapped line
 
     def show(self, rules: Sequence[Twins], empty: str = "") -> None:
         """Show these rules; the cursor stays on its rule if that is among the first."""
         current = self.current
-        first = rules[:SAMPLE]
-        place = self._place if rules is self.rules else 0
+        first = rules[:SAMPLE_RULES]
+        rule_index = self._rule_index if rules is self.rules else 0
         self.rules = rules
         self.empty = empty
-        self._lay_out(first.index(current) if current in first else place)
+        self._lay_out(first.index(current) if current in first else rule_index)
 
     def on_resize(self, _: events.Resize) -> None:
-        self._lay_out(self._place)
+        self._lay_out(self._rule_index)
 
-    def _lay_out(self, place: int) -> None:
-        """Fit the rules to the size, with the cursor on the rule at ``place``."""
+    def _lay_out(self, rule_index: int) -> None:
+        """Fit the rules to the size, with the cursor on the rule at ``rule_index``."""
         scrolls = len(self.rules) > self.page
         width = max(1, self.outer_size.width - self.styles.scrollbar_size_vertical)
-        rows = [self.describe(twins) for twins in self.rules[:SAMPLE]]
+        rows = [self.describe(twins) for twins in self.rules[:SAMPLE_RULES]]
         self._columns = rule_columns(rows, width)
-        self._places = []
+        self._rule_of_line = []
         self._lines = []
         if not rows:
             self._lines = [[(text, "dim")] for text in wrapped(tr(self.empty), width)]
         elif not scrolls and len(rows) == len(self.rules):
             self._wrap(rows)
-        self.lines_changed(cursor=self._places.index(place) if place in self._places else place)
+        self.lines_changed(
+            cursor=self._rule_of_line.index(rule_index) if rule_index in self._rule_of_line else rule_index
+        )
 
     def _set_height(self, height: int) -> None:
         """Set the number of rows without a new layout: the scroll bar keeps its column."""
@@ -131,22 +133,22 @@ class RuleList(PaneList):
     def _wrap(self, rows: Sequence[RuleRow]) -> None:
         """Wrap the conditions of as many rules as the free lines allow."""
         free = self.page - len(rows)
-        for place, row in enumerate(rows):
+        for rule_index, row in enumerate(rows):
             lines = self._columns.lines(row, wrap=True)
             if len(lines) - 1 > free:
                 lines = self._columns.lines(row)
             free -= len(lines) - 1
             self._lines += lines
-            self._places += [place] * len(lines)
+            self._rule_of_line += [rule_index] * len(lines)
 
     @property
-    def _place(self) -> int:
-        return self._places[self.cursor] if self.cursor < len(self._places) else self.cursor
+    def _rule_index(self) -> int:
+        return self._rule_of_line[self.cursor] if self.cursor < len(self._rule_of_line) else self.cursor
 
     @property
     def current(self) -> Twins | None:
         """Return the rule under the cursor."""
-        return self.rules[self._place] if self._place < len(self.rules) else None
+        return self.rules[self._rule_index] if self._rule_index < len(self.rules) else None
 
     @property
     def shows_cursor(self) -> bool:
@@ -156,7 +158,9 @@ class RuleList(PaneList):
         return len(self._lines) or len(self.rules)
 
     def selectable(self, index: int) -> bool:
-        return not self._places or not index or self._places[index] != self._places[index - 1]
+        return (
+            not self._rule_of_line or not index or self._rule_of_line[index] != self._rule_of_line[index - 1]
+        )
 
     def header(self, row: int) -> Line:
         return self._columns.header() if self.rules else ()

@@ -12,7 +12,7 @@ from textual.message import Message
 from textual.strip import Strip
 from textual.widget import Widget
 
-from ko_tui.render.glyphs import in_use
+from ko_tui.render.glyphs import adapt_glyphs
 from ko_tui.render.lines import Line
 from ko_tui.render.status.banner import STATE_LABELS, Headline, banner_rows
 from ko_tui.widgets.text_view import TextView
@@ -35,7 +35,7 @@ class StatusBanner(Widget):
     def render_line(self, y: int) -> Strip:
         width, height = self.size
         rows = banner_rows(self.headline, width, height) if self.headline is not None else []
-        text = in_use(rows[y]) if y < len(rows) else ""
+        text = adapt_glyphs(rows[y]) if y < len(rows) else ""
         return Strip([Segment(text, self.rich_style)]).adjust_cell_length(width, self.rich_style)
 
 

@@ -21,13 +21,13 @@ if TYPE_CHECKING:
     from ko_tui.backend.trace.ofproto_model import DatapathTrace, NodePass, TableLookup
 
 
-ROOM_FOR_RATES = 78  # cells from which a row shows them
-MOST_RATES = 8
-RowKey = TypeVar("RowKey")  # what names one stage or one lookup
+MIN_WIDTH_FOR_RATES = 78  # the minimum width of a row with a sparkline, in cells
+MAX_RATES = 8
+RowKey = TypeVar("RowKey")  # identifies a stage or a lookup
 
 
 class TraceRow(Struct, Generic[RowKey]):
-    """A title, a stage, a fold that stands for several stages, or what follows them. ``key``: of a fold the first."""
+    """A row of a trace. A fold stands for the stages in ``folded``, and has the ``key`` of the first."""
 
     kind: Literal["title", "stage", "fold", "action", "end"]
     key: RowKey
@@ -37,17 +37,17 @@ class TraceRow(Struct, Generic[RowKey]):
 
 
 def count_pieces(counts: Mapping[RowKey, FlowCount] | None, key: RowKey, *, width: int) -> list[Piece]:
-    """Return ``    12,345    +17 ``: packets, and how many came since the last count; nothing without counts.
+    """Return ``    12,345    +17 ``: the packet count and its growth. Empty if ``counts`` is None.
 
     In a row of enough ``width``, the recent rates are drawn before them.
     """
     if counts is None:
         return []
     count = counts.get(key)
-    rate_cells = MOST_RATES + 1 if width >= ROOM_FOR_RATES else 0
+    rate_cells = MAX_RATES + 1 if width >= MIN_WIDTH_FOR_RATES else 0
     if count is None:
         return [(f"{'':{rate_cells}}{'-':>10} {'':>7} ", "dim")]
-    bars = sparkline([0.0, *count.rates], MOST_RATES) if rate_cells and any(count.rates) else ""
+    bars = sparkline([0.0, *count.rates], MAX_RATES) if rate_cells and any(count.rates) else ""
     return [
         (f"{bars:<{rate_cells}}", "accent"),
         (f"{count.packets:>10,} ", "strong" if count.packets else "dim"),
@@ -68,7 +68,7 @@ class FoldingList(LineView, Generic[RowKey]):
         super().__init__(id=id)
         self.rows: list[TraceRow[RowKey]] = []
         self.open_quiet = open_quiet
-        self.opened: set[RowKey] = set()  # the first of each fold that was opened
+        self.opened: set[RowKey] = set()  # the keys of the folds that the user expanded
         self.counts: Mapping[RowKey, FlowCount] | None = None  # packets of each flow, if counting is on
 
     def list_rows(self) -> None:
@@ -86,7 +86,7 @@ class FoldingList(LineView, Generic[RowKey]):
         return self.rows[self.cursor] if 0 <= self.cursor < len(self.rows) else None
 
     def show_counts(self, counts: Mapping[RowKey, FlowCount] | None) -> None:
-        """Show what the flows counted; None removes the column."""
+        """Show the packet counters of the flows. None removes the column."""
         self.counts = counts
         self.lines_changed()
 
@@ -104,15 +104,15 @@ class FoldingList(LineView, Generic[RowKey]):
         return [(f"{'  ' * row.depth}   {glyphs().closed} {count}: {names}", "dim")]
 
     def row_of(self, key: Any) -> int:
-        """Return the number of the row that shows a stage, or the fold it is in; else that of the next stage."""
+        """Return the index of the row or fold with a stage. If it has none, return that of the next stage."""
         rows = (i for i, r in enumerate(self.rows) if r.kind != "title" and (key <= r.key or key in r.folded))
         return next(rows, max(0, len(self.rows) - 1))
 
     def list_again(self) -> None:
-        """List the rows with the cursor on the same stage."""
-        here = self.current_row
+        """Rebuild the rows, and keep the cursor on the same stage."""
+        current = self.current_row
         self.list_rows()
-        self.lines_changed(cursor=0 if here is None else self.row_of(here.key))
+        self.lines_changed(cursor=0 if current is None else self.row_of(current.key))
         self.post_message(self.Moved(self, self.cursor))
 
     def action_choose(self) -> None:
@@ -134,13 +134,17 @@ QUIET: tuple[Command, ...] = (
         "steps.unfold", "z,v", N_("Expand or fold tables without effect"), N_("all stages"), action="unfold"
     ),
 )
-_STEP_TONES: dict[str, Tone] = {
-    "same": "good", "other-flow": "warn", "follows": "dim", "parts": "bad", "quiet": "dim",
-}  # fmt: skip
+_FIT_TONES: dict[str, Tone] = {
+    "same": "good",
+    "other-flow": "warn",
+    "follows": "dim",
+    "parts": "bad",
+    "quiet": "dim",
+}
 
 
 class StepList(FoldingList[tuple[int, int]]):
-    """The table lookups of a packet on the nodes, by the number of the pass and of the step in it (-1: none)."""
+    """The table lookups of a packet on the nodes, keyed by pass index and lookup index (-1 for other rows)."""
 
     commands: ClassVar[tuple[Command, ...]] = (*QUIET, *MOVES)
     BINDINGS = bindings(QUIET)
@@ -150,44 +154,51 @@ class StepList(FoldingList[tuple[int, int]]):
         self.trace: DatapathTrace | None = None
 
     def show(self, trace: DatapathTrace, stage: int = -1) -> None:
-        """Show a trace with the cursor where it differs from the logical one, else at that one's ``stage``."""
+        """Show a trace with the cursor on its first difference, or else on the logical stage with index ``stage``."""
         self.trace = trace
         self.opened.clear()
         self.list_rows()
-        steps = [(i, step) for i, row in enumerate(self.rows) if (step := self.step_at(row)) is not None]
+        self.lines_changed(cursor=self._initial_row(trace, stage))
+
+    def _initial_row(self, trace: DatapathTrace, stage: int) -> int:
+        lookups = [
+            (i, lookup) for i, row in enumerate(self.rows) if (lookup := self.lookup_at(row)) is not None
+        ]
         if trace.findings:
-            at = trace.findings[0].facts["stage"]
-            wanted = [i for i, step in steps if step.fit == "parts" or (at >= 0 and step.stage_index == at)]
-            row = next(iter(wanted), steps[-1][0] if steps else 0)
-        else:
-            wanted = [
-                i for i, step in steps if self.rows[i].kind == "stage" and step.stage_index == stage >= 0
-            ]
-            row = next(iter(wanted), min(1, len(self.rows) - 1))
-        self.lines_changed(cursor=row)
+            differing = trace.findings[0].facts["stage"]
+            wanted = (
+                i for i, lookup in lookups if lookup.fit == "parts" or lookup.stage_index == differing >= 0
+            )
+            return next(wanted, lookups[-1][0] if lookups else 0)
+        wanted = (
+            i for i, lookup in lookups if self.rows[i].kind == "stage" and lookup.stage_index == stage >= 0
+        )
+        return next(wanted, min(1, len(self.rows) - 1))
 
     def list_rows(self) -> None:
         assert self.trace is not None
         self.rows = []
-        for number, part in enumerate(self.trace.passes):
-            here = (number, -1)
-            self.rows.append(TraceRow("title", here, text=part.why))
+        for number, node_pass in enumerate(self.trace.passes):
+            pass_key = (number, -1)
+            self.rows.append(TraceRow("title", pass_key, text=node_pass.continuation))
             quiet: list[tuple[int, int]] = []
-            for at, step in enumerate(part.steps):
-                if step.fit == "quiet" and not self.open_quiet:
-                    quiet.append((number, at))
+            for index, lookup in enumerate(node_pass.lookups):
+                if lookup.fit == "quiet" and not self.open_quiet:
+                    quiet.append((number, index))
                     continue
                 self.fold(quiet)
-                self.rows.append(TraceRow("stage", (number, at)))
+                self.rows.append(TraceRow("stage", (number, index)))
             self.fold(quiet)
-            actions = [*part.actions, *(f"slow path: {words}" for words in part.slow_path)]
-            self.rows += [TraceRow("action", here, text=words) for words in actions]
-            self.rows.append(TraceRow("end", here, text=part.end_text))
+            actions = [*node_pass.actions, *(f"slow path: {text}" for text in node_pass.slow_path)]
+            self.rows += [TraceRow("action", pass_key, text=text) for text in actions]
+            self.rows.append(TraceRow("end", pass_key, text=node_pass.end_text))
 
-    def step_at(self, row: TraceRow[tuple[int, int]]) -> TableLookup | None:
+    def lookup_at(self, row: TraceRow[tuple[int, int]]) -> TableLookup | None:
         """Return the lookup of a row; None for titles and ends."""
-        number, step = row.key
-        return self.trace.passes[number].steps[step] if self.trace is not None and step >= 0 else None
+        pass_index, lookup_index = row.key
+        if self.trace is None or lookup_index < 0:
+            return None
+        return self.trace.passes[pass_index].lookups[lookup_index]
 
     @property
     def current(self) -> tuple[NodePass, TableLookup | None] | None:
@@ -195,45 +206,49 @@ class StepList(FoldingList[tuple[int, int]]):
         row = self.current_row
         if self.trace is None or row is None:
             return None
-        return self.trace.passes[row.key[0]], self.step_at(row)
+        return self.trace.passes[row.key[0]], self.lookup_at(row)
 
     def name_of(self, key: tuple[int, int]) -> str:
         assert self.trace is not None
-        return self.trace.passes[key[0]].steps[key[1]].stage
+        return self.trace.passes[key[0]].lookups[key[1]].stage
 
     def line(self, index: int) -> Line:
         assert self.trace is not None
-        g = glyphs()
+        signs = glyphs()
         row = self.rows[index]
-        part = self.trace.passes[row.key[0]]
+        node_pass = self.trace.passes[row.key[0]]
         if row.kind == "title":
             return [
-                (f"{g.open} {one_line(part.node)}", "head"),
-                (f"  {tr('in by {port}', port=one_line(part.port))}", "dim"),
+                (f"{signs.open} {one_line(node_pass.node)}", "head"),
+                (f"  {tr('in by {port}', port=one_line(node_pass.port))}", "dim"),
                 (f"  {one_line(tr(row.text))}" if row.text else "", "warn"),
             ]
         if row.kind == "action":
-            return [("   ", ""), (f"{g.bullet} ", "dim"), (one_line(tr(row.text)), "")]
+            return [("   ", ""), (f"{signs.bullet} ", "dim"), (one_line(tr(row.text)), "")]
         if row.kind == "end":
             ends: dict[str, Piece] = {
-                "dropped": (g.bad, "bad"), "unknown": (g.bad, "bad"), "delivered": (g.ok, "good")
-            }  # fmt: skip
-            sign, tone = ends.get(part.end, (g.arrow, "accent"))
+                "dropped": (signs.bad, "bad"),
+                "unknown": (signs.bad, "bad"),
+                "delivered": (signs.ok, "good"),
+            }
+            sign, tone = ends.get(node_pass.end, (signs.arrow, "accent"))
             return [(f" {sign} ", tone), (one_line(tr(row.text)), tone)]
         if row.kind == "fold":
             return self.fold_line(row)
-        step = part.steps[row.key[1]]
-        tone = _STEP_TONES.get(step.fit, "")
-        sign = {"same": g.ok, "other-flow": g.warn, "follows": g.warn, "parts": g.bad}.get(step.fit, " ")
-        match = tr("no flow matches") if step.rule.no_match else step.rule.match or tr("any packet")
+        lookup = node_pass.lookups[row.key[1]]
+        tone = _FIT_TONES.get(lookup.fit, "")
+        sign = {"same": signs.ok, "other-flow": signs.warn, "follows": signs.warn, "parts": signs.bad}.get(
+            lookup.fit, " "
+        )
+        match = tr("no flow matches") if lookup.rule.no_match else lookup.rule.match or tr("any packet")
         return [
-            (f"{'  ' * min(step.depth, 4)} {sign} ", tone),
-            (f"{step.rule.table:>3} ", "dim"),
+            (f"{'  ' * min(lookup.depth, 4)} {sign} ", tone),
+            (f"{lookup.rule.table:>3} ", "dim"),
             (
-                f"{one_line(step.stage or step.bridge):<25} ",
-                "name" if step.logical and step.fit != "quiet" else "dim",
+                f"{one_line(lookup.stage or lookup.bridge):<25} ",
+                "name" if lookup.logical and lookup.fit != "quiet" else "dim",
             ),
             *count_pieces(self.counts, row.key, width=self.size.width),
-            (f"{step.rule.priority if step.rule.priority is not None else '':>5} ", "dim"),
+            (f"{lookup.rule.priority if lookup.rule.priority is not None else '':>5} ", "dim"),
             *highlight(visible(match), "openflow"),
         ]

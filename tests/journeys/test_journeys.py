@@ -14,7 +14,7 @@ from syrupy.assertion import SnapshotAssertion
 
 from ko_tui.backend.cluster.options import SessionOptions
 from ko_tui.backend.session import open_session
-from ko_tui.widgets.commands import PLACES
+from ko_tui.widgets.commands import SCREEN_MODES
 from tests.outputs.recording import NOW
 from tests.screens.conftest import TIMING, Driven, Running, open_demo, own_files, running
 from tests.screens.pictures import Pictures
@@ -89,7 +89,7 @@ async def test_journey(running: Running, snapshot: SnapshotAssertion, name: str)
 
 
 def test_every_place_has_a_journey() -> None:
-    assert {place.mode for place in PLACES} <= JOURNEYS.keys()
+    assert {place.mode for place in SCREEN_MODES} <= JOURNEYS.keys()
 
 
 async def test_pods_opens_on_the_namespace_of_n(running: Running) -> None:

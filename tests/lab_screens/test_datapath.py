@@ -10,7 +10,7 @@ import pytest
 from ko_tui.backend.cluster.options import SessionOptions
 from ko_tui.backend.session import Session, open_session
 from ko_tui.config import Settings
-from ko_tui.render.export import FORMS, export
+from ko_tui.render.trace.export import FORMATS, export
 from ko_tui.screens.flows.logical import FlowsScreen
 from ko_tui.screens.flows.openflow import NodeFlowsScreen
 from ko_tui.screens.tasks import TaskError, TaskResult
@@ -75,7 +75,7 @@ async def test_the_openflow_of_a_trace_as_a_tree(running: Running, running_lab: 
         await driven.until(lambda: topics(driven).count("datapath") == 2)
         assert "Refreshed." in driven.text()
         for form, words in (("txt", "=== OpenFlow"), ("md", "## OpenFlow"), ("html", "<h2>OpenFlow</h2>")):
-            exported = export(screen.result, FORMS[f".{form}"], None, 0.0)
+            exported = export(screen.result, FORMATS[f".{form}"], None, 0.0)
             assert words in exported and "sent out of web-0.default" in exported
         facts = json.loads(export(screen.result, "json", None, 0.0))
         assert facts["openflow"]["agrees"] is True

@@ -74,10 +74,10 @@ def test_the_nodes_agree(
     for part in found.passes:
         assert holds_lookups(parse(part.text), part.text)
         assert part.actions
-        for step in part.steps:
+        for step in part.lookups:
             assert step.stage or step.bridge != "br-int"
             assert step.logical or not step.stage_index >= 0 or step.rule.no_match
-    met = [step.stage_index for part in found.passes for step in part.steps if step.stage_index >= 0]
+    met = [step.stage_index for part in found.passes for step in part.lookups if step.stage_index >= 0]
     assert met == list(range(len(result.explained.stages)))
 
 
@@ -86,13 +86,13 @@ def test_a_service_is_followed_with_the_choice_of_the_logical_trace(session: Ses
     found = result.datapath
     assert found is not None and found.agrees, found
     first, second, third = found.passes
-    assert first.end == "chosen" and second.assumed and "10.16.0.13:8080" in second.why
+    assert first.end == "chosen" and second.assumed and "10.16.0.13:8080" in second.continuation
     assert (second.node, second.end) == ("kube-ovn-worker", "tunnel")
     assert (third.node, third.end) == ("kube-ovn-control-plane", "delivered")
     assert "web-1.default" in third.end_text
     assert found.compared == found.stages
     # ovn-trace keeps the conntrack state after a commit, the switch forgets it: told, and no finding.
-    assert any("forgets" in step.why for step in second.steps)
+    assert any("forgets" in step.fit_reason for step in second.lookups)
 
 
 def test_a_hairpin_is_not_followed_wrongly(session: Session) -> None:
@@ -132,7 +132,7 @@ def test_an_established_connection(session: Session) -> None:
     """Behind the states that are given both traces take the same."""
     found = traced(session, "default/client default/web-0 tcp 8080", ct=("est",)).datapath
     assert found is not None and found.agrees and found.compared == found.stages
-    assert all(step.fit in ("same", "quiet", "") for part in found.passes for step in part.steps)
+    assert all(step.fit in ("same", "quiet", "") for part in found.passes for step in part.lookups)
 
 
 def test_on_the_command_line(running_lab: RunningLab, capsys: pytest.CaptureFixture[str]) -> None:
@@ -211,7 +211,7 @@ def test_a_node_that_does_not_do_what_the_southbound_says(running_lab: RunningLa
     try:
         before = traced(opened, line)
         assert before.datapath is not None
-        step = next(s for s in before.datapath.passes[0].steps if s.stage == "ls_in_l2_lkup")
+        step = next(s for s in before.datapath.passes[0].lookups if s.stage == "ls_in_l2_lkup")
         match = f"table={step.rule.table},priority=60000,icmp,nw_src=10.16.0.10,nw_dst=10.16.0.11"
         switch = running_lab.cluster.node_place("kube-ovn-worker")
         switch.run("ovs-ofctl", "add-flow", "br-int", f"{match},actions=drop")

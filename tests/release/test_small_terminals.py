@@ -7,7 +7,7 @@ import pytest
 from ko_tui.screens.flows.logical import FlowsScreen
 from ko_tui.screens.text import TextScreen
 from ko_tui.screens.trace.result import TraceScreen
-from ko_tui.widgets.commands import PLACES
+from ko_tui.widgets.commands import SCREEN_MODES
 from ko_tui.widgets.prompt import PromptLine
 from tests.screens.conftest import Running, open_demo, own_files, running
 from tests.screens.test_geometry import SMALL, fits
@@ -18,7 +18,7 @@ __all__ = ["own_files", "running"]
 async def test_every_screen_fits(running: Running) -> None:
     size = SMALL
     async with running(size, open_session=open_demo) as driven:
-        for one in PLACES:
+        for one in SCREEN_MODES:
             await driven.go(one)
             await driven.settled()
             assert one.tab in fits(driven, size, one.mode).split("\n")[0]  # "" for one without a number
@@ -55,7 +55,7 @@ async def test_a_plain_terminal_gets_plain_signs_everywhere(
 
     try:
         async with running(open_session=open_demo) as driven:
-            for one in PLACES:
+            for one in SCREEN_MODES:
                 await driven.go(one)
                 await driven.settled()
                 strange = {c for c in driven.text() if not c.isascii()}

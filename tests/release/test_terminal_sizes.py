@@ -7,7 +7,7 @@ from rich.cells import cell_len
 from textual.widgets import Input
 
 from ko_tui.screens.trace.result import TraceScreen
-from ko_tui.widgets.commands import PLACES
+from ko_tui.widgets.commands import SCREEN_MODES
 from tests.screens.conftest import Driven, Running, open_demo, own_files, running
 
 __all__ = ["own_files", "running"]
@@ -28,7 +28,7 @@ async def test_every_place_keeps_within_the_terminal_and_names_help(
     running: Running, size: tuple[int, int]
 ) -> None:
     async with running(size, open_session=open_demo) as driven:
-        for place in PLACES:
+        for place in SCREEN_MODES:
             await driven.go(place)
             if isinstance(driven.app.focused, Input):  # there every key is text
                 await driven.press("escape")

@@ -30,8 +30,8 @@ from ko_tui.i18n import set_language
 from ko_tui.render.glyphs import use_glyphs
 from ko_tui.screens.timing import Timing
 from ko_tui.screens.trace.result import TraceScreen
-from ko_tui.widgets.bars import age_words
-from ko_tui.widgets.commands import Place
+from ko_tui.widgets.bars import age_text
+from ko_tui.widgets.commands import ScreenMode
 from tests.screens.driving import _watch_commands  # noqa: F401 (a fixture for every test here)
 from tests.screens.recorded import open_recorded
 
@@ -64,7 +64,7 @@ def own_files(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
         monkeypatch.delenv(name, raising=False)
     monkeypatch.chdir(tmp_path)
     # What is shown is new, whatever the date is and however slow the machine: ages take room in the title.
-    monkeypatch.setattr("ko_tui.screens.title_line.age_words", lambda taken_at: age_words(taken_at, taken_at))
+    monkeypatch.setattr("ko_tui.screens.title_line.age_text", lambda taken_at: age_text(taken_at, taken_at))
     use_glyphs("unicode")  # as the program begins; one that ran before may have chosen others
     set_language("en")
 
@@ -154,7 +154,7 @@ class Driven:
                 assert time.monotonic() < ends, f"{key} was never obeyed"
                 await self.handled()
 
-    async def go(self, place: Place) -> None:
+    async def go(self, place: ScreenMode) -> None:
         """Go to a place by its function key, or its name where it has none."""
         await self.press("escape")
         if place.key:

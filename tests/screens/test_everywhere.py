@@ -16,7 +16,7 @@ from ko_tui.screens.registry import every_command
 from ko_tui.screens.tasks import TaskResult
 from ko_tui.screens.text import TextScreen
 from ko_tui.widgets.bars import CrumbBar
-from ko_tui.widgets.commands import EVERYWHERE, PLACES
+from ko_tui.widgets.commands import EVERYWHERE, SCREEN_MODES
 from ko_tui.widgets.keymap import keymap_problems, split_keys, textual_keymap
 from ko_tui.widgets.line_table import LineTable
 from ko_tui.widgets.line_view import LineView
@@ -36,14 +36,14 @@ def prompt(driven: Driven) -> PromptLine:
 
 
 @pytest.mark.slow
-@drives(*(place.command.id for place in PLACES))
+@drives(*(place.command.id for place in SCREEN_MODES))
 async def test_every_place_is_reached_by_digit_function_key_and_name(running: Running) -> None:
     async with running(open_session=open_demo, settings=Settings(start="status")) as driven:
-        for place in reversed(PLACES):
+        for place in reversed(SCREEN_MODES):
             await driven.press("escape", *place.key)
             if driven.app.current_mode != place.mode:  # a digit is text where something is typed
                 await driven.go(place)
-        for place in PLACES:
+        for place in SCREEN_MODES:
             for name in place.colon[:1]:
                 await driven.press("escape")
                 await driven.command(name)

@@ -68,20 +68,20 @@ def fits(driven: Driven, size: tuple[int, int], where: str) -> str:
 async def test_where_one_is_outlasts_what_the_connection_is(
     running: Running, monkeypatch: pytest.MonkeyPatch, age: str
 ) -> None:
-    monkeypatch.setattr("ko_tui.screens.title_line.age_words", lambda taken_at: age if taken_at else "")
+    monkeypatch.setattr("ko_tui.screens.title_line.age_text", lambda taken_at: age if taken_at else "")
     async with running((80, 24), open_session=open_demo) as driven:
         await driven.command("lflow ovn-default /acl")
         await driven.sees("demo.kosnap › ovn-default › /acl ", f"of 268 flows · {age}")
         fits(driven, (80, 24), age)
         bar = driven.app.screen.query_one(CrumbBar)
-        bar.place(
+        bar.show(
             ["a" * 40, "Trace", "b" * 30],
             [("1 stage", ""), (age, "dim"), ("may write", "warn")],
             [("x" * 9, "")],
         )
         line = plain(bar.shown)
         assert cell_len(line) <= 80 and "aaa… › bbbb" in line and line.endswith(f"{age} · may write"), line
-        bar.place(["a", "b" * 90], [("1 stage " * 7, ""), (age, "dim"), ("may write", "warn")])
+        bar.show(["a", "b" * 90], [("1 stage " * 7, ""), (age, "dim"), ("may write", "warn")])
         assert cell_len(plain(bar.shown)) <= 80 and plain(bar.shown).endswith("may write"), plain(bar.shown)
 
 

@@ -9,7 +9,7 @@ import pytest
 from ko_tui.backend.source import ApiUnavailableError
 from ko_tui.config import Settings
 from ko_tui.screens.trace.result import TraceScreen
-from ko_tui.widgets.bars import age_words
+from ko_tui.widgets.bars import age_text
 from tests.screens.conftest import Running, open_demo
 
 
@@ -92,7 +92,7 @@ async def test_how_much_is_found_is_said_while_one_types(running: Running) -> No
 async def test_a_saved_cluster_is_as_old_as_its_file(
     running: Running, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr("ko_tui.screens.title_line.age_words", age_words)
+    monkeypatch.setattr("ko_tui.screens.title_line.age_text", age_text)
     saved = datetime.fromisoformat(open_demo().info.taken_at).timestamp()
     for later, words in ((3 * 86400 + 60, "3 d ago"), (7300, "2 h ago")):
         monkeypatch.setattr("time.time", lambda now=saved + later: now)
@@ -108,7 +108,7 @@ async def test_a_saved_cluster_is_as_old_as_its_file(
     [(3, "now"), (59, "55 s ago"), (3599, "59 min ago"), (7200, "2 h ago"), (172800, "2 d ago")],
 )
 def test_ages(seconds: float, words: str) -> None:
-    assert age_words(1000.0, 1000.0 + seconds) == words
+    assert age_text(1000.0, 1000.0 + seconds) == words
 
 
 async def test_a_filter_says_how_many_of_how_many(running: Running) -> None:

@@ -89,7 +89,7 @@ async def test_the_builder_by_its_keys(running: Running) -> None:
         await driven.press("f12")
         assert screen.field("source").value == "" and screen.field("destination").value == ""
         await driven.press("escape")
-        assert screen.field("source").input.resting
+        assert screen.field("source").input.idle
         screen.choices.focus()
         await driven.press("i")
         assert driven.app.focused is screen.field("source").input

@@ -9,7 +9,7 @@ import pytest
 from ko_tui.screens.inventory.pods import PodsScreen
 from ko_tui.screens.registry import every_command
 from ko_tui.screens.tasks import TaskResult
-from ko_tui.widgets.commands import EVERYWHERE, PLACES, by_colon
+from ko_tui.widgets.commands import EVERYWHERE, SCREEN_MODES, by_colon
 from ko_tui.widgets.line_view import LineView
 from tests.screens.conftest import TIMING, Running
 
@@ -24,7 +24,7 @@ async def test_it_starts_on_the_pods_with_count_and_age(running: Running) -> Non
 
 
 @pytest.mark.sample(every=3)
-@pytest.mark.parametrize("place", PLACES, ids=lambda p: p.mode)
+@pytest.mark.parametrize("place", SCREEN_MODES, ids=lambda p: p.mode)
 async def test_every_place_opens_by_its_key_and_names_itself(running: Running, place) -> None:
     async with running() as driven:
         await driven.press(*([place.key] if place.key else ["colon", *place.colon[0], "enter"]))

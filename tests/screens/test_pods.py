@@ -185,7 +185,7 @@ async def test_the_filter_looks_into_all_columns_and_takes_words_in_any_order(ru
         await driven.type("plane prod")
         await driven.until(lambda: driven.heard(PromptLine.Changed))
         screen = screen_of(driven)
-        await driven.until(lambda: screen.table.closest or len(screen.table.kept) == 0)
+        await driven.until(lambda: screen.table.closest or len(screen.table.matching) == 0)
         await driven.settled()
         await driven.until(lambda: screen.table.closest)
         assert screen.table.shown()
@@ -378,7 +378,7 @@ async def test_news_move_neither_cursor_nor_lines(running: Running, changing: Ch
         line = screen.table.cursor - top
         changing.happen(*(WatchEvent("ADDED", a_pod(f"aaa-{n}")) for n in range(3)))
         await driven.until(
-            lambda: driven.heard(InventoryChanged) and len(screen.table.kept) == len(screen.table.order)
+            lambda: driven.heard(InventoryChanged) and len(screen.table.matching) == len(screen.table.order)
         )
         await driven.until(lambda: any(e.name == "aaa-2" for e in screen.table.shown()))
         screen.table.read_again()  # as when the states of networks arrive
@@ -532,15 +532,15 @@ async def test_a_pod_of_another_cni_is_traced_when_it_has_a_nic_of_kube_ovn(runn
 async def test_pods_without_arguments_shows_all_and_its_key_keeps_the_filter(running: Running) -> None:
     async with running(open_session=open_demo) as driven:
         await driven.sees("default")
-        every = len(screen_of(driven).table.kept)
+        every = len(screen_of(driven).table.matching)
         driven.app.screen.run_line("pods -n prod")
-        await driven.until(lambda: 0 < len(screen_of(driven).table.kept) < every, "those of prod")
-        few = len(screen_of(driven).table.kept)
+        await driven.until(lambda: 0 < len(screen_of(driven).table.matching) < every, "those of prod")
+        few = len(screen_of(driven).table.matching)
         await driven.press("1", "2")
         await driven.until(lambda: driven.app.current_mode == "pods")
-        assert len(screen_of(driven).table.kept) == few
+        assert len(screen_of(driven).table.matching) == few
         driven.app.screen.run_line("pods")
-        await driven.until(lambda: len(screen_of(driven).table.kept) == every, "all again")
+        await driven.until(lambda: len(screen_of(driven).table.matching) == every, "all again")
 
 
 async def test_a_message_of_another_screen_stays_when_the_list_arrives(running: Running) -> None:

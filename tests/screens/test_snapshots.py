@@ -14,7 +14,7 @@ from syrupy.assertion import SnapshotAssertion
 
 from ko_tui.config import Settings
 from ko_tui.screens.base import BaseScreen
-from ko_tui.widgets.commands import BY_MODE, PLACES, Place
+from ko_tui.widgets.commands import BY_MODE, SCREEN_MODES, ScreenMode
 from tests.screens.conftest import Driven, Running, open_demo
 from tests.screens.pictures import Pictures
 
@@ -23,7 +23,7 @@ MOST_BYTES = 5_000_000
 TESTS = Path(__file__).parents[1]
 
 
-async def visit(driven: Driven, place: Place) -> BaseScreen:
+async def visit(driven: Driven, place: ScreenMode) -> BaseScreen:
     await driven.go(place)
     await driven.until(lambda: driven.app.screen.is_mounted)
     screen: Any = driven.app.screen
@@ -37,7 +37,7 @@ UNSEEN = (*ONCE, "reach", "changes", "sg")
 
 
 async def every_place(pictures: Pictures) -> None:
-    for one in (place for place in PLACES if place.mode not in UNSEEN):
+    for one in (place for place in SCREEN_MODES if place.mode not in UNSEEN):
         await visit(pictures.driven, one)
         if one.mode == "pods":  # reachability comes last, and takes a second
             await pictures.driven.settled()
@@ -127,7 +127,7 @@ async def test_a_poor_terminal_gets_only_its_own_sixteen_colours(
     monkeypatch.setenv("TERM", "linux")
     monkeypatch.delenv("COLORTERM", raising=False)
     async with running((80, 24), open_session=open_demo) as driven:
-        for one in PLACES:
+        for one in SCREEN_MODES:
             await visit(driven, one)
             await driven.settled()
             assert colours(driven) <= {"default", "standard"}, one.mode
@@ -139,7 +139,7 @@ def accepted() -> list[Path]:
 
 def test_the_pictures_name_no_machine_and_stay_small() -> None:
     pictures = accepted()
-    assert len(pictures) >= 4 * len(PLACES)
+    assert len(pictures) >= 4 * len(SCREEN_MODES)
     assert sum(p.stat().st_size for p in pictures) < MOST_BYTES
     for picture in pictures:
         text = picture.read_text(encoding="utf-8")

@@ -14,9 +14,9 @@ import pytest
 from ko_tui.backend.source import ApiUnavailableError
 from ko_tui.backend.trace.request import parse_line
 from ko_tui.config import Settings
-from ko_tui.render.export import as_text
 from ko_tui.render.glyphs import glyphs
 from ko_tui.render.trace.commands import shell_commands, trace_command
+from ko_tui.render.trace.export import as_text
 from ko_tui.screens.tasks import TaskResult
 from ko_tui.screens.trace.builder import BuilderScreen
 from ko_tui.screens.trace.result import TraceScreen
@@ -108,9 +108,9 @@ async def test_what_is_missing_is_said_while_one_types(running: Running) -> None
         field = driven.app.screen.field("destination")
         await driven.until(lambda: driven.app.focused is field.input)
         prompt = driven.app.screen.query_one(PromptLine)
-        await driven.until(lambda: "To is required" in str(prompt.words.shown), "the message")
+        await driven.until(lambda: "To is required" in str(prompt.message_bar.shown), "the message")
         await driven.type("10.96.0.10")
-        await driven.until(lambda: "To is required" not in str(prompt.words.shown), "no message")
+        await driven.until(lambda: "To is required" not in str(prompt.message_bar.shown), "no message")
 
 
 async def in_builder(driven: Driven) -> BuilderScreen:
@@ -169,7 +169,7 @@ async def test_a_part_of_a_name_that_fits_several_is_told_and_asked_for(running:
         screen.field("port").input.focus()
         await driven.press("enter")
         assert driven.app.focused is screen.field("source").input
-        await driven.until(lambda: screen.choices.marked, "the matches")
+        await driven.until(lambda: screen.choices.has_selection, "the matches")
         assert driven.app.screen is screen and "trace" not in screen.tasks
 
 

@@ -65,14 +65,14 @@ def capture(
     for endpoint, target in zip(request.endpoints, targets, strict=True):
         on_note(tr("{key}: {why}", key=endpoint.key, why=target.description))
     file = PcapFile(Path(request.file)) if request.file else None
-    output = _Output(file, on_seen, on_note)
+    runner = _CaptureRunner(file, on_seen, on_note)
     try:
         with ThreadPoolExecutor(max(1, len(targets)), thread_name_prefix="ko-capture") as pool:
             running = []
             for endpoint, target in zip(request.endpoints, targets, strict=True):
                 command = tcpdump_command(target, request)
                 on_command(kubectl_line(target.pod, command.argv))
-                running.append(pool.submit(output.capture, cluster, endpoint, target.pod, command, cancel))
+                running.append(pool.submit(runner.run, cluster, endpoint, target.pod, command, cancel))
             problems = _wait_for(request.endpoints, running, cancel)
     finally:
         if file is not None:
@@ -84,8 +84,8 @@ def capture(
     return problems
 
 
-class _Output:
-    """Passes the packets and notes of several captures on, from one thread at a time."""
+class _CaptureRunner:
+    """Runs captures in parallel threads, and serializes their callbacks and their writes to the file."""
 
     def __init__(
         self, file: PcapFile | None, on_seen: Callable[[EndpointPacket], None], on_note: Callable[[str], None]
@@ -95,10 +95,10 @@ class _Output:
         self._on_note = on_note
         self._lock = threading.Lock()
 
-    def capture(
+    def run(
         self, cluster: Cluster, endpoint: Endpoint, pod: PodRef, command: LongCommand, cancel: Cancel
     ) -> None:
-        """Run the capture of one endpoint to its end."""
+        """Capture the packets of one endpoint. Blocks until tcpdump exits."""
         announced = False
 
         def on_packets(packets: Sequence[CapturedPacket]) -> None:

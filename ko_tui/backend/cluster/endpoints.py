@@ -28,7 +28,7 @@ class Endpoint(Struct, frozen=True):
 
     A VM is one endpoint, with the name of its pod in ``name`` and its own in ``vm``. Each NIC from a network attachment
     is a separate endpoint with its ``provider``. ``lsp`` is the logical switch port, or "" outside of OVN.
-    ``why_untraceable`` is empty, or the reason why no trace can start here.
+    ``why_untraceable`` is the reason why no trace can start here, or "" if one can.
     """
 
     kind: EndpointKind

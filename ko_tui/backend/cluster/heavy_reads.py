@@ -14,7 +14,7 @@ from ko_tui.backend.cluster.runner import CommandRun, RunOptions
 from ko_tui.backend.source import ExecInterruptedError, ExecTimeoutError, PodRef, program_name
 from ko_tui.errors import ClusterError
 from ko_tui.i18n import tr
-from ko_tui.ovn.output.daemon_errors import gave_up
+from ko_tui.ovn.output.daemon_errors import tool_timed_out
 from ko_tui.util.clock import now
 
 HEAVY_SECONDS = 3.0  # with Kube-OVN's election timer of 5 s, a shorter read cannot cause an election
@@ -35,7 +35,7 @@ class CachingRunner(Protocol):
 
 def is_heavy(run: CommandRun) -> bool:
     """Return whether a command timed out, or ran long enough to cause an election."""
-    return run.duration_ms >= HEAVY_SECONDS * 1000 or gave_up(run.stderr)
+    return run.duration_ms >= HEAVY_SECONDS * 1000 or tool_timed_out(run.stderr)
 
 
 def timed_out(cluster: CachingRunner, argv: tuple[str, ...]) -> bool:

@@ -5,7 +5,7 @@ from __future__ import annotations
 from ko_tui.backend.cluster.runner import CommandRun
 from ko_tui.errors import ClusterError
 from ko_tui.i18n import N_, tr
-from ko_tui.ovn.output.daemon_errors import STUCK, daemon_of, gave_up
+from ko_tui.ovn.output.daemon_errors import STUCK, daemon_of, tool_timed_out
 from ko_tui.util.regex import regex
 
 _NOT_LEADER = regex(r"database connection failed|not cluster leader|connection to database lost")
@@ -26,7 +26,7 @@ def require_success(run: CommandRun) -> CommandRun:
     """Return the run if its command succeeded. Raises ToolFailedError with the tool's last line."""
     if run.exit_code == 0:
         return run
-    if gave_up(run.stderr):
+    if tool_timed_out(run.stderr):
         tool = (
             "ovs-ofctl" if run.tool == "sh" else run.tool
         )  # the only script is DROPPING, which runs that tool

@@ -21,7 +21,12 @@ from ko_tui.backend.cluster.policies import namespace_labels
 from ko_tui.backend.cluster.services import host_of, load_balancer_backends
 from ko_tui.backend.cluster.static_routes import why_route_unused
 from ko_tui.backend.diagnosis.facts import ClusterFacts
-from ko_tui.backend.diagnosis.kube_ovn_policies import group_rules, policy_route, private_subnet, subnet_acl
+from ko_tui.backend.diagnosis.kube_ovn_policies import (
+    explain_policy_route,
+    explain_private_subnet,
+    explain_security_groups,
+    explain_subnet_acl,
+)
 from ko_tui.backend.diagnosis.network_policies import Peer, denying_rule, describe_rules, failed_rule
 from ko_tui.backend.diagnosis.traced_packet import TracedPacket
 from ko_tui.backend.finding import Finding, Severity
@@ -170,7 +175,7 @@ class _CauseSearch(Struct, frozen=True):
 
     def _router_policy(self, stage: Stage) -> Finding:
         vpc = ObjectRef("Vpc", self.outcome.datapath)
-        text = policy_route(Vpc(_get(self.cluster, vpc)), stage)
+        text = explain_policy_route(Vpc(_get(self.cluster, vpc)), stage)
         return _cause("router_policy", text, self._route_object(stage, vpc.name) or vpc)
 
     def _acl(self, stage: Stage, refused: Blocker) -> Finding | None:
@@ -195,14 +200,16 @@ class _CauseSearch(Struct, frozen=True):
         if not groups:
             return None
         specs = {group.name: _get(self.cluster, group).spec for group in groups}
-        text = group_rules(specs, refused.peer, refused.direction, names_peer=self._names_peer)
+        text = explain_security_groups(
+            specs, refused.peer, refused.direction, mention_peer=self._mentions_peer
+        )
         return _cause("security_group", text, groups[0])
 
     def _private_subnet(self, refused: Blocker) -> Finding:
         subnet = ObjectRef("Subnet", self.outcome.datapath)
         target = refused.target if refused.direction == "ingress" else ""
-        text = private_subnet(
-            Subnet(_get(self.cluster, subnet)), refused.peer, target, names_peer=self._names_peer
+        text = explain_private_subnet(
+            Subnet(_get(self.cluster, subnet)), refused.peer, target, mention_peer=self._mentions_peer
         )
         return _cause("private_subnet", text, subnet)
 
@@ -220,7 +227,7 @@ class _CauseSearch(Struct, frozen=True):
                 ),
                 None,
             )
-        text = failed_rule(rules, refused.peer, policy.namespace, direction, names_peer=self._names_peer)
+        text = failed_rule(rules, refused.peer, policy.namespace, direction, mention_peer=self._mentions_peer)
         if text and direction == "egress" and refused.peer.port == "53":
             text = join(" ", (text, tr("DNS needs an egress rule for UDP and TCP 53.")))
         return _cause("network_policy", text, policy)
@@ -243,7 +250,7 @@ class _CauseSearch(Struct, frozen=True):
         subnet = Subnet(_get(self.cluster, reference))
         if row is not None and not subnet.acls:  # it was added by hand
             reference = replace(row, owner=None)
-        return _cause("subnet_acl", subnet_acl(subnet, stage), reference)
+        return _cause("subnet_acl", explain_subnet_acl(subnet, stage), reference)
 
     def _cluster_policy(self, row: ObjectRef, refused: Blocker) -> Finding | None:
         policy = kubernetes_owner(row)
@@ -253,7 +260,7 @@ class _CauseSearch(Struct, frozen=True):
         return _cause("cluster_policy", text, policy)
 
     @property
-    def _names_peer(self) -> bool:
+    def _mentions_peer(self) -> bool:
         return self.detail is CauseDetail.PEER
 
     def _peer(self, packet: Mapping[str, str], direction: str) -> Peer:

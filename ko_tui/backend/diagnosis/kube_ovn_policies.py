@@ -16,10 +16,13 @@ from ko_tui.util.regex import regex
 _HINTED = regex(r"reg0\[\d+\] == 1 && \((.*)\)|\(reg0\[\d+\] == 1\) && (.*)")
 
 
-def group_rules(specs: Mapping[str, Spec], peer: Peer, direction: str, *, names_peer: bool = True) -> str:
-    """Return what the security groups of a port allow instead of this packet, or that OVN lacks one of their rules.
+def explain_security_groups(
+    specs: Mapping[str, Spec], peer: Peer, direction: str, *, mention_peer: bool = True
+) -> str:
+    """Return why the security groups of a port block a packet.
 
-    ``specs`` are those of the groups, by name. Without ``names_peer``, the text does not describe the packet.
+    The text lists the traffic that they allow. If a rule allows this packet, it reports that OVN lacks the rule.
+    ``specs`` has the spec of each group, by name. ``mention_peer`` appends the packet's protocol, port and address.
     """
     names = ", ".join(specs)
     groups = [spec.get(f"{direction}Rules") or [] for spec in specs.values()]
@@ -46,7 +49,7 @@ def group_rules(specs: Mapping[str, Spec], peer: Peer, direction: str, *, names_
             names=names,
             direction=direction,
         )
-    return text + _describe_packet(peer, direction) if names_peer else text
+    return text + _describe_packet(peer, direction) if mention_peer else text
 
 
 def _describe_packet(peer: Peer, direction: str) -> str:
@@ -61,7 +64,7 @@ def _is_allowing(rule: Spec) -> bool:
 
 
 def _certainly_allows(rules: Sequence[Spec], peer: Peer) -> bool:
-    """Return whether a rule of a group matches, and no rule of it could take precedence and deny."""
+    """Return whether a rule of a group matches, and the group has no deny rule that could override it."""
     return all(map(_is_allowing, rules)) and any(_matches(rule, peer) for rule in rules)
 
 
@@ -95,8 +98,12 @@ def describe_group_rule(rule: Spec, direction: str) -> str:
     return f"{traffic} {SIDES[direction]} {remote}".strip()
 
 
-def private_subnet(subnet: Subnet, peer: Peer, target: str = "", *, names_peer: bool = True) -> str:
-    """Return which networks may connect to a private subnet; for its own pod and a ``target``, which it may reach."""
+def explain_private_subnet(subnet: Subnet, peer: Peer, target: str = "", *, mention_peer: bool = True) -> str:
+    """Return why a private subnet blocks a packet from ``peer`` to the address ``target``.
+
+    For a packet that leaves the subnet, the text lists the allowed destinations. Otherwise it lists the allowed
+    sources, and ``mention_peer`` appends that the peer is not one of them.
+    """
     cidr = subnet.cidr_block
     allowed = ", ".join([cidr, *subnet.allowed_subnets])
     if target and in_networks(peer.address, cidr) and not in_networks(target, cidr):
@@ -106,10 +113,10 @@ def private_subnet(subnet: Subnet, peer: Peer, target: str = "", *, names_peer: 
             allowed=allowed,
         )
     text = tr("Subnet {name} is private: only {allowed} may connect.", name=subnet.name, allowed=allowed)
-    return text + tr(" {address} is not among them.", address=peer.address) if names_peer else text
+    return text + tr(" {address} is not among them.", address=peer.address) if mention_peer else text
 
 
-def subnet_acl(subnet: Subnet, stage: Stage) -> str:
+def explain_subnet_acl(subnet: Subnet, stage: Stage) -> str:
     """Return which ACL refused the packet: an entry of the Subnet's ``acls``, or one that only OVN has."""
     for number, acl in enumerate(subnet.acls, 1):
         if stage.priority == acl.priority + ACL_OFFSET and acl.match and acl.match in stage.match:
@@ -134,7 +141,7 @@ def acl_match(match: str) -> str:
     return (hinted[1] or hinted[2]) if hinted else match
 
 
-def policy_route(vpc: Vpc, stage: Stage) -> str:
+def explain_policy_route(vpc: Vpc, stage: Stage) -> str:
     """Return which router policy drops the packet: an entry of the Vpc's ``policyRoutes``, or one that only OVN has."""
     for number, route in enumerate(vpc.policy_routes, 1):
         if route.match == stage.match:

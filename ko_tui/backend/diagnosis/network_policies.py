@@ -81,7 +81,7 @@ class PolicyRule(Struct, frozen=True):
             ports = [_as_policy_port(port) for port in ports]
         return cls(number, peers, ports, namespace)
 
-    def names_peer(self, peer: Peer) -> bool:
+    def selects_peer(self, peer: Peer) -> bool:
         """Return whether one of its peers matches."""
         return any(matches_peer(entry, peer, self.namespace) for entry in self.peers)
 
@@ -106,21 +106,21 @@ class PolicyRule(Struct, frozen=True):
 
 
 def failed_rule(
-    rules: Sequence[Spec], peer: Peer, namespace: str, direction: str, *, names_peer: bool = True
+    rules: Sequence[Spec], peer: Peer, namespace: str, direction: str, *, mention_peer: bool = True
 ) -> str:
     """Return what fails in the rule of a NetworkPolicy that comes closest to allowing a connection.
 
     A rule whose peers match is closer than one whose ports do. Returns "" if a named port decides, since each pod may
-    give it another number. Without ``names_peer``, the text is the same for all peers that do not match.
+    give it another number. Without ``mention_peer``, the text is the same for all peers that do not match.
     """
     if not rules:
         return tr(_NO_RULES[direction])
     misses = []
     for rule in _read_rules(rules, direction, namespace):
-        peer_matches = not rule.peers or rule.names_peer(peer)
+        peer_matches = not rule.peers or rule.selects_peer(peer)
         port_matches = rule.covers_port(peer)
         if not peer_matches:
-            text = _describe_other_peer(rule, peer, direction, port_matches, names_peer=names_peer)
+            text = _describe_other_peer(rule, peer, direction, port_matches, mention_peer=mention_peer)
             misses.append((1 if port_matches else 2, text))
         elif port_matches is False:
             misses.append((0, rule.describe(_MISMATCHES[direction, "port"], end=peer.name)))
@@ -130,9 +130,9 @@ def failed_rule(
 
 
 def _describe_other_peer(
-    rule: PolicyRule, peer: Peer, direction: str, port_matches: bool | None, *, names_peer: bool
+    rule: PolicyRule, peer: Peer, direction: str, port_matches: bool | None, *, mention_peer: bool
 ) -> str:
-    if not names_peer:
+    if not mention_peer:
         return rule.describe(_MISMATCHES[direction, "unnamed peer"])
     if port_matches is False:
         return rule.describe(_MISMATCHES[direction, "both"])
@@ -161,7 +161,7 @@ def denying_rule(spec: Spec, peer: Peer, direction: str) -> str:
     """Return the rule of a cluster-wide policy that denies a connection; "" if its first matching rule does not."""
     for number, entry in enumerate(spec.get(direction) or [], 1):
         rule = PolicyRule.of(number, entry, direction, "")
-        if rule.names_peer(peer) and rule.covers_port(peer):
+        if rule.selects_peer(peer) and rule.covers_port(peer):
             return rule.describe(_DENIES[direction]) if entry.get("action") == "Deny" else ""
     return ""
 

@@ -22,7 +22,7 @@ from ko_tui.i18n import tr
 
 
 class NetworkRow(Struct, frozen=True, kw_only=True):
-    """A row with the state of a network. JSON has the severity, the key and the title of that state."""
+    """A row with the state of a pod's network. JSON has the three properties in place of ``state``."""
 
     state: Finding
 
@@ -31,14 +31,17 @@ class NetworkRow(Struct, frozen=True, kw_only=True):
 
     @property
     def network(self) -> Severity:
+        """The health of the network, as the severity of its state."""
         return self.state.severity
 
     @property
     def check(self) -> str:
+        """The stable key of the finding that decided the state."""
         return self.state.key
 
     @property
     def reason(self) -> str:
+        """The state in one line."""
         return self.state.title
 
 

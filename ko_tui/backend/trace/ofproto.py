@@ -37,7 +37,7 @@ from ko_tui.backend.trace.ofproto_passes import (
 from ko_tui.errors import ClusterError, KoError
 from ko_tui.i18n import N_, tr
 from ko_tui.ovn.explain.model import ExplainedTrace
-from ko_tui.ovn.output.daemon_errors import STUCK, gave_up
+from ko_tui.ovn.output.daemon_errors import STUCK, tool_timed_out
 from ko_tui.ovn.output.ofproto_trace import OfTrace, parse
 from ko_tui.ovn.output.sent_packets import SentPacket
 from ko_tui.ovn.output.trace_model import MISROUTED, UNBOUND, UNCONNECTED
@@ -147,14 +147,14 @@ class _Tracer:
             self._unread[node] = error
             return tr("Node {node} could not be queried: {problem}", node=node, problem=error.what)
         self._passes.append(
-            replace(node_pass, why=tr("It arrives through the tunnel from {source}.", source=source))
+            replace(node_pass, continuation=tr("It arrives through the tunnel from {source}.", source=source))
         )
         return ""
 
     def _follow_choice(self) -> str:
         """Add a pass with the backend that the logical trace chose. Return why that is impossible, or ""."""
         first = self._passes[0]
-        choosing = next((step for step in reversed(first.steps) if step.uses_group), None)
+        choosing = next((lookup for lookup in reversed(first.lookups) if lookup.uses_group), None)
         packet = None
         if choosing is not None and len(self._passes) == 1:
             packet = packet_to_backend(self._cluster, self._result, choosing.uuid)
@@ -170,8 +170,8 @@ class _Tracer:
         why = tr(
             "The switch chooses by a hash; followed on with the logical trace's choice, {to}.", to=backend
         )
-        steps = _after_choice(node_pass.steps, first.steps, choosing.rule.table)
-        self._passes.append(replace(node_pass, why=why, assumed=True, steps=steps))
+        lookups = _after_choice(node_pass.lookups, first.lookups, choosing.rule.table)
+        self._passes.append(replace(node_pass, continuation=why, assumed=True, lookups=lookups))
         return ""
 
     def _trace(
@@ -189,17 +189,17 @@ class _Tracer:
         self._ct_lookups += sum("conntrack" in block.resumed_because for block in traced.blocks)
         self._tunnelled = tunnelled_copies(traced)
         tunnel_nodes = {address: node_of_tunnel(self._cluster, address) for address in self._tunnelled}
-        steps = read_lookups(traced)
+        lookups = read_lookups(traced)
         return NodePass(
             ports.node,
             port.number,
             port.label,
             flow,
             run.stdout,
-            steps=steps,
-            actions=describe_actions(traced, steps, ports, tunnel_nodes),
+            lookups=lookups,
+            actions=describe_actions(traced, lookups, ports, tunnel_nodes),
             end=end_of(traced),
-            end_text=describe_end(traced, steps, ports, tunnel_nodes),
+            end_text=describe_end(traced, lookups, ports, tunnel_nodes),
             slow_path=traced.slow_path,
             no_neighbour=traced.no_neighbour,
         )
@@ -213,7 +213,7 @@ class _Tracer:
             if any(block.rules for block in traced.blocks):
                 return traced, run
             problem = traced.problem or tr("no table was looked up")
-        elif gave_up(run.stderr):
+        elif tool_timed_out(run.stderr):
             error_type = NoTraceInTime
             problem = tr(
                 "ovs-vswitchd did not respond within {seconds} s: {stuck}.",
@@ -241,12 +241,12 @@ class _Tracer:
 
 
 def _after_choice(
-    steps: Sequence[TableLookup], earlier: Sequence[TableLookup], table: int
+    lookups: Sequence[TableLookup], earlier: Sequence[TableLookup], table: int
 ) -> Sequence[TableLookup]:
-    """Return ``steps`` without those that repeat the ``earlier`` pass, up to its last lookup in ``table``."""
-    visits = sum(step.rule.table == table for step in earlier)
-    indexes = [index for index, step in enumerate(steps) if step.rule.table == table]
-    return steps[indexes[visits - 1] + 1 :] if len(indexes) >= visits else steps
+    """Return ``lookups`` without those that repeat the ``earlier`` pass, up to its last lookup in ``table``."""
+    visits = sum(lookup.rule.table == table for lookup in earlier)
+    indexes = [index for index, lookup in enumerate(lookups) if lookup.rule.table == table]
+    return lookups[indexes[visits - 1] + 1 :] if len(indexes) >= visits else lookups
 
 
 def _with_names(cluster: Cluster, passes: Sequence[NodePass], logical: ExplainedTrace) -> list[NodePass]:
@@ -256,7 +256,7 @@ def _with_names(cluster: Cluster, passes: Sequence[NodePass], logical: Explained
         for stage in logical.stages
         if stage.stage.uuid
     }
-    cookies = {step.uuid for node_pass in passes for step in node_pass.steps if step.bridge == BRIDGE}
+    cookies = {lookup.uuid for node_pass in passes for lookup in node_pass.lookups if lookup.bridge == BRIDGE}
     flows |= flows_by_cookie(cluster, sorted(cookies - flows.keys() - {""}))
     named = name_lookups(passes, flows, logical.version)
     return [

@@ -31,7 +31,7 @@ def compare_with_logical(
     is_flooded = len(comparable) < len(stages)
     walk = _Walk(comparable, _first_tables(trace.passes, stages))
     passes = [
-        replace(node_pass, steps=[walk.compare(node_pass, step) for step in node_pass.steps])
+        replace(node_pass, lookups=[walk.compare(node_pass, lookup) for lookup in node_pass.lookups])
         for node_pass in trace.passes
     ]
     findings = list(walk.findings)
@@ -83,21 +83,21 @@ class _Walk:
         """The stage that a finding refers to: the next one, or else the last."""
         return min(self.position, len(self._stages) - 1)
 
-    def compare(self, node_pass: NodePass, step: TableLookup) -> TableLookup:
+    def compare(self, node_pass: NodePass, lookup: TableLookup) -> TableLookup:
         """Compare the next lookup, and return it with its ``fit``."""
-        if self.diverged or self.overran or not _is_in_logical_table(step):
-            return step
+        if self.diverged or self.overran or not _is_in_logical_table(lookup):
+            return lookup
         if self.position == len(self._stages):
-            self.overran = not _only_continues(step)
-            return step
+            self.overran = not _only_continues(lookup)
+            return lookup
         expected = self._stages[self.position]
         if node_pass.assumed and self._choice_pipeline is None:
             self._choice_pipeline = self._excused_pipeline = _pipeline_of(expected)
-        if _is_same_flow(step, expected):
-            return self._advance(replace(step, fit="same"))
-        if step.logical and step.stage == expected.stage.name:
-            return self._advance(self._other_flow(node_pass.node, step, expected, is_printed=True))
-        return self._other_stage(node_pass.node, step, expected)
+        if _is_same_flow(lookup, expected):
+            return self._advance(replace(lookup, fit="same"))
+        if lookup.logical and lookup.stage == expected.stage.name:
+            return self._advance(self._other_flow(node_pass.node, lookup, expected, is_printed=True))
+        return self._other_stage(node_pass.node, lookup, expected)
 
     def difference(self, key: str, evidence: str, node: str, table: int) -> Finding:
         """Return the finding that a node's flows differ from the southbound database at the current stage."""
@@ -111,46 +111,46 @@ class _Walk:
         facts = {"stage": self.stage_index, "table": table}
         return Finding(Severity.CRITICAL, key, title, evidence, next_step=next_step, object=node, facts=facts)
 
-    def _advance(self, step: TableLookup) -> TableLookup:
+    def _advance(self, lookup: TableLookup) -> TableLookup:
         self.position += 1
-        return replace(step, stage_index=self.position - 1)
+        return replace(lookup, stage_index=self.position - 1)
 
-    def _other_stage(self, node: str, step: TableLookup, expected: ExplainedStage) -> TableLookup:
+    def _other_stage(self, node: str, lookup: TableLookup, expected: ExplainedStage) -> TableLookup:
         """Compare a lookup in a stage that the logical trace does not print here."""
-        if _only_continues(step):
-            return replace(step, fit="quiet")
-        if step.logical and step.uses_group:
-            return replace(step, fit="follows", why=tr("The logical trace was given this choice."))
-        if step.logical and self._is_in_skipped_stage(step, expected):
-            return self._other_flow(node, step, expected, is_printed=False)
+        if _only_continues(lookup):
+            return replace(lookup, fit="quiet")
+        if lookup.logical and lookup.uses_group:
+            return replace(lookup, fit="follows", fit_reason=tr("The logical trace was given this choice."))
+        if lookup.logical and self._is_in_skipped_stage(lookup, expected):
+            return self._other_flow(node, lookup, expected, is_printed=False)
         self.diverged = True
-        if step.logical and _pipeline_of(expected) == self._choice_pipeline:
+        if lookup.logical and _pipeline_of(expected) == self._choice_pipeline:
             self.lost_after_choice = (
                 True  # a load-balanced packet takes another path than one sent to the backend
             )
-            return step
-        evidence = _describe_divergence(node, step, expected, self.position)
-        self.findings.append(self.difference("openflow.diverges", evidence, node, step.rule.table))
+            return lookup
+        evidence = _describe_divergence(node, lookup, expected, self.position)
+        self.findings.append(self.difference("openflow.diverges", evidence, node, lookup.rule.table))
         why = tr("The logical trace is in {name} here.", name=expected.stage.name)
-        return replace(step, fit="parts", stage_index=self.position, why=why)
+        return replace(lookup, fit="parts", stage_index=self.position, fit_reason=why)
 
-    def _is_in_skipped_stage(self, step: TableLookup, expected: ExplainedStage) -> bool:
+    def _is_in_skipped_stage(self, lookup: TableLookup, expected: ExplainedStage) -> bool:
         """Return whether a lookup is in an earlier stage of the same pipeline, which ovn-trace passed silently."""
-        first_table = self._first_tables.get(_direction(step.stage))
-        is_same_pipeline = step.stage[:6] == expected.stage.name[:6]  # "ls_in_", "lr_out"
+        first_table = self._first_tables.get(_direction(lookup.stage))
+        is_same_pipeline = lookup.stage[:6] == expected.stage.name[:6]  # "ls_in_", "lr_out"
         return (
             is_same_pipeline
             and first_table is not None
-            and step.rule.table < first_table + expected.stage.table
+            and lookup.rule.table < first_table + expected.stage.table
         )
 
     def _other_flow(
-        self, node: str, step: TableLookup, expected: ExplainedStage, *, is_printed: bool
+        self, node: str, lookup: TableLookup, expected: ExplainedStage, *, is_printed: bool
     ) -> TableLookup:
         """Compare a lookup that matches another flow than the logical trace, which may not have printed its flow."""
-        if excuse := self._excuse(step, expected):
+        if excuse := self._excuse(lookup, expected):
             fit, why = excuse
-            return replace(step, fit=fit, why=why)
+            return replace(lookup, fit=fit, fit_reason=why)
         logical = expected.stage
         takes = tr("one that only goes on")
         if is_printed:
@@ -162,24 +162,24 @@ class _Walk:
             )
         evidence = tr(
             "In {stage} node {node} takes the flow {uuid} ({match}, priority {priority}), the logical trace {takes}.",
-            stage=step.stage,
+            stage=lookup.stage,
             node=node,
-            uuid=step.uuid or tr("of no row"),
-            match=step.rule.match,
-            priority=step.rule.priority,
+            uuid=lookup.uuid or tr("of no row"),
+            match=lookup.rule.match,
+            priority=lookup.rule.priority,
             takes=takes,
         )
-        self.findings.append(self.difference("openflow.other_flow", evidence, node, step.rule.table))
+        self.findings.append(self.difference("openflow.other_flow", evidence, node, lookup.rule.table))
         return replace(
-            step, fit="other-flow", why=tr("The logical trace takes the flow {takes}.", takes=takes)
+            lookup, fit="other-flow", fit_reason=tr("The logical trace takes the flow {takes}.", takes=takes)
         )
 
-    def _excuse(self, step: TableLookup, expected: ExplainedStage) -> tuple[Fit, str] | None:
+    def _excuse(self, lookup: TableLookup, expected: ExplainedStage) -> tuple[Fit, str] | None:
         """Return the fit of a harmless difference, and why it is harmless. It excuses the rest of its pipeline."""
         pipeline = _pipeline_of(expected)
         is_excused = pipeline == self._excused_pipeline
         state = self._stages[self.position - 1].packet.get("ct_state", "") if self.position else ""
-        if step.tracking != frozenset(state.replace(",", "|").split("|")) & _CT_STATES:
+        if lookup.tracking != frozenset(state.replace(",", "|").split("|")) & _CT_STATES:
             self._excused_pipeline = pipeline
             why = tr("The conntrack state differs: the switch forgets it with a commit, ovn-trace keeps it.")
             return "follows" if is_excused else "other-flow", why
@@ -205,24 +205,29 @@ def _before_flooding(stages: Sequence[ExplainedStage]) -> Sequence[ExplainedStag
 def _first_tables(passes: Sequence[NodePass], stages: Sequence[ExplainedStage]) -> dict[str, int]:
     """Return the OpenFlow table of logical table 0, for "in" and "out", from the flows that both traces have."""
     tables = {stage.stage.uuid: stage.stage.table for stage in stages if stage.stage.uuid}
-    steps = (step for node_pass in passes for step in node_pass.steps if step.logical and step.uuid in tables)
-    return {_direction(step.stage): step.rule.table - tables[step.uuid] for step in steps}
+    lookups = (
+        lookup
+        for node_pass in passes
+        for lookup in node_pass.lookups
+        if lookup.logical and lookup.uuid in tables
+    )
+    return {_direction(lookup.stage): lookup.rule.table - tables[lookup.uuid] for lookup in lookups}
 
 
-def _is_in_logical_table(step: TableLookup) -> bool:
+def _is_in_logical_table(lookup: TableLookup) -> bool:
     """Return whether a lookup is in a logical stage, whatever flow it found there."""
-    return step.logical or step.stage.startswith(("ls_", "lr_"))
+    return lookup.logical or lookup.stage.startswith(("ls_", "lr_"))
 
 
-def _is_same_flow(step: TableLookup, expected: ExplainedStage) -> bool:
-    return (step.logical and step.uuid == expected.stage.uuid) or (
-        step.rule.no_match and expected.stage.no_match
+def _is_same_flow(lookup: TableLookup, expected: ExplainedStage) -> bool:
+    return (lookup.logical and lookup.uuid == expected.stage.uuid) or (
+        lookup.rule.no_match and expected.stage.no_match
     )
 
 
-def _only_continues(step: TableLookup) -> bool:
+def _only_continues(lookup: TableLookup) -> bool:
     """Return whether a flow only continues to the next table. ovn-trace does not print such flows."""
-    return step.rule.actions == [f"resubmit(,{step.rule.table + 1})"]
+    return lookup.rule.actions == [f"resubmit(,{lookup.rule.table + 1})"]
 
 
 def _direction(stage: str) -> str:
@@ -234,31 +239,33 @@ def _pipeline_of(stage: ExplainedStage) -> Hashable:
     return stage.datapath, stage.pipeline, id(stage.block)
 
 
-def _describe_divergence(node: str, step: TableLookup, expected: ExplainedStage, matched: int) -> str:
+def _describe_divergence(node: str, lookup: TableLookup, expected: ExplainedStage, matched: int) -> str:
     return tr(
         "Paths diverge after {matched} stages: node {node} {here} where the logical trace is in "
         "{name} of {datapath} (flow {uuid}).",
         matched=matched,
         node=node,
-        here=_describe_lookup(step),
+        here=_describe_lookup(lookup),
         name=expected.stage.name,
         datapath=expected.datapath,
         uuid=expected.stage.uuid or tr("none"),
     )
 
 
-def _describe_lookup(step: TableLookup) -> str:
-    where = step.stage or tr("table {table}", table=step.rule.table)
-    if step.rule.no_match:
+def _describe_lookup(lookup: TableLookup) -> str:
+    where = lookup.stage or tr("table {table}", table=lookup.rule.table)
+    if lookup.rule.no_match:
         return tr("finds no flow in {where}", where=where)
-    if step.logical:
-        return tr("is in {where} (flow {uuid})", where=where, uuid=step.uuid)
+    if lookup.logical:
+        return tr("is in {where} (flow {uuid})", where=where, uuid=lookup.uuid)
     flow = tr(
-        "{match}, priority {priority}", match=step.rule.match or tr("any packet"), priority=step.rule.priority
+        "{match}, priority {priority}",
+        match=lookup.rule.match or tr("any packet"),
+        priority=lookup.rule.priority,
     )
     origin = tr("that OVN did not make")
-    if step.uuid:
-        origin = tr("whose row {uuid} is not in the southbound database", uuid=step.uuid)
+    if lookup.uuid:
+        origin = tr("whose row {uuid} is not in the southbound database", uuid=lookup.uuid)
     return tr("takes a flow of {where} {gone} ({flow})", where=where, gone=origin, flow=flow)
 
 
@@ -282,7 +289,7 @@ def _compare_ends(
         return None
     evidence = tr("After {matched} stages {problem}.", matched=walk.position, problem=problem)
     return walk.difference(
-        "openflow.other_end", evidence, last.node, last.steps[-1].rule.table if last.steps else 0
+        "openflow.other_end", evidence, last.node, last.lookups[-1].rule.table if last.lookups else 0
     )
 
 
@@ -290,7 +297,7 @@ def _describe_early_end(last: NodePass, next_stage: ExplainedStage) -> str:
     """Return that a node is done with the packet before the logical trace is; "" if the node's trace is unfinished."""
     if last.end not in ("dropped", "delivered"):
         return ""
-    rule = last.steps[-1].rule if last.steps else None
+    rule = last.lookups[-1].rule if last.lookups else None
     if (
         rule is not None and rule.table == 0 and rule.match
     ):  # OVN's own flows there all continue to another table

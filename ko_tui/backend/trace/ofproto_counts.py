@@ -98,7 +98,7 @@ def _counted_lookups(
     """Yield the indexes, the lookup and the packets of each lookup whose flow is in its node's dump."""
     counters = {node: _FlowCounters(run.stdout) for node, run in runs.items()}
     for pass_index, node_pass in enumerate(trace.passes):
-        for step_index, step in enumerate(node_pass.steps):
+        for step_index, step in enumerate(node_pass.lookups):
             if (packets := counters[node_pass.node].packets_of(step)) is not None:
                 yield (pass_index, step_index), step, packets
 

@@ -17,9 +17,24 @@ if TYPE_CHECKING:
 Fit = Literal["same", "quiet", "other-flow", "follows", "parts", ""]
 """How a lookup compares with the logical trace.
 
-same: the same flow matches. quiet: the flow only continues to the next table, which ovn-trace does not print.
-other-flow: another flow of the same stage matches. follows: it differs as a result of an earlier, harmless difference.
-parts: the paths diverge here. "": it was not compared.
+The values are part of the JSON output.
+
+- ``same``: the same flow matches.
+- ``quiet``: the flow only continues to the next table. ovn-trace does not print such stages.
+- ``other-flow``: a different flow of the same stage matches.
+- ``follows``: the lookup differs, but only because of an earlier, harmless difference.
+- ``parts``: the two paths diverge here.
+- "": the lookup was not compared.
+"""
+
+PassEnd = Literal["delivered", "tunnel", "controller", "dropped", "chosen", "unfinished", "unknown"]
+"""How a pass ends. The values are part of the JSON output.
+
+- ``delivered``, ``tunnel``, ``controller``: the packet is sent to a local port, another node, or ovn-controller.
+- ``dropped``: the packet is not sent anywhere.
+- ``chosen``: a hash selects the bucket of a group, which ofproto/trace cannot predict.
+- ``unfinished``: the packet continues in a recirculation that was not traced.
+- ``unknown``: the output has no recognizable end.
 """
 
 
@@ -28,7 +43,7 @@ class TableLookup(Struct, frozen=True):
 
     rule: OfRule
     bridge: str
-    block: int  # the pass through the switch, from 0; conntrack starts a new one
+    block_index: int  # into OfTrace.blocks: within one NodePass, each recirculation starts a new block
     depth: int
     stage: str = ""  # the logical stage, or the table's own purpose, such as phy_to_log
     title: str = ""
@@ -36,7 +51,7 @@ class TableLookup(Struct, frozen=True):
     logical: bool = False  # the flow was made from a Logical_Flow
     stage_index: int = -1  # of the corresponding stage in the logical trace; -1 for none
     fit: Fit = ""
-    why: str = ""  # explains ``fit``
+    fit_reason: str = ""
     tracking: frozenset[str] = frozenset()  # the conntrack state at the lookup; empty if it is not tracked
 
     @property
@@ -58,10 +73,10 @@ class NodePass(Struct, frozen=True):
     port: str  # the name of ``in_port``
     flow: str  # the packet, as it was given to ofproto/trace
     text: str  # the output
-    why: str = ""  # how it continues the previous pass
-    steps: Sequence[TableLookup] = ()
+    continuation: str = ""  # a sentence on how it continues the previous pass
+    lookups: Sequence[TableLookup] = ()
     actions: Sequence[str] = ()  # descriptions of the datapath actions
-    end: str = "unknown"  # "delivered", "chosen" (a hash chooses the bucket of a group), or another OfVerdict
+    end: PassEnd = "unknown"
     end_text: str = ""
     slow_path: Sequence[str] = ()
     no_neighbour: str = ""  # the tunnel's next hop, if it did not reply to ARP

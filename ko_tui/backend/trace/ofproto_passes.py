@@ -3,11 +3,12 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Mapping, Sequence
+from typing import cast
 
 from msgspec.structs import replace
 
 from ko_tui.backend.cluster.switch_ports import BRIDGE, SwitchPorts
-from ko_tui.backend.trace.ofproto_model import NodePass, TableLookup
+from ko_tui.backend.trace.ofproto_model import NodePass, PassEnd, TableLookup
 from ko_tui.i18n import tr
 from ko_tui.ovn.explain.catalogue import meaning_of
 from ko_tui.ovn.explain.datapath_actions import describe_datapath_actions
@@ -37,24 +38,24 @@ def name_lookups(passes: Sequence[NodePass], flows: LogicalFlows, version: str) 
     ``version`` is the OVN release to assume if the table numbers do not identify one.
     """
     logical = (
-        step
+        lookup
         for node_pass in passes
-        for step in node_pass.steps
-        if step.bridge == BRIDGE and step.uuid in flows
+        for lookup in node_pass.lookups
+        if lookup.bridge == BRIDGE and lookup.uuid in flows
     )
-    tables = ((step.rule.table, flows[step.uuid][0]) for step in logical)
+    tables = ((lookup.rule.table, flows[lookup.uuid][0]) for lookup in logical)
     release = release_of_stages(tables, version if version in KNOWN else DEFAULT)
     return [
-        replace(node_pass, steps=[_named(step, flows, release) for step in node_pass.steps])
+        replace(node_pass, lookups=[_named(lookup, flows, release) for lookup in node_pass.lookups])
         for node_pass in passes
     ]
 
 
-def end_of(traced: OfTrace) -> str:
-    """Return how a pass ends; see ``NodePass.end``."""
+def end_of(traced: OfTrace) -> PassEnd:
+    """Return how a pass ends."""
     if traced.verdict is OfVerdict.UNFINISHED and "hash(" in traced.blocks[-1].datapath_actions:
         return "chosen"
-    return "delivered" if traced.verdict is OfVerdict.OUTPUT else str(traced.verdict)
+    return "delivered" if traced.verdict is OfVerdict.OUTPUT else cast("PassEnd", traced.verdict.value)
 
 
 def tunnelled_copies(traced: OfTrace) -> dict[str, SentPacket]:
@@ -68,12 +69,12 @@ def tunnelled_copies(traced: OfTrace) -> dict[str, SentPacket]:
 
 
 def describe_actions(
-    traced: OfTrace, steps: Sequence[TableLookup], ports: SwitchPorts, tunnel_nodes: Mapping[str, str]
+    traced: OfTrace, lookups: Sequence[TableLookup], ports: SwitchPorts, tunnel_nodes: Mapping[str, str]
 ) -> list[str]:
     """Return a description of each datapath action. ``tunnel_nodes`` maps tunnel addresses to nodes, or to ""."""
     descriptions: list[str] = []
     for index, block in enumerate(traced.blocks):
-        labels = _output_labels((step for step in steps if step.block == index), ports)
+        labels = _output_labels((lookup for lookup in lookups if lookup.block_index == index), ports)
         # The datapath numbers its ports differently. They can be named only if both lists have the same length.
         datapath_ports = list(dict.fromkeys(copy.port for copy in sent_packets(block) if copy.tunnel is None))
         names = dict(zip(datapath_ports, labels, strict=True)) if len(datapath_ports) == len(labels) else {}
@@ -82,12 +83,12 @@ def describe_actions(
 
 
 def describe_end(
-    traced: OfTrace, steps: Sequence[TableLookup], ports: SwitchPorts, tunnel_nodes: Mapping[str, str]
+    traced: OfTrace, lookups: Sequence[TableLookup], ports: SwitchPorts, tunnel_nodes: Mapping[str, str]
 ) -> str:
     """Return how a pass ends; "" for a drop by a table, which :func:`describe_drop` describes once it has a name."""
     end = end_of(traced)
     if end == "delivered":
-        labels = _output_labels(steps, ports)
+        labels = _output_labels(lookups, ports)
         return tr("sent out of {names}", names=", ".join(labels[:_MAX_NAMED])) if labels else tr("sent out")
     if end == "tunnel":
         return _describe_tunnels(tunnel_nodes)
@@ -100,16 +101,16 @@ def describe_end(
             "dropped: no MAC address is known for the tunnel's next hop {no_neighbour}",
             no_neighbour=traced.no_neighbour,
         )
-    if traced.problem or (end == "dropped" and steps):
+    if traced.problem or (end == "dropped" and lookups):
         return traced.problem
     return tr("it goes on in a pass that was not traced")
 
 
 def describe_drop(node_pass: NodePass) -> str:
     """Return in which stage or table a pass drops the packet."""
-    if not node_pass.steps:
+    if not node_pass.lookups:
         return tr("dropped")
-    last = node_pass.steps[-1]
+    last = node_pass.lookups[-1]
     if last.stage:
         return tr("dropped in {stage}", stage=last.stage)
     return tr("dropped in table {table}", table=last.rule.table)
@@ -141,20 +142,20 @@ def _conntrack_state(flow: str) -> frozenset[str]:
     return frozenset(state[1].split("|")) if state else frozenset()
 
 
-def _named(step: TableLookup, flows: LogicalFlows, release: OvnVersion | None) -> TableLookup:
-    if step.bridge != BRIDGE:
-        return step
-    if step.uuid and step.uuid in flows:
-        stage, match = flows[step.uuid]
+def _named(lookup: TableLookup, flows: LogicalFlows, release: OvnVersion | None) -> TableLookup:
+    if lookup.bridge != BRIDGE:
+        return lookup
+    if lookup.uuid and lookup.uuid in flows:
+        stage, match = flows[lookup.uuid]
         meaning = meaning_of("stages", stage)
-        return replace(step, stage=stage, match=match, logical=True, title=meaning.title if meaning else "")
-    table = openflow_table(step.rule.table, release)
-    return replace(step, stage=table.key or " / ".join(table.stages), title=table.title)
+        return replace(lookup, stage=stage, match=match, logical=True, title=meaning.title if meaning else "")
+    table = openflow_table(lookup.rule.table, release)
+    return replace(lookup, stage=table.key or " / ".join(table.stages), title=table.title)
 
 
-def _output_labels(steps: Iterable[TableLookup], ports: SwitchPorts) -> list[str]:
+def _output_labels(lookups: Iterable[TableLookup], ports: SwitchPorts) -> list[str]:
     """Return the ports of br-int that these lookups send the packet to, in order and each once."""
-    actions = (action for step in steps if step.bridge == BRIDGE for action in step.rule.actions)
+    actions = (action for lookup in lookups if lookup.bridge == BRIDGE for action in lookup.rule.actions)
     targets = (action.removeprefix("output:") for action in actions if action.startswith("output:"))
     numbers = dict.fromkeys(map(int, filter(str.isdigit, targets)))
     return [ports.by_number[number].label if number in ports.by_number else str(number) for number in numbers]

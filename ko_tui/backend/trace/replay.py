@@ -23,11 +23,15 @@ from ko_tui.ovn.simulate.random_choices import closest_simulation
 from ko_tui.ovn.simulate.simulator import Simulation, Simulator, simulate_in_network
 from ko_tui.ovn.verdict import Verdict
 
-FRESH = 30.0  # seconds: an explanation after a change must use a current copy
+MAX_COPY_AGE = 30.0  # seconds; an older copy of the southbound database may lack a change that was just made
 
 
 class NearestFlow(Struct, frozen=True):
-    """A flow that came close to matching. ``object`` is what it was made from; ``outranked`` that it did match."""
+    """A flow that came close to matching.
+
+    ``object`` names the object that the flow was generated from. ``outranked`` is True if the flow does match, but
+    loses to one with a higher priority.
+    """
 
     uuid: str
     priority: int
@@ -82,7 +86,7 @@ class Replay(Struct, frozen=True):
 
     def why_not(self) -> WhyNot:
         """Explain each drop, in the order of the trace. The result needs neither the simulator nor the cluster."""
-        drops = [self._describe(self.explain(end)) for end in dropped_branches(self.simulation)]
+        drops = [self._describe(self.explain(branch)) for branch in dropped_branches(self.simulation)]
         return WhyNot(drops, self.dropped and self.by_flow, bool(self.cause))
 
     def _describe(self, drop: DropExplanation) -> ExplainedDrop:
@@ -114,27 +118,31 @@ class Replay(Struct, frozen=True):
             for miss in misses
         ]
 
-    def explain(self, end: DroppedBranch) -> DropExplanation:
+    def explain(self, branch: DroppedBranch) -> DropExplanation:
         """Explain one of the drops of the simulation."""
-        return explain_drop(self.simulator, end, name_of=self.names)
+        return explain_drop(self.simulator, branch, name_of=self.names)
 
 
 @contextmanager
 def replay_trace(
-    cluster: Cluster, result: TraceResult, *, cancel: Cancel | None = None, max_age: float = FRESH
+    cluster: Cluster, result: TraceResult, *, cancel: Cancel | None = None, max_age: float = MAX_COPY_AGE
 ) -> Iterator[Replay]:
-    """Simulate the packet of a trace with the same random choices. The simulator is locked inside of the context."""
+    """Simulate the packet of a trace with the same random choices. The simulator is locked inside the context."""
     plan = result.plan
     diagnosis = result.diagnosis
     with lock_simulator(cluster, cancel=cancel, max_age=max_age) as simulator:
         microflow = plan.packet.microflow()
         options = simulator_options(plan)
+        # Repeat the random choices, such as the backend, that reproduce the output of the original trace.
         as_printed = closest_simulation(
             simulator, None, microflow, options, result.flows.trace.text, flow_line=False
         )
+        # ovn-trace assumes conntrack states, so the real network may treat the packet differently. The result is
+        # None if it does not. Without --ct, the packet starts a new connection.
+        with_conntrack = simulate_in_network(simulator, as_printed, begins=not plan.request.ct)
         yield Replay(
             simulator,
-            simulate_in_network(simulator, as_printed, begins=not plan.request.ct) or as_printed,
+            with_conntrack or as_printed,
             FlowNames(NorthboundRows(cluster)),
             dropped=diagnosis.verdict is Verdict.DROPPED,
             by_flow=diagnosis.is_by_flows and result.traced.reason not in NOT_IN_TEXT,

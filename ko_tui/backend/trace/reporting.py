@@ -131,32 +131,32 @@ def _node_pass(node_pass: NodePass) -> PassRecord:
         in_port=node_pass.in_port,
         port=node_pass.port,
         flow=node_pass.flow,
-        why=node_pass.why,
+        why=node_pass.continuation,
         end=node_pass.end,
         ends=node_pass.end_text,
         actions=node_pass.actions,
         slow_path=node_pass.slow_path,
-        lookups=[_lookup(step) for step in node_pass.steps],
+        lookups=[_lookup(lookup) for lookup in node_pass.lookups],
     )
 
 
-def _lookup(step: TableLookup) -> LookupRecord:
+def _lookup(lookup: TableLookup) -> LookupRecord:
     return LookupRecord(
-        bridge=step.bridge,
-        depth=step.depth,
-        stage=step.stage,
-        logical=step.logical,
-        fit=step.fit,
-        why=step.why,
-        table=step.rule.table,
-        priority=step.rule.priority,
-        match=step.rule.match,
-        no_match=step.rule.no_match,
-        actions=step.rule.actions,
-        switch_pass=step.block,
-        logical_match=step.match,
-        cookie=step.uuid,
-        trace_stage=step.stage_index,
+        bridge=lookup.bridge,
+        depth=lookup.depth,
+        stage=lookup.stage,
+        logical=lookup.logical,
+        fit=lookup.fit,
+        why=lookup.fit_reason,
+        table=lookup.rule.table,
+        priority=lookup.rule.priority,
+        match=lookup.rule.match,
+        no_match=lookup.rule.no_match,
+        actions=lookup.rule.actions,
+        switch_pass=lookup.block_index,
+        logical_match=lookup.match,
+        cookie=lookup.uuid,
+        trace_stage=lookup.stage_index,
     )
 
 

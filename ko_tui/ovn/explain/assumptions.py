@@ -22,8 +22,9 @@ def action_assumptions(action: Action) -> list[str]:
     """Return the assumptions for an action; none if the trace really carries it out."""
     if not isinstance(action, ActionCall):
         return []
-    name = action.name.removesuffix("_in_czone")
+    name = action.name.removesuffix("_in_czone")  # the conntrack zone does not change the assumption
     if name in ("ct_dnat", "ct_snat") and action.arguments:
+        # The trace translates to the given address. Only without one does the result depend on conntrack.
         return []
     keys = ["random_backend", name] if len(action.arguments.get("backends", ())) > 1 else [name]
     return [key for key in keys if section_text("assumptions", key)]

@@ -26,15 +26,15 @@ def daemon_of(tool: str) -> str:
     return text_for(key if has_text(key) else "tools.daemon.other")
 
 
-def gave_up(stderr: str) -> bool:
-    """Return whether the tool's own time limit ended it. The message is from fatal-signal.c of Open vSwitch."""
+def tool_timed_out(stderr: str) -> bool:
+    """Return whether the tool exceeded its ``--timeout``. The message is from fatal-signal.c of Open vSwitch."""
     return ALARM in stderr
 
 
 def silence_kind(stdout: str, stderr: str) -> Literal["", "not_running", "stuck"]:
     """Return why a daemon did not respond, as a key; "" for any other reason."""
     output = stderr.strip() or stdout.strip()
-    if gave_up(output):
+    if tool_timed_out(output):
         return "stuck"
     return "not_running" if _NOT_RUNNING.search(_last_message(output)) else ""
 
@@ -44,7 +44,7 @@ def why_silent(stdout: str, stderr: str) -> str:
     output = stderr.strip() or stdout.strip()
     if not output:
         return tr("no answer")
-    if gave_up(output):
+    if tool_timed_out(output):
         return tr("no answer in time: {why}", why=STUCK)
     if silence_kind(stdout, stderr) == "not_running":
         return tr("{state}: {words}", state=NOT_RUNNING, words=_last_message(output))

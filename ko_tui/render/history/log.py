@@ -46,9 +46,15 @@ def origin_notes(log: DatabaseLog, now: float) -> list[str]:
     """Return how far a log reaches back, followed by any reasons to doubt it."""
     since = moment_text(log.history.since, now)
     if log.pod:
-        notes = [tr("History since {time}, from the log of {pod}.", time=since, pod=log.pod)]
+        origin = tr("History since {time}, from the log of {pod}.", time=since, pod=log.pod)
     else:
-        notes = [tr("History since {time}.", time=since)]
+        origin = tr("History since {time}.", time=since)
+    return [origin, *log_caveats(log, now)]
+
+
+def log_caveats(log: DatabaseLog, now: float) -> list[str]:
+    """Return the reasons to doubt a log: gaps, a missing verification, and clock skew."""
+    notes = []
     for begin, end in log.history.gaps:
         if end > log.history.since:
             notes.append(

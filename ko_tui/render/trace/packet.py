@@ -12,7 +12,7 @@ from ko_tui.ovn.explain.dataflow import OUTPORT, is_register, registers_in_use
 from ko_tui.ovn.explain.labels import port_label
 from ko_tui.ovn.explain.objects import ObjectNames
 from ko_tui.ovn.explain.symbolic_packet import UNKNOWN, RunningPacket
-from ko_tui.render.glyphs import glyphs, in_use
+from ko_tui.render.glyphs import adapt_glyphs, glyphs
 from ko_tui.render.lines import BLANK, Line, Piece, cut, padded, plain
 from ko_tui.util.escaping import one_line
 from ko_tui.util.regex import regex
@@ -180,6 +180,6 @@ def _strip(items: Sequence[Line], width: int) -> Line:
         pieces = [piece for item in items[:count] for piece in (("  ", ""), *item)][1:]
         more = f"  +{len(items) - count}" if count < len(items) else ""
         line: Line = [*pieces, (more, "dim")]
-        if cell_len(in_use(plain(line))) <= width:
+        if cell_len(adapt_glyphs(plain(line))) <= width:
             return line
-    return [(cut(in_use(plain(items[0])), width, middle=True), "code")]
+    return [(cut(adapt_glyphs(plain(items[0])), width, middle=True), "code")]

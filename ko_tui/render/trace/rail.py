@@ -15,7 +15,7 @@ from ko_tui.ovn.explain.model import Weight
 from ko_tui.ovn.explain.objects import ObjectNames
 from ko_tui.ovn.explain.symbolic_packet import RunningPacket
 from ko_tui.ovn.verdict import Verdict
-from ko_tui.render.glyphs import glyphs, in_use
+from ko_tui.render.glyphs import adapt_glyphs, glyphs
 from ko_tui.render.lines import Line, Piece, Tone, cut, padded, plain
 from ko_tui.util.escaping import one_line
 
@@ -78,7 +78,7 @@ def table_name(stage: ExplainedStage) -> str:
 
 
 def _effect_text(stage: ExplainedStage) -> str:
-    return in_use(one_line(stage.effect.text))
+    return adapt_glyphs(one_line(stage.effect.text))
 
 
 def _stage_line(stage: ExplainedStage, width: int, counts: Sequence[Piece]) -> Line:
@@ -135,7 +135,7 @@ def _first_names(names: Sequence[str], cells: int) -> str:
 def _spread(left: Line, right: Piece, width: int) -> Line:
     """Return ``left`` at the left edge and ``right`` at the right edge, as much of it as fits."""
     room = width - cell_len(plain(left)) - 2
-    note = cut(in_use(one_line(right[0])), room, middle=True) if room >= MIN_SETS_CELLS else ""
+    note = cut(adapt_glyphs(one_line(right[0])), room, middle=True) if room >= MIN_SETS_CELLS else ""
     return [*left, (" " * (room + 2 - cell_len(note)), ""), (note, right[1])] if note else left
 
 

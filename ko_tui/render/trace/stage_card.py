@@ -13,7 +13,7 @@ from ko_tui.ovn.explain.labels import port_label
 from ko_tui.ovn.explain.objects import ObjectNames, owner_label
 from ko_tui.render.flows.logical import priority_label
 from ko_tui.render.folding import fold, with_ellipsis
-from ko_tui.render.glyphs import glyphs, in_use
+from ko_tui.render.glyphs import adapt_glyphs, glyphs
 from ko_tui.render.highlight import highlight
 from ko_tui.render.lines import Line, Piece, padded
 from ko_tui.render.trace.packet import changed_fields
@@ -52,7 +52,7 @@ class _Columns(NamedTuple):
         return list(self._rows(entry.label, pieces)) if pieces else []
 
     def _rows(self, label: str, item: Line) -> Sequence[Line]:
-        pieces: list[Piece] = [(in_use(text), tone) for text, tone in item]
+        pieces: list[Piece] = [(adapt_glyphs(text), tone) for text, tone in item]
         return fold([(padded(label, self.label_cells), "dim"), *pieces], self.width, hanging=self.label_cells)
 
 

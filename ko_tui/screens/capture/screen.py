@@ -95,7 +95,7 @@ class CaptureScreen(FormScreen):
 
     def hints(self) -> Sequence[tuple[str, str]]:
         if isinstance(self.focused, FieldInput):
-            enter = tr("take the match") if self.choices.marked else tr("start")
+            enter = tr("take the match") if self.choices.has_selection else tr("start")
             return (("enter", enter), ("tab", tr("next field")))
         return (("enter", tr("the packet")),) if self.packets.by_line else ()
 
@@ -133,7 +133,7 @@ class CaptureScreen(FormScreen):
         if self.focused_field == "endpoint" and not self.is_snapshot and self.matcher.find(last_name) is None:
             matches = self.matcher.choices(last_name, sources=True)
         self.choices.display = bool(matches)
-        self.choices.offer(matches_title(matches), matches, marked=bool(text))
+        self.choices.offer(matches_title(matches), matches, select_first=bool(text))
 
     def on_input_submitted(self, event: Input.Submitted) -> None:
         event.stop()
@@ -141,7 +141,7 @@ class CaptureScreen(FormScreen):
         choice = self.choices.current
         if self.begin_editing(field.input):
             return
-        if self.choices.marked and choice is not None:
+        if self.choices.has_selection and choice is not None:
             earlier_names = field.value.rpartition(",")[0]
             field.value = f"{earlier_names},{choice.value}" if earlier_names else choice.value
             self.offer_choices()
@@ -249,7 +249,7 @@ class CaptureScreen(FormScreen):
             self.notices.warn(tr("Select a packet first, or press a to start a capture."))
         return packet
 
-    def open_line(self) -> None:
+    def activate_line(self) -> None:
         if self.focused is self.view and (packet := self._selected_packet()) is not None:
             self.show_text(tr("packet"), "\n".join(map(tr, packet_details(packet).split("\n"))))
 

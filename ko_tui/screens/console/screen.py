@@ -18,7 +18,7 @@ from ko_tui.screens.base import BaseScreen
 from ko_tui.screens.completion_names import request_names
 from ko_tui.screens.console.completion import BRIDGE, complete_tool_call, typed_node
 from ko_tui.screens.console.runner import ToolRunner
-from ko_tui.widgets.commands import PLACES, Command, bindings
+from ko_tui.widgets.commands import SCREEN_MODES, Command, bindings
 from ko_tui.widgets.input_history import InputHistory
 from ko_tui.widgets.panel import ListPanel
 from ko_tui.widgets.prompt import PromptLine
@@ -97,7 +97,7 @@ class ConsoleScreen(BaseScreen):
         if not self.typing:
             self.prompt.open(SIGN, history=self._history.lines(), completer=self._complete)
 
-    def open_line(self) -> None:
+    def activate_line(self) -> None:
         self.action_type()
 
     def _complete(self, text: str) -> list[tuple[str, str]]:
@@ -123,10 +123,17 @@ class ConsoleScreen(BaseScreen):
     @on(PromptLine.Changed)
     def _switch_tab(self, event: PromptLine.Changed) -> None:
         """Go to a tab whose key is typed on the empty line. No command begins with a digit."""
-        place = next((place for place in PLACES if place.key and place.key == event.text), None)
-        if event.sign == SIGN and place is not None:
+        screen_mode = next(
+            (
+                screen_mode
+                for screen_mode in SCREEN_MODES
+                if screen_mode.key and screen_mode.key == event.text
+            ),
+            None,
+        )
+        if event.sign == SIGN and screen_mode is not None:
             self.prompt.close(submitted=False)
-            self.navigator.begin_visit(place.mode, "")
+            self.navigator.begin_visit(screen_mode.mode, "")
 
     def apply_args(self, args: str) -> None:
         if self.prompt.sign == SIGN:

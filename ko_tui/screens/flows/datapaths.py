@@ -65,7 +65,7 @@ class PipelineScreen(TableScreen[DatapathInfo]):
             self._columns(),
             identity=lambda row: row.uuid,
             empty=N_("Waiting for the switches and routers."),
-            otherwise=tr("Enter looks for it in all flows; "),
+            no_match_hint=tr("Enter looks for it in all flows; "),
             id="datapaths",
         )
         yield Panel(table, title=tr("Switches and routers"), id="datapaths-panel")
@@ -195,10 +195,10 @@ class PipelineScreen(TableScreen[DatapathInfo]):
         self.table.move_to(shown_counts.index(max(shown_counts)))
         self.update_title()
 
-    def open_line(self) -> None:
+    def activate_line(self) -> None:
         """Open a datapath. If the filter matches none, search all flows for its text."""
         if self.table.current is not None:
-            super().open_line()
+            super().activate_line()
         elif text := self.filter_text():
             self._search_flows(text, label=tr("searching all flows"))
 

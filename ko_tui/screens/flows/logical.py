@@ -196,7 +196,7 @@ class FlowsScreen(BaseScreen):
         self.browser.show_rules()
         self.show_details()
 
-    def open_line(self) -> None:
+    def activate_line(self) -> None:
         entry = self.browser.tables.current
         if isinstance(entry, DatapathInfo):
             self.app.push_screen(FlowsScreen(entry, text=self.filter_text()))

@@ -90,7 +90,7 @@ class FlowFilter:
     def _search(self) -> None:
         expression = field_filter(self.text, self.subjects.names)
         parsed = read_filter(expression)
-        self._screen.prompt.understood(parsed.problem)
+        self._screen.prompt.show_filter_status(parsed.problem)
         self._browser.rules.pattern = read_filter(self.text).pattern
         pipelines = self._browser.pipelines
         search = partial(matching_tables, pipelines.tables, flow_test(expression, self.row_texts))

@@ -54,7 +54,7 @@ class OpenFlowScreen(TableScreen["Endpoint"]):
             columns,
             identity=lambda node: node.name,
             empty=N_("Waiting for the nodes."),
-            otherwise=tr("Open a node to search its flows; "),
+            no_match_hint=tr("Open a node to search its flows; "),
         )
         yield ListPanel(table, title=tr("Nodes with OpenFlow flows"))
 

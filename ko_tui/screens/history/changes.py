@@ -16,9 +16,9 @@ from ko_tui.backend.query import to_json
 from ko_tui.i18n import N_, join, plural, tr
 from ko_tui.render.columns import Column
 from ko_tui.render.history.changes import detail_lines, effect_lines
-from ko_tui.render.history.log import moment_text, origin_notes
+from ko_tui.render.history.log import log_caveats, moment_text
 from ko_tui.render.lines import Line, text_lines
-from ko_tui.screens.command_words import read_words
+from ko_tui.screens.command_words import read_words, split_filter
 from ko_tui.screens.demo_guide import show_guide
 from ko_tui.screens.history.timeline import TimeLine
 from ko_tui.screens.table import DetailsScreen, filter_command, pane_command
@@ -69,8 +69,9 @@ class ChangesScreen(DetailsScreen["ObjectChange"]):
 
     def __init__(self, subject: str = "") -> None:
         super().__init__()
-        if subject:
-            self.mode = "pods"
+        self._opened_from_pods = bool(subject)
+        if self._opened_from_pods:
+            self.mode = "pods"  # keeps the Pods tab highlighted
         self.subject = subject
         self.since = ""
         self.namespace = ""
@@ -94,7 +95,7 @@ class ChangesScreen(DetailsScreen["ObjectChange"]):
         return self.panes(TimeLine(*columns), SidePane(id="details", title=tr("Effect")), HEADING)
 
     def crumbs(self) -> Sequence[str]:
-        return (self._args(),) if self.mode == "changes" else (self.subject,)
+        return (self.subject,) if self._opened_from_pods else (self._args(),)
 
     def _args(self) -> str:
         """Return the arguments with which ``ko-tui changes`` lists the same."""
@@ -105,9 +106,9 @@ class ChangesScreen(DetailsScreen["ObjectChange"]):
     def apply_args(self, args: str) -> None:
         """Show what ``ko-tui changes ARGS`` lists. Text after a slash is a filter."""
         given = read_words("changes", args)
-        subject, _, text = f" {given.rest}".partition(" /")
+        subject, text = split_filter(given.rest)
         previous_args = self._args()
-        self.subject = subject.strip()
+        self.subject = subject
         self.since = given.value("--since")
         self.namespace = given.value("-n")
         self.shows_pods = "--all" in given.options
@@ -121,7 +122,7 @@ class ChangesScreen(DetailsScreen["ObjectChange"]):
 
     async def action_back(self) -> None:
         """Show all changes again before leaving the screen."""
-        if self.mode == "changes" and self._args() and not (self.pane.display or self.came_from):
+        if not self._opened_from_pods and self._args() and not (self.pane.display or self.came_from):
             self.apply_args("")
         else:
             await super().action_back()
@@ -137,7 +138,7 @@ class ChangesScreen(DetailsScreen["ObjectChange"]):
         self._loaded = result
         rows = result.changes.listed
         self.table.empty = tr("No changes.")
-        if self.subject and self.mode == "changes":
+        if self.subject and not self._opened_from_pods:
             self.table.empty = tr(
                 "No change concerns {name}. To name a time, use --since.", name=self.subject
             )
@@ -150,7 +151,7 @@ class ChangesScreen(DetailsScreen["ObjectChange"]):
         self.query_one(ListPanel).set_titles(HEADING, tr(":at TIME shows the cluster as it was"))
         self.show_details()
         show_guide(self, "changes")
-        if caveats := origin_notes(result.log, result.now)[1:]:
+        if caveats := log_caveats(result.log, result.now):
             self.notices.warn(join(" ", caveats))
 
     def show_details(self) -> None:

@@ -82,7 +82,9 @@ class ColumnCommands:
 
     def _save(self) -> None:
         table = self._table
-        self._history.add(",".join(column.title for column in table.columns) if table.chosen else "auto")
+        self._history.add(
+            ",".join(column.title for column in table.columns) if table.has_custom_columns else "auto"
+        )
 
 
 def _title_for(name: str, titles: Iterable[str]) -> str:

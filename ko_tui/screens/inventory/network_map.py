@@ -149,7 +149,7 @@ class MapScreen(BaseScreen):
     def current_object(self) -> ObjectLookup:
         return self.map.current.ref if self.map.current is not None else None
 
-    def open_line(self) -> None:
+    def activate_line(self) -> None:
         if self.map.is_closed:
             self.map.toggle()
         else:

@@ -48,7 +48,7 @@ class EndpointCommands:
         if (endpoint := self._screen.selected_row()) is not None:
             await self._navigator.visit("trace", f"to {endpoint.key}")
 
-    def action_who(self) -> None:
+    def action_reach_to(self) -> None:
         """Show which sources reach the endpoint on its first port; prompt for a port if it has none."""
         endpoint = self._screen.selected_row()
         if endpoint is None:
@@ -67,15 +67,17 @@ class EndpointCommands:
 
         self._screen.run_task("port", find_port, open_reach, label=tr("finding its port"), opens_screen=True)
 
-    def action_reaches(self) -> None:
+    def action_reach_from(self) -> None:
+        """Show which Services the endpoint can connect to."""
         if (endpoint := self._screen.selected_row()) is not None:
             self._screen.app.push_screen(make_screen("reach", f"--from ^{endpoint.key}$"))
 
-    def action_why_not(self) -> None:
+    def action_why(self) -> None:
+        """Run ``:why``, which checks each step of the endpoint's network setup."""
         if (endpoint := self._screen.selected_row()) is not None:
             self._screen.run_line(f"why {endpoint.key}")
 
-    def action_since(self) -> None:
+    def action_changes(self) -> None:
         if (endpoint := self._screen.selected_row()) is not None:
             self._screen.app.push_screen(make_screen("changes", endpoint.key))
 

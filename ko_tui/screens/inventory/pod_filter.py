@@ -122,7 +122,7 @@ class PodTableFilter:
             table.restrict(allows if has_options else None)
         self._screen.list_search.apply(address or row_pattern(pod_filter.text))
         self._screen.cancel_task("closest")
-        if pod_filter.text and not (len(table.kept) or table.filter.inverted or has_options):
+        if pod_filter.text and not (len(table.matching) or table.filter.inverted or has_options):
             self._find_closest(pod_filter.text)
 
     def _select_by_labels(self, selector: str) -> None:
@@ -166,7 +166,7 @@ class PodTableFilter:
 
     def _show_closest(self, closest: ClosestRows) -> None:
         table = self._screen.table
-        if any(closest) and not len(table.kept):
+        if any(closest) and not len(table.matching):
             table.show_closest(*closest)
             self._screen.update_title()
             self._on_closest()

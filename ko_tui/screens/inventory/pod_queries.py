@@ -28,7 +28,7 @@ from ko_tui.render.report import report_lines
 from ko_tui.render.whois import whois_lines
 from ko_tui.screens.tasks import TYPING_PAUSE
 from ko_tui.util.regex import regex
-from ko_tui.widgets.bars import age_words
+from ko_tui.widgets.bars import age_text
 
 if TYPE_CHECKING:
     from ko_tui.backend.cluster.endpoints import Endpoint
@@ -174,8 +174,8 @@ def _port_binding(session: Session, endpoint: Endpoint) -> Sequence[Line]:
 
 def _age_title(taken_at: float) -> str:
     """Return the age of a row; "" if it was just read."""
-    age = age_words(taken_at)
-    return "" if age == age_words(taken_at, taken_at) else age
+    age = age_text(taken_at)
+    return "" if age == age_text(taken_at, taken_at) else age
 
 
 _SECTION_READERS: dict[str, Callable[[Session, Endpoint], Sequence[Line]]] = {

@@ -11,7 +11,7 @@ from ko_tui.render.lines import Piece
 from ko_tui.screens.age import age_piece, is_old
 from ko_tui.screens.tasks import short_switch_interval
 from ko_tui.screens.worker import WorkerScreen
-from ko_tui.widgets.bars import age_words
+from ko_tui.widgets.bars import age_text
 
 if TYPE_CHECKING:
     from ko_tui.backend.finding import Finding
@@ -82,7 +82,7 @@ class StateReader:
         """Show the states again if their age has changed. It is that of the oldest part."""
         times = list(self.network_facts.read_at.values()) if self.network_facts is not None else []
         read_at = min(times, default=0.0)
-        age = age_words(read_at) if is_old(self._screen.session, read_at) else ""
+        age = age_text(read_at) if is_old(self._screen.session, read_at) else ""
         if age != self._age:
             self._age = age
             self._show()

@@ -62,10 +62,20 @@ class PodsScreen(DetailsScreen["Endpoint"]):
     commands: ClassVar[tuple[Command, ...]] = (
         Command("pods.trace-from", "t", N_("Trace from this endpoint"), N_("trace from")),
         Command("pods.trace-to", "T", N_("Trace to this endpoint"), N_("trace to")),
-        Command("pods.who", "W", N_("Show which sources can connect"), N_("reach")),
-        Command("pods.reaches", "Z", N_("Show which Services it can connect to"), N_("reach from")),
+        Command("pods.who", "W", N_("Show which sources can connect"), N_("reach"), action="reach_to"),
         Command(
-            "pods.why-not", "w", N_("Show each step to its network, and the first that is missing"), N_("why")
+            "pods.reaches",
+            "Z",
+            N_("Show which Services it can connect to"),
+            N_("reach from"),
+            action="reach_from",
+        ),
+        Command(
+            "pods.why-not",
+            "w",
+            N_("Show each step to its network, and the first that is missing"),
+            N_("why"),
+            action="why",
         ),
         Command(
             "pods.problems",
@@ -82,7 +92,7 @@ class PodsScreen(DetailsScreen["Endpoint"]):
         Command("pods.logical", "P", N_("Show its logical flows"), N_("flows")),
         Command("pods.openflow", "F", N_("Show its OpenFlow flows on its node")),
         Command("pods.capture", "c", N_("Capture its packets"), N_("capture")),
-        Command("pods.since", "J", N_("Show the changes that concern it"), N_("history")),
+        Command("pods.since", "J", N_("Show the changes that concern it"), N_("history"), action="changes"),
         logs_command("pods"),
         object_command("pods"),
         Command("pods.details", "d", N_("Toggle details pane")),
@@ -117,8 +127,8 @@ class PodsScreen(DetailsScreen["Endpoint"]):
             default_columns(self.states),
             identity=lambda row: (row.kind, row.key),
             group=_object_id,
-            natural=_api_server_order,
-            more=optional_columns(),
+            default_sort_key=_api_server_order,
+            optional_columns=optional_columns(),
             empty=N_("Waiting for the cluster's pods."),
             id="endpoints",
         )
@@ -264,7 +274,7 @@ class PodsScreen(DetailsScreen["Endpoint"]):
 
         def current_states() -> Iterator[tuple[Endpoint, Finding]]:
             table = self.table
-            indexes = table.kept if by else table.order
+            indexes = table.matching if by else table.order
             rows = (table.rows[index] for index in indexes)
             return ((row, self.states[row.key]) for row in rows if row.key in self.states)
 

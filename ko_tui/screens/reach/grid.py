@@ -174,7 +174,7 @@ class GridScreen(BaseScreen):
 
     def _selected_cell(self) -> tuple[GridColumn, str] | None:
         """Return the Service and the group of sources under the cursor."""
-        return self._cell_at(*self.grid.place) if self.grid.place is not None else None
+        return self._cell_at(*self.grid.position) if self.grid.position is not None else None
 
     def _cell_at(self, row: int, column: int) -> tuple[GridColumn, str]:
         if self._services_are_rows:
@@ -184,7 +184,7 @@ class GridScreen(BaseScreen):
     def show_details(self) -> None:
         """Show which sources of the cell cannot connect, and why."""
         self.query_one("#grid-panel", ListPanel).set_titles(
-            TITLES[self.grouping], self.grid.columns_in_sight()
+            TITLES[self.grouping], self.grid.describe_visible_columns()
         )
         lines = text_lines(next((column.problem for column in self.columns), ""), tone="warn")
         if (cell := self._selected_cell()) is not None:
@@ -195,7 +195,7 @@ class GridScreen(BaseScreen):
     def on_resize(self) -> None:
         self.call_after_refresh(self.show_details)
 
-    def open_line(self) -> None:
+    def activate_line(self) -> None:
         """List the sources of the selected cell, or trace its only source."""
         cell = self._selected_cell()
         results = self._selected_results()

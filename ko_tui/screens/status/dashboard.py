@@ -20,7 +20,7 @@ from ko_tui.screens.status.board import CHECKING, Board
 from ko_tui.screens.status.tables import FIND, PAUSE, OverviewScreen, StatusTablesScreen
 from ko_tui.screens.tasks import short_switch_interval
 from ko_tui.util.clock import now
-from ko_tui.widgets.bars import age_words
+from ko_tui.widgets.bars import age_text
 from ko_tui.widgets.commands import Command, object_command
 from ko_tui.widgets.line_view import LineView
 from ko_tui.widgets.text_view import TextView
@@ -129,7 +129,7 @@ class StatusScreen(OverviewScreen):
 
         model = self.board.model or StatusModel(self.overview)
         dns = self.overview.dns
-        dns_age = age_words(dns.taken_at) if dns is not None and is_old(self.session, dns.taken_at) else ""
+        dns_age = age_text(dns.taken_at) if dns is not None and is_old(self.session, dns.taken_at) else ""
         model.add(self.overview, self._tests, dns_age)
         model.changes = self._changes
         self.board.show(model)
@@ -152,7 +152,7 @@ class StatusScreen(OverviewScreen):
             model.is_old = looks_old
             self.board.show(model)
 
-    def open_line(self) -> None:
+    def activate_line(self) -> None:
         """Open the tables behind a tile, Pods or Changes, or more about the selected problem."""
         part = (self.focused or self.view).id or ""
         entry = self.board.selected if part == "problems" else None

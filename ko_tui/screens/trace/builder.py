@@ -116,14 +116,16 @@ class BuilderScreen(FormScreen):
     def hints(self) -> Sequence[tuple[str, str]]:
         focused = self.focused
         if isinstance(focused, ChoiceList):
-            return (("enter", tr("trace it again") if self.choices.marked else tr("trace")),)
+            return (("enter", tr("trace it again") if self.choices.has_selection else tr("trace")),)
         if not isinstance(focused, FieldInput):
             return ()
         enter = tr("trace")
-        if self.choices.marked:
+        if self.choices.has_selection:
             enter = tr("take the match")
-        elif self.focused_field == "source" and not (focused.resting and focused.value):
-            enter = tr("edit") if focused.resting else tr("accept")
+        elif self.focused_field == "source" and not focused.idle:
+            enter = tr("accept")
+        elif self.focused_field == "source" and not focused.value:
+            enter = tr("edit")
         return (("enter", enter), ("tab", tr("next field")), ("esc", tr("back")))
 
     def load(self, *, fresh: bool = False) -> None:
@@ -155,9 +157,13 @@ class BuilderScreen(FormScreen):
         return True
 
     def apply_args(self, args: str) -> None:
-        """Trace ``PACKET`` at once; only fill in ``edit PACKET``, ``from KEY`` or ``to KEY [PROTOCOL PORT]``.
+        """Apply the arguments of ``:trace``. Other screens open the form with the same syntax.
 
-        ``from`` alone stands for the first row of Pods, which is not loaded yet. ``only`` first clears the form.
+        - ``PACKET``: fill in the form, and trace at once.
+        - ``edit PACKET``: fill in the form.
+        - ``from KEY``, ``to KEY [PROTOCOL PORT]``: fill in one endpoint, and keep the other.
+        - ``from``: use the first endpoint as the source, once the endpoints are loaded.
+        - ``only ARGS``: clear the form, then apply ARGS.
         """
         if args.startswith("only "):
             self.form.action_clear()
@@ -242,7 +248,7 @@ class BuilderScreen(FormScreen):
             text = self.field(name).value
             matches = self.matcher.choices(text, sources=name == "source")
         if matches and text:
-            self.choices.offer(matches_title(matches), matches, marked=True)
+            self.choices.offer(matches_title(matches), matches, select_first=True)
         elif matches and not recent:
             self.choices.offer(tr("suggestions"), matches)
         elif isinstance(self.focused, ChoiceList):
@@ -271,22 +277,22 @@ class BuilderScreen(FormScreen):
         choice = self.choices.current
         field = event.input.query_ancestor(Field)
         name = field.field_name
-        was_resting = field.input.resting
+        was_idle = field.input.idle
         if self.begin_editing(field.input):
             self.offer_choices()
-        elif self.choices.marked and choice is not None and name in ENDPOINT_FIELDS:
+        elif self.choices.has_selection and choice is not None and name in ENDPOINT_FIELDS:
             self.form.choose(name, choice.value)
             self.offer_choices()
         elif name == "source" and "->" in field.value:  # a whole packet in one line
             self.apply_args(field.value)
-        elif name == "source" and not was_resting:
+        elif name == "source" and not was_idle:
             self.form.complete_name(name)
             self.form.focus("destination")
         else:
             self.form.suggest_port(name)
             self.action_run_trace()
 
-    def open_line(self) -> None:
+    def activate_line(self) -> None:
         """Put the selected endpoint into a field, or repeat the selected trace."""
         choice = self.choices.current
         if choice is None:
@@ -356,7 +362,7 @@ class BuilderScreen(FormScreen):
     async def action_back(self) -> None:
         """Return to where the form was opened from; if there is nowhere to return to, stop editing."""
         if isinstance(self.focused, FieldInput) and not self.came_from and self.edited is None:
-            self.focused.resting = True
+            self.focused.idle = True
         else:
             await super().action_back()
 

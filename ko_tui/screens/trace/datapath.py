@@ -89,7 +89,7 @@ class DatapathScreen(BaseScreen):
         trace = self.trace
         self.query_one("#verdict", Static).update(FoldedText(summary_lines(trace)))
         self.steps.show(trace, stage)
-        lookups = sum(len(part.steps) for part in trace.passes)
+        lookups = sum(len(part.lookups) for part in trace.passes)
         nodes = len({part.node for part in trace.passes})
         self.mark_loaded(
             tr("{lookups} tables on {nodes} nodes", lookups=lookups, nodes=nodes)
@@ -122,7 +122,7 @@ class DatapathScreen(BaseScreen):
         """Explain the selected table. With ``stay``, the pane keeps its scroll position."""
         self.pane.show(self.explanation(), stay=stay)
 
-    def open_line(self) -> None:
+    def activate_line(self) -> None:
         self.set_focus(self.pane)
         self.query_one("#steps-panel").display = False
 

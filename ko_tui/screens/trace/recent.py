@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING, Any
 from ko_tui.i18n import N_, tr
 from ko_tui.screens.worker import WorkerScreen
 from ko_tui.util.clock import from_recorded
-from ko_tui.widgets.bars import age_words
+from ko_tui.widgets.bars import age_text
 from ko_tui.widgets.choice_list import ChoiceItem
 
 if TYPE_CHECKING:
@@ -39,7 +39,7 @@ def recent_traces(screen: WorkerScreen) -> list[ChoiceItem]:
 def _choice(entry: Mapping[str, Any]) -> ChoiceItem:
     line = str(entry["line"])
     verdict = str(entry.get("verdict", ""))
-    age = age_words(from_recorded(float(entry.get("at", 0))))
+    age = age_text(from_recorded(float(entry.get("at", 0))))
     summary = f"{tr(_VERDICT_LABELS.get(verdict, verdict))} {age}"
     if name := entry.get("name"):
         return ChoiceItem(line, str(name), f"{summary}  {line}", "accent")

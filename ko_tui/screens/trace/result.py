@@ -14,8 +14,8 @@ from ko_tui.backend.trace.service import with_endpoint
 from ko_tui.i18n import N_, tr
 from ko_tui.ovn.explain.model import Weight
 from ko_tui.ovn.explain.rail import make_rail
-from ko_tui.render import export
 from ko_tui.render.lines import Line, plain
+from ko_tui.render.trace import export
 from ko_tui.render.trace.comparison import describe_retrace
 from ko_tui.render.trace.rail import rail_lines
 from ko_tui.render.trace.stages import stage_lines
@@ -189,7 +189,7 @@ class TraceScreen(VerdictScreen):
     def show_details(self) -> None:
         self.trace_view.show_stage()
 
-    def open_line(self) -> None:
+    def activate_line(self) -> None:
         """Show the selected stage in full."""
         if (stage := self.stages.current) is not None:
             rail = self.stages.rail
@@ -332,4 +332,4 @@ class TraceScreen(VerdictScreen):
     def copy_text(self) -> str:
         """Return the verdict and the folded rail."""
         rows = rail_lines(self.stages.rail, COPY_WIDTH, Weight.MINOR)
-        return "\n".join([*export.head_lines(self.result), *(plain(row).rstrip() for row in rows)]) + "\n"
+        return "\n".join([*export.summary_lines(self.result), *(plain(row).rstrip() for row in rows)]) + "\n"

@@ -16,7 +16,7 @@ from ko_tui.backend.trace.simulator_cache import MAX_AGE, southbound_is_cached
 from ko_tui.i18n import N_, tr
 from ko_tui.ovn.explain.verdict import main_outcome
 from ko_tui.ovn.simulate.drop_reason import dropped_branches
-from ko_tui.render import export
+from ko_tui.render.trace import export
 from ko_tui.render.trace.commands import shell_commands
 from ko_tui.render.trace.head import head_lines
 from ko_tui.screens.base import BaseScreen
@@ -120,7 +120,7 @@ class VerdictScreen(BaseScreen):
     def file_text(self, path: Path) -> str:
         info = self.session.info if self.session is not None else None
         return export.export(
-            self.result, export.FORMS.get(path.suffix, "text"), info, to_record(self.taken_at)
+            self.result, export.FORMATS.get(path.suffix, "text"), info, to_record(self.taken_at)
         )
 
     def save_text(self) -> str:

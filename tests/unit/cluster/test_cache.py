@@ -12,7 +12,7 @@ import pytest
 from ko_tui.backend.cluster.cache import TtlCache
 from ko_tui.backend.source import ExecCancelledError
 from ko_tui.util.clock import from_recorded
-from ko_tui.widgets.bars import age_words
+from ko_tui.widgets.bars import age_text
 
 
 def test_askers_at_the_same_time_share_one_flight() -> None:
@@ -39,10 +39,10 @@ def test_a_step_of_the_machines_clock_changes_no_age(step: float, monkeypatch: p
     old = answers.get("q", lambda: next(asked))
     recorded = time.time()
     monkeypatch.setattr("time.time", lambda real=time.time: real() + step)
-    assert 0 <= old.age < 600 and age_words(old.taken_at) == "now"
+    assert 0 <= old.age < 600 and age_text(old.taken_at) == "now"
     assert answers.get("q", lambda: next(asked), max_age=600).value == 0
     assert answers.get("q", lambda: next(asked), max_age=0).value == 1
-    assert age_words(from_recorded(recorded)) == ("1 h ago" if step > 0 else "age unknown")
+    assert age_text(from_recorded(recorded)) == ("1 h ago" if step > 0 else "age unknown")
 
 
 def test_an_error_passes_on_and_is_asked_again() -> None:

@@ -11,7 +11,12 @@ from msgspec.structs import replace
 
 from ko_tui.backend.cluster.options import SessionOptions
 from ko_tui.backend.diagnosis.cause import with_first_backend
-from ko_tui.backend.diagnosis.kube_ovn_policies import group_rules, policy_route, private_subnet, subnet_acl
+from ko_tui.backend.diagnosis.kube_ovn_policies import (
+    explain_policy_route,
+    explain_private_subnet,
+    explain_security_groups,
+    explain_subnet_acl,
+)
 from ko_tui.backend.diagnosis.network_policies import NAMESPACE_NAME, Peer, denying_rule, failed_rule
 from ko_tui.backend.objects import KubeObject, Metadata
 from ko_tui.backend.reach.reachability import reach
@@ -229,20 +234,20 @@ def test_a_security_group_that_allows_the_packet_is_not_applied() -> None:
         "portRangeMin": 80,
         "portRangeMax": 90,
     }
-    said = group_rules({"sg1": {"ingressRules": [rule]}}, SERVER, "ingress")
+    said = explain_security_groups({"sg1": {"ingressRules": [rule]}}, SERVER, "ingress")
     assert said.startswith("SecurityGroup sg1 allows this ingress, but OVN does not apply the rule")
     for other in ({"portRangeMin": 81}, {"remoteAddress": "10.17.0.0/16"}, {"protocol": "udp"}):
-        said = group_rules({"sg1": {"ingressRules": [{**rule, **other}]}}, SERVER, "ingress")
+        said = explain_security_groups({"sg1": {"ingressRules": [{**rule, **other}]}}, SERVER, "ingress")
         assert said.startswith("SecurityGroup sg1 allows ingress only for")
 
 
 def test_subnets_and_routers_name_their_entry() -> None:
     spec = {"cidrBlock": "10.18.0.0/16", "allowSubnets": ["10.19.0.0/16"]}
-    assert private_subnet(Subnet(named("safe", spec)), SERVER) == (
+    assert explain_private_subnet(Subnet(named("safe", spec)), SERVER) == (
         "Subnet safe is private: only 10.18.0.0/16, 10.19.0.0/16 may connect. 10.16.0.11 is not among them."
     )
     own = replace(SERVER, address="10.18.0.5")
-    assert private_subnet(Subnet(named("safe", spec)), own, "10.17.0.5") == (
+    assert explain_private_subnet(Subnet(named("safe", spec)), own, "10.17.0.5") == (
         "Subnet safe is private: its pods can connect only to 10.18.0.0/16, 10.19.0.0/16."
     )
     acls = {
@@ -251,16 +256,18 @@ def test_subnets_and_routers_name_their_entry() -> None:
             {"priority": 2500, "match": "ip4.src == 10.16.0.0/16 && tcp"},
         ]
     }
-    assert subnet_acl(Subnet(named("safe", acls)), STAGE).startswith(
+    assert explain_subnet_acl(Subnet(named("safe", acls)), STAGE).startswith(
         "ACL 2 of Subnet safe drops it: ip4.src == 10.16"
     )
     for match in ("ip4", "reg0[9] == 1 && (ip4)", "(reg0[9] == 1) && ip4"):  # as ovn-northd writes it
-        assert subnet_acl(Subnet(named("safe", {})), replace(STAGE, match=match)) == (
+        assert explain_subnet_acl(Subnet(named("safe", {})), replace(STAGE, match=match)) == (
             "An ACL of subnet safe with priority 2500 denies it: ip4."
         )
     routes = {"policyRoutes": [{"match": STAGE.match, "action": "drop"}]}
-    assert policy_route(Vpc(named("vpc1", routes)), STAGE).startswith("Policy route 1 of Vpc vpc1 drops it: ")
-    assert policy_route(Vpc(named("vpc1", {})), STAGE).startswith(
+    assert explain_policy_route(Vpc(named("vpc1", routes)), STAGE).startswith(
+        "Policy route 1 of Vpc vpc1 drops it: "
+    )
+    assert explain_policy_route(Vpc(named("vpc1", {})), STAGE).startswith(
         "A policy of router vpc1 with priority 3500 drops it"
     )
 

@@ -13,9 +13,9 @@ from ko_tui.queries import QUERIES
 from ko_tui.screens.command_routes import find_route
 from ko_tui.screens.command_words import read_words, screen_options, split_words, trace_line
 from ko_tui.screens.inventory.pod_filter import parse_pod_filter, row_pattern
-from ko_tui.widgets.commands import PLACES
+from ko_tui.widgets.commands import SCREEN_MODES
 
-SHARED = [(place.mode, name) for place in PLACES for name in place.colon if name in QUERIES]
+SHARED = [(place.mode, name) for place in SCREEN_MODES for name in place.colon if name in QUERIES]
 ONLY_ON_THE_SCREEN = {"-l", "-k"}
 
 

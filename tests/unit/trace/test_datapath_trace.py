@@ -90,7 +90,7 @@ def compared(
     traced = parse(openflow)
     explained = explain_trace(parse_logical(logical))
     part = NodePass(
-        "n1", 6, "a", traced.blocks[0].flow, openflow, steps=read_lookups(traced), end=end, end_text=end
+        "n1", 6, "a", traced.blocks[0].flow, openflow, lookups=read_lookups(traced), end=end, end_text=end
     )
     trace = DatapathTrace(name_lookups([part], KNOWN, "23.03"))
     return compare_with_logical(trace, explained.stages, explained.verdict, unbound=unbound)
@@ -99,7 +99,7 @@ def compared(
 def test_the_same_way() -> None:
     trace = compared(OPENFLOW)
     assert trace.agrees and (trace.compared, trace.stages) == (4, 4) and not trace.findings
-    by_stage = {step.stage: step for step in trace.passes[0].steps}
+    by_stage = {step.stage: step for step in trace.passes[0].lookups}
     assert (
         by_stage["ls_in_apply_port_sec"].fit == "quiet" and by_stage["ls_in_apply_port_sec"].stage_index == -1
     )
@@ -158,8 +158,8 @@ def test_conntrack_may_differ_without_a_finding() -> None:
     text = other.replace("Flow: icmp,", "Flow: ct_state=est|trk,icmp,", 1)
     trace = compared(text)
     assert trace.agrees and trace.compared == 4
-    step = next(s for s in trace.passes[0].steps if s.fit == "other-flow")
-    assert "forgets it" in step.why
+    step = next(s for s in trace.passes[0].lookups if s.fit == "other-flow")
+    assert "forgets it" in step.fit_reason
 
 
 def test_a_tunnel_of_either_datapath() -> None:
@@ -228,7 +228,7 @@ def test_every_recorded_trace_has_steps_and_words() -> None:
         traced = parse(text)
         steps = read_lookups(traced)
         assert len(steps) == sum(1 for block in traced.blocks for _ in block.rules)
-        steps = name_lookups([NodePass("n1", 1, "", "", text, steps=steps)], {}, version)[0].steps
+        steps = name_lookups([NodePass("n1", 1, "", "", text, lookups=steps)], {}, version)[0].lookups
         assert all(step.stage for step in steps if step.bridge == "br-int")
         assert any(step.bridge == "br-int" for step in steps) or not steps
         for block in traced.blocks:

@@ -13,7 +13,7 @@ from ko_tui.backend.session import Session, in_context, open_session
 from ko_tui.backend.trace.model import TraceResult
 from ko_tui.backend.trace.request import parse_line
 from ko_tui.cli.entry import main
-from ko_tui.render.export import export
+from ko_tui.render.trace.export import export
 
 FIXTURES = Path(__file__).parents[2] / "fixtures" / "southbound"
 
