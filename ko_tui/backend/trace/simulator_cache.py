@@ -129,7 +129,7 @@ def copy_notes(cluster: Cluster) -> list[Finding]:
 
 def _start_following(cluster: Cluster) -> None:
     """Follow the southbound database, if the connection stays open and its mode allows that."""
-    if not cluster.options.stays or cluster.options.mode == "strict":
+    if not cluster.options.is_long_lived or cluster.options.mode == "strict":
         return
     from ko_tui.backend.cluster.southbound_monitor import (
         SouthboundMonitor,  # a single command does not need it
