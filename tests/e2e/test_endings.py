@@ -113,9 +113,10 @@ def test_the_start_is_interrupted_at_any_moment() -> None:
 def test_it_ends_though_a_thread_waits_forever() -> None:
     waiting = (
         "import threading\n"
-        "from ko_tui import __main__, cli\n"
+        "from ko_tui import __main__\n"
+        "from ko_tui.cli import entry\n"
         "__main__.SHUTDOWN_SECONDS = 0.1\n"
-        "cli.main = lambda: threading.Thread(target=threading.Event().wait).start() or 1\n"
+        "entry.main = lambda: threading.Thread(target=threading.Event().wait).start() or 1\n"
         "__main__.main()\n"
     )
     assert subprocess.run([sys.executable, "-c", waiting], timeout=60).returncode == 1

@@ -23,9 +23,9 @@ def test_a_defect_of_the_reader_is_told_in_a_line(tmp_path: Path) -> None:
     broken = (
         "import sys\n"
         "from ko_tui.cli import main\n"
-        "from ko_tui.terminal.driver import Reader\n"
+        "from ko_tui.terminal.key_reader import KeyReader\n"
         "def fail(self, text): raise ValueError('of nobody')\n"
-        "Reader.feed = fail\n"
+        "KeyReader.feed = fail\n"
         "sys.exit(main(['--demo']))\n"
     )
     with Pseudoterminal(tmp_path, [PROGRAM[0], "-c", broken]) as terminal:

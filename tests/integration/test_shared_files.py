@@ -11,15 +11,16 @@ from ko_tui.widgets.input_history import InputHistory
 
 PROCESSES, LINES = 4, 25
 HISTORY = """
-from ko_tui.widgets.input_history import History
-history = History("traces", directory=folder)
+from ko_tui.widgets.input_history import InputHistory
+history = InputHistory("traces", directory=folder)
 history.lines()
 ready()
 for number in range(lines):
     history.add(f"{me} {number}", **({"name": f"{me}"} if number == 0 else {}))
 """
 AUDIT = """
-from ko_tui.backend.cluster.runner import AuditLog, CommandRun
+from ko_tui.backend.cluster.audit import AuditLog
+from ko_tui.backend.cluster.runner import CommandRun
 from ko_tui.backend.source import PodRef, SourceInfo
 log = AuditLog(SourceInfo("live", "lab"), folder / "audit.jsonl", max_bytes=1000, kept=1000)
 ready()
