@@ -37,8 +37,9 @@ def _paper() -> TerminalTheme:
 def shot(terminal: Terminal, path: Path, title: str, width: int) -> None:
     """Save what is on the screen as an SVG picture."""
     console = Console(record=True, width=width, file=io.StringIO(), force_terminal=True)
-    for line in terminal.screen(colours=True).split("\n"):
-        console.print(Text.from_ansi(line, no_wrap=True), overflow="crop", no_wrap=True)
+    # tmux carries the style over from one line to the next, so the screen is decoded as a whole.
+    for line in Text.from_ansi(terminal.picture()).split(allow_blank=True):
+        console.print(line, overflow="crop", no_wrap=True)
     path.write_text(console.export_svg(title=title, theme=_paper(), unique_id=path.stem))
     print(path)
 
@@ -50,7 +51,7 @@ def trace(terminal: Terminal) -> None:
     terminal.type("kube-dns")
     terminal.wait("svc/kube-system/kube-dns")
     terminal.keys("Enter")
-    terminal.wait("Enter traces this packet")
+    terminal.wait("Delivered", "coredns-7d9c4")
 
 
 def main(directory: Path) -> None:
@@ -66,12 +67,12 @@ def main(directory: Path) -> None:
                 trace(terminal)
                 shot(terminal, directory / f"builder-{size}.svg", "ko-tui: a packet", width)
                 terminal.keys("Enter")
-                terminal.wait("Delivered: 2 of 2 endpoints", "Picks an endpoint")
+                terminal.wait("Delivered: 2 of 2 endpoints", "Picks an endpoint", "stages", "now ·")
                 shot(terminal, directory / f"trace-{size}.svg", "ko-tui: a trace, explained", width)
                 terminal.keys(":")
                 terminal.type("trace default/server prod/api-6b9f7 tcp 80")
                 terminal.keys("Enter")
-                terminal.wait("Dropped", "set in table")
+                terminal.wait("Dropped", "set in table", "stages", "now ·")
                 shot(terminal, directory / f"dropped-{size}.svg", "ko-tui: a dropped packet", width)
                 terminal.keys("w")
                 terminal.wait("› why not: ls_out_acl")
@@ -84,7 +85,7 @@ def main(directory: Path) -> None:
                 terminal.wait("Ingress rule 1 allows")
                 shot(terminal, directory / f"reach-{size}.svg", "ko-tui: who can connect, and why not", width)
             server = ssh.serve(Path(home) / f"ssh-{size}")
-            far = server.argv(Path(home), {"KUBECONFIG": str(lab.kubeconfig)}, "--no-mouse")
+            far = server.argv(Path(home), {"KUBECONFIG": str(lab.kubeconfig), **ALL_COLOURS}, "--no-mouse")
             with Terminal(far, Path(home), width=width, height=height, environment=ALL_COLOURS) as terminal:
                 terminal.wait("client", "10.16.0.10")
                 terminal.keys("4")

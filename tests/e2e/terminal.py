@@ -68,6 +68,10 @@ class Terminal:
         """What is on the screen now."""
         return self._tmux("capture-pane", "-p", *(["-e"] if colours else []))
 
+    def picture(self) -> str:
+        """Return the screen with its colours, including those of the spaces at the end of each line."""
+        return self._tmux("capture-pane", "-p", "-e", "-N")
+
     def keys(self, *keys: str) -> None:
         """Press keys by tmux's names (``Enter``, ``Escape``, ``C-p``, ``t``)."""
         self._tmux("send-keys", *keys)
