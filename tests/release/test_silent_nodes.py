@@ -152,7 +152,7 @@ def test_logs(session: Session, tmp_path: Path, monkeypatch: pytest.MonkeyPatch)
         mine = [line for line in failed if line.startswith(f"{name}/")]
         assert len(mine) == parts and sum("did not begin" in line for line in mine) == parts
         assert sum("skipped after an earlier failure" in line for line in mine) >= parts - 2, mine
-    assert set(done.failed) >= {line for line in failed if line.partition("/")[0] in NAMES}
+    assert set(map(str, done.failed)) >= {line for line in failed if line.partition("/")[0] in NAMES}
 
 
 def test_status(session: Session, monkeypatch: pytest.MonkeyPatch) -> None:
