@@ -199,7 +199,7 @@ async def test_the_status_screen(left: RunningLab) -> None:
             driven = Driven(app, pilot, messages)
             await driven.press("1")
             await driven.sees("OVN_Northbound and OVN_Southbound have lost quorum")
-            await driven.sees("NB 1/3, no leader", "SB 1/3, no leader", "northd 0 active", "nodes 0/3")
+            await driven.sees("NB no leader", "SB no leader", "northd unknown", "0/3 connected")
             shown = driven.text()
             assert "No ovn-northd is active" not in shown and "is not connected" not in shown, (
                 "what follows is not told"
