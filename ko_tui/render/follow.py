@@ -9,7 +9,7 @@ from rich.cells import cell_len
 
 from ko_tui.backend.cluster.addresses import in_networks
 from ko_tui.backend.follow.model import CapturePoint, Gap, PathCapture
-from ko_tui.backend.follow.segments import arrived_count
+from ko_tui.backend.follow.segments import arrived_count, nearly_all_arrived
 from ko_tui.i18n import join, tr
 from ko_tui.ovn.packet import is_address
 from ko_tui.render.glyphs import glyphs
@@ -20,8 +20,6 @@ if TYPE_CHECKING:
     from ko_tui.backend.finding import Finding
     from ko_tui.backend.follow.query import Follow, FollowResult
     from ko_tui.render.page import Page
-
-_NEARLY_ALL = 0.9  # a capture may miss one of ten packets
 
 
 def render_follow(result: FollowResult, query: Follow, page: Page) -> list[Line]:
@@ -136,7 +134,7 @@ def _arrival_lines(path: PathCapture) -> list[Line]:
     _, target = _end_names(path)
     count = arrived_count(path)
     sent = len(path.sent)
-    nearly_all = count >= sent * _NEARLY_ALL
+    nearly_all = nearly_all_arrived(path)
     if nearly_all:
         arrived = tr("Packets to {target} arrive: {count} of {sent}.", target=target, count=count, sent=sent)
     else:

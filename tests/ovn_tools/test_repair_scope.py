@@ -77,6 +77,18 @@ def test_an_acl_above_a_security_group(tmp_path: Path) -> None:
     assert repairs[0].overrides == ["SecurityGroup sg1"]
 
 
+@pytest.mark.parametrize(("lower_match", "overridden"), [("tcp.dst == 80", 1), ("tcp.dst == 81", 0)])
+def test_a_policy_route_above_a_reroute(tmp_path: Path, lower_match: str, overridden: int) -> None:
+    routes = [
+        {"priority": 31600, "match": "ip4.dst == 10.17.0.5", "action": "drop"},
+        {"priority": 31550, "match": lower_match, "action": "reroute", "nextHopIP": "10.16.0.11"},
+    ]
+    vpc = {"kind": "Vpc", "metadata": {"name": "ovn-cluster"}, "spec": {"policyRoutes": routes}}
+    repairs, _, _ = fix(json.dumps(vpc), "default/client 10.17.0.5 tcp 80", tmp_path)
+    (allow,) = [repair for repair in repairs if len(repair.edits[0].changed.spec["policyRoutes"]) == 3]
+    assert allow.overrides == ["Vpc ovn-cluster policyRoutes 31550 (reroute)"] * overridden
+
+
 def test_an_acl_for_a_pod_without_a_policy_is_exact(tmp_path: Path) -> None:
     repairs, _, _ = fix(subnet_drop("ovn-default", 2500), "default/client default/server tcp 80", tmp_path)
     assert repairs[0].exact

@@ -1,24 +1,32 @@
-"""Check that a history ends in the actual database, by comparing the UUIDs of a few tables."""
+"""Check that a history ends in the actual database, by comparing the main columns of a few tables."""
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 
 from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.databases import DatabaseName
 from ko_tui.ovn.ovsdb.history import History
+from ko_tui.ovn.ovsdb.rows import Row, many
 
-COMPARED_TABLES: Mapping[DatabaseName, tuple[str, ...]] = {
-    "nb": ("Logical_Switch", "Logical_Switch_Port", "ACL"),
-    "sb": ("Datapath_Binding", "Port_Binding"),
+COMPARED_COLUMNS: Mapping[DatabaseName, Mapping[str, tuple[str, ...]]] = {
+    "nb": {
+        "Logical_Switch": ("acls", "load_balancer"),
+        "Logical_Switch_Port": ("addresses", "port_security"),
+        "ACL": ("priority", "match", "action"),
+    },
+    "sb": {"Datapath_Binding": ("tunnel_key",), "Port_Binding": ("mac", "chassis")},
 }
 MAX_ROWS = 5_000
 """A table with more rows is not compared, since listing it would keep the leader busy."""
 
+_Contents = set[tuple[str, tuple[frozenset[str], ...]]]
+"""The rows of a table, each as its UUID and the values of its compared columns."""
+
 
 def differing_rows(cluster: Cluster, database: DatabaseName, history: History) -> set[str]:
-    """Return the UUIDs that exist only at the end of a history, or only in the database. Raises KoError."""
-    return {uuid for logged, actual in _uuids(cluster, database, history) for uuid in logged ^ actual}
+    """Return the UUIDs of the rows that differ between the end of a history and the database. Raises KoError."""
+    return {uuid for logged, actual in _tables(cluster, database, history) for uuid, _ in logged ^ actual}
 
 
 def is_far_from_saved(cluster: Cluster, database: DatabaseName, history: History) -> bool:
@@ -26,17 +34,26 @@ def is_far_from_saved(cluster: Cluster, database: DatabaseName, history: History
 
     A few may differ, since a snapshot does not read both at the same moment.
     """
-    tables = list(_uuids(cluster, database, history))
-    differing = sum(len(logged ^ actual) for logged, actual in tables)
-    common = sum(len(logged & actual) for logged, actual in tables)
-    return differing > common
+    tables = list(_tables(cluster, database, history))
+    differing = {uuid for logged, actual in tables for uuid, _ in logged ^ actual}
+    return len(differing) > sum(len(logged & actual) for logged, actual in tables)
 
 
-def _uuids(cluster: Cluster, database: DatabaseName, history: History) -> Iterator[tuple[set[str], set[str]]]:
-    """Yield, for each compared table, its UUIDs at the end of the history and those in the database."""
-    tables = COMPARED_TABLES[database]
-    end = history.begin.after((transaction.data for transaction in history.transactions), only=tables)
-    for table in tables:
+def _tables(
+    cluster: Cluster, database: DatabaseName, history: History
+) -> Iterator[tuple[_Contents, _Contents]]:
+    """Yield, for each compared table, its rows at the end of the history and those in the database."""
+    tables = COMPARED_COLUMNS[database]
+    end = history.begin.after((transaction.data for transaction in history.transactions), only=tuple(tables))
+    for table, columns in tables.items():
         if len(end.table(table)) <= MAX_ROWS:
-            rows = cluster.rows(database, table, ("_uuid",), max_age=0.0).value
-            yield set(end.table(table)), {row["_uuid"] for row in rows}
+            wanted = ("_uuid", *columns)
+            actual = cluster.rows(database, table, wanted, max_age=0.0).value
+            yield _contents(end.find(table, wanted), columns), _contents(actual, columns)
+
+
+def _contents(rows: Iterable[Row], columns: Sequence[str]) -> _Contents:
+    return {
+        (str(row["_uuid"]), tuple(frozenset(map(str, many(row[column]))) for column in columns))
+        for row in rows
+    }

@@ -60,7 +60,7 @@ def _after_delivery(
     elif port:
         yield from _at_receiver(trace, names.port(port), facts)
     elif trace.packet.protocol in NEIGHBOUR_REQUESTS:
-        yield next_step("nobody", target=target)
+        yield next_step("unowned_address", target=target)
 
 
 def _at_receiver(trace: TracedPacket, receiver: ObjectRef | None, facts: ClusterFacts) -> Iterator[NextStep]:
@@ -92,7 +92,7 @@ def _while_resolving(trace: TracedPacket) -> NextStep:
     lines = (line for _, stage in trace.flows.trace.stages() for line in stage.lines)
     if any(line.output is not None and line.output.type == "localnet" for line in lines):
         return next_step("resolve", ip=trace.unresolved_hop, node=gateway_node(trace))
-    return next_step("nobody", target=trace.unresolved_hop)  # only a logical port could reply
+    return next_step("unowned_address", target=trace.unresolved_hop)  # only a logical port could reply
 
 
 def _after_drop(trace: TracedPacket, outcome: Outcome, names: ObjectNames) -> Iterator[NextStep]:

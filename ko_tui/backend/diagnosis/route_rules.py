@@ -58,7 +58,7 @@ def next_hop_without_port(trace: TracedPacket, facts: ClusterFacts) -> Finding |
     if not hop or trace.last_stage is None or trace.last_stage.block is None:
         return None
     port = facts.bindings.dead_end_port(trace.last_stage.block.inport, hop)
-    return packet_finding("nobody", Verdict.DROPPED, target=hop, port=port) if port else None
+    return packet_finding("unowned_address", Verdict.DROPPED, target=hop, port=port) if port else None
 
 
 def router_is_next_hop(trace: TracedPacket, facts: ClusterFacts) -> Finding | None:

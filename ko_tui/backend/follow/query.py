@@ -13,6 +13,7 @@ from ko_tui.backend.cluster.options import SessionOptions
 from ko_tui.backend.finding import Finding, Severity, unread
 from ko_tui.backend.follow.model import PLACEHOLDER_MAC, PathCapture
 from ko_tui.backend.follow.packets import follow, require_sender_in_cluster
+from ko_tui.backend.follow.segments import arrived_count, nearly_all_arrived
 from ko_tui.backend.query import Frontend, Live, Need, Probe, Query, Result, Write, argument, option
 from ko_tui.backend.source import Cancel
 from ko_tui.backend.trace.model import TraceResult
@@ -52,7 +53,10 @@ class PathCounts(Struct, frozen=True):
 
 
 class FollowResult(Result, frozen=True):
-    """``ok`` is True if packets arrive, False if they are lost or refused, and None if none was seen."""
+    """``ok`` is True if packets arrive, and False if they are lost or refused.
+
+    It is None if none was seen, or if some are missing without proof of a loss.
+    """
 
     paths: Sequence[PathCounts]
     captures: Sequence[PathCapture]  # the same paths, with every packet
@@ -62,8 +66,8 @@ class FollowResult(Result, frozen=True):
 
 class Follow(Query[FollowResult], frozen=True):
     """Count the real packets of a connection wherever they pass, and name the place where they are lost.
-    The arguments are those of trace. Exit status 0: packets arrive; 1: packets are lost or refused; 3: none was seen,
-    or cluster error."""
+    The arguments are those of trace. Exit status 0: packets arrive; 1: packets are lost or refused; 3: too few
+    were seen, or cluster error."""
 
     words: Annotated[
         tuple[str, ...],
@@ -116,10 +120,13 @@ class Follow(Query[FollowResult], frozen=True):
                 cancel=cancel,
                 on_text=frontend.note,
             )
-        findings = [finding for path in paths for finding in _findings(path)]
-        return FollowResult(
-            [_path_counts(path) for path in paths], paths, ok=_arrives(paths), findings=findings
-        )
+        return follow_result(paths)
+
+
+def follow_result(paths: Sequence[PathCapture]) -> FollowResult:
+    """Return the counts, the findings and the verdict of finished captures."""
+    findings = [finding for path in paths for finding in _findings(path)]
+    return FollowResult([_path_counts(path) for path in paths], paths, ok=_arrives(paths), findings=findings)
 
 
 def trace_to_follow(cluster: Cluster, request: TraceRequest, cancel: Cancel) -> TraceResult:
@@ -137,16 +144,21 @@ def trace_to_follow(cluster: Cluster, request: TraceRequest, cancel: Cancel) -> 
 def _arrives(paths: Sequence[PathCapture]) -> bool | None:
     if any(path.loss or path.refused for path in paths):
         return False
-    return True if any(path.sent for path in paths) else None
+    used = [path for path in paths if path.sent]
+    return True if used and all(map(nearly_all_arrived, used)) else None
 
 
 def _findings(path: PathCapture) -> Iterator[Finding]:
+    target = path.endpoint or path.result.plan.request.destination
     if path.loss:
         yield path.loss
     elif path.refused:
-        target = path.endpoint or path.result.plan.request.destination
         title = tr("{target} receives the packets and refuses the connection.", target=target)
         yield Finding(Severity.CRITICAL, "follow.refused", title, facts={"target": target})
+    elif path.sent and not nearly_all_arrived(path):
+        facts = {"target": target, "count": arrived_count(path), "sent": len(path.sent)}
+        title = tr("Only {count} of {sent} packets were seen at {target}.", **facts)
+        yield Finding(Severity.UNKNOWN, "follow.partly_seen", title, facts=facts)
     if path.unexpected_delivery:
         yield path.unexpected_delivery
     for node, reason in path.unwatched.items():

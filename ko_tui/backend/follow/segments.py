@@ -12,6 +12,7 @@ from ko_tui.ovn.packet import Protocol
 _SEQUENCE_SPACE = 1 << 32
 _MIN_HEADER_BYTES = 40  # IPv4 and TCP without options
 _STALLED_AFTER = 3  # losses of the same data, which is too many for chance
+_NEARLY_ALL = 0.9  # a capture may miss one of ten packets
 _BURST_PACKETS = 30
 _BURST_SECONDS = 0.25
 
@@ -30,6 +31,11 @@ def missing_packets(path: PathCapture, sent: PacketSizes, received: PacketSizes)
 def arrived_count(path: PathCapture) -> int:
     """Return how many of the requests reached the last point that was watched."""
     return len(path.sent) - len(missing_packets(path, path.sent, path.requests[path.watched[-1]]))
+
+
+def nearly_all_arrived(path: PathCapture) -> bool:
+    """Return whether no more requests are missing than a capture may miss."""
+    return arrived_count(path) >= len(path.sent) * _NEARLY_ALL
 
 
 def is_stalled(path: PathCapture) -> bool:

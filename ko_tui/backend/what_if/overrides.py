@@ -1,11 +1,13 @@
-"""Find the objects whose ACLs a repair outranks. These still match the packet, but no longer decide.
+"""Find the ACLs and router policies that a repair outranks. These still match the packet, but no longer decide.
 
 Source: ovn-nb(5), table ACL. Lower tiers come first, then higher priorities; ``pass`` skips the rest of a tier.
+Of the router policies that match, the one with the highest priority decides.
 """
 
 from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
+from itertools import takewhile
 from typing import Any, NamedTuple
 
 from ko_tui.backend.cluster.addresses import parse_networks
@@ -64,12 +66,36 @@ def overridden_objects(
     owners: set[str] = set()
     for edit in edits:
         for cause in edit.causes:
-            if not cause.direction:
-                continue
-            acls = sorted(_matching_acls(state, cause, source, destination), key=_precedence)
-            for after_lb in (False, True):
-                owners.update(_outranked([acl for acl in acls if acl.after_lb is after_lb], edit))
+            if edit.kind == "Vpc":
+                owners.update(_outranked_policy_routes(state, edit, cause, source))
+            elif cause.direction:
+                acls = sorted(_matching_acls(state, cause, source, destination), key=_precedence)
+                for after_lb in (False, True):
+                    owners.update(_outranked([acl for acl in acls if acl.after_lb is after_lb], edit))
     return sorted(owners - edited)
+
+
+def _outranked_policy_routes(
+    state: NetworkState, edit: Edit, cause: Blocker, source: Endpoint
+) -> Iterator[str]:
+    """Yield the policy routes that would decide next if the one that drops the packet were removed.
+
+    An ``allow`` above all of them also skips these, such as a reroute through a firewall.
+    """
+    vpc = edit.original.name
+    routers = [path for path in state.simulator.southbound.datapaths.values() if path.name == vpc]
+    old_routes = edit.original.spec.get("policyRoutes") or ()
+    is_added = len(edit.changed.spec.get("policyRoutes") or ()) > len(old_routes)
+    if not (is_added and routers and cause.peer.address):
+        return
+    packet = state_of(_packet(cause, cause.peer.address, source.switch))
+    scope = state.simulator.index.scope(routers[0])
+    matching = [route for route in old_routes if _matches(route.get("match", ""), packet, scope)]
+    matching.sort(key=lambda route: route.get("priority", 0), reverse=True)
+    for route in takewhile(lambda route: route.get("action") != "allow", matching[1:]):
+        yield f"Vpc {vpc} policyRoutes {route.get('priority', 0)} ({route.get('action')})"
+        if route.get("action") == "reroute":
+            return
 
 
 def _precedence(acl: _MatchingAcl) -> tuple[int, int, bool]:
@@ -94,7 +120,9 @@ def _matching_acls(
     if port is None or not parse_networks(cause.target):
         return
     direction, port_field = _SIDES[cause.direction]
-    packet = state_of(_packet(cause, endpoint)) | {port_field: port.tunnel_key}
+    local_address = endpoint.ip(6 if ":" in cause.target else 4)
+    sender = cause.peer.address if cause.direction == "ingress" else local_address
+    packet = state_of(_packet(cause, sender, endpoint.switch)) | {port_field: port.tunnel_key}
     scope = state.simulator.index.scope(port.datapath)
     rows = {str(row["_uuid"]): row for row in state.cluster.rows("nb", "ACL").value}
     for owner, uuid, is_deny_all in _attached_acls(state.cluster, endpoint, scope):
@@ -119,13 +147,11 @@ def _filtered_endpoint(
     return next((nic for nic in candidates if nic.lsp and cause.target in nic.ips), destination)
 
 
-def _packet(cause: Blocker, endpoint: Endpoint) -> Packet:
+def _packet(cause: Blocker, sender: str, switch: str) -> Packet:
     peer = cause.peer
-    local_address = endpoint.ip(6 if ":" in cause.target else 4)
-    sender = peer.address if cause.direction == "ingress" else local_address
     source_port, port = (int(text) if text.isdecimal() else 0 for text in (peer.source_port, peer.port))
     protocol = Protocol(peer.protocol.lower())
-    return Packet("", endpoint.switch, _NO_MAC, _NO_MAC, protocol, sender, cause.target, source_port, port)
+    return Packet("", switch, _NO_MAC, _NO_MAC, protocol, sender, cause.target, source_port, port)
 
 
 def _attached_acls(

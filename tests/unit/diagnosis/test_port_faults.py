@@ -668,7 +668,7 @@ def test_a_pod_without_its_port_has_one_cause_for_all_senders(
 def test_an_address_that_no_port_has_is_nobodys() -> None:
     """All ports of the subnet have fixed addresses. With one that takes any, somebody may reply."""
     line = "default/dhcp-pod 10.16.0.99 tcp 80"
-    assert traced(changed_demo(), line).diagnosis.reason_key == "nobody"
+    assert traced(changed_demo(), line).diagnosis.reason_key == "unowned_address"
     any_address = ("sb", "Port_Binding", "server.default", {"mac": "unknown"})
     assert traced(changed_demo(any_address), line).explained.verdict is Verdict.CONTROLLER
 

@@ -14,6 +14,7 @@ from ko_tui.backend.cluster.options import SessionOptions
 from ko_tui.backend.follow import health
 from ko_tui.backend.follow.counts import count_packets
 from ko_tui.backend.follow.model import ObservedPacket, PathCapture
+from ko_tui.backend.follow.query import follow_result
 from ko_tui.backend.follow.segments import is_full_speed
 from ko_tui.backend.session import Session, open_session
 from ko_tui.backend.status.model import Health
@@ -129,3 +130,12 @@ def test_joined_segments_arrive_and_the_counts_are_explained(session: Session, f
 @pytest.mark.parametrize(("arrived", "shown"), [(39, "✔ Packets"), (39, "39 of 40"), (10, "Only 10 of 40")])
 def test_the_headline_has_the_counts_of_the_table(session: Session, arrived: int, shown: str) -> None:
     assert shown in headline(followed(session, stream(40), stream(arrived)))
+
+
+@pytest.mark.parametrize(("arrived", "status", "keys"), [(39, 0, []), (10, 3, ["follow.partly_seen"])])
+def test_missing_packets_decide_the_exit_status(
+    session: Session, arrived: int, status: int, keys: list[str]
+) -> None:
+    result = follow_result([followed(session, stream(40), stream(arrived))])
+    assert result.exit_status == status
+    assert [finding.key for finding in result.findings] == keys

@@ -16,6 +16,7 @@ import pytest
 from msgspec.structs import replace
 
 from ko_tui.backend.cluster.options import SessionOptions
+from ko_tui.backend.database_log.consistency import differing_rows
 from ko_tui.backend.database_log.files import NoHistory
 from ko_tui.backend.database_log.log import read_database_log
 from ko_tui.backend.session import Session, open_session
@@ -25,6 +26,7 @@ from ko_tui.ovn.ovsdb.database import Database
 from ko_tui.ovn.ovsdb.file import loads
 from ko_tui.ovn.ovsdb.records import DatabaseFileError
 from ko_tui.render.history.log import origin_notes
+from tests.changed_demo import changed_demo
 from tests.unit.history.test_history import history, recorded
 
 
@@ -111,3 +113,11 @@ def test_a_history_that_cannot_be_compared_has_a_note(
 
     monkeypatch.setattr(session, "rows", unreachable)
     assert "could not be compared" in origin_notes(read_database_log(session, "nb"), 0.0)[-1]
+
+
+def test_a_row_with_the_same_uuid_and_other_contents_differs(session: Session) -> None:
+    logged = read_database_log(session, "nb").history
+    assert not differing_rows(session, "nb", logged)
+    uuid = str(session.rows("nb", "ACL", ("_uuid",)).value[0]["_uuid"])
+    with closing(changed_demo(("nb", "ACL", uuid, {"priority": 7}))) as changed:
+        assert differing_rows(changed, "nb", logged) == {uuid}

@@ -165,6 +165,6 @@ def test_a_result_is_shown_whole() -> None:
         assert words in out
     assert "nb: old was killed, new took its place after 1.2 s, all recovered after 3.5 s" in out
     assert "\x1b" not in out and "\\x1b[31mrefused" in out
-    assert not result.complete and result.to_json()["sections"][0]["rows"][0]["tcp_latency_us"] == 12.0
+    assert not result.complete
     for section in (unicast, group):
         assert all(row_cells(section, section.rows[0]).values())

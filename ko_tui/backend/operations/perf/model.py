@@ -106,6 +106,3 @@ class PerfResult(Struct):
         lacks_values = any(row.problems for section in self.sections for row in section.rows)
         lacks_recovery = any(recovery.problem for recovery in self.recoveries)
         return not (self.problem or self.left or lacks_values or lacks_recovery)
-
-    def to_json(self) -> dict[str, Any]:
-        return {**to_builtins(self, enc_hook=encode_phrase), "complete": self.complete}
