@@ -27,7 +27,7 @@ BY_RELEASE  := tests/release/test_faults.py $(addprefix tests/lab_tests/test_,dr
 # The given folders with ARGS; ARGS alone when it names tests.
 tests = $(if $(filter tests/%,$(ARGS)),,$(1)) $(ARGS)
 
-.PHONY: demo test test-integration test-lab test-release record lint format translations bench lab differential faults binary \
+.PHONY: demo test test-integration test-lab test-release record record-cases lint format translations bench lab differential faults binary \
 	plugin docs screenshots snapshot-demo clean
 
 # Exit status 1 and 3 are answers ("no" and "unknown"), and the demo has faults on purpose.
@@ -45,7 +45,7 @@ test-integration: $(STAMP)
 	@$(PYTEST) -n 3 $(call tests,-m "not slow" $(INTEGRATION))
 
 # Three workers on two cores, since these tests also wait.
-## make test-lab: real OVN, installed from Debian's packages; needs root; OVN=25.03: on that release
+## make test-lab: real OVN, installed from Debian's packages; needs root; OVN=25.03 or 26.09: on that release
 test-lab: $(STAMP)
 	@./tests/install-packages
 	@$(if $(OVN),./tests/with-ovn $(OVN)) $(PYTEST) -n 3 $(call tests,-m "not slow" $(LAB))
@@ -62,6 +62,11 @@ record: $(STAMP)
 	@./tests/install-packages
 	@$(BIN)/python -m pytest -q --snapshot-update tests/outputs tests/journeys tests/screens/test_snapshots.py \
 	  tests/ovn_tools/test_outputs.py
+
+## make record-cases CASES=folder ARGS='--only new': record what the real kube-ovn-controller does with cases; needs root
+record-cases: $(STAMP)
+	@./tests/install-packages
+	@$(BIN)/python -m tests.lab record $(or $(CASES),tests/fixtures/real/cases) $(ARGS)
 
 ## make lint: style, types, import rules, the limits on complexity, and the translations
 lint: $(STAMP)
@@ -87,7 +92,7 @@ bench: $(STAMP)
 	@$(BIN)/python -m bench $(ARGS)
 
 ## make lab: a real OVN cluster with a Kubernetes API in front of it, until Ctrl-C
-## (with KUBEBUILDER_ASSETS set: a real kube-apiserver and etcd)
+## (with KUBEBUILDER_ASSETS set: a real kube-apiserver and etcd; with KUBE_OVN_CONTROLLER: the real controller)
 lab: $(STAMP)
 	@./tests/install-packages
 	@$(BIN)/python -m tests.lab up $(ARGS)
@@ -136,7 +141,7 @@ screenshots: $(STAMP)
 	@./tests/install-packages
 	@$(BIN)/python -m tests.e2e.screenshots docs/screens
 
-## make snapshot-demo: rebuild the saved cluster that ships with ko-tui, from a fresh lab
+## make snapshot-demo: record the demo again; needs KUBE_OVN_CONTROLLER, and OVN_PREFIX with Kube-OVN's patched OVN
 snapshot-demo: $(STAMP)
 	@./tests/install-packages
 	@$(BIN)/python -m tests.lab.demo ko_tui/demo/demo.kosnap

@@ -5,16 +5,15 @@ from __future__ import annotations
 import itertools
 import time
 
-from ko_tui.backend.cluster.options import SessionOptions
 from ko_tui.backend.reach.connectivity import check_connectivity
 from ko_tui.backend.reach.connectivity_file import parse_tests
-from ko_tui.backend.session import open_session
+from tests.saved import open_model
 
 TESTS, GOAL = 1000, 10.0
 
 
 def main() -> None:
-    session = open_session(SessionOptions(demo=True))
+    session = open_model()
     names = [
         end.key
         for end in session.inventory().endpoints

@@ -15,6 +15,8 @@ from random import Random
 from typing import Any
 from uuid import UUID
 
+from tests.saved import open_model
+
 RECORDED = Path(__file__).parent.parent / "tests" / "fixtures" / "history"
 FLOWS, TRANSACTIONS = 60_000, 5_000
 SET_UP = 1798007137.5  # when the recorded logs end
@@ -54,11 +56,9 @@ def _flow(datapath: str, number: int) -> dict[str, Any]:
 
 def main() -> None:
     """Seconds of `when` and `changes`, megabytes of memory, and the part of a log that is sent."""
-    from ko_tui.backend.cluster.options import SessionOptions
     from ko_tui.backend.database_log.changes import changes_since
     from ko_tui.backend.database_log.log import DatabaseLog
     from ko_tui.backend.history.connection_history import connection_history
-    from ko_tui.backend.session import open_session
     from ko_tui.backend.trace.request import parse_words
     from ko_tui.ovn.ovsdb.file import loads
     from ko_tui.ovn.ovsdb.history import read_history
@@ -83,7 +83,7 @@ def main() -> None:
         )
     logs = {"sb": _log("sb", flows), "nb": _log("nb", pods)}
     _report("history_sent_part", len(gzip.compress(logs["sb"])) / len(logs["sb"]), 0.2)
-    session = open_session(SessionOptions(demo=True))
+    session = open_model()
     began = time.process_time()
     for name, content in logs.items():
         session.cache.get(

@@ -20,11 +20,9 @@ from pathlib import Path
 from typing import Any
 
 from bench.simulate import line
-from ko_tui.backend.cluster.options import SessionOptions
-from ko_tui.backend.session import open_session
 from ko_tui.ovn.ovsdb.records import records
+from tests.saved import MODEL_FILE, ON_MODEL, open_model
 
-DEMO = Path("ko_tui/demo/demo.kosnap")
 MODELS = ("client", "server")  # the pods that all others are like
 SOURCES, FEW, ROUNDS = 5000, 19, 3
 PACKETS = ("tcp 80", "tcp 5432", "udp 53", "icmp")
@@ -32,12 +30,12 @@ Record = dict[str, Any]
 
 
 def grow(path: Path, count: int) -> int:
-    """Save the demo with ``count`` more pods; return the number of its logical flows."""
-    with zipfile.ZipFile(DEMO) as demo:
-        members = {name: demo.read(name) for name in demo.namelist()}
+    """Save the model cluster with ``count`` more pods; return the number of its logical flows."""
+    with zipfile.ZipFile(MODEL_FILE) as model:
+        members = {name: model.read(name) for name in model.namelist()}
         databases = {}
         for name in ("db/sb.db", "db/nb.db"):
-            with demo.open(name) as stream:
+            with model.open(name) as stream:
                 databases[name] = [json.loads(body) for _, body in records(stream, name)]  # type: ignore[arg-type]
     manifest = json.loads(members.pop("manifest.json"))
     sb, nb = (records[1] for records in databases.values())
@@ -135,8 +133,8 @@ def used(build: str, words: Sequence[str]) -> tuple[float, float]:
 
 
 def paths() -> str:
-    """Return tests of all paths between the pods of the demo."""
-    session = open_session(SessionOptions(demo=True))
+    """Return tests of all paths between the pods of the saved model."""
+    session = open_model()
     names = [end.key for end in session.inventory().endpoints if end.kind == "pod" and end.lsp and end.ready]
     session.close()
     return "".join(
@@ -162,7 +160,7 @@ def main() -> None:
         for path, count in ((small, FEW), (large, SOURCES)):  # a process begins with the memory of its parent
             subprocess.run([sys.executable, "-m", "bench.many", path, str(count)], check=True)
         commands = {
-            "check": (["--demo", "check", tests], 0.25),
+            "check": ([ON_MODEL, "check", tests], 0.25),
             "reach": (["--snapshot", small, "reach"], 0.25),
             "reach_5000": (["--snapshot", large, "reach", "default/web-0", "tcp", "80"], 0.36),
         }

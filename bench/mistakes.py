@@ -7,14 +7,13 @@ from __future__ import annotations
 
 import shlex
 
-from ko_tui.backend.cluster.options import SessionOptions
 from ko_tui.backend.reach.baseline import make_baseline
 from ko_tui.backend.reach.check_files import format_baseline
 from ko_tui.backend.reach.connectivity import check_connectivity
 from ko_tui.backend.reach.connectivity_file import parse_tests
 from ko_tui.backend.reach.network_state import NetworkState
-from ko_tui.backend.session import open_session
 from ko_tui.backend.what_if.ovn_copy import OvnCopy
+from tests.saved import open_model
 
 VIP = "set Load_Balancer cluster-{0}-loadbalancer vips:'\"{1}\"'='\"{2}\"'"
 MISTAKES = {
@@ -42,7 +41,7 @@ MISTAKES = {
 
 
 def main() -> None:
-    session = open_session(SessionOptions(demo=True))
+    session = open_model()
     inventory = session.inventory()
 
     def changed(command: str) -> NetworkState:

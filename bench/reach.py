@@ -17,10 +17,10 @@ from msgspec.structs import replace
 
 from bench.simulate import line, resident
 from ko_tui.backend.cluster.endpoints import Endpoint
-from ko_tui.backend.cluster.options import SessionOptions
 from ko_tui.backend.reach.reachability import MIN_SOURCES_TO_GROUP, Reachability
-from ko_tui.backend.session import Session, open_session
+from ko_tui.backend.session import Session
 from ko_tui.backend.trace.request import parse_words
+from tests.saved import open_model
 
 SOURCES = 2000
 MODEL = "default/multi-peer"  # the pod that all others are like
@@ -28,8 +28,8 @@ REQUEST = "everybody svc/default/web tcp 80"
 
 
 def grown(count: int) -> Session:
-    """The demo with ``count`` more pods, which the flows name as they name the model."""
-    session = open_session(SessionOptions(demo=True))
+    """The saved model with ``count`` more pods, which the flows name as they name the model."""
+    session = open_model()
     inventory = session.inventory()
     model = next(end for end in inventory.endpoints if end.key == MODEL)
     database: Any = session.source

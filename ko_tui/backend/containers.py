@@ -5,6 +5,9 @@ from __future__ import annotations
 from msgspec import Struct
 
 from ko_tui.backend.json_fields import Fields, entries_field, number_field, text_field
+from ko_tui.util.regex import regex
+
+_RELEASE = regex(r"v?(\d+)\.(\d+)\b")
 
 
 class ContainerPort(Struct, frozen=True):
@@ -64,3 +67,14 @@ def parse_container_status(entry: Fields) -> ContainerStatus:
         message=text_field(details, "message"),
         last_exit=ContainerExit(text_field(last, "reason"), last.get("exitCode")) if last else None,
     )
+
+
+def image_tag(image: str) -> str:
+    """Return the tag of ``[HOST[:PORT]/]NAME[:TAG][@DIGEST]``, or ""."""
+    return image.partition("@")[0].rpartition("/")[2].partition(":")[2]
+
+
+def image_release(image: str) -> tuple[int, int] | None:
+    """Return the release in the tag of an image, such as (1, 15), or None."""
+    release = _RELEASE.match(image_tag(image))
+    return (int(release[1]), int(release[2])) if release else None

@@ -154,6 +154,7 @@ def _options_of_other(options: SessionOptions) -> SessionOptions:
         context="" if saved else name,
         snapshot=name if saved else "",
         central_context="",
+        central_namespace="",
         continue_in="",
         demo=False,
         kube_ovn_namespace="",
@@ -169,7 +170,9 @@ def _open_one(options: SessionOptions) -> Session:
     source = _open_context(options, options.context)
     if central := options.central_context or _configured_central(source.info.label, options.config):
         options = replace(options, central_context=central)
-        source = cast("Source", RemoteCentralSource(source, _open_context(options, central)))
+        source = cast(
+            "Source", RemoteCentralSource(source, _open_context(options, central), options.central_namespace)
+        )
     return Session(source, options, audit=AuditLog(source.info))
 
 

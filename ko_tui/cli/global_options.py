@@ -54,6 +54,12 @@ COMMON_OPTIONS = (
         _CLUSTER,
     ),
     GlobalOption(
+        "--central-namespace",
+        N_("namespace of ovn-central, if it has its own (default: detected)"),
+        "NAMESPACE",
+        _CLUSTER,
+    ),
+    GlobalOption(
         "--namespace",
         N_("namespace of pods and Services (default: that of the context)"),
         "NAMESPACE",

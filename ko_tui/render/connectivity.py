@@ -29,7 +29,9 @@ def render_check(result: CheckResult, query: Check, page: Page) -> Iterator[Bloc
 
 
 def unreadable_text(finding: Finding) -> str:
-    """Return a sentence for a kind of object that could not be listed."""
+    """Return a sentence for a kind of object that could not be listed, or for a limit of what-if."""
+    if finding.key.startswith("what_if."):
+        return join(" ", filter(None, (finding.title, finding.next_step)))
     return tr("{kind} objects could not be read: {reason}", kind=finding.object, reason=finding.evidence)
 
 

@@ -29,7 +29,7 @@ class AppState(Protocol):
     requested_names: set[str]
     command_history: InputHistory
     trace_history: InputHistory
-    guided_to: str
+    demo_faults_seen: set[int]
     save_folder: Path
 
     def choose_theme(self, name: str) -> bool: ...

@@ -60,6 +60,9 @@ class RailView(LineView, inherit_bindings=False):
 
         step: int
 
+    class Refitted(Message):
+        """The rows were fitted to a new size, so other stages may be folded now."""
+
     def __init__(self, rail: Rail, *, unfolded: bool = False, id: str | None = None) -> None:
         super().__init__(id=id)
         self.rail = rail
@@ -129,6 +132,7 @@ class RailView(LineView, inherit_bindings=False):
         if self.rows:
             with self.prevent(self.Moved):  # it would clear the message whose lines changed the height
                 self._list_rows(self.current_number)
+            self.post_message(self.Refitted())
 
     def keep_cursor_in_sight(self) -> None:
         """Scroll to the cursor; on the first and last stage, also to the sender and the receiver."""

@@ -92,6 +92,9 @@ class TraceView(Container):
         self._divide_height()
         self.call_after_refresh(self.show_stage)
 
+    def on_rail_view_refitted(self) -> None:
+        self.show_stage()
+
     def _divide_height(self) -> None:
         """Give the folded rail the rows that it needs, and the card the rest."""
         is_wide = self.screen.has_class("-wide")

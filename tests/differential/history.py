@@ -1,6 +1,6 @@
 """``python -m tests.differential.history [COUNT] [SEED]``: does ``ko-tui when`` find each change of a connection?
 
-Random histories of a copy of the demo: a real ovn-northd computes the flows of changes as Kube-OVN makes them, among
+Random histories of a copy of the model: a real ovn-northd computes the flows of changes as Kube-OVN makes them, among
 pods that come and go. Each has 200 to 2,000 transactions, of which one to three break or repair a connection; the seed
 chooses one of ten kinds. What the connection does after each change is known by a trace at that time.
 """
@@ -14,11 +14,10 @@ from itertools import cycle
 from random import Random
 from typing import NamedTuple
 
-from ko_tui.backend.cluster.options import SessionOptions
 from ko_tui.backend.database_log.log import DatabaseLog
 from ko_tui.backend.history.connection_history import connection_history
 from ko_tui.backend.history.past_state import cluster_with_databases
-from ko_tui.backend.session import Session, open_session
+from ko_tui.backend.session import Session
 from ko_tui.backend.trace.request import TraceRequest, parse_words
 from ko_tui.backend.what_if.manifests import ObjectManifest
 from ko_tui.backend.what_if.northbound import NorthboundTransaction
@@ -28,6 +27,7 @@ from ko_tui.errors import KoError
 from ko_tui.ovn.ovsdb.history import read_history
 from tests.differential.what_if import Change, Changes
 from tests.lab.topology import Pod, mac, pod
+from tests.saved import open_model
 
 RELEASE = (1, 12)
 PEERS = "np1.prod.ingress.allow.IPv4.0"
@@ -156,7 +156,7 @@ def aimed(changes: Changes) -> list[Aimed]:
         ),
         Aimed("default/client prod/db-0 tcp 5432", group(22), group(5432)),
         Aimed("default/client prod/api-6b9f7 tcp 80", *peer),
-        # The demo's Service has no endpoint, so that the first change repairs it.
+        # The saved model's Service has no endpoint, so that the first change repairs it.
         Aimed("default/client svc/default/empty tcp 80", endpoints("10.16.0.11:8080"), endpoints("")),
     ]
 
@@ -164,7 +164,7 @@ def aimed(changes: Changes) -> list[Aimed]:
 def one_history(seed: int, steps: int) -> list[str]:
     """Make a history and ask for it; return what was found wrong."""
     random = Random(seed)
-    session = open_session(SessionOptions(demo=True))
+    session = open_model()
     changes, traffic, known = Changes(session, random), Traffic(random), list[Known]()
     kinds = aimed(changes)
     words, *both = kinds[seed % len(kinds)]

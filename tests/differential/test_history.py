@@ -13,18 +13,18 @@ from typing import Any
 
 import pytest
 
-from ko_tui.backend.cluster.options import SessionOptions
 from ko_tui.backend.database_log.changes import changes_since
 from ko_tui.backend.database_log.log import DatabaseLog, read_database_log
 from ko_tui.backend.history.connection_history import connection_history
 from ko_tui.backend.history.effect import change_effect
-from ko_tui.backend.session import Session, open_session
+from ko_tui.backend.session import Session
 from ko_tui.backend.trace.request import parse_words
 from ko_tui.backend.what_if.ovn_copy import OvnCopy
 from ko_tui.render.history.connection import connection_history_lines
 from ko_tui.render.lines import plain
 from tests.differential.history import one_history
 from tests.lab.topology import NODES, mac
+from tests.saved import open_model
 from tests.unit.history.test_history import history, rewritten
 
 START = 1_797_940_000.0
@@ -44,11 +44,11 @@ def test_when_names_each_change_of_a_connection(seed: int) -> None:
 
 @contextmanager
 def lived(*steps: str, apart: float = 60.0, ahead: float = 0.0) -> Iterator[Session]:
-    """The demo after commands of ovn-nbctl, ``apart`` seconds each; the northbound clock is ``ahead``.
+    """The saved model after commands of ovn-nbctl, ``apart`` seconds each; the northbound clock is ``ahead``.
 
     A step that begins with ``sb`` is a command of ovn-sbctl.
     """
-    with closing(open_session(SessionOptions(demo=True))) as session:
+    with closing(open_model()) as session:
         began = []
         with OvnCopy(session) as copy:
             for step in steps:
@@ -107,7 +107,7 @@ def test_a_connection_that_takes_another_way_was_not_treated_alike() -> None:
 
 
 def test_a_next_hop_whose_mac_is_not_known_is_not_broken() -> None:
-    with closing(open_session(SessionOptions(demo=True))) as session:
+    with closing(open_model()) as session:
         text = when(session, "default/dhcp-pod 10.99.0.1 icmp")
     assert text.startswith("Unknown since") and "new route 10.99.0.0/16" in text
 
@@ -150,7 +150,7 @@ def test_a_port_that_changed_its_node_is_a_change() -> None:
 def test_the_history_of_a_new_pod_begins_with_its_port() -> None:
     port = 'lsp-add ovn-default server.default -- lsp-set-addresses server.default "{} 10.16.0.11"'
     with lived("lsp-del server.default", port.format(mac("server.default"))) as session:
-        assert "Pod default/server: deleted" in when(session, PAIR)
+        assert "Pod default/server was deleted" in when(session, PAIR)
         begin_later(session, 90)
         text = when(session, PAIR)
-    assert "Pod default/server: created" in text and "until" not in text and "before" not in text
+    assert "Pod default/server was created" in text and "until" not in text and "before" not in text

@@ -8,15 +8,14 @@ from random import Random
 import pytest
 
 from ko_tui.backend.cluster.endpoints import Endpoint
-from ko_tui.backend.cluster.options import SessionOptions
 from ko_tui.backend.reach.comparison import comparable_endpoints, compare
 from ko_tui.backend.reach.network_state import NetworkState, Traffic
 from ko_tui.backend.reach.port_partition import COMPARED_PROTOCOLS, PORT_FIELD, port_boundaries
-from ko_tui.backend.session import open_session
 from ko_tui.backend.what_if.ovn_copy import OvnCopy
 from ko_tui.ovn.language.match import comparisons
 from ko_tui.ovn.language.match_parser import parse_or_none
 from ko_tui.ovn.packet import TRANSPORTS, Protocol
+from tests.saved import open_model
 
 pytestmark = pytest.mark.skipif(
     not shutil.which("ovn-northd", path="/usr/bin:/usr/sbin"), reason="OVN is not installed"
@@ -34,8 +33,8 @@ CHANGES = (
 
 
 def check(command: tuple[str, ...], ends: int, seed: int) -> int:
-    """Compare both ways for some endpoints of the demo; return how many connections change."""
-    session = open_session(SessionOptions(demo=True))
+    """Compare both ways for some endpoints of the saved model; return how many connections change."""
+    session = open_model()
     inventory = session.inventory()
     with OvnCopy(session) as copy:
         unchanged = copy.databases()

@@ -26,7 +26,8 @@ from ko_tui.backend.source import NETWORK_POLICIES, SECURITY_GROUPS
 from ko_tui.backend.what_if.manifests import ObjectManifest
 from ko_tui.backend.what_if.northbound import NorthboundTransaction
 from ko_tui.backend.what_if.ovn_copy import OvnCopy
-from ko_tui.backend.what_if.trial import as_applied, kube_ovn_release
+from ko_tui.backend.what_if.plan import as_applied
+from ko_tui.backend.what_if.trial import kube_ovn_release
 from ko_tui.backend.what_if.writers import WRITERS
 from ko_tui.ovn.ovsdb.file import loads
 from tests.lab import sockets

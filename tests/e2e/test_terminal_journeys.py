@@ -26,7 +26,7 @@ def compose(terminal: Terminal) -> str:
     terminal.wait("default", "client", "10.16.0.10")
     terminal.keys("/")
     terminal.type("client")
-    terminal.wait("1 of 5")
+    terminal.wait("› /client", "1 of ")
     terminal.keys("Enter")
     terminal.wait("t trace from")
     terminal.keys("t")

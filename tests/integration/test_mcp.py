@@ -17,14 +17,15 @@ from mcp.client.stdio import StdioServerParameters, stdio_client
 from ko_tui.cli.mcp.shorten import MAX_TEXT
 from ko_tui.cli.mcp.tools import DEFAULT_ANSWER, TOOLS
 from tests.lab.handle import ApiOnlyLab
+from tests.saved import ON_MODEL
 from tests.unit.cli.test_mcp import API
 
-SERVER = StdioServerParameters(command=sys.executable, args=["-m", "ko_tui", "--demo", "mcp"])
+SERVER = StdioServerParameters(command=sys.executable, args=["-m", "ko_tui", ON_MODEL, "mcp"])
 WEB = {"destination": "svc/default/web", "protocol": "tcp", "port": 80}
 EMPTY = {"source": "default/client", "destination": "svc/default/empty", "port": 80}
 LOG = "2026-01-12T06:26:04.213Z|00033|chassis|INFO|Need to specify an encap type and ip"
 ROUTE = "default via 10.16.0.1 dev eth0"
-# What an engineer asks, the call that answers it, and words of the answer. The first four are the demo's faults.
+# What an engineer asks, the call that answers it, and words of the answer. The first four are the saved model's faults.
 JOBS: dict[str, tuple[str, Mapping[str, Any], str]] = {
     "Why can server not reach api?": ("trace", API, "default/server has no label role"),
     "Why does one request in three hang?": ("trace", {"source": "default/dhcp-pod", **WEB}, '"reply_lost"'),

@@ -5,6 +5,7 @@ from __future__ import annotations
 import pytest
 
 from ko_tui.cli.entry import main
+from tests.saved import MODEL_COMMAND, ON_MODEL
 
 
 @pytest.mark.sample(every=5)
@@ -23,7 +24,7 @@ from ko_tui.cli.entry import main
         ("default/pending", 1, "0/3 nodes are available: 3 Insufficient memory."),
         ("vpc2/tenant-b", 1, "No interface on kube-ovn-worker2 has the port tenant-b.vpc2\n"),
         ("default/web-0", 1, "a static route takes its traffic to 203.0.113.1"),
-        ("default/web-0", 1, "ko-tui --demo fix default/web-0 svc/kube-system/kube-dns udp 53"),
+        ("default/web-0", 1, f"{MODEL_COMMAND} fix default/web-0 svc/kube-system/kube-dns udp 53"),
         ("vpc2/tenant-b", 1, " WARNING  No interface on"),  # as in Status
         ("vpc2/tenant-b", 1, "ovn-controller released the port at 2026-12-23 01:07:41"),
         ("vpc2/tenant-b", 1, "add port request for pod vpc2/tenant-b"),
@@ -32,5 +33,5 @@ from ko_tui.cli.entry import main
 def test_the_command_shows_the_steps(
     pod: str, status: int, text: str, capsys: pytest.CaptureFixture[str]
 ) -> None:
-    assert main(["--demo", "why", pod]) == status
+    assert main([ON_MODEL, "why", pod]) == status
     assert text in capsys.readouterr().out

@@ -11,10 +11,11 @@ from ko_tui.backend.finding import Finding
 from ko_tui.backend.inventory.port_states import NetworkFacts, read_connections, read_findings, read_ports
 from ko_tui.backend.session import Session
 from ko_tui.cli.entry import main
-from tests.changed_demo import NO_NODE, changed_demo
-from tests.unit.inventory.test_port_states import demo
+from tests.changed_model import NO_NODE, changed_model
+from tests.saved import ON_MODEL
+from tests.unit.inventory.test_port_states import model
 
-__all__ = ["demo"]
+__all__ = ["model"]
 
 
 def look(session: Session) -> list[dict[str, Finding]]:
@@ -25,8 +26,8 @@ def look(session: Session) -> list[dict[str, Finding]]:
     ]
 
 
-def test_the_states_of_the_demo(demo: Session) -> None:
-    first, *_, last = look(demo)
+def test_the_states_of_the_model(model: Session) -> None:
+    first, *_, last = look(model)
     assert "default/client" not in first, "it is not well before the findings of Status are known"
     assert first["vpc2/tenant-b"].title == "no node has this port"
     reasons = {
@@ -45,28 +46,28 @@ def test_the_states_of_the_demo(demo: Session) -> None:
 
 def test_a_port_that_is_on_no_node_any_more() -> None:
     assert (
-        look(changed_demo(("sb", "Port_Binding", "server.default", NO_NODE)))[0]["default/server"].severity
+        look(changed_model(("sb", "Port_Binding", "server.default", NO_NODE)))[0]["default/server"].severity
         == "critical"
     )
 
 
 @pytest.mark.slow
 def test_the_command_lists_problems_first(capsys: pytest.CaptureFixture[str]) -> None:
-    assert main(["--demo", "pods"]) == 1
+    assert main([ON_MODEL, "pods"]) == 1
     rows = capsys.readouterr().out.splitlines()
     assert "tenant-b" in rows[2] and rows[2].endswith("✖ no interface has this port")
-    assert main(["--demo", "pods", "^default/[^w]", "--json"]) == 0
+    assert main([ON_MODEL, "pods", "^default/[^w]", "--json"]) == 0
     found: list[dict[str, Any]] = json.loads(capsys.readouterr().out)["pods"]
     assert {one["network"] for one in found} == {"ok", "info"}
-    assert main(["--demo", "pods", "--by", "workload"]) == 1
+    assert main([ON_MODEL, "pods", "--by", "workload"]) == 1
     worst = capsys.readouterr().out.splitlines()[1].split(maxsplit=4)
     assert worst == ["default", "web", "2", "1", "✖ a static route takes its traffic to 203.0.113.1"]
-    assert main(["--demo", "pods", "--by", "namespace", "--json"]) == 1
+    assert main([ON_MODEL, "pods", "--by", "namespace", "--json"]) == 1
     counts = {
         one["namespace"]: (one["pods"], one["problems"])
         for one in json.loads(capsys.readouterr().out)["groups"]
     }
     assert counts["kube-system"] == (21, 0) and counts["vpc2"] == (2, 1)
-    assert main(["--demo", "pods", "multi$|multi@|empty", "--by", "workload", "--json"]) == 0
+    assert main([ON_MODEL, "pods", "multi$|multi@|empty", "--by", "workload", "--json"]) == 0
     counts = {one["workload"]: one["pods"] for one in json.loads(capsys.readouterr().out)["groups"]}
     assert counts == {"empty": 0, "multi": 1}, "neither a Service nor a second NIC is a pod"

@@ -3,7 +3,10 @@
 up [--dir D] [--api-only] [--port N]    start it and stay until Ctrl-C or SIGTERM
 run [--api-only] -- CMD ...             start it, run a command with KUBECONFIG set, tear it down
 api --pods N [--nodes M]                an API with made pods, for tests of size
+record CASES [--only PATTERN]           record what the real kube-ovn-controller does with cases
 clean                                   remove what labs left behind whose process is gone
+
+With KUBE_OVN_CONTROLLER set, up and run use the real controller, and take --set NAME=VALUE and --base FILE.
 """
 
 from __future__ import annotations
@@ -19,6 +22,10 @@ from types import FrameType
 
 from tests.lab.cluster import LabFailed, LabUnavailable, clean_stale
 from tests.lab.handle import ApiOnlyLab
+from tests.lab.kube_ovn.installs import INSTALLS, install_lab
+from tests.lab.kube_ovn.lab import BASE, QUIET, ControllerLab
+from tests.lab.kube_ovn.programs import has_controller
+from tests.lab.kube_ovn.recorder import record
 from tests.lab.real.server import RealServer
 from tests.lab.running import RunningLab
 
@@ -39,6 +46,27 @@ def main(words: list[str]) -> int:
         each.add_argument(
             "--api-only", action="store_true", help="no OVN: exec runs programs of this machine"
         )
+        each.add_argument(
+            "--set", action="append", default=[], metavar="NAME=VALUE", help="a value of Kube-OVN's chart"
+        )
+        each.add_argument(
+            "--install",
+            action="append",
+            default=[],
+            choices=INSTALLS,
+            help="another way to install the chart",
+        )
+        each.add_argument("--base", type=Path, default=BASE, help="the objects for the real controller")
+    recorder = actions.add_parser("record", help="record what the real controller does with cases")
+    recorder.add_argument("cases", type=Path, help="a file of cases, or a folder of such files")
+    recorder.add_argument(
+        "--only",
+        default="",
+        help="patterns of names with commas, or 'new'; other cases keep their recordings",
+    )
+    recorder.add_argument(
+        "--quiet", type=float, default=QUIET, help="seconds without a change that end a step"
+    )
     run.add_argument("command", nargs=argparse.REMAINDER, metavar="-- CMD")
     api.add_argument("--pods", type=int, default=50_000)
     api.add_argument("--nodes", type=int, default=500)
@@ -48,6 +76,9 @@ def main(words: list[str]) -> int:
             print(f"lab {name}: removed")
         return 0
     try:
+        if asked.action == "record":
+            with _ending_on_signals():
+                return 1 if record(asked.cases, asked.only, asked.quiet) else 0
         with _ending_on_signals(), _lab(asked) as lab:
             if asked.action == "run":
                 command = asked.command[1:] if asked.command[:1] == ["--"] else asked.command
@@ -65,18 +96,25 @@ def main(words: list[str]) -> int:
         return 0
 
 
-def _lab(asked: argparse.Namespace) -> ApiOnlyLab:
+def _lab(asked: argparse.Namespace) -> ApiOnlyLab | ControllerLab:
     if asked.action == "api":
         from tests.lab.scale import ScaleLab
 
         return ScaleLab(asked.pods, asked.nodes, asked.dir, port=asked.port)
     if asked.api_only:
         return ApiOnlyLab(asked.dir, port=asked.port)
+    if has_controller():
+        values = dict(setting.split("=", 1) for setting in asked.set)
+        return install_lab(asked.install, asked.dir, base=asked.base, values=values, port=asked.port)
     return RunningLab(asked.dir, port=asked.port)
 
 
-def _say(lab: ApiOnlyLab) -> None:
+def _say(lab: ApiOnlyLab | ControllerLab) -> None:
     print(f"export KUBECONFIG={lab.kubeconfig}", flush=True)
+    if isinstance(lab, ControllerLab):
+        print("# contexts: admin, reader (exec in kube-system only), noexec", flush=True)
+        print(f"# {lab.url}; kube-ovn-controller {lab.programs.version}. Ctrl-C ends the lab.", flush=True)
+        return
     print("# contexts: admin, admin-token, reader (exec in kube-system only), noexec", flush=True)
     own = "a real kube-apiserver" if isinstance(lab.server, RealServer) else "faults: POST /_lab/faults"
     print(f"# {lab.url}; {own}. Ctrl-C ends the lab.", flush=True)

@@ -22,7 +22,7 @@ from typing import Literal
 from tests.lab import central, northbound, workloads
 from tests.lab.places import NETNS, LabFailed, Place, end, environment, processes, run, send_signal, until
 from tests.lab.sockets import Servers, ask
-from tests.lab.topology import NODES, PODS, Node, Pod, node, pod
+from tests.lab.topology import LISTENERS, NODES, PODS, Node, Pod, node, pod
 
 Database = Literal["nb", "sb"]
 MARK = "ko-lab-"
@@ -67,6 +67,8 @@ def why_unavailable() -> str:
 class Lab:
     """Start with ``start()`` or as a context manager. Names of pods are those that the API shows."""
 
+    has_topology = True  # the rows, pods and servers of topology.py
+
     def __init__(self, directory: Path | None = None) -> None:
         self.id = secrets.token_hex(2)
         self._own_directory = directory is None
@@ -101,7 +103,11 @@ class Lab:
         _record(self.id).write_text(
             f"{_identity(os.getpid())}\n{self.directory if self._own_directory else ''}"
         )
-        workloads.make_underlay(self)
+        self._start_daemons()
+
+    def _start_daemons(self) -> None:
+        pods = PODS if self.has_topology else ()
+        workloads.make_underlay(self, pods)
         for index, each in enumerate(NODES):
             central_place = Place(self.directory / f"central-{index}", self.netns(each.name))
             # A node's pods share the host's /etc/ovn, and so the databases' files.
@@ -118,9 +124,9 @@ class Lab:
             list(pool.map(lambda i: central.start_northd(self, i), (0, 1, 2)))
             loading = pool.submit(self._load)
             list(pool.map(lambda n: workloads.start_controller(self, n), NODES))
-            list(pool.map(lambda n: workloads.plug_pods(self, n), NODES))
+            list(pool.map(lambda n: workloads.plug_pods(self, n, pods), NODES))
             loading.result()
-        self._servers = Servers(self)
+        self._servers = Servers(self, LISTENERS if self.has_topology else ())
         self._servers.start()
         # --wait=hv waits for those that are registered, so all must be.
         until(
@@ -130,7 +136,8 @@ class Lab:
         self.sync()
 
     def _load(self) -> None:
-        self.place(f"central-{self.leader('nb')}").run("ovn-nbctl", "--timeout=30", *northbound.argv())
+        if self.has_topology:
+            self.nbctl(*northbound.argv(), seconds=30)
 
     def sync(self, seconds: int = 40) -> None:
         """Wait until every node has the flows of the northbound database as it is now."""

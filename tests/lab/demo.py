@@ -1,7 +1,8 @@
-"""``python -m tests.lab.demo FILE``: save a fresh lab as the cluster that ships with ko-tui, with two more faults.
+"""``python -m tests.lab.demo FILE``: record the demo from the lab with the real kube-ovn-controller.
 
-The lab has a NetworkPolicy and a route that stop packets already. Here a pod's port loses its node, and the databases
-get a day of history, in which a Service lost its endpoints by hand. ``--history FILE`` gives a saved cluster only that.
+The objects and the changes of one day are in ``tests/fixtures/demo/``. They have three faults; for the fourth, a pod's
+interface loses its iface-id. The history is that of the real databases. Only its times are moved, and those of the
+objects with them, so that the minutes of the recording spread over the day before.
 """
 
 from __future__ import annotations
@@ -12,139 +13,161 @@ import io
 import re
 import subprocess
 import sys
+import tempfile
 import time
-from collections.abc import Iterator, Mapping, Sequence
-from datetime import datetime, timedelta
+from collections.abc import Iterator
+from dataclasses import dataclass, field
+from datetime import UTC, datetime, timedelta
 from pathlib import Path
 
-from ko_tui.backend.cluster.databases import SCHEMA
-from ko_tui.backend.cluster.options import SessionOptions
-from ko_tui.backend.database_log.files import database_path, member_with_longest_log
-from ko_tui.backend.session import open_session
-from ko_tui.backend.snapshot.archive import Archive, SavedRun, write_archive
-from ko_tui.backend.what_if.ovn_copy import OvnCopy
+import yaml
+
+from ko_tui.backend.snapshot.archive import Archive, write_archive
 from ko_tui.ovn.ovsdb.records import records
-from ko_tui.ovn.ovsdb.rows import Row
-from tests.lab.cluster import Lab
-from tests.lab.places import until
-from tests.lab.running import RunningLab
-from tests.lab.topology import PODS
+from tests.lab import central
+from tests.lab.kube_ovn.lab import QUIET_AFTER_RETRY, ControllerLab
+from tests.lab.places import LabFailed, until
+from tests.lab.topology import NODES, WORKER2
 
-PORT, NODE = "tenant-b.vpc2", "kube-ovn-worker2"
-
-
-def write_cni_logs(lab: Lab) -> None:
-    """Write what kube-ovn-cni, which the lab does not run, would have logged for the pods of each node."""
-    now = time.strftime("%m%d %H:%M:%S", time.gmtime())
-    for node in {pod.node for pod in PODS if pod.real}:
-        file = lab.node_place(node).path("/var/log/kube-ovn/kube-ovn-cni.log")
-        file.parent.mkdir(parents=True, exist_ok=True)
-        pods = [pod for pod in PODS if pod.node == node and pod.real]
-        lines = (f"I{now}.000000       7 handler.go] add port request for pod {pod.key}\n" for pod in pods)
-        file.write_text("".join(lines))
+FOLDER = Path(__file__).parents[1] / "fixtures" / "demo"
+INSTALLED_AT = "02:10:00"
+UNBOUND_PORT = "tenant-b.vpc2"
 
 
-VIP = "10.96.0.102:80"  # of svc/default/empty
-LOAD_BALANCER = "cluster-tcp-loadbalancer"
-POD, KEY = "report-1.default", "default/report-1"
-STORY = (
-    (
-        "09:12:40",
-        ("lsp-add", "ovn-default", POD, "--", "set", "Logical_Switch_Port", POD, f"external_ids:pod={KEY}"),
-    ),
-    ("09:31:05", ("lsp-del", POD)),
-    ("11:40:18", ("lr-route-add", "ovn-cluster", "10.99.0.0/16", "100.64.0.2")),
-    ("11:52:51", ("lr-route-del", "ovn-cluster", "10.99.0.0/16")),
-    ("14:03:22", ("set", "Load_Balancer", LOAD_BALANCER, f'vips:"{VIP}"=""')),
-)
-"""What was done on the day before the snapshot, in UTC: times, and commands of ovn-nbctl."""
+@dataclass
+class Clock:
+    """Maps the times of the recording to those of the demo. ``shifts`` has a start and an offset, in seconds."""
+
+    shifts: list[tuple[float, float]] = field(default_factory=list)
+
+    def set(self, time_of_day: str = "") -> None:
+        """From the next full second on, it is that time yesterday, or else the real time."""
+        start = int(time.time()) + 1
+        time.sleep(start - time.time())  # objects have whole seconds
+        yesterday = datetime.fromtimestamp(self.shifts[0][0] if self.shifts else start, UTC) - timedelta(
+            days=1
+        )
+        shown = datetime.fromisoformat(f"{yesterday:%F}T{time_of_day}Z").timestamp() if time_of_day else start
+        self.shifts.append((start, shown - start))
+
+    def shown(self, real: float) -> float:
+        """Return the time that the demo shows for a real one."""
+        return real + next((offset for start, offset in reversed(self.shifts) if start <= real), 0)
 
 
-def add_history(file: Path) -> None:
-    """Put logs of the databases into a saved cluster that end with what it holds."""
-    session = open_session(SessionOptions(snapshot=str(file)))
-    day = datetime.fromisoformat(session.info.taken_at) - timedelta(days=1)
-    began: list[tuple[float, float]] = []  # when a step was made, and when it is said to have been
-    with OvnCopy(session) as copy:
-        copy.nbctl(("set", "Load_Balancer", LOAD_BALANCER, f'vips:"{VIP}"="10.16.0.12:8080,10.16.0.13:8080"'))
-        for schema in SCHEMA.values():
-            control = ("ovn-appctl", "-t", f"{copy._directory}/db.ctl", "ovsdb-server/compact", schema)
-            subprocess.run(control, check=True)
-        for at, words in (("02:10:00", ()), *STORY):
-            hour, minute, second = map(int, at.split(":"))
-            said = day.replace(hour=hour, minute=minute, second=second, microsecond=123000)
-            began.append((time.time() if words else 0.0, said.timestamp()))
-            copy.nbctl(words or ("sync",))
-        logs = {name: (copy._directory / f"{name}.db").read_bytes() for name in ("nb", "sb")}
-        made = copy.databases()["sb"].table("Logical_Flow")
-    # ovn-northd made some flows anew: in the logs they have the UUIDs of the saved ones.
-    saved = session.source.database("sb").table("Logical_Flow")  # type: ignore[attr-defined]
-    gone = {_content(row): row["_uuid"] for row in saved.rows() if row["_uuid"] not in made}
-    names = {row["_uuid"]: gone[_content(row)] for row in made.rows() if row["_uuid"] not in saved}
-    pod = member_with_longest_log(session, "nb")
-    archive = Archive(file)
-    members = {name: archive.read(name) for name in archive.manifest.members}
-    runs = [run for run in archive.manifest.runs if run.argv[0] not in ("stat", "nice")]
-    session.close()
-    file.unlink()
+def compact(lab: ControllerLab) -> None:
+    """Start the history here, without the thousands of transactions of the installation."""
+    for database in central.DATABASES:
+        leader = lab.cluster.leader(database)
+        for index in sorted(range(len(NODES)), key=leader.__eq__):
+            control = f"/var/run/ovn/ovn{database}_db.ctl"
+            lab.cluster.central_place(index).run("ovn-appctl", "-t", control, "ovsdb-server/compact")
+    lab.settle(QUIET_AFTER_RETRY)
+
+
+def play_day(lab: ControllerLab, clock: Clock) -> None:
+    """Make the changes of day.yaml. Raises LabFailed."""
+    for step in yaml.safe_load((FOLDER / "day.yaml").read_text()):
+        clock.set(step["at"])
+        done = lab.kubectl(*step["kubectl"])
+        if done.returncode:
+            raise LabFailed(done.stdout)
+        lab.settle(QUIET_AFTER_RETRY)
+    clock.set()
+
+
+def unbind_port(lab: ControllerLab) -> None:
+    """Remove the iface-id of an interface, and wait until its port has no node."""
+    node = lab.cluster.node_place(WORKER2)
+    find = ("--bare", "--columns=name", "find", "Interface", f"external_ids:iface-id={UNBOUND_PORT}")
+    interface = node.run("ovs-vsctl", *find).stdout.strip()
+    node.run("ovs-vsctl", "remove", "Interface", interface, "external_ids", "iface-id")
+    chassis = ("--bare", "--columns=chassis", "find", "Port_Binding", f"logical_port={UNBOUND_PORT}")
+    until(lambda: not lab.cluster.sbctl(*chassis).strip(), f"{UNBOUND_PORT} on no node")
+
+
+def send_traffic(lab: ControllerLab) -> None:
+    """Check the faults with real packets, which also fill the counters. Raises LabFailed."""
+    for source, address, port, protocol, works in (
+        ("default/client", "10.16.0.20", 80, "TCP", True),
+        ("default/server", "10.16.0.20", 80, "TCP", False),
+        ("default/dhcp-pod", "10.96.0.10", 53, "UDP", True),
+        ("default/web-0", "10.96.0.10", 53, "UDP", False),
+        ("default/server", "10.96.0.101", 80, "TCP", True),
+        ("default/server", "10.96.0.102", 80, "TCP", False),
+    ):
+        replies = [lab.cluster.ask(source, address, port, protocol) for _ in range(3)]
+        if any(replies) != works:
+            raise LabFailed(f"{source} to {address}:{port} got {replies}")
+    lab.cluster.run_in_pod("default/server", "ping", "-qc100", "-i0.01", "-W1", "10.16.0.20", check=False)
+    if not lab.cluster.unanswered("vpc2/tenant-a", "10.16.0.11"):
+        raise LabFailed("vpc2/tenant-b still replies")
+
+
+def record(lab: ControllerLab, clock: Clock, file: Path) -> None:
+    """Play the day on a lab that has the objects of cluster.yaml, and save it."""
+    until(
+        lambda: "node." in lab.cluster.nbctl("list", "ACL"),
+        "the periodic pass that adds the nodes' ACLs",
+        90,
+        step=2,
+    )
+    compact(lab)
+    play_day(lab, clock)
+    unbind_port(lab)
+    send_traffic(lab)
+    lab.settle()
+    with tempfile.TemporaryDirectory() as folder:
+        saved = Path(folder, file.name)
+        command = [sys.executable, "-m", "ko_tui", "snapshot", "save", str(saved)]
+        subprocess.run(command, env=lab.environment(), check=True)
+        copy_with_times(Archive(saved), file, clock)
+
+
+def copy_with_times(archive: Archive, file: Path, clock: Clock) -> None:
+    """Write a saved cluster again, with the clock's times in its objects and in the logs of its databases."""
+    manifest = archive.manifest
+    members = {name: archive.read(name) for name in manifest.members}
+    for kind in manifest.objects:
+        if kind.member:
+            members[kind.member] = _moved_objects(members[kind.member], clock)
+    sizes = {run.argv[-1]: run.out for run in manifest.runs if run.argv[0] == "stat"}
+    for run in manifest.runs:
+        if run.argv[:2] == ("nice", "gzip"):
+            log = b"".join(_moved_records(gzip.decompress(members[run.out]), clock))
+            members[run.out] = gzip.compress(log, mtime=0)
+            members[sizes[run.argv[-1]]] = b"%d\n" % len(log)
+    file.unlink(missing_ok=True)
     with write_archive(file) as writer:
         for name, content in members.items():
             writer.add(name, content)
-        for number, (name, log) in enumerate(logs.items()):
-            dated = b"".join(_dated(log, began, names))
-            for kind, argv, out in (
-                ("1", ("stat", "-c", "%s"), b"%d\n" % len(dated)),
-                ("2", ("nice", "gzip", "-c"), gzip.compress(dated, 9, mtime=0)),
-            ):
-                member = writer.add(f"exec/9{number}{kind}.out", out)
-                whole = (*argv, database_path(name))  # type: ignore[arg-type]
-                runs.append(SavedRun(pod.namespace, pod.name, pod.container, whole, 0, member))
-        writer.objects, writer.runs, writer.failed = (
-            [*archive.manifest.objects],
-            runs,
-            [*archive.manifest.failed],
-        )
-        writer.finish(archive.manifest)
+        writer.objects, writer.runs, writer.failed = [*manifest.objects], [*manifest.runs], [*manifest.failed]
+        writer.finish(manifest)
 
 
-def _content(row: Row) -> str:
-    return str(
-        [row[name] for name in ("pipeline", "table_id", "priority", "match", "actions", "logical_datapath")]
-    )
+def _moved_objects(content: bytes, clock: Clock) -> bytes:
+    def moved(stamp: re.Match[bytes]) -> bytes:
+        shown = clock.shown(datetime.fromisoformat(f"{stamp[0].decode()}Z").timestamp())
+        return f"{datetime.fromtimestamp(shown, UTC):%FT%T}".encode()
+
+    return re.sub(rb"\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d(?=(?:\.\d+)?Z)", moved, content)
 
 
-def _dated(log: bytes, began: Sequence[tuple[float, float]], names: Mapping[str, str]) -> Iterator[bytes]:
-    """Yield the records of a log with the times of the story, and with other UUIDs of rows."""
+def _moved_records(log: bytes, clock: Clock) -> Iterator[bytes]:
+    def moved(milliseconds: re.Match[bytes]) -> bytes:
+        return b"%d" % round(clock.shown(int(milliseconds[0]) / 1000) * 1000)
+
     for magic, body in records(io.BytesIO(log), "log"):
-        text = re.sub("|".join(names) or "$^", lambda uuid: names[uuid[0]], body.decode())
-        text = re.sub("(ovn-nbctl: ovn-nbctl) .*? -- ", r"\1 ", text)
-        if found := re.search(r'"_date":(\d+)', text):
-            at = int(found[1]) / 1000
-            real, said = max(step for step in began if step[0] <= at)
-            moved = round((said + (at - real if real else 0)) * 1000)
-            text = text.replace(found[0], f'"_date":{moved}')
-        content = text.encode()
+        content = re.sub(rb'(?<="_date":)\d+', moved, body)
         yield f"OVSDB {magic} {len(content)} {hashlib.sha1(content).hexdigest()}\n".encode() + content
 
 
-def main(file: str) -> int:
-    with RunningLab() as lab:
-        switch, cluster = lab.cluster.node_place(NODE), lab.cluster
-        find = ("ovs-vsctl", "--bare", "--columns=name", "find", "Interface", f"external_ids:iface-id={PORT}")
-        switch.run(
-            "ovs-vsctl", "remove", "Interface", switch.run(*find).stdout.strip(), "external_ids", "iface-id"
-        )
-        write_cni_logs(cluster)
-        chassis = ("--bare", "--columns=chassis", "find", "Port_Binding", f"logical_port={PORT}")
-        until(lambda: not cluster.sbctl(*chassis).strip(), f"{PORT} on no node")
-        command = [sys.executable, "-m", "ko_tui", "snapshot", "save", file, "--force"]
-        status = subprocess.run(command, env=lab.environment()).returncode
-    add_history(Path(file))
-    return status
+def main(file: str) -> None:
+    clock = Clock()
+    clock.set(INSTALLED_AT)
+    with ControllerLab(base=FOLDER / "cluster.yaml") as lab:
+        record(lab, clock, Path(file))
 
 
 if __name__ == "__main__":
-    if sys.argv[1] == "--history":
-        add_history(Path(sys.argv[2]))
-    else:
-        sys.exit(main(sys.argv[1]))
+    main(sys.argv[1])

@@ -85,7 +85,7 @@ class MadePods:
             self._pods[pod.key] = pod
         if sandbox.command:
             process = subprocess.Popen(
-                [*self.prefix(sandbox), *_command(sandbox.command)],
+                [*self.prefix(sandbox), *local_command(sandbox.command)],
                 stdin=subprocess.DEVNULL,
                 stdout=subprocess.DEVNULL,
                 stderr=subprocess.DEVNULL,
@@ -127,7 +127,8 @@ class MadePods:
         return f"{sandbox.namespace}/{sandbox.name}"
 
 
-def _command(words: tuple[str, ...]) -> tuple[str, ...]:
+def local_command(words: tuple[str, ...]) -> tuple[str, ...]:
+    """Return the command that runs on this machine for that of a container."""
     if words[0] != PINGER:
         return words
     found = dict(re.findall(r"--(tcp|udp)-conn-check-port=(\d+)", " ".join(words)))

@@ -1,6 +1,7 @@
 """The northbound database as kube-ovn-controller writes it, as one transaction of ovn-nbctl.
 
 Names, external_ids and priorities are those of Kube-OVN 1.12 to 1.16 (pkg/controller, pkg/ovs).
+``python -m tests.lab.kube_ovn.model_rows`` lists where the real controller writes other rows.
 """
 
 from __future__ import annotations
@@ -63,11 +64,11 @@ def _switch(t: Transaction, s: Subnet) -> None:
     if not s.underlay:
         networks = [f"{g}/{c.split('/')[1]}" for g, c in zip(s.gateways, s.cidrs, strict=True)]
         t.do("lrp-add", s.vpc, s.lrp, s.router_mac, *networks)
-        t.set("Logical_Router_Port", s.lrp, external_ids=kube_ovn())
+        t.set("Logical_Router_Port", s.lrp, external_ids=kube_ovn(lr=s.vpc))
         t.do("lsp-add", s.name, s.lrp_lsp)
         t.set(
             "Logical_Switch_Port", s.lrp_lsp, type="router", addresses=["router"],
-            options={"router-port": s.lrp}, external_ids=kube_ovn(),
+            options={"router-port": s.lrp}, external_ids=kube_ovn(ls=s.name),
         )  # fmt: skip
     if s.localnet:
         name = f"localnet.{s.name}"
@@ -78,6 +79,10 @@ def _switch(t: Transaction, s: Subnet) -> None:
         )  # fmt: skip
         if s.vlan:
             t.set("Logical_Switch_Port", name, tag=s.vlan)
+            from tests.lab.release import RELEASE  # it runs ovn-nbctl, which unit tests may not
+
+            if RELEASE >= "26.09":  # its ovn-northd erases a tag without a request
+                t.set("Logical_Switch_Port", name, tag_request=s.vlan)
 
 
 def _port(
@@ -103,6 +108,7 @@ def _pod(t: Transaction, p: Pod) -> None:
     if p.security_groups:
         ids["security_groups"] = "/".join(p.security_groups)
         ids |= {f"associated_sg_{group}": "true" for group in p.security_groups}
+    if subnet(p.subnet).vpc != DEFAULT_VPC:
         ids["associated_sg_default-securitygroup"] = "false"
     _port(t, p.lsp, p.subnet, p.mac, p.ips, ids, secured=True)
     for nic in p.nics:
@@ -112,7 +118,10 @@ def _pod(t: Transaction, p: Pod) -> None:
 def _routes(t: Transaction) -> None:
     join = subnet("join")
     for prefix, gateway in zip(("0.0.0.0/0", "::/0"), join.gateways, strict=True):
-        t.do("lr-route-add", DEFAULT_VPC, prefix, gateway)
+        t.create(
+            "Logical_Router_Static_Route", ("Logical_Router", DEFAULT_VPC, "static_routes"),
+            ip_prefix=prefix, nexthop=gateway, policy="dst-ip", external_ids=kube_ovn(),
+        )  # fmt: skip
     for source in (subnet(SNAT_SUBNET).cidrs[0], EIP_TARGET):
         t.do("--policy=src-ip", "lr-route-add", DEFAULT_VPC, source, EXTERNAL_GATEWAY)
 
@@ -120,7 +129,7 @@ def _routes(t: Transaction) -> None:
 def _load_balancers(t: Transaction) -> None:
     """Of each VPC one for each protocol, and one more for Services with session affinity."""
     for vpc, switches in (
-        (DEFAULT_VPC, ("ovn-default", "dhcp-net", "attach-net", "vlan100")),
+        (DEFAULT_VPC, ("ovn-default", "dhcp-net", "attach-net", "vlan100", "ovn-external")),
         ("vpc2", ("vpc2-net",)),
     ):
         references = []

@@ -31,9 +31,9 @@ _BASE = {
 
 def add(t: Transaction) -> None:
     overlay = [s for s in SUBNETS if s.vpc == DEFAULT_VPC and not s.localnet]
-    for s in overlay:
-        for cidr in s.cidrs:
-            _route(t, 31000, f"{_ip(cidr)}.dst == {cidr}", (), subnet=s.name)
+    for s in SUBNETS:
+        for cidr in () if s.localnet else s.cidrs:
+            _route(t, 31000, f"{_ip(cidr)}.dst == {cidr}", (), s.vpc, subnet=s.name)
     for node in NODES:
         ids = {"node": node.name, "address-family": "4"}
         _route(t, 30000, f"ip4.dst == {node.ip}", (node.join4,), **ids)
@@ -61,9 +61,11 @@ def _ip(address: str) -> str:
     return "ip6" if ":" in address else "ip4"
 
 
-def _route(t: Transaction, priority: int, match: str, hops: tuple[str, ...], **ids: str) -> None:
+def _route(
+    t: Transaction, priority: int, match: str, hops: tuple[str, ...], vpc: str = DEFAULT_VPC, **ids: str
+) -> None:
     t.create(
-        "Logical_Router_Policy", ("Logical_Router", DEFAULT_VPC, "policies"), priority=priority, match=match,
+        "Logical_Router_Policy", ("Logical_Router", vpc, "policies"), priority=priority, match=match,
         action="reroute" if hops else "allow", nexthops=hops, external_ids=kube_ovn(**ids),
     )  # fmt: skip
 
@@ -99,12 +101,14 @@ def _node_group(t: Transaction, node: Node) -> None:
     """The pods of a node, which the node itself may always reach."""
     group = f"node.{dotted(node.name)}"
     ports = [p.lsp for p in PODS if p.real and p.node == node.name and subnet(p.subnet).vpc == DEFAULT_VPC]
+    ports += [p.nic_lsp(nic) for p in PODS if p.node == node.name for nic in p.nics]
     # The key is Kube-OVN's own: this group is no NetworkPolicy.
     _group(t, group, ports, node=node.name, np=f"node/{node.name}")
-    members = f"${group}_ip4"
-    _acl(t, group, "to-lport", 3000, f"ip4.src == {node.ip} && ip4.dst == {members}", "allow-related")
-    match = f"ip4.dst == {node.ip} && ip4.src == {members}"
-    _acl(t, group, "from-lport", 3000, match, "allow-related", after_lb=True)
+    for ip, address in (("ip4", node.ip), ("ip6", node.join6)):
+        members = f"${group}_{ip}"
+        _acl(t, group, "to-lport", 3000, f"{ip}.src == {address} && {ip}.dst == {members}", "allow-related")
+        match = f"{ip}.dst == {address} && {ip}.src == {members}"
+        _acl(t, group, "from-lport", 3000, match, "allow-related", after_lb=True)
 
 
 def _subnet_on_node(t: Transaction, s: Subnet, node: Node) -> None:

@@ -96,6 +96,9 @@ class Place:
         work.mkdir(exist_ok=True)
         options = f"lowerdir=/etc,upperdir={layer},workdir={work}"
         lines = [f"mount -t overlay overlay -o {shlex.quote(options)} /etc 2>/dev/null || true"]
+        if prefix := os.environ.get("OVN_PREFIX"):  # another build of OVN and Open vSwitch
+            layers = shlex.quote(f"lowerdir={Path(prefix).resolve()}:/usr")
+            lines.append(f"mount -t overlay overlay -o {layers} /usr")
         for mount in MOUNTS:
             own = self.own(mount)
             own.mkdir(parents=True, exist_ok=True)
@@ -148,7 +151,7 @@ class Place:
     def prefix(self, netns: str = "") -> list[str]:
         """The words before a command that run it here (or with another network namespace)."""
         net = f"--net={NETNS / netns}" if netns else f"--net=/proc/{self.pid}/ns/net"
-        return ["nsenter", f"--mount=/proc/{self.pid}/ns/mnt", net, "--wd=/", "--"]
+        return ["nsenter", f"--mount=/proc/{self.pid}/ns/mnt", net, "--wd=/", "--", *_directories()]
 
     def run(self, *argv: str, check: bool = True, timeout: float = 60) -> subprocess.CompletedProcess[str]:
         return run(*self.prefix(), *argv, check=check, timeout=timeout)
@@ -180,6 +183,24 @@ class Place:
         if self._holder.stdout is not None:
             self._holder.stdout.close()
         self._holder = None
+
+
+def _directories() -> list[str]:
+    """Return the words that make the programs of ``OVN_PREFIX`` use the directories of Kube-OVN's image."""
+    if not os.environ.get("OVN_PREFIX"):
+        return []
+    patterns = {
+        "RUNDIR": "/var/run/{}",
+        "LOGDIR": "/var/log/{}",
+        "DBDIR": "/etc/{}",
+        "PKGDATADIR": "/usr/share/{}",
+        "SYSCONFDIR": "/etc",
+    }
+    projects = {"OVN": "ovn", "OVS": "openvswitch"}
+    return [
+        "env",
+        *(f"{p}_{key}={path.format(name)}" for p, name in projects.items() for key, path in patterns.items()),
+    ]
 
 
 def processes(kind: str, namespaces: Iterable[str | Path]) -> list[int]:

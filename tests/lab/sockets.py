@@ -13,7 +13,7 @@ import os
 import selectors
 import socket
 import threading
-from collections.abc import Callable
+from collections.abc import Callable, Iterable
 from pathlib import Path
 from typing import TYPE_CHECKING
 
@@ -70,19 +70,30 @@ def ask(lab: Lab, source: str, address: str, port: int, protocol: str = "TCP", s
 class Servers:
     """What the lab's pods serve: HTTP over TCP that says which pod answered, and the same words over UDP."""
 
-    def __init__(self, lab: Lab) -> None:
-        self._lab = lab
+    def __init__(self, lab: Lab, listeners: Iterable[Listener] = LISTENERS) -> None:
+        self._lab, self._listeners = lab, listeners
         self._selector = selectors.DefaultSelector()
         self._wake, self._waker = socket.socketpair()
         self._thread: threading.Thread | None = None
 
     def start(self) -> None:
         self._selector.register(self._wake, selectors.EVENT_READ, None)
-        for listener in LISTENERS:
-            made = inside(NETNS / self._lab.netns(listener.pod), functools.partial(_listening, listener))
-            self._selector.register(made, selectors.EVENT_READ, listener)
+        for listener in self._listeners:
+            self.add(listener)
         self._thread = threading.Thread(target=self._serve, name="lab-servers", daemon=True)
         self._thread.start()
+
+    def add(self, listener: Listener) -> None:
+        """Serve one more port."""
+        made = inside(NETNS / self._lab.netns(listener.pod), functools.partial(_listening, listener))
+        self._selector.register(made, selectors.EVENT_READ, listener)
+
+    def remove(self, pod: str) -> None:
+        """Close the sockets of a pod (``ns/name``)."""
+        for key in list(self._selector.get_map().values()):
+            if key.data is not None and key.data.pod == pod:
+                self._selector.unregister(key.fileobj)
+                key.fileobj.close()  # type: ignore[union-attr]
 
     def stop(self) -> None:
         if self._thread is not None:

@@ -40,12 +40,12 @@ _SWITCH = """
 _OFF = "ethtool -K {} tx off tso off gso off gro off >/dev/null 2>&1 || true"
 
 
-def make_underlay(lab: Lab) -> None:
+def make_underlay(lab: Lab, pods: Sequence[Pod]) -> None:
     """The wires: a bridge for the nodes' own network, one for the provider network, and a gateway on the latter."""
     wire, gateway = lab.netns("wire"), lab.netns("gateway")
     lines = [f"ip netns add {wire}", f"ip netns add {gateway}"]
     lines += [f"ip netns add {lab.netns(n.name)}" for n in NODES]
-    lines += [f"ip netns add {lab.netns(p.key)}" for p in PODS if p.real]
+    lines += [f"ip netns add {lab.netns(p.key)}" for p in pods if p.real]
     for bridge in ("under", "provider"):
         lines += [f"ip -n {wire} link add {bridge} type bridge", f"ip -n {wire} link set {bridge} up"]
     for node in NODES:
@@ -186,6 +186,19 @@ def plug_pods(lab: Lab, node: Node, pods: Sequence[Pod] = PODS) -> None:
         lab.node_place(node.name).run("ovs-vsctl", *ports[1:])
 
 
+def veth_pair(node: str, own: str, outside: str, inside: str, address: str) -> list[str]:
+    """Return the commands that connect a pod's network namespace ``own`` to that of its node."""
+    return [
+        f"ip link add {outside} netns {node} mtu {MTU} "
+        f"type veth peer name {inside} netns {own} address {address} mtu {MTU}",
+        f"ip -n {node} link set {outside} up",
+        f"ip -n {own} link set lo up",
+        f"ip -n {own} link set {inside} up",
+        f"ip netns exec {node} {_OFF.format(outside)}",
+        f"ip netns exec {own} {_OFF.format(inside)}",
+    ]
+
+
 def _nic(
     node: str,
     own: str,
@@ -198,15 +211,7 @@ def _nic(
     default: bool,
 ) -> list[str]:
     s = subnet(net)
-    lines = [
-        f"ip link add {outside} netns {node} mtu {MTU} "
-        f"type veth peer name {inside} netns {own} address {address} mtu {MTU}",
-        f"ip -n {node} link set {outside} up",
-        f"ip -n {own} link set lo up",
-        f"ip -n {own} link set {inside} up",
-        f"ip netns exec {node} {_OFF.format(outside)}",
-        f"ip netns exec {own} {_OFF.format(inside)}",
-    ]
+    lines = veth_pair(node, own, outside, inside, address)
     for ip in ips:
         six = ":" in ip
         cidr = next(c for c in s.cidrs if (":" in c) == six)

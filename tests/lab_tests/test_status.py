@@ -15,13 +15,13 @@ from typing import Any
 
 import pytest
 
+from ko_tui.backend.cluster import clock as cluster_clock
 from ko_tui.backend.cluster.options import SessionOptions
 from ko_tui.backend.finding import Severity
 from ko_tui.backend.kube import api_client
 from ko_tui.backend.session import Session, open_session
 from ko_tui.backend.snapshot.save import save_snapshot
 from ko_tui.backend.snapshot.source import open_snapshot
-from ko_tui.backend.status import clock as status_clock
 from ko_tui.backend.status import components as leases
 from ko_tui.backend.status import node_rules
 from ko_tui.backend.status.collect import collect_health
@@ -432,7 +432,7 @@ def test_a_label_on_a_dead_pod(broken: RunningLab) -> None:
 @pytest.mark.slow
 def test_clocks_that_differ(running_lab: RunningLab, monkeypatch: pytest.MonkeyPatch) -> None:
     """Ours is ahead: nothing is wrong with the cluster. A node's is behind: its lease is renewed all the same."""
-    for module in (status_clock, api_client):  # the lab lives in this process, with the clock as it is
+    for module in (cluster_clock, api_client):  # the lab lives in this process, with the clock as it is
         monkeypatch.setattr(module, "now", lambda: now() + 3600)
     assert not keys(health_when(running_lab, lambda h: bool(h.leases)))
     monkeypatch.undo()

@@ -27,6 +27,7 @@ from tests.lab.cluster import Lab
 from tests.lab.places import until
 from tests.lab.running import RunningLab
 from tests.rendered import holds_lookups
+from tests.saved import open_model
 
 pytestmark = pytest.mark.lab
 
@@ -190,7 +191,7 @@ def test_counts_have_the_rates_of_the_last_looks(session: Session, lab_cluster: 
 def test_a_saved_cluster_has_no_switch(capsys: pytest.CaptureFixture[str]) -> None:
     assert main(["trace", "--ovs", "--datapath", "net", "--microflow", 'inport == "a"']) == 2
     assert "--ovs needs the live Open vSwitch" in capsys.readouterr().err
-    saved = open_session(SessionOptions(demo=True))
+    saved = open_model()
     try:
         source = next(
             e for e in saved.inventory().endpoints if e.kind == "pod" and e.lsp and not e.why_untraceable

@@ -22,10 +22,9 @@ from syrupy.extensions.single_file import SingleFileSnapshotExtension, WriteMode
 from ko_tui.cli.entry import main
 
 INPUTS = Path(__file__).with_name("inputs")
-NOW = datetime(2026, 12, 23, 2, 0, tzinfo=ZoneInfo("UTC"))  # an hour after the demo was saved
-_READ_AT = re.compile(
-    r'(?<="taken_at": ")2026-12-23T01:[45]\d:\d\dZ'
-)  # NOW less the time that the command took
+NOW = datetime(2026, 12, 26, 18, 0, tzinfo=ZoneInfo("UTC"))  # about an hour after the demo was saved
+# NOW less the time that the command took
+_READ_AT = re.compile(rf'(?<="taken_at": "){NOW:%F}T{NOW.hour - 1:02}:[45]\d:\d\dZ')
 _DURATION = re.compile(r'(?<="duration_ms": )[\d.]+')
 
 Compare = Callable[[str], None]
@@ -63,7 +62,7 @@ def compare(
             status = main(shlex.split(line))
         out, err = capsys.readouterr()
         transcript = f"$ ko-tui {line}\n{out}--- standard error\n{err}--- exit status {status}\n"
-        transcript = _READ_AT.sub("2026-12-23T02:00:00Z", transcript).replace(str(Path.home()), "~")
+        transcript = _READ_AT.sub(f"{NOW:%FT%TZ}", transcript).replace(str(Path.home()), "~")
         assert _DURATION.sub("0", transcript) == snapshot(extension_class=TextFile)
 
     monkeypatch.chdir(INPUTS)

@@ -17,6 +17,7 @@ from ko_tui.backend.what_if.edits import Edit
 from ko_tui.backend.what_if.ovn_copy import OvnCopy
 from ko_tui.backend.what_if.repairs import find_repairs
 from ko_tui.cli.entry import main
+from tests.saved import MODEL_COMMAND, ON_MODEL
 from tests.unit.made_faults import (
     HALF_PEERED,
     NO_FIP,
@@ -24,8 +25,8 @@ from tests.unit.made_faults import (
     OTHER_PORT,
     TO_BLUE,
     Fault,
-    demo_with,
     mistyped_fip,
+    model_with,
 )
 
 pytestmark = pytest.mark.skipif(
@@ -37,7 +38,7 @@ Fix = Callable[..., str]
 @pytest.fixture
 def fix(capsys: pytest.CaptureFixture[str]) -> Fix:
     def run(*words: str, status: int = 0) -> str:
-        assert main(["--demo", "fix", *words]) == status
+        assert main([ON_MODEL, "fix", *words]) == status
         done = capsys.readouterr()
         return done.err if status == 2 else done.out
 
@@ -45,7 +46,7 @@ def fix(capsys: pytest.CaptureFixture[str]) -> Fix:
 
 
 def test_a_policy_gets_the_peer(fix: Fix) -> None:
-    """The demo's first fault: the diff adds the workload of the sender, and nothing else changes."""
+    """The saved model's first fault: the diff adds the workload of the sender, and nothing else changes."""
     text = fix("default/server", "prod/api-6b9f7", "tcp", "80")
     assert "Repair 1: change NetworkPolicy prod/np1.\nNo other connection changes.\n" in text
     first, _, second = text.partition("\nRepair 2: change Pod default/server.\n")
@@ -111,7 +112,7 @@ ROUTE = "{priority: 31500, match: 'ip4.dst == 10.17.0.0/16', action: drop}"
     ],
 )
 def test_the_smallest_change_of_each_kind(fault: str, packet: str, changes: str, tmp_path: Path) -> None:
-    with demo_with(fault, tmp_path) as cluster:
+    with model_with(fault, tmp_path) as cluster:
         result = find_repairs(cluster, OvnCopy(cluster), parse_line(packet), lambda _done, _all: None)
     repairs = result.repairs
     assert result.works is False
@@ -128,7 +129,7 @@ def test_the_smallest_change_of_each_kind(fault: str, packet: str, changes: str,
 def test_a_selector_with_a_typing_mistake_and_a_missing_port(tmp_path: Path, fix: Fix) -> None:
     fault = "{kind: Service, metadata: {name: web}, spec: {selector: {app: wbe}}}"
     request = parse_line("default/server svc/default/web tcp 80")
-    with demo_with(fault, tmp_path) as cluster:
+    with model_with(fault, tmp_path) as cluster:
         result = find_repairs(cluster, OvnCopy(cluster), request, lambda _done, _all: None)
     repairs = result.repairs
     assert repairs[0].edits[0].changed.spec["selector"] == {"app": "web"}
@@ -158,7 +159,7 @@ def test_a_cluster_network_policy_gets_a_first_rule(tmp_path: Path, monkeypatch:
     deny = "{action: Deny, from: [{namespaces: {}}]}"
     spec = f"{{tier: Admin, priority: 3, subject: {{namespaces: {{}}}}, ingress: [{deny}]}}"
     fault = f"{{kind: ClusterNetworkPolicy, metadata: {{name: lock}}, spec: {spec}}}"
-    with demo_with(fault, tmp_path) as cluster:
+    with model_with(fault, tmp_path) as cluster:
         request = parse_line("default/client default/server tcp 80")
         result = find_repairs(cluster, OvnCopy(cluster), request, lambda _done, _all: None)
     repairs = result.repairs
@@ -169,8 +170,8 @@ def test_a_cluster_network_policy_gets_a_first_rule(tmp_path: Path, monkeypatch:
 
 def test_what_no_object_can_mend(fix: Fix) -> None:
     text = fix("vpc2/tenant-a", "vpc2/tenant-b", "tcp", "80", status=1)
-    assert "is not bound to any node" in text and "ko-tui --demo trace 'vpc2/tenant-a ->" in text
-    assert "its network: ko-tui --demo why vpc2/tenant-b\n" in text
+    assert "is not bound to any node" in text and f"{MODEL_COMMAND} trace 'vpc2/tenant-a ->" in text
+    assert f"its network: {MODEL_COMMAND} why vpc2/tenant-b\n" in text
 
 
 NO_GATEWAY = Fault(
@@ -267,7 +268,7 @@ def test_nat_routes_gateways_and_endpoints(
         "ko_tui.backend.what_if.repairs.comparable_endpoints", lambda ends: []
     )  # the lab judges side effects
     monkeypatch.setattr("ko_tui.backend.what_if.repairs.MAX_REPAIRS", 1)
-    with demo_with(fault, tmp_path) as cluster:
+    with model_with(fault, tmp_path) as cluster:
         result = find_repairs(cluster, OvnCopy(cluster), parse_line(packet), lambda _done, _all: None)
     repairs = result.repairs
     texts = {str(edit): edit.texts() for edit in repairs[0].edits}
@@ -295,7 +296,7 @@ def test_a_pod_keeps_what_kubectl_has_applied(tmp_path: Path) -> None:
     last = {"metadata": {"annotations": {"team": "a"}}, "spec": {"containers": [{"name": "c", "image": "i"}]}}
     notes = {"team": "a", "kubectl.kubernetes.io/last-applied-configuration": json.dumps(last)}
     pod = {"kind": "Pod", "metadata": {"name": "server", "namespace": "default", "annotations": notes}}
-    with demo_with(Fault(objects=json.dumps([pod])), tmp_path) as cluster:
+    with model_with(Fault(objects=json.dumps([pod])), tmp_path) as cluster:
         request = parse_line("default/server prod/api-6b9f7 tcp 80")
         (edit,) = find_repairs(cluster, OvnCopy(cluster), request, lambda _done, _all: None).repairs[1].edits
     assert yaml.safe_load(edit.manifest()) is None

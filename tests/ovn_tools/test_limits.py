@@ -8,6 +8,7 @@ from pathlib import Path
 import pytest
 
 from ko_tui.cli.entry import main
+from tests.saved import ON_MODEL
 from tests.unit.what_if.test_limits import ANP, SUBNET
 
 needs_ovn = pytest.mark.skipif(
@@ -46,7 +47,7 @@ def test_no_change_has_a_reason(
 ) -> None:
     file = tmp_path / "a.yaml"
     file.write_text(text)
-    assert main(["--demo", "what-if", str(file)]) == 0
+    assert main([ON_MODEL, "what-if", str(file)]) == 0
     out = capsys.readouterr().out
     assert out.startswith("No connection changes.\n") and note in out
 
@@ -59,7 +60,7 @@ def test_a_proposed_policy_is_named_by_the_tests(tmp_path: Path, capsys: pytest.
         "spec: {podSelector: {matchLabels: {app: server}}, policyTypes: [Ingress]}}"
     )
     tests.write_text('[[test]]\nto = "default/server tcp 80"\nallow = "default/client"\n')
-    assert main(["--demo", "what-if", str(file), "--check", str(tests)]) == 1
+    assert main([ON_MODEL, "what-if", str(file), "--check", str(tests)]) == 1
     assert "cannot. NetworkPolicy default/lock: It has no ingress rules" in capsys.readouterr().out
 
 
@@ -71,5 +72,5 @@ def test_an_old_northd_does_not_know_pass(
     monkeypatch.setattr("ko_tui.backend.what_if.trial.release_of", lambda _database: "23.03.1")
     file = tmp_path / "a.yaml"
     file.write_text(ANP.format("priority: 5, ingress: [{action: Pass, from: [{namespaces: {}}]}]"))
-    assert main(["--demo", "what-if", str(file)]) == 2
+    assert main([ON_MODEL, "what-if", str(file)]) == 2
     assert "ovn-northd 23.03.1, which does not know the action Pass" in capsys.readouterr().err

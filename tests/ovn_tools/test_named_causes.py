@@ -11,7 +11,7 @@ from ko_tui.backend.inventory.network_map import network_map
 from ko_tui.backend.session import Session
 from ko_tui.backend.status.collect import collect_health
 from ko_tui.backend.trace.request import parse_line
-from tests.unit.made_faults import Fault, demo_with
+from tests.unit.made_faults import Fault, model_with
 
 pytestmark = pytest.mark.skipif(
     not shutil.which("ovn-northd", path="/usr/bin:/usr/sbin"), reason="OVN is not installed"
@@ -34,7 +34,7 @@ lr-route-add ovn-cluster 198.51.100.0/28 100.10.0.1
 
 @pytest.fixture(scope="module")
 def cluster(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Session]:
-    with demo_with(Fault(commands=FAULTS), tmp_path_factory.mktemp("faults")) as session:
+    with model_with(Fault(commands=FAULTS), tmp_path_factory.mktemp("faults")) as session:
         yield session
 
 

@@ -16,7 +16,7 @@ from ko_tui.backend.trace.request import parse_line
 from ko_tui.backend.what_if.ovn_copy import OvnCopy
 from ko_tui.backend.what_if.repairs import Repair, find_repairs
 from ko_tui.render.repairs import repair_lines
-from tests.unit.made_faults import Fault, demo_with
+from tests.unit.made_faults import Fault, model_with
 
 pytestmark = pytest.mark.skipif(
     not shutil.which("ovn-northd", path="/usr/bin:/usr/sbin"), reason="OVN is not installed"
@@ -27,7 +27,7 @@ TO_API = "default/server prod/api-6b9f7 tcp 80"
 def fix(fault: Fault | str, packet: str, folder: Path) -> tuple[list[Repair], dict[str, Any], list[str]]:
     """Return the repairs, their JSON, and the text of each."""
     request = parse_line(packet)
-    with demo_with(fault, folder) as cluster:
+    with model_with(fault, folder) as cluster:
         result = find_repairs(cluster, OvnCopy(cluster), request, lambda _done, _all: None)
     text = "\n".join("".join(part for part, _ in line) for line in repair_lines(result, str))
     return list(result.repairs), to_json(result), text.split("\nRepair ")[1:]
@@ -77,6 +77,7 @@ def test_an_acl_above_a_security_group(tmp_path: Path) -> None:
     assert repairs[0].overrides == ["SecurityGroup sg1"]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("lower_match", "overridden"), [("tcp.dst == 80", 1), ("tcp.dst == 81", 0)])
 def test_a_policy_route_above_a_reroute(tmp_path: Path, lower_match: str, overridden: int) -> None:
     routes = [

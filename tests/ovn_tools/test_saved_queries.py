@@ -11,12 +11,13 @@ import pytest
 
 from ko_tui.backend.cluster.databases import DatabaseName
 from ko_tui.backend.cluster.saved_tools import tool_output
-from ko_tui.backend.snapshot.source import demo_path, open_snapshot
+from ko_tui.backend.snapshot.source import open_snapshot
 from ko_tui.cli.entry import main
 from ko_tui.errors import KoError
 from ko_tui.ovn.ovsdb.database import Database
 from ko_tui.ovn.ovsdb.file import loads
 from tests.differential.ovn import SCHEMAS
+from tests.saved import MODEL_FILE, ON_MODEL
 
 pytestmark = pytest.mark.skipif(shutil.which("ovn-nbctl") is None, reason="OVN is not installed here")
 
@@ -81,7 +82,7 @@ class Pair:
     """A saved database, and a real server that serves it."""
 
     def __init__(self, name: DatabaseName, directory: Path) -> None:
-        source = open_snapshot(demo_path())
+        source = open_snapshot(MODEL_FILE)
         assert source.archive is not None
         self.program = f"ovn-{name}ctl"
         self.directory = directory
@@ -153,7 +154,7 @@ def test_every_form_of_output_is_the_same(pairs: dict[str, Pair], style: str) ->
 
 
 def test_a_file_that_was_cut_off_is_reported(tmp_path: Path, capfd: pytest.CaptureFixture[str]) -> None:
-    archive = open_snapshot(demo_path()).archive
+    archive = open_snapshot(MODEL_FILE).archive
     assert archive is not None
     file = tmp_path / "nb.db"
     file.write_bytes(archive.read("db/nb.db") + b"OVSDB JSON 500 " + b"0" * 40 + b'\n{"NAT":{')
@@ -178,7 +179,7 @@ def test_a_file_that_was_cut_off_is_reported(tmp_path: Path, capfd: pytest.Captu
 
 
 def test_the_openflow_of_a_saved_node_is_dumped(capfd: pytest.CaptureFixture[str]) -> None:
-    assert main(["--demo", "ofctl", "kube-ovn-worker", "dump-flows", "br-int"]) == 0
+    assert main([ON_MODEL, "ofctl", "kube-ovn-worker", "dump-flows", "br-int"]) == 0
     assert capfd.readouterr().out.count("cookie=0x") > 1000
-    assert main(["--demo", "ofctl", "kube-ovn-worker", "dump-flows", "br-int", "table=8"]) != 0
+    assert main([ON_MODEL, "ofctl", "kube-ovn-worker", "dump-flows", "br-int", "table=8"]) != 0
     assert "Not in this snapshot" in capfd.readouterr().err

@@ -1,4 +1,4 @@
-"""Changes tried on a copy of the demo, with a real ovn-northd."""
+"""Changes tried on a copy of the saved model, with a real ovn-northd."""
 
 from __future__ import annotations
 
@@ -14,14 +14,14 @@ import pytest
 
 from ko_tui.backend.session import Session
 from ko_tui.backend.snapshot.archive import Archive, write_archive
-from ko_tui.backend.snapshot.source import demo_path
 from ko_tui.backend.source import Cancel, ExecCancelledError
 from ko_tui.backend.what_if.what_if_query import WhatIf
 from ko_tui.cli.entry import main
 from tests.lab.places import until
-from tests.unit.what_if.test_what_if import GROUP, demo, told_of
+from tests.saved import MODEL_FILE, ON_MODEL
+from tests.unit.what_if.test_what_if import GROUP, model, told_of
 
-__all__ = ["demo"]
+__all__ = ["model"]
 
 
 PATH = "/usr/bin:/usr/sbin"
@@ -34,7 +34,7 @@ def test_connectivity_tests_run_on_the_changed_copy(
 ) -> None:
     tests = tmp_path / "tests.toml"
     tests.write_text('[[test]]\nto = "vpc2/tenant-b tcp 80"\nallow = "vpc2/tenant-a"\n')
-    words = ["--demo", "what-if", "--check", str(tests), "--", "nbctl"]
+    words = [ON_MODEL, "what-if", "--check", str(tests), "--", "nbctl"]
     assert main([*words, "lsp-set-enabled", "tenant-a.vpc2", "disabled"]) == 1
     assert "must connect, but cannot. The port is disabled" in capsys.readouterr().out
 
@@ -42,34 +42,34 @@ def test_connectivity_tests_run_on_the_changed_copy(
 @needs_ovn
 def test_commands_are_tried_on_a_copy(capsys: pytest.CaptureFixture[str], tmp_path: Path) -> None:
     words = ["lsp-set-enabled", "tenant-a.vpc2", "disabled"]
-    assert main(["--demo", "what-if", "--json", "--", "nbctl", *words]) == 1
+    assert main([ON_MODEL, "what-if", "--json", "--", "nbctl", *words]) == 1
     effects = json.loads(capsys.readouterr().out)["effects"]
     assert [(e["sources"], e["destinations"], e["effect"]) for e in effects] == [
         (["vpc2/tenant-a"], ["vpc2/tenant-b"], "lost"),
         (["vpc2/tenant-b"], ["vpc2/tenant-a"], "lost"),
     ]
     route = ("--policy=src-ip", "lr-route-del", "ovn-cluster", "10.16.0.12")
-    assert main(["--demo", "what-if", "--", "nbctl", *route]) == 1
+    assert main([ON_MODEL, "what-if", "--", "nbctl", *route]) == 1
     dns = "svc/kube-system/kube-dns\n  + gains 1 caller (TCP 53, TCP 9153, UDP 53 over IPv4): default/web-0\n"
     assert dns in capsys.readouterr().out
-    assert main(["--demo", "what-if", "--", "nbctl", f"--db=unix:{tmp_path}/other", "show"]) == 2
+    assert main([ON_MODEL, "what-if", "--", "nbctl", f"--db=unix:{tmp_path}/other", "show"]) == 2
     assert "ovn-nbctl" in capsys.readouterr().err
 
 
 @needs_ovn
 def test_the_file_of_a_cluster_member_is_refused(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
     """A server on it would listen on the address that stands in the file."""
-    demo = Archive(Path(demo_path()))
-    (tmp_path / "nb.db").write_bytes(demo.read("db/nb.db"))
+    model = Archive(Path(MODEL_FILE))
+    (tmp_path / "nb.db").write_bytes(model.read("db/nb.db"))
     tool = ["ovsdb-tool", "create-cluster", "member.db", "nb.db", "tcp:127.0.0.1:16643"]
     subprocess.run(tool, cwd=tmp_path, check=True)
     saved = tmp_path / "member.kosnap"
     with write_archive(saved) as writer:
-        writer.objects, writer.runs = list(demo.manifest.objects), list(demo.manifest.runs)
-        for name in demo.manifest.members:
-            member = (tmp_path / "member.db").read_bytes() if name == "db/nb.db" else demo.read(name)
+        writer.objects, writer.runs = list(model.manifest.objects), list(model.manifest.runs)
+        for name in model.manifest.members:
+            member = (tmp_path / "member.db").read_bytes() if name == "db/nb.db" else model.read(name)
             writer.add(name, member)
-        writer.finish(demo.manifest)
+        writer.finish(model.manifest)
     assert main(["--snapshot", str(saved), "what-if", "--", "nbctl", "ls-add", "new"]) == 2
     assert "OVN_Northbound is the file of a cluster member" in capsys.readouterr().err
 
@@ -84,7 +84,7 @@ def test_all_programs_end_with_a_killed_ko_tui(tmp_path: Path) -> None:
                     found.add((process / "comm").read_text().strip())
         return found
 
-    argv = [sys.executable, "-m", "ko_tui", "--demo", "what-if", "--", "nbctl", "ls-add", "new"]
+    argv = [sys.executable, "-m", "ko_tui", ON_MODEL, "what-if", "--", "nbctl", "ls-add", "new"]
     running = subprocess.Popen(argv, env={**os.environ, "TMPDIR": str(tmp_path)}, stdout=subprocess.DEVNULL)
     try:
         until(lambda: programs() >= {"ovsdb-server", "ovn-northd", "ovn-nbctl"}, "the programs to start")
@@ -100,7 +100,7 @@ def test_a_manifest_of_another_shape_is_refused(tmp_path: Path, capsys: pytest.C
     file.write_text(
         "{kind: NetworkPolicy, metadata: {name: a}, spec: {podSelector: {}, ingress: [{ports: [[80]]}]}}"
     )
-    assert main(["--demo", "what-if", str(file)]) == 2
+    assert main([ON_MODEL, "what-if", str(file)]) == 2
     assert "what-if cannot apply NetworkPolicy default/a." in capsys.readouterr().err
 
 
@@ -137,14 +137,14 @@ def test_pods_and_nat_rules(
     text: str, status: int, told: str, tmp_path: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
     (tmp_path / "a.yaml").write_text(text)
-    assert main(["--demo", "what-if", str(tmp_path / "a.yaml")]) == status
+    assert main([ON_MODEL, "what-if", str(tmp_path / "a.yaml")]) == status
     assert told in "".join(capsys.readouterr())
 
 
 @pytest.mark.slow
 @needs_ovn
 def test_a_floating_ip_has_callers_outside(capsys: pytest.CaptureFixture[str]) -> None:
-    assert main(["--demo", "what-if", "--", "nbctl", "lr-nat-del", "ovn-cluster", "dnat_and_snat"]) == 1
+    assert main([ON_MODEL, "what-if", "--", "nbctl", "lr-nat-del", "ovn-cluster", "dnat_and_snat"]) == 1
     text = capsys.readouterr().out
     assert "203.0.113.10 (outside)\n  - loses 1 caller" in text
     assert "next hop 203.0.113.1 without SNAT (all traffic): default/web-0" in text
@@ -166,8 +166,11 @@ VPC2 = "{{kind: Vpc, metadata: {{name: vpc2}}, spec: {}}}"
             WEB.format("server", "{from: [{podSelector: {matchLabels: {role: clinet}}}]}"),
             "A peer selects no pod (role=clinet).",
         ),
-        (WEB.format("server", "{ports: [{port: htttp}]}"), "No pod has a port named htttp."),
-        (WEB.format("none", "{form: []}"), "Unknown field in NetworkPolicy default/t: spec.ingress[0].form."),
+        (
+            WEB.format("server", "{ports: [{port: htttp}]}"),
+            "No pod in namespace default has a port named htttp.",
+        ),
+        (WEB.format("none", "{form: []}"), "NetworkPolicy default/t because of spec.ingress[0].form."),
         (WEB.format("none", "{ports: [{port: '8080'}]}"), 'port is "8080", neither'),
         (WEB.format("none", "").replace("name: t", "name: Bad_Name"), "metadata.name has the invalid value"),
         (
@@ -229,8 +232,8 @@ def test_what_does_not_exist_is_not_deleted(tmp_path: Path, capsys: pytest.Captu
     )
 
 
-def test_a_cancelled_query_stops(demo: Session) -> None:
+def test_a_cancelled_query_stops(model: Session) -> None:
     cancel = Cancel()
     cancel.cancel()
     with pytest.raises(ExecCancelledError):
-        WhatIf(nbctl="nbctl acl-del ovn-default").run(demo, cancel)
+        WhatIf(nbctl="nbctl acl-del ovn-default").run(model, cancel)

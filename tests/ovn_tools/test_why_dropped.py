@@ -10,13 +10,14 @@ import pytest
 
 from ko_tui.i18n import set_language
 from ko_tui.ovn.ovsdb.database import Database
-from ko_tui.ovn.ovsdb.file import DEMO, load, load_database, loads
+from ko_tui.ovn.ovsdb.file import load, load_database, loads
 from ko_tui.ovn.simulate.drop_reason import DropExplanation, dropped_branches, explain_drop
 from ko_tui.ovn.simulate.flow_names import FlowNames, saved_rows
 from ko_tui.ovn.simulate.near_misses import near_misses
 from ko_tui.ovn.simulate.options import SimulationOptions
 from ko_tui.ovn.simulate.simulator import Simulator
 from tests.differential.ovn import ScratchOvn
+from tests.saved import MODEL_FILE
 
 pytestmark = pytest.mark.skipif(shutil.which("ovn-northd") is None, reason="OVN is not installed here")
 
@@ -249,7 +250,7 @@ def test_a_flow_that_matches_too_is_told_by_its_priority(databases: tuple[Databa
 
 
 def test_no_clause_of_a_near_miss_is_listed_twice() -> None:
-    simulator = Simulator(load_database(DEMO))
+    simulator = Simulator(load_database(MODEL_FILE))
     packet = (
         'inport == "web-0.default" && eth.src == 00:00:00:e6:ef:c8 && eth.dst == 00:00:00:bc:d9:26 && ip.ttl == 64'
         " && ip4.src == 10.16.0.12 && ip4.dst == 10.96.0.10 && udp.src == 40000 && udp.dst == 53"

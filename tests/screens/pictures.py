@@ -53,7 +53,9 @@ class Pictures:
     def _tell(self, name: str, picture: str) -> None:
         """The lines of text that differ, for whoever reads the output of the tests."""
         size = f"[{self.driven.app.size.width}x"
-        for accepted in (text_of(file.read_text()) for file in self._files(name) if size in file.name):
+        files = self._files(name)
+        of_this_size = [file for file in files if size in file.name]
+        for accepted in (text_of(file.read_text()) for file in of_this_size or files):
             print(f"{name}:", *difflib.unified_diff(accepted, text_of(picture), n=0, lineterm=""), sep="\n")
 
     async def _at_rest(self, name: str) -> str:

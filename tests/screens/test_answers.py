@@ -2,11 +2,12 @@
 
 from __future__ import annotations
 
+from tests.saved import open_model
 from tests.screens.conftest import Running, open_demo
 
 
 async def test_options_are_honoured_or_refused(running: Running) -> None:
-    async with running(open_session=open_demo) as driven:
+    async with running(open_session=open_model) as driven:
         await driven.command("changes --json")
         await driven.sees(":changes does not take --json.")
         assert driven.app.current_mode == "pods"

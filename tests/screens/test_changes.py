@@ -9,7 +9,8 @@ import pytest
 from ko_tui.backend.database_log.log import DatabaseLog
 from ko_tui.backend.session import Session
 from ko_tui.backend.status.overview import RecentChanges
-from tests.screens.conftest import Running, open_demo
+from tests.saved import open_model
+from tests.screens.conftest import Running
 from tests.screens.driving import drives
 from tests.unit.history.test_history import history, recorded
 
@@ -17,8 +18,8 @@ SET_UP = 1798007070.0  # when the recorded lab was ready, and a few changes made
 
 
 def open_with_history() -> Session:
-    """The demo, whose pods are those of the recorded history."""
-    session = open_demo()
+    """The saved model, whose pods are those of the recorded history."""
+    session = open_model()
     for name in ("nb", "sb"):
         known = history(recorded(name)).after(SET_UP)
         session.cache.get(("history", name), partial(DatabaseLog, known))
@@ -81,7 +82,7 @@ async def test_a_large_log_is_read_after_a_question(
     running: Running, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr("ko_tui.backend.database_log.files.ASK_MB", 0.001)
-    async with running((80, 24), open_session=open_demo) as driven:
+    async with running((80, 24), open_session=open_model) as driven:
         await driven.command("changes")
         await driven.sees("MB. Read it?")
         await driven.press("escape")
@@ -96,7 +97,7 @@ async def test_the_question_about_a_large_log_ends_with_the_program(
     running: Running, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr("ko_tui.backend.database_log.files.ASK_MB", 0.001)
-    async with running((80, 24), open_session=open_demo) as driven:
+    async with running((80, 24), open_session=open_model) as driven:
         await driven.command("changes")
         await driven.sees("MB. Read it?")
         waiting = list(driven.app.session_holder.running)
@@ -124,7 +125,7 @@ async def test_status_reads_the_last_change_again(running: Running, monkeypatch:
 @pytest.mark.slow
 @drives("app.at")
 async def test_all_screens_go_back_in_time_and_return(running: Running) -> None:
-    async with running((80, 24), open_session=open_demo) as driven:
+    async with running((80, 24), open_session=open_model) as driven:
         await driven.command("at yesterday")
         await driven.sees("Invalid time: 'yesterday'")
         await driven.command("at 12h")

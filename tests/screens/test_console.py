@@ -18,7 +18,8 @@ from ko_tui.screens.console.completion import complete_tool_call, typed_node
 from ko_tui.screens.console.differences import differences
 from ko_tui.screens.tasks import Progress, TaskError, TaskResult
 from ko_tui.widgets.prompt import PromptLine
-from tests.screens.conftest import Driven, Running, open_demo
+from tests.saved import open_model
+from tests.screens.conftest import Driven, Running
 from tests.screens.driving import drives
 from tests.screens.recorded import Recorded
 
@@ -139,7 +140,7 @@ async def test_a_command_line_is_taken_at_the_console_too(running: Running) -> N
 
 
 async def test_who_comes_with_a_command_sees_its_output(running: Running) -> None:
-    async with running(open_session=open_demo) as driven:
+    async with running(open_session=open_model) as driven:
         await driven.command("run nbctl ls-list")
         await driven.sees("(ovn-default)", " i type")
         assert not driven.app.screen.query_one(PromptLine).sign

@@ -16,7 +16,8 @@ from ko_tui.screens.drops.counters import DropsScreen
 from ko_tui.screens.drops.packets import PacketsScreen
 from ko_tui.screens.tasks import TaskResult
 from ko_tui.screens.trace.builder import BuilderScreen
-from tests.screens.conftest import Driven, Running, open_demo
+from tests.saved import open_model
+from tests.screens.conftest import Driven, Running
 from tests.screens.driving import drives
 
 STARTS = Settings(start="drops")
@@ -24,7 +25,7 @@ STARTS = Settings(start="drops")
 
 @drives("go.drops", "drops.unfold", "drops.filter", "app.back")
 async def test_the_table_hides_routine_drops_until_asked(running: Running) -> None:
-    async with running((160, 48), open_session=open_demo) as driven:
+    async with running((160, 48), open_session=open_model) as driven:
         await driven.press("7")
         await driven.sees("TOTAL", "port security: address", "Pod default/multi", "routine ones hidden")
         screen = driven.app.screen
@@ -44,7 +45,7 @@ async def test_the_table_hides_routine_drops_until_asked(running: Running) -> No
 
 
 async def test_a_rule_has_its_total_on_all_nodes(running: Running) -> None:
-    async with running((80, 24), open_session=open_demo, settings=STARTS) as driven:
+    async with running((80, 24), open_session=open_model, settings=STARTS) as driven:
         await driven.sees("Most drops: port security: address not allowed (27)")
         await driven.press("enter")
         await driven.sees("20 packets")
@@ -56,7 +57,7 @@ async def test_a_rule_has_its_total_on_all_nodes(running: Running) -> None:
     "drops.details", "drops.pane", "drops.trace", "drops.object", "drops.logical", "drops.logs", "list.choose"
 )
 async def test_the_rule_behind_a_drop_and_a_packet_for_it(running: Running) -> None:
-    async with running((160, 48), open_session=open_demo, settings=STARTS) as driven:
+    async with running((160, 48), open_session=open_model, settings=STARTS) as driven:
         table = driven.app.screen.table
         table.move_to([drop.owner_label for drop in table.shown()].index("Pod default/multi"))
         await driven.press("enter")
@@ -75,7 +76,7 @@ async def test_the_rule_behind_a_drop_and_a_packet_for_it(running: Running) -> N
 
 
 async def test_a_trace_from_a_drop_has_nothing_of_the_trace_before(running: Running) -> None:
-    async with running((80, 24), open_session=open_demo) as driven:
+    async with running((80, 24), open_session=open_model) as driven:
         await driven.traced("default/server prod/api-6b9f7 tcp 80")
         await driven.press("7")
         await driven.sees("port security: address")
@@ -108,7 +109,7 @@ class Counting:
 @pytest.fixture
 def counting(monkeypatch: pytest.MonkeyPatch) -> Counting:
     """The snapshot as a live one."""
-    session = open_demo()
+    session = open_model()
     found = Counting(session)
     session.close()
     monkeypatch.setattr(
@@ -131,7 +132,7 @@ async def test_it_is_read_again_while_it_is_looked_at_and_no_longer(
     running: Running, counting: Counting
 ) -> None:
     settings = Settings(start="drops", drops_seconds=0)
-    async with running((160, 48), open_session=open_demo, settings=settings) as driven:
+    async with running((160, 48), open_session=open_model, settings=settings) as driven:
         await driven.until(lambda: drops_read(driven) > 3)
         await driven.sees("5.0/s", "▁█")
         await driven.press("U")
@@ -154,7 +155,7 @@ async def test_it_is_read_again_while_it_is_looked_at_and_no_longer(
 
 
 async def test_packets_are_not_listed_on_a_snapshot(running: Running) -> None:
-    async with running((120, 40), open_session=open_demo, settings=STARTS) as driven:
+    async with running((120, 40), open_session=open_model, settings=STARTS) as driven:
         await driven.press("m")
         await driven.sees("needs a live cluster, and this is a snapshot")
 
@@ -175,7 +176,7 @@ def dropped(number: int) -> DroppedPacket:
 
 async def test_the_newest_packets_stay_in_sight(running: Running, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr("ko_tui.screens.drops.packets.MAX_PACKETS", 60)
-    async with running((120, 40), open_session=open_demo, settings=STARTS) as driven:
+    async with running((120, 40), open_session=open_model, settings=STARTS) as driven:
         screen = PacketsScreen()
         await driven.app.push_screen(screen)
 

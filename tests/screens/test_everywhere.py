@@ -24,7 +24,8 @@ from ko_tui.widgets.prompt import PromptLine
 from ko_tui.widgets.text_view import TextView
 from tests.e2e.terminal import PROGRAM, Terminal, why_unavailable
 from tests.lab.places import until
-from tests.screens.conftest import Driven, Running, open_demo
+from tests.saved import ON_MODEL, open_model
+from tests.screens.conftest import Driven, Running
 from tests.screens.driving import drives
 
 
@@ -38,7 +39,7 @@ def prompt(driven: Driven) -> PromptLine:
 @pytest.mark.slow
 @drives(*(place.command.id for place in SCREEN_MODES))
 async def test_every_place_is_reached_by_digit_function_key_and_name(running: Running) -> None:
-    async with running(open_session=open_demo, settings=Settings(start="status")) as driven:
+    async with running(open_session=open_model, settings=Settings(start="status")) as driven:
         for place in reversed(SCREEN_MODES):
             await driven.press("escape", *place.key)
             if driven.app.current_mode != place.mode:  # a digit is text where something is typed
@@ -51,13 +52,13 @@ async def test_every_place_is_reached_by_digit_function_key_and_name(running: Ru
 
 
 async def test_crumbs_say_where_one_is(running: Running) -> None:
-    async with running((120, 40), open_session=open_demo) as driven:
+    async with running((120, 40), open_session=open_model) as driven:
         await driven.press("4")
         await driven.command("lflow vpc2 lr_in_policy")
-        await driven.sees("demo.kosnap › Flows › vpc2", "lr_in_policy")
+        await driven.sees("model-1.12.kosnap › Flows › vpc2", "lr_in_policy")
         await driven.press("question_mark")
-        await driven.sees("demo.kosnap › Flows › help")
-        way = ["demo.kosnap", "Flows", "vpc2"]
+        await driven.sees("model-1.12.kosnap › Flows › help")
+        way = ["model-1.12.kosnap", "Flows", "vpc2"]
         for depth in (3, 2):
             await driven.press("escape")
             await driven.until(
@@ -70,7 +71,7 @@ async def test_crumbs_say_where_one_is(running: Running) -> None:
 
 @drives("app.command")
 async def test_the_command_line_completes_names_arguments_and_remembers(running: Running) -> None:
-    async with running(open_session=open_demo) as driven:
+    async with running(open_session=open_model) as driven:
         await driven.press("colon")
         await driven.sees("capture", "console", "in all")
         await driven.press("p")
@@ -118,7 +119,7 @@ def test_the_words_of_kubectl_ko_have_their_place(line: str, place: str) -> None
 
 
 async def test_the_words_of_kubectl_ko_are_taken_on_the_command_line(running: Running) -> None:
-    async with running((120, 40), open_session=open_demo) as driven:
+    async with running((120, 40), open_session=open_model) as driven:
         await driven.press("colon")
         await driven.paste("nbc")
         await driven.sees("run ovn-nbctl on the NB leader")
@@ -130,16 +131,16 @@ async def test_the_words_of_kubectl_ko_are_taken_on_the_command_line(running: Ru
 
 
 async def test_what_was_commanded_is_remembered_in_the_next_run(running: Running) -> None:
-    async with running(open_session=open_demo) as driven:
+    async with running(open_session=open_model) as driven:
         await driven.command("pods web")
         await driven.until(lambda: driven.app.screen.filter_text() == "web")
-    async with running(open_session=open_demo) as driven:
+    async with running(open_session=open_model) as driven:
         await driven.press("colon", "up")
         assert prompt(driven).field.value == "pods web"
 
 
 async def test_endpoints_and_protocols_are_completed_for_a_trace(running: Running) -> None:
-    async with running(open_session=open_demo) as driven:
+    async with running(open_session=open_model) as driven:
         await driven.press("colon")
         await driven.paste("trace default/cl")
         await driven.sees("trace default/client", "from")
@@ -156,7 +157,7 @@ async def test_endpoints_and_protocols_are_completed_for_a_trace(running: Runnin
 
 @drives("pods.filter", "list.next", "list.previous", "app.back")
 async def test_a_list_is_filtered_by_expression_inverted_and_let_go(running: Running) -> None:
-    async with running(open_session=open_demo) as driven:
+    async with running(open_session=open_model) as driven:
         table = driven.app.screen.table
         assert isinstance(table, LineTable)
         everything = len(table.shown())
@@ -189,7 +190,9 @@ async def test_a_list_is_filtered_by_expression_inverted_and_let_go(running: Run
 
 @drives("app.help", "text.filter")
 async def test_help_lists_what_can_be_done_here_with_its_key(running: Running) -> None:
-    async with running((120, 40), open_session=open_demo, settings=Settings(keys={"app.raw": "X"})) as driven:
+    async with running(
+        (120, 40), open_session=open_model, settings=Settings(keys={"app.raw": "X"})
+    ) as driven:
         await driven.press("question_mark")
         await driven.until(lambda: isinstance(driven.app.screen, TextScreen))
         await driven.settled()
@@ -208,7 +211,7 @@ async def test_help_lists_what_can_be_done_here_with_its_key(running: Running) -
 
 
 async def test_the_palette_gives_every_command_of_the_place(running: Running) -> None:
-    async with running(open_session=open_demo) as driven:
+    async with running(open_session=open_model) as driven:
         await driven.press("ctrl+p")
         await driven.until(lambda: len(driven.app.screen_stack) == 2)
         await driven.paste("Go to Console")
@@ -222,7 +225,7 @@ async def test_the_palette_gives_every_command_of_the_place(running: Running) ->
 
 @drives("app.copy")
 async def test_y_copies_the_line_under_the_cursor(running: Running, tmp_path: Path) -> None:
-    async with running(open_session=open_demo) as driven:
+    async with running(open_session=open_model) as driven:
         await driven.press("g", "y")
         await driven.sees("to the terminal; also in")
         copied = (tmp_path / "state" / "clip.txt").read_text()
@@ -233,7 +236,7 @@ async def test_y_copies_the_line_under_the_cursor(running: Running, tmp_path: Pa
 
 
 async def test_a_long_error_can_be_copied_and_a_short_one_is_a_line(running: Running, tmp_path: Path) -> None:
-    async with running(open_session=open_demo, settings=Settings(clipboard="file")) as driven:
+    async with running(open_session=open_model, settings=Settings(clipboard="file")) as driven:
         driven.app.screen.notices.show_error(UsageError("Nothing [/foo] fits.", "Name another."))
         await driven.sees("Nothing [/foo] fits. Name another.", "coredns")
         command = "kubectl exec " + "'[/foo]' " * 40
@@ -253,7 +256,7 @@ async def test_s_offers_a_path_and_saves_all_that_the_list_holds(
     here.mkdir()
     monkeypatch.setenv("HOME", str(home))
     monkeypatch.chdir(here)
-    async with running(open_session=open_demo) as driven:
+    async with running(open_session=open_model) as driven:
         await driven.press("s")
         assert prompt(driven).field.value.startswith("save ~/ko-tui-pods-")
         await driven.press("escape")
@@ -276,7 +279,7 @@ async def test_s_offers_a_path_and_saves_all_that_the_list_holds(
 
 @drives("app.exact", "app.raw", "app.refresh")
 async def test_where_nothing_is_behind_it_that_is_said(running: Running) -> None:
-    async with running(open_session=open_demo) as driven:
+    async with running(open_session=open_model) as driven:
         before = len([m for m in driven.heard(TaskResult) if m.topic == "inventory"])
         await driven.press("r")
         await driven.until(
@@ -294,7 +297,7 @@ async def test_where_nothing_is_behind_it_that_is_said(running: Running) -> None
 
 @drives("app.theme", "app.context", "app.mouse", "app.quit")
 async def test_commands_without_a_key_are_given_by_name(running: Running) -> None:
-    async with running(open_session=open_demo) as driven:
+    async with running(open_session=open_model) as driven:
         for theme in ("ansi", "ko-day", "ko-night"):
             await driven.command(f"theme {theme}")
             await driven.sees(f"Theme: {theme}.")
@@ -360,7 +363,7 @@ def test_the_keys_as_they_are_clash_nowhere() -> None:
 @drives("pods.capture")
 async def test_a_clash_is_told_on_the_screen(running: Running) -> None:
     async with running(
-        (120, 40), open_session=open_demo, settings=Settings(keys={"pods.capture": "t"})
+        (120, 40), open_session=open_model, settings=Settings(keys={"pods.capture": "t"})
     ) as driven:
         await driven.until(lambda: [n for n in driven.app._notifications if "now runs" in n.message])
         await driven.press("t")
@@ -373,7 +376,7 @@ async def test_a_clash_is_told_on_the_screen(running: Running) -> None:
 @drives("list.down", "list.up", "list.page-down", "list.page-up", "list.half-down", "list.half-up", "list.top",
         "list.bottom", "list.left", "list.right")  # fmt: skip
 async def test_lists_move_by_arrows_pages_and_as_in_vim(running: Running) -> None:
-    async with running(open_session=open_demo) as driven:
+    async with running(open_session=open_model) as driven:
         table = driven.app.screen.table
         last = len(table.shown()) - 1
         page = table.page
@@ -402,7 +405,7 @@ async def test_lists_move_by_arrows_pages_and_as_in_vim(running: Running) -> Non
 @pytest.mark.e2e
 @pytest.mark.skipif(bool(why_unavailable()), reason="no tmux")
 def test_the_mouse_is_left_to_the_terminal_when_that_is_wanted(tmp_path: Path) -> None:
-    with Terminal([*PROGRAM, "--demo", "--no-mouse"], tmp_path) as terminal:
+    with Terminal([*PROGRAM, ON_MODEL, "--no-mouse"], tmp_path) as terminal:
         terminal.wait("client", "snapshot")
         assert terminal.flag("mouse_any_flag") == "0"
         terminal.type(":mouse")
@@ -440,7 +443,7 @@ def test_a_key_means_the_same_on_every_screen() -> None:
 
 
 async def test_the_trace_shows_its_best_keys_at_80_columns(running: Running) -> None:
-    async with running((80, 24), open_session=open_demo) as driven:
+    async with running((80, 24), open_session=open_model) as driven:
         await driven.traced("default/server prod/api tcp 80")
         bar = driven.text().splitlines()[-1]
         assert all(words in bar for words in ("w why not", "o object", "E edit", "f follow", "? help")), bar
@@ -465,7 +468,7 @@ async def test_an_explanation_leads_to_its_objects_and_its_packet(running: Runni
     ends = (
         "src=10.16.0.13 dst=10.16.0.12 sport=4000 dport=80 src=10.16.0.12 dst=10.16.0.13 sport=80 dport=4000"
     )
-    async with running((100, 30), open_session=open_demo) as driven:
+    async with running((100, 30), open_session=open_model) as driven:
         await driven.press("colon")  # also where a line is typed
         driven.app.post_message(Paste(f"$ conntrack -L\ntcp 6 118 SYN_SENT {ends}\n"))
         await driven.sees("Tracked connections: 1", "Pod default/web-1")

@@ -8,7 +8,8 @@ from ko_tui.screens.flows.logical import FlowsScreen
 from ko_tui.screens.flows.logical_filter import field_filter
 from ko_tui.screens.flows.openflow_filter import filter_flows
 from ko_tui.widgets.commands import BY_MODE
-from tests.screens.conftest import Running, open_demo
+from tests.saved import open_model
+from tests.screens.conftest import Running
 from tests.screens.recorded import open_recorded
 
 
@@ -28,7 +29,7 @@ async def test_from_a_datapath_to_a_flow_explained(running: Running) -> None:
 
 
 async def test_a_pod_finds_flows_whose_sets_and_groups_have_it(running: Running) -> None:
-    async with running((160, 48), open_session=open_demo) as driven:
+    async with running((160, 48), open_session=open_model) as driven:
         driven.app.screen.run_line("lflow ovn-default ls_out_acl")
         await driven.until(lambda: isinstance(driven.app.screen, FlowsScreen))
         await driven.settled()

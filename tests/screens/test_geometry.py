@@ -25,7 +25,8 @@ from ko_tui.screens.text import TextScreen
 from ko_tui.widgets.bars import CrumbBar, KeyBar
 from ko_tui.widgets.prompt import PromptLine
 from ko_tui.widgets.text_view import TextView
-from tests.screens.conftest import Driven, Running, open_demo
+from tests.saved import open_model
+from tests.screens.conftest import Driven, Running
 from tests.screens.recorded import NODES, Recorded, _pod, kube
 
 SMALL = (60, 15)
@@ -69,9 +70,9 @@ async def test_where_one_is_outlasts_what_the_connection_is(
     running: Running, monkeypatch: pytest.MonkeyPatch, age: str
 ) -> None:
     monkeypatch.setattr("ko_tui.screens.title_line.age_text", lambda taken_at: age if taken_at else "")
-    async with running((80, 24), open_session=open_demo) as driven:
+    async with running((80, 24), open_session=open_model) as driven:
         await driven.command("lflow ovn-default /acl")
-        await driven.sees("demo.kosnap › ovn-default › /acl ", f"of 268 flows · {age}")
+        await driven.sees("model-1.12.kosnap › ovn-default › /acl ", f"of 268 flows · {age}")
         fits(driven, (80, 24), age)
         bar = driven.app.screen.query_one(CrumbBar)
         bar.show(
@@ -86,7 +87,7 @@ async def test_where_one_is_outlasts_what_the_connection_is(
 
 
 async def test_dialogs_fit_with_whatever_they_say(running: Running) -> None:
-    async with running(SMALL, open_session=open_demo) as driven:
+    async with running(SMALL, open_session=open_model) as driven:
         for name in NAMES.values():
             told: list[Any] = [
                 Window([[(f"There is no {name}.", "")]]),
@@ -194,7 +195,7 @@ async def test_hostile_flows_are_shown_and_not_obeyed(running: Running) -> None:
         )
     store.feed(text.encode())
     store.finish()
-    async with running(SMALL, open_session=open_demo, settings=Settings(start="pipeline")) as driven:
+    async with running(SMALL, open_session=open_model, settings=Settings(start="pipeline")) as driven:
         driven.app.screen.session.cache.put(("flows", "[/foo]"), store)
         driven.app.push_screen(FlowsScreen(DatapathInfo("[/foo]", uuid, "switch", 1)))
         await driven.sees("9 flows")

@@ -14,7 +14,8 @@ from ko_tui.screens.trace.builder import BuilderScreen
 from ko_tui.screens.trace.result import TraceScreen
 from ko_tui.terminal.key_reader import KeyReader
 from ko_tui.widgets.prompt import PromptLine
-from tests.screens.conftest import TIMING, Driven, open_demo
+from tests.saved import open_model
+from tests.screens.conftest import TIMING, Driven
 from tests.screens.recorded import CLIENT
 
 Running = Callable[..., Any]
@@ -143,7 +144,7 @@ async def test_keys_typed_before_the_pods_are_there_wait_for_them(running: Runni
 
     def slow() -> Session:
         typed.wait(60)
-        return open_demo()
+        return open_model()
 
     async with running((80, 24), open_session=slow, settle=False, timing=timing) as driven:
         burst(driven, "2/web-0\rtweb-1")

@@ -10,7 +10,8 @@ from ko_tui.backend.source import ApiUnavailableError
 from ko_tui.config import Settings
 from ko_tui.screens.trace.result import TraceScreen
 from ko_tui.widgets.bars import age_text
-from tests.screens.conftest import Running, open_demo
+from tests.saved import open_model
+from tests.screens.conftest import Running
 
 
 @pytest.mark.parametrize("width", [60, 80])
@@ -31,7 +32,7 @@ async def test_a_long_message_is_read_whole_and_gives_its_room_back(running: Run
 
 
 async def test_an_error_goes_with_the_next_screen(running: Running) -> None:
-    async with running((80, 24), open_session=open_demo) as driven:
+    async with running((80, 24), open_session=open_model) as driven:
         await driven.command("nonsense")
         await driven.sees("Unknown command: nonsense")
         await driven.press("1", "2")
@@ -71,14 +72,14 @@ async def test_a_filter_that_is_not_understood_says_so_while_it_is_typed(running
 async def test_names_are_completed_before_their_place_was_seen(
     running: Running, line: str, offered: str
 ) -> None:
-    async with running(open_session=open_demo, settings=Settings(start="status")) as driven:
+    async with running(open_session=open_model, settings=Settings(start="status")) as driven:
         await driven.press("colon")
         await driven.paste(line)
         await driven.sees(offered)
 
 
 async def test_how_much_is_found_is_said_while_one_types(running: Running) -> None:
-    async with running(open_session=open_demo) as driven:
+    async with running(open_session=open_model) as driven:
         driven.app.screen.run_line("trace default/client svc/kube-system/kube-dns udp 53")
         await driven.until(lambda: isinstance(driven.app.screen, TraceScreen))
         await driven.press("slash")
@@ -93,10 +94,10 @@ async def test_a_saved_cluster_is_as_old_as_its_file(
     running: Running, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr("ko_tui.screens.title_line.age_text", age_text)
-    saved = datetime.fromisoformat(open_demo().info.taken_at).timestamp()
+    saved = datetime.fromisoformat(open_model().info.taken_at).timestamp()
     for later, words in ((3 * 86400 + 60, "3 d ago"), (7300, "2 h ago")):
         monkeypatch.setattr("time.time", lambda now=saved + later: now)
-        async with running((100, 30), open_session=open_demo) as driven:
+        async with running((100, 30), open_session=open_model) as driven:
             for key in ("2", "1", "4"):
                 await driven.press("escape", key)
                 await driven.sees(f"{words} ")
@@ -112,7 +113,7 @@ def test_ages(seconds: float, words: str) -> None:
 
 
 async def test_a_filter_says_how_many_of_how_many(running: Running) -> None:
-    async with running((100, 30), open_session=open_demo) as driven:
+    async with running((100, 30), open_session=open_model) as driven:
         for line, typed, words in (
             ("lflow", "router", "2 of 9 datapaths"),
             ("lflow ovn-cluster", "lr_in_admission", "12 of 225 flows"),
@@ -129,7 +130,7 @@ async def test_a_filter_says_how_many_of_how_many(running: Running) -> None:
 
 
 async def test_a_text_that_is_cut_says_how_to_see_the_rest(running: Running) -> None:
-    async with running(open_session=open_demo) as driven:
+    async with running(open_session=open_model) as driven:
         driven.app.screen.run_line("trace default/client svc/kube-system/kube-dns udp 53")
         await driven.until(lambda: isinstance(driven.app.screen, TraceScreen))
         await driven.press("R")
@@ -144,7 +145,7 @@ async def test_a_text_that_is_cut_says_how_to_see_the_rest(running: Running) -> 
 
 @pytest.mark.slow
 async def test_shifting_to_the_right_stops_at_the_widest_line(running: Running) -> None:
-    async with running(open_session=open_demo) as driven:
+    async with running(open_session=open_model) as driven:
         for line, shown in (("status", "ovn-central"), ("pods", "client"), ("lflow", "TUNNEL KEY")):
             driven.app.screen.run_line(line)
             if line == "status":  # there the arrow keys choose a tile

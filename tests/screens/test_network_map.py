@@ -5,7 +5,8 @@ from __future__ import annotations
 from ko_tui.screens.inventory.network_map import MapScreen
 from ko_tui.screens.inventory.pods import PodsScreen
 from ko_tui.screens.trace.builder import BuilderScreen
-from tests.screens.conftest import Running, open_demo
+from tests.saved import open_model
+from tests.screens.conftest import Running
 from tests.screens.driving import drives
 
 
@@ -13,7 +14,7 @@ from tests.screens.driving import drives
     "go.map", "map.fold", "map.fold-all", "map.filter", "map.object", "map.trace", "map.pods", "list.choose"
 )
 async def test_from_the_map_to_everything_on_it(running: Running) -> None:
-    async with running((80, 24), open_session=open_demo) as driven:
+    async with running((80, 24), open_session=open_model) as driven:
         await driven.command("map")
         await driven.sees("VPC ovn-cluster", "active on kube-ovn-worker2", "2 warnings")
         await driven.press("v")

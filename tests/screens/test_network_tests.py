@@ -7,7 +7,8 @@ from pathlib import Path
 from ko_tui.config import Settings
 from ko_tui.screens.reach.network_tests import NetworkTestsScreen
 from ko_tui.screens.trace.result import TraceScreen
-from tests.screens.conftest import Running, open_demo
+from tests.saved import open_model
+from tests.screens.conftest import Running
 from tests.screens.driving import drives
 
 TESTS = """
@@ -28,7 +29,7 @@ async def test_from_the_status_to_the_trace_of_a_broken_path(running: Running, t
     file = tmp_path / "network.toml"
     file.write_text(TESTS)
     settings = Settings(start="status", network_tests=str(file))
-    async with running((120, 40), open_session=open_demo, settings=settings) as driven:
+    async with running((120, 40), open_session=open_model, settings=settings) as driven:
         await driven.sees(
             "1 of 2 paths as expected, 1 test not checked", "Clients: default/server → prod/api-6b9f7"
         )

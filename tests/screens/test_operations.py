@@ -7,7 +7,8 @@ import pytest
 from ko_tui.config import Settings
 from ko_tui.screens.operations.definitions import OPERATIONS
 from ko_tui.screens.tasks import TaskError, TaskResult
-from tests.screens.conftest import Driven, Running, open_demo
+from tests.saved import open_model
+from tests.screens.conftest import Driven, Running
 from tests.screens.driving import drives
 
 STARTS = Settings(start="operations")
@@ -22,7 +23,7 @@ async def begin(driven: Driven, name: str) -> None:
 @pytest.mark.parametrize("name", [o.name for o in OPERATIONS if o.propose])
 @drives("go.operations")
 async def test_what_changes_the_cluster_is_refused_with_the_reason(running: Running, name: str) -> None:
-    async with running(open_session=open_demo, settings=STARTS, settle=False) as driven:
+    async with running(open_session=open_model, settings=STARTS, settle=False) as driven:
         await driven.until(lambda: driven.app.session_holder.opened)
         await begin(driven, name)
         await driven.sees(
@@ -35,7 +36,7 @@ async def test_what_changes_the_cluster_is_refused_with_the_reason(running: Runn
 
 @drives("operations.filter", "operations.pane", "list.choose", "app.back")
 async def test_the_list_is_filtered_and_a_saved_cluster_says_what_it_cannot(running: Running) -> None:
-    async with running(open_session=open_demo, settings=STARTS, settle=False) as driven:
+    async with running(open_session=open_model, settings=STARTS, settle=False) as driven:
         await driven.until(lambda: driven.app.session_holder.opened)
         await driven.press("slash")
         await driven.paste("env")
@@ -57,7 +58,7 @@ async def test_the_list_is_filtered_and_a_saved_cluster_says_what_it_cannot(runn
 @drives("go.operations")
 async def test_an_operation_named_elsewhere_is_asked_for_its_argument(running: Running) -> None:
     """The prompt has the keys though the list has only just come up."""
-    async with running(open_session=open_demo, settings=Settings(start="pods"), settle=False) as driven:
+    async with running(open_session=open_model, settings=Settings(start="pods"), settle=False) as driven:
         await driven.until(lambda: driven.app.session_holder.opened)
         await begin(driven, "diagnose node")
         await driven.sees("node:")
@@ -66,7 +67,7 @@ async def test_an_operation_named_elsewhere_is_asked_for_its_argument(running: R
 
 
 async def test_what_is_behind_a_window_is_drawn_though_the_window_came_first(running: Running) -> None:
-    async with running((160, 48), open_session=open_demo) as driven:
+    async with running((160, 48), open_session=open_model) as driven:
         driven.app.screen.run_line("lflow ovn-default ls_in_lb")
         await driven.until(lambda: type(driven.app.screen).__name__ == "FlowsScreen", "flows")
         await driven.press("question_mark")

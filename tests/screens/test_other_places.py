@@ -16,6 +16,7 @@ from ko_tui.screens.text import TextScreen
 from ko_tui.screens.trace.builder import BuilderScreen
 from ko_tui.widgets.commands import BY_MODE
 from ko_tui.widgets.line_view import LineView
+from tests.saved import MODEL_COMMAND, open_model
 from tests.screens.conftest import Driven, Running, open_demo
 from tests.screens.driving import drives
 
@@ -71,7 +72,7 @@ async def test_pods_trace_and_capture_take_the_pod_along(running: Running) -> No
 
 @drives("builder.more", "builder.swap", "builder.clear", "builder.field", "builder.run", "app.back")
 async def test_the_builder_by_its_keys(running: Running) -> None:
-    async with running(open_session=open_demo, settings=Settings(start="trace"), size=(120, 40)) as driven:
+    async with running(open_session=open_model, settings=Settings(start="trace"), size=(120, 40)) as driven:
         screen = driven.app.screen
         assert isinstance(screen, BuilderScreen)
         more = screen.query_one("#more-fields")
@@ -102,7 +103,7 @@ async def test_the_builder_by_its_keys(running: Running) -> None:
 @pytest.mark.slow
 async def test_a_pod_is_traced_to_what_is_typed_next(running: Running) -> None:
     """The form keeps the ends of the trace before."""
-    async with running((120, 40), open_session=open_demo) as driven:
+    async with running((120, 40), open_session=open_model) as driven:
         await driven.traced(DELIVERED)
         await driven.press("3")
         await driven.until(lambda: isinstance(driven.app.screen, BuilderScreen), "the first screen of Trace")
@@ -126,7 +127,7 @@ async def test_a_pod_is_traced_to_what_is_typed_next(running: Running) -> None:
 
 @drives("stages.setter", "stages.reader", "stages.register", "stages.unfold", "trace.details")
 async def test_a_register_is_followed_through_a_trace(running: Running) -> None:
-    async with running((80, 24), open_session=open_demo) as driven:
+    async with running((80, 24), open_session=open_model) as driven:
         stages = (await driven.traced("default/server prod/api tcp 80")).stages
         assert (stages.current.stage.name, stages.register) == ("ls_out_acl", "reg0[9]")
         await driven.press("less_than_sign")
@@ -142,7 +143,7 @@ async def test_a_register_is_followed_through_a_trace(running: Running) -> None:
 
 @drives("stages.left", "stages.right")
 async def test_left_and_right_pick_the_endpoint_of_a_service(running: Running) -> None:
-    async with running((80, 24), open_session=open_demo) as driven:
+    async with running((80, 24), open_session=open_model) as driven:
         screen = await driven.traced("default/client svc/web tcp 80")
         for key, port in (("right", "web-1.default"), ("right", "client.default"), ("left", "web-1.default")):
             await driven.press(key)
@@ -153,7 +154,7 @@ async def test_left_and_right_pick_the_endpoint_of_a_service(running: Running) -
 @pytest.mark.slow
 @drives("trace.filter", "trace.name", "trace.export")
 async def test_a_result_by_its_keys(running: Running, tmp_path: Path) -> None:
-    async with running((120, 40), open_session=open_demo) as driven:
+    async with running((120, 40), open_session=open_model) as driven:
         stages = (await driven.traced(DELIVERED)).stages
         await driven.press("slash")
         await driven.paste("ls_in_acl")
@@ -168,7 +169,7 @@ async def test_a_result_by_its_keys(running: Running, tmp_path: Path) -> None:
             await driven.command(f"export {tmp_path}/way.{form}")
             await driven.sees(f"way.{form}")
             written = (tmp_path / f"way.{form}").read_text()
-            assert re.search(r"Traced 20\d\d-.* UTC, cluster demo.kosnap, by local, OVN \d", written)
+            assert re.search(r"Traced 20\d\d-.* UTC, cluster model-1.12.kosnap, by local, OVN \d", written)
             assert "DELIVERED: Delivered" not in written and "DROPPED: Dropped" not in written
         (tmp_path / "closed").write_text("")
         await driven.command(f"save {tmp_path}/closed/x.txt")
@@ -178,7 +179,7 @@ async def test_a_result_by_its_keys(running: Running, tmp_path: Path) -> None:
 @pytest.mark.slow
 @drives("trace.reply", "trace.again", "trace.edit", "trace.object", "app.exact", "app.raw")
 async def test_a_result_leads_on(running: Running) -> None:
-    async with running((120, 40), open_session=open_demo) as driven:
+    async with running((120, 40), open_session=open_model) as driven:
         first = await driven.traced(DELIVERED)
         await driven.press("a")
         await driven.sees("Traced again: same path.")
@@ -210,7 +211,7 @@ async def test_a_result_leads_on(running: Running) -> None:
 
 @drives("status.next-finding", "status.object", "status.filter", "app.raw", "app.exact")
 async def test_the_dashboard_by_its_keys(running: Running) -> None:
-    async with running(open_session=open_demo, settings=Settings(start="status")) as driven:
+    async with running(open_session=open_model, settings=Settings(start="status")) as driven:
         await driven.press("u", "u")  # from the last back to the first
         assert driven.app.screen.board.selected.check.key == "port.unbound"
         await driven.press("o")
@@ -227,7 +228,7 @@ async def test_the_dashboard_by_its_keys(running: Running) -> None:
         await driven.sees('"logical_flows": ')
         assert '"findings": [' in driven.app.screen.text
         await driven.press("escape", "e")
-        await driven.sees("ko-tui --demo status --json")
+        await driven.sees(f"{MODEL_COMMAND} status --json")
 
 
 @pytest.mark.parametrize(
@@ -241,7 +242,7 @@ async def test_the_dashboard_by_its_keys(running: Running) -> None:
 async def test_a_snapshot_says_below_the_form_that_it_cannot_capture(
     running: Running, start: str, lang: str, words: str
 ) -> None:
-    async with running(open_session=open_demo, settings=Settings(start=start, lang=lang)) as driven:
+    async with running(open_session=open_model, settings=Settings(start=start, lang=lang)) as driven:
         if start != "capture":
             await driven.go(BY_MODE["capture"])
         await driven.sees(words)
@@ -271,7 +272,7 @@ async def test_capture_by_its_keys(running: Running) -> None:
 @pytest.mark.slow
 @drives("pods.object", "pipeline.object", "nodes.object")
 async def test_o_and_Y_open_any_object_as_yaml_and_esc_returns(running: Running) -> None:
-    async with running((80, 24), open_session=open_demo) as driven:
+    async with running((80, 24), open_session=open_model) as driven:
         for place, row, words in (
             ("pods", "default/client", "kind: Pod"),
             ("pods", "svc/default/web", "kind: Service"),
@@ -293,7 +294,7 @@ async def test_o_and_Y_open_any_object_as_yaml_and_esc_returns(running: Running)
 
 
 async def test_the_logs_start_at_the_pod_wrap_and_explain_the_current_line(running: Running) -> None:
-    async with running((80, 24), open_session=open_demo) as driven:
+    async with running((80, 24), open_session=open_model) as driven:
         driven.app.screen.filter_changed("tenant-b")
         await driven.press("L")
         await driven.sees("76 lines", "Informational message")
@@ -319,7 +320,7 @@ async def test_the_logs_of_the_right_node_are_followed(
 
     monkeypatch.setattr(SnapshotSource, "logs", logs)
     monkeypatch.setattr("ko_tui.screens.operations.logs.POLL_SECONDS", 0.05)
-    async with running((120, 40), open_session=open_demo) as driven:
+    async with running((120, 40), open_session=open_model) as driven:
         driven.app.screen.filter_changed("web-0")
         await driven.press("L")
         await driven.sees("kube-ovn-worker2", "log of ovs-ovn-", "log of kube-ovn-cni-")

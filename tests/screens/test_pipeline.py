@@ -14,7 +14,8 @@ from ko_tui.screens.flows.logical import FlowsScreen
 from ko_tui.screens.tasks import TaskResult
 from ko_tui.widgets.line_view import LineView
 from ko_tui.widgets.prompt import PromptLine
-from tests.screens.conftest import Driven, Running, open_demo
+from tests.saved import open_model
+from tests.screens.conftest import Driven, Running
 from tests.screens.driving import drives
 
 
@@ -23,7 +24,7 @@ async def pipeline(
     running: Running, size: tuple[int, int] = (80, 24), line: str = "", screen: type[Any] = PipelineScreen
 ) -> AsyncIterator[Driven]:
     """The program on the pipeline browser, or further in by a ``:`` line."""
-    async with running(size, open_session=open_demo, settings=Settings(start="pipeline")) as driven:
+    async with running(size, open_session=open_model, settings=Settings(start="pipeline")) as driven:
         if line:
             await driven.command(line)
             await driven.until(lambda: isinstance(driven.app.screen, screen) and driven.app.screen.taken_at)
@@ -94,7 +95,7 @@ async def test_the_filter_looks_in_all_tables(running: Running) -> None:
 
 @drives("pods.logical", "pods.openflow")
 async def test_a_pod_opens_its_flows(running: Running) -> None:
-    async with running(open_session=open_demo) as driven:
+    async with running(open_session=open_model) as driven:
         pods = driven.app.screen
         pods.filter_changed("api-6b9f7")
         await driven.press("P")
@@ -229,7 +230,7 @@ async def test_the_openflow_of_a_flow_is_asked_of_a_node(running: Running) -> No
 async def test_the_commands_behind_it_its_text_and_its_age(running: Running, tmp_path: Any) -> None:
     async with pipeline(running, (120, 40), "lflow ovn-cluster", FlowsScreen) as driven:
         await driven.press("e")
-        await driven.sees("read from demo.kosnap", "ovn-sbctl --uuid lflow-list ovn-cluster")
+        await driven.sees("read from model-1.12.kosnap", "ovn-sbctl --uuid lflow-list ovn-cluster")
         await driven.press("escape", "enter")
         await driven.sees("lr_in_admission", " 12 flows")
         await driven.press("R")
@@ -264,7 +265,7 @@ async def test_tables_are_sorted_by_any_column(running: Running) -> None:
 
 @drives("go.pipeline")
 async def test_the_line_takes_datapath_stage_and_filter(running: Running) -> None:
-    async with running((80, 24), open_session=open_demo) as driven:
+    async with running((80, 24), open_session=open_model) as driven:
         await driven.command("lflow ovn-default /acl")
         await driven.until(lambda: isinstance(driven.app.screen, FlowsScreen))
         await driven.sees(" of 268 flows", "ls_out_acl")

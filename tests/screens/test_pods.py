@@ -25,6 +25,7 @@ from ko_tui.widgets.commands import BY_MODE
 from ko_tui.widgets.line_table import haystack_of
 from ko_tui.widgets.line_view import LineView
 from ko_tui.widgets.prompt import PromptLine
+from tests.saved import open_model
 from tests.screens.conftest import ALL_POD_STATES, Driven, Running, open_demo
 from tests.screens.driving import drives
 from tests.screens.recorded import Recorded, kube
@@ -109,7 +110,7 @@ async def test_a_narrow_list_has_whole_states_and_counts_items(
     running: Running, lang: str, count: str
 ) -> None:
     """The list has Services too: their endpoints are something else."""
-    async with running((80, 24), open_session=open_demo, settings=Settings(lang=lang)) as driven:
+    async with running((80, 24), open_session=open_model, settings=Settings(lang=lang)) as driven:
         lines = driven.text().splitlines()
         assert count in lines[1]
         ended = next(line for line in lines if " completed " in line)
@@ -151,7 +152,7 @@ async def test_a_service_sends_nothing(running: Running) -> None:
 
 @drives("pods.details")
 async def test_the_details_of_a_pending_pod_tell_why_it_has_no_network(running: Running) -> None:
-    async with running((160, 48), open_session=open_demo) as driven:
+    async with running((160, 48), open_session=open_model) as driven:
         screen_of(driven).filter_changed("pending")
         await driven.press("d")
         await driven.sees("pending is not scheduled", "3 Insufficient")
@@ -195,7 +196,7 @@ async def test_the_filter_looks_into_all_columns_and_takes_words_in_any_order(ru
 
 @drives("pods.why-not", "pods.who")
 async def test_a_pod_without_network_tells_the_missing_step(running: Running) -> None:
-    async with running(open_session=open_demo) as driven:
+    async with running(open_session=open_model) as driven:
         screen = screen_of(driven)
         screen.table.move_to([end.key for end in screen.table.shown()].index("default/client"))
         await driven.press("W")
@@ -211,7 +212,7 @@ async def test_a_pod_without_network_tells_the_missing_step(running: Running) ->
 
 
 async def test_the_answer_of_a_key_goes_with_the_next_move(running: Running) -> None:
-    async with running(open_session=open_demo) as driven:
+    async with running(open_session=open_model) as driven:
         screen = screen_of(driven)
         screen.table.move_to(0)
         screen.notices.show("No object behind this line.", "warn")
@@ -221,7 +222,7 @@ async def test_the_answer_of_a_key_goes_with_the_next_move(running: Running) -> 
 
 
 async def test_ids_are_found_whole_and_not_by_a_part(running: Running) -> None:
-    async with running(open_session=open_demo) as driven:
+    async with running(open_session=open_model) as driven:
         screen = screen_of(driven)
         screen.filter_changed("/db")
         assert [end.key for end in screen.table.shown()] == ["prod/db-0"]
@@ -289,13 +290,13 @@ async def test_problems_come_first_with_their_reason(running: Running) -> None:
         await driven.press("escape", "G")
         await driven.sees("Fault 1 of 4")
         await driven.press("slash", *"/server", "enter", "1", "2", "exclamation_mark")
-        await driven.sees("default/web-0: ✖ a static route takes its traffic to 203.0.113.1")
+        await driven.sees("default/web-0: ✖ cannot reach DNS")
 
 
 @pytest.mark.slow
 @drives("pods.groups", "groups.by", "groups.filter")
 async def test_workloads_and_namespaces_have_the_worst_state_of_their_pods(running: Running) -> None:
-    async with running((80, 24), open_session=open_demo, timing=ALL_POD_STATES) as driven:
+    async with running((80, 24), open_session=open_model, timing=ALL_POD_STATES) as driven:
         await all_states(driven)
         await driven.press("B")
         await driven.until(
@@ -497,7 +498,7 @@ def test_selectors(selector: Any, fits: bool) -> None:
 @drives("app.namespace", "go.pods")
 async def test_filters_by_namespace_labels_and_kind_as_kubectl_has_them(running: Running) -> None:
     aliases = {"clients": "pods -l role=client"}
-    async with running((80, 24), open_session=open_demo, settings=Settings(aliases=aliases)) as driven:
+    async with running((80, 24), open_session=open_model, settings=Settings(aliases=aliases)) as driven:
         table = screen_of(driven).table
 
         async def shows(line: str, *keys: str) -> None:
@@ -517,7 +518,7 @@ async def test_filters_by_namespace_labels_and_kind_as_kubectl_has_them(running:
 
 
 async def test_a_pod_of_another_cni_is_traced_when_it_has_a_nic_of_kube_ovn(running: Running) -> None:
-    async with running((80, 24), open_session=open_demo) as driven:
+    async with running((80, 24), open_session=open_model) as driven:
         table = screen_of(driven).table
         first, nic = (e for e in table.rows if e.name == "multi")
         other = replace(first, lsp="", why_untraceable="its network comes from another CNI")
@@ -530,7 +531,7 @@ async def test_a_pod_of_another_cni_is_traced_when_it_has_a_nic_of_kube_ovn(runn
 
 
 async def test_pods_without_arguments_shows_all_and_its_key_keeps_the_filter(running: Running) -> None:
-    async with running(open_session=open_demo) as driven:
+    async with running(open_session=open_model) as driven:
         await driven.sees("default")
         every = len(screen_of(driven).table.matching)
         driven.app.screen.run_line("pods -n prod")

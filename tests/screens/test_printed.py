@@ -5,7 +5,8 @@ from __future__ import annotations
 from ko_tui.queries import QUERIES
 from ko_tui.screens.command_routes import INLINE_COMMANDS, find_route
 from ko_tui.widgets.commands import EVERYWHERE, by_colon
-from tests.screens.conftest import Running, open_demo
+from tests.saved import open_model
+from tests.screens.conftest import Running
 
 
 def test_every_word_of_the_command_line_can_be_typed() -> None:
@@ -14,7 +15,7 @@ def test_every_word_of_the_command_line_can_be_typed() -> None:
 
 
 async def test_their_lines_are_shown(running: Running) -> None:
-    async with running((100, 30), open_session=open_demo) as driven:
+    async with running((100, 30), open_session=open_model) as driven:
         await driven.command("whois 10.16.0.250")
         await driven.sees("10.16.0.250 is free")
         await driven.press("escape")

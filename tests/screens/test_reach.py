@@ -8,13 +8,14 @@ from ko_tui.screens.reach import grid
 from ko_tui.screens.reach.sources import ReachScreen
 from ko_tui.screens.tasks import TaskResult
 from ko_tui.screens.trace.result import TraceScreen
-from tests.screens.conftest import Running, open_demo
+from tests.saved import open_model
+from tests.screens.conftest import Running
 from tests.screens.driving import drives
 
 
 @drives("pods.who", "reach.filter")
 async def test_from_a_service_to_the_one_that_does_not_reach_it(running: Running) -> None:
-    async with running((80, 24), open_session=open_demo) as driven:
+    async with running((80, 24), open_session=open_model) as driven:
         table = driven.app.screen.table
         table.move_to([end.key for end in table.shown()].index("svc/default/web"))
         await driven.press("W")
@@ -32,7 +33,7 @@ async def test_from_a_service_to_the_one_that_does_not_reach_it(running: Running
 
 @drives("go.reach", "pods.who", "reach.object")
 async def test_the_port_of_a_pod_is_what_its_policy_allows(running: Running) -> None:
-    async with running((120, 40), open_session=open_demo) as driven:
+    async with running((120, 40), open_session=open_model) as driven:
         table = driven.app.screen.table
         table.move_to([end.key for end in table.shown()].index("prod/api-6b9f7"))
         await driven.press("W")
@@ -58,7 +59,7 @@ async def test_the_grid_of_all_services(running: Running, monkeypatch: pytest.Mo
         "grid_targets",
         lambda session, **_: every(session, is_target=lambda end: end.name in ("empty", "hairpin")),
     )
-    async with running((80, 24), open_session=open_demo) as driven:
+    async with running((80, 24), open_session=open_model) as driven:
         await driven.type(":reach")
         await driven.press("enter")
         await driven.sees("2 of 2 Services", "hairpin:80", "8 yes, 1 no, 3 unknown")
@@ -80,7 +81,7 @@ async def test_the_grid_of_all_services(running: Running, monkeypatch: pytest.Mo
 
 @drives("pods.reaches")
 async def test_the_services_that_a_pod_reaches(running: Running) -> None:
-    async with running((80, 24), open_session=open_demo) as driven:
+    async with running((80, 24), open_session=open_model) as driven:
         await driven.type("2/default/client")
         await driven.press("enter", "Z")
         await driven.sees(

@@ -8,7 +8,8 @@ import pytest
 
 from ko_tui.screens.flows.logical import FlowsScreen
 from ko_tui.screens.inventory.pods import PodsScreen
-from tests.screens.conftest import Driven, Running, open_demo
+from tests.saved import open_model
+from tests.screens.conftest import Driven, Running
 from tests.screens.driving import drives
 
 
@@ -26,7 +27,7 @@ async def mode(driven: Driven, name: str) -> None:
     "app.back",
 )
 async def test_policies_and_groups_are_listed_with_their_rules(running: Running) -> None:
-    async with running((80, 24), open_session=open_demo) as driven:
+    async with running((80, 24), open_session=open_model) as driven:
         await driven.command("netpol")
         await driven.sees("prod/np1", "app=api", "TCP 80 from", "1 item")
         await driven.press("d")
@@ -45,7 +46,7 @@ async def test_policies_and_groups_are_listed_with_their_rules(running: Running)
 @pytest.mark.slow
 @drives("pipeline.openflow", "nodes.logical", "app.back")
 async def test_esc_goes_back_to_where_one_came_from(running: Running) -> None:
-    async with running((80, 24), open_session=open_demo) as driven:
+    async with running((80, 24), open_session=open_model) as driven:
         pods = driven.app.screen
         await driven.command("lflow ovn-default ls_out_acl /np1")
         await driven.until(lambda: isinstance(driven.app.screen, FlowsScreen) and driven.app.screen.taken_at)
@@ -73,7 +74,7 @@ async def test_esc_goes_back_to_where_one_came_from(running: Running) -> None:
 
 
 async def test_a_number_opens_the_place_and_not_what_lay_over_it(running: Running) -> None:
-    async with running((80, 24), open_session=open_demo) as driven:
+    async with running((80, 24), open_session=open_model) as driven:
         await driven.press("o")
         await driven.sees("apiVersion")
         await driven.press("1", "2")
@@ -100,7 +101,7 @@ async def test_a_number_opens_the_place_and_not_what_lay_over_it(running: Runnin
 async def test_the_filter_of_pods_finds_every_name_and_address(
     running: Running, text: str, told: list[str]
 ) -> None:
-    async with running((80, 24), open_session=open_demo) as driven:
+    async with running((80, 24), open_session=open_model) as driven:
         await driven.press("slash")
         await driven.paste(text)
         await driven.until(lambda: all(re.sub("  +", "  ", words) in shown(driven) for words in told), text)
@@ -117,7 +118,7 @@ def shown(driven: Driven) -> str:
 
 
 async def test_the_palette_finds_objects(running: Running) -> None:
-    async with running((80, 24), open_session=open_demo) as driven:
+    async with running((80, 24), open_session=open_model) as driven:
         for text, offered, words in (
             ("10.20.0.5", "attachment NIC default/multi@net1.default.ovn", "1 of 52 items"),
             ("10.16.0.250", "10.16.0.250 is free", "in subnet vpc2-net"),

@@ -10,13 +10,14 @@ from ko_tui.render.lines import plain
 from ko_tui.screens.inventory.pod_commands import shell_commands
 from ko_tui.screens.text import TextScreen
 from ko_tui.widgets.side_pane import SidePane
-from tests.screens.conftest import Running, open_demo
+from tests.saved import open_model
+from tests.screens.conftest import Running
 from tests.screens.driving import drives
 from tests.screens.recorded import CLIENT
 
 
 async def test_vim_keys_scroll_the_details(running: Running) -> None:
-    async with running((80, 24), open_session=open_demo) as driven:
+    async with running((80, 24), open_session=open_model) as driven:
         await driven.press("d", "tab")
         pane = driven.app.screen.query_one(SidePane)
         await driven.sees("scroll", "back to the list")
@@ -41,7 +42,7 @@ async def test_vim_keys_scroll_the_details(running: Running) -> None:
 @drives("app.raw", "app.exact")
 @pytest.mark.parametrize("kind", ["Pod", "Node", "Service"])
 async def test_the_object_of_a_line_is_shown_as_yaml(running: Running, kind: str) -> None:
-    async with running((100, 40), open_session=open_demo) as driven:
+    async with running((100, 40), open_session=open_model) as driven:
         screen = driven.app.screen
         wanted = kind.lower()
         screen.table.move_to([e.kind for e in screen.table.shown()].index(wanted))

@@ -27,7 +27,8 @@ from ko_tui.screens.tasks import TaskResult
 from ko_tui.terminal.shown_cells import ShownCells
 from ko_tui.util.clock import now
 from ko_tui.widgets.prompt import PromptLine
-from tests.screens.conftest import Driven, Running, open_demo
+from tests.saved import open_model
+from tests.screens.conftest import Driven, Running
 from tests.screens.driving import drives
 from tests.screens.recorded import open_recorded
 
@@ -311,7 +312,7 @@ async def test_another_look_sends_the_cells_that_changed_alone(running: Running)
 
 @drives("status.pane")
 async def test_a_small_terminal_shows_every_member_whole(running: Running) -> None:
-    async with running((60, 30), open_session=open_demo, settings=Settings(start="status")) as driven:
+    async with running((60, 30), open_session=open_model, settings=Settings(start="status")) as driven:
         await driven.press("tab", "tab", "enter")  # the last hour, the first tile
         shown = await driven.sees("NORTHD", "ovn-centr")
         rows = [line.split() for line in shown.splitlines() if line.startswith(" ovn-centr")]

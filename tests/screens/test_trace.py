@@ -17,11 +17,13 @@ from ko_tui.config import Settings
 from ko_tui.render.glyphs import glyphs
 from ko_tui.render.trace.commands import shell_commands, trace_command
 from ko_tui.render.trace.export import as_text
+from ko_tui.screens.demo_guide import SECOND_TRACE
 from ko_tui.screens.tasks import TaskResult
 from ko_tui.screens.trace.builder import BuilderScreen
 from ko_tui.screens.trace.result import TraceScreen
 from ko_tui.widgets.commands import BY_MODE
 from ko_tui.widgets.prompt import PromptLine
+from tests.saved import open_model
 from tests.screens.conftest import Driven, Running, open_demo
 from tests.screens.recorded import CLIENT, Recorded, open_recorded
 
@@ -61,14 +63,14 @@ async def test_a_service_that_was_typed_brings_its_port(running: Running) -> Non
 
 @pytest.mark.parametrize(("pod", "port"), [("web-0", "8080"), ("db-0", "5432")], ids=["served", "allowed"])
 async def test_the_first_trace_to_a_pod_brings_its_port(running: Running, pod: str, port: str) -> None:
-    async with running(open_session=open_demo) as driven:
+    async with running(open_session=open_model) as driven:
         await driven.press("slash", *pod, "enter", "T")
         await driven.until(lambda: isinstance(driven.app.screen, BuilderScreen))
         await driven.until(lambda: driven.app.screen.field("port").value == port)
 
 
 async def test_a_port_that_was_typed_stays_when_the_name_is_completed(running: Running) -> None:
-    async with running((80, 24), open_session=open_demo) as driven:
+    async with running((80, 24), open_session=open_model) as driven:
         await driven.press("3")
         await driven.until(lambda: isinstance(driven.app.screen, BuilderScreen))
         form = driven.app.screen
@@ -123,7 +125,7 @@ async def in_builder(driven: Driven) -> BuilderScreen:
 
 
 async def test_the_verdict_follows_the_form_and_esc_returns_to_the_trace(running: Running) -> None:
-    async with running(open_session=open_demo) as driven:
+    async with running(open_session=open_model) as driven:
         await in_builder(driven)
         await driven.press("2")
         assert driven.app.current_mode == "pods", "a tab key is not text"
@@ -214,7 +216,7 @@ async def test_raw_and_exact_commands_are_one_key_away(running: Running) -> None
 
 
 def test_copied_commands_are_lines_for_a_shell() -> None:
-    session = open_demo()
+    session = open_model()
     result = session.trace(session.plan(parse_line("default/server prod/api tcp 80")))
     odd = session.plan(parse_line("default/server prod/api tcp 80 ttl=1"))
     first, second = shell_commands(result)[:2]
@@ -225,7 +227,7 @@ def test_copied_commands_are_lines_for_a_shell() -> None:
 
 
 async def test_packets_of_a_saved_cluster_cannot_be_followed(running: Running) -> None:
-    async with running((80, 24), open_session=open_demo) as driven:
+    async with running((80, 24), open_session=open_model) as driven:
         screen = await driven.traced("default/client default/server icmp")
         await driven.press("f")
         await driven.sees("A saved cluster has no packets.")
@@ -263,7 +265,7 @@ async def test_what_was_traced_is_offered_again(running: Running) -> None:
 
 
 async def test_enter_traces_what_the_form_shows(running: Running) -> None:
-    async with running(open_session=open_demo) as driven:
+    async with running(open_session=open_model) as driven:
         await driven.traced("default/client svc/kube-system/kube-dns udp 53")
         await driven.press("3")
         await driven.until(lambda: isinstance(driven.app.screen, BuilderScreen), "the form")
@@ -400,7 +402,7 @@ async def test_a_stopped_trace_leaves_one_in_its_fields(running: Running) -> Non
 
 async def test_a_stage_is_explained_in_one_language(running: Running) -> None:
     chinese = Settings(lang="zh")
-    async with running((100, 40), open_session=open_demo, settings=chinese) as driven:
+    async with running((100, 40), open_session=open_model, settings=chinese) as driven:
         await driven.command("trace default/server prod/api-6b9f7 tcp 80")
         shown = await driven.sees("匹配", "读取", "入站 ACL", "在表 3 中设置")
         assert not any(word in shown for word in (" Match", " Reads", "table 4"))
@@ -453,7 +455,7 @@ async def test_a_line_that_is_given_up_lets_the_result_come(running: Running) ->
 
 
 async def test_whether_the_answer_comes_back_is_told_unasked(running: Running) -> None:
-    async with running(open_session=open_demo) as driven:
+    async with running(open_session=open_model) as driven:
         first = await driven.traced("default/client default/server icmp")
         await driven.sees("Delivered to default/server", "Return path OK.")
         assert first.result.return_path is not None
@@ -464,14 +466,14 @@ async def test_whether_the_answer_comes_back_is_told_unasked(running: Running) -
 
 
 async def test_a_lost_reply_is_told_beside_the_verdict(running: Running) -> None:
-    async with running(open_session=open_demo) as driven:
+    async with running(open_session=open_model) as driven:
         await driven.traced("default/dhcp-pod default/web-0 icmp")
         await driven.sees("Delivered to default/web-0", "Reply is lost", "203.0.113.1")
 
 
 async def test_a_command_typed_into_a_field_is_one(running: Running) -> None:
     """The cursor stands in a field from the start, where a colon is a letter: of an IPv6 address."""
-    async with running(open_session=open_demo) as driven:
+    async with running(open_session=open_model) as driven:
         screen = await in_builder(driven)
         await driven.press("colon", *"trace")
         assert screen.field("source").value == ""
@@ -482,7 +484,7 @@ async def test_a_command_typed_into_a_field_is_one(running: Running) -> None:
 
 
 async def test_an_answer_belongs_to_the_trace_that_it_was_asked_for(running: Running) -> None:
-    async with running(open_session=open_demo) as driven:
+    async with running(open_session=open_model) as driven:
         screen = await driven.traced("default/client default/server icmp")
         await driven.until(lambda: screen.result.return_path)
         asked = screen.result
@@ -500,7 +502,7 @@ async def test_the_demo_leads_to_four_faults_in_few_keys_each(running: Running) 
         await driven.press("enter", "8", "0", "enter")
         await driven.sees("only from pods with role=client", "Fault 2 of 4")
         await driven.press("colon", "up", "enter")
-        await driven.sees("Static route src-ip 10.16.0.12/32", "203.0.113.1", "Fault 3 of 4")
+        await driven.sees("Policy route ip4.src == 10.16.0.12", "203.0.113.1", "Fault 3 of 4")
         await driven.press("1")
         await driven.sees(
             "The port of vpc2/tenant-b is not bound to any node", "has its interface", "Fault 4 of 4"
@@ -508,9 +510,20 @@ async def test_the_demo_leads_to_four_faults_in_few_keys_each(running: Running) 
         await driven.command("changes")
         await driven.sees("Try next: :map")
         await driven.press("d")
-        await driven.sees(
-            "Service default/empty", "endpoints 10.16.0.12:8080, 10.16.0.13:8080 removed", "set Load_Balancer"
-        )
+        await driven.sees("Service default/empty", "removed from the load balancer")
+
+
+async def test_the_demo_guide_skips_no_fault(running: Running) -> None:
+    async with running(open_session=open_demo) as driven:
+        await driven.traced("default/client svc/kube-system/kube-dns udp 53")
+        await driven.traced("default/client prod/api tcp 80")
+        await driven.go(BY_MODE["status"])
+        await driven.settled()
+        assert driven.app.demo_faults_seen == set()
+        await driven.command(SECOND_TRACE)
+        await driven.sees("Fault 1 of 4")
+        await driven.traced("default/server prod/api tcp 80")
+        await driven.sees("Fault 3 of 4")
 
 
 async def test_the_first_pod_and_the_first_operation_have_results_in_the_demo(running: Running) -> None:
@@ -527,7 +540,7 @@ async def test_the_first_pod_and_the_first_operation_have_results_in_the_demo(ru
 
 async def test_traces_that_were_left_do_not_pile_up_in_memory(running: Running) -> None:
     """The form may keep the first and the last: Textual runs its deferred calls in the context of the top screen."""
-    async with running(open_session=open_demo) as driven:
+    async with running(open_session=open_model) as driven:
         traces = []
         for _ in range(4):
             driven.app.screen.navigator.begin_visit("trace", "default/client default/web-0 tcp 80")
@@ -549,7 +562,7 @@ async def test_traces_that_were_left_do_not_pile_up_in_memory(running: Running) 
 
 async def test_what_the_ends_decide_stays_on_top(running: Running) -> None:
     """The flows that came near are compared meanwhile, and tell only where the packet ended."""
-    async with running(open_session=open_demo) as driven:
+    async with running(open_session=open_model) as driven:
         driven.app.screen.navigator.begin_visit("trace", "default/client default/completed tcp 80")
         await driven.sees("default/completed has ended (Succeeded)")
         await driven.settled()

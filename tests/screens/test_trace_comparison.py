@@ -7,7 +7,8 @@ from msgspec.structs import replace
 from ko_tui.screens.tasks import TaskResult
 from ko_tui.screens.text import TextScreen
 from ko_tui.widgets.text_view import TextView
-from tests.screens.conftest import Driven, Running, open_demo
+from tests.saved import open_model
+from tests.screens.conftest import Driven, Running
 from tests.screens.driving import drives
 
 DROPPED = "default/server prod/api-6b9f7 tcp 80"
@@ -22,7 +23,7 @@ async def said(driven: Driven) -> str:
 
 @drives("trace.compare")
 async def test_the_other_sender_is_prompted_for(running: Running) -> None:
-    async with running((80, 24), open_session=open_demo) as driven:
+    async with running((80, 24), open_session=open_model) as driven:
         await driven.traced(DROPPED)
         await driven.press("=")
         await driven.sees(":compare")
@@ -40,7 +41,7 @@ async def test_the_other_sender_is_prompted_for(running: Running) -> None:
 
 @drives("trace.compare", "trace.again")
 async def test_a_trace_made_again_says_whether_the_way_changed(running: Running) -> None:
-    async with running((80, 24), open_session=open_demo) as driven:
+    async with running((80, 24), open_session=open_model) as driven:
         screen = await driven.traced(DROPPED)
         await driven.command("compare before")
         await driven.sees("No earlier trace")

@@ -9,7 +9,8 @@ import pytest
 from ko_tui.backend.reach.comparison import NetworkComparison
 from ko_tui.backend.trace.request import TraceRequest
 from ko_tui.backend.what_if.repairs import FixResult
-from tests.screens.conftest import Running, open_demo
+from tests.saved import open_model
+from tests.screens.conftest import Running
 from tests.screens.driving import drives
 
 
@@ -28,7 +29,7 @@ async def test_the_effects_of_a_file_open_as_text(
     monkeypatch.setattr("ko_tui.screens.what_if.try_change", lambda *_: NetworkComparison())
     file = tmp_path / "policy.yaml"
     file.write_text("{kind: NetworkPolicy, metadata: {name: web}}")
-    async with running((80, 24), open_session=open_demo) as driven:
+    async with running((80, 24), open_session=open_model) as driven:
         await driven.press("colon")
         await driven.type(f"what-if {file} --delete")
         await driven.press("enter")
@@ -44,7 +45,7 @@ async def test_a_trace_opens_its_repairs(running: Running, monkeypatch: pytest.M
         return FixResult(request, False, "", f"asked for {request.destination}", ok=False)
 
     monkeypatch.setattr("ko_tui.screens.what_if.find_repairs", find_repairs)
-    async with running((80, 24), open_session=open_demo) as driven:
+    async with running((80, 24), open_session=open_model) as driven:
         await driven.traced("default/server prod/api-6b9f7 tcp 80")
         await driven.press("full_stop")
         await driven.sees("asked for prod/api-6b9f7")

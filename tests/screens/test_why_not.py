@@ -15,7 +15,8 @@ from ko_tui.screens.trace.result import TraceScreen
 from ko_tui.widgets.content import content
 from ko_tui.widgets.line_view import LineView
 from ko_tui.widgets.text_view import TextView
-from tests.screens.conftest import Driven, Running, open_demo
+from tests.saved import open_model
+from tests.screens.conftest import Driven, Running
 from tests.screens.driving import drives
 
 DROPPED = "default/server prod/api-6b9f7 tcp 80"
@@ -36,7 +37,7 @@ async def asked(driven: Driven) -> str:
 @pytest.mark.parametrize("size", SIZES, ids=lambda s: f"{s[0]}x{s[1]}")
 @drives("trace.why-not", "app.back")
 async def test_a_drop_says_whose_it_is_and_what_came_near(running: Running, size: tuple[int, int]) -> None:
-    async with running(size, open_session=open_demo) as driven:
+    async with running(size, open_session=open_model) as driven:
         await driven.traced(DROPPED)
         said = await asked(driven)
         headline = said.partition(" priority ")[0]
@@ -53,7 +54,7 @@ async def test_a_drop_says_whose_it_is_and_what_came_near(running: Running, size
 
 @drives("why-not.object")
 async def test_o_opens_the_policy_that_dropped_it_and_the_object_of_each_flow(running: Running) -> None:
-    async with running((80, 24), open_session=open_demo) as driven:
+    async with running((80, 24), open_session=open_model) as driven:
         await driven.traced(DROPPED)
         await asked(driven)
         why_not = driven.app.screen
@@ -79,7 +80,7 @@ async def test_o_opens_the_policy_that_dropped_it_and_the_object_of_each_flow(ru
 
 @drives("text.filter", "list.next", "list.bottom", "list.top")
 async def test_it_is_searched_and_walked_through(running: Running) -> None:
-    async with running((80, 24), open_session=open_demo) as driven:
+    async with running((80, 24), open_session=open_model) as driven:
         await driven.traced(DROPPED)
         await asked(driven)
         await driven.press("slash")
@@ -95,7 +96,7 @@ async def test_it_is_searched_and_walked_through(running: Running) -> None:
 
 
 async def test_a_width_that_changes_folds_it_anew(running: Running) -> None:
-    async with running((160, 48), open_session=open_demo) as driven:
+    async with running((160, 48), open_session=open_model) as driven:
         await driven.traced(DROPPED)
         wide = await asked(driven)
         view = driven.app.screen.query_one(TextView)
@@ -108,7 +109,7 @@ async def test_a_width_that_changes_folds_it_anew(running: Running) -> None:
 
 @drives("trace.why-not")
 async def test_any_stage_says_which_flows_did_not_decide(running: Running) -> None:
-    async with running((120, 40), open_session=open_demo) as driven:
+    async with running((120, 40), open_session=open_model) as driven:
         screen = await driven.traced("default/client default/server tcp 80")
         said = await asked(driven)
         stage = screen.result.explained.stages[screen.list_view().current_number].stage.name  # type: ignore[union-attr]
@@ -129,7 +130,7 @@ def test_hostile_names_stay_text() -> None:
 
 
 async def test_a_drop_that_was_traced_here_has_its_reason_on_top(running: Running) -> None:
-    async with running((80, 24), open_session=open_demo) as driven:
+    async with running((80, 24), open_session=open_model) as driven:
         await driven.traced("default/client default/server tcp 80 src-ip=10.16.0.99")
         await driven.sees("does not allow the source address 10.16.0.99")
         assert [m for m in driven.heard(TaskResult) if m.topic == "why-dropped"]
@@ -140,7 +141,7 @@ async def test_a_drop_that_was_traced_here_has_its_reason_on_top(running: Runnin
 
 
 async def test_a_drop_by_a_policy_names_the_rule_and_what_fails(running: Running) -> None:
-    async with running((80, 24), open_session=open_demo) as driven:
+    async with running((80, 24), open_session=open_model) as driven:
         await driven.traced(DROPPED)
         await driven.sees("default/server has no label role")
         lines = driven.text().splitlines()

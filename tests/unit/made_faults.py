@@ -16,14 +16,14 @@ from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.copied_source import ChangedObjects, CopiedSource
 from ko_tui.backend.cluster.kinds import KINDS
 from ko_tui.backend.cluster.lookup import list_or_empty
-from ko_tui.backend.cluster.options import SessionOptions
 from ko_tui.backend.objects import KubeObject
-from ko_tui.backend.session import Session, open_session
+from ko_tui.backend.session import Session
 from ko_tui.backend.source import ENDPOINT_SLICES, Resource
 from ko_tui.backend.what_if.manifests import read_manifests
 from ko_tui.backend.what_if.ovn_copy import OvnCopy
 from ko_tui.backend.what_if.trial import prepare_change
 from tests.lab.topology import mac
+from tests.saved import open_model
 
 
 class AppliedSource(CopiedSource):
@@ -99,24 +99,24 @@ def mistyped_fip(field: str) -> Fault:
     )
 
 
-def _changed(demo: Session, text: str) -> ChangedObjects:
+def _changed(model: Session, text: str) -> ChangedObjects:
     found: dict[tuple[Resource, str], KubeObject | None] = {}
     for item in yaml.safe_load(text) or ():
         new, kind = msgspec.convert(item, KubeObject), KINDS.get(item["kind"], ENDPOINT_SLICES)
-        old = next((each for each in list_or_empty(demo, kind) if each.key == new.key), new)
+        old = next((each for each in list_or_empty(model, kind) if each.key == new.key), new)
         whole = msgspec.convert(overlaid(msgspec.to_builtins(old), item), KubeObject)
         found[kind, new.key] = None if item.get("deleted") else whole
     return found
 
 
 @contextlib.contextmanager
-def demo_with(fault: str | Fault, folder: Path) -> Iterator[Session]:
+def model_with(fault: str | Fault, folder: Path) -> Iterator[Session]:
     """Open the bundled cluster after ``kubectl apply`` of a text. ``folder`` takes its databases."""
     text, objects, commands = Fault(fault) if isinstance(fault, str) else fault
-    demo = open_session(SessionOptions(demo=True))
-    changed = _changed(demo, objects)
-    prepared: Any = CopiedSource(demo.source, {}, changed)
-    with OvnCopy(demo) as copy, contextlib.closing(Cluster(prepared, demo.options)) as cluster:
+    model = open_model()
+    changed = _changed(model, objects)
+    prepared: Any = CopiedSource(model.source, {}, changed)
+    with OvnCopy(model) as copy, contextlib.closing(Cluster(prepared, model.options)) as cluster:
         if commands:
             copy.nbctl(shlex.split(commands))
         applied = prepare_change(
@@ -125,9 +125,9 @@ def demo_with(fault: str | Fault, folder: Path) -> Iterator[Session]:
         databases = copy.databases()
         for name in databases:
             shutil.copy(copy._directory / f"{name}.db", folder)
-    source = AppliedSource(demo.source, databases, {**changed, **applied.objects})
+    source = AppliedSource(model.source, databases, {**changed, **applied.objects})
     source.folder = folder
-    session = Session(source, demo.options)  # type: ignore[arg-type]
+    session = Session(source, model.options)  # type: ignore[arg-type]
     yield session
     session.close()
-    demo.close()
+    model.close()

@@ -10,7 +10,7 @@ from ko_tui.backend.finding import Finding, Severity
 from ko_tui.backend.inventory import pods
 from ko_tui.i18n import LANGUAGES, english, set_language, tr
 from ko_tui.ovn.explain.row_facts import RowFact, summarize
-from tests.changed_demo import changed_demo
+from tests.changed_model import changed_model
 
 
 def directions() -> tuple[str, str]:
@@ -40,6 +40,6 @@ def test_pods_with_problems(monkeypatch: pytest.MonkeyPatch) -> None:
         return {pod: Finding(Severity.CRITICAL, "broken", title) for pod, title in titles}
 
     monkeypatch.setattr(pods, "read_states", read_states)
-    cluster = changed_demo()
+    cluster = changed_model()
     names = in_each_language(lambda: [row.name for row in pods.Pods(problems=True).run(cluster).pods])
     assert names == [["server", "client"]] * len(LANGUAGES)

@@ -20,8 +20,10 @@ from ko_tui.backend.cluster.options import SessionOptions
 from ko_tui.backend.cluster.pods import (
     CENTRAL,
     CNI,
+    CONTROLLER,
     OVS_LABELS,
     ComponentNotFoundError,
+    find_central_namespace,
     find_namespace,
     list_app,
     ovs_pod,
@@ -38,6 +40,7 @@ from ko_tui.backend.source import (
     Cancel,
     ContainerNotFoundError,
     ExecInterruptedError,
+    ForbiddenError,
     NotFoundError,
     NotInSnapshotError,
     OnBytes,
@@ -134,12 +137,34 @@ class Cluster:
         """The namespace of Kube-OVN, from the options or the labels of its pods. Raises ComponentNotFoundError."""
         return self._find_namespace()
 
+    @property
+    def central_namespace(self) -> str:
+        """The namespace of ovn-central: that of Kube-OVN, unless it has its own. Raises ComponentNotFoundError."""
+
+        def fetch() -> str:
+            home = self.namespace
+            if self.options.central_context:
+                return home  # RemoteCentralSource redirects the requests for it
+            pods = self.cache.peek(("pods", (CENTRAL,)))
+            return (
+                pods.value[0].namespace if pods and pods.value else find_central_namespace(self.source, home)
+            )
+
+        given = self.options.central_namespace
+        return given or self.cache.get("central namespace", fetch, max_age=NAMESPACE_AGE).value
+
+    def namespace_of(self, component: str) -> str:
+        """Return the namespace of a workload or an app of Kube-OVN."""
+        return self.central_namespace if component == CENTRAL else self.namespace
+
     def _find_namespace(self, *apps: str) -> str:
         """Return :attr:`namespace`. If that needs a request, also list and cache the pods of ``apps`` with it."""
 
         def fetch() -> str:
             namespace, pods = find_namespace(self.source, *apps, given=self.options.kube_ovn_namespace)
-            for labels in ((CENTRAL,), apps):
+            for labels in ((CENTRAL,), (CONTROLLER,), apps):
+                if labels == (CENTRAL,) and self.options.central_namespace not in ("", namespace):
+                    continue
                 if matching := [pod for pod in pods if pod.labels["app"] in labels]:
                     self.cache.get(("pods", labels), partial(list, matching))
             return namespace
@@ -158,6 +183,10 @@ class Cluster:
     def app_pods(self, *apps: str, max_age: float = PODS_AGE) -> Sequence[KubeObject]:
         """Return every pod of Kube-OVN with one of these ``app`` labels, ready or not."""
         namespace = self._find_namespace(*apps)
+        if CENTRAL in apps and self.central_namespace != namespace:
+            if others := [app for app in apps if app != CENTRAL]:
+                return [*self.app_pods(CENTRAL, max_age=max_age), *self.app_pods(*others, max_age=max_age)]
+            namespace = self.central_namespace
         fetch = partial(list_app, self.source, namespace, *apps)
         return self.cache.get(("pods", apps), fetch, max_age=max_age).value
 
@@ -192,6 +221,14 @@ class Cluster:
             pool = ThreadPoolExecutor(8, thread_name_prefix="ko-leader")
             try:
                 return find_leader(database, central, partial(self.runner.run, timeout=8), pool)
+            except ForbiddenError as error:
+                if self.central_namespace == self.namespace:
+                    raise
+                advice = tr(
+                    "ko-tui rbac --central-namespace {namespace} prints the permissions that ko-tui needs.",
+                    namespace=self.central_namespace,
+                )
+                raise ForbiddenError(error.what, advice) from None
             finally:
                 pool.shutdown(wait=False, cancel_futures=True)
 

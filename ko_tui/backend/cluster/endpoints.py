@@ -138,6 +138,8 @@ def pod_endpoints(item: KubeObject) -> list[Endpoint]:
         ports=tuple([_format_port(port.port, port.protocol, port.name) for port in pod.ports]),
     )
     providers = _providers(pod.annotations)
+    if DEFAULT_PROVIDER in providers and not pod.ovn_annotation("ip_address") and pod.ip:
+        providers.remove(DEFAULT_PROVIDER)  # it only asks for a subnet, and got its address elsewhere
     endpoints = [_ovn_nic(pod, provider, common) for provider in providers]
     if pod.host_network or DEFAULT_PROVIDER not in providers:
         endpoints.insert(0, _nic_outside_ovn(pod, common))

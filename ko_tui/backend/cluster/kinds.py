@@ -7,11 +7,17 @@ from collections.abc import Sequence
 from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.objects import KubeObject
 from ko_tui.backend.source import (
+    DAEMONSETS,
+    DEPLOYMENTS,
+    ENDPOINT_SLICES,
     KUBE_OVN_KINDS,
+    NAMESPACES,
+    NET_ATTACH_DEFS,
     NETWORK_POLICIES,
     NODES,
     PODS,
     SERVICES,
+    STATEFULSETS,
     VMIS,
     NotFoundError,
     Resource,
@@ -29,6 +35,7 @@ CLUSTER_POLICY_KINDS: tuple[tuple[str, Resource], ...] = (
     ("BaselineAdminNetworkPolicy", _policy_resource("v1alpha1", "baselineadminnetworkpolicies")),
 )
 """Cluster-wide policies in order of precedence. NetworkPolicies rank before the last one."""
+WORKLOAD_KINDS = {"Deployment": DEPLOYMENTS, "StatefulSet": STATEFULSETS, "DaemonSet": DAEMONSETS}
 KINDS: dict[str, Resource] = {
     "Pod": PODS,
     "Node": NODES,
@@ -37,7 +44,13 @@ KINDS: dict[str, Resource] = {
     "VirtualMachine": VMIS,
     **KUBE_OVN_KINDS,
     **dict(CLUSTER_POLICY_KINDS),
+    "Namespace": NAMESPACES,
+    "EndpointSlice": ENDPOINT_SLICES,
+    "NetworkAttachmentDefinition": NET_ATTACH_DEFS,
+    **WORKLOAD_KINDS,
 }
+CUSTOM_GROUPS = ("kubeovn.io", "policy.networking.k8s.io")
+"""The API groups whose fields are defined by CRDs, and differ between releases."""
 LAST_APPLIED = "kubectl.kubernetes.io/last-applied-configuration"
 PORT_SETTINGS = ("/security_groups", "/port_security", "/port_vips")
 """The suffixes of the annotations that can be changed while a pod runs."""

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import ipaddress
-from collections.abc import Mapping, Sequence
+from collections.abc import Collection, Mapping, Sequence
 from contextlib import suppress
 from functools import partial
 from typing import Any, NamedTuple
@@ -13,13 +13,14 @@ from msgspec.structs import replace
 from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.endpoints import Endpoint, node_endpoint, pod_endpoints, service_endpoint
 from ko_tui.backend.cluster.port_bindings import port_bindings
-from ko_tui.backend.cluster.trace_names import trace_names
+from ko_tui.backend.cluster.trace_names import object_of, trace_names, with_lookups
 from ko_tui.backend.objects import KubeObject
 from ko_tui.backend.source import NODES, PODS, SERVICES, NotFoundError, NotInSnapshotError, Resource
 from ko_tui.backend.views import Pod
 from ko_tui.errors import ClusterError, KoError, UsageError
 from ko_tui.i18n import N_, tr
-from ko_tui.ovn.explain.objects import ObjectNames, port_object
+from ko_tui.ovn.explain.objects import ObjectNames, pod_of_port, port_object
+from ko_tui.ovn.object_ref import ObjectRef
 from ko_tui.ovn.ovsdb.rows import many
 from ko_tui.ovn.packet import Protocol, is_address
 from ko_tui.util.regex import regex
@@ -112,7 +113,12 @@ def missing_port(port: str) -> NotTraceableError:
 
 
 def known_names(cluster: Cluster, source: Endpoint, destination: Endpoint) -> ObjectNames:
-    """Return the names of ports and addresses for explanations: those of both endpoints, and of a cached inventory."""
+    """Return the names for explanations. The owner of a port group is read when its name is first needed."""
+    return with_lookups(cluster, cached_names(cluster, source, destination))
+
+
+def cached_names(cluster: Cluster, source: Endpoint, destination: Endpoint) -> ObjectNames:
+    """Return the names of ports and addresses that need no request: of both endpoints, and of a cached inventory."""
     inventory = cluster.cache.peek("inventory")
     if inventory is None:
         return trace_names((source, destination), vpc=source.vpc)
@@ -148,12 +154,18 @@ def endpoint_of_port(cluster: Cluster, port: str) -> Endpoint | None:
     """Return the pod or VM of a logical port; None for other ports, and if the pod cannot be read."""
     if endpoint := known_port(cluster, port):
         return endpoint
-    owner = port_object(port)
-    if owner is None or owner.kind != "Pod":
+    owner = pod_of_port(port)
+    if owner is None:
         return None
     with suppress(KoError):  # the owner is only a guess from the port's name
         return find_endpoint(cluster, "@".join(filter(None, (owner.path, owner.detail))), "")
     return None
+
+
+def owner_of_port(cluster: Cluster, port: str, datapaths: Collection[str] = ()) -> ObjectRef | None:
+    """Return the object of a logical port: by the cached inventory, else by the port's name."""
+    endpoint = known_port(cluster, port)
+    return object_of(endpoint) if endpoint else port_object(port, datapaths)
 
 
 def find_source(cluster: Cluster, text: str, namespace: str) -> Endpoint:

@@ -79,6 +79,7 @@ class SessionOptions(Struct, frozen=True):
     kubeconfig: str = ""
     context: str = ""
     central_context: str = ""  # where ovn-central runs, if in another cluster
+    central_namespace: str = ""  # of ovn-central; found when empty
     continue_in: str = ""  # context or file of the cluster behind a transit switch
     namespace: str = ""  # of the pods and Services that are named without one
     kube_ovn_namespace: str = ""  # found by labels when empty
@@ -124,6 +125,7 @@ class SessionOptions(Struct, frozen=True):
         """Return the options that select this session's cluster and that kubectl does not get."""
         values = {
             "--central-context": self.central_context,
+            "--central-namespace": self.central_namespace,
             "--kube-ovn-namespace": self.kube_ovn_namespace,
             "--namespace": self.namespace,
             "--snapshot": self.snapshot,
@@ -154,6 +156,7 @@ def session_options(args: argparse.Namespace) -> SessionOptions:
         kubeconfig=args.kubeconfig,
         context=args.context,
         central_context=args.central_context,
+        central_namespace=args.central_namespace,
         continue_in=getattr(args, "continue_in", ""),  # of trace and the screen
         namespace=args.namespace,
         kube_ovn_namespace=kube_ovn_namespace(args),

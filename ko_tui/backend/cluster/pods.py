@@ -6,7 +6,16 @@ from collections.abc import Sequence
 
 from ko_tui.backend.containers import ContainerStatus
 from ko_tui.backend.objects import KubeObject
-from ko_tui.backend.source import PODS, ForbiddenError, PodRef, Source
+from ko_tui.backend.source import (
+    DEPLOYMENTS,
+    PODS,
+    STATEFULSETS,
+    ForbiddenError,
+    NotFoundError,
+    NotInSnapshotError,
+    PodRef,
+    Source,
+)
 from ko_tui.backend.views import Pod
 from ko_tui.errors import ClusterError
 from ko_tui.i18n import N_, plural, tr
@@ -77,19 +86,21 @@ def tool_container(pod: KubeObject, app: str = "") -> PodRef:
 
 
 def find_namespace(source: Source, *apps: str, given: str = "") -> tuple[str, Sequence[KubeObject]]:
-    """Return the namespace of Kube-OVN, and its pods with the label of ovn-central or one of ``apps``.
+    """Return the namespace of Kube-OVN, and its pods with the label of ovn-central, the controller or one of ``apps``.
 
     With ``given``, only that namespace is searched. A user who may not list pods gets ``given``, or else Kube-OVN's
     default namespace. Raises ComponentNotFoundError if there are no pods of Kube-OVN.
     """
-    for labels in (dict.fromkeys((CENTRAL, *apps)), OVS_LABELS):
-        try:
-            pods = list_app(source, given or None, *labels)
-        except ForbiddenError:
-            return given or DEFAULT_NAMESPACE, ()
-        if pods:
-            namespace = max(pods, key=lambda pod: pod.labels["app"] == CENTRAL).namespace
-            return namespace, [pod for pod in pods if pod.namespace == namespace]
+    try:
+        pods = list(list_app(source, given or None, *dict.fromkeys((CENTRAL, CONTROLLER, *apps))))
+        clients = [pod for pod in pods if pod.labels["app"] != CENTRAL]
+        clients = clients or list(list_app(source, given or None, *OVS_LABELS))
+    except ForbiddenError:
+        return given or DEFAULT_NAMESPACE, ()
+    if candidates := clients or pods:  # the management cluster of a hosted control plane has only ovn-central
+        with_central = {pod.namespace for pod in pods if pod.labels["app"] == CENTRAL}
+        namespace = max(candidates, key=lambda pod: pod.namespace in with_central).namespace
+        return namespace, [pod for pod in pods if pod.namespace == namespace]
     if given:
         raise ComponentNotFoundError(
             tr("No pod of ovn-central or Open vSwitch found in namespace {namespace!r}.", namespace=given),
@@ -101,6 +112,32 @@ def find_namespace(source: Source, *apps: str, given: str = "") -> tuple[str, Se
         tr("Check that this is the right cluster (--context)."),
         title=tr("Kube-OVN not found in this cluster"),
     )
+
+
+def find_central_namespace(source: Source, home: str) -> str:
+    """Return the namespace of an ovn-central that has no pod in ``home``, the namespace of Kube-OVN.
+
+    With ``ovn-central.hcp.enabled`` (charts of 1.17), it is a StatefulSet in a namespace of its own. Returns ``home``
+    if there is none, or if ovn-central there is only scaled to 0. Raises ComponentNotFoundError if there are several.
+    """
+    selector = f"metadata.name={CENTRAL}"
+    try:
+        namespaces = sorted(
+            item.namespace for item in source.list(STATEFULSETS, field_selector=selector).items
+        )
+        if home in namespaces or not namespaces:
+            return home
+        if source.list(DEPLOYMENTS, namespace=home, field_selector=selector).items:
+            return home
+    except (ForbiddenError, NotFoundError, NotInSnapshotError):
+        return home
+    if len(namespaces) > 1:
+        raise ComponentNotFoundError(
+            tr("ovn-central runs in several namespaces: {namespaces}.", namespaces=", ".join(namespaces)),
+            tr("Select the one for this cluster with --central-namespace."),
+            title=tr("ovn-central not found"),
+        )
+    return namespaces[0]
 
 
 def list_app(source: Source, namespace: str | None, *apps: str) -> Sequence[KubeObject]:

@@ -18,6 +18,7 @@ from ko_tui.backend.source import (
     DEPLOYMENTS,
     ENDPOINT_SLICES,
     PODS,
+    STATEFULSETS,
     ExecResult,
     Listing,
     PodRef,
@@ -33,9 +34,10 @@ _CENTRAL_SELECTOR = f"app={CENTRAL}"
 class RemoteCentralSource:
     """A Source that sends requests about ovn-central to ``management``, and all others to ``tenant``."""
 
-    def __init__(self, tenant: Source, management: Source) -> None:
+    def __init__(self, tenant: Source, management: Source, namespace: str = "") -> None:
         self._tenant = tenant
         self._management = management
+        self._given_namespace = namespace
 
     def __getattr__(self, name: str) -> Any:
         return getattr(self._tenant, name)
@@ -57,7 +59,7 @@ class RemoteCentralSource:
         return replace(listing, items=[*listing.items, *slices.items])
 
     def get(self, resource: Resource, namespace: str, name: str) -> KubeObject:
-        if (resource, name) == (DEPLOYMENTS, CENTRAL):
+        if name == CENTRAL and resource in (DEPLOYMENTS, STATEFULSETS):
             return self._management.get(resource, self._central_namespace, name)
         return self._tenant.get(resource, namespace, name)
 
@@ -96,7 +98,9 @@ class RemoteCentralSource:
 
     @cached_property
     def _central_namespace(self) -> str:
-        """The namespace of ovn-central; that of the context if there are several. Raises ClusterError."""
+        """The namespace of ovn-central; of several, the given one or that of the context. Raises ClusterError."""
+        if self._given_namespace:
+            return self._given_namespace
         context = self._management.info
         pods = self._management.list(PODS, label_selector=_CENTRAL_SELECTOR).items
         namespaces = sorted({pod.namespace for pod in pods})

@@ -5,22 +5,35 @@ kube-ovn-controller copies the former into the latter, usually within a second (
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
+from itertools import product
 from math import inf
-from typing import Any
+from typing import Any, NamedTuple
 
 from ko_tui.backend.cluster.connection import Cluster
+from ko_tui.backend.cluster.controller import controller_flags
 from ko_tui.backend.cluster.endpoints import Endpoint
+from ko_tui.backend.cluster.lookup import pods_of
 from ko_tui.backend.objects import KubeObject
 from ko_tui.backend.source import ENDPOINT_SLICES
-from ko_tui.errors import KoError
+from ko_tui.errors import KoError, UsageError
+from ko_tui.i18n import tr
 from ko_tui.ovn.output.trace_model import Trace
-from ko_tui.ovn.packet import split_port
+from ko_tui.ovn.packet import is_address, split_port, with_port
 from ko_tui.util.regex import regex
 
 SLICES_AGE = 10.0  # seconds
+_MAX_LISTED = 5
 _SERVICE_LABEL = "kubernetes.io/service-name"
 _BACKENDS = regex(r"\bbackends=([^;)]+)")
+
+
+class ReadyEndpoint(NamedTuple):
+    """An endpoint as ``ADDRESS:PORT``. ``pod`` is ``namespace/name``; it and ``node`` are "" if there is none."""
+
+    address: str
+    pod: str
+    node: str
 
 
 def slice_addresses(slices: Sequence[KubeObject], service: str) -> list[tuple[str, bool]]:
@@ -43,6 +56,15 @@ def load_balancer_backends(trace: Trace) -> Sequence[str]:
 def host_of(endpoint: str) -> str:
     """Return the address of ``10.16.0.5:80``, ``[fd00::5]:80``, or an address without a port."""
     return split_port(endpoint)[0]
+
+
+def not_an_endpoint(requested: str, service: Endpoint, endpoints: Sequence[str]) -> UsageError:
+    """Return the error for a requested endpoint that a Service does not have."""
+    listed = ", ".join(endpoints[:_MAX_LISTED]) + (", …" if len(endpoints) > _MAX_LISTED else "")
+    return UsageError(
+        tr("{backend} is not an endpoint of {end}.", backend=requested, end=service.key),
+        tr("Its endpoints: {endpoints}.", endpoints=listed),
+    )
 
 
 def backend_nodes(cluster: Cluster, service: Endpoint) -> set[str]:
@@ -70,6 +92,41 @@ def _backends(cluster: Cluster, service: Endpoint) -> list[Mapping[str, Any]]:
     return [backend for endpoint_slice in slices for backend in endpoint_slice.endpoints or ()]
 
 
+def ready_endpoints(
+    cluster: Cluster, service: Endpoint, port_name: str, family: int = 0
+) -> list[ReadyEndpoint]:
+    """Return the endpoints that a proxy uses for a port of a Service, sorted. Raises ClusterError.
+
+    If none is ready, those that still serve while they terminate are used (Kubernetes 1.28, kube-proxy).
+    """
+    usable: dict[bool, set[ReadyEndpoint]] = {True: set(), False: set()}
+    for endpoint_slice in _slices(cluster, service.namespace, service.name, SLICES_AGE):
+        ports = [
+            port.get("port") for port in endpoint_slice.ports or () if (port.get("name") or "") == port_name
+        ]
+        for backend, port in product(endpoint_slice.endpoints or (), filter(None, ports)):
+            conditions = backend.get("conditions") or {}
+            is_ready = conditions.get("ready") is not False
+            if is_ready or conditions.get("serving"):
+                usable[is_ready].update(_ready_endpoint(backend, port, family))
+    return sorted(usable[True] or usable[False])
+
+
+def lacks_ready_endpoint(cluster: Cluster, service: Endpoint, port_name: str, family: int = 0) -> bool:
+    """Return whether a Service has EndpointSlices, and no ready endpoint for a port in them. Raises ClusterError."""
+    has_slices = bool(_slices(cluster, service.namespace, service.name, SLICES_AGE))
+    return has_slices and not ready_endpoints(cluster, service, port_name, family)
+
+
+def _ready_endpoint(backend: Mapping[str, Any], port: int, family: int) -> Iterator[ReadyEndpoint]:
+    """Yield an entry of an EndpointSlice if its address is of a family; 0 stands for both."""
+    target = backend.get("targetRef") or {}
+    pod = f"{target.get('namespace')}/{target.get('name')}" if target.get("kind") == "Pod" else ""
+    for address in map(str, (backend.get("addresses") or ())[:1]):
+        if is_address(address) and family in (0, 6 if ":" in address else 4):
+            yield ReadyEndpoint(with_port(address, port), pod, str(backend.get("nodeName") or ""))
+
+
 def current_endpoints(
     cluster: Cluster, namespace: str, name: str, max_age: float = SLICES_AGE
 ) -> set[tuple[str, str]]:
@@ -82,7 +139,16 @@ def current_endpoints(
         ports = ["", *(str(port.get("port")) for port in endpoint_slice.ports or ())]
         for address, _ in slice_addresses([endpoint_slice], name):
             endpoints |= {(address, port) for port in ports}
+        endpoints.update(product(_attachment_addresses(cluster, endpoint_slice), ports))
     return endpoints
+
+
+def _attachment_addresses(cluster: Cluster, endpoint_slice: KubeObject) -> list[str]:
+    """Return the addresses that Kube-OVN uses in place of those of a slice where it is the second CNI."""
+    if not controller_flags(cluster).non_primary_cni_mode:
+        return []
+    names = {(backend.get("targetRef") or {}).get("name") for backend in endpoint_slice.endpoints or ()}
+    return [ip for nic in pods_of(cluster, endpoint_slice.namespace) if nic.name in names for ip in nic.ips]
 
 
 def stale_endpoints(cluster: Cluster, namespace: str, name: str, endpoints: Iterable[str]) -> list[str]:
@@ -98,16 +164,6 @@ def stale_endpoints(cluster: Cluster, namespace: str, name: str, endpoints: Iter
             current = current_endpoints(cluster, namespace, name, max_age)
             stale = [backend for backend in stale if current and split_port(backend) not in current]
     return stale
-
-
-def offline_endpoints(cluster: Cluster, namespace: str, name: str) -> list[str]:
-    """Return the addresses of a Service's backends that fail OVN's health check (ovn-sb(5), Service_Monitor).
-
-    Raises ClusterError.
-    """
-    current = current_endpoints(cluster, namespace, name)
-    offline = cluster.rows("sb", "Service_Monitor", ("ip", "port"), where=("status=offline",)).value
-    return sorted({str(row["ip"]) for row in offline if (str(row["ip"]), str(row["port"])) in current})
 
 
 def _slices(cluster: Cluster, namespace: str, name: str, max_age: float) -> Sequence[KubeObject]:

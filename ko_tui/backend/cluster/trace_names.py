@@ -3,10 +3,16 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
+from functools import partial
 
-from ko_tui.backend.cluster.endpoints import Endpoint
+from msgspec.structs import replace
+
+from ko_tui.backend.cluster.connection import Cluster
+from ko_tui.backend.cluster.endpoints import NODE_PORT, Endpoint
+from ko_tui.backend.cluster.port_group_owners import port_group_owner
 from ko_tui.ovn.explain.objects import ObjectNames
 from ko_tui.ovn.object_ref import ObjectRef
+from ko_tui.ovn.row_names import match_name
 
 _OBJECT_KINDS = {
     "attachment": "Pod",
@@ -23,7 +29,7 @@ def trace_names(endpoints: Sequence[Endpoint], vpc: str = "") -> ObjectNames:
     Pods in the host's network are skipped, so that their address is named after the node.
     """
     objects = [
-        (endpoint, _object_of(endpoint))
+        (endpoint, object_of(endpoint))
         for endpoint in endpoints
         if endpoint.kind in _OBJECT_KINDS and not endpoint.host_network
     ]
@@ -36,7 +42,13 @@ def trace_names(endpoints: Sequence[Endpoint], vpc: str = "") -> ObjectNames:
     )
 
 
-def _object_of(endpoint: Endpoint) -> ObjectRef:
+def with_lookups(cluster: Cluster, names: ObjectNames) -> ObjectNames:
+    """Return names that look up the owners of port groups in a cluster. Use them only in a thread that may block."""
+    return replace(names, find_port_group=partial(port_group_owner, cluster, names.namespaces))
+
+
+def object_of(endpoint: Endpoint) -> ObjectRef:
+    """Return the pod, VM, node or Service of an endpoint."""
     detail = endpoint.provider if endpoint.kind == "attachment" else ""
     name = endpoint.vm or endpoint.name
     return ObjectRef(_OBJECT_KINDS[endpoint.kind], name, namespace=endpoint.namespace, detail=detail)
@@ -51,13 +63,15 @@ def _datapaths(endpoints: Sequence[Endpoint]) -> dict[str, ObjectRef]:
 
 
 def _node_port_groups(endpoints: Sequence[Endpoint]) -> dict[str, ObjectRef]:
-    """Return the port groups of the pods of a subnet that leave through their node (kube-ovn pkg/controller)."""
-    pairs = dict.fromkeys((endpoint.switch, endpoint.node) for endpoint in endpoints)
-    return {
-        f"{switch}.{node}".replace("-", "."): ObjectRef("Subnet", switch, owner=ObjectRef("Node", node))
-        for switch, node in pairs
-        if switch and node
-    }
+    """Return the port groups of the pods of a node, and of those of a subnet that leave through it."""
+    groups = {}
+    for switch, node in dict.fromkeys((endpoint.switch, endpoint.node) for endpoint in endpoints):
+        if switch and node:
+            groups[match_name(f"{NODE_PORT}{node}")] = ObjectRef("Node", node)
+            groups[match_name(f"{switch}.{node}")] = ObjectRef(
+                "Subnet", switch, owner=ObjectRef("Node", node)
+            )
+    return groups
 
 
 def _unique_addresses(objects: Sequence[tuple[Endpoint, ObjectRef]], vpc: str) -> dict[str, ObjectRef]:

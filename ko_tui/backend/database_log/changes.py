@@ -3,9 +3,10 @@
 from __future__ import annotations
 
 import heapq
+from collections import Counter
 from collections.abc import Sequence
 from datetime import datetime
-from functools import partial
+from functools import cache, partial
 
 from msgspec.structs import replace
 
@@ -14,10 +15,12 @@ from ko_tui.backend.cluster.kinds import KINDS
 from ko_tui.backend.cluster.southbound import AHEAD_MB
 from ko_tui.backend.database_log.log import PROPAGATION_SECONDS, DatabaseLog, read_database_log
 from ko_tui.backend.database_log.times import cluster_time, parse_time
+from ko_tui.backend.objects import KubeObject
 from ko_tui.backend.source import SERVICES, Cancel
 from ko_tui.backend.views import Service
 from ko_tui.errors import KoError
 from ko_tui.ovn.explain.changes import ChangeSet, ObjectChange, find_changes, find_learned_macs, find_moves
+from ko_tui.ovn.explain.row_owners import RuleLookup
 from ko_tui.ovn.object_ref import ObjectRef
 
 
@@ -43,7 +46,11 @@ def changes_since(
     port = _port_of(cluster, about)
     name_filter = "" if port else about.lower().replace("svc/", "service/")
     changes = find_changes(
-        log.history, service_refs(cluster), everything=everything or bool(name_filter), port=port
+        log.history,
+        service_refs(cluster),
+        rule_lookup(cluster),
+        everything=everything or bool(name_filter),
+        port=port,
     )
     changes.without_moves = True
     if not limit:
@@ -69,6 +76,32 @@ def service_refs(cluster: Cluster) -> dict[str, ObjectRef]:
         for service in services
         for address in (*service.cluster_ips, *service.external_ips)
     }
+
+
+def rule_lookup(cluster: Cluster) -> RuleLookup:
+    """Return a lookup for NAT rules and SwitchLBRules, which lists a kind once, and only when it is needed."""
+    return cache(partial(_rule_refs, cluster))
+
+
+def _rule_refs(cluster: Cluster, kind: str) -> dict[str, ObjectRef]:
+    try:
+        rules = cluster.source.list(KINDS[kind]).items
+    except KoError:  # their changes are then listed under their Vpc or pod
+        return {}
+    users = Counter(key for rule in rules for key in _rule_addresses(rule))  # VPCs may use the same addresses
+    return {
+        key: ObjectRef(kind, rule.name) for rule in rules for key in _rule_addresses(rule) if users[key] == 1
+    }
+
+
+def _rule_addresses(rule: KubeObject) -> list[str]:
+    if vips := rule.spec.get("vip"):
+        return str(vips).split(",")
+    status = rule.status
+    return [
+        f"{status.get(f'{family}Eip')} {status.get(f'{family}Ip') or status.get(f'{family}IpCidr')}"
+        for family in ("v4", "v6")
+    ]
 
 
 def _port_of(cluster: Cluster, name: str) -> str:

@@ -101,7 +101,7 @@ def allowing_rule(cluster: Cluster, trace: TracedPacket) -> str:
     for step in reversed(trace.flows.stages):
         stage = step.stage
         group = port_group(stage.match) if stage.name.startswith("ls_out_acl") else None
-        policy = names.port_group(group[1]) if group else None
+        policy = names.for_match(stage.match).known_port_group(group[1]) if group else None
         if policy is not None and policy.kind == "NetworkPolicy" and acl_use(stage) == "acl_np_allow":
             return tr(
                 "NetworkPolicy {name} allows it. {rule}",
@@ -187,7 +187,8 @@ class _CauseSearch(Struct, frozen=True):
             return self._private_subnet(refused)
         group = port_group(stage.match)
         if use == "acl_np_drop" and group is not None:
-            policy = known_names(self.cluster, self.trace.source, self.trace.destination).port_group(group[1])
+            names = known_names(self.cluster, self.trace.source, self.trace.destination)
+            policy = names.known_port_group(group[1])
             if policy is not None and policy.kind == "NetworkPolicy":
                 return self._network_policy(policy, refused)
         return self._other_acl(stage, refused, is_of_switch=group is None and _TIER not in stage.match)

@@ -7,10 +7,13 @@ from concurrent.futures import Future
 from functools import partial
 from typing import TypeVar
 
-from ko_tui.backend.cluster import chassis, lookup, node_state, services
+from ko_tui.backend.cluster import chassis, lookup, node_state, northd, services
 from ko_tui.backend.cluster.connection import Cluster
+from ko_tui.backend.cluster.controller import controller_flags
 from ko_tui.backend.cluster.endpoints import Endpoint
+from ko_tui.backend.cluster.health_checks import OfflineEndpoints, offline_endpoints
 from ko_tui.backend.cluster.port_bindings import MAX_AGE, PortBindings, port_bindings
+from ko_tui.backend.controller_flags import UNKNOWN_FLAGS, ControllerFlags
 from ko_tui.backend.diagnosis import nat_gateway
 from ko_tui.backend.finding import Finding, Severity
 from ko_tui.backend.source import NODES, SUBNETS, NotFoundError
@@ -87,6 +90,11 @@ class ClusterFacts:
             self._node_names = self.read("Chassis", lambda: chassis.node_names(self.cluster))
         return self._node_names
 
+    @property
+    def flags(self) -> ControllerFlags:
+        """The flags of kube-ovn-controller."""
+        return self.read("Deployment", lambda: controller_flags(self.cluster)) or UNKNOWN_FLAGS
+
     def in_userspace(self, node: str) -> bool | None:
         """Return whether ovs-vswitchd forwards the packets of a node (DPDK), and not the kernel."""
         return self.read("Chassis", lambda: chassis.in_userspace(self.cluster, node))
@@ -143,18 +151,29 @@ class ClusterFacts:
         return many(rows[0]["addresses"]) if rows else None
 
     def is_stale_endpoint(self, service: Endpoint, backend: str) -> bool:
-        """Return whether no EndpointSlice of a Service has ``ADDRESS:PORT``."""
+        """Return whether no EndpointSlice of a Service has ``ADDRESS:PORT``. Past slices are not known."""
+        if self.cluster.is_past:
+            return False
         stale = self.read(
             "EndpointSlice",
             lambda: services.stale_endpoints(self.cluster, service.namespace, service.name, [backend]),
         )
         return bool(stale)
 
-    def offline_endpoints(self, service: Endpoint) -> Sequence[str] | None:
-        """Return the addresses of a Service's endpoints that OVN's health check has taken out."""
+    def lacks_ready_endpoint(self, service: Endpoint, port_name: str, family: int) -> bool | None:
         return self.read(
-            "Service_Monitor",
-            lambda: services.offline_endpoints(self.cluster, service.namespace, service.name),
+            "EndpointSlice", lambda: services.lacks_ready_endpoint(self.cluster, service, port_name, family)
+        )
+
+    def offline_endpoints(self, service: Endpoint) -> OfflineEndpoints | None:
+        """Return the endpoints of a Service that OVN's health check keeps out."""
+        return self.read("Service_Monitor", lambda: offline_endpoints(self.cluster, service))
+
+    def vlan_setting(self, port: str, vlan: int) -> str:
+        """Return the arguments of ``ovn-nbctl set`` that give a localnet port a VLAN."""
+        return (
+            self.read("Logical_Switch_Port", lambda: northd.vlan_setting(self.cluster, port, vlan))
+            or f"tag_request={vlan}"
         )
 
     def receiver(self, destination: Endpoint, address: str) -> Endpoint:
@@ -162,7 +181,7 @@ class ClusterFacts:
         return self.read("Pod", lambda: lookup.receiver(self.cluster, destination, address)) or destination
 
     def names(self, source: Endpoint, destination: Endpoint) -> ObjectNames:
-        """Return the Kubernetes names of ports and addresses, as far as they are cached."""
+        """Return the Kubernetes names of ports, addresses and port groups."""
         return lookup.known_names(self.cluster, source, destination)
 
     def is_node_ready(self, name: str) -> bool | None:
@@ -196,3 +215,6 @@ class NoFacts(ClusterFacts):
 
     def read(self, name: str, read: Callable[[], T]) -> T | None:
         return None
+
+    def names(self, source: Endpoint, destination: Endpoint) -> ObjectNames:
+        return lookup.cached_names(self.cluster, source, destination)

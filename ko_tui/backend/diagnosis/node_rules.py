@@ -33,8 +33,15 @@ def check_physical_network(source: Endpoint, node: str, localnet: str, facts: Cl
     if port is None:
         return None
     if localnet == facts.bindings.localnet_of(source.lsp) and source.vlan not in ("", str(port.tag)):
+        setting = facts.vlan_setting(localnet, int(source.vlan) if source.vlan.isdecimal() else 0)
         return packet_finding(
-            "other_vlan", Verdict.DROPPED, switch=source.switch, tag=port.tag, vlan=source.vlan, port=localnet
+            "other_vlan",
+            Verdict.DROPPED,
+            switch=source.switch,
+            tag=port.tag,
+            vlan=source.vlan,
+            port=localnet,
+            setting=setting,
         )
     bridges = facts.bridge_mappings(node)
     if bridges is None:

@@ -12,7 +12,7 @@ from ko_tui.backend.diagnosis.endpoint_rules import misses_destination
 from ko_tui.backend.diagnosis.facts import ClusterFacts
 from ko_tui.backend.diagnosis.traced_packet import WORKLOAD_KINDS, TracedPacket
 from ko_tui.backend.finding import Finding
-from ko_tui.backend.views import DEFAULT_VPC, Subnet
+from ko_tui.backend.views import Subnet
 from ko_tui.i18n import tr
 from ko_tui.ovn.explain.objects import port_object
 from ko_tui.ovn.ovsdb.rows import many
@@ -69,7 +69,7 @@ def router_is_next_hop(trace: TracedPacket, facts: ClusterFacts) -> Finding | No
     """
     if trace.reason != "resolve" or not trace.is_ordinary_request or _may_leave_by_other_nic(trace):
         return None
-    router = _router_with_own_next_hop(trace, facts)
+    router = router_with_own_next_hop(trace, facts)
     if not router:
         return None
     source = trace.source
@@ -95,7 +95,7 @@ def router_is_next_hop(trace: TracedPacket, facts: ClusterFacts) -> Finding | No
     )
 
 
-def _router_with_own_next_hop(trace: TracedPacket, facts: ClusterFacts) -> str:
+def router_with_own_next_hop(trace: TracedPacket, facts: ClusterFacts) -> str:
     """Return the router where the packet waits if the next hop is an address of that router; otherwise ""."""
     stage = trace.last_stage
     if stage is None or stage.block is None:
@@ -242,7 +242,10 @@ def _routes_by_ovn0(node: str, address: str, facts: ClusterFacts) -> bool | None
     if not subnets:
         return None
     routed = (subnet for subnet in subnets if not subnet.vlan or subnet.logical_gateway)
-    return any(subnet.vpc == DEFAULT_VPC and in_networks(address, subnet.cidr_block) for subnet in routed)
+    return any(
+        subnet.vpc == facts.flags.cluster_router and in_networks(address, subnet.cidr_block)
+        for subnet in routed
+    )
 
 
 def sender_selects_nic(trace: TracedPacket, facts: ClusterFacts) -> Finding | None:

@@ -14,6 +14,7 @@ from ko_tui.backend.cluster.packet_findings import verdict_finding
 from ko_tui.backend.diagnosis import (
     endpoint_rules,
     gateway_rules,
+    install_rules,
     node_rules,
     port_rules,
     route_rules,
@@ -34,12 +35,14 @@ def logical_flows(trace: TracedPacket, facts: ClusterFacts) -> Finding:
 
 
 RULES: tuple[DiagnosisRule, ...] = (
+    install_rules.proxy_note,
     # Results of tracing further than this one packet.
     gateway_rules.gateway_note,
     gateway_rules.lost_at_gateway,
     route_rules.unequal_next_hops,
     # The destination is gone, or OVN has outdated data about it.
     endpoint_rules.ended_pod,
+    install_rules.no_ready_endpoint,
     service_rules.stale_endpoint,
     service_rules.offline_endpoints,
     port_rules.missing_port,
@@ -60,6 +63,8 @@ RULES: tuple[DiagnosisRule, ...] = (
     service_rules.balanced_for_outside_only,
     route_rules.hidden_behind_nodes,
     service_rules.port_not_served,
+    install_rules.to_proxy,
+    service_rules.without_endpoints,
     service_rules.no_load_balancer,
     endpoint_rules.other_vpc,
     endpoint_rules.other_port,
@@ -84,6 +89,8 @@ RULES: tuple[DiagnosisRule, ...] = (
     service_rules.left_to_kube_proxy,
     endpoint_rules.no_dhcp,
     endpoint_rules.flooded_request,
+    install_rules.first_network,
+    install_rules.policy_not_checked,
     route_rules.leaves_ovn,
     route_rules.sender_selects_nic,
     route_rules.receiver_selects_nic,

@@ -2,10 +2,11 @@
 
 from __future__ import annotations
 
-from ko_tui.backend.cluster.lookup import service_ports
+from ko_tui.backend.cluster.lookup import ServedPort, service_ports
 from ko_tui.backend.cluster.packet_findings import packet_finding
 from ko_tui.backend.cluster.services import host_of, load_balancer_backends
 from ko_tui.backend.diagnosis.facts import ClusterFacts
+from ko_tui.backend.diagnosis.route_rules import router_with_own_next_hop
 from ko_tui.backend.diagnosis.traced_packet import WORKLOAD_KINDS, TracedPacket, translates_destination
 from ko_tui.backend.finding import Finding
 from ko_tui.ovn.packet import PORT_PROTOCOLS, Protocol, split_port
@@ -30,12 +31,17 @@ def stale_endpoint(trace: TracedPacket, facts: ClusterFacts) -> Finding | None:
 
 
 def offline_endpoints(trace: TracedPacket, facts: ClusterFacts) -> Finding | None:
-    """Report that OVN's health check has taken out all endpoints of a Service."""
+    """Report that OVN's health check has taken out all endpoints of a Service, or has not let a new one in yet."""
     service = trace.destination
     if service.kind != "service" or trace.reason != "no_backend":
         return None
     offline = facts.offline_endpoints(service)
-    return packet_finding("offline", Verdict.DROPPED, end=service.key, addresses=offline) if offline else None
+    if offline is None or not offline.addresses:
+        return None
+    key = "first_health_check" if offline.wait else "offline"
+    return packet_finding(
+        key, Verdict.DROPPED, end=service.key, addresses=offline.addresses, seconds=offline.wait
+    )
 
 
 def balanced_for_outside_only(trace: TracedPacket, facts: ClusterFacts) -> Finding | None:
@@ -77,13 +83,33 @@ def port_not_served(trace: TracedPacket, facts: ClusterFacts) -> Finding | None:
     )
 
 
+def without_endpoints(trace: TracedPacket, facts: ClusterFacts) -> Finding | None:
+    """Report a Service that is in no load balancer because it has no ready endpoint.
+
+    kube-ovn-controller removes the address of such a Service (pkg/controller/endpoint_slice.go, v1.16.2).
+    """
+    service = trace.destination
+    is_untranslated = trace.misses_load_balancer and trace.last_address() == trace.packet.ip_dst
+    port = _served_port(trace) if is_untranslated else None
+    if port is None or not facts.lacks_ready_endpoint(service, port.name, trace.packet.family):
+        return None
+    return packet_finding(
+        "no_ready_endpoint",
+        Verdict.DROPPED,
+        end=service.key,
+        namespace=service.namespace,
+        service=service.name,
+    )
+
+
 def no_load_balancer(trace: TracedPacket, facts: ClusterFacts) -> Finding | None:
     """Report a connection to a Service that no load balancer translates, and that no node can translate either."""
     if not trace.misses_load_balancer or trace.backend:
         return None
     if STATELESS_ACTION in trace.flows.trace.actions:
         return _untranslated("stateless", Verdict.DROPPED, trace)
-    if trace.goes_to_physical_network or trace.flows.verdict is Verdict.DROPPED:
+    has_no_route = trace.reason == "resolve" and router_with_own_next_hop(trace, facts)
+    if trace.goes_to_physical_network or trace.flows.verdict is Verdict.DROPPED or has_no_route:
         return _untranslated("not_balanced", Verdict.DROPPED, trace)
     return None
 
@@ -145,8 +171,14 @@ def first_connection_lost(trace: TracedPacket, facts: ClusterFacts) -> Finding |
 
 
 def _is_served(trace: TracedPacket) -> bool:
+    return _served_port(trace) is not None
+
+
+def _served_port(trace: TracedPacket) -> ServedPort | None:
     wanted = (trace.packet.protocol, trace.packet.dst_port)
-    return any((port.protocol, port.number) == wanted for port in service_ports(trace.destination))
+    return next(
+        (port for port in service_ports(trace.destination) if (port.protocol, port.number) == wanted), None
+    )
 
 
 def _ports(trace: TracedPacket) -> str:

@@ -7,6 +7,7 @@ from functools import cached_property
 from msgspec import Struct
 
 from ko_tui.backend.cluster.endpoints import Endpoint
+from ko_tui.backend.cluster.service_proxy import ProxiedService
 from ko_tui.backend.diagnosis.nat_gateway import GatewayPass
 from ko_tui.backend.finding import Finding
 from ko_tui.ovn.explain.model import ExplainedStage, ExplainedTrace
@@ -54,6 +55,7 @@ class TracedPacket(Struct, frozen=True, dict=True):
     backend: str = ""  # the endpoint of a Service that was requested, as ADDRESS:PORT
     requested: str = ""  # the destination as the request has it: a name or an address
     observed: Observations = NO_OBSERVATIONS
+    proxied: ProxiedService | None = None
 
     @cached_property
     def outcome(self) -> Outcome | None:

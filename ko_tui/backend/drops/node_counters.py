@@ -12,6 +12,7 @@ from msgspec import Struct, field
 
 from ko_tui.backend.cluster.all_nodes import run_unless_late
 from ko_tui.backend.cluster.connection import Cluster
+from ko_tui.backend.cluster.northd import ovn_version
 from ko_tui.backend.cluster.runner import CommandRun
 from ko_tui.backend.cluster.tool_errors import ToolFailedError, require_success
 from ko_tui.backend.flows.openflow import dump_flows
@@ -19,15 +20,16 @@ from ko_tui.backend.guard.modes import STRICT
 from ko_tui.backend.guard.tables import ALL_FLOWS, COMPLETE, DROP_ACTIONS, DROPPING, OWN_FLOWS
 from ko_tui.backend.source import Cancel, ForbiddenError, ProgramStartError
 from ko_tui.i18n import tr
+from ko_tui.ovn.explain.openflow_tables import table_numbers
 from ko_tui.ovn.output.dump_flows import OpenFlow, parse_line
+from ko_tui.ovn.versions import DEFAULT, OvnVersion
 from ko_tui.util.regex import regex
 
 NO_COOKIE = "0" * 8  # of the flows that ovn-controller makes without a southbound row
 TABLE_MISS = -1  # the priority of a pseudo-flow that counts the packets for which a table had no flow
 PORT_SECURITY_ACTIONS = "load:0x1->NXM_NX_REG10[12]"  # they mark a packet whose addresses are not allowed
-# OpenFlow tables that are the same in every release (OFTABLE_* in controller/lflow.h):
-LOG_TO_PHY = 64  # the first one after the logical pipelines
-_MAC_BINDING = 66  # the first one that is only used for lookups
+# In every release, this OpenFlow table is between check_loopback and log_to_phy (OFTABLE_* in controller/lflow.h).
+LOG_TO_PHY = 64
 
 SMALL_NODE_FLOWS = 10_000  # up to this many, reading all flows is cheaper than selecting some
 FULL_READ_SECONDS = 60.0  # after which all flows are read again
@@ -89,22 +91,25 @@ def read_node(cluster: Cluster, node: str, previous: NodeCounters | None, late: 
     cannot_filter: threading.Event = cluster.cache.get(
         "cannot filter flows", threading.Event, max_age=math.inf
     ).value
+    version = ovn_version(cluster)
     if cluster.live and not cannot_filter.is_set() and cluster.options.mode != STRICT:
         selection = choose_selection(previous)
         if run := _run_filter(cluster, node, selection, late):
-            return parse_filtered(run, selection, previous)
+            return parse_filtered(run, selection, previous, version)
         cannot_filter.set()
     dump = dump_flows(cluster, node, named=False, cancel=late)
-    return NodeCounters(time.monotonic(), _by_key(filter(has_dropped, dump.flows)), command=dump.command)
+    flows = _by_key(flow for flow in dump.flows if has_dropped(flow, version))
+    return NodeCounters(time.monotonic(), flows, command=dump.command)
 
 
-def has_dropped(flow: OpenFlow) -> bool:
+def has_dropped(flow: OpenFlow, version: OvnVersion = DEFAULT) -> bool:
     """Return whether a flow has dropped packets, or has marked them for a later table to drop.
 
     In a lookup table, "drop" only ends the lookup, as in the flows that count how often a MAC binding is used. That
     includes table 254, which belongs to Open vSwitch.
     """
-    is_lookup = (flow.table or 0) >= _MAC_BINDING and flow.actions != PORT_SECURITY_ACTIONS
+    first_lookup = table_numbers(version)["mac_binding"]
+    is_lookup = (flow.table or 0) >= first_lookup and flow.actions != PORT_SECURITY_ACTIONS
     return bool(flow.packets) and not is_lookup and _DROP_ACTIONS.match(flow.actions) is not None
 
 
@@ -119,7 +124,9 @@ def choose_selection(previous: NodeCounters | None) -> str:
     return " ".join(sorted(selectors)) if len(selectors) <= _MAX_SELECTORS else ALL_FLOWS
 
 
-def parse_filtered(run: CommandRun, selection: str, previous: NodeCounters | None) -> NodeCounters:
+def parse_filtered(
+    run: CommandRun, selection: str, previous: NodeCounters | None, version: OvnVersion = DEFAULT
+) -> NodeCounters:
     """Return the counters in the output of the filter script. Raises ToolFailedError if it is incomplete."""
     lines = run.stdout.splitlines()
     if not COMPLETE.issubset(lines):
@@ -127,10 +134,11 @@ def parse_filtered(run: CommandRun, selection: str, previous: NodeCounters | Non
         raise ToolFailedError(
             tr("ovs-ofctl in {pod} ended early: {why}", pod=run.pod, why=run.stderr.strip())
         )
-    flows = _by_key(filter(has_dropped, (parse_line(line) for line in lines if "actions=" in line)))
+    listed = (parse_line(line) for line in lines if "actions=" in line)
+    flows = _by_key(flow for flow in listed if has_dropped(flow, version))
     selectors = frozenset((*filter(_SELECTOR.fullmatch, lines), *map(_selector_of, flows.values())))
     tables = list(parse_tables(run.stdout))
-    flows |= _by_key(_pseudo_flows(tables, lines))
+    flows |= _by_key(_pseudo_flows(tables, lines, version))
     sizes = {statistics.table: statistics.flows for statistics in tables}
     now = time.monotonic()
     if selection == ALL_FLOWS or previous is None:
@@ -199,10 +207,12 @@ def _run_filter(cluster: Cluster, node: str, selection: str, late: Cancel) -> Co
     return None if run.exit_code == _COMMAND_NOT_FOUND or _MISSING_PROGRAM.search(run.stderr) else run
 
 
-def _pseudo_flows(tables: Iterable[TableStatistics], lines: Sequence[str]) -> Iterator[OpenFlow]:
+def _pseudo_flows(
+    tables: Iterable[TableStatistics], lines: Sequence[str], version: OvnVersion
+) -> Iterator[OpenFlow]:
     """Yield the drops that no flow counts: misses in the logical tables, and the counters of the datapath."""
     for table, _, lookups, matched in tables:
-        if lookups > matched and table < LOG_TO_PHY:
+        if lookups > matched and table < table_numbers(version)["save_inport"]:
             yield OpenFlow("", NO_COOKIE, table, TABLE_MISS, "", "drop", packets=lookups - matched)
     for name, packets in parse_counters(lines):
         yield OpenFlow("", NO_COOKIE, None, TABLE_MISS, name, "drop", packets=packets)

@@ -14,6 +14,7 @@ from ko_tui.backend.cluster.background import background_work
 from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.endpoints import Endpoint
 from ko_tui.backend.cluster.inventory import Inventory
+from ko_tui.backend.cluster.trace_names import object_of
 from ko_tui.backend.drops.node_counters import LOG_TO_PHY, NO_COOKIE
 from ko_tui.backend.drops.rules import (
     ENFORCING_STAGE,
@@ -28,7 +29,7 @@ from ko_tui.backend.trace.request import TraceRequest
 from ko_tui.backend.trace.run import run_trace
 from ko_tui.errors import KoError
 from ko_tui.i18n import tr
-from ko_tui.ovn.explain.objects import object_json, owner_label, port_object
+from ko_tui.ovn.explain.objects import object_json, owner_label
 from ko_tui.ovn.explain.verdict import main_outcome
 from ko_tui.ovn.object_ref import ObjectRef
 from ko_tui.ovn.output.dump_flows import OpenFlow
@@ -267,7 +268,7 @@ def _owner(rule: DropRule, sender: Endpoint | None, receiver: Endpoint | None) -
     if rule.reason != "port_security" and SECURITY_GROUP_DENY_ALL not in rule.match:
         return rule.owner
     endpoint = receiver if rule.stage.startswith("ls_out") else sender
-    return port_object(endpoint.lsp) if endpoint and endpoint.lsp else rule.owner
+    return object_of(endpoint) if endpoint and endpoint.lsp else rule.owner
 
 
 def _trace_request(sample: DropSample, sender: Endpoint | None, receiver: Endpoint | None) -> TraceRequest:

@@ -13,6 +13,7 @@ from contextlib import suppress
 from msgspec import Struct, field
 
 from ko_tui.backend.cluster.connection import Cluster
+from ko_tui.backend.cluster.lookup import owner_of_port
 from ko_tui.backend.cluster.static_routes import why_route_unused
 from ko_tui.backend.cluster.switch_ports import BRIDGE, switch_ports
 from ko_tui.backend.drops.node_counters import LOG_TO_PHY, NO_COOKIE, PORT_SECURITY_ACTIONS, TABLE_MISS
@@ -24,7 +25,7 @@ from ko_tui.errors import KoError
 from ko_tui.i18n import tr
 from ko_tui.ovn.explain.catalogue import section_text
 from ko_tui.ovn.explain.northbound import find_owner
-from ko_tui.ovn.explain.objects import ObjectNames, port_object
+from ko_tui.ovn.explain.objects import ObjectNames
 from ko_tui.ovn.explain.reasons import reason_text
 from ko_tui.ovn.object_ref import ObjectRef
 from ko_tui.ovn.output.drop_reasons import reason_of
@@ -171,7 +172,7 @@ class RuleResolver:
             return None
         where = (f"tunnel_key={port_key}", f"datapath={datapath.uuid}")
         rows = self._cluster.rows("sb", "Port_Binding", ("logical_port",), where=where, max_age=600).value
-        return port_object(str(rows[0]["logical_port"])) if rows else None
+        return owner_of_port(self._cluster, str(rows[0]["logical_port"])) if rows else None
 
     def _datapath_counter_rule(self, node: str, counter: str) -> DropRule:
         """Return the rule of a counter such as ``conntrack_full`` or ``rx_dropped eth0``."""
@@ -184,13 +185,17 @@ class RuleResolver:
                     (port.lsp for port in switch_ports(self._cluster, node).ports if port.name == interface),
                     "",
                 )
-        owner = port_object(lsp) if lsp else ObjectRef("Node", node)
+        owner = owner_of_port(self._cluster, lsp) if lsp else ObjectRef("Node", node)
         return DropRule(interface or OVS_COUNTERS, "", reason, text, owner)
 
     def _physical_rule(self, flow: OpenFlow, datapath: DatapathInfo | None, node: str) -> DropRule:
         """Return the rule of a flow that ovn-controller makes for a port, or by itself."""
         port = self._rows.ports.get(flow.cookie, "")
-        owner = port_object(port, [other.name for other in self._datapaths.values()]) if port else None
+        owner = (
+            owner_of_port(self._cluster, port, [other.name for other in self._datapaths.values()])
+            if port
+            else None
+        )
         where = f"{datapath.name if datapath else ''} {port}".strip()
         reason = _physical_reason(flow)
         return DropRule(

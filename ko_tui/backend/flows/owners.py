@@ -10,6 +10,7 @@ from msgspec import Struct, field
 from msgspec.structs import replace
 
 from ko_tui.backend.cluster.connection import Cluster
+from ko_tui.backend.cluster.port_group_owners import objects_by_port_group
 from ko_tui.backend.flows.logical import cookie_of, flow_rows, stage_hint
 from ko_tui.backend.flows.services import services_by_address
 from ko_tui.backend.source import Cancel
@@ -36,6 +37,10 @@ class NorthboundRows(NbRows):
         self._cluster = cluster
         self._max_age = max_age
         self._required = required
+
+    def policy_of(self, kind: str, namespace: str, port_group: str) -> ObjectRef | None:
+        """Return the existing policy of a kind with this port group, or None."""
+        return objects_by_port_group(self._cluster, kind, namespace or None).get(port_group)
 
     def _read_table(self, table: str) -> Iterable[Row]:
         try:

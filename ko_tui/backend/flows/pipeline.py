@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Mapping, Sequence
 
 from msgspec import Struct, field
 from msgspec.structs import replace
@@ -47,10 +47,17 @@ class Pipelines(Struct, frozen=True):
         return sum(table.count for table in self.tables)
 
 
-def build_pipelines(stages: Sequence[StageFlows], endpoints: Sequence[Endpoint] = ()) -> Pipelines:
-    """Return the tables of these stages. ``endpoints`` provide the names of ports and addresses."""
+def build_pipelines(
+    stages: Sequence[StageFlows],
+    endpoints: Sequence[Endpoint] = (),
+    policies: Mapping[str, ObjectRef] | None = None,
+) -> Pipelines:
+    """Return the tables of these stages. ``endpoints`` provide the names of ports and addresses.
+
+    ``policies`` are the owners of port groups.
+    """
     version = infer_version((stage.stage, stage.table) for stage in stages) or DEFAULT
-    names = _names_in_flows(endpoints)
+    names = _names_in_flows(endpoints, policies or {})
     tables = [
         RuleTable(
             stage.pipeline,
@@ -75,16 +82,14 @@ def cached_endpoints(cluster: Cluster) -> Sequence[Endpoint]:
         return ()
 
 
-def _names_in_flows(endpoints: Sequence[Endpoint]) -> ObjectNames:
-    """Return the names of ports and IP addresses, and also of MAC addresses and of the nodes' port groups."""
+def _names_in_flows(endpoints: Sequence[Endpoint], policies: Mapping[str, ObjectRef]) -> ObjectNames:
+    """Return the names of ports and IP addresses, and also of MAC addresses and of the policies' port groups."""
     names = trace_names(endpoints)
-    macs = {}
-    port_groups = {}
-    for endpoint in endpoints:
-        if endpoint.mac and endpoint.lsp in names.ports:
-            macs[endpoint.mac] = names.ports[endpoint.lsp]
-        if endpoint.kind == "node":
-            port_groups[f"node.{endpoint.name}".replace("-", ".")] = ObjectRef("Node", endpoint.name)
+    macs = {
+        endpoint.mac: names.ports[endpoint.lsp]
+        for endpoint in endpoints
+        if endpoint.mac and endpoint.lsp in names.ports
+    }
     return replace(
-        names, addresses={**macs, **names.addresses}, port_groups={**port_groups, **names.port_groups}
+        names, addresses={**macs, **names.addresses}, port_groups={**policies, **names.port_groups}
     )

@@ -6,7 +6,10 @@ from collections.abc import Collection, Iterator, Mapping
 from contextlib import suppress
 from typing import NamedTuple
 
+from msgspec.structs import replace
+
 from ko_tui.backend.cluster.connection import Cluster
+from ko_tui.backend.cluster.port_group_owners import policy_port_groups
 from ko_tui.backend.cluster.trace_names import trace_names
 from ko_tui.backend.flows.logical import UUIDS_PER_COMMAND, cookie_of, datapaths, flow_rows
 from ko_tui.backend.flows.owners import OWNER_AGE, NorthboundRows, flow_objects
@@ -49,6 +52,7 @@ def _resolve(cluster: Cluster, text: str) -> ResolvedNames:
             version = known_release((row["options"] or {}).get("northd_internal_version", ""))
     with suppress(KoError):  # the objects that were found before the error are kept
         names = trace_names(cluster.inventory().endpoints)
+        names = replace(names, port_groups={**policy_port_groups(cluster, text), **names.port_groups})
         for word, ref in _find_objects(cluster, dict.fromkeys(object_tokens(text)), names):
             objects[word] = ref
     return ResolvedNames(

@@ -86,6 +86,10 @@ def follow(
         require_write_access(cluster, tr("A probe sends packets as the pod"))
         require_sender_in_cluster(result)
     cancel = cancel or Cancel()
+    if result.plan.proxied and not result.plan.proxied.is_translated_by(result.plan.client):
+        # A node gives the packets other addresses, so they are followed only as far as that node.
+        plan = replace(make_plan(cluster, result.plan.request), proxied=None)
+        result = run_trace(cluster, plan, cancel=cancel)
     if result.balanced:  # with session affinity, the trace is that of a later packet to one endpoint
         result = replace(result, plan=make_plan(cluster, result.plan.request))
     paths = expected_paths(cluster, result)

@@ -109,7 +109,7 @@ class Follow(Query[FollowResult], frozen=True):
             result = trace_to_follow(cluster, request, cancel)
         if self.probe:
             require_sender_in_cluster(result)
-            source = result.plan.source.key
+            source = result.plan.client.key
             frontend.confirm(tr("Sends a few packets as {source}.", source=source), target=source)
         with frontend.interruptible(tr("stopping")):
             paths = follow(

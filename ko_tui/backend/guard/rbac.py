@@ -22,41 +22,52 @@ PROFILES: tuple[Profile, ...] = ("read-only", "capture", "operator")
 OTHER_KINDS = ("router-lb-rules", "bgp-confs", "evpn-confs", "dnsnameresolvers")
 
 
-def rbac_yaml(profile: Profile, *, namespace: str = "kube-system", group: str = "") -> str:
+def rbac_yaml(
+    profile: Profile, *, namespace: str = "kube-system", central_namespace: str = "", group: str = ""
+) -> str:
     """Return the objects of a profile as one YAML stream for ``kubectl apply -f -``."""
     header = (
         f"# Permissions of ko-tui, profile {profile}.\n"
         "# Note: exec into the openvswitch or cni-server container is as good as root on its node. Without the\n"
         "# admission policy, ko-tui's read-only mode guards against mistakes, not against the user.\n"
     )
-    manifests = rbac_objects(profile, namespace=namespace, group=group)
+    manifests = rbac_objects(profile, namespace=namespace, central_namespace=central_namespace, group=group)
     return header + "---\n".join(
         yaml.safe_dump(manifest, sort_keys=False, width=100_000) for manifest in manifests
     )
 
 
-def rbac_objects(profile: Profile, *, namespace: str = "kube-system", group: str = "") -> list[JsonObject]:
+def rbac_objects(
+    profile: Profile, *, namespace: str = "kube-system", central_namespace: str = "", group: str = ""
+) -> list[JsonObject]:
     """Return the roles of a profile and their bindings to ``group``, which is ``ko-tui:<profile>`` by default.
 
     All profiles but ``operator`` also get the ValidatingAdmissionPolicy on ``pods/exec`` (Kubernetes 1.30 or later).
+    It applies in every namespace, so also in a ``central_namespace``, where ovn-central has its own Role.
     """
     group = group or f"ko-tui:{profile}"
     patterns = read_only_patterns()
     if profile == "capture":
         patterns.append(capture_pattern())
-    *roles, operator_rules, policy, policy_binding = fill_manifests(
-        Path(__file__).with_suffix(".yaml"),
-        name=f"ko-tui-{profile}",
-        namespace=namespace,
-        group=group,
-        kinds=[*(kind.plural for kind in KUBE_OVN_KINDS.values()), *OTHER_KINDS],
-        is_member=f"{cel_string(group)} in request.userInfo.groups",
-        is_known=" || ".join(map(_cel_test, patterns)),
+    *roles, operator_rules, central_role, central_binding, central_operator_rules, policy, policy_binding = (
+        fill_manifests(
+            Path(__file__).with_suffix(".yaml"),
+            name=f"ko-tui-{profile}",
+            namespace=namespace,
+            central_namespace=central_namespace,
+            group=group,
+            kinds=[*(kind.plural for kind in KUBE_OVN_KINDS.values()), *OTHER_KINDS],
+            is_member=f"{cel_string(group)} in request.userInfo.groups",
+            is_known=" || ".join(map(_cel_test, patterns)),
+        )
     )
+    if central_namespace not in ("", namespace):
+        roles += [central_role, central_binding]
     if profile != "operator":
         return [*roles, policy, policy_binding]
     namespaced_role = next(role for role in roles if role["kind"] == "Role")
     namespaced_role["rules"] += operator_rules
+    central_role["rules"] += central_operator_rules
     return roles
 
 

@@ -46,6 +46,24 @@ roleRef: {kind: Role, name: $name, apiGroup: rbac.authorization.k8s.io}
 - {apiGroups: [apps], resources: [deployments, daemonsets, statefulsets], verbs: [patch]}
 - {apiGroups: [apps], resources: [deployments/scale, statefulsets/scale], verbs: [get, patch, update]}
 ---
+# Only for an ovn-central in a namespace of its own.
+apiVersion: rbac.authorization.k8s.io/v1
+kind: Role
+metadata: {name: $name, namespace: $central_namespace}
+rules:
+- {apiGroups: [''], resources: [pods/exec], verbs: [get, create]}
+- {apiGroups: [''], resources: [pods/log], verbs: [get]}
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: RoleBinding
+metadata: {name: $name, namespace: $central_namespace}
+subjects:
+- {kind: Group, name: $group, apiGroup: rbac.authorization.k8s.io}
+roleRef: {kind: Role, name: $name, apiGroup: rbac.authorization.k8s.io}
+---
+# Rules of the operator's Role there. Pods are deleted by reload and by perf --kill-leaders.
+- {apiGroups: [''], resources: [pods], verbs: [delete]}
+---
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicy
 metadata: {name: $name}

@@ -2,29 +2,36 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Callable, Iterator, Sequence
+from functools import partial
 from itertools import pairwise
 
 from msgspec import Struct
 from msgspec.structs import replace
 
+from ko_tui.backend.cluster.addresses import in_networks
 from ko_tui.backend.cluster.connection import Cluster
-from ko_tui.backend.database_log.changes import service_refs
+from ko_tui.backend.cluster.controller import controller_flags
+from ko_tui.backend.cluster.service_proxy import service_proxy
+from ko_tui.backend.cluster.services import host_of
+from ko_tui.backend.database_log.changes import rule_lookup, service_refs
 from ko_tui.backend.database_log.log import DatabaseLog, read_database_logs
+from ko_tui.backend.history.cause import TERMINATION_SECONDS, FlowUpdate, find_cause, with_pods_first
 from ko_tui.backend.history.past_state import CLOCK_TOLERANCE, NORTHD, NORTHD_SECONDS, TICK, stop_if_cancelled
 from ko_tui.backend.history.replay import PastTrace, trace_on_state
 from ko_tui.backend.source import Cancel
 from ko_tui.backend.trace.model import TracePlan, TraceResult
 from ko_tui.backend.trace.plan import make_plan
 from ko_tui.backend.trace.request import TraceRequest
-from ko_tui.ovn.explain.changes import MERGE_SECONDS, ObjectChange, find_changes
-from ko_tui.ovn.explain.northbound import NbRows, find_owner
-from ko_tui.ovn.explain.objects import describe_object
-from ko_tui.ovn.object_ref import ObjectRef
+from ko_tui.i18n import tr
+from ko_tui.ovn.explain.changes import ObjectChange, PossibleCause, find_possible_causes
+from ko_tui.ovn.explain.deltas import MERGE_SECONDS, UNFINISHED_SECONDS
 from ko_tui.ovn.ovsdb.history import History, Transaction
+from ko_tui.ovn.packet import with_port
 from ko_tui.ovn.simulate.simulator import Simulator
+from ko_tui.ovn.verdict import Verdict
 
-_KINDS = {"service": "Service", "node": "Node"}  # any other endpoint is a Pod
+_ChangeFinder = Callable[..., Sequence[PossibleCause]]
 
 
 class StateChange(Struct, frozen=True):
@@ -37,6 +44,7 @@ class StateChange(Struct, frozen=True):
     comment: str = ""  # of the southbound transaction; it names the program that wrote it
     causes: Sequence[ObjectChange] = ()
     brief: float = 0.0  # its duration in seconds, if it only interrupts a longer state
+    removed_vips: frozenset[str] = frozenset()  # by its cause, unless that was made by hand
 
 
 class ConnectionHistory(Struct, frozen=True):
@@ -46,13 +54,10 @@ class ConnectionHistory(Struct, frozen=True):
     log: DatabaseLog  # the southbound one
 
 
-class _Retrace(Struct, frozen=True):
-    """The traces before and after a southbound transaction that may have changed the outcome."""
+class _Retrace(FlowUpdate, frozen=True):
+    """A southbound transaction that may have changed the outcome."""
 
-    transaction: Transaction
-    before: PastTrace
-    after: PastTrace
-    recent_north: History  # the northbound transactions that may have led to it
+    recent_north: History  # the northbound transactions of the changes that may have led to it
     ports_existed: bool  # both ends had their ports before it
 
 
@@ -66,6 +71,7 @@ def connection_history(
     plan = make_plan(cluster, request)
     north_log, south_log = read_database_logs(cluster, cancel=cancel)
     replay = _Replay(cluster, plan, north_log.history, south_log.history)
+    find_changes = partial(find_possible_causes, services=service_refs(cluster), rules=rule_lookup(cluster))
     first = replay.trace
     states = [StateChange(south_log.history.since, first.works, first.text, first.result)]
     for retrace in replay.run(cancel):
@@ -74,7 +80,12 @@ def connection_history(
             continue
         if len(states) == 1 and not retrace.ports_existed:
             states.clear()  # the connection was not broken before: its pod did not exist yet
-        states.append(_state_change(cluster, plan, retrace))
+        states.append(_state_change(retrace, find_changes))
+    if not cluster.is_past and states[-1].works and _backends(states[-1].result):
+        present = replay.trace_present(north_log.history)
+        states[-1] = replace(states[-1], works=present.works, text=present.text, result=present.result)
+    if any(_backends(state.result) for state in states) or _is_unused_cluster_ip(cluster, plan):
+        states = list(_judge_missing_vip(cluster, plan, states))
     return ConnectionHistory(_mark_brief_states(states)[::-1], south_log)
 
 
@@ -87,6 +98,7 @@ class _Replay:
         self._north = north
         self._transactions = south.transactions
         self._database = south.begin
+        self._previous_run = 0.0
         self._simulator = Simulator(south.begin)
         self.trace = trace_on_state(cluster, plan, self._simulator, south.begin, north.begin)
 
@@ -99,13 +111,23 @@ class _Replay:
             if self.trace.footprint.is_touched_by(transaction, self._simulator, self._database):
                 yield self._retrace(pending)
                 pending = []
+            if transaction.comment == NORTHD:
+                self._previous_run = transaction.time
+
+    def trace_present(self, north: History) -> PastTrace:
+        """Return the last trace again, compared with the endpoints that its Service has now."""
+        latest = north.at()
+        return trace_on_state(
+            self._cluster, self._plan, self._simulator, self._database, latest, is_past=False
+        )
 
     def _retrace(self, transactions: Sequence[Transaction]) -> _Retrace:
         ports = self._simulator.southbound.ports
         ports_existed = all(
             end.lsp in ports for end in (self._plan.source, self._plan.destination) if end.lsp
         )
-        self._database = self._database.after(transaction.data for transaction in transactions)
+        previous = self._database
+        self._database = previous.after(transaction.data for transaction in transactions)
         changed_rows = {
             (table, uuid) for transaction in transactions for table, uuid, _ in transaction.rows()
         }
@@ -113,43 +135,67 @@ class _Replay:
 
         time = transactions[-1].time
         self._north = self._north.after(time - NORTHD_SECONDS)
-        recent_count = self._north.count_until(time + CLOCK_TOLERANCE)
-        recent_north = replace(self._north, transactions=self._north.transactions[:recent_count])
+        north = self._north.at(self._north.count_until(time + CLOCK_TOLERANCE))
         before = self.trace
-        self.trace = trace_on_state(
-            self._cluster, self._plan, self._simulator, self._database, recent_north.at()
+        self.trace = trace_on_state(self._cluster, self._plan, self._simulator, self._database, north)
+        # The change that led to it may still be unfinished, or a pod that left the Service may still terminate.
+        lost_backend = _backends(before.result) - _backends(self.trace.result)
+        end = time + (TERMINATION_SECONDS if lost_backend else UNFINISHED_SECONDS)
+        recent = self._north.transactions[: self._north.count_until(end)]
+        recent_north = replace(self._north, transactions=recent)
+        south = (previous, self._database)
+        return _Retrace(
+            transactions[-1], south, before, self.trace, self._previous_run, recent_north, ports_existed
         )
-        return _Retrace(transactions[-1], before, self.trace, recent_north, ports_existed)
 
 
-def _state_change(cluster: Cluster, plan: TracePlan, retrace: _Retrace) -> StateChange:
+def _state_change(retrace: _Retrace, find_changes: _ChangeFinder) -> StateChange:
     transaction = retrace.transaction
     trace = retrace.after
+    state = StateChange(transaction.time, trace.works, trace.text, trace.result, transaction.comment)
     # Other writers, such as a node that claims a port, do not act on a northbound change.
-    causes = _northbound_cause(cluster, plan, retrace) if transaction.comment == NORTHD else ()
-    return StateChange(transaction.time, trace.works, trace.text, trace.result, transaction.comment, causes)
+    if transaction.comment == NORTHD:
+        ports = {name.decode() for name in retrace.before.footprint.names | trace.footprint.names}
+        ports |= set(map(host_of, _backends(retrace.before.result) | _backends(trace.result)))
+        changes = find_changes(retrace.recent_north, ports=ports)
+        if cause := find_cause(changes, retrace):
+            removed_vips = frozenset() if cause.commands else cause.removed_vips
+            return replace(state, causes=with_pods_first(cause, changes), removed_vips=removed_vips)
+    return state
 
 
-def _northbound_cause(cluster: Cluster, plan: TracePlan, retrace: _Retrace) -> Sequence[ObjectChange]:
-    """Return the northbound change that is closest in time, among those of both ends and of the flows that differ."""
-    hints = retrace.before.footprint.hints ^ retrace.after.footprint.hints
-    ends = [
-        ObjectRef(_KINDS.get(end.kind, "Pod"), end.name, namespace=end.namespace)
-        for end in (plan.source, plan.destination)
-    ]
-    objects = set(map(describe_object, [*ends, *_owners(retrace.recent_north, hints)]))
-    changes = find_changes(retrace.recent_north, service_refs(cluster), everything=True, together=0.0).listed
-    related = [
-        change for change in changes if change.rows & hints or describe_object(change.object) in objects
-    ]
-    return sorted(related, key=lambda change: abs(retrace.transaction.time - change.time))[:1]
+def _backends(result: TraceResult | None) -> set[str]:
+    return set(result.service_endpoints) if result else set()
 
 
-def _owners(north: History, hints: frozenset[str]) -> list[ObjectRef]:
-    """Return the objects behind northbound rows that exist at the start or at the end of a history."""
-    states = (north.begin, north.at())
-    rows = NbRows(lambda table: [row for state in states for row in state.table(table).rows()])
-    return [row.owner or row for hint in hints if (row := find_owner(hint, rows)) is not None]
+def _is_unused_cluster_ip(cluster: Cluster, plan: TracePlan) -> bool:
+    """Return whether the destination is an address of the Service range that no Service has now."""
+    service_range = controller_flags(cluster).service_cluster_ip_range or ""
+    return plan.destination.kind == "address" and in_networks(plan.packet.ip_dst, service_range)
+
+
+def _judge_missing_vip(
+    cluster: Cluster, plan: TracePlan, states: Sequence[StateChange]
+) -> Iterator[StateChange]:
+    """Yield the states of a connection to a VIP, oldest first. None works in which it leaves OVN untranslated.
+
+    kube-ovn-controller removes the VIP of a Service that is deleted or has no ready endpoint, and then no node
+    translates it either (pkg/controller/endpoint_slice.go, v1.16.2). If it is missing for another reason, one may.
+    """
+    vip = with_port(plan.packet.ip_dst, plan.packet.dst_port)
+    text = tr(
+        "No load balancer has {vip}: its Service had no ready endpoint for it, or was deleted.", vip=vip
+    )
+    is_removed = False
+    for state in states:
+        is_balanced = bool(_backends(state.result))
+        is_removed = not is_balanced and (is_removed or vip in state.removed_vips)
+        if is_balanced or state.result is None or state.result.whole.verdict is not Verdict.LEFT:
+            yield state
+        elif is_removed and service_proxy(cluster) is None:
+            yield replace(state, works=False, text=text)
+        else:
+            yield replace(state, works=None if state.works else state.works)
 
 
 def _mark_brief_states(states: Sequence[StateChange]) -> list[StateChange]:

@@ -18,7 +18,6 @@ from ko_tui.backend.trace.return_path import trace_return_path
 from ko_tui.backend.trace.simulator_cache import use_simulator
 from ko_tui.backend.trace.whole import trace_whole_path
 from ko_tui.errors import KoError
-from ko_tui.ovn.explain.northbound import HINT_LENGTH
 from ko_tui.ovn.ovsdb.database import Database
 from ko_tui.ovn.ovsdb.history import Transaction
 from ko_tui.ovn.simulate.flow_index import CompiledFlow, StepsByTable, steps_by_table
@@ -37,14 +36,9 @@ class Footprint(Struct, frozen=True):
     names: frozenset[bytes]  # ports and addresses
     tables: StepsByTable = field(default_factory=dict)  # the logical tables that it visited
     datapaths: frozenset[bytes] = frozenset()  # their UUIDs
-    flows: Mapping[str, CompiledFlow] = field(default_factory=dict)  # those that matched, by UUID
-
-    @property
-    def hints(self) -> frozenset[str]:
-        """The first digits of the UUIDs of the northbound rows behind the flows."""
-        return frozenset(
-            flow.external_ids.get("stage-hint", "")[:HINT_LENGTH] for flow in self.flows.values()
-        ) - {""}
+    flows: Mapping[str, CompiledFlow] = field(
+        default_factory=dict
+    )  # those that matched, in that order, by UUID
 
     def is_touched_by(self, transaction: Transaction, simulator: Simulator, database: Database) -> bool:
         """Return False only if a transaction cannot change the trace. The other arguments are the state before it."""
@@ -84,11 +78,21 @@ class PastTrace(Struct, frozen=True):
 
 
 def trace_on_state(
-    cluster: Cluster, plan: TracePlan, simulator: Simulator, south: Database, north: Database
+    cluster: Cluster,
+    plan: TracePlan,
+    simulator: Simulator,
+    south: Database,
+    north: Database,
+    *,
+    is_past: bool = True,
 ) -> PastTrace:
-    """Trace a packet and its reply on these databases. ``simulator`` must hold ``south``."""
+    """Trace a packet and its reply on these databases. ``simulator`` must hold ``south``.
+
+    Only if it is not past are the backends of a load balancer compared with the endpoints of its Service.
+    """
     names = {name for end in (plan.source, plan.destination) for name in (end.lsp, end.mac, *end.ips)}
     with closing(cluster_with_databases(cluster, {"sb": south, "nb": north})) as past:
+        past.is_past = is_past
         use_simulator(past, simulator, south)
         try:
             result = trace_whole_path(past, None, make_plan(past, plan.request))
@@ -101,7 +105,10 @@ def trace_on_state(
     if return_path is not None:
         traces.append(return_path.result)
         text = return_path.why or text
-    return PastTrace(replace(result, return_path=return_path).works, text, result, _footprint(traces, names))
+    works = replace(result, return_path=return_path).works
+    if works and result.diagnosis.find({"not_balanced"}):
+        works = None  # it depends on whether the Service had endpoints then
+    return PastTrace(works, text, result, _footprint(traces, names))
 
 
 def _endpoint_traces(cluster: Cluster, request: TraceRequest, endpoints: Iterable[str]) -> list[TraceResult]:

@@ -12,6 +12,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from ko_tui.backend.cluster.addresses import parse_networks
 from ko_tui.backend.cluster.chassis import node_names
 from ko_tui.backend.cluster.connection import Cluster
+from ko_tui.backend.cluster.controller import controller_flags
 from ko_tui.backend.finding import Finding, Severity
 from ko_tui.backend.inventory.map_entry import MapEntry, all_problems, is_serious
 from ko_tui.backend.inventory.map_facts import NAT_RULE_KINDS, MapFacts, map_problem
@@ -19,7 +20,7 @@ from ko_tui.backend.inventory.owners import ADDRESS_FIELDS, first_address
 from ko_tui.backend.objects import KubeObject
 from ko_tui.backend.query import Frontend, Query, Result
 from ko_tui.backend.source import Cancel
-from ko_tui.backend.views import DEFAULT_PROVIDER, DEFAULT_VPC, Subnet, Vpc
+from ko_tui.backend.views import DEFAULT_PROVIDER, Subnet, Vpc
 from ko_tui.i18n import join, plural, tr
 from ko_tui.ovn.object_ref import ObjectRef
 from ko_tui.ovn.ovsdb.rows import Row, many
@@ -78,22 +79,23 @@ def _vpc_entries(cluster: Cluster, facts: MapFacts) -> list[MapEntry]:
     ]
     for name, entry in (*subnets, *_router_gateways(cluster, facts)):
         vpcs.setdefault(name, MapEntry("vpc", name)).entries.append(entry)
+    default_vpc = controller_flags(cluster).cluster_router
     for vpc in vpcs.values():
         vpc.entries += _nat_gateways(facts, vpc.name)
         vpc.entries += _peerings(facts, vpc.name)
-        _sum_up(vpc)
+        _sum_up(vpc, default_vpc)
     _add_overlaps(subnets, vpcs)
-    return sorted(vpcs.values(), key=lambda vpc: (vpc.name != DEFAULT_VPC, vpc.name))
+    return sorted(vpcs.values(), key=lambda vpc: (vpc.name != default_vpc, vpc.name))
 
 
-def _sum_up(vpc: MapEntry) -> None:
+def _sum_up(vpc: MapEntry, default_vpc: str) -> None:
     """Set the ports, the sender and the details of a VPC from the entries below it."""
     subnets = vpc.children("subnet")
     vpc.ports = sum(subnet.ports or 0 for subnet in subnets)
     if subnets:
         vpc.sender = max(subnets, key=lambda subnet: subnet.ports or 0).sender
     vpc.details = (plural(len(subnets), "{count} subnet", "{count} subnets"),)
-    if vpc.name != DEFAULT_VPC and not vpc.children("gateway"):
+    if vpc.name != default_vpc and not vpc.children("gateway"):
         vpc.details += (tr("no external gateway"),)
 
 

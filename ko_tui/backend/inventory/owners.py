@@ -16,7 +16,7 @@ from ko_tui.backend.cluster.addresses import in_networks
 from ko_tui.backend.cluster.all_nodes import map_parallel
 from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.endpoints import Endpoint, by_address
-from ko_tui.backend.cluster.kinds import KINDS
+from ko_tui.backend.cluster.kinds import KINDS, WORKLOAD_KINDS
 from ko_tui.backend.diagnosis.policy_summary import describe_policy
 from ko_tui.backend.inventory.policies import POLICIES
 from ko_tui.backend.objects import KubeObject
@@ -59,7 +59,7 @@ _ENDPOINT_KINDS = {
     "vm": "VirtualMachine",
 }  # any other endpoint is a Pod
 _COVERED_BY_ENDPOINTS = frozenset(
-    {"Pod", "Node", "Service", "VirtualMachine", "IP"}
+    {"Pod", "Node", "Service", "VirtualMachine", "IP", "Namespace", *WORKLOAD_KINDS}
 )  # each NIC has an IP object
 
 _EndpointsByAddress = Mapping[str, Sequence[Endpoint]]

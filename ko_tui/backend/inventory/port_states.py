@@ -128,6 +128,8 @@ def _port_problems(endpoint: Endpoint, facts: NetworkFacts, faults: _FaultsByObj
     """Return what is wrong with an endpoint's port, its node and its subnet."""
     if endpoint.phase == "Pending" and not facts.is_past:
         return [make_finding("network.starting")]
+    if endpoint.ips and not endpoint.lsp and not endpoint.host_network:
+        return [make_finding("network.other_cni")]
     port = f"{NODE_PORT}{endpoint.node}" if endpoint.host_network else endpoint.lsp
     if facts.bindings is not None and port not in facts.bindings.ports:
         return [_state_without_port(endpoint, facts)]
@@ -344,7 +346,7 @@ def _trace_connections(
         return
     cpu_before = time.thread_time()
     tracer = Reachability(cluster, cancel=cancel, reasons=False)
-    facts.dns = check_dns(tracer, facts.endpoints)
+    facts.dns = check_dns(cluster, tracer, facts.endpoints)
     keep_dns_check(cluster, facts.dns, flows.taken_at)
     yield port_states(facts.endpoints, facts)
     facts.blocked = blocked_endpoints(cluster, tracer, facts.endpoints, only=facts.only)
@@ -361,4 +363,4 @@ def trace_dns(cluster: Cluster, cancel: Cancel | None = None) -> None:
     endpoints = cluster.inventory(cancel=cancel).endpoints
     if last_dns_check(cluster) is None and len(endpoints) <= MAX_TRACED_PORTS:
         tracer = Reachability(cluster, cancel=cancel, reasons=False)
-        keep_dns_check(cluster, check_dns(tracer, endpoints), now())
+        keep_dns_check(cluster, check_dns(cluster, tracer, endpoints), now())

@@ -47,7 +47,7 @@ def explain_network(cluster: Cluster, nic: Endpoint, cancel: Cancel | None = Non
     report = pod_network(cluster, nic, *nic.attached)
     if RANK[report.worst] >= RANK[Severity.INFO]:
         state = read_states(cluster, cancel, only=nic.key).get(nic.key)
-        if state is not None and state.severity not in PASSED:
+        if state is not None and state.severity not in PASSED and state.key != "network.other_cni":
             title = tr("{pod} has a network. Problem: {cause}", pod=nic.key, cause=state.title)
             report = Report(title, [*report.checks, state])
     checks = [

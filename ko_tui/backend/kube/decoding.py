@@ -2,6 +2,7 @@
 
 For lists and watches of pods, only the fields of ``spec`` and ``status`` that ko-tui reads are decoded. Fifty thousand
 pods then take under a second of CPU time instead of seven. A new property of ``views.Pod`` needs its field here.
+Commands, arguments and environments are left out, since they may be secret.
 """
 
 from __future__ import annotations
@@ -34,11 +35,18 @@ class _Container(TypedDict, total=False):
     ports: list[_Port]
 
 
+class _InitContainer(TypedDict, total=False):
+    name: str
+    restartPolicy: str
+    ports: list[_Port]
+
+
 class _PodSpec(TypedDict, total=False):
     nodeName: str
     hostNetwork: bool
     serviceAccountName: str
     containers: list[_Container]
+    initContainers: list[_InitContainer]
 
 
 class _Address(TypedDict, total=False):

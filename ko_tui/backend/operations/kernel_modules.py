@@ -10,16 +10,15 @@ import shlex
 
 from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.pods import CNI, tool_container
+from ko_tui.backend.containers import image_release, image_tag
 from ko_tui.backend.finding import OnText, quiet
 from ko_tui.backend.source import PodRef
 from ko_tui.backend.views import Pod
 from ko_tui.errors import ClusterError, UsageError
 from ko_tui.i18n import N_, tr
-from ko_tui.util.regex import regex
 
 FASTPATH_FILE = "/tmp/kube_ovn_fastpath.ko"
 STT_FILES = "/tmp/openvswitch-kmod*.rpm"
-_VERSION = regex(r":v?(\d+)\.(\d+)")
 
 
 class UnsupportedReleaseError(ClusterError):
@@ -53,13 +52,14 @@ def module_plan(cluster: Cluster, action: str, system: str, arguments: tuple[str
 def _supported_image(cluster: Cluster, action: str) -> str:
     """Return the image of kube-ovn-cni. Raises UnsupportedReleaseError unless its tag is from 1.10 to 1.12."""
     images = (image for pod in cluster.app_pods(CNI) for image in Pod(pod).images)
-    version = next(filter(None, map(_VERSION.search, images)), None)
-    if version is None:
+    image = next(filter(image_release, images), "")
+    release = image_release(image)
+    if release is None:
         raise UnsupportedReleaseError(
             tr("The Kube-OVN release cannot be derived from its images."),
             tr("Kernel modules are for 1.10 to 1.12 only."),
         )
-    major, minor = map(int, version.groups())
+    major, minor = release
     if major != 1 or not 10 <= minor <= 12:
         raise UnsupportedReleaseError(
             tr(
@@ -70,12 +70,12 @@ def _supported_image(cluster: Cluster, action: str) -> str:
             ),
             tr("Use ko-tui tuning check to read each node's performance settings."),
         )
-    return version.string
+    return image
 
 
 def _build_command(cni_image: str, action: str, system: str, arguments: tuple[str, ...]) -> str:
     registry = cni_image.rpartition("/")[0] or "kubeovn"
-    version = cni_image.rpartition(":")[2].removeprefix("v")
+    version = image_tag(cni_image).removeprefix("v")
     image = shlex.quote(f"{registry}/{system}-compile:v{version}")
     module = "stt" if action.endswith("stt") else "centos"
     step = "local-install" if action.startswith("local") else "install"

@@ -20,7 +20,7 @@ from msgspec import Struct
 
 from ko_tui.backend.cluster.all_nodes import UnresponsiveNodes, map_parallel
 from ko_tui.backend.cluster.connection import Cluster
-from ko_tui.backend.cluster.pods import CNI, OVS_LABELS, tool_container
+from ko_tui.backend.cluster.pods import CENTRAL, CNI, OVS_LABELS, tool_container
 from ko_tui.backend.cluster.runner import MAX_FILE_OUTPUT
 from ko_tui.backend.finding import OnText, quiet
 from ko_tui.backend.source import Cancel, ExecCancelledError, ExecTimeoutError, PodRef, ProgramStartError
@@ -97,12 +97,17 @@ class _Collector:
         ovs_pods = [Pod(item) for item in cluster.app_pods(*OVS_LABELS)]
         self._cni = {pod.node: tool_container(pod.raw, CNI) for pod in cni_pods if pod.is_ready}
         self._ovs = {pod.node: tool_container(pod.raw) for pod in ovs_pods if pod.is_ready}
+        # A hosted ovn-central has its logs in its pods, and not in the directory of a node.
+        is_hosted = cluster.options.central_context or cluster.central_namespace != cluster.namespace
+        hosted = [pod for pod in map(Pod, cluster.app_pods(CENTRAL) if is_hosted else ()) if pod.is_running]
+        self._hosted = {pod.name: tool_container(pod.raw) for pod in hosted}
         self._unready_nodes = sorted({pod.node for pod in cni_pods + ovs_pods if not pod.is_ready})
 
     def collect(self, parts: Sequence[str], on_text: OnText) -> list[MissingLog]:
         failed = [MissingLog(node, "", tr("its pods are not ready")) for node in self._unready_nodes]
         # One part of all nodes at a time, so that a silent node is known before its second part.
         jobs = [(node, part) for part in parts for node in sorted(self._cni | self._ovs)]
+        jobs += [(pod, "ovn") for pod in sorted(self._hosted) if "ovn" in parts]
         outcomes = map_parallel(jobs, lambda job: self._collect_part(*job), parallel=8, cancel=self.cancel)
         with contextlib.closing(outcomes):
             for done, ((node, part), outcome) in enumerate(outcomes, 1):
@@ -118,7 +123,7 @@ class _Collector:
     def _collect_part(self, node: str, part: str) -> list[MissingLog]:
         if part == "linux":
             return self._silent_nodes.call(node, lambda: self._run_commands(node))
-        pod = (self._cni if part == "kube-ovn" else self._ovs).get(node)
+        pod = (self._cni if part == "kube-ovn" else self._ovs | self._hosted).get(node)
         if pod is None:
             return [MissingLog(node, part, tr("no ready pod there"))]
         return self._silent_nodes.call(node, lambda: self._copy_directory(pod, node, part))

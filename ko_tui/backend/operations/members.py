@@ -196,7 +196,7 @@ def _listed_servers(members: Sequence[RaftMember]) -> list[tuple[str, str, RaftM
 def leader_endpoints(cluster: Cluster) -> dict[str, tuple[str, ...]]:
     """Return the ready addresses of each leader Service that has EndpointSlices. Raises a ClusterError."""
     addresses: dict[str, set[str]] = {}
-    for endpoint_slice in cluster.source.list(ENDPOINT_SLICES, namespace=cluster.namespace).items:
+    for endpoint_slice in cluster.source.list(ENDPOINT_SLICES, namespace=cluster.central_namespace).items:
         service = endpoint_slice.labels.get("kubernetes.io/service-name", "")
         addresses.setdefault(service, set()).update(_ready_addresses(endpoint_slice))
     return {service: tuple(sorted(addresses[service])) for service in LEADER_SERVICES if service in addresses}

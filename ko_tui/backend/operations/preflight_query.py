@@ -50,20 +50,22 @@ class Preflight(Query[PreflightResult], frozen=True):
     def execute(self, cluster: Cluster, cancel: Cancel, frontend: Frontend) -> PreflightResult:
         try:
             namespace = cluster.namespace
+            central = cluster.namespace if cluster.options.central_context else cluster.central_namespace
         except KoError:  # the permission to find it is among those that are reported
             namespace = cluster.options.kube_ovn_namespace or "kube-system"
-        rows = [_row(check, namespace) for check in check_permissions(cluster.source, namespace)]
+            central = cluster.options.central_namespace
+        rows = [_row(check) for check in check_permissions(cluster.source, namespace, central)]
         info = cluster.info
         ok = all_ok(row.allowed for row in rows if row.needed)
         return PreflightResult(info.label, info.user, str(audit_path()), rows, info.server, namespace, ok=ok)
 
 
-def _row(check: PermissionCheck, namespace: str) -> PermissionRow:
+def _row(check: PermissionCheck) -> PermissionRow:
     permission = check.permission
     return PermissionRow(
         feature=permission.feature,
         permission=str(permission),
-        namespace=namespace if permission.in_namespace else "",
+        namespace=check.namespace,
         needed=permission.needed,
         allowed=check.allowed,
         problem=check.problem,

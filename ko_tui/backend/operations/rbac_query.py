@@ -42,7 +42,15 @@ class Rbac(Query[TextResult], frozen=True):
         if self.explain:
             return TextResult("".join(f"{line}\n" for line in _allow_list()), ok=True)
         namespace = options.kube_ovn_namespace or "kube-system"
-        return TextResult(rbac_yaml(self.profile, namespace=namespace, group=self.group), ok=True)
+        return TextResult(
+            rbac_yaml(
+                self.profile,
+                namespace=namespace,
+                central_namespace=options.central_namespace,
+                group=self.group,
+            ),
+            ok=True,
+        )
 
 
 def _allow_list() -> Iterator[str]:

@@ -83,7 +83,7 @@ def _restart_component(waiter: Waiter, component: str, method: RestartMethod) ->
     # Do not wait for pods that were down before, such as one on a dead node.
     down = before.desired - before.available if before.available else 0
     if method == "delete":
-        _delete_pods(waiter, selector_of(workload))
+        _delete_pods(waiter, workload.namespace, selector_of(workload))
         state = waiter.rollout(resource, component, down=down)
     else:
         state = waiter.restart(resource, component, utc_time(time.time()), down=down)
@@ -112,10 +112,9 @@ def _missing_leader(cluster: Cluster) -> str:
     return ""
 
 
-def _delete_pods(waiter: Waiter, selector: str) -> None:
+def _delete_pods(waiter: Waiter, namespace: str, selector: str) -> None:
     """Delete pods and wait until they are gone: until then, their workload still counts them as available."""
     source = waiter.cluster.source
-    namespace = waiter.cluster.namespace
     old_pods = source.list(PODS, namespace=namespace, label_selector=selector).items
     old_uids = {pod.metadata.uid for pod in old_pods}
     for pod in old_pods:

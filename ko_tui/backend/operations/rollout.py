@@ -141,7 +141,7 @@ class Waiter(Struct, frozen=True):
         advice = tr(
             "See kubectl describe and the events of {name} in {namespace}.",
             name=name,
-            namespace=self.cluster.namespace,
+            namespace=self.cluster.namespace_of(name),
         )
         self.until(pending, advice)
         return state
@@ -149,7 +149,7 @@ class Waiter(Struct, frozen=True):
     def restart(self, resource: Resource, name: str, stamp: str, *, down: int = 0) -> Rollout:
         """Replace the pods of a workload, and return its state. A second call with the same ``stamp`` only waits."""
         source = self.cluster.source
-        namespace = self.cluster.namespace
+        namespace = self.cluster.namespace_of(name)
         patch = {"spec": {"template": {"metadata": {"annotations": {RESTARTED_AT: stamp}}}}}
         source.patch(resource, namespace, name, patch)
         workload = source.get(resource, namespace, name)
@@ -160,7 +160,7 @@ class Waiter(Struct, frozen=True):
     def _delete_one_by_one(self, resource: Resource, workload: KubeObject, stamp: str, down: int) -> None:
         """Delete each pod that lacks the ``stamp``, and wait for its replacement before deleting the next."""
         source = self.cluster.source
-        namespace = self.cluster.namespace
+        namespace = workload.namespace
 
         def old_pods() -> list[str]:
             pods = source.list(PODS, namespace=namespace, label_selector=selector_of(workload)).items
@@ -175,7 +175,7 @@ class Waiter(Struct, frozen=True):
             self.until(partial(pending, pod))
 
     def _read(self, resource: Resource, name: str) -> Rollout:
-        return rollout_of(self.cluster.source.get(resource, self.cluster.namespace, name), resource)
+        return rollout_of(self.cluster.source.get(resource, self.cluster.namespace_of(name), name), resource)
 
 
 def selector_of(workload: KubeObject) -> str:
@@ -188,7 +188,7 @@ def find_workload(cluster: Cluster, name: str) -> tuple[Resource, KubeObject] | 
     """Return the kind and the object of Kube-OVN's Deployment, DaemonSet or StatefulSet of this name, or None."""
     for resource in (DEPLOYMENTS, DAEMONSETS, STATEFULSETS):
         try:
-            return resource, cluster.source.get(resource, cluster.namespace, name)
+            return resource, cluster.source.get(resource, cluster.namespace_of(name), name)
         except NotFoundError:
             continue
     return None

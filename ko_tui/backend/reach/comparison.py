@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Hashable, Iterator, Sequence
+from collections.abc import Callable, Hashable, Iterator, Sequence
 from typing import Literal, NamedTuple
 
 from msgspec import Struct
@@ -25,6 +25,8 @@ from ko_tui.backend.reach.port_partition import (
 from ko_tui.backend.reach.reachability import OnProgress, ignore_progress, reach_from
 from ko_tui.backend.trace.request import TraceRequest
 from ko_tui.ovn.packet import Protocol
+
+OnOutcome = Callable[[Endpoint, Endpoint, Traffic, str], None]
 
 
 class Effect(Struct, frozen=True):
@@ -111,11 +113,13 @@ def compare(
     after: NetworkState,
     endpoints: Sequence[Endpoint],
     on_progress: OnProgress = ignore_progress,
+    on_outcome: OnOutcome | None = None,
 ) -> NetworkComparison:
     """Compare the connections from ``endpoints`` to each other, to Services and to the outside.
 
     Only pairs that the difference between the states can affect are simulated, and only one pair for all that the
-    flows treat alike. ``on_progress`` gets the number of compared pairs and their total.
+    flows treat alike. ``on_progress`` gets the number of compared pairs and their total. ``on_outcome`` gets each
+    simulated connection with its outcome in the state ``before``.
     """
     changes = changes_between(before.simulator.southbound.database, after.simulator.southbound.database)
     nat_addresses = {rule.external for rule in before.translations ^ after.translations}
@@ -125,6 +129,7 @@ def compare(
     if not changes and not nat_addresses:
         return comparison
     comparer = _Comparer(before, after, endpoints, changes, nat_addresses)
+    comparer.on_outcome = on_outcome
     effects = comparer.effects_from_inside(on_progress)
     changed_receivers = {ip for effect in effects for endpoint in effect.destinations for ip in endpoint.ips}
     forwarded = {rule.external for rule in after.translations if rule.internal in changed_receivers}
@@ -158,6 +163,7 @@ class _Comparer:
         nat_addresses: set[str],
     ) -> None:
         self.simulated = 0
+        self.on_outcome: OnOutcome | None = None
         self._before = before
         self._after = after
         retranslated = _ports_with_new_snat(before, after, endpoints) if nat_addresses else frozenset()
@@ -230,6 +236,8 @@ class _Comparer:
         self.simulated += 1
         traffic = Traffic(ports.family, ports.protocol, ports.low)
         old = self._before.outcome(source, destination, traffic)
+        if self.on_outcome is not None:
+            self.on_outcome(source, destination, traffic, old.text)
         if (
             self._only_flows
             and old.steps
@@ -281,12 +289,20 @@ def _ports_with_new_snat(
 
 
 def _services(before: NetworkState, after: NetworkState) -> Iterator[Endpoint]:
-    """Yield the Services that have an address, each with its ports of both states."""
-    changed = {endpoint.key: endpoint for endpoint in after.cluster.inventory().endpoints}
-    for service in before.cluster.inventory().endpoints:
-        if service.kind == "service" and service.ips:
-            new_ports = changed.get(service.key, service).ports
-            yield replace(service, ports=tuple(dict.fromkeys((*service.ports, *new_ports))))
+    """Yield the Services that have an address, each with its ports of both states, and again for its new addresses."""
+    old, new = (
+        {
+            endpoint.key: endpoint
+            for endpoint in state.cluster.inventory().endpoints
+            if endpoint.kind == "service"
+        }
+        for state in (before, after)
+    )
+    for key, service in (new | old).items():
+        changed = new.get(key, service)
+        ports = tuple(dict.fromkeys((*service.ports, *changed.ports)))
+        added = tuple(ip for ip in changed.ips if ip not in service.ips)
+        yield from (replace(service, ips=ips, ports=ports) for ips in (service.ips, added) if ips)
 
 
 def _served_ports(service: Endpoint, family: int, protocol: Protocol) -> list[PortRange]:
@@ -301,7 +317,7 @@ def _equivalent_groups(
     groups: dict[Hashable, list[Endpoint]] = {}
     for endpoint in endpoints:
         if not endpoint.lsp:
-            groups[endpoint.key] = [endpoint]
+            groups[endpoint.key, endpoint.ips] = [endpoint]
             continue
         classes = (before.equivalence_class(endpoint), after.equivalence_class(endpoint))
         families = tuple(":" in ip for ip in endpoint.ips)

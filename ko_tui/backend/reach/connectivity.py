@@ -17,7 +17,8 @@ from ko_tui.backend.cluster.background import background_work
 from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.endpoints import Endpoint
 from ko_tui.backend.cluster.lookup import find_destination, service_ports
-from ko_tui.backend.cluster.services import host_of
+from ko_tui.backend.cluster.service_proxy import service_proxy
+from ko_tui.backend.cluster.services import host_of, ready_endpoints
 from ko_tui.backend.diagnosis.cause import allowing_rule
 from ko_tui.backend.reach.connectivity_file import (
     ConnectivityTest,
@@ -250,7 +251,11 @@ class _Checker:
         for text in test.endpoints:
             with _errors_at(test, "endpoints", text):
                 expected.update(ip for pod in self._selector.select(text).endpoints for ip in pod.ips)
-        backends = {backend for ip in service.ips for backend in self._backends.get(ip, ())}
+        if service_proxy(self._cluster):
+            ready = (ready_endpoints(self._cluster, service, port.name) for port in service_ports(service))
+            backends = {host_of(endpoint.address) for endpoints in ready for endpoint in endpoints}
+        else:
+            backends = {backend for ip in service.ips for backend in self._backends.get(ip, ())}
         return ConnectivityResult(test, paths=1, wrong_endpoints=self._describe_backends(backends, expected))
 
     def _describe_backends(self, backends: set[str], expected: set[str]) -> str:

@@ -9,12 +9,13 @@ from typing import Any, NamedTuple
 from ko_tui.backend.cluster.addresses import in_networks, parse_networks
 from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.copied_source import ChangedObjects, CopiedSource
-from ko_tui.backend.cluster.endpoints import Endpoint, by_address
+from ko_tui.backend.cluster.endpoints import Endpoint, by_address, pod_endpoints
 from ko_tui.backend.cluster.inventory import Inventory
 from ko_tui.backend.finding import Finding
 from ko_tui.backend.reach.endpoint_masks import ICMPV6_ECHO_REPLY, NEXT_HOP_ACTION
 from ko_tui.backend.reach.listing import list_objects
 from ko_tui.backend.reach.reachability import port_addresses
+from ko_tui.backend.source import PODS
 from ko_tui.backend.trace.next_hop import choose_mac
 from ko_tui.backend.trace.request import TraceRequest
 from ko_tui.backend.trace.simulator_cache import use_simulator
@@ -108,7 +109,8 @@ class NetworkState:
         use_simulator(self.cluster, self.simulator, databases["sb"])
         self._base = base
         self._macs: dict[Hashable, str] = {}
-        self._owners = by_address(inventory.endpoints)
+        self.changed_nics = _changed_nics(changed)
+        self._owners = by_address([*self.changed_nics.values(), *inventory.endpoints])
         index = self.simulator.index
         new_flows = index.rows.without(base.simulator.index.rows) if base else None
         self._classes = EquivalenceClasses(index, port_addresses(inventory.endpoints), new_flows)
@@ -138,7 +140,9 @@ class NetworkState:
         return max(rules, key=lambda rule: parse_networks(rule.internal)[0].prefixlen).external
 
     def outcome(self, source: Endpoint, destination: Endpoint, traffic: Traffic) -> ConnectionOutcome:
-        """Simulate a connection."""
+        """Simulate a connection. A pod that was replaced takes part with its new addresses."""
+        source = self.changed_nics.get(source.key, source)
+        destination = self.changed_nics.get(destination.key, destination)
         request = self._send(source, destination, traffic)
         if request is None:
             return ConnectionOutcome("")
@@ -261,6 +265,11 @@ class NetworkState:
             except (KoError, ValueError):
                 self._macs[key] = ""
         return self._macs[key]
+
+
+def _changed_nics(changed: ChangedObjects) -> dict[str, Endpoint]:
+    pods = (item for (resource, _), item in changed.items() if resource == PODS and item is not None)
+    return {nic.key: nic for pod in pods for nic in pod_endpoints(pod)}
 
 
 def _packet(sender: Endpoint, receiver: Endpoint, mac: str, traffic: Traffic, *, is_reply: bool) -> Packet:

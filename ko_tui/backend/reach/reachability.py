@@ -14,6 +14,7 @@ from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.endpoints import Endpoint
 from ko_tui.backend.cluster.lookup import find_destination
 from ko_tui.backend.cluster.node_state import prefetch_node_state, unresponsive_controllers
+from ko_tui.backend.cluster.service_proxy import proxy_class
 from ko_tui.backend.diagnosis.cause import Blocker, find_cause
 from ko_tui.backend.diagnosis.network_policies import Peer
 from ko_tui.backend.finding import Finding, Severity
@@ -205,7 +206,12 @@ class Reachability:
             if signature is None or is_same_pod or uses_other_nic:
                 groups[source.key] = [source]
             else:
-                groups.setdefault((signature, placement(self._cluster, source)), []).append(source)
+                key = (
+                    signature,
+                    placement(self._cluster, source),
+                    proxy_class(self._cluster, source, destination),
+                )
+                groups.setdefault(key, []).append(source)
         return sorted(groups.values(), key=len)
 
     @property

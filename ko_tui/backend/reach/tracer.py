@@ -17,6 +17,7 @@ from ko_tui.backend.cluster.lookup import NotTraceableError
 from ko_tui.backend.cluster.node_state import interfaces_down, node_fault, prefetch_node_state
 from ko_tui.backend.cluster.pods import ComponentNotFoundError
 from ko_tui.backend.cluster.services import stale_endpoints
+from ko_tui.backend.cluster.unchecked_policies import unchecked_policies
 from ko_tui.backend.diagnosis.endpoint_rules import check_pod_runs
 from ko_tui.backend.diagnosis.nat_gateway import treats_alike
 from ko_tui.backend.reach.result import NameSwap, Reach
@@ -126,7 +127,8 @@ class DestinationTracer:
         except NoDestinationMacError as error:
             self._macs[key] = error
             raise
-        self._macs[key] = plan.packet.eth_dst
+        if plan.proxied is None:  # otherwise each source may get another endpoint
+            self._macs[key] = plan.packet.eth_dst
         return plan
 
     def _direct_reach(self, source: Endpoint, result: TraceResult, check: ConnectionCheck) -> Reach:
@@ -237,14 +239,21 @@ class DestinationTracer:
 
 
 def placement(cluster: Cluster, endpoint: Endpoint) -> Hashable:
-    """Return what equivalent endpoints must share besides their flows: kind, network, and the state of their node."""
+    """Return what equivalent endpoints must share besides their flows: kind, network, node state and policies."""
     try:
         fault = node_fault(cluster, endpoint.node)
     except KoError:  # the diagnosis of each endpoint reports what could not be read
         fault = None
     is_down = endpoint.lsp in interfaces_down(cluster, endpoint.node).values()
     network = (endpoint.vpc, endpoint.switch, endpoint.gateway, len(endpoint.ips))
-    return endpoint.kind, network, fault and fault.key, is_down
+    return endpoint.kind, network, fault and fault.key, is_down, _policies_outside_ovn(cluster, endpoint)
+
+
+def _policies_outside_ovn(cluster: Cluster, endpoint: Endpoint) -> Hashable:
+    try:
+        return unchecked_policies(cluster, endpoint)
+    except KoError:  # the diagnosis of each endpoint reports what could not be read
+        return None
 
 
 def _dependencies(

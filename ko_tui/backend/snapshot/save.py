@@ -1,6 +1,8 @@
 """Save a live cluster: its databases, Kubernetes objects and the state of the nodes' Open vSwitch.
 
-Secrets, ConfigMap contents and container environments are never saved.
+Secrets, ConfigMap contents and container environments are never saved. Of an object's last applied configuration,
+only Services, policies and Kube-OVN's kinds keep their spec and labels. Of all command lines, only the feature flags of
+kube-ovn-controller are.
 """
 
 from __future__ import annotations
@@ -10,6 +12,7 @@ import io
 import time
 from collections.abc import Callable, Iterator, Sequence
 from concurrent.futures import ThreadPoolExecutor
+from contextlib import suppress
 from functools import partial
 from math import inf
 from pathlib import Path
@@ -22,16 +25,18 @@ from msgspec.structs import replace
 from ko_tui import __version__
 from ko_tui.backend.cluster.all_nodes import UnresponsiveNodes
 from ko_tui.backend.cluster.connection import Cluster
+from ko_tui.backend.cluster.controller import controller_container
 from ko_tui.backend.cluster.databases import SCHEMA, DatabaseName
-from ko_tui.backend.cluster.kinds import CLUSTER_POLICY_KINDS, LAST_APPLIED
-from ko_tui.backend.cluster.pods import OVS_LABELS
+from ko_tui.backend.cluster.kinds import CLUSTER_POLICY_KINDS, CUSTOM_GROUPS, LAST_APPLIED
+from ko_tui.backend.cluster.pods import CONTROLLER, OVS_LABELS
 from ko_tui.backend.cluster.southbound import back_up
 from ko_tui.backend.cluster.switch_ports import LIST_INTERFACES
 from ko_tui.backend.cluster.tool_calls import prepare_call
 from ko_tui.backend.cluster.tools import run_tool
+from ko_tui.backend.controller_flags import arguments_to_save
 from ko_tui.backend.database_log.files import database_path, fetch_log
 from ko_tui.backend.flows.openflow import dump_flows
-from ko_tui.backend.objects import KubeObject
+from ko_tui.backend.objects import KubeObject, Metadata
 from ko_tui.backend.operations.daemon_logs import read_daemon_logs
 from ko_tui.backend.operations.members import describe_unreached
 from ko_tui.backend.snapshot.archive import (
@@ -47,19 +52,25 @@ from ko_tui.backend.snapshot.recording import RecordingSource
 from ko_tui.backend.snapshot.redaction import Redactor
 from ko_tui.backend.snapshot.row_names import live_names
 from ko_tui.backend.source import (
+    CRDS,
+    DEPLOYMENTS,
     EVENTS,
     KUBE_OVN_KINDS,
     KUBERNETES_KINDS,
     LEASES,
+    NETWORK_POLICIES,
     PODS,
+    SERVICES,
     Cancel,
+    JsonObject,
+    Listing,
     NotFoundError,
     Resource,
     Source,
 )
 from ko_tui.backend.status.collect import collect_health
 from ko_tui.backend.views import Pod
-from ko_tui.errors import KoError, UsageError
+from ko_tui.errors import ClusterError, KoError, UsageError
 from ko_tui.i18n import tr
 from ko_tui.util.escaping import utc_time
 
@@ -200,6 +211,8 @@ class _Saver(Struct):
         yield from ((f"db/{name}.db", partial(self._save_database, name)) for name in DATABASES)
         yield from ((f"log of {name}", partial(self._save_log, name)) for name in DATABASES)
         yield from ((kind.plural, partial(self._save_objects, kind)) for kind in SAVED_KINDS)
+        if self.with_pod_logs:  # redaction would rename their fields
+            yield CRDS.plural, self._save_definitions
         yield from ((f"leader of {name}", partial(self.recorded.leader, name)) for name in DATABASES)
         yield "health", self._save_health
         yield from map(self._tool_job, _TOOLS)
@@ -263,15 +276,66 @@ class _Saver(Struct):
         except KoError as error:
             self.writer.objects.append(replace(entry, complete=False, reason=error.what))
             raise
+        self._write_objects(kind, listing)
+
+    def _save_definitions(self) -> None:
+        """Save the CRDs from which what-if takes the fields of objects. It also works without them."""
+        with suppress(ClusterError):
+            listing = self.cluster.source.list(CRDS, cancel=self.cancel)
+            items = [
+                KubeObject(Metadata(item.name), spec=_without_descriptions(item.spec))
+                for item in listing.items
+                if item.name.partition(".")[2] in CUSTOM_GROUPS
+            ]
+            self._write_objects(CRDS, replace(listing, items=items))
+
+    def _write_objects(self, kind: Resource, listing: Listing) -> None:
+        entry = SavedObjects(kind.group, kind.version, kind.plural, kind.namespaced)
         member = f"objects/{next(self.writer.numbers)}.json"
         with self.writer.member(member) as stream:
             stream.write(b"[")
             for index, item in enumerate(listing.items):
-                stream.write((b",\n" if index else b"") + msgspec.json.encode(without_secrets(item)))
+                stream.write((b",\n" if index else b"") + msgspec.json.encode(_to_save(kind, item)))
             stream.write(b"]")
         self.writer.objects.append(
             replace(entry, member=member, complete=listing.complete, reason=listing.reason)
         )
+
+
+def _to_save(kind: Resource, item: KubeObject) -> KubeObject:
+    """Return an object without secrets. The Deployment of kube-ovn-controller keeps the flags that ko-tui reads."""
+    if kind is CRDS:
+        return item
+    saved = without_secrets(item)
+    if kind in (SERVICES, NETWORK_POLICIES) or kind.group in CUSTOM_GROUPS:
+        return _with_applied_fields(saved, item.annotations.get(LAST_APPLIED, ""))
+    if (kind, item.name) == (DEPLOYMENTS, CONTROLLER):
+        arguments = arguments_to_save(controller_container(item.spec))
+        if arguments is not None:
+            cast(JsonObject, controller_container(saved.spec))["args"] = arguments
+    return saved
+
+
+def _with_applied_fields(item: KubeObject, last_applied: str) -> KubeObject:
+    """Return an object with a record of what ``kubectl apply`` has set, from which what-if learns what it removes."""
+    try:
+        applied = msgspec.json.decode(last_applied, type=KubeObject)
+    except msgspec.MsgspecError:
+        return item
+    metadata = {"labels": applied.labels, "annotations": dict.fromkeys(applied.annotations, "")}
+    record = msgspec.json.encode({"metadata": metadata, "spec": _without_secret_keys(applied.spec)}).decode()
+    annotations = {**item.annotations, LAST_APPLIED: record}
+    return replace(item, metadata=replace(item.metadata, annotations=annotations))
+
+
+def _without_descriptions(value: Any) -> Any:
+    if isinstance(value, dict):
+        return {
+            key: _without_descriptions(child)
+            for key, child in value.items()
+            if key != "description" or isinstance(child, dict)
+        }
+    return [_without_descriptions(child) for child in value] if isinstance(value, list) else value
 
 
 def without_secrets(item: KubeObject) -> KubeObject:

@@ -46,7 +46,10 @@ def check_central_replicas(health: Health) -> Iterator[Finding]:
     """Yield a finding if ovn-central is scaled to zero."""
     if _is_scaled_to_zero(health):
         case = "restoring" if health.restore is not None else ""
-        yield make_finding("central.stopped", case, namespace=health.central_namespace)
+        kind = next(component.kind for component in health.components if component.name == CENTRAL)
+        yield make_finding(
+            "central.stopped", case, namespace=health.central_namespace, kind=kind, resource=kind.lower()
+        )
 
 
 def _is_scaled_to_zero(health: Health) -> bool:

@@ -65,7 +65,7 @@ def collect_health(
     nodes, however many, and the control plane; ``subnet`` then also leaves out other subnets. ``packets`` reads only
     what packets pass through. ``logs`` reads the logs of the nodes. Raises KoError if the cluster is unreachable.
     """
-    health = Health(time.time(), cluster.namespace)
+    health = Health(time.time(), cluster.namespace, central_namespace=cluster.central_namespace)
     recorder = CommandRecorder(cluster)
     cluster = cast("Cluster", recorder)
     central_pods = cluster.app_pods(CENTRAL, max_age=2.0)

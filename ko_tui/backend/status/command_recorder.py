@@ -55,8 +55,10 @@ class CommandRecorder:
         if not self._cluster.live:
             return []
         namespace = self._cluster.namespace
+        central = {self._cluster.central_namespace} - {namespace}
         return [
             f"kubectl get -n {namespace} pods,deployments,daemonsets,leases,endpointslices -o yaml",
+            *(f"kubectl get -n {name} pods,statefulsets,endpointslices -o yaml" for name in central),
             "kubectl get nodes -o yaml",
             "kubectl get subnets.kubeovn.io,ovn-eips.kubeovn.io,iptables-eips.kubeovn.io -o yaml",
             "kubectl get pods -A --field-selector status.phase=Pending",

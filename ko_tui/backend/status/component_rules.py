@@ -122,7 +122,7 @@ def _component_finding(health: Health, component: ComponentHealth) -> Finding:
 
 def check_versions(health: Health) -> Iterator[Finding]:
     """Yield a finding if the workloads run different versions."""
-    running = [component for component in health.components if component.images]
+    running = [component for component in health.components if component.versions]
     versions = {version for component in running for version in component.versions}
     if len(versions) > 1:
         seen = ", ".join(f"{component.name} {'/'.join(component.versions)}" for component in running)

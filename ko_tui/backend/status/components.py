@@ -7,11 +7,20 @@ import time
 from typing import NamedTuple
 
 from ko_tui.backend.cluster.all_nodes import map_parallel
+from ko_tui.backend.cluster.clock import seconds_since
 from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.pods import CENTRAL, CONTROLLER, OVS_LABELS, why_not_running
+from ko_tui.backend.objects import KubeObject
 from ko_tui.backend.operations.rollout import rollout_of
-from ko_tui.backend.source import DAEMONSETS, DEPLOYMENTS, LEASES, Cancel, NotFoundError, Resource
-from ko_tui.backend.status.clock import seconds_since
+from ko_tui.backend.source import (
+    DAEMONSETS,
+    DEPLOYMENTS,
+    LEASES,
+    STATEFULSETS,
+    Cancel,
+    NotFoundError,
+    Resource,
+)
 from ko_tui.backend.status.model import ComponentHealth, LeaseHealth
 from ko_tui.backend.views import Pod
 from ko_tui.i18n import tr
@@ -28,6 +37,7 @@ class _Workload(NamedTuple):
     is_required: bool = False
 
 
+_KINDS = {DEPLOYMENTS: "Deployment", DAEMONSETS: "DaemonSet", STATEFULSETS: "StatefulSet"}
 _WORKLOADS = (
     _Workload(DEPLOYMENTS, "ovn-central", CENTRAL, is_required=True),
     _Workload(DEPLOYMENTS, "kube-ovn-controller", "kube-ovn-controller", is_required=True),
@@ -55,17 +65,17 @@ def read_components(cluster: Cluster) -> list[ComponentHealth]:
 def _read_component(cluster: Cluster, workload: _Workload) -> ComponentHealth:
     """Raises NotFoundError if the workload is optional, or if its pods belong to a workload with another name."""
     try:
-        item = cluster.source.get(workload.resource, cluster.namespace, workload.name)
+        resource, item = _get_workload(cluster, workload)
     except NotFoundError:
         labels = OVS_LABELS if workload.app == "ovs" else (workload.app,)
         if not workload.is_required or cluster.app_pods(*labels):
             raise
         return ComponentHealth(workload.name, kind="", wanted=1, available=0, updated=0, restarts=0)
-    rollout = rollout_of(item, workload.resource)
+    rollout = rollout_of(item, resource)
     pods = [Pod(pod) for pod in cluster.app_pods(workload.app)]
     return ComponentHealth(
         workload.name,
-        kind="Deployment" if workload.resource == DEPLOYMENTS else "DaemonSet",
+        kind=_KINDS[resource],
         wanted=rollout.desired,
         available=rollout.available,
         updated=rollout.updated,
@@ -73,6 +83,17 @@ def _read_component(cluster: Cluster, workload: _Workload) -> ComponentHealth:
         images=tuple(sorted({image for pod in pods for image in pod.images})),
         down=_first_down(pods),
     )
+
+
+def _get_workload(cluster: Cluster, workload: _Workload) -> tuple[Resource, KubeObject]:
+    """Return the kind and the object of a workload. ovn-central can be a StatefulSet. Raises NotFoundError."""
+    namespace = cluster.namespace_of(workload.name)
+    try:
+        return workload.resource, cluster.source.get(workload.resource, namespace, workload.name)
+    except NotFoundError:
+        if workload.name != CENTRAL:
+            raise
+    return STATEFULSETS, cluster.source.get(STATEFULSETS, namespace, workload.name)
 
 
 def _first_down(pods: list[Pod]) -> tuple[str, str] | None:

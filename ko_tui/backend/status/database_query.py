@@ -218,7 +218,9 @@ def _is_healthy(member: RaftMember) -> bool | None:
 def _raft_findings(cluster: Cluster, members: dict[DatabaseName, list[RaftMember]]) -> list[Finding]:
     """Return the findings of ``ko-tui status`` about these databases, such as a lost quorum."""
     health = Health(time.time(), cluster.namespace, members=members)
-    health.central_namespace = next((pod.namespace for pod in cluster.app_pods(CENTRAL)), cluster.namespace)
+    health.central_namespace = next(
+        (pod.namespace for pod in cluster.app_pods(CENTRAL)), cluster.central_namespace
+    )
     add_flags = cluster.options.add_cluster_flags_to_advice
     return [replace(finding, next_step=add_flags(finding.next_step)) for finding in check_raft(health)]
 

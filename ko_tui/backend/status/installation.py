@@ -6,6 +6,7 @@ import os
 from collections.abc import Sequence
 
 from ko_tui.backend.cluster.connection import Cluster
+from ko_tui.backend.cluster.controller import controller_flags
 from ko_tui.backend.cluster.pods import CONTROLLER, tool_container
 from ko_tui.backend.finding import Finding, make_finding
 from ko_tui.backend.operations.rollout import rollout_of
@@ -105,18 +106,25 @@ def _check_workload(cluster: Cluster, name: str, resources: Sequence[Resource]) 
 def check_default_vpc(cluster: Cluster) -> list[Finding]:
     """Check the router and the switch that Kube-OVN creates first, and count address sets and ACLs."""
     checks = []
+    flags = controller_flags(cluster)
     columns = ("name", "policies", "static_routes")
-    for router in cluster.rows("nb", "Logical_Router", columns, where=("name=ovn-cluster",)).value:
+    for router in cluster.rows("nb", "Logical_Router", columns, record=flags.cluster_router).value:
         policies = len(many(router["policies"]))
         routes = len(many(router["static_routes"]))
         if policies and routes:  # otherwise the status has a finding
-            checks.append(make_finding("router.policies", "ok", policies=policies, routes=routes))
+            checks.append(
+                make_finding(
+                    "router.policies", "ok", name=flags.cluster_router, policies=policies, routes=routes
+                )
+            )
     for switch in cluster.rows(
-        "nb", "Logical_Switch", ("name", "load_balancer"), where=("name=ovn-default",)
+        "nb", "Logical_Switch", ("name", "load_balancer"), record=flags.default_ls
     ).value:
         load_balancers = len(many(switch["load_balancer"]))
+        without = "off" if flags.enable_lb is False else ""
+        case = "ok" if load_balancers else without
         checks.append(
-            make_finding("switch.load_balancers", "ok" if load_balancers else "", number=load_balancers)
+            make_finding("switch.load_balancers", case, name=flags.default_ls, number=load_balancers)
         )
     address_sets = cluster.rows("nb", "Address_Set", ("name",)).value
     acls = cluster.rows("nb", "ACL", ("priority",)).value

@@ -8,15 +8,18 @@ from functools import partial
 from ko_tui.backend.cluster.addresses import in_networks, parse_networks
 from ko_tui.backend.cluster.all_nodes import map_parallel
 from ko_tui.backend.cluster.connection import Cluster
+from ko_tui.backend.cluster.controller import controller_flags
 from ko_tui.backend.cluster.endpoints import has_port
+from ko_tui.backend.cluster.northd import vlan_setting
 from ko_tui.backend.cluster.static_routes import unused_routes
 from ko_tui.backend.finding import Finding
 from ko_tui.backend.objects import KubeObject
 from ko_tui.backend.source import KUBE_OVN_KINDS, NETWORK_POLICIES, NODES, Cancel, NotFoundError
+from ko_tui.backend.status.address_requests import missing_parents
 from ko_tui.backend.status.clock import is_recent
 from ko_tui.backend.status.custom_resources import OBJECTS_MAX_AGE, PARALLEL_LISTS
 from ko_tui.backend.status.faults import make_fault
-from ko_tui.backend.views import DEFAULT_VPC, Node, Subnet
+from ko_tui.backend.views import Node, Subnet
 from ko_tui.catalog import text_for
 from ko_tui.errors import KoError
 from ko_tui.i18n import N_, tr
@@ -52,14 +55,15 @@ def _compare(cluster: Cluster, cancel: Cancel | None) -> list[Finding]:
     vips = _vips_without_policy(cluster)
     nodes = map(Node, cluster.source.list(NODES, cancel=cancel).items)
     ready_nodes = {node.name for node in nodes if node.is_ready}
+    enforces_policies = northbound.enforces_policies and controller_flags(cluster).enable_np is not False
     for kind, item in _settled_objects(cluster, cancel):
-        if kind == "NetworkPolicy" and not northbound.enforces_policies:
+        if kind == "NetworkPolicy" and not enforces_policies:
             continue
         if kind == "Subnet":
             faults += _gateway_faults(Subnet(item), ready_nodes)
-            faults += _vip_faults(Subnet(item), vips)
+            faults += _vip_faults(Subnet(item), vips, controller_flags(cluster).cluster_router)
         elif kind == "Vlan":
-            faults += _tag_faults(item, northbound.tags)
+            faults += _tag_faults(cluster, item, northbound.tags)
         faults += _row_faults(cluster, kind, item, northbound.names)
     return faults
 
@@ -118,14 +122,15 @@ def _route_faults(cluster: Cluster) -> Iterator[Finding]:
 
 
 def _default_router_faults(cluster: Cluster, routers: Sequence[Row]) -> Iterator[Finding]:
+    default_vpc = controller_flags(cluster).cluster_router
     for router in routers:
         policies = len(many(router["policies"]))
         routes = len(many(router["static_routes"]))
-        if router["name"] == DEFAULT_VPC and not (policies and routes):
+        if router["name"] == default_vpc and not (policies and routes):
             seen = text_for("checks.router.policies.evidence", policies=policies, routes=routes)
             yield make_fault(
                 "router.policies",
-                DEFAULT_VPC,
+                default_vpc,
                 seen,
                 policies=policies,
                 routes=routes,
@@ -160,20 +165,21 @@ def _gateway_faults(subnet: Subnet, ready_nodes: Collection[str]) -> Iterator[Fi
         yield make_fault("subnet.gateway", subnet.name, ", ".join(gateways) or tr("none"))
 
 
-def _vip_faults(subnet: Subnet, vips: Sequence[str]) -> list[Finding]:
+def _vip_faults(subnet: Subnet, vips: Sequence[str], default_vpc: str) -> list[Finding]:
     """Return the VIPs that cannot leave the cluster, because a distributed gateway routes by the pods of each node."""
-    if subnet.gateway_type != "distributed" or subnet.vlan or subnet.vpc != DEFAULT_VPC:
+    if subnet.gateway_type != "distributed" or subnet.vlan or subnet.vpc != default_vpc:
         return []
     return [make_fault("subnet.vip", subnet.name, vip) for vip in vips if in_networks(vip, subnet.cidr_block)]
 
 
-def _tag_faults(vlan: KubeObject, tags: Mapping[str, object]) -> Iterator[Finding]:
+def _tag_faults(cluster: Cluster, vlan: KubeObject, tags: Mapping[str, object]) -> Iterator[Finding]:
     for subnet in vlan.status.get("subnets") or ():
         vlan_id = int(vlan.spec.get("id") or 0)
         tag = tags.get(f"localnet.{subnet}")
         if tag not in (None, vlan_id):
             seen = text_for("checks.subnet.tag.evidence", vlan=vlan.name, id=vlan_id, tag=tag)
-            yield make_fault("subnet.tag", subnet, seen, vlan=vlan.name, id=vlan_id, tag=tag)
+            setting = vlan_setting(cluster, f"localnet.{subnet}", vlan_id)
+            yield make_fault("subnet.tag", subnet, seen, vlan=vlan.name, id=vlan_id, tag=tag, setting=setting)
 
 
 def _row_faults(cluster: Cluster, kind: str, item: KubeObject, existing: set[_RowName]) -> Iterator[Finding]:
@@ -181,11 +187,22 @@ def _row_faults(cluster: Cluster, kind: str, item: KubeObject, existing: set[_Ro
     table = next((table for table, name in _expected_rows(kind, item) if (table, name) not in existing), "")
     if not table:
         return
-    if table.endswith("_Port"):
+    parent = next(missing_parents(cluster, Subnet(item)), ()) if kind == "Subnet" else ()
+    if parent:
+        seen = tr("{kind} {name} does not exist", kind=parent[0], name=parent[1])
+    elif table.endswith("_Port"):
         seen = tr("no port to its router: its pods reach only each other")
     else:
         seen = tr("the table {table} has no row for it", table=table)
-    yield make_fault("object.missing", item.key, seen, case=kind, kind=kind, namespace=cluster.namespace)
+    yield make_fault(
+        "object.missing",
+        item.key,
+        seen,
+        case="parent" if parent else kind,
+        kind=kind,
+        parent=" ".join(parent),
+        namespace=cluster.namespace,
+    )
 
 
 def _expected_rows(kind: str, item: KubeObject) -> list[_RowName]:

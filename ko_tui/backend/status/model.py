@@ -8,6 +8,7 @@ from typing import ClassVar, Literal
 from msgspec import Struct, field
 
 from ko_tui.backend.cluster.databases import DatabaseName
+from ko_tui.backend.containers import image_tag
 from ko_tui.backend.finding import RANK, Finding, Severity
 from ko_tui.backend.operations.members import RaftMember, describe_unreached
 from ko_tui.backend.status.raft_state import accepts_writes, is_down
@@ -60,8 +61,8 @@ class ComponentHealth(Struct, frozen=True):
 
     @property
     def versions(self) -> list[str]:
-        """The tag of each image."""
-        return [image.rpartition(":")[2] for image in self.images]
+        """The distinct tags of its images. An image that is pinned only by its digest has none."""
+        return list(dict.fromkeys(filter(None, map(image_tag, self.images))))
 
 
 class LeaseHealth(Struct, frozen=True):
@@ -191,7 +192,7 @@ class Health(Struct):
 
     taken_at: float
     namespace: str = "kube-system"  # of Kube-OVN
-    central_namespace: str = ""  # differs only if ovn-central runs in another cluster
+    central_namespace: str = ""  # differs only if ovn-central runs in another cluster or namespace
     members: dict[DatabaseName, list[RaftMember]] = field(default_factory=dict)
     labels: dict[str, list[tuple[str, bool]]] = field(default_factory=dict)  # leader label -> (pod, ready)
     crashing: list[str] = field(default_factory=list)  # ovn-central pods that are down after a restart

@@ -7,11 +7,11 @@ from contextlib import suppress
 from functools import partial
 
 from ko_tui.backend.cluster.all_nodes import map_parallel
+from ko_tui.backend.cluster.clock import cluster_now
 from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.finding import Finding
 from ko_tui.backend.operations.daemon_logs import TAIL, LogLine, read_daemon_logs
 from ko_tui.backend.source import Cancel, NotInSnapshotError
-from ko_tui.backend.status.clock import cluster_now
 from ko_tui.backend.status.faults import make_fault
 from ko_tui.backend.status.nodes import MAX_NODES, NODE_MAX_AGE, TIMEOUT, list_nodes
 from ko_tui.errors import KoError, PolicyRefusal

@@ -9,11 +9,11 @@ from collections.abc import Collection, Iterator, Mapping, Sequence
 from msgspec.structs import replace
 
 from ko_tui.backend.cluster.all_nodes import map_parallel
+from ko_tui.backend.cluster.clock import cluster_now
 from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.pods import OvsNotReadyError
 from ko_tui.backend.finding import Finding
 from ko_tui.backend.source import NODES, Cancel, advice_for_inconclusive
-from ko_tui.backend.status.clock import cluster_now
 from ko_tui.backend.status.faults import make_fault
 from ko_tui.backend.status.model import ChassisHealth, Health
 from ko_tui.backend.views import Node

@@ -7,55 +7,70 @@ pkg/daemon/handler.go (the interface); ovn-sb(5), Port_Binding.
 from __future__ import annotations
 
 import re
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterable, Iterator, Sequence
 
 from msgspec.structs import replace
 
-from ko_tui.backend.cluster.addresses import split_addresses
 from ko_tui.backend.cluster.chassis import node_names
 from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.endpoints import Endpoint, logical_port
-from ko_tui.backend.cluster.pods import CNI, CONTROLLER, OvsNotReadyError, tool_container, why_not_running
+from ko_tui.backend.cluster.pods import CNI, CONTROLLER, OvsNotReadyError, why_not_running
 from ko_tui.backend.cluster.switch_ports import interface_of
 from ko_tui.backend.finding import Finding, Report, Severity, make_finding
-from ko_tui.backend.source import KUBE_OVN_KINDS, NAMESPACES, NODES, PODS, SUBNETS, PodRef
-from ko_tui.backend.status.custom_resources import full_subnet, unready_object
+from ko_tui.backend.source import KUBE_OVN_KINDS, NAMESPACES, NODES, PODS, SUBNETS
 from ko_tui.backend.status.faults import fault_name
-from ko_tui.backend.status.model import Health
-from ko_tui.backend.status.object_rules import check_faults, check_unready_objects
+from ko_tui.backend.status.pod_messages import ComponentMessages, log_tail
+from ko_tui.backend.status.pod_requests import find_refusal, unusable_addresses
 from ko_tui.backend.status.ports import ENDED_PHASES, disabled_ports
-from ko_tui.backend.status.waiting_pods import last_network_event
 from ko_tui.backend.views import DEFAULT_PROVIDER, Node, Pod, Subnet
 from ko_tui.errors import KoError
 from ko_tui.i18n import tr
+from ko_tui.ovn.explain.logs import parse_messages
 from ko_tui.ovn.ovsdb.rows import Row, many
-from ko_tui.util.regex import regex
 
 IPS = KUBE_OVN_KINDS["IP"]
-LOG_LINES = 2000  # of each log that is searched for the pod
-_ERROR_LINE = regex(r"[EF]\d{4} ")  # klog: severity, then month and day
+_REFUSABLE_STEPS = ("port.missing", "pod.written")
+_BLAMED_SUBNET_FACTS = {"pod.parent": "subnet", "subnet.full": "name"}  # by the key of a cause
 
 
 def pod_network(cluster: Cluster, nic: Endpoint, *other_nics: Endpoint) -> Report:
     """Return the steps to a pod's network that are done, and the first that is not. Raises ClusterError.
 
-    A missing step is followed by the last line about the pod in the log of the component that is responsible for it.
+    If the controller refuses the pod, its reason replaces the missing step. Either is followed by the last line about
+    the pod in the log of the component that is responsible.
     """
     pod = Pod(cluster.source.get(PODS, nic.namespace, nic.name))
     if why := _why_not_in_ovn(nic):
         return Report(nic.key, [make_finding("pod.outside", name=nic.key, why=why)])
     done: dict[Finding, Finding] = {}  # by the step without its facts: some are the same for every NIC
+    messages = {component: ComponentMessages(cluster, component, pod) for component in (CONTROLLER, CNI)}
     try:
         for component, step in _steps(cluster, pod, (_with_port(pod, nic), *other_nics)):
             if step.severity is not Severity.OK:
+                failed = (
+                    _explained(cluster, pod, component, step, messages[component]) if component else [step]
+                )
                 return Report(
-                    _title(nic, step), [*done.values(), step, *_component_notes(cluster, component, pod)]
+                    _title(nic, failed[0]), [*_without_blamed_subnet(done.values(), failed[0]), *failed]
                 )
             done.setdefault(replace(step, facts={}), step)
     except KoError as error:
         step = _unreadable_step(pod, error)
         return Report(_title(nic, step), [*done.values(), step])
     return Report(tr("{pod} has a network. All steps are done:", pod=nic.key), list(done.values()))
+
+
+def _without_blamed_subnet(done: Iterable[Finding], cause: Finding) -> list[Finding]:
+    """Return the steps that are done, without that of a subnet which exists but is the cause."""
+    fact = _BLAMED_SUBNET_FACTS.get(cause.key)
+    blamed = _names(cause.facts[fact]) if fact else set()
+    return [
+        step for step in done if step.key != "pod.subnet" or blamed.isdisjoint(_names(step.facts["name"]))
+    ]
+
+
+def _names(text: str) -> set[str]:
+    return {name.strip() for name in text.split(",")}
 
 
 def _why_not_in_ovn(nic: Endpoint) -> str:
@@ -95,9 +110,13 @@ def _unreadable_step(pod: Pod, error: KoError) -> Finding:
 def _steps(cluster: Cluster, pod: Pod, nics: Sequence[Endpoint]) -> Iterator[tuple[str, Finding]]:
     """Yield each step with the component that is responsible for it. A step is read only when it is needed."""
     yield "", _scheduling_step(cluster, pod, nics[0])
+    subnets = [Subnet(item) for item in cluster.source.list(SUBNETS).items]
     for nic in nics:
+        yield CONTROLLER, _subnet_step(cluster, nic, subnets)
         for step in _controller_steps(cluster, pod, nic):
             yield CONTROLLER, step
+        for step in unusable_addresses(cluster, pod, nic.provider, subnets):
+            yield "", step
     for nic in nics:
         yield CNI, _interface_step(cluster, nic)
         yield CNI, _binding_step(cluster, nic)
@@ -118,17 +137,13 @@ def _scheduling_step(cluster: Cluster, pod: Pod, nic: Endpoint) -> Finding:
 
 
 def _controller_steps(cluster: Cluster, pod: Pod, nic: Endpoint) -> Iterator[Finding]:
-    subnets, step = _find_subnets(cluster, nic)
-    yield step
     ports = cluster.rows("nb", "Logical_Switch_Port", ("name",), where=(f'name="{nic.lsp}"',)).value
     annotations = {
         f"{nic.provider}.kubernetes.io/{name}": pod.ovn_annotation(name, nic.provider)
         for name in ("allocated", "routed")
     }
-    if not ports and not any(annotations.values()):
-        yield from _subnet_problems(cluster, subnets)
-        yield from _address_conflicts(cluster, subnets, nic)
-    yield make_finding("port.missing", "ok" if ports else "", name=nic.key, seen=nic.lsp)
+    missing = "" if any(annotations.values()) else "unhandled"
+    yield make_finding("port.missing", "ok" if ports else missing, name=nic.key, seen=nic.lsp)
     yield from (fault for fault in disabled_ports(cluster) if fault_name(fault) == nic.lsp)
     ip_objects = cluster.source.list(IPS, field_selector=f"metadata.name={nic.lsp}").items
     yield _written_step(cluster, nic, f"ips.kubeovn.io/{nic.lsp}", exists=bool(ip_objects))
@@ -142,43 +157,18 @@ def _written_step(cluster: Cluster, nic: Endpoint, name: str, *, exists: bool) -
     )
 
 
-def _find_subnets(cluster: Cluster, nic: Endpoint) -> tuple[list[Subnet], Finding]:
-    """Return the subnets that a NIC may get its address from, and the step that checks that there is one."""
+def _subnet_step(cluster: Cluster, nic: Endpoint, subnets: Sequence[Subnet]) -> Finding:
+    """Return the step that checks that a NIC has a subnet to get its address from."""
     namespace = cluster.source.get(NAMESPACES, "", nic.namespace)
-    names = nic.switch or namespace.annotations.get(f"{nic.provider}.kubernetes.io/logical_switch", "")
-    all_subnets = map(Subnet, cluster.source.list(SUBNETS).items)
+    annotation = f"{nic.provider}.kubernetes.io/logical_switch"
+    names = nic.switch or namespace.annotations.get(annotation, "")
     if names:
-        subnets = [subnet for subnet in all_subnets if subnet.name in names.split(",")]
-        return subnets, make_finding("pod.subnet", "ok" if subnets else "missing", name=names)
-    subnets = [subnet for subnet in all_subnets if subnet.provider == nic.provider != DEFAULT_PROVIDER]
-    return subnets, _attachment_subnet_step(nic, subnets)
-
-
-def _attachment_subnet_step(nic: Endpoint, subnets: Sequence[Subnet]) -> Finding:
-    if not subnets:
-        return make_finding("pod.subnet", namespace=nic.namespace)
-    return make_finding("pod.subnet", "ok", name=", ".join(subnet.name for subnet in subnets))
-
-
-def _subnet_problems(cluster: Cluster, subnets: Sequence[Subnet]) -> Iterator[Finding]:
-    """Yield the subnets that are not ready, and a finding if all of them are full."""
-    unready = list(filter(None, (unready_object(cluster, "Subnet", subnet.raw) for subnet in subnets)))
-    full = list(filter(None, map(full_subnet, subnets)))
-    health = Health(0.0, cluster.namespace, unready=unready, faults=full if len(full) == len(subnets) else [])
-    yield from check_unready_objects(health)
-    yield from check_faults(health)
-
-
-def _address_conflicts(cluster: Cluster, subnets: Sequence[Subnet], nic: Endpoint) -> Iterator[Finding]:
-    """Yield the other pods that have the address which the NIC's annotation requests."""
-    if not nic.ips:
-        return
-    names = {subnet.name for subnet in subnets}
-    for ip in cluster.source.list(IPS).items:
-        taken = set(nic.ips).intersection(split_addresses(str(ip.spec.get("ipAddress"))))
-        if taken and ip.spec.get("subnet") in names and ip.name != nic.lsp:
-            owner = f"{ip.spec.get('namespace')}/{ip.spec.get('podName')}"
-            yield make_finding("pod.address", name=min(taken), owner=owner, ip=ip.name)
+        exists = any(subnet.name in names.split(",") for subnet in subnets)
+        return make_finding("pod.subnet", "ok" if exists else "missing", name=names, annotation=annotation)
+    own = [subnet.name for subnet in subnets if subnet.provider == nic.provider != DEFAULT_PROVIDER]
+    if own:
+        return make_finding("pod.subnet", "ok", name=", ".join(own))
+    return make_finding("pod.subnet", namespace=nic.namespace)
 
 
 def _interface_step(cluster: Cluster, nic: Endpoint) -> Finding:
@@ -201,7 +191,7 @@ def _interface_step(cluster: Cluster, nic: Endpoint) -> Finding:
 def _release_time(cluster: Cluster, nic: Endpoint) -> str:
     """Return when ovn-controller logged that it released a NIC's port, if it has not claimed it since; otherwise ""."""
     event = rf"(\S+)T([\d:]+)\S*Z\|.*\|(Claiming|Releasing) lport {re.escape(nic.lsp)} "
-    events = re.findall(event, _log_tail(cluster, cluster.ovs(nic.node)))
+    events = re.findall(event, log_tail(cluster, cluster.ovs(nic.node)))
     if not events:
         return ""
     day, time, action = events[-1]
@@ -229,43 +219,39 @@ def _binding_case(binding: Row, node: str, bound_to: Sequence[str], requested: s
     return "late" if binding.get("up") is False else "ok"
 
 
-def _component_notes(cluster: Cluster, component: str, pod: Pod) -> Iterator[Finding]:
-    """Yield a finding if a component is not running, and the last line about a pod in its logs or events."""
-    if not component:
-        return
+def _explained(
+    cluster: Cluster, pod: Pod, component: str, step: Finding, messages: ComponentMessages
+) -> list[Finding]:
+    """Return a missing step or its cause, then whether its component runs, and what that last reported."""
+    if step.key in _REFUSABLE_STEPS and not _is_set_up(pod, step):
+        step = find_refusal(cluster, pod, messages.failure, messages.subnet_failure) or step
+    elif component == CNI and not pod.ip:
+        step = _with_advice_of_error(step, messages.last_line)
     try:
-        replicas = [Pod(item) for item in cluster.app_pods(component)]
+        notes = list(_component_down(cluster, component, messages.replicas))
     except KoError as error:
-        yield _unreadable_step(pod, error)
-        return
-    if component == CNI:
-        replicas = [replica for replica in replicas if replica.node == pod.node]
-    yield from _component_down(cluster, component, replicas)
-    if line := _last_log_line(cluster, component, replicas, pod) or last_network_event(cluster, pod.key):
-        yield make_finding("pod.log", name=component, line=line)
+        return [step, _unreadable_step(pod, error)]
+    if messages.last_line:
+        notes.append(make_finding("pod.log", name=component, line=messages.last_line))
+    elif messages.event:
+        notes.append(make_finding("pod.log", "event", line=messages.event))
+    return [step, *notes]
+
+
+def _is_set_up(pod: Pod, step: Finding) -> bool:
+    """Return whether the controller had finished the pod, so that its errors are older than what is missing now."""
+    return step.key == "port.missing" and bool(pod.ovn_annotation("routed")) and bool(pod.ip)
+
+
+def _with_advice_of_error(step: Finding, line: str) -> Finding:
+    """Return a step with the meaning and the advice of a known error, which a new pod would run into as well."""
+    message = next(parse_messages([line]), None)
+    if message is None or message.weight == "info" or not message.next_step or "why" in message.values:
+        return step
+    return replace(step, effect=message.meaning, next_step=message.next_step)
 
 
 def _component_down(cluster: Cluster, component: str, replicas: Sequence[Pod]) -> Iterator[Finding]:
     if not any(replica.is_ready for replica in replicas):
         why = next(filter(None, (why_not_running(replica.raw) for replica in replicas)), "")
         yield make_finding("pod.component", name=component, why=why, namespace=cluster.namespace)
-
-
-def _last_log_line(cluster: Cluster, component: str, replicas: Sequence[Pod], pod: Pod) -> str:
-    """Return the last error about a pod in the logs of a component, else the last line about it, else ""."""
-    names = "|".join(map(re.escape, (pod.key, f"{pod.name}.{pod.namespace}")))
-    mentions_pod = re.compile(rf"(?<![\w-])({names})(?![\w-])")
-    lines: list[tuple[bool, str, str]] = []
-    for replica in replicas:
-        for line in _log_tail(cluster, tool_container(replica.raw, component), timestamps=True).splitlines():
-            if mentions_pod.search(line):
-                timestamp, _, text = line.partition(" ")
-                lines.append((bool(_ERROR_LINE.match(text)), timestamp, text))
-    return max(lines)[2] if lines else ""
-
-
-def _log_tail(cluster: Cluster, pod: PodRef, *, timestamps: bool = False) -> str:
-    try:
-        return cluster.source.logs(pod, tail=LOG_LINES, timestamps=timestamps).decode("utf-8", "replace")
-    except KoError:
-        return ""  # a log only adds a detail to a step that has already failed

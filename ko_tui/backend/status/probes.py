@@ -8,6 +8,7 @@ from pathlib import Path
 from msgspec import Struct, field
 
 from ko_tui.backend.cluster.connection import Cluster
+from ko_tui.backend.cluster.controller import controller_flags
 from ko_tui.backend.finding import Finding, OnFindings, OnText, Report, make_finding, quiet
 from ko_tui.backend.objects import KubeObject
 from ko_tui.backend.operations.rollout import RolloutStuckError, Waiter
@@ -16,7 +17,7 @@ from ko_tui.backend.operations.temporary.run import TemporaryObjects, require_wr
 from ko_tui.backend.source import DAEMONSETS, NODES, PODS, SERVICES, Cancel, JsonObject, NotFoundError
 from ko_tui.backend.status.diagnose import DiagnoseScope, diagnose, find_nodes, find_subnet
 from ko_tui.backend.status.pinger import PINGER
-from ko_tui.backend.views import DEFAULT_VPC, Node, Pod, Service
+from ko_tui.backend.views import Node, Pod, Service
 from ko_tui.errors import KoError, UsageError
 from ko_tui.i18n import join, tr
 from ko_tui.util.files import fill_manifests
@@ -85,7 +86,7 @@ def plan_probe(cluster: Cluster, scope: DiagnoseScope, argument: str = "") -> Pr
 
 def _require_default_vpc(cluster: Cluster, subnet: str) -> None:
     vpc = find_subnet(cluster, subnet).vpc
-    if vpc != DEFAULT_VPC:
+    if vpc != controller_flags(cluster).cluster_router:
         raise UsageError(
             tr(
                 "{argument} is in the VPC {vpc}, which Kube-OVN's pingers cannot reach.",

@@ -3,11 +3,13 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Mapping, Sequence
+from itertools import islice
 
 from ko_tui.backend.cluster.addresses import in_networks
 from ko_tui.backend.cluster.connection import Cluster
+from ko_tui.backend.cluster.lookup import service_ports
 from ko_tui.backend.cluster.port_bindings import PortBindings, port_bindings
-from ko_tui.backend.cluster.services import current_endpoints, host_of, stale_endpoints
+from ko_tui.backend.cluster.services import current_endpoints, host_of, lacks_ready_endpoint, stale_endpoints
 from ko_tui.backend.finding import Finding
 from ko_tui.backend.source import SERVICES, Cancel
 from ko_tui.backend.status.faults import make_fault
@@ -17,6 +19,9 @@ from ko_tui.ovn.ovsdb.rows import Row
 
 EMPTY_SERVICE = "service.empty"
 """The key for a Service without endpoints in both Kubernetes and OVN. That is normal if it is scaled to zero."""
+_MAX_REMOVED = (
+    20  # Services outside of the load balancers whose EndpointSlices are read, with one request each
+)
 
 
 def service_faults(cluster: Cluster, cancel: Cancel | None = None) -> list[Finding]:
@@ -39,10 +44,24 @@ def _compare(cluster: Cluster, bindings: PortBindings, max_age: float) -> list[F
     """Compare the load balancers with the Services. These are listed only if a load balancer is suspect."""
     load_balancers = cluster.rows("nb", "Load_Balancer", ("name", "vips"), max_age=max_age).value
     suspects = _suspect_backends(load_balancers, bindings)
-    if not suspects:
-        return []
-    services = map(Service, cluster.source.list(SERVICES).items)
-    return [fault for service in services for fault in _check_service(cluster, service, suspects)]
+    services = map(Service, cluster.source.list(SERVICES).items if suspects else ())
+    faults = [fault for service in services for fault in _check_service(cluster, service, suspects)]
+    return [*faults, *_removed_services(cluster, load_balancers)]
+
+
+def _removed_services(cluster: Cluster, load_balancers: Iterable[Row]) -> Iterator[Finding]:
+    """Yield the Services that kube-ovn-controller took out of the load balancers, since they have no ready endpoint.
+
+    A live cluster is not asked for its Services: they are checked only once the inventory has been read.
+    """
+    balanced = {host_of(str(vip)) for row in load_balancers for vip in row["vips"] or {}}
+    if not balanced or (cluster.live and cluster.cache.peek("inventory") is None):
+        return
+    inventory = cached.value if (cached := cluster.cache.peek("inventory")) else cluster.inventory()
+    services = (end for end in inventory.endpoints if end.kind == "service" and end.ips and end.ports)
+    for service in islice((end for end in services if balanced.isdisjoint(end.ips)), _MAX_REMOVED):
+        if all(lacks_ready_endpoint(cluster, service, port.name) for port in service_ports(service)):
+            yield make_fault(EMPTY_SERVICE, f"{service.namespace}/{service.name}", ", ".join(service.ips))
 
 
 def _suspect_backends(load_balancers: Iterable[Row], bindings: PortBindings) -> dict[str, list[str]]:

@@ -12,7 +12,7 @@ from ko_tui.backend.views import Pod
 from ko_tui.errors import KoError
 from ko_tui.util.regex import regex
 
-_NETWORK_REASON = regex("Address|Network|OVNPort|Vlan")  # in the events of kube-ovn-controller
+_NETWORK_REASON = regex("Address|PodNetwork|OVNPort|Vlan")  # in the events of kube-ovn-controller
 
 
 def pending_pods(cluster: Cluster) -> list[Pod]:
@@ -39,15 +39,22 @@ def _needs_address(pod: Pod) -> bool:
     return not any(key.endswith(".kubernetes.io/ip_address") for key in pod.annotations)
 
 
-def last_network_event(cluster: Cluster, pod_key: str) -> str:
-    """Return the last warning of kube-ovn-controller about the network of ``NAMESPACE/POD``, or ""."""
+def last_network_event(cluster: Cluster, pod_key: str, *, since: str = "") -> str:
+    """Return the last warning of kube-ovn-controller about the network of ``NAMESPACE/POD``, or "".
+
+    ``since`` is the pod's creation time: earlier events are about an earlier pod with that name.
+    """
     namespace, _, name = pod_key.partition("/")
     selector = f"involvedObject.name={name},type=Warning"
     try:
         events = cluster.source.list(EVENTS, namespace=namespace, field_selector=selector).items
     except KoError:
         return ""  # the event only adds a detail to a finding
-    warnings = [event for event in events if _NETWORK_REASON.search(event.reason)]
+    warnings = [
+        event
+        for event in events
+        if _NETWORK_REASON.search(event.reason) and event.metadata.creation_timestamp >= since
+    ]
     if not warnings:
         return ""
     return max(warnings, key=lambda event: event.metadata.creation_timestamp).message

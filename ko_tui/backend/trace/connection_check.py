@@ -24,6 +24,7 @@ from ko_tui.backend.trace.gateway import pass_gateway, requests_sent_back
 from ko_tui.backend.trace.local import simulate_verdict
 from ko_tui.backend.trace.model import TracePlan, TraceResult
 from ko_tui.backend.trace.next_hop import NoDestinationMacError
+from ko_tui.backend.trace.proxy import plan_to_endpoint, trace_past_proxy
 from ko_tui.backend.trace.return_path import plan_reply, trace_return_path
 from ko_tui.i18n import join, tr
 from ko_tui.ovn.packet import split_port
@@ -68,7 +69,7 @@ class ConnectionCheck:
         result = simulate_verdict(self._cluster, plan, cancel=self._cancel, connections=connections)
         self.steps += result.steps
         if connections is None:
-            result = trace_worst_next_hop(result, self.simulate)
+            result = trace_past_proxy(trace_worst_next_hop(result, self.simulate), self.simulate)
         if result.diagnosis.verdict is Verdict.PARTLY:
             self.partial = result.diagnosis.deciding
         return result
@@ -94,8 +95,10 @@ class ConnectionCheck:
 
         ``first`` is a trace to the Service. It is used again if its packet went to this endpoint.
         """
-        plan = replace(first.plan, lb_dst=backend)
-        result = replace(first, plan=plan) if went_to(first, backend) else self.simulate(plan)
+        try:
+            result = self._to_backend(first, backend)
+        except NoDestinationMacError as error:  # a proxy has chosen an address that no port has
+            return BackendCheck(verdict_finding(error.reason, Verdict.DROPPED, error.what))
         problem = self.find_problem(result)
         if problem is None and pod is not None and (lost_node := check_node_ready(pod, result.facts)):
             return BackendCheck(lost_node)
@@ -103,6 +106,14 @@ class ConnectionCheck:
         if not diagnosis.is_by_flows and diagnosis.verdict in (Verdict.LEFT, Verdict.UNKNOWN):
             return BackendCheck(for_any_source(diagnosis.deciding), is_open=True)
         return BackendCheck(problem)
+
+    def _to_backend(self, first: TraceResult, backend: str) -> TraceResult:
+        if proxied := first.plan.proxied:
+            if went_to(first, backend):
+                return first
+            return self.simulate(plan_to_endpoint(self._cluster, first.plan, proxied, backend))
+        plan = replace(first.plan, lb_dst=backend)
+        return replace(first, plan=plan) if went_to(first, backend) else self.simulate(plan)
 
     def _problem_behind_gateway(self, result: TraceResult) -> Finding | None:
         """Return why a packet that a NAT gateway sends back into its VPC does not arrive."""

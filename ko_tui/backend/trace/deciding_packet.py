@@ -11,6 +11,7 @@ from ko_tui.backend.cluster.endpoints import Endpoint
 from ko_tui.backend.cluster.packet_findings import info_note, warning_note
 from ko_tui.backend.diagnosis.traced_packet import EcmpSplit
 from ko_tui.backend.trace.model import TracePlan, TraceResult
+from ko_tui.backend.trace.proxy import trace_past_proxy
 from ko_tui.i18n import tr
 from ko_tui.ovn.explain.trace import explain_trace
 from ko_tui.ovn.explain.verdict import packet_at
@@ -62,7 +63,7 @@ def _badness(result: TraceResult) -> tuple[bool, bool]:
 
 def trace_deciding_packet(result: TraceResult, trace: TraceFunction) -> TraceResult:
     """Return the trace of the packet that decides whether the connection works: the same one, or a later one."""
-    result = _later_echo_request(result, trace)
+    result = _later_echo_request(trace_past_proxy(result, trace), trace)
     if result.traced.reason == "affinity":
         return _retransmission(result, trace)
     return _second_packet_if_lost(result, trace)

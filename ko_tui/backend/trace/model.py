@@ -13,6 +13,7 @@ from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.endpoints import Endpoint
 from ko_tui.backend.cluster.packet_findings import warning_note
 from ko_tui.backend.cluster.runner import CommandRun
+from ko_tui.backend.cluster.service_proxy import ProxiedService
 from ko_tui.backend.cluster.services import load_balancer_backends
 from ko_tui.backend.diagnosis.facts import ClusterFacts
 from ko_tui.backend.diagnosis.model import Diagnosis, NextStep, flow_notes
@@ -61,6 +62,19 @@ class TracePlan(Struct, frozen=True):
     # With --lb-dst, ovn-trace rewrites the packet before the load balancer. The simulator can show the real path.
     through_balancer: bool = False
     next_hop_replies: bool = False  # assume a MAC binding where there is none; only the simulator can
+    proxied: ProxiedService | None = (
+        None  # if a proxy translates the Service; ``destination`` may be its endpoint
+    )
+
+    @property
+    def client(self) -> Endpoint:
+        """The source, also if the plan starts at the node whose proxy has translated its packet."""
+        return self.proxied.client if self.proxied else self.source
+
+    @property
+    def service(self) -> Endpoint:
+        """The destination before a proxy has translated it."""
+        return self.proxied.service if self.proxied else self.destination
 
     @property
     def ovn_trace(self) -> tuple[str, ...]:
@@ -81,7 +95,14 @@ class TracePlan(Struct, frozen=True):
     def traced(self, flows: ExplainedTrace, observed: Observations = NO_OBSERVATIONS) -> TracedPacket:
         """Return the packet with its flows, as the rules take it."""
         return TracedPacket(
-            self.packet, self.source, self.destination, flows, self.lb_dst, self.request.destination, observed
+            self.packet,
+            self.source,
+            self.destination,
+            flows,
+            self.lb_dst,
+            self.request.destination,
+            observed,
+            self.proxied,
         )
 
 
@@ -179,6 +200,8 @@ class TraceResult(Struct, frozen=True, dict=True):
     @property
     def service_endpoints(self) -> Sequence[str]:
         """The endpoints that the load balancer of a Service chooses among."""
+        if self.plan.proxied:
+            return self.plan.proxied.addresses
         return self.balanced or load_balancer_backends(self.flows.trace)
 
     def shown_endpoint(self, choices: Sequence[ServiceEndpoint]) -> ServiceEndpoint | None:

@@ -14,6 +14,7 @@ from msgspec.structs import replace
 
 from ko_tui.backend.cluster.chassis import node_of_tunnel, tunnel_address
 from ko_tui.backend.cluster.connection import Cluster
+from ko_tui.backend.cluster.northd import ovn_version
 from ko_tui.backend.cluster.packet_findings import packet_finding
 from ko_tui.backend.cluster.routes import in_netns, route_to
 from ko_tui.backend.cluster.runner import CommandRun
@@ -41,13 +42,16 @@ from ko_tui.ovn.output.daemon_errors import STUCK, tool_timed_out
 from ko_tui.ovn.output.ofproto_trace import OfTrace, parse
 from ko_tui.ovn.output.sent_packets import SentPacket
 from ko_tui.ovn.output.trace_model import MISROUTED, UNBOUND, UNCONNECTED
-from ko_tui.ovn.packet import IP_PROTOCOLS, Packet
+from ko_tui.ovn.packet import IP_PROTOCOLS, Packet, Protocol
 from ko_tui.ovn.verdict import Verdict
+from ko_tui.ovn.versions import nearest
 
 SECONDS = 30
 NEIGHBOUR_ATTEMPTS = 6  # to repeat a trace while a userspace switch resolves the tunnel's next hop
 NEIGHBOUR_SECONDS = 0.25  # between them
 _CT_STATES = 8  # conntrack lookups for which a state is given
+_NEW_AND_TRACKED = 0x21  # ovs-fields(7), ct_state
+_PROTOCOL_NUMBERS = {Protocol.TCP: 6, Protocol.UDP: 17, Protocol.SCTP: 132}
 _MAX_PASSES = 6  # ends the trace of a packet that loops between nodes
 
 
@@ -178,6 +182,8 @@ class _Tracer:
         self, ports: SwitchPorts, port: SwitchPort, packet: Packet | SentPacket, ct_states: Sequence[str]
     ) -> NodePass:
         flow = packet.openflow(port.number)
+        if isinstance(packet, Packet):
+            flow += _connection_fields(packet, self._result.flows)
         options = [word for state in ct_states for word in ("--ct-next", state)]
         argv = ("ovs-appctl", f"--timeout={self._seconds}", "ofproto/trace", *options, BRIDGE, flow)
         traced, run = self._run(ports.node, argv)
@@ -240,6 +246,18 @@ class _Tracer:
         return [state if "trk" in state.split(",") else f"trk,{state}" for state in remaining]
 
 
+def _connection_fields(packet: Packet, logical: ExplainedTrace) -> str:
+    """Return the fields of a new connection, if a load balancer takes its protocol and port from conntrack.
+
+    It does since OVN 26.03. ofproto/trace leaves them 0 after a lookup, but keeps those of its flow for the first one.
+    """
+    extracts = any(step.stage.name == "ls_in_ct_extract" and step.stage.priority for step in logical.stages)
+    if not extracts or packet.protocol not in _PROTOCOL_NUMBERS:
+        return ""
+    protocol = _PROTOCOL_NUMBERS[packet.protocol]
+    return f",ct_state={_NEW_AND_TRACKED:#x},ct_nw_proto={protocol},ct_tp_dst={packet.dst_port}"
+
+
 def _after_choice(
     lookups: Sequence[TableLookup], earlier: Sequence[TableLookup], table: int
 ) -> Sequence[TableLookup]:
@@ -258,7 +276,7 @@ def _with_names(cluster: Cluster, passes: Sequence[NodePass], logical: Explained
     }
     cookies = {lookup.uuid for node_pass in passes for lookup in node_pass.lookups if lookup.bridge == BRIDGE}
     flows |= flows_by_cookie(cluster, sorted(cookies - flows.keys() - {""}))
-    named = name_lookups(passes, flows, logical.version)
+    named = name_lookups(passes, flows, ovn_version(cluster, nearest(logical.version)))
     return [
         replace(node_pass, end_text=node_pass.end_text or describe_drop(node_pass)) for node_pass in named
     ]

@@ -3,11 +3,13 @@
 from __future__ import annotations
 
 import ipaddress
+from collections.abc import Sequence
 
 from msgspec.structs import replace
 
 from ko_tui.backend.cluster.addresses import in_networks
 from ko_tui.backend.cluster.connection import Cluster
+from ko_tui.backend.cluster.controller import controller_flags
 from ko_tui.backend.cluster.endpoints import Endpoint
 from ko_tui.backend.cluster.lookup import (
     NotTraceableError,
@@ -19,7 +21,8 @@ from ko_tui.backend.cluster.lookup import (
 )
 from ko_tui.backend.cluster.node_state import prefetch_node_state, unresponsive_controllers
 from ko_tui.backend.cluster.port_bindings import port_bindings
-from ko_tui.backend.cluster.services import backend_nodes, host_of
+from ko_tui.backend.cluster.service_proxy import ProxiedService, chosen_receiver, proxied_service
+from ko_tui.backend.cluster.services import backend_nodes, host_of, not_an_endpoint
 from ko_tui.backend.diagnosis.facts import NoFacts
 from ko_tui.backend.diagnosis.rules import endpoints_decide
 from ko_tui.backend.trace.entrance import find_entrance
@@ -60,6 +63,7 @@ def make_plan(cluster: Cluster, request: TraceRequest) -> TracePlan:
         cluster.pool.submit(
             port_bindings, cluster
         )  # also finds the leader, while the endpoints are looked up
+        cluster.pool.submit(controller_flags, cluster)
     destination = cluster.pool.submit(find_destination, cluster, request.destination, request.namespace)
     source = find_source(cluster, request.source, request.namespace)
     if cluster.read_ahead:  # a trace follows
@@ -116,11 +120,12 @@ class _Planner:
         self.destination = destination
         self.reasons: list[FieldReason] = []
         self.warnings: list[str] = []
+        self.proxied: ProxiedService | None = None
 
     def plan(self) -> TracePlan:
         if self.source.kind == "address":
             self._enter_from_outside()
-        packet = self._packet_without_next_hop()
+        packet = self._through_proxy(self._packet_without_next_hop())
         try:
             next_hop = choose_mac(self.cluster, self.request, self.source, self.destination, packet.ip_dst)
         except NoDestinationMacError as error:
@@ -198,6 +203,7 @@ class _Planner:
             warnings=tuple(self.warnings),
             commands=next_hop.commands,
             lb_dst=backend,
+            proxied=self.proxied,
         )
 
     def _family(self) -> int:
@@ -321,11 +327,43 @@ class _Planner:
             )
         return destination.kind == "address" and protocol in PORT_PROTOCOLS
 
+    def _through_proxy(self, packet: Packet) -> Packet:
+        """Return the packet as it enters OVN. A proxy at its sender has then replaced the address of a Service."""
+        proxied = proxied_service(self.cluster, self.source, self.destination, packet)
+        if proxied is not None and proxied.endpoints and self.request.backend:
+            proxied = replace(proxied, chosen=self._requested_among(proxied.addresses, packet.family))
+        self.proxied = proxied
+        if proxied is None or not proxied.chosen or not proxied.is_translated_by(self.source):
+            return packet
+        self.destination = chosen_receiver(self.cluster, proxied)
+        host, port = split_port(proxied.chosen)
+        self.reasons = [reason for reason in self.reasons if reason.field not in ("dst IP", "dst port")]
+        why = tr("An endpoint of {key}, which is translated outside of OVN.", key=proxied.service.key)
+        self._because(N_("dst IP"), host, why)
+        self._because(N_("dst port"), port, why)
+        return replace(packet, ip_dst=host, dst_port=int(port))
+
+    def _requested_among(self, endpoints: Sequence[str], family: int) -> str:
+        """Return the requested one of a Service's endpoints. Raises UsageError."""
+        host, port = self._requested_endpoint(family)
+        for endpoint in endpoints:
+            if host_of(endpoint) == host and port in ("", split_port(endpoint)[1]):
+                return endpoint
+        raise not_an_endpoint(self.request.backend, self.destination, endpoints)
+
+    def _requested_endpoint(self, family: int) -> tuple[str, str]:
+        """Return the address of the requested endpoint, and its port or ""."""
+        host, port = split_port(self.request.backend)
+        if not is_address(host):
+            namespace = self.destination.namespace or self.request.namespace
+            host = find_endpoint(self.cluster, host, namespace).ip(family)
+        return host, port
+
     def _backend(self, packet: Packet) -> str:
         """Return the requested endpoint of a Service as ``ADDRESS[:PORT]``; "" if there is none or it has no effect."""
         request = self.request
         destination = self.destination
-        if not request.backend:
+        if not request.backend or self.proxied:
             return ""
         if not self._may_be_balanced(packet.dst_port):
             if destination.kind != "service":
@@ -333,11 +371,7 @@ class _Planner:
                     tr("{end} is not a Service: the given endpoint has no effect.", end=destination.key)
                 )
             return ""
-        host, port = split_port(request.backend)
-        if not is_address(host):
-            host = find_endpoint(self.cluster, host, destination.namespace or request.namespace).ip(
-                packet.family
-            )
+        host, port = self._requested_endpoint(packet.family)
         # Without a port, ovn-trace would keep that of the Service.
         return with_port(host, port) if port else _balanced_backend(self.cluster, packet, host)
 

@@ -23,7 +23,7 @@ def can_adapt(plan: TracePlan, request: TraceRequest) -> bool:
     """Return whether a request has the endpoints and the next hop of a plan, so that it needs no lookup."""
     before = plan.request
     # Where a packet from outside enters, and the port of a requested endpoint, depend on the packet's port.
-    if is_address(request.source) or request.backend or plan.packet.eth_dst == UNKNOWN_MAC:
+    if is_address(request.source) or request.backend or plan.proxied or plan.packet.eth_dst == UNKNOWN_MAC:
         return False
     is_ip = before.protocol in IP_PROTOCOLS and request.protocol in IP_PROTOCOLS
     return is_ip and _looked_up(before) == _looked_up(request)

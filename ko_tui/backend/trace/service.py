@@ -12,8 +12,9 @@ from ko_tui.backend.cluster.endpoints import Endpoint, by_address
 from ko_tui.backend.cluster.lookup import owner_of_address, pods_of
 from ko_tui.backend.cluster.node_state import prefetch_node_state
 from ko_tui.backend.cluster.packet_findings import info_note, verdict_finding
-from ko_tui.backend.cluster.services import backend_pods, host_of
+from ko_tui.backend.cluster.services import backend_pods, host_of, not_an_endpoint
 from ko_tui.backend.diagnosis.endpoint_rules import check_node_ready
+from ko_tui.backend.diagnosis.install_rules import PAST_PROXY, PROXY_NOTE
 from ko_tui.backend.diagnosis.model import ENDPOINT_NOTES, SERVICE_SUMMARY, Diagnosis
 from ko_tui.backend.diagnosis.next_steps import next_step
 from ko_tui.backend.finding import Finding, Severity
@@ -28,7 +29,7 @@ from ko_tui.backend.trace.return_path import trace_return_path
 from ko_tui.backend.trace.run import run_trace
 from ko_tui.backend.trace.simulator_cache import southbound_is_cached
 from ko_tui.catalog import text_for
-from ko_tui.errors import KoError, UsageError
+from ko_tui.errors import KoError
 from ko_tui.i18n import tr
 from ko_tui.ovn.verdict import Verdict
 
@@ -49,11 +50,11 @@ def with_endpoints(cluster: Cluster, result: TraceResult, *, cancel: Cancel | No
     plan = result.plan
     endpoints = result.service_endpoints
     _check_requested_endpoint(plan, endpoints)
-    if plan.lb_dst or plan.request.ct or len(endpoints) < 2:
+    if plan.lb_dst or (plan.proxied and plan.request.backend) or plan.request.ct or len(endpoints) < 2:
         return result
     problems = _check_endpoints(cluster, result, cancel)
     choices = _choices(cluster, plan, endpoints, problems)
-    service = plan.request.destination if result.balanced else plan.destination.key
+    service = plan.request.destination if result.balanced else plan.service.key
     needs_summary = _needs_summary(result.diagnosis, problems)
     if endpoint := _better_endpoint(result, choices, needs_summary=needs_summary):
         result = _trace_to(cluster, plan.request, endpoint, cancel)
@@ -80,11 +81,7 @@ def with_endpoint(
 def _check_requested_endpoint(plan: TracePlan, endpoints: Sequence[str]) -> None:
     if not endpoints or not plan.lb_dst or host_of(plan.lb_dst) in map(host_of, endpoints):
         return
-    listed = ", ".join(endpoints[:MAX_TRACED]) + (", …" if len(endpoints) > MAX_TRACED else "")
-    raise UsageError(
-        tr("{backend} is not an endpoint of {end}.", backend=plan.lb_dst, end=plan.destination.key),
-        tr("Its endpoints: {endpoints}.", endpoints=listed),
-    )
+    raise not_an_endpoint(plan.lb_dst, plan.destination, endpoints)
 
 
 def _trace_to(cluster: Cluster, request: TraceRequest, endpoint: str, cancel: Cancel | None) -> TraceResult:
@@ -107,7 +104,7 @@ def _check_endpoints(cluster: Cluster, result: TraceResult, cancel: Cancel | Non
 
 def _simulate_endpoints(cluster: Cluster, result: TraceResult, cancel: Cancel | None) -> Problems:
     endpoints = sorted(result.service_endpoints)
-    known = _known_pods(cluster, result.plan.destination, endpoints, cancel)
+    known = _known_pods(cluster, result.plan.service, endpoints, cancel)
     owners = by_address(known)
     pods = {
         backend: owners[host_of(backend)][0]
@@ -171,7 +168,7 @@ def _choices(
     cluster: Cluster, plan: TracePlan, endpoints: Sequence[str], problems: Problems
 ) -> tuple[ServiceEndpoint, ...]:
     """Return the endpoints in the order in which they are offered: failing ones first, the sender last."""
-    pods = backend_pods(cluster, plan.destination)
+    pods = backend_pods(cluster, plan.service)
     choices = (
         ServiceEndpoint(
             address=endpoint,
@@ -221,7 +218,7 @@ def _headline(service: str, problems: Problems, count: int) -> str:
 def _with_summary(cluster: Cluster, result: TraceResult, problems: Problems, headline: str) -> Diagnosis:
     """Return the diagnosis of the shown endpoint, preceded by the verdict on the whole Service."""
     diagnosis = result.packet_diagnosis
-    service = result.plan.destination
+    service = result.plan.service
     responding = [endpoint for endpoint, problem in problems.items() if not problem]
     verdict = diagnosis.verdict
     if len(responding) < len(problems):
@@ -254,7 +251,13 @@ def _with_failures(
         )
         for problem, endpoints in list(by_problem.items())[:MAX_NAMED]
     )
-    of_one_packet = {note.key for note in diagnosis.notes} - {SECOND_PACKET, "unread", *ENDPOINT_NOTES}
+    of_one_packet = {note.key for note in diagnosis.notes} - {
+        SECOND_PACKET,
+        PROXY_NOTE,
+        PAST_PROXY,
+        "unread",
+        *ENDPOINT_NOTES,
+    }
     # If the shown packet arrives, its reply is what is lost.
     steps = (next_step("endpoint"),) if diagnosis.arrives else diagnosis.next_steps
     return Diagnosis(diagnosis.without_notes(of_one_packet).findings, causes, steps)

@@ -9,8 +9,10 @@ from msgspec.structs import replace
 from ko_tui.backend.cluster.chassis import node_names
 from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.lookup import missing_port
+from ko_tui.backend.cluster.northd import northd_options
 from ko_tui.backend.cluster.packet_findings import warning_note
 from ko_tui.backend.cluster.port_bindings import current_bindings
+from ko_tui.backend.cluster.services import load_balancer_backends
 from ko_tui.backend.cluster.tool_errors import refused_by_follower
 from ko_tui.backend.diagnosis.facts import ClusterFacts
 from ko_tui.backend.source import Cancel
@@ -21,6 +23,7 @@ from ko_tui.backend.trace.ovn_trace import OvnTraceRun, check_trace, may_be_wron
 from ko_tui.backend.trace.simulator_cache import copy_notes, southbound_is_cached
 from ko_tui.i18n import tr
 from ko_tui.ovn.output.ovn_trace import parse
+from ko_tui.ovn.output.trace_model import Trace
 from ko_tui.ovn.simulate.conntrack import Tracker
 
 NO_QUORUM = "no_quorum"  # the key of the note that the simulator ran in place of ovn-trace
@@ -81,7 +84,9 @@ def _explain_output(
     trace = parse(real.detailed)
     check_trace(trace, real.run)
     notes = []
-    if not southbound_is_cached(cluster) and may_be_wrong(trace, plan.packet.ip_src):
+    if not southbound_is_cached(cluster) and (
+        may_be_wrong(trace, plan.packet.ip_src) or _compares_connections(trace, facts)
+    ):
         if cluster.read_ahead is not None:  # it has already declined to fetch the database
             text = tr(
                 "ovn-trace can be wrong for this packet. It was not checked: the SB database is too "
@@ -91,6 +96,14 @@ def _explain_output(
         elif simulated := simulate_like_ovn_trace(cluster, plan, lambda: real.detailed, facts, cancel):
             return simulated
     return TraceResult.diagnosed(plan, explain_flows(plan, trace, facts, backend=plan.lb_dst), facts, notes)
+
+
+def _compares_connections(trace: Trace, facts: ClusterFacts) -> bool:
+    """Return whether a load balancer changes the packet while ``acl_ct_translation`` is on, which ovn-trace ignores."""
+    if not load_balancer_backends(trace):
+        return False
+    options = facts.read("SB_Global", lambda: northd_options(facts.cluster)) or {}
+    return options.get("acl_ct_translation") == "true"
 
 
 def _with_run(result: TraceResult, real: OvnTraceRun, started: float) -> TraceResult:

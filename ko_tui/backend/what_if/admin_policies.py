@@ -10,18 +10,22 @@ from typing import Any
 
 from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.label_selectors import format_selector
-from ko_tui.backend.what_if.manifests import ObjectManifest, UnsupportedChangeError
-from ko_tui.backend.what_if.northbound import (
-    DIRECTIONS,
-    FIRST_TIERED_RELEASE,
-    AclSpec,
-    NorthboundTransaction,
-    TrafficDirection,
-)
+from ko_tui.backend.finding import Finding, Severity
+from ko_tui.backend.what_if.manifests import ObjectManifest, cannot_apply
+from ko_tui.backend.what_if.northbound import DIRECTIONS, AclSpec, NorthboundTransaction, TrafficDirection
 from ko_tui.backend.what_if.notes import selection_note
-from ko_tui.backend.what_if.policies import FAMILIES, PolicyNames, delete_policy, port_matches
-from ko_tui.backend.what_if.workloads import Workloads
+from ko_tui.backend.what_if.policies import (
+    FAMILIES,
+    LOGGED_ACTIONS_ANNOTATION,
+    delete_policy,
+    if_enforced,
+    names_of,
+    port_match,
+)
+from ko_tui.backend.what_if.workloads import Workloads, ovn_nics
 from ko_tui.i18n import tr
+from ko_tui.ovn.row_names import match_name
+from ko_tui.util.regex import regex
 
 _MAX_RULES = {"AdminNetworkPolicy": 100, "ClusterNetworkPolicy": 25}  # each rule has its own ACL priority
 _HIGHEST_ADMIN_PRIORITY = 30000
@@ -29,43 +33,56 @@ _HIGHEST_BASELINE_PRIORITY = 1800
 _ADMIN_TIER = 1
 _BASELINE_TIER = 3
 _ACL_ACTIONS = {"Deny": "drop", "Pass": "pass"}
+_ADDRESS_SET_NAME = regex(r"[a-zA-Z_.][a-zA-Z_.0-9]*")  # ovn-nb(5)
 
 _Fields = Mapping[str, Any]
 
 
+@if_enforced
 def put_admin_policy(cluster: Cluster, policy: ObjectManifest, transaction: NorthboundTransaction) -> None:
     """Create or replace a cluster-wide policy. Raises UnsupportedChangeError."""
-    _check_supported(cluster, policy.kind, transaction.release)
+    delete_policy(cluster, policy, transaction)
     workloads = Workloads(cluster, transaction.notes)
-    delete_policy(policy, transaction)
     acls: list[AclSpec] = []
     for direction in DIRECTIONS:
         for index, rule in enumerate(policy.spec.get(direction.name) or []):
             acls += _rule_acls(policy, direction, index, rule, workloads, transaction)
     subject = policy.spec.get("subject") or {}
-    pods = [pod for pod in workloads.pods(*_selectors(subject)) if not pod.why_untraceable]
-    names = PolicyNames.of(policy)
+    pods = [pod for pod in workloads.pods(*selectors_of(subject)) if not pod.why_untraceable]
+    names = names_of(policy)
     transaction.put_port_group(names.port_group, [pod.lsp for pod in pods], acls, names.port_group_ids())
     transaction.notes.append(selection_note(policy, pods, _subject_text(subject)))
+    if _is_updated_in_place(policy):
+        transaction.findings.append(_updated_in_place(policy))
 
 
-def _check_supported(cluster: Cluster, kind: str, release: tuple[int, int]) -> None:
-    if release < FIRST_TIERED_RELEASE:
-        raise UnsupportedChangeError(tr("{kind} needs Kube-OVN 1.13 or later.", kind=kind))
-    arguments = _controller_arguments(cluster)
-    if arguments and arguments.isdisjoint(("--enable-anp", "--enable-anp=true")):
-        raise UnsupportedChangeError(
-            tr("kube-ovn-controller ignores {kind}.", kind=kind), tr("Start it with --enable-anp=true.")
-        )
+def _is_updated_in_place(policy: ObjectManifest) -> bool:
+    """Return whether the controller keeps the ACLs of an existing policy, and changes only what they refer to."""
+    old = policy.old
+    has_same_logs = old.annotations.get(LOGGED_ACTIONS_ANNOTATION) == policy.annotations.get(
+        LOGGED_ACTIONS_ANNOTATION
+    )
+    return bool(old.name) and has_same_logs and _acl_fields(old.spec) == _acl_fields(policy.spec)
 
 
-def _controller_arguments(cluster: Cluster) -> set[str]:
-    """Return the command-line arguments of kube-ovn-controller. A snapshot has none."""
-    arguments: set[str] = set()
-    for pod in cluster.app_pods("kube-ovn-controller"):
-        for container in pod.spec.get("containers") or []:
-            arguments.update(map(str, container.get("command") or ()), map(str, container.get("args") or ()))
-    return arguments
+def _acl_fields(spec: _Fields) -> list[object]:
+    """Return the fields of a spec that shape its ACLs, apart from the pods and addresses that they apply to."""
+    rules = [
+        (direction.name, rule["action"], _port_matches(rule))
+        for direction in DIRECTIONS
+        for rule in spec.get(direction.name) or ()
+    ]
+    return [spec.get("tier"), spec.get("priority"), rules]
+
+
+def _updated_in_place(policy: ObjectManifest) -> Finding:
+    title = tr(
+        "Kube-OVN updates {name} in place, and the result can differ from this prediction.", name=policy.title
+    )
+    next_step = tr("After the change, confirm it with ko-tui trace.")
+    return Finding(
+        Severity.UNKNOWN, "what_if.updated_in_place", title, next_step=next_step, object=policy.title
+    )
 
 
 def _rule_acls(
@@ -77,27 +94,42 @@ def _rule_acls(
     transaction: NorthboundTransaction,
 ) -> Iterator[AclSpec]:
     """Write the address sets of a rule, and yield its ACLs."""
-    names = PolicyNames.of(policy)
+    names = names_of(policy)
     action = _ACL_ACTIONS.get(rule["action"], "allow-related")
+    prefix = match_name(f"{names.port_group}.{direction.name}.{index}.{rule.get('name') or ''}")
+    if not _ADDRESS_SET_NAME.fullmatch(prefix):
+        raise cannot_apply(f"{policy.title}: spec.{direction.name}[{index}].name")
     peers = [ip for peer in rule.get(direction.peers_key) or [] for ip in _peer_addresses(peer, workloads)]
-    ports = [port.get("portNumber") or port["portRange"] for port in rule.get("ports") or ()]
+    acls = transaction.database.table("ACL")
     for family in FAMILIES:
         addresses = family.select(peers)
-        if not addresses:
-            continue
-        address_set = f"{names.port_group}.{direction.name}.{index}.{family.name}"
-        transaction.put_address_set(address_set, addresses, names.address_set_ids(direction))
+        address_set = f"{prefix}.{family.name}"
+        transaction.put_address_set(address_set, addresses, names.address_set_ids(direction.name))
         peer_match = f"{family.field}.{direction.remote} == ${address_set}"
-        for port_match in port_matches(ports, workloads, ""):
+        keeps_acls = _is_updated_in_place(policy) and any(acls.containing(f"${address_set}"))
+        if not addresses and not keeps_acls:
+            continue
+        for port in _port_matches(rule):
             yield AclSpec(
                 direction=direction.acl_direction,
                 priority=_first_priority(policy) - index,
-                match=f"{direction.port_field} == @{names.port_group} && ip && {peer_match}{port_match}",
+                match=f"{direction.port_field} == @{names.port_group} && ip && {peer_match}{port}",
                 action=action,
                 name=f"{names.id_key}/{names.name}/{direction.name}/{family.name}/{index}",
                 tier=_tier(policy),
                 after_lb=True,
+                logs=action in policy.annotations.get(LOGGED_ACTIONS_ANNOTATION, "").split(","),
             )
+
+
+def _port_matches(rule: _Fields) -> list[str]:
+    """Return the end of the match of each ACL of a rule. A rule without ports has one ACL."""
+    ports = [port.get("portNumber") or port.get("portRange") or {} for port in rule.get("ports") or ()]
+    matches = [
+        port_match(port.get("protocol"), port.get("port", port.get("start")), port.get("end"))
+        for port in ports
+    ]
+    return matches or [""]
 
 
 def _first_priority(policy: ObjectManifest) -> int:
@@ -112,7 +144,7 @@ def _tier(policy: ObjectManifest) -> int:
     return _BASELINE_TIER if is_baseline else _ADMIN_TIER
 
 
-def _selectors(selection: _Fields) -> tuple[_Fields | None, _Fields]:
+def selectors_of(selection: _Fields) -> tuple[_Fields | None, _Fields]:
     """Return the pod selector and the namespace selector of a subject or peer."""
     if selection.get("namespaces") is not None:
         return None, selection["namespaces"]
@@ -132,4 +164,4 @@ def _peer_addresses(peer: _Fields, workloads: Workloads) -> list[str]:
         return workloads.node_addresses(peer["nodes"])
     if "networks" in peer:
         return list(peer["networks"])
-    return [ip for pod in workloads.peers(*_selectors(peer)) for ip in pod.ips]
+    return [ip for pod in workloads.peers(*selectors_of(peer)) for nic in ovn_nics(pod) for ip in nic.ips]

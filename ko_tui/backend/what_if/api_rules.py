@@ -8,8 +8,11 @@ from __future__ import annotations
 import ipaddress
 from collections.abc import Callable, Sequence
 
+from ko_tui.backend.cluster.kinds import WORKLOAD_KINDS
+from ko_tui.backend.reach.port_partition import MAX_PORT
 from ko_tui.backend.what_if.manifest_fields import InvalidFieldError, ManifestField
 from ko_tui.backend.what_if.validation_context import ValidationContext
+from ko_tui.backend.what_if.workload_rules import check_pod_spec, check_workload_spec
 from ko_tui.i18n import tr
 
 _DNS_SUBDOMAIN = r"(?=.{1,253}$)[a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*"
@@ -30,6 +33,7 @@ def _check_name(context: ValidationContext) -> None:
 def _check_network_policy(context: ValidationContext) -> None:
     spec = context.spec
     context.check_exists(context.metadata["namespace"], "Namespace")
+    spec["policyTypes"].check_length(2)
     for policy_type in spec["policyTypes"].entries():
         policy_type.check_choice("Ingress", "Egress")
     for port in spec.find(*_PORTS):
@@ -82,8 +86,18 @@ def _check_network_policy_selector(selector: ManifestField) -> None:
     for expression in selector.find("matchExpressions[]"):
         if expression["operator"].value in ("In", "NotIn"):
             _check_label_values(expression["values"].required())
-    _check_label_values(selector["matchLabels"])
+        elif expression["values"].is_set:
+            raise InvalidFieldError(
+                tr("{path} needs the operator In or NotIn", path=expression["values"].path)
+            )
+    _check_label_map(selector["matchLabels"])
     _check_expressions(selector)
+
+
+def _check_label_map(labels: ManifestField) -> None:
+    _check_label_values(labels)
+    for key in labels.value or ():
+        ManifestField(labels.path, key).check_pattern(_LABEL_KEY)
 
 
 def _check_label_values(labels: ManifestField) -> None:
@@ -119,6 +133,10 @@ def _check_cluster_wide_policy(context: ValidationContext) -> None:
 
 def _check_selected_pods(selection: ManifestField) -> None:
     """Check the subject or a peer of a cluster-wide policy."""
+    if len(kinds := [name for name, value in selection.value.items() if value is not None]) > 1:
+        raise InvalidFieldError(
+            tr("{path} cannot be combined with {names}", path=selection[kinds[0]].path, names=kinds[1:])
+        )
     for pods in selection.find("pods"):
         pods.check_has_any("namespaceSelector")
         pods.check_has_any("podSelector")
@@ -151,7 +169,7 @@ def _check_cluster_policy(context: ValidationContext) -> None:
     for rule in context.spec.find(*_RULES):
         rule["action"].required().check_choice("Accept", "Deny", "Pass")
         for port_range in rule.find("ports[].portRange"):
-            port_range["end"].check_not_below(port_range["start"])
+            port_range["end"].check_range(port_range["start"].value + 1, MAX_PORT)
         if rule.has("ports"):
             rule["ports"].required()  # the list may be omitted, but not empty
 
@@ -171,9 +189,23 @@ def _check_subnet(context: ValidationContext) -> None:
 
 def _check_service(context: ValidationContext) -> None:
     spec = context.spec
+    context.metadata["name"].check_pattern(_DNS_LABEL)
+    context.check_exists(context.metadata["namespace"], "Namespace")
     _check_label_values(spec["selector"])
+    spec["type"].check_choice("ClusterIP", "NodePort", "LoadBalancer", "ExternalName")
+    if spec["type"].value == "ExternalName":
+        spec["externalName"].required()
+    elif spec["clusterIP"].value != "None":
+        spec["ports"].required()
+    check_service_ports(spec)
+
+
+def check_service_ports(spec: ManifestField) -> None:
+    """Check the ports and the session affinity of a Service or SwitchLBRule."""
     spec["sessionAffinity"].check_choice("ClientIP", "None")
-    ports = spec["ports"].required()
+    ports = ManifestField(
+        "spec.ports", [{"protocol": "TCP", **port.value} for port in spec["ports"].entries()]
+    )
     if len(ports.value) > 1 and not all(port.get("name") for port in ports.value):
         raise InvalidFieldError(tr("{path} has several items, so each needs a name", path=ports.path))
     ports.check_distinct("name")
@@ -186,8 +218,12 @@ def _check_service(context: ValidationContext) -> None:
             port["targetPort"].check_port_number_or_name()
 
 
-def _check_pod(context: ValidationContext) -> None:
-    _check_label_values(context.metadata["labels"])
+def _check_labels(context: ValidationContext) -> None:
+    _check_label_map(context.metadata["labels"])
+
+
+def _check_namespace(context: ValidationContext) -> None:
+    context.metadata["name"].check_pattern(_DNS_LABEL)
 
 
 API_RULES: dict[str, Sequence[Callable[[ValidationContext], None]]] = {
@@ -196,9 +232,12 @@ API_RULES: dict[str, Sequence[Callable[[ValidationContext], None]]] = {
     "BaselineAdminNetworkPolicy": [_check_cluster_wide_policy, _check_baseline_policy],
     "ClusterNetworkPolicy": [_check_name, _check_cluster_wide_policy, _check_cluster_policy],
     "SecurityGroup": [_check_name, _check_security_group],
-    "Subnet": [_check_subnet],
+    "Subnet": [_check_name, _check_subnet],
+    "Vpc": [_check_name],
     "Service": [_check_service],
-    "Pod": [_check_pod],
+    "Pod": [_check_name, _check_labels, check_pod_spec],
+    "Namespace": [_check_namespace, _check_labels],
+    **dict.fromkeys(WORKLOAD_KINDS, (_check_name, _check_labels, check_workload_spec)),
     "OvnEip": [_check_name],
     "OvnFip": [_check_name],
     "OvnSnatRule": [_check_name],

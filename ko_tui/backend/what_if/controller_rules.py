@@ -8,27 +8,56 @@ from __future__ import annotations
 
 from collections.abc import Callable
 
-from ko_tui.backend.what_if.manifest_fields import ManifestField
+from ko_tui.backend.reach.listing import list_objects
+from ko_tui.backend.what_if.api_rules import check_service_ports
+from ko_tui.backend.what_if.manifest_fields import InvalidFieldError, ManifestField
+from ko_tui.backend.what_if.manifests import UnsupportedChangeError
+from ko_tui.backend.what_if.policies import why_ignored
 from ko_tui.backend.what_if.validation_context import ValidationContext
+from ko_tui.i18n import tr
 
 _MAX_OVN_PRIORITY = 32767
 _PORT_AS_TEXT = r"[1-9][0-9]{0,3}|[1-5][0-9]{4}|6[0-4][0-9]{3}|65[0-4][0-9]{2}|655[0-2][0-9]|6553[0-5]"
 
 
 def _check_admin_policy(context: ValidationContext) -> None:
+    if why_ignored(context.cluster, context.manifest.kind, context.release):
+        return
     spec = context.spec
     spec["priority"].required().check_range(0, 99)
     context.check_unique("priority")
+    _check_priority_of_other_kind(context, "ClusterNetworkPolicy")
     spec["ingress"].check_length(100)
     spec["egress"].check_length(100)
 
 
 def _check_cluster_policy(context: ValidationContext) -> None:
+    if why_ignored(context.cluster, context.manifest.kind, context.release):
+        return
     spec = context.spec
     spec["priority"].required().check_range(0, 399)
     spec["ingress"].check_length(25)
     spec["egress"].check_length(25)
     context.check_unique("priority", within=["tier"])
+    if spec["tier"].value == "Admin":
+        _check_priority_of_other_kind(context, "AdminNetworkPolicy")
+
+
+def _check_priority_of_other_kind(context: ValidationContext, kind: str) -> None:
+    """Check a priority against the other kind: AdminNetworkPolicies share theirs with the tier Admin."""
+    if why_ignored(context.cluster, kind, context.release):
+        return
+    priority = context.spec["priority"]
+    for other in list_objects(context.cluster, kind, []) or ():
+        if other.spec.get("tier", "Admin") == "Admin" and other.spec.get("priority") == priority.value:
+            raise InvalidFieldError(
+                tr(
+                    "{path} is {value}, which {owner} has already",
+                    path=priority.path,
+                    value=priority.shown,
+                    owner=f"{kind} {other.name}",
+                )
+            )
 
 
 def _check_security_group(context: ValidationContext) -> None:
@@ -85,8 +114,26 @@ def _check_vpc(context: ValidationContext) -> None:
         if route["action"].value == "reroute":
             route["nextHopIP"].required().check_addresses()
         route["priority"].check_range(0, _MAX_OVN_PRIORITY)
-    for peering in spec.find("vpcPeerings[]"):
-        peering["localConnectIP"].required().check_cidrs()
+    _check_peerings(context)
+
+
+def _check_peerings(context: ValidationContext) -> None:
+    """Raises UnsupportedChangeError for 1.15, where a first peering changes the router before it is checked."""
+    manifest = context.manifest
+    try:
+        for peering in context.spec.find("vpcPeerings[]"):
+            peering["localConnectIP"].required().check_cidrs()
+    except InvalidFieldError as error:
+        if context.release != (1, 15) or manifest.old.spec.get("vpcPeerings"):
+            raise
+        raise UnsupportedChangeError(
+            tr(
+                "Kube-OVN applies only a part of {name}: {problem}.",
+                name=manifest.title,
+                problem=error.problem,
+            ),
+            tr("Its effect is unknown."),
+        ) from None
 
 
 def _check_ovn_eip(context: ValidationContext) -> None:
@@ -96,7 +143,7 @@ def _check_ovn_eip(context: ValidationContext) -> None:
 
 def _check_ovn_nat_references(context: ValidationContext) -> None:
     context.check_exists(context.spec["ovnEip"].required(), "OvnEip")
-    context.check_exists(context.spec["ipName"], "IP")
+    context.check_exists(context.spec["ipName"], "Vip" if context.spec["ipType"].value == "vip" else "IP")
 
 
 def _check_ovn_nat_target(spec: ManifestField) -> None:
@@ -129,8 +176,7 @@ def _check_ovn_dnat(context: ValidationContext) -> None:
     _check_ovn_nat_references(context)
     _check_ovn_nat_target(spec)
     _check_dnat_ports(spec)
-    context.check_unique("externalPort", within=["ovnEip"])
-    spec["protocol"].required().check_choice("tcp", "udp")
+    spec["protocol"].required().check_choice("tcp", "udp", "sctp")
 
 
 def _check_ipv4_address(field: ManifestField) -> None:
@@ -161,12 +207,37 @@ def _check_iptables_dnat(context: ValidationContext) -> None:
     spec["protocol"].required().check_pattern(r"(?i)tcp|udp")
 
 
+def _check_switch_lb_rule(context: ValidationContext) -> None:
+    """The API server must accept the Service that the controller makes of it."""
+    spec = context.spec
+    spec["vip"].required().check_addresses()
+    context.check_exists(spec["namespace"].required(), "Namespace")
+    for address in spec["endpoints"].entries():
+        address.check_address()
+    check_service_ports(spec)
+
+
+def _check_vlan(context: ValidationContext) -> None:
+    context.check_exists(context.spec["provider"], "ProviderNetwork")
+    if context.spec.has("id"):
+        context.check_unique("id", within=["provider"])
+
+
+def _check_ip_pool(context: ValidationContext) -> None:
+    for entry in context.spec["ips"].entries():
+        for address in entry.value.split("..", 1):
+            ManifestField(entry.path, address).check_address_or_cidr()
+
+
 CONTROLLER_RULES: dict[str, Callable[[ValidationContext], None]] = {
     "AdminNetworkPolicy": _check_admin_policy,
     "ClusterNetworkPolicy": _check_cluster_policy,
     "SecurityGroup": _check_security_group,
     "Subnet": _check_subnet,
     "Vpc": _check_vpc,
+    "Vlan": _check_vlan,
+    "IPPool": _check_ip_pool,
+    "SwitchLBRule": _check_switch_lb_rule,
     "OvnEip": _check_ovn_eip,
     "OvnFip": _check_ovn_fip,
     "OvnSnatRule": _check_ovn_snat,

@@ -9,6 +9,7 @@ import json
 import os
 from abc import ABC, abstractmethod
 from collections.abc import Iterable, Sequence
+from functools import cached_property
 from typing import IO, Any, Self
 
 from ko_tui.backend.cluster.connection import Cluster
@@ -16,6 +17,7 @@ from ko_tui.backend.cluster.databases import SCHEMA, DatabaseName
 from ko_tui.backend.cluster.southbound import back_up
 from ko_tui.backend.source import Cancel, ExecCancelledError
 from ko_tui.backend.what_if.northbound import NorthboundTransaction
+from ko_tui.backend.what_if.route_ranking import has_stock_ranking, with_kube_ovn_ranking
 from ko_tui.errors import KoError, UsageError
 from ko_tui.i18n import N_, tr
 from ko_tui.ovn.ovsdb.database import Database
@@ -32,11 +34,15 @@ class CopyFailedError(KoError):
 
 
 class DatabaseCopy(ABC):
-    """A context manager. Entering it copies the databases and starts the servers; leaving it removes everything."""
+    """A context manager. Entering it copies the databases and starts the servers; leaving it removes everything.
+
+    ``own_southbound`` has the cluster's own flows, if the copy runs another ovn-northd than the cluster.
+    """
 
     def __init__(self, cluster: Cluster, *, cancel: Cancel | None = None) -> None:
         self._cluster = cluster
         self._cancel = cancel or Cancel()
+        self.own_southbound: Database | None = None
 
     def __enter__(self) -> Self:
         """Raises MissingProgramsError, CopyFailedError and ClusterError kinds."""
@@ -61,8 +67,23 @@ class DatabaseCopy(ABC):
         """Return the current content of a database."""
 
     def databases(self) -> dict[str, Database]:
-        """Return the current content of the northbound (``nb``) and southbound (``sb``) database."""
-        return {name: self.database(name) for name in DATABASES}
+        """Return the current content of the northbound (``nb``) and southbound (``sb``) database.
+
+        Source routes are ranked as by Kube-OVN's ovn-northd, unless the cluster's own flows show a stock one.
+        """
+        northbound, southbound = map(self.database, DATABASES)
+        if self._needs_ranking(northbound):
+            southbound = with_kube_ovn_ranking(southbound)
+        return {"nb": northbound, "sb": southbound}
+
+    def _needs_ranking(self, northbound: Database) -> bool:
+        has_source_routes = any(northbound.table("Logical_Router_Static_Route").containing("src-ip"))
+        return has_source_routes and self.own_southbound is not None and not self.cluster_has_stock_ranking
+
+    @cached_property
+    def cluster_has_stock_ranking(self) -> bool:
+        """Whether the cluster's own flows rank source routes as a stock ovn-northd does."""
+        return self.own_southbound is not None and has_stock_ranking(self.own_southbound)
 
     def nbctl(self, args: Sequence[str]) -> None:
         """Run commands of ovn-nbctl(8), and wait for the flows. Raises UsageError if they fail."""

@@ -9,16 +9,19 @@ from typing import Any, TextIO
 from msgspec import Struct, field
 from msgspec.structs import replace
 
+from ko_tui.backend.cluster.kinds import KINDS, LAST_APPLIED
+from ko_tui.backend.finding import Finding, Severity
 from ko_tui.backend.objects import KubeObject
 from ko_tui.errors import KoError, UsageError, reason_of
 from ko_tui.i18n import N_, tr
 from ko_tui.util.yaml_reader import YAMLError, read_yaml
 
-_NAMESPACED_KINDS = ("NetworkPolicy", "Service", "Pod")
+LEFT_OUT = "what_if.left_out"
+_SLICE_FIELDS = ("addressType", "endpoints", "ports")  # an EndpointSlice has these in place of a spec
 
 
 class UnsupportedChangeError(KoError):
-    """what-if cannot predict the effect of a kind or field, so it compares nothing."""
+    """what-if cannot predict the effect of a kind or field."""
 
     title = N_("Not supported")
     exit_code = 2
@@ -26,15 +29,35 @@ class UnsupportedChangeError(KoError):
 
 def cannot_apply(part: str) -> UnsupportedChangeError:
     """Return the error for an object or field, such as ``Subnet join: spec.gateway``."""
-    return UnsupportedChangeError(
-        tr("what-if cannot apply {part}.", part=part), tr("No comparison was made.")
+    return UnsupportedChangeError(tr("what-if cannot apply {part}.", part=part), tr("Its effect is unknown."))
+
+
+def left_out(manifest: ObjectManifest, error: UnsupportedChangeError) -> Finding:
+    """Return the finding that the comparison lacks the effect of an object or field."""
+    return Finding(
+        Severity.UNKNOWN,
+        LEFT_OUT,
+        error.what,
+        next_step=error.next_step,
+        object=manifest.title,
     )
+
+
+def outside_ovn(manifest: ObjectManifest, causes: Sequence[str]) -> Finding:
+    """Return the finding that the rows are predicted, but fields or flags move a part of the effect to the nodes."""
+    title = tr(
+        "{name} also takes effect outside OVN ({causes}). That part is not compared.",
+        name=manifest.title,
+        causes=causes,
+    )
+    return Finding(Severity.UNKNOWN, "what_if.outside_ovn", title, object=manifest.title)
 
 
 class ObjectManifest(Struct, frozen=True):
     """One object of a manifest file. ``namespace`` is "" for cluster-scoped kinds.
 
     ``old`` is the object of the cluster that it replaces, and ``status`` is the status that Kube-OVN would give it.
+    With ``is_whole``, it replaces that object instead of being merged into it. ``notes`` are for the user.
     """
 
     kind: str
@@ -46,11 +69,37 @@ class ObjectManifest(Struct, frozen=True):
     old: KubeObject = field(default_factory=KubeObject)
     status: dict[str, Any] = field(default_factory=dict)
     api_version: str = ""
+    is_whole: bool = False
+    notes: tuple[str, ...] = ()
 
     @classmethod
     def of(cls, kind: str, item: KubeObject) -> ObjectManifest:
         """Return the manifest of an object of the cluster."""
-        return cls(kind, item.name, item.namespace, item.spec, item.annotations, item.labels)
+        spec = _spec_of(kind, item)
+        return cls(kind, item.name, item.namespace, spec, item.annotations, item.labels, is_whole=True)
+
+    @property
+    def is_new(self) -> bool:
+        return not self.old.name
+
+    @property
+    def changed_fields(self) -> set[str]:
+        """The fields of the spec that differ from those of ``old``. An empty value equals a missing one."""
+        old = _spec_of(self.kind, self.old)
+        return {
+            name for name in {*old, *self.spec} if (old.get(name) or None) != (self.spec.get(name) or None)
+        }
+
+    @property
+    def is_unchanged(self) -> bool:
+        """Whether it equals ``old``, so that no controller has anything to do."""
+        changed_annotations = {key for key, _ in self.annotations.items() ^ self.old.annotations.items()}
+        has_same_metadata = self.labels == self.old.labels and changed_annotations <= {LAST_APPLIED}
+        has_same_spec = _spec_of(self.kind, self.as_object()) == _spec_of(self.kind, self.old)
+        return not self.is_new and has_same_metadata and has_same_spec
+
+    def with_note(self, note: str) -> ObjectManifest:
+        return replace(self, notes=(*self.notes, note))
 
     @property
     def key(self) -> str:
@@ -71,7 +120,21 @@ class ObjectManifest(Struct, frozen=True):
             labels=dict(self.labels),
             annotations=dict(self.annotations),
         )
+        if self.kind == "EndpointSlice":
+            return KubeObject(
+                metadata, self.kind, endpoints=self.spec.get("endpoints"), ports=self.spec.get("ports")
+            )
         return KubeObject(metadata, self.kind, spec=dict(self.spec), status=self.status or self.old.status)
+
+
+def _spec_of(kind: str, item: KubeObject) -> dict[str, Any]:
+    if kind == "EndpointSlice":
+        return {
+            name: value
+            for name, value in (("endpoints", item.endpoints), ("ports", item.ports))
+            if value is not None
+        }
+    return item.spec
 
 
 def read_manifests(text: str, file_name: str, namespace: str) -> list[ObjectManifest]:
@@ -127,15 +190,17 @@ def _manifest(content: Any, file_name: str, default_namespace: str) -> ObjectMan
     kind = str(content["kind"])
     metadata = content["metadata"]
     spec = content.get("spec") or {}
+    if kind == "EndpointSlice":
+        spec = {name: content[name] for name in _SLICE_FIELDS if name in content}
     if not isinstance(spec, dict):
         raise UsageError(
             tr("{file}: the spec of {name} is not a mapping.", file=file_name, name=metadata["name"])
         )
-    namespace = metadata.get("namespace") or default_namespace
+    is_namespaced = KINDS[kind].namespaced if kind in KINDS else "namespace" in metadata
     return ObjectManifest(
         kind=kind,
         name=str(metadata["name"]),
-        namespace=str(namespace) if kind in _NAMESPACED_KINDS else "",
+        namespace=str(metadata.get("namespace") or default_namespace) if is_namespaced else "",
         spec=spec,
         annotations=metadata.get("annotations") or {},
         labels=metadata.get("labels") or {},

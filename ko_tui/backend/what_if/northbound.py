@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from functools import cached_property
+from ipaddress import ip_network
 from typing import Any, Literal
 
 from msgspec import Struct
@@ -19,11 +20,15 @@ RowReference = tuple[str, str]  # ("uuid", UUID), or ("named-uuid", NAME) within
 FIRST_TIERED_RELEASE = (1, 13)  # of Kube-OVN
 VENDOR_IDS = {"vendor": "kube-ovn"}
 DENY_ALL_GROUP = "ovn.sg.kubeovn_deny_all"  # the port group of all pods that have a security group
+_FIRST_RELEASE_MARKING_ALL_ROWS = (1, 15)  # before it, ACLs, port groups and address sets have no vendor
 _MAX_ACL_NAME_LENGTH = 63
 
 
 class AclSpec(Struct, frozen=True):
-    """An ACL to insert. ``tier`` is ignored before Kube-OVN 1.13. ``after_lb`` applies it after load balancing."""
+    """An ACL to insert. ``tier`` is ignored before Kube-OVN 1.13. ``after_lb`` applies it after load balancing.
+
+    If it ``logs``, ``meter`` can name the Meter that limits the rate.
+    """
 
     direction: AclDirection
     priority: int
@@ -32,6 +37,8 @@ class AclSpec(Struct, frozen=True):
     name: str = ""
     tier: int = 2
     after_lb: bool = False
+    logs: bool = False
+    meter: str = ""
 
 
 class TrafficDirection(Struct, frozen=True):
@@ -67,6 +74,7 @@ class NorthboundTransaction:
         self.operations: list[dict[str, Any]] = []
         self.notes: list[str] = []
         self.findings: list[Finding] = []
+        self._vendor_ids = VENDOR_IDS if release >= _FIRST_RELEASE_MARKING_ALL_ROWS else {}
         self._has_tiers = release >= FIRST_TIERED_RELEASE and "tier" in database.table("ACL").columns
 
     def rows(self, table: str) -> Iterator[Row]:
@@ -91,38 +99,41 @@ class NorthboundTransaction:
         """Delete the rows that have the values ``where``."""
         self.operations.append({"op": "delete", "table": table, "where": _conditions(where)})
 
-    def mutate_router(
-        self, router: str, column: str, add: Sequence[RowReference], remove: Iterable[Row] = ()
-    ) -> None:
-        """Add rows to a column of a logical router, and remove others from it."""
-        mutations = [
-            [column, "delete", ["set", [["uuid", row["_uuid"]] for row in remove]]],
-            [column, "insert", ["set", [list(reference) for reference in add]]],
-        ]
-        where = _conditions({"name": router})
-        self.operations.append(
-            {"op": "mutate", "table": "Logical_Router", "where": where, "mutations": mutations}
-        )
+    def add_references(self, table: str, name: str, column: str, rows: Sequence[RowReference]) -> None:
+        """Add rows to a column of the row with this name."""
+        self._mutate(table, name, column, "insert", rows)
+
+    def remove_references(self, table: str, name: str, column: str, rows: Sequence[RowReference]) -> None:
+        """Remove rows from a column of the row with this name."""
+        self._mutate(table, name, column, "delete", rows)
+
+    def _mutate(self, table: str, name: str, column: str, mutator: str, rows: Sequence[RowReference]) -> None:
+        mutations = [[column, mutator, _encode_value("set", rows)]]
+        where = _conditions({"name": name})
+        self.operations.append({"op": "mutate", "table": table, "where": where, "mutations": mutations})
 
     def put_port_group(
         self, name: str, ports: Iterable[str], acls: Iterable[AclSpec], external_ids: Mapping[str, str]
     ) -> None:
         """Create or replace a port group. Ports that do not exist are skipped."""
         self.delete("Port_Group", {"name": name})
-        uuids = self._port_uuids
         row = {
             "name": name,
-            "ports": [("uuid", uuids[port]) for port in dict.fromkeys(ports) if port in uuids],
+            "ports": self.port_references(ports),
             "acls": self.insert_acls(name, acls),
-            "external_ids": {**VENDOR_IDS, **external_ids},
+            "external_ids": {**self._vendor_ids, **external_ids},
         }
         self.insert("Port_Group", row)
+
+    def port_references(self, ports: Iterable[str]) -> list[RowReference]:
+        """Return the references to the logical switch ports with these names, as far as they exist."""
+        return [("uuid", self._port_uuids[port]) for port in dict.fromkeys(ports) if port in self._port_uuids]
 
     def insert_acls(
         self, parent: str, acls: Iterable[AclSpec], external_ids: Mapping[str, str] | None = None
     ) -> list[RowReference]:
         """Insert ACLs for the port group or switch ``parent``. The caller must attach them to it."""
-        all_ids = {**VENDOR_IDS, "parent": parent, **(external_ids or {})}
+        all_ids = {**self._vendor_ids, "parent": parent, **(external_ids or {})}
         return [self.insert("ACL", self._acl_row(acl, all_ids)) for acl in acls]
 
     def _acl_row(self, acl: AclSpec, external_ids: Mapping[str, str]) -> dict[str, Any]:
@@ -139,6 +150,10 @@ class NorthboundTransaction:
             row["name"] = acl.name
         if acl.after_lb:
             row["options"] = {"apply-after-lb": "true"}
+        if acl.logs:
+            row |= {"log": True, "severity": "warning"} if acl.action == "drop" else {"log": True}
+        if acl.meter:
+            row["meter"] = acl.meter
         if self._has_tiers:
             row["tier"] = acl.tier
         return row
@@ -148,16 +163,15 @@ class NorthboundTransaction:
         self.delete("Address_Set", {"name": name})
         row = {
             "name": name,
-            "addresses": list(dict.fromkeys(addresses)),
-            "external_ids": {**VENDOR_IDS, **external_ids},
+            "addresses": list(dict.fromkeys(map(_without_host_bits, addresses))),
+            "external_ids": {**self._vendor_ids, **external_ids},
         }
         self.insert("Address_Set", row)
 
-    def delete_address_sets(self, key: str, value: str) -> None:
-        """Delete the address sets with this external ID."""
-        for row in self.rows("Address_Set"):
-            if row["external_ids"].get(key) == value:
-                self.delete("Address_Set", {"name": row["name"]})
+    def address_sets(self, external_ids: Mapping[str, str]) -> list[str]:
+        """Return the names of the address sets that have these external IDs before the transaction."""
+        rows = self.database.table("Address_Set").rows(("name", "external_ids"))
+        return [row["name"] for row in rows if external_ids.items() <= row["external_ids"].items()]
 
     def restore(self, old: Database) -> None:
         """Give every row the content that it has in an older copy of the database."""
@@ -196,6 +210,10 @@ class NorthboundTransaction:
         """Return a row in the JSON notation of OVSDB (RFC 7047, section 5.1)."""
         columns = self.database.table(table).columns
         return {name: _encode_value(columns[name].shape, value) for name, value in row.items()}
+
+
+def _without_host_bits(address: str) -> str:
+    return str(ip_network(address, strict=False)) if "/" in address else address
 
 
 def _encode_value(shape: str, value: Any) -> Any:

@@ -2,9 +2,10 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
 
 from ko_tui.backend.cluster.connection import Cluster
+from ko_tui.backend.cluster.controller import controller_flags
 from ko_tui.backend.cluster.endpoints import Endpoint
 from ko_tui.backend.finding import Finding
 from ko_tui.backend.reach.listing import list_objects
@@ -58,3 +59,14 @@ def invalid_match_notes(path: str, match: str) -> list[str]:
             )
         ]
     return []
+
+
+def install_notes(cluster: Cluster) -> Iterator[str]:
+    """Yield what a comparison leaves out because Kube-OVN leaves it to another component."""
+    flags = controller_flags(cluster)
+    if flags.enable_lb is False:
+        yield tr(
+            "Connections to Services are not compared: OVN does not handle them here (--enable-lb=false)."
+        )
+    if flags.enable_np is False:
+        yield tr("NetworkPolicies are not checked: Kube-OVN does not enforce them here (--enable-np=false).")

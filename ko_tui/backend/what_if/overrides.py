@@ -8,19 +8,20 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
 from itertools import takewhile
-from typing import Any, NamedTuple
+from typing import NamedTuple
 
 from ko_tui.backend.cluster.addresses import parse_networks
 from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.endpoints import Endpoint, by_address
 from ko_tui.backend.diagnosis.cause import Blocker
+from ko_tui.backend.flows.owners import NorthboundRows
 from ko_tui.backend.reach.network_state import NetworkState
 from ko_tui.backend.what_if.edits import Edit
 from ko_tui.backend.what_if.northbound import DENY_ALL_GROUP
-from ko_tui.ovn.explain.objects import port_group_object
+from ko_tui.ovn.explain.northbound import NbRow, describe_row
 from ko_tui.ovn.language.match_parser import ExpressionError, parse
 from ko_tui.ovn.object_ref import ObjectRef
-from ko_tui.ovn.ovsdb.rows import many
+from ko_tui.ovn.ovsdb.rows import Row, many
 from ko_tui.ovn.packet import Packet, Protocol
 from ko_tui.ovn.simulate.clauses import state_of
 from ko_tui.ovn.simulate.matching import Scope, UnknownName, compile_match
@@ -164,17 +165,18 @@ def _attached_acls(
     for group in cluster.rows("nb", "Port_Group", ("name", "acls", "external_ids")).value:
         name = group["name"]
         if scope.port_group(name):
-            owners = _group_owners(name, group["external_ids"], endpoint)
+            owners = _group_owners(cluster, group, endpoint)
             yield from (
                 (owner, uuid, name == DENY_ALL_GROUP) for owner in owners for uuid in many(group["acls"])
             )
 
 
-def _group_owners(name: str, external_ids: Any, endpoint: Endpoint) -> list[ObjectRef]:
+def _group_owners(cluster: Cluster, group: Row, endpoint: Endpoint) -> list[ObjectRef]:
     """Return the objects behind a port group. The deny-all group stands for the endpoint's security groups."""
-    if name == DENY_ALL_GROUP:
-        return [ObjectRef("SecurityGroup", group) for group in endpoint.security_groups]
-    return [port_group_object(name, external_ids) or ObjectRef("Port_Group", name)]
+    if group["name"] == DENY_ALL_GROUP:
+        return [ObjectRef("SecurityGroup", name) for name in endpoint.security_groups]
+    row = describe_row(NbRow("Port_Group", {"_uuid": "", **group}), NorthboundRows(cluster))
+    return [row.owner or row]
 
 
 def _matches(match: str, packet: State, scope: Scope) -> bool:

@@ -96,7 +96,10 @@ class OvnCopy(DatabaseCopy):
             path = self._directory / f"{name}.db"
             with path.open("w+b") as target:
                 copy_database(self._cluster, name, target, cancel=self._cancel)
+            if name == "sb":
+                self.own_southbound = self.database(name)
             self._upgrade(path, SCHEMAS / f"ovn-{name}.ovsschema")
+        self._last_read.clear()  # a conversion may have rewritten the file
         _start_next_server(self._supervisor)
         _wait_for_socket(self._directory / "db.sock", self._supervisor)
         _start_next_server(self._supervisor)

@@ -1,88 +1,166 @@
-"""Write what the annotations of a pod change, and find the objects that depend on its labels."""
+"""Write the logical switch ports of a pod that is created, changed or deleted.
+
+Source: Kube-OVN 1.12 to 1.17, pkg/controller/pod.go and pkg/ovs/ovn-nb-logical_switch_port.go.
+"""
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterator, Mapping, Sequence
+from typing import Any
 
 from ko_tui.backend.cluster.addresses import split_addresses
 from ko_tui.backend.cluster.connection import Cluster
-from ko_tui.backend.cluster.endpoints import Endpoint, pod_endpoints
+from ko_tui.backend.cluster.controller import controller_flags
+from ko_tui.backend.cluster.endpoints import Endpoint
 from ko_tui.backend.cluster.kinds import PORT_SETTINGS
-from ko_tui.backend.finding import Finding
-from ko_tui.backend.objects import KubeObject
-from ko_tui.backend.reach.listing import list_objects
-from ko_tui.backend.views import Pod, Service
+from ko_tui.backend.source import NODES, SUBNETS
+from ko_tui.backend.views import Node, Pod, Subnet
 from ko_tui.backend.what_if.manifests import ObjectManifest, cannot_apply
-from ko_tui.backend.what_if.northbound import NorthboundTransaction
+from ko_tui.backend.what_if.node_acls import node_port_group
+from ko_tui.backend.what_if.northbound import VENDOR_IDS, NorthboundTransaction, RowReference
 from ko_tui.backend.what_if.notes import missing_object_notes
-from ko_tui.backend.what_if.policies import POLICY_ID_KEYS
+from ko_tui.backend.what_if.security_groups import DEFAULT_GROUP, MEMBER_PREFIX
+from ko_tui.backend.what_if.workloads import ovn_nics
+from ko_tui.ovn.row_names import match_name
+
+NETWORKS_ANNOTATION = "k8s.v1.cni.cncf.io/networks"
+NODE_SETTINGS = ("/ingress_rate", "/egress_rate", "/mirror")
+"""The suffixes of the annotations that change neither a northbound row nor whether a connection works."""
+_SETTINGS_WITH_OTHER_ROWS = (
+    "/north_gateway",
+    "/eip",
+    "/snat",
+    "/aaps",
+    "/vip",
+    "/virtualmachine",
+    "-options",
+)
 
 
 def put_pod(cluster: Cluster, manifest: ObjectManifest, transaction: NorthboundTransaction) -> None:
-    """Write the security groups and port security of a pod's ports.
+    """Create the ports of a new pod, which must have its addresses, or write the port settings of an existing one.
 
     Raises UnsupportedChangeError if another annotation of Kube-OVN changes.
     """
     pod = Pod(manifest.as_object())
-    changed = _changed_keys(manifest.old.annotations, manifest.annotations)
-    for nic in pod_endpoints(pod.raw):
+    changed = {key for key, _ in manifest.old.annotations.items() ^ manifest.annotations.items()}
+    nics = ovn_nics(pod)
+    # A setting of one NIC makes the controller write those of all.
+    changes_ports = bool(manifest.old.name) and _changes_ports(pod, nics, changed)
+    for nic in nics:
         transaction.notes += missing_object_notes(
             cluster, "SecurityGroup", nic.security_groups, transaction.findings
         )
-        annotations = sorted(name for name in changed if name.startswith(f"{nic.provider}.kubernetes.io/"))
-        for name in annotations:
-            if not name.endswith(PORT_SETTINGS):
-                raise cannot_apply(f"Pod {pod.key}: metadata.annotations.{name}")
-        if annotations:
-            _put_port(pod, nic, transaction)
+        if not manifest.old.name:
+            _create_port(cluster, pod, nic, transaction)
+        elif changes_ports:
+            _change_port(pod, nic, transaction)
 
 
-def _put_port(pod: Pod, nic: Endpoint, transaction: NorthboundTransaction) -> None:
-    port_security = []
-    if pod.ovn_annotation("port_security", nic.provider) == "true":
-        virtual_ips = split_addresses(pod.ovn_annotation("port_vips", nic.provider))
-        port_security = [" ".join((nic.mac, *nic.ips, *virtual_ips))]
+def delete_pod(_: Cluster, manifest: ObjectManifest, transaction: NorthboundTransaction) -> None:
+    """Delete the ports of a pod. Raises UnsupportedChangeError if it also has routes, NAT rules or virtual ports."""
+    pod = Pod(manifest.old)
+    for nic in ovn_nics(pod):
+        for name in sorted(pod.annotations):
+            if name.startswith(f"{nic.provider}.kubernetes.io/") and name.endswith(_SETTINGS_WITH_OTHER_ROWS):
+                raise cannot_apply(f"--delete {manifest.title}: metadata.annotations.{name}")
+        transaction.remove_references(
+            "Logical_Switch", nic.switch, "ports", transaction.port_references([nic.lsp])
+        )
+
+
+def put_virtual_parents(cluster: Cluster, switch: str, transaction: NorthboundTransaction) -> None:
+    """Write which ports may claim each address in the ``vips`` of a Subnet. The last port stays listed."""
+    ports = transaction.database.table("Logical_Switch_Port")
+    claims = {
+        port["name"]: split_addresses(port["external_ids"].get("vips", ""))
+        for port in ports.containing("attach-vips")
+        if port["external_ids"].get("ls") == switch
+    }
+    if not claims:
+        return
+    for vip in cluster.source.get(SUBNETS, "", switch).spec.get("vips") or ():
+        parents = ",".join(name for name, vips in claims.items() if vip in vips)
+        if not parents:
+            continue
+        for port in ports.containing(f'"{switch}-vip-{vip}"'):
+            options = port["options"] | {"virtual-parents": parents}
+            transaction.change("Logical_Switch_Port", {"_uuid": port["_uuid"]}, {"options": options})
+
+
+def _changes_ports(pod: Pod, nics: Sequence[Endpoint], changed: set[str]) -> bool:
+    """Return whether a setting of a port is among the changed annotations. Raises UnsupportedChangeError."""
+    prefixes = (*(f"{nic.provider}.kubernetes.io/" for nic in nics), NETWORKS_ANNOTATION)
+    names = sorted(name for name in changed if name.startswith(prefixes) and not name.endswith(NODE_SETTINGS))
+    for name in names:
+        if not name.endswith(PORT_SETTINGS):
+            raise cannot_apply(f"Pod {pod.key}: metadata.annotations.{name}")
+    return bool(names)
+
+
+def _change_port(pod: Pod, nic: Endpoint, transaction: NorthboundTransaction) -> None:
     for port in transaction.database.find("Logical_Switch_Port", ("external_ids",), record=nic.lsp):
         external_ids = {
-            key: value for key, value in port["external_ids"].items() if "associated_sg_" not in key
+            key: "false" if key.startswith(MEMBER_PREFIX) else value
+            for key, value in port["external_ids"].items()
+            if key not in ("vips", "attach-vips")
         }
-        external_ids |= {f"associated_sg_{group}": "true" for group in nic.security_groups}
-        external_ids["security_groups"] = "/".join(nic.security_groups)
-        columns = {"port_security": port_security, "external_ids": external_ids}
+        columns = _settings(pod, nic, external_ids | {"security_groups": ""})
         transaction.change("Logical_Switch_Port", {"name": nic.lsp}, columns)
 
 
-def dependent_objects(
-    cluster: Cluster, pod: ObjectManifest, findings: list[Finding]
-) -> Iterator[ObjectManifest]:
-    """Yield the objects that Kube-OVN writes again after a pod changes.
-
-    These are the policies and Services that mention a changed label, and the security groups that the pod joins or
-    leaves. A failure to list them goes to ``findings``.
-    """
-    labels = _changed_keys(pod.old.labels, pod.labels)
-    for kind in POLICY_ID_KEYS:
-        for policy in list_objects(cluster, kind, findings) or ():
-            if _mentions(policy.spec, labels):
-                yield ObjectManifest.of(kind, policy)
-    for service in list_objects(cluster, "Service", findings, namespace=pod.namespace) or ():
-        if _mentions(Service(service).selector, labels):
-            yield ObjectManifest.of("Service", service)
-    changed_groups = _security_groups(pod.old) ^ _security_groups(pod.as_object())
-    for group in list_objects(cluster, "SecurityGroup", findings) or ():
-        if group.name in changed_groups:
-            yield ObjectManifest.of("SecurityGroup", group)
+def _settings(pod: Pod, nic: Endpoint, external_ids: Mapping[str, str]) -> dict[str, Any]:
+    """Return the port security of a NIC's port, and ``external_ids`` with its security groups and virtual addresses."""
+    virtual_ips = split_addresses(pod.ovn_annotation("port_vips", nic.provider))
+    is_secured = pod.ovn_annotation("port_security", nic.provider) == "true"
+    all_ids = {**external_ids, **{f"{MEMBER_PREFIX}{group}": "true" for group in nic.security_groups}}
+    if nic.security_groups:
+        all_ids["security_groups"] = "/".join(nic.security_groups)
+    if virtual_ips:
+        all_ids |= {"vips": ",".join(virtual_ips), "attach-vips": "true"}
+    port_security = [" ".join((nic.mac, *nic.ips, *virtual_ips))] if is_secured else []
+    return {"port_security": port_security, "external_ids": all_ids}
 
 
-def _changed_keys(old: Mapping[str, str], new: Mapping[str, str]) -> set[str]:
-    return {key for key, _ in old.items() ^ new.items()}
+def _create_port(cluster: Cluster, pod: Pod, nic: Endpoint, transaction: NorthboundTransaction) -> None:
+    subnet = Subnet(cluster.source.get(SUBNETS, "", nic.switch))
+    in_default_vpc = subnet.vpc == controller_flags(cluster).cluster_router
+    external_ids = {**VENDOR_IDS, "pod": pod.key, "ls": nic.switch}
+    if not in_default_vpc:
+        external_ids[f"{MEMBER_PREFIX}{DEFAULT_GROUP}"] = "false"
+    addresses = [" ".join((nic.mac, *nic.ips))]
+    if pod.ovn_annotation("layer2_forward", nic.provider) == "true":
+        addresses.append("unknown")
+    row = {
+        "name": nic.lsp,
+        "addresses": addresses,
+        **_settings(pod, nic, external_ids),
+        **_dhcp_options(subnet),
+    }
+    port = transaction.insert("Logical_Switch_Port", row)
+    transaction.add_references("Logical_Switch", nic.switch, "ports", [port])
+    if in_default_vpc:
+        for group in _routing_groups(cluster, subnet, nic.node):
+            transaction.add_references("Port_Group", group, "ports", [port])
 
 
-def _mentions(fields: Mapping[str, object], labels: set[str]) -> bool:
-    """Return whether the name of a label is a key or value at any depth. A false positive only costs time."""
-    text = str(fields)
-    return any(repr(label) in text for label in labels)
+def _dhcp_options(subnet: Subnet) -> dict[str, RowReference]:
+    uuids = {
+        f"dhcpv{family}_options": subnet.raw.status.get(f"dhcpV{family}OptionsUUID") for family in (4, 6)
+    }
+    is_enabled = subnet.raw.spec.get("enableDHCP")
+    return {column: ("uuid", uuid) for column, uuid in uuids.items() if uuid and is_enabled}
 
 
-def _security_groups(pod: KubeObject) -> set[str]:
-    return {group for nic in pod_endpoints(pod) for group in nic.security_groups}
+def _routing_groups(cluster: Cluster, subnet: Subnet, node: str) -> Iterator[str]:
+    """Yield the port groups of a pod in the default VPC: that of its node, and that of its distributed gateway."""
+    if not subnet.vlan or subnet.logical_gateway:
+        yield node_port_group(Node(cluster.source.get(NODES, "", node)))
+        uses_own_node = subnet.gateway_type != "centralized"
+    else:
+        has_load_balancers = controller_flags(cluster).enable_lb is not False and subnet.raw.spec.get(
+            "enableLb"
+        )
+        uses_own_node = subnet.u2o_interconnection and not has_load_balancers
+    if uses_own_node:
+        yield match_name(f"{subnet.name}.{node}")

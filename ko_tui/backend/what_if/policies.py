@@ -1,24 +1,34 @@
-"""What the writers of all kinds of network policy share: names, port matches and deletion.
+"""What the writers of all kinds of network policy share: IP families, port matches and deletion.
 
 Source: Kube-OVN 1.12 to 1.17, pkg/controller and pkg/ovs/ovn-nb-acl.go.
 """
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Mapping, Sequence
-from typing import Any, NamedTuple
+from collections.abc import Callable, Iterable
+from typing import NamedTuple
 
+from ko_tui.backend.cluster.connection import Cluster
+from ko_tui.backend.cluster.controller import controller_flags
+from ko_tui.backend.finding import Finding, Severity
 from ko_tui.backend.what_if.manifests import ObjectManifest
-from ko_tui.backend.what_if.northbound import DIRECTIONS, NorthboundTransaction, TrafficDirection, ip_field
-from ko_tui.backend.what_if.workloads import Workloads
+from ko_tui.backend.what_if.northbound import (
+    DIRECTIONS,
+    FIRST_TIERED_RELEASE,
+    NorthboundTransaction,
+    ip_field,
+)
+from ko_tui.i18n import tr
+from ko_tui.ovn.row_names import PolicyNames
 
-POLICY_ID_KEYS = {
-    "NetworkPolicy": "np",
-    "AdminNetworkPolicy": "anp",
-    "BaselineAdminNetworkPolicy": "banp",
-    "ClusterNetworkPolicy": "cnp",
+LOGGED_ACTIONS_ANNOTATION = "ovn.kubernetes.io/log_acl_actions"
+_FIRST_RELEASES = {
+    "AdminNetworkPolicy": FIRST_TIERED_RELEASE,
+    "BaselineAdminNetworkPolicy": FIRST_TIERED_RELEASE,
+    "ClusterNetworkPolicy": (1, 15),
 }
-"""The key in ``external_ids`` that marks the rows of each kind of policy."""
+
+_Writer = Callable[[Cluster, ObjectManifest, NorthboundTransaction], None]
 
 
 class PolicyFamily(NamedTuple):
@@ -38,59 +48,58 @@ IPV6 = PolicyFamily("IPv6", "ip6", "::/0")
 FAMILIES = (IPV4, IPV6)
 
 
-class PolicyNames(NamedTuple):
-    """How Kube-OVN names the rows of a policy. Its external ID is ``id_key=id_value``."""
-
-    name: str
-    id_key: str
-    id_value: str
-    port_group: str
-
-    @classmethod
-    def of(cls, policy: ObjectManifest) -> PolicyNames:
-        id_key = POLICY_ID_KEYS[policy.kind]
-        name = policy.name
-        if not name[:1].isalpha():  # a name in a match must start with a letter
-            name = f"{id_key.removeprefix('b')}{name}"
-        if not policy.namespace:
-            return cls(name, id_key, name, name.replace("-", "."))
-        return cls(name, id_key, f"{policy.namespace}/{name}", f"{name}.{policy.namespace}".replace("-", "."))
-
-    def port_group_ids(self) -> dict[str, str]:
-        return {self.id_key: self.id_value}
-
-    def address_set_ids(self, direction: TrafficDirection) -> dict[str, str]:
-        return {self.id_key: f"{self.id_value}/{direction.name}"}
+def names_of(policy: ObjectManifest) -> PolicyNames:
+    """Return the names of a policy's rows."""
+    return PolicyNames.of(policy.kind, policy.namespace, policy.name)
 
 
-def delete_policy(policy: ObjectManifest, transaction: NorthboundTransaction) -> None:
+def why_ignored(cluster: Cluster, kind: str, release: tuple[int, int]) -> str:
+    """Return why the controller writes no rows for a kind of policy; "" if it does write them."""
+    first_release = _FIRST_RELEASES.get(kind, (0, 0))
+    if release < first_release:
+        return tr(
+            "{kind} needs Kube-OVN {release} or later.", kind=kind, release="{}.{}".format(*first_release)
+        )
+    flags = controller_flags(cluster)
+    if kind == "NetworkPolicy" and flags.enable_np is False:
+        return tr("It runs with --enable-np=false. Another network plugin may enforce the policy.")
+    return (
+        tr("Start it with --enable-anp=true.")
+        if kind != "NetworkPolicy" and flags.enable_anp is False
+        else ""
+    )
+
+
+def if_enforced(write: _Writer) -> _Writer:
+    """Return a writer that adds a finding in place of rows if the controller ignores the policy's kind."""
+
+    def write_if_enforced(
+        cluster: Cluster, policy: ObjectManifest, transaction: NorthboundTransaction
+    ) -> None:
+        if reason := why_ignored(cluster, policy.kind, transaction.release):
+            title = tr("kube-ovn-controller ignores {kind}.", kind=policy.title)
+            transaction.findings.append(
+                Finding(Severity.UNKNOWN, "what_if.ignored", title, next_step=reason, object=policy.title)
+            )
+        else:
+            write(cluster, policy, transaction)
+
+    return write_if_enforced
+
+
+@if_enforced
+def delete_policy(cluster: Cluster, policy: ObjectManifest, transaction: NorthboundTransaction) -> None:
     """Delete the port group and address sets of a policy of any kind."""
-    names = PolicyNames.of(policy)
+    names = names_of(policy)
     transaction.delete("Port_Group", {"name": names.port_group})
     for direction in DIRECTIONS:
-        transaction.delete_address_sets(names.id_key, names.address_set_ids(direction)[names.id_key])
+        for address_set in transaction.address_sets(names.address_set_ids(direction.name)):
+            transaction.delete("Address_Set", {"name": address_set})
 
 
-def port_matches(ports: Sequence[Mapping[str, Any]], workloads: Workloads, namespace: str) -> list[str]:
-    """Return a suffix for the match of each ACL of a rule, such as `` && tcp.dst == 80``.
-
-    A rule without ports has one ACL, with an empty suffix. A port name that no container has gets no ACL.
-    """
-    if not ports:
-        return [""]
-    matches = (_port_match(port, workloads, namespace) for port in ports)
-    return [f" && {match}" for match in matches if match]
-
-
-def _port_match(port: Mapping[str, Any], workloads: Workloads, namespace: str) -> str | None:
-    protocol = str(port.get("protocol") or "TCP").lower()
-    first = port.get("port", port.get("start"))
-    last = port.get("endPort", port.get("end"))
+def port_match(protocol: str | None, first: int | None, last: int | None = None) -> str:
+    """Return the end of the match of an ACL for a protocol, port or range, such as `` && tcp.dst == 80``."""
+    field = (protocol or "TCP").lower()
     if first is None:
-        return protocol
-    if isinstance(first, str):
-        number = None if last else workloads.port_number(namespace, first)
-        return f"{protocol}.dst == {number}" if number else None
-    if last is None:
-        return f"{protocol}.dst == {first}"
-    return f"{first} <= {protocol}.dst <= {last}"
+        return f" && {field}"
+    return f" && {field}.dst == {first}" if last is None else f" && {first} <= {field}.dst <= {last}"

@@ -30,7 +30,8 @@ from ko_tui.backend.trace.whole import trace_whole_path
 from ko_tui.backend.what_if.database_copy import DatabaseCopy
 from ko_tui.backend.what_if.edits import Edit, ObjectPatch
 from ko_tui.backend.what_if.failed_connection import FailedConnection
-from ko_tui.backend.what_if.manifests import ObjectManifest, UnsupportedChangeError
+from ko_tui.backend.what_if.manifests import LEFT_OUT, ObjectManifest, UnsupportedChangeError
+from ko_tui.backend.what_if.notes import install_notes
 from ko_tui.backend.what_if.overrides import overridden_objects
 from ko_tui.backend.what_if.repair_candidates import candidate_repairs
 from ko_tui.backend.what_if.selections import wide_selections
@@ -245,8 +246,10 @@ class _RepairSearch:
             applied = prepare_change(self._cluster, self._copy, manifests)()
         except (UnsupportedChangeError, ObjectRefusedError):
             return None
-        self.findings += [finding for finding in applied.findings if finding not in self.findings]
-        return None if applied.refused else applied
+        unread = [finding for finding in applied.findings if finding.key == "unread"]
+        self.findings += [finding for finding in unread if finding not in self.findings]
+        is_partial = applied.refused or any(finding.key == LEFT_OUT for finding in applied.findings)
+        return None if is_partial else applied
 
     def _trace(self, state: NetworkState, candidate: _Candidate) -> tuple[Reach, list[_Candidate]]:
         """Trace the connection in the state that a candidate leads to. If it fails, also return the extensions."""
@@ -279,6 +282,7 @@ class _RepairSearch:
                 "The packets then leave the cluster. Whether {address} responds is unknown.",
                 address=self._destination.key,
             )
+        yield from install_notes(self._before.cluster)
         for endpoint in (self._source, self._destination):
             if endpoint.kind == "pod" and endpoint.uid and _adds_address(edits, endpoint):
                 yield tr(

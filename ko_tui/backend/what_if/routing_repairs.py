@@ -7,17 +7,18 @@ from difflib import get_close_matches
 
 from ko_tui.backend.cluster.addresses import in_networks, parse_networks
 from ko_tui.backend.cluster.connection import Cluster
+from ko_tui.backend.cluster.controller import controller_flags
 from ko_tui.backend.cluster.endpoints import Endpoint
 from ko_tui.backend.diagnosis.network_policies import Spec
 from ko_tui.backend.inventory.whois import whois
 from ko_tui.backend.objects import KubeObject
 from ko_tui.backend.reach.network_state import GATEWAY_NAT_KINDS, Traffic
-from ko_tui.backend.views import DEFAULT_VPC, Subnet, Vpc
+from ko_tui.backend.views import Subnet, Vpc
 from ko_tui.backend.what_if.edits import Edit, create_object, edit_spec
 from ko_tui.backend.what_if.failed_connection import FailedConnection, host_cidr
 from ko_tui.backend.what_if.nat_rules import OVN_NAT_KINDS
 from ko_tui.backend.what_if.northbound import ip_field
-from ko_tui.backend.what_if.subnets import ready_gateway_nodes
+from ko_tui.backend.what_if.subnet_gateways import ready_gateway_nodes
 from ko_tui.ovn.packet import Protocol
 
 _REFERENCE_FIELDS = {
@@ -152,9 +153,10 @@ def repair_peering(connection: FailedConnection) -> Iterator[Sequence[Edit]]:
     if not _can_peer(source, destination, vpcs):
         return
     addresses = _link_addresses(vpcs, source.vpc, destination.vpc)
+    default_vpc = controller_flags(connection.cluster).cluster_router
     edits = [
-        _peer_with(vpcs[source.vpc], destination, addresses),
-        _peer_with(vpcs[destination.vpc], source, addresses),
+        _peer_with(vpcs[source.vpc], destination, addresses, default_vpc),
+        _peer_with(vpcs[destination.vpc], source, addresses, default_vpc),
     ]
     yield [edit for edit in edits if edit.changed.spec != edit.original.spec]
 
@@ -191,7 +193,7 @@ def _free_link_network(taken: Sequence[str]) -> str:
     )
 
 
-def _peer_with(vpc: Vpc, remote: Endpoint, link_addresses: Mapping[str, str]) -> Edit:
+def _peer_with(vpc: Vpc, remote: Endpoint, link_addresses: Mapping[str, str], default_vpc: str) -> Edit:
     """Return a Vpc with what it lacks to reach an endpoint of another VPC."""
     address = remote.ip(4)
     route = _host_route(address, link_addresses[remote.vpc])
@@ -202,7 +204,7 @@ def _peer_with(vpc: Vpc, remote: Endpoint, link_addresses: Mapping[str, str]) ->
         additions["staticRoutes"] = route
     if all(peering.remote_vpc != remote.vpc for peering in vpc.peerings):
         additions["vpcPeerings"] = {"remoteVpc": remote.vpc, "localConnectIP": link_addresses[vpc.name]}
-    if vpc.name == DEFAULT_VPC:  # its policies send every other destination to a node
+    if vpc.name == default_vpc:  # its policies send every other destination to a node
         match = f"ip4.dst == {address}"
         additions["policyRoutes"] = {"priority": _PEERING_POLICY_PRIORITY, "match": match, "action": "allow"}
     return _append_to_vpc(vpc.raw, additions)

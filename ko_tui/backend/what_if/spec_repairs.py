@@ -114,7 +114,7 @@ def _repair_admin_policy(cluster: Cluster, policy: KubeObject, cause: Blocker) -
     rule: dict[str, Any] = {SIDES[cause.direction]: [new_peer]}
     if peer.port.isdecimal():
         rule["ports"] = [{"portNumber": {"protocol": peer.protocol, "port": int(peer.port)}}]
-    allow = "Accept" if policy.kind == "ClusterNetworkPolicy" else "Allow"
+    allow = "Accept" if "tier" in policy.spec else "Allow"  # only a ClusterNetworkPolicy has a tier
     for action in ("Pass", allow):
         yield {cause.direction: [{"action": action, **rule}, *(policy.spec.get(cause.direction) or [])]}
 

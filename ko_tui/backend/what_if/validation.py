@@ -2,20 +2,22 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Mapping
 from functools import cache
 from pathlib import Path
+from typing import Any
 
 from msgspec import Struct, convert
 
 from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.kinds import KINDS
-from ko_tui.backend.cluster.manifests import manifest_of
-from ko_tui.backend.source import ApiUnavailableError
+from ko_tui.backend.source import ApiUnavailableError, JsonObject, NotFoundError
 from ko_tui.backend.what_if.api_rules import API_RULES
 from ko_tui.backend.what_if.controller_rules import CONTROLLER_RULES
+from ko_tui.backend.what_if.crd_schemas import check_schema, spec_schema
+from ko_tui.backend.what_if.edits import merge_patch
 from ko_tui.backend.what_if.manifest_fields import InvalidFieldError, ManifestField
-from ko_tui.backend.what_if.manifests import ObjectManifest, UnsupportedChangeError
+from ko_tui.backend.what_if.manifests import ObjectManifest, UnsupportedChangeError, cannot_apply
 from ko_tui.backend.what_if.validation_context import ValidationContext
 from ko_tui.errors import ClusterError, UsageError
 from ko_tui.i18n import N_, tr
@@ -48,23 +50,20 @@ class _KnownFields(Struct, frozen=True, forbid_unknown_fields=True):
     fields: list[str]
 
 
-def validate_manifests(
-    cluster: Cluster, manifests: Sequence[ObjectManifest], release: tuple[int, int]
-) -> None:
-    """Raise ObjectRefusedError if the API server or this release of Kube-OVN would refuse an object of a file."""
-    for manifest in reversed(manifests):  # of two objects that conflict, the first is created
-        context = ValidationContext(cluster, manifest, manifests, release)
-        try:
-            _check_api_version(manifest)
-            for check in API_RULES.get(manifest.kind, ()):
-                check(context)
-        except InvalidFieldError as error:
-            raise ObjectRefusedError(manifest, tr("The API server"), error.problem) from None
-        try:
-            if manifest.kind in CONTROLLER_RULES:
-                CONTROLLER_RULES[manifest.kind](context)
-        except InvalidFieldError as error:
-            raise ObjectRefusedError(manifest, tr("Kube-OVN"), error.problem) from None
+def validate(context: ValidationContext) -> None:
+    """Raise ObjectRefusedError if the API server or this release of Kube-OVN would refuse an object."""
+    manifest = context.manifest
+    try:
+        _check_api_version(manifest)
+        for check in API_RULES.get(manifest.kind, ()):
+            check(context)
+    except InvalidFieldError as error:
+        raise ObjectRefusedError(manifest, tr("The API server"), error.problem) from None
+    try:
+        if manifest.kind in CONTROLLER_RULES:
+            CONTROLLER_RULES[manifest.kind](context)
+    except InvalidFieldError as error:
+        raise ObjectRefusedError(manifest, tr("Kube-OVN"), error.problem) from None
 
 
 def _check_api_version(manifest: ObjectManifest) -> None:
@@ -74,25 +73,53 @@ def _check_api_version(manifest: ObjectManifest) -> None:
         ManifestField("apiVersion", manifest.api_version).check_choice(served)
 
 
-def check_known_fields(manifest: ObjectManifest) -> None:
-    """Raise UnsupportedChangeError for a field that is not in ``known_fields.toml``."""
-    root = ManifestField("", {"spec": manifest.spec})
-    for entry in _known_fields():
-        if manifest.kind not in entry.kinds:
+def check_against_crd(cluster: Cluster, given: ObjectManifest, merged: ObjectManifest) -> None:
+    """Raise ObjectRefusedError if the fields of a manifest break the schema in the cluster's CRD."""
+    schema = spec_schema(cluster, merged.kind)
+    if schema is not None and given.spec:
+        try:
+            check_schema(ManifestField("spec", dict(merged.spec)), schema)
+        except InvalidFieldError as error:
+            raise ObjectRefusedError(merged, tr("The API server"), error.problem) from None
+
+
+def unknown_fields(cluster: Cluster, manifest: ObjectManifest) -> list[UnsupportedChangeError]:
+    """Return an error for each changed field of a custom object's spec that is not in ``known_fields.toml``.
+
+    Raises UnsupportedChangeError for any other unknown field: without it, a rule would have another meaning.
+    """
+    unchanged = _unknown_values(manifest.kind, manifest.old.spec)
+    errors = []
+    for path, value in _unknown_values(manifest.kind, manifest.spec).items():
+        if path in unchanged and unchanged[path] == value:
             continue
-        for mapping in root.find(*entry.paths):
-            if unknown := sorted(mapping.value.keys() - entry.fields):
-                raise UnsupportedChangeError(
-                    tr(
-                        "Unknown field in {name}: {path}.",
-                        name=manifest.title,
-                        path=f"{mapping.path}.{unknown[0]}",
-                    ),
-                    tr(
-                        "Check its spelling. what-if can apply these fields there: {fields}.",
-                        fields=entry.fields,
-                    ),
-                )
+        errors.append(_unknown_field_error(cluster, manifest, path))
+        if path.count(".") > 1 or KINDS[manifest.kind].group != "kubeovn.io":
+            raise UnsupportedChangeError(
+                tr("what-if cannot apply {name} because of {path}.", name=manifest.title, path=path),
+                errors[-1].next_step,
+            )
+    return errors
+
+
+def _unknown_field_error(cluster: Cluster, manifest: ObjectManifest, path: str) -> UnsupportedChangeError:
+    error = cannot_apply(f"{manifest.title}: {path}")
+    if spec_schema(cluster, manifest.kind) is not None:
+        return error
+    return UnsupportedChangeError(
+        error.what, tr("If the cluster lacks this field, it refuses the whole object.")
+    )
+
+
+def _unknown_values(kind: str, spec: Mapping[str, Any]) -> dict[str, Any]:
+    root = ManifestField("", {"spec": spec})
+    return {
+        f"{mapping.path}.{name}": mapping.value[name]
+        for entry in _known_fields()
+        if kind in entry.kinds
+        for mapping in root.find(*entry.paths)
+        for name in sorted(mapping.value.keys() - entry.fields)
+    }
 
 
 @cache
@@ -100,30 +127,39 @@ def _known_fields() -> list[_KnownFields]:
     return convert(load_toml(Path(__file__).with_name("known_fields.toml"))["objects"], list[_KnownFields])
 
 
-def dry_run(cluster: Cluster, manifests: Sequence[ObjectManifest]) -> list[str]:
-    """Have the API server validate the objects without saving them. Return a note for each that it did not validate.
+def dry_run(cluster: Cluster, manifest: ObjectManifest) -> list[str]:
+    """Have the API server validate an object without saving it. Return a note if it did not.
 
+    As with ``kubectl apply``, a new object is created, and an existing one is patched with the result of the merge.
     The API server validates only the objects that the user may write. Raises ObjectRefusedError.
     """
-    return [
-        tr("{name} was not checked by the API server.", name=manifest.title)
-        for manifest in manifests
-        if not _dry_run(cluster, manifest)
-    ]
-
-
-def _dry_run(cluster: Cluster, manifest: ObjectManifest) -> bool:
-    """Return whether the API server validated an object. Raises ObjectRefusedError."""
     resource = KINDS[manifest.kind]
-    body = manifest_of(manifest.kind, manifest.as_object(), to_apply=True)
+    unchecked = [tr("{name} was not checked by the API server.", name=manifest.title)]
+    body = _content(manifest)
+    if not manifest.is_new:
+        body = merge_patch(_content(ObjectManifest.of(manifest.kind, manifest.old)), body)
+    verb = "create" if manifest.is_new else "patch"
     try:
         if cluster.options.mode == "strict" or not cluster.source.may(
-            "patch", resource, namespace=manifest.namespace
+            verb, resource, namespace=manifest.namespace
         ):
-            return False
-        cluster.source.check(resource, manifest.namespace, manifest.name, body)
+            return unchecked
+        cluster.source.check(resource, manifest.namespace, "" if manifest.is_new else manifest.name, body)
     except ApiUnavailableError:
-        return False
+        return unchecked
     except ClusterError as error:
-        raise ObjectRefusedError(manifest, tr("The API server"), error.what) from None
-    return True
+        if isinstance(error, NotFoundError) and manifest.namespace:
+            return unchecked  # its namespace is created by the same file
+        raise ObjectRefusedError(manifest, tr("The API server"), error.what.removesuffix(".")) from None
+    return []
+
+
+def _content(manifest: ObjectManifest) -> JsonObject:
+    resource = KINDS[manifest.kind]
+    metadata = {"name": manifest.name, "labels": manifest.labels, "annotations": manifest.annotations}
+    return {
+        "apiVersion": f"{resource.group}/{resource.version}".lstrip("/"),
+        "kind": manifest.kind,
+        "metadata": metadata,
+        **(manifest.spec if manifest.kind == "EndpointSlice" else {"spec": manifest.spec}),
+    }

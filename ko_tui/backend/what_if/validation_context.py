@@ -16,7 +16,10 @@ from ko_tui.i18n import tr
 
 
 class ValidationContext(Struct, frozen=True):
-    """The object ``manifest``, which is applied together with the other ``manifests`` of its file."""
+    """The object ``manifest``, which is applied together with the other ``manifests`` of its file.
+
+    ``cluster`` already has those of them that were accepted before it.
+    """
 
     cluster: Cluster
     manifest: ObjectManifest
@@ -37,7 +40,7 @@ class ValidationContext(Struct, frozen=True):
         """Raise InvalidFieldError if a field names an object that is neither in the cluster nor in the file."""
         if not field.is_set:
             return
-        specs = self._specs(kind)
+        specs = self._specs(kind, self.manifests)
         if specs is not None and field.value not in specs:
             raise InvalidFieldError(
                 tr("{path}: {kind} {name} does not exist", path=field.path, kind=kind, name=field.shown)
@@ -52,7 +55,8 @@ class ValidationContext(Struct, frozen=True):
         if not field.is_set:
             return
         manifest = self.manifest
-        for other, spec in (self._specs(manifest.kind) or {}).items():
+        # Of two objects in a file that conflict, the first is created.
+        for other, spec in (self._specs(manifest.kind, ()) or {}).items():
             is_same = all(spec.get(key) == manifest.spec.get(key) for key in (name, *within))
             if is_same and other != manifest.name:
                 raise InvalidFieldError(
@@ -64,12 +68,12 @@ class ValidationContext(Struct, frozen=True):
                     )
                 )
 
-    def _specs(self, kind: str) -> dict[str, Mapping[str, Any]] | None:
-        """Return the specs of a kind by name, including those in the file; None if the source lacks the kind."""
+    def _specs(self, kind: str, manifests: Sequence[ObjectManifest]) -> dict[str, Mapping[str, Any]] | None:
+        """Return the specs of a kind by name, including ``manifests``; None if the source lacks the kind."""
         resource = NAMESPACES if kind == "Namespace" else KINDS[kind]
         try:
             existing = self.cluster.source.list(resource).items
         except (NotFoundError, NotInSnapshotError):
             return None
         specs: dict[str, Mapping[str, Any]] = {item.name: item.spec for item in existing}
-        return specs | {manifest.name: manifest.spec for manifest in self.manifests if manifest.kind == kind}
+        return specs | {manifest.name: manifest.spec for manifest in manifests if manifest.kind == kind}

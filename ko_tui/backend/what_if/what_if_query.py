@@ -77,8 +77,8 @@ class WhatIf(Query[WhatIfResult], frozen=True):
     file: Annotated[
         str,
         argument(
-            "manifests, as for kubectl apply: NetworkPolicy, AdminNetworkPolicy, SecurityGroup, Service, "
-            "Pod, Subnet, Vpc, OvnEip, and Ovn or Iptables rules for FIP, SNAT and DNAT; - reads standard input",
+            "manifests, as for kubectl apply: policies, SecurityGroup, Service, workloads, Subnet, Vpc, NAT rules "
+            "and most other kinds of Kube-OVN; - reads standard input; also as -f FILE or --filename FILE",
             metavar="FILE",
         ),
     ] = ""
@@ -99,11 +99,14 @@ class WhatIf(Query[WhatIfResult], frozen=True):
 
     @classmethod
     def rewrite_args(cls, args: list[str], frontend: Frontend) -> list[str]:
-        """Turn everything after ``--`` into one value, so that the options of ovn-nbctl are not parsed."""
+        """Turn everything after ``--`` into one value, so that the options of ovn-nbctl are not parsed.
+
+        kubectl's ``-f FILE`` becomes the argument FILE.
+        """
         if "--" not in args:
-            return args
+            return _without_file_option(args)
         index = args.index("--")
-        return [*args[:index], f"--nbctl={shlex.join(args[index + 1 :])}"]
+        return [*_without_file_option(args[:index]), f"--nbctl={shlex.join(args[index + 1 :])}"]
 
     def needs(self) -> Iterator[Need]:
         if self.pod:
@@ -154,6 +157,18 @@ class WhatIf(Query[WhatIfResult], frozen=True):
             return partial(copy.nbctl, self._nbctl_args())
         manifests = read_manifests(text, self.file or "manifests", cluster.default_namespace)
         return prepare_change(cluster, copy, manifests, delete=self.delete)
+
+
+def _without_file_option(args: Sequence[str]) -> list[str]:
+    """Return the arguments with FILE in place of ``-f FILE``, ``-f=FILE`` and the same with ``--filename``."""
+    words = []
+    for word in args:
+        name, _, value = word.partition("=")
+        if name not in ("-f", "--filename"):
+            words.append(word)
+        elif value:
+            words.append(f"./{value}" if value.startswith("-") and value != "-" else value)
+    return words
 
 
 def _is_ok(comparison: NetworkComparison, tests: Sequence[ConnectivityResult]) -> bool | None:

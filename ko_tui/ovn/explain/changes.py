@@ -2,30 +2,43 @@
 
 from __future__ import annotations
 
-from collections import Counter, defaultdict
-from collections.abc import Iterable, Iterator, Mapping, Sequence
-from typing import NamedTuple
+from collections import defaultdict
+from collections.abc import Callable, Container, Iterable, Iterator, Mapping, Sequence
+from math import inf
+from typing import NamedTuple, TypeVar
 
 import msgspec
 from msgspec import Struct, field
+from msgspec.structs import asdict
 
 from ko_tui.i18n import english, tr
+from ko_tui.ovn.explain.deltas import Delta, merge
 from ko_tui.ovn.explain.northbound import HINT_LENGTH, NbRow, NbRows
 from ko_tui.ovn.explain.objects import describe_object, port_object
-from ko_tui.ovn.explain.row_facts import STATUS_COLUMNS, FactChange, FactReader, RowFact, summarize
+from ko_tui.ovn.explain.pod_selection import PodSelection, find_selection, pod_of
+from ko_tui.ovn.explain.row_facts import STATUS_COLUMNS, FactReader, RowFact, existence
+from ko_tui.ovn.explain.row_owners import RowOwners, RuleLookup, no_rules, without_port
 from ko_tui.ovn.object_ref import ObjectRef
 from ko_tui.ovn.ovsdb.database import Database
 from ko_tui.ovn.ovsdb.history import History, Transaction
 from ko_tui.ovn.ovsdb.rows import many
 from ko_tui.util.regex import regex
 
-MERGE_SECONDS = 2.0
-"""Kube-OVN deletes and rewrites the rows of an object within this time, so that counts as one change."""
+_PORT_SECONDS = 10.0  # in which Kube-OVN adds a new port to its groups and sets, or removes a deleted one
+_FOLLOWING_SECONDS = {  # where that takes longer, by the form of the fact and whether it is new
+    ("endpoint", True): 120.0,  # the pod must become ready
+    ("endpoint", False): 120.0,  # it terminates before its port is deleted
+    ("placement", True): inf,  # it must be scheduled
+}
+# The ACLs of every node follow the first and the last NetworkPolicy. The set of overlay networks follows any Subnet.
+_DERIVED_FORMS = ("node_acl", "overlay")
 _NBCTL = "ovn-nbctl"  # it starts the comment of its transactions with its name
 _CONNECTION_OPTION = regex(r" --(?:db|timeout|wait|(?:no-)?leader-only)(?:=\S+)?")
 _ADDRESS_OR_NAME = regex(r"[\da-f:]*:[\da-f]*:[\da-f]+|\w[\w.-]*")
 _COLUMNS_DECODER = msgspec.json.Decoder(dict[str, msgspec.Raw] | None)
 _BINDING_TABLES = ("Chassis", "Port_Binding")
+
+ChangeT = TypeVar("ChangeT", bound="ObjectChange")
 
 
 class ObjectChange(Struct):
@@ -36,9 +49,11 @@ class ObjectChange(Struct):
     time: float  # of the last transaction, in seconds since the epoch
     object: ObjectRef
     commands: list[str]  # of ovn-nbctl, if it was changed by hand
-    rows: frozenset[str] = frozenset()  # the stage hints of the changed rows
+    rows: frozenset[str] = frozenset()  # the stage hints and names of the changed rows, and the VIPs
     parts: list[str] = field(default_factory=list)  # one phrase for each difference
     writer: str = ""  # the program that changed the object in Kubernetes
+    started: float = 0.0  # the time of the first transaction
+    existence: int = 0  # positive if the object was created, negative if deleted; that is then its first part
 
     @property
     def by(self) -> list[str]:
@@ -46,6 +61,14 @@ class ObjectChange(Struct):
         if self.commands or not self.writer:
             return self.commands
         return [self.writer]
+
+
+class PossibleCause(ObjectChange):
+    """A change, with what it means for the ports of one connection."""
+
+    selection: PodSelection | None = None
+    removed_vips: frozenset[str] = frozenset()  # each with its port
+    removed_backends: frozenset[str] = frozenset()  # the pods, as ``namespace/name``
 
 
 class ChangeSet(Struct):
@@ -66,61 +89,120 @@ class _RowUpdate(NamedTuple):
     new: NbRow | None
 
 
-class _Delta(Struct):
-    """The net effect of one or more transactions on an object."""
+class _Log:
+    """The row updates of a northbound history, and their effect on objects."""
 
-    object: ObjectRef
-    balance: Counter[RowFact] = field(default_factory=Counter)  # how many more rows have each fact
-    rows: set[str] = field(default_factory=set)
-    transactions: list[Transaction] = field(default_factory=list)
+    def __init__(self, history: History, services: Mapping[str, ObjectRef], rules: RuleLookup) -> None:
+        self.steps = list(_replay(history))
+        self.updates = [update for _, updates in self.steps for update in updates]
+        self.rows = _all_versions(history.begin, self.updates)
+        self.reader = FactReader(RowOwners(self.rows, services, rules))
+        self._port_events: dict[tuple[str, bool], list[float]] = defaultdict(list)  # True: it was created
+        for transaction, updates in self.steps:
+            for old, new in updates:
+                port = old or new
+                if port and None in (old, new) and port.table == "Logical_Switch_Port":
+                    for identifier in _identifiers([port]):
+                        self._port_events[identifier, old is None].append(transaction.time)
 
-    def add(self, later: _Delta) -> None:
-        self.balance.update(later.balance)
-        self.rows |= later.rows
-        self.transactions += later.transactions
+    def deltas(self, is_kept: Callable[[RowFact], bool]) -> Iterator[Delta]:
+        """Yield the effect of each transaction on each object. Routine facts are left out, unless they are kept."""
+        for transaction, updates in self.steps:
+            for delta in _deltas(transaction, updates, self.reader):
+                for fact, count in list(delta.balance.items()):
+                    if not count or (not is_kept(fact) and self._is_routine(fact, count, transaction)):
+                        del delta.balance[fact]
+                if delta.balance:
+                    yield delta
 
-    def fact_changes(self) -> list[FactChange]:
-        return summarize({fact: count for fact, count in self.balance.items() if count})
-
-    def to_change(self) -> ObjectChange:
-        first = self.transactions[0]
-        last = self.transactions[-1]
-        commands = dict.fromkeys(filter(None, map(_nbctl_command, self.transactions)))
-        parts = [change.describe() for change in self.fact_changes()]
-        return ObjectChange(
-            first.number, last.number, last.time, self.object, list(commands), frozenset(self.rows), parts
+    def possible_cause(self, delta: Delta, ports: Container[str]) -> PossibleCause:
+        """Return the change of a delta, for a connection with these port names and addresses."""
+        owners = self.reader.owners
+        change = _to_change(delta)
+        own = [
+            fact
+            for fact, count in delta.balance.items()
+            if fact.port in ports and not self._is_routine(fact, count, delta.transactions[0])
+        ]
+        removed = [fact for fact, count in delta.balance.items() if count < 0]
+        backends = (pod_of(fact, owners) for fact in removed if fact.form == "endpoint")
+        return PossibleCause(
+            **asdict(change),
+            selection=None if change.commands else find_selection(delta, own, owners),
+            removed_vips=frozenset(
+                fact.about.partition(" ")[0] for fact in removed if fact.form == "service"
+            ),
+            removed_backends=frozenset(pod.path for pod in backends if pod),
         )
+
+    def _is_routine(self, fact: RowFact, count: int, transaction: Transaction) -> bool:
+        """Return whether a fact only follows from another change, above all from a port that came or went."""
+        if fact.form in _DERIVED_FORMS:
+            return not _nbctl_command(transaction)
+        is_new = count > 0
+        seconds = _FOLLOWING_SECONDS.get((fact.form, is_new), _PORT_SECONDS)
+        times = self._port_events.get((fact.port, is_new), ())
+        return any(abs(transaction.time - time) <= seconds for time in times)
 
 
 def find_changes(
     history: History,
     services: Mapping[str, ObjectRef],
+    rules: RuleLookup = no_rules,
     *,
     everything: bool = False,
-    together: float = MERGE_SECONDS,
     port: str = "",
 ) -> ChangeSet:
-    """Return the changes in a northbound history. Those of one object within ``together`` seconds are merged.
+    """Return the changes in a northbound history: the transactions for one change of an object are merged.
 
     ``services`` are by address. Pods that are created or deleted are only counted, unless ``everything`` is set.
     ``port`` keeps only the changes of that logical port, of its policies and groups, and those that name it or
     its addresses.
     """
-    log = list(_replay(history))
-    updates = [update for _, updates in log for update in updates]
-    rows = _all_versions(history.begin, updates)
-    added, removed = _added_and_removed_pods(updates)
-    port_rows = rows.by_text("Logical_Switch_Port", "name", port) if port else ()
-    ignored = frozenset() if everything else _identifiers([*added, *removed]) - _identifiers(port_rows)
-    reader = FactReader(rows, services, ignored)
-    deltas = _merge((delta for step in log for delta in _deltas(*step, reader)), together)
+    log = _Log(history, services, rules)
+    port_rows = log.rows.by_text("Logical_Switch_Port", "name", port) if port else ()
+    kept = _identifiers(port_rows)
+    # That a new pod joins the groups of its node is part of its creation.
+    deltas = merge(log.deltas(lambda fact: fact.form != "placement" and (everything or fact.port in kept)))
     if port:
-        deltas = _about_port(deltas, port_rows, reader)
-    changes = sorted(
-        map(_Delta.to_change, deltas),
-        key=lambda change: (-change.number, change.object.kind, change.object.path),
+        deltas = _about_port(deltas, port_rows, log)
+    added, removed = _added_and_removed_pods(log.updates)
+    quiet = sum(not updates for _, updates in log.steps)
+    return ChangeSet(_newest_first(map(_to_change, deltas)), len(added), len(removed), quiet)
+
+
+def find_possible_causes(
+    history: History, services: Mapping[str, ObjectRef], rules: RuleLookup, ports: Container[str]
+) -> list[PossibleCause]:
+    """Return the changes that may have affected ports with these names or addresses, newest first.
+
+    Unlike ``find_changes``, it also returns the steps of a change that was undone at once.
+    """
+    log = _Log(history, services, rules)
+    deltas = log.deltas(lambda fact: not fact.port or fact.port in ports)
+    return _newest_first(log.possible_cause(delta, ports) for delta in merge(deltas, with_undone=True))
+
+
+def _newest_first(changes: Iterable[ChangeT]) -> list[ChangeT]:
+    listed = (change for change in changes if change.parts)
+    return sorted(listed, key=lambda change: (-change.number, change.object.kind, change.object.path))
+
+
+def _to_change(delta: Delta) -> ObjectChange:
+    first = delta.transactions[0]
+    last = delta.transactions[-1]
+    commands = dict.fromkeys(filter(None, map(_nbctl_command, delta.transactions)))
+    return ObjectChange(
+        first.number,
+        last.number,
+        last.time,
+        delta.object,
+        list(commands),
+        frozenset(delta.rows),
+        [change.describe() for change in delta.fact_changes()],
+        started=first.time,
+        existence=existence(delta.balance),
     )
-    return ChangeSet(changes, len(added), len(removed), quiet=sum(not updates for _, updates in log))
 
 
 def _replay(history: History) -> Iterator[tuple[Transaction, list[_RowUpdate]]]:
@@ -141,6 +223,8 @@ def _changes_configuration(table: str, written: msgspec.Raw) -> bool:
     """Return whether a write matters. The ports of a switch do not: it may have thousands, each with its own row."""
     columns = _COLUMNS_DECODER.decode(written)
     if not columns:  # the row is deleted, or created with default values
+        return True
+    if table == "Logical_Switch_Port" and b'"security_groups"' in bytes(written):
         return True
     return any(
         column not in STATUS_COLUMNS and (table, column) != ("Logical_Switch", "ports") for column in columns
@@ -184,47 +268,42 @@ def _identifiers(ports: Iterable[NbRow]) -> frozenset[str]:
     return frozenset(identifiers)
 
 
-def _deltas(transaction: Transaction, updates: Iterable[_RowUpdate], reader: FactReader) -> list[_Delta]:
-    """Return the effect of a transaction on each object whose facts it changes."""
-    deltas: dict[tuple[str, str], _Delta] = {}
-    for update in updates:
-        for row, sign in ((update.old, -1), (update.new, 1)):
+def _deltas(transaction: Transaction, updates: Iterable[_RowUpdate], reader: FactReader) -> Iterable[Delta]:
+    """Return the effect of a transaction on each object whose rows it writes."""
+    deltas: dict[tuple[str, str], Delta] = {}
+    for old, new in updates:
+        for row, other, sign in ((old, new, -1), (new, old, 1)):
             if row is None:
                 continue
-            for owner, fact in reader.facts(row):
-                delta = deltas.setdefault((owner.kind, owner.path), _Delta(owner, transactions=[transaction]))
+            for owner, fact in reader.facts(row, other):
+                delta = deltas.setdefault((owner.kind, owner.path), Delta(owner, transactions=[transaction]))
                 delta.balance[fact] += sign
-                delta.rows.add(row.uuid[:HINT_LENGTH])
-    return [delta for delta in deltas.values() if any(delta.balance.values())]
+                delta.rows.update(_row_keys(row, fact))
+    return deltas.values()
 
 
-def _merge(deltas: Iterable[_Delta], seconds: float) -> list[_Delta]:
-    """Merge the deltas of an object that follow within ``seconds``, and drop those that cancel out."""
-    merged = []
-    latest: dict[tuple[str, str], _Delta] = {}
-    for delta in deltas:
-        key = (delta.object.kind, delta.object.path)
-        earlier = latest.get(key)
-        if earlier is not None and abs(delta.transactions[0].time - earlier.transactions[-1].time) <= seconds:
-            earlier.add(delta)
-        else:
-            latest[key] = delta
-            merged.append(delta)
-    return [delta for delta in merged if any(delta.balance.values())]
+def _row_keys(row: NbRow, fact: RowFact) -> list[str]:
+    """Return what flows call the row of a fact. A load balancer is shared, so there it is only the VIP."""
+    if fact.form in ("service", "endpoint"):
+        return [without_port(fact.about.partition(" ")[0])]
+    if row.table == "Load_Balancer_Health_Check":
+        return [without_port(row.text("vip"))]
+    return list(filter(None, (row.uuid[:HINT_LENGTH], row.text("name"))))
 
 
-def _about_port(deltas: Iterable[_Delta], port_rows: Sequence[NbRow], reader: FactReader) -> list[_Delta]:
-    groups = [group for row in port_rows for group in reader.rows.referring("Port_Group", "ports", row.uuid)]
-    objects = {describe_object(owner) for row in (*port_rows, *groups) for owner, _ in reader.facts(row)}
+def _about_port(deltas: Iterable[Delta], port_rows: Sequence[NbRow], log: _Log) -> list[Delta]:
+    groups = [group for row in port_rows for group in log.rows.referring("Port_Group", "ports", row.uuid)]
+    objects = {describe_object(log.reader.owners.of_row(row)) for row in (*port_rows, *groups)}
     identifiers = _identifiers(port_rows)
     return [
         delta for delta in deltas if describe_object(delta.object) in objects or _mentions(delta, identifiers)
     ]
 
 
-def _mentions(delta: _Delta, identifiers: frozenset[str]) -> bool:
+def _mentions(delta: Delta, identifiers: frozenset[str]) -> bool:
     values = (value for change in delta.fact_changes() for value in (change.about, *change.old, *change.new))
-    return any(not identifiers.isdisjoint(_ADDRESS_OR_NAME.findall(english(value))) for value in values)
+    words = {word for value in values for word in _ADDRESS_OR_NAME.findall(english(value))}
+    return not identifiers.isdisjoint(words | {fact.port for fact in delta.balance})
 
 
 def _nbctl_command(transaction: Transaction) -> str:

@@ -36,6 +36,7 @@ _ESCAPED_PLACEHOLDER = regex(r"\\{(\w+)\\}")
 _PLACEHOLDER_PATTERNS = {"what": ".+?", "why": ".+"}
 _WORD_PATTERN = r"""[^\s,'"\\]+"""
 _VARIABLE_WORD = regex(r"""(?<!\S)[^\s\d/.'"-]*+[\d/.'"-]\S*""")  # it looks like a name, number or address
+_WRAPPER = regex(r'^"Unhandled Error" err="|, requeuing" logger="UnhandledError"$')  # of client-go
 _CLOCK_LENGTH = len("00:00:00")
 
 
@@ -83,7 +84,8 @@ class LogMessage(Struct):
         return tr("Informational message without an entry.") if self.weight == "info" else self.meaning
 
     def _quoted_values(self) -> dict[str, str]:
-        return {name: value[:MAX_QUOTED] for name, value in (self.values | {"text": self.text}).items()}
+        values = self.values | {"text": _WRAPPER.sub("", self.text)}
+        return {name: value.replace('\\"', '"')[:MAX_QUOTED] for name, value in values.items()}
 
 
 class _KnownMessage(NamedTuple):

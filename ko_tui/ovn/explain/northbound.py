@@ -19,6 +19,7 @@ from ko_tui.ovn.explain.objects import (
 from ko_tui.ovn.explain.priorities import ACL_OFFSET
 from ko_tui.ovn.object_ref import ObjectRef
 from ko_tui.ovn.ovsdb.rows import Row, many
+from ko_tui.ovn.row_names import POLICY_ID_KEYS, may_have_prefix, port_group_of
 
 HINT_LENGTH = 8
 """The hexadecimal digits of a flow's ``stage-hint``, which is the start of the UUID of its northbound row."""
@@ -61,7 +62,7 @@ class NbRows:
     def by_prefix(self, table: str, prefix: str) -> Sequence[NbRow]:
         """Return the rows of ``table`` whose UUID starts with ``prefix``."""
         if len(prefix) < HINT_LENGTH:
-            candidates = self._rows(table)
+            candidates = self.of_table(table)
         else:
             by_hint = self._index(table, "_uuid", lambda row: [row.uuid[:HINT_LENGTH]])
             candidates = by_hint.get(prefix[:HINT_LENGTH], [])
@@ -75,7 +76,12 @@ class NbRows:
         """Return the rows of ``table`` whose reference ``column`` contains ``uuid``."""
         return self._index(table, f">{column}", lambda row: row.references(column)).get(uuid, [])
 
-    def _rows(self, table: str) -> list[NbRow]:
+    def policy_of(self, kind: str, namespace: str, port_group: str) -> ObjectRef | None:
+        """Return the existing policy of a kind with this port group. Without a cluster, it is None."""
+        return None
+
+    def of_table(self, table: str) -> list[NbRow]:
+        """Return all rows of ``table``."""
         if table not in self._tables:
             self._tables[table] = [NbRow(table, row) for row in self._fetch(table)]
         return self._tables[table]
@@ -83,7 +89,7 @@ class NbRows:
     def _index(self, table: str, name: str, keys: Callable[[NbRow], Iterable[str]]) -> dict[str, list[NbRow]]:
         if (table, name) not in self._indexes:
             index = defaultdict(list)
-            for row in self._rows(table):
+            for row in self.of_table(table):
                 for key in keys(row):
                     index[key].append(row)
             self._indexes[table, name] = dict(index)
@@ -172,10 +178,10 @@ def _owner(row: NbRow, rows: NbRows) -> ObjectRef | None:
             return _vpc_of(row, "static_routes", rows)
         case "Logical_Router_Port":
             return _vpc_of(row, "ports", rows)
-    return _named_owner(row)
+    return _named_owner(row, rows)
 
 
-def _named_owner(row: NbRow) -> ObjectRef | None:
+def _named_owner(row: NbRow, rows: NbRows) -> ObjectRef | None:
     """Return the object that the name or the external_ids of a row stand for."""
     name = row.text("name")
     external_ids = row.mapping("external_ids")
@@ -189,12 +195,35 @@ def _named_owner(row: NbRow) -> ObjectRef | None:
         case "Load_Balancer":
             return load_balancer_object(name)
         case "Port_Group":
-            return port_group_object(name, external_ids)
+            return _with_real_name(port_group_object(name, external_ids), rows)
         case "Address_Set":
-            return _address_set_owner(name, external_ids)
+            return _with_real_name(_address_set_owner(name, external_ids), rows)
         case "DHCP_Options":
             return external_id_object(external_ids, "subnet", "node", "vpc", "ls")
     return None
+
+
+def _with_real_name(owner: ObjectRef | None, rows: NbRows) -> ObjectRef | None:
+    """Return a policy with the name of its object, where the external IDs have it with a prefix or with dots.
+
+    The candidates are the existing objects, then the names in ACLs. One fits if it gives the same port group.
+    """
+    if owner is None or owner.kind not in POLICY_ID_KEYS:
+        return owner
+    if not may_have_prefix(owner.name) and not (owner.kind == "ClusterNetworkPolicy" and "." in owner.name):
+        return owner
+    group = port_group_of(owner.kind, owner.namespace, owner.name)
+    if existing := rows.policy_of(owner.kind, owner.namespace, group):
+        return existing
+    for acl in (acl for row in rows.by_text("Port_Group", "name", group) for acl in _acls_of(row, rows)):
+        name = [*acl.text("name").split("/"), ""][1]  # NAMESPACE/NAME, or cnp/NAME/...
+        if port_group_of(owner.kind, owner.namespace, name) == group:
+            return ObjectRef(owner.kind, name, namespace=owner.namespace)
+    return owner
+
+
+def _acls_of(port_group: NbRow, rows: NbRows) -> list[NbRow]:
+    return [acl for uuid in port_group.references("acls") for acl in rows.by_prefix("ACL", uuid)]
 
 
 def _address_set_owner(name: str, external_ids: Mapping[str, str]) -> ObjectRef | None:
@@ -210,7 +239,7 @@ def _acl_owner(acl: NbRow, rows: NbRows) -> ObjectRef | None:
     if not groups and (parent := external_ids.get("parent")):
         groups = rows.by_text("Port_Group", "name", parent)
     for group in groups:
-        if owner := _named_owner(group):
+        if owner := _named_owner(group, rows):
             return owner
     return (
         _subnet_of(acl, "acls", rows)
@@ -221,9 +250,9 @@ def _acl_owner(acl: NbRow, rows: NbRows) -> ObjectRef | None:
 
 def _subnet_of(row: NbRow, column: str, rows: NbRows) -> ObjectRef | None:
     switches = rows.referring("Logical_Switch", column, row.uuid)
-    return _named_owner(switches[0]) if switches else None
+    return _named_owner(switches[0], rows) if switches else None
 
 
 def _vpc_of(row: NbRow, column: str, rows: NbRows) -> ObjectRef | None:
     routers = rows.referring("Logical_Router", column, row.uuid)
-    return _named_owner(routers[0]) if routers else None
+    return _named_owner(routers[0], rows) if routers else None

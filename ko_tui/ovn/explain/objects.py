@@ -5,7 +5,7 @@ Source: how Kube-OVN names logical switch ports, port groups, address sets, ACLs
 
 from __future__ import annotations
 
-from collections.abc import Collection, Mapping
+from collections.abc import Callable, Collection, Mapping
 
 from msgspec import Struct, field
 from msgspec.structs import replace
@@ -13,14 +13,10 @@ from msgspec.structs import replace
 from ko_tui.ovn.explain.priorities import admin_tier
 from ko_tui.ovn.object_ref import ObjectRef
 from ko_tui.ovn.packet import TRANSPORTS
+from ko_tui.ovn.row_names import POLICY_ID_KEYS, may_have_prefix
 from ko_tui.util.regex import regex
 
-POLICY_KINDS = {
-    "np": "NetworkPolicy",
-    "anp": "AdminNetworkPolicy",
-    "banp": "BaselineAdminNetworkPolicy",
-    "cnp": "ClusterNetworkPolicy",
-}
+POLICY_KINDS = {key: kind for kind, key in POLICY_ID_KEYS.items()}
 _KINDS_BY_EXTERNAL_ID = {
     **POLICY_KINDS,
     "sg": "SecurityGroup",
@@ -35,11 +31,17 @@ _OVN_KUBERNETES_ACL = regex(
     r"(?::(?P<rule>\d+))?"
 )
 _TOKEN = regex(r"cookie[= ]0x(\w+)|(\d+(?:\.\d+){3})(?!/[12]?\d\b|\d)|([\w:-]*\w(?:\.[\w-]+)*)")
+_ADDRESS_SET = regex(
+    r"(?P<group>.+?)\.(?:(?P<direction>ingress|egress)\.(?:allow|except|\d+)\.|associated\.v[46]$)"
+)
 _DNS_LABEL = regex(r"[a-z0-9](?:[a-z0-9-]*[a-z0-9])?")
 
 
 class ObjectNames(Struct):
-    """Objects that were read from a cluster, by their OVN names. Other names are resolved by the naming rules."""
+    """Objects that were read from a cluster, by their OVN names. Other names are resolved by the naming rules.
+
+    ``find_port_group`` looks up an owner in the cluster. Only without its answer is an ambiguous name guessed.
+    """
 
     ports: Mapping[str, ObjectRef] = field(default_factory=dict)
     datapaths: Mapping[str, ObjectRef] = field(default_factory=dict)
@@ -49,6 +51,7 @@ class ObjectNames(Struct):
     )  # the pod, Service or node of an IP address
     namespaces: frozenset[str] = frozenset()
     of_admin_tier: bool = False  # the names are in an ACL of an admin or baseline policy
+    find_port_group: Callable[[str], ObjectRef | None] | None = None
 
     def for_match(self, match: str) -> ObjectNames:
         """Return the names for one flow. In an admin tier, no name is guessed to be that of a NetworkPolicy."""
@@ -60,13 +63,31 @@ class ObjectNames(Struct):
 
     def port_group(self, name: str) -> ObjectRef | None:
         """Return the object behind a port group, or None."""
-        return self.port_groups.get(name) or self._if_possible(
+        return self.known_port_group(name) or self._if_possible(
             port_group_object(name) or self._network_policy(name)
         )
 
+    def known_port_group(self, name: str) -> ObjectRef | None:
+        """Return the object behind a port group if that needs no guess, or None."""
+        if owner := self.port_groups.get(name) or self._only_reading(name):
+            return owner
+        return self.find_port_group(name) if self.find_port_group else None
+
     def address_set(self, name: str) -> ObjectRef | None:
         """Return the object behind an address set, or None."""
+        parts = _ADDRESS_SET.match(name)
+        if parts and (owner := self.known_port_group(parts["group"])):
+            return replace(owner, detail=parts["direction"] or "")
         return self._if_possible(address_set_object(name))
+
+    def _only_reading(self, port_group: str) -> ObjectRef | None:
+        """Return the object that a name stands for, if none of its characters can have been changed."""
+        match port_group.split("."):
+            case ["ovn", "sg", group]:
+                return ObjectRef("SecurityGroup", group)
+            case [policy, namespace] if namespace in self.namespaces and not may_have_prefix(policy):
+                return self._if_possible(ObjectRef("NetworkPolicy", policy, namespace=namespace))
+        return None
 
     def _if_possible(self, guess: ObjectRef | None) -> ObjectRef | None:
         return None if self.of_admin_tier and guess is not None and guess.kind == "NetworkPolicy" else guess
@@ -90,9 +111,9 @@ def port_object(name: str, datapaths: Collection[str] = ()) -> ObjectRef | None:
         return ObjectRef("GatewayPort", router_port, owner=port_object(router_port, datapaths))
     if name.startswith("localnet."):
         return ObjectRef("Subnet", name.removeprefix("localnet."), detail="localnet")
-    if name.startswith("node-"):
+    if name.startswith("node-"):  # or a pod such as node-exporter-x, which only the cluster's objects show
         return ObjectRef("Node", name.removeprefix("node-"))
-    return _router_port(name, datapaths) or _pod(name)
+    return _router_port(name, datapaths) or pod_of_port(name)
 
 
 def _router_port(name: str, datapaths: Collection[str]) -> ObjectRef | None:
@@ -102,7 +123,7 @@ def _router_port(name: str, datapaths: Collection[str]) -> ObjectRef | None:
     return None
 
 
-def _pod(port: str) -> ObjectRef | None:
+def pod_of_port(port: str) -> ObjectRef | None:
     """Return the pod of ``<pod>.<namespace>``, or of ``<pod>.<namespace>.<attachment>.<namespace>.ovn``."""
     parts = port.split(".")
     has_attachment = len(parts) >= 5 and parts[4] == "ovn"
@@ -150,7 +171,7 @@ def acl_name_object(name: str) -> ObjectRef | None:
         return ObjectRef(kind, acl["name"], namespace=acl["namespace"], detail=detail)
     match name.split("/"):
         case ["np", path, direction, *_]:
-            policy, _, namespace = path.partition(".")
+            policy, _, namespace = path.rpartition(".")
             return ObjectRef("NetworkPolicy", policy, namespace=namespace, detail=direction)
         case [prefix, policy, direction, *_] if prefix in POLICY_KINDS:
             return ObjectRef(POLICY_KINDS[prefix], policy, detail=direction)

@@ -89,9 +89,13 @@ def _is_to_itself(packet: Mapping[str, str]) -> bool:
 
 
 def _describe_acl(stage: Stage, switch: str, names: ObjectNames) -> str:
-    """Return whose ACL refused the packet, by its logged name or else its port group; "" if neither identifies it."""
+    """Return whose ACL refused the packet, by its port group or its logged name; "" if neither identifies it."""
     if acl_use(stage) == "acl_private_subnet":
         return tr("subnet {subnet} is private and does not allow this connection", subnet=switch)
+    group = port_group(stage.match)
+    owner = names.for_match(stage.match).known_port_group(group[1]) if group else None
+    if owner is not None and (text := _describe_owner(owner, stage)):
+        return text
     return _describe_logged_acl(stage) or _describe_port_group_acl(stage, names)
 
 

@@ -5,14 +5,17 @@ A row that is deleted and written again with the same content has the same facts
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterator, Mapping, Sequence
 from typing import NamedTuple
 
 from msgspec import Struct
 
 from ko_tui.catalog import text_for
 from ko_tui.i18n import english, join, tr
-from ko_tui.ovn.explain.northbound import NbRow, NbRows, describe_row, policy_next_hops
+from ko_tui.ovn.explain.northbound import NbRow, policy_next_hops
+from ko_tui.ovn.explain.objects import describe_object
+from ko_tui.ovn.explain.row_owners import RowOwners, without_port
+from ko_tui.ovn.explain.traffic import describe_traffic
 from ko_tui.ovn.object_ref import ObjectRef
 from ko_tui.ovn.ovsdb.rows import many
 from ko_tui.util.regex import regex
@@ -33,20 +36,23 @@ STATUS_COLUMNS = frozenset(
     )
 )
 """Columns with counters, status, or the notes of other programs. They are not configuration."""
-_OBJECT_TABLES = (
-    "Logical_Switch",
-    "Logical_Router",
-    "Logical_Switch_Port",
-)  # a row stands for a whole object
-_CONTENT_FORMS = ("address", "column", "endpoint", "member", "stateless")  # not listed for a new object
+_OBJECT_KINDS = {  # the kinds whose objects exist as long as one row of a table does
+    "Logical_Switch": ("Subnet",),
+    "Logical_Router": ("Vpc",),
+    "Logical_Switch_Port": ("Pod", "Node", "Vip"),
+}
+# Not listed for a new object:
+_CONTENT_FORMS = ("address", "balancer", "column", "distributed", "endpoint", "member", "priority")
 _UUID_LENGTH = 36
-_POLICY_RULE = regex(r"\$[\w.]+\.(?:ingress|egress)\.allow\.IPv[46]\.(\d+)")
-_POLICY_SELECTION = regex(
-    r"(?:in|out)port == @\S+|ip[46]?|ip[46]\.(?:src|dst) !?=+ (?:\$\S+|0\.0\.0\.0/0|::/0)"
-)
-_ADDRESS = regex(r"ip[46]\.(src|dst) == ([\da-f.:/]+)")
-_PORT = regex(r"(tcp|udp|sctp)\.dst == ({[^}]*}|\d+)")
-_PORT_RANGE = regex(r"(\d+) <= (tcp|udp|sctp)\.dst <= (\d+)")
+_MAX_LISTED = {"address": 8, "member": 8, "distributed": 3}  # values, by form
+_FORM_RANKS = {"object": -2, "private": -1, "security_group": -1, "address": 1}  # the order of phrases
+_DENY_ALL_GROUP = "ovn.sg.kubeovn_deny_all"
+_SECURITY_GROUP_BASE_PRIORITY = "2005"  # of the ACLs for ARP, ND, DHCP and VRRP that every group has
+_PRIVATE_DROP_PRIORITY = "1000"
+_GATEWAY_PRIORITY = "29000"  # of the router policies that send a subnet's traffic to its gateway nodes
+_RULE_IN_SET_NAME = regex(r"\.(ingress|egress)\.(?:(?:allow|except)\.IPv[46]\.(\d+)|(\d+)\.[\w.]*IPv[46])")
+_RULE_IN_ACL_NAME = regex(r"/(ingress|egress)/IPv[46]/(\d+)()")
+_NO_RULE_SET = regex(r"\.allow\.IPv[46]\.all\b")  # a policy without rules has these sets, always empty
 
 
 class RowFact(NamedTuple):
@@ -55,9 +61,12 @@ class RowFact(NamedTuple):
     form: str
     about: str
     value: str = ""
+    port: str = ""  # the name or address of a port, if the fact comes and goes with that port
+    is_implied: bool = False  # Kube-OVN writes it along with other facts, so it is listed only without them
 
 
-_EXISTS = RowFact("object", "")
+EXISTS = RowFact("object", "")
+OwnedFact = tuple[ObjectRef, RowFact]
 
 
 class FactChange(NamedTuple):
@@ -76,155 +85,258 @@ class FactChange(NamedTuple):
         return text_for(
             f"changes.fact.{self.form}.{kind}",
             about=self.about,
-            old=join(", ", self.old),
-            new=join(", ", self.new),
+            old=self._listed(self.old),
+            new=self._listed(self.new),
         )
+
+    def _listed(self, values: Sequence[str]) -> str:
+        limit = _MAX_LISTED.get(self.form, len(values))
+        text = join(", ", values[:limit])
+        return tr("{text} and {count} more", text=text, count=len(values) - limit) if values[limit:] else text
 
 
 class FactReader(Struct, frozen=True):
-    """Reads the facts of rows.
+    """Reads the facts of rows."""
 
-    ``services`` are by address. ``ignored`` has the UUIDs, names and addresses of ports to leave out.
-    """
+    owners: RowOwners
 
-    rows: NbRows
-    services: Mapping[str, ObjectRef]
-    ignored: frozenset[str]
+    def facts(self, row: NbRow, other: NbRow | None = None) -> Iterator[OwnedFact]:
+        """Yield the facts of a row, each with its Kubernetes object.
 
-    def facts(self, row: NbRow) -> list[tuple[ObjectRef, RowFact]]:
-        """Return the facts of a row, each with the Kubernetes object that it belongs to."""
-        if row.table == "Logical_Switch_Port" and row.uuid in self.ignored:
-            return []
-        reference = describe_row(row, self.rows)
-        owner = reference.owner or reference
-        if row.table == "Load_Balancer":
-            return list(self._service_facts(row, owner))
-        return [(owner, fact) for fact in self._own_facts(row, reference)]
+        The members and VIPs that the row shares with its ``other`` version are left out: there may be thousands.
+        """
+        owner = self.owners.of_row(row)
+        match row.table:
+            case "Load_Balancer":
+                yield from self._balancer_facts(row, other, owner)
+            case "Port_Group":
+                yield from self._group_facts(row, other, owner)
+            case "Address_Set":
+                yield from self._address_facts(row, other, owner)
+            case _:
+                yield from ((owner, fact) for fact in self._own_facts(row, owner))
 
-    def _own_facts(self, row: NbRow, reference: ObjectRef) -> Iterator[RowFact]:
+    def _own_facts(self, row: NbRow, owner: ObjectRef) -> Iterator[RowFact]:
         match row.table:
             case "ACL":
-                yield _acl_fact(row)
+                yield from self._acl_facts(row, owner)
             case "Logical_Router_Static_Route":
-                yield RowFact("route", row.text("ip_prefix"), row.text("nexthop"))
+                yield RowFact(
+                    "route", _route_name(row), row.text("nexthop"), is_implied=owner.kind == "Subnet"
+                )
             case "Logical_Router_Policy":
-                action = f"{row.text('action')} {policy_next_hops(row)}".strip()
-                yield RowFact("policy", f"{row.text('priority')} {row.text('match')}", action)
+                yield from self._router_policy_facts(row, owner)
             case "NAT":
                 yield RowFact("nat", f"{row.text('type')} {row.text('logical_ip')}", row.text("external_ip"))
-            case "Port_Group":
-                yield _EXISTS
-                yield from self._member_facts(row)
-            case "Address_Set":
-                yield from self._address_facts(row)
+            case "Logical_Router_Port":
+                yield from self._router_port_facts(row, owner)
+            case "Logical_Switch_Port":
+                yield from _switch_port_facts(row, owner)
+            case "Logical_Switch":
+                yield from _generic_facts(row, owner)
+                for uuid in row.references("load_balancer"):
+                    yield RowFact("balancer", "", self._name_of("Load_Balancer", uuid))
             case _:
-                yield from _generic_facts(row, reference)
+                yield from _generic_facts(row, owner)
 
-    def _service_facts(self, balancer: NbRow, vpc: ObjectRef) -> Iterator[tuple[ObjectRef, RowFact]]:
+    def _name_of(self, table: str, uuid: str) -> str:
+        rows = self.owners.rows.by_prefix(table, uuid)
+        return rows[0].text("name") if rows else uuid
+
+    def _balancer_facts(self, balancer: NbRow, other: NbRow | None, owner: ObjectRef) -> Iterator[OwnedFact]:
+        if owner.kind == "OvnDnatRule":
+            yield owner, EXISTS
+        shared = (
+            other.mapping("vips") if other and other.text("protocol") == balancer.text("protocol") else {}
+        )
         for vip, endpoints in balancer.mapping("vips").items():
-            service = self.services.get(_without_port(vip), vpc)
+            if shared.get(vip) == endpoints:
+                continue
+            service = self.owners.of_vip(without_port(vip), balancer)
             about = f"{vip} {balancer.text('protocol') or 'tcp'}"
             yield service, RowFact("service", about)
             for endpoint in filter(None, endpoints.split(",")):
-                if _without_port(endpoint) not in self.ignored:
-                    yield service, RowFact("endpoint", about, endpoint)
+                yield service, RowFact("endpoint", about, endpoint, port=without_port(endpoint))
 
-    def _member_facts(self, port_group: NbRow) -> Iterator[RowFact]:
-        for uuid in port_group.references("ports"):
-            if uuid not in self.ignored:
-                ports = self.rows.by_prefix("Logical_Switch_Port", uuid)
-                yield RowFact("member", "", ports[0].text("name") if ports else uuid)
+    def _group_facts(self, group: NbRow, other: NbRow | None, owner: ObjectRef) -> Iterator[OwnedFact]:
+        is_placement = owner.kind in ("Node", "Subnet")  # it has the pods of a node
+        if not is_placement:
+            yield owner, EXISTS
+        for uuid in _not_shared(group, other, "ports"):
+            ports = self.owners.rows.by_prefix("Logical_Switch_Port", uuid)
+            pod = self.owners.of_row(ports[0]) if ports else ObjectRef("Logical_Switch_Port", uuid)
+            port = ports[0].text("name") if ports else ""
+            if group.text("name") == _DENY_ALL_GROUP:
+                yield pod, RowFact("deny_all", "", port=port)
+            elif is_placement:
+                yield owner, RowFact("placement", group.text("name"), pod.path, port, is_implied=True)
+            else:
+                yield owner, RowFact("member", "", pod.path, port)
 
-    def _address_facts(self, address_set: NbRow) -> Iterator[RowFact]:
+    def _address_facts(
+        self, address_set: NbRow, other: NbRow | None, owner: ObjectRef
+    ) -> Iterator[OwnedFact]:
         name = address_set.text("name")
-        about = _policy_rule(f"${name}", is_ingress=".egress." not in name) or name
-        for address in many(address_set.columns["addresses"]):
-            if address not in self.ignored:
-                yield RowFact("address", about, address)
+        rule = _policy_rule(name)
+        about = tr("the exception list of {rule}", rule=rule) if rule and ".except." in name else rule or name
+        is_implied = owner.kind == "SecurityGroup"  # its sets have the addresses of its members
+        for address in _not_shared(address_set, other, "addresses"):
+            if ".u2o_overlay_cidrs." in name:
+                yield (
+                    self.owners.of_network(address) or owner,
+                    RowFact("overlay", name, address, is_implied=True),
+                )
+            else:
+                yield owner, RowFact("address", about, self._holder(address), address, is_implied)
+
+    def _holder(self, address: str) -> str:
+        port = self.owners.port_at(address)
+        return self.owners.of_row(port).path if port else address
+
+    def _acl_facts(self, acl: NbRow, owner: ObjectRef) -> Iterator[RowFact]:
+        match = acl.text("match")
+        if owner.kind == "Node":
+            yield RowFact("node_acl", "")
+        elif _is_private_drop(acl, owner):
+            yield RowFact("private", "")
+        elif not _NO_RULE_SET.search(match):
+            rule = _policy_rule(match, acl.text("name"))
+            about = rule or (tr("ingress") if acl.text("direction") == "to-lport" else tr("egress"))
+            form = _acl_form(acl.text("action"))
+            traffic = describe_traffic(match, self._set_name) or _any_traffic(acl, rule)
+            is_implied = _is_base_acl(acl, owner, rule)
+            yield RowFact(form, about, traffic, is_implied=is_implied)
+            yield RowFact("priority", rule or join(" ", (about, traffic)), _rank(acl), is_implied=is_implied)
+
+    def _set_name(self, name: str) -> str:
+        """Return what to call an address set in a rule; "" for the peers of a policy, which have their own facts."""
+        if _policy_rule(name):
+            return ""
+        sets = self.owners.rows.by_text("Address_Set", "name", name)
+        owner = self.owners.of_row(sets[0]) if sets else None
+        return describe_object(owner) if owner and owner.kind in ("SecurityGroup", "IPPool") else f"${name}"
+
+    def _router_policy_facts(self, policy: NbRow, owner: ObjectRef) -> Iterator[RowFact]:
+        if owner.kind == "Subnet" and policy.text("priority") == _GATEWAY_PRIORITY:
+            node = policy.mapping("external_ids").get("node")
+            for next_hop in policy.references("nexthops"):
+                port = self.owners.port_at(next_hop)
+                name = self.owners.of_row(port).name if port else next_hop
+                if node or "$" in policy.text("match"):
+                    yield RowFact("distributed", "", name, port=next_hop)
+                else:
+                    yield RowFact("centralized", "", name)
+            if policy.references("nexthops"):
+                return
+        action = f"{policy.text('action')} {policy_next_hops(policy)}".strip()
+        about = f"{policy.text('priority')} {policy.text('match')}"
+        yield RowFact("policy", about, action, is_implied=owner.kind in ("Subnet", "Node"))
+
+    def _router_port_facts(self, port: NbRow, owner: ObjectRef) -> Iterator[RowFact]:
+        switch = self.owners.switch_of(port)
+        router = port.mapping("external_ids").get("lr") or port.text("name").removesuffix(f"-{switch}")
+        peer = ""
+        if owner.kind == "Subnet":
+            peer = f"Vpc {router}"
+        elif switch:
+            peer = f"Subnet {switch}"
+        elif port.text("peer"):
+            peer = f"Vpc {port.text('name').removeprefix(f'{router}-')}"
+        if peer:
+            yield from (RowFact("link", peer, network) for network in port.references("networks"))
+        yield from _generic_facts(port, owner, is_implied=bool(peer), without=("networks",) if peer else ())
 
 
-def _without_port(endpoint: str) -> str:
-    return endpoint.rpartition(":")[0].strip("[]")
+def _not_shared(row: NbRow, other: NbRow | None, column: str) -> set[str]:
+    return set(row.references(column)).difference(other.references(column) if other else ())
 
 
-def _generic_facts(row: NbRow, reference: ObjectRef) -> Iterator[RowFact]:
-    """Yield that a row exists, and the values of its columns."""
-    about = f"{row.table} {reference.name}".strip() if reference.owner else ""
-    yield _EXISTS if row.table in _OBJECT_TABLES or not about else RowFact("row", about)
+def _route_name(route: NbRow) -> str:
+    name = route.text("ip_prefix")
+    if route.text("policy") == "src-ip":
+        name = tr("from {address}", address=name)
+    table = route.text("route_table")
+    return tr("{route} in table {table}", route=name, table=table) if table else name
+
+
+def _switch_port_facts(port: NbRow, owner: ObjectRef) -> Iterator[RowFact]:
+    facts = list(_generic_facts(port, owner, is_implied=port.text("type") in ("router", "localnet")))
+    if groups := port.mapping("external_ids").get("security_groups"):
+        facts += [RowFact("security_group", "", group) for group in groups.split("/")]
+    name = port.text("name") if owner.kind == "Pod" else ""
+    return (fact._replace(port=name) for fact in facts)
+
+
+def _generic_facts(
+    row: NbRow, owner: ObjectRef, *, is_implied: bool = False, without: Sequence[str] = ()
+) -> Iterator[RowFact]:
+    """Yield that a row exists, and the values of its columns. ``is_implied`` applies to its existence."""
+    about = ""
+    if owner.kind == row.table or owner.kind in _OBJECT_KINDS.get(row.table, ()):
+        yield EXISTS
+    else:
+        about = f"{row.table} {row.text('name') or row.text('vip') or row.text('cidr')}".strip()
+        yield RowFact("row", about, is_implied=is_implied or row.table == "Gateway_Chassis")
     for column, value in row.columns.items():
-        if (
-            column not in STATUS_COLUMNS
-            and column not in ("_uuid", "name")
-            and value not in ((), {}, None, "")
-        ):
+        if column not in (*STATUS_COLUMNS, "_uuid", "name", *without) and value not in ((), {}, None, ""):
             yield from _column_facts(f"{about} {column}".strip(), value)
 
 
 def _column_facts(about: str, value: object) -> list[RowFact]:
     if isinstance(value, dict):
         return [RowFact("column", f"{about}:{key}", str(item)) for key, item in value.items()]
-    items = [str(item) for item in many(value)]
-    if any(len(item) == _UUID_LENGTH for item in items):  # the rows that it refers to have their own facts
-        return []
+    items = [str(item).lower() if isinstance(item, bool) else str(item) for item in many(value)]
+    if any(len(item) == _UUID_LENGTH and " " not in item for item in items):
+        return []  # the rows that it refers to have their own facts
     return [RowFact("column", about, item) for item in items]
 
 
-def _acl_fact(acl: NbRow) -> RowFact:
-    action = acl.text("action")
-    form = "allows" if "allow" in action else "blocks"
-    if (
-        action == "allow-stateless"
-    ):  # a NetworkPolicy has these for the kubelet's probes and neighbour discovery
-        form = "stateless"
-    is_ingress = acl.text("direction") == "to-lport"
-    direction = tr("ingress") if is_ingress else tr("egress")
-    about = _policy_rule(acl.text("match"), is_ingress=is_ingress) or direction
-    return RowFact(form, about, _describe_traffic(acl.text("match"), is_blocked=form == "blocks"))
+def _acl_form(action: str) -> str:
+    if action == "pass":
+        return "passes"
+    return "allows" if "allow" in action else "blocks"
 
 
-def _policy_rule(text: str, *, is_ingress: bool) -> str:
-    """Return ``ingress rule 1`` for the NetworkPolicy rule whose address set a text names; "" if it names none."""
-    rule = _POLICY_RULE.search(text)
+def _any_traffic(acl: NbRow, rule: str) -> str:
+    """Return what to call the traffic of an ACL that selects no protocol and names no address."""
+    if rule:
+        is_ingress = acl.text("direction") == "to-lport"
+        return tr("all traffic from its peers") if is_ingress else tr("all traffic to its peers")
+    return tr("other traffic") if _acl_form(acl.text("action")) == "blocks" else tr("all traffic")
+
+
+def _rank(acl: NbRow) -> str:
+    tier = acl.text("tier")
+    priority = acl.text("priority")
+    return priority if tier in ("", "0") else tr("{priority} in tier {tier}", priority=priority, tier=tier)
+
+
+def _is_private_drop(acl: NbRow, owner: ObjectRef) -> bool:
+    is_default_drop = (acl.text("match"), acl.text("priority")) == ("ip", _PRIVATE_DROP_PRIORITY)
+    return owner.kind == "Subnet" and is_default_drop and acl.text("name") == owner.name
+
+
+def _is_base_acl(acl: NbRow, owner: ObjectRef, rule: str) -> bool:
+    """Return whether every object of the kind has this ACL, such as for the gateway, DHCP or neighbour discovery."""
+    if owner.kind == "SecurityGroup":
+        return acl.text("priority") == _SECURITY_GROUP_BASE_PRIORITY
+    is_for_dhcp = "udp.src == " in acl.text("match")
+    return (
+        owner.kind == "NetworkPolicy"
+        and not rule
+        and (acl.text("action") == "allow-stateless" or is_for_dhcp)
+    )
+
+
+def _policy_rule(text: str, acl_name: str = "") -> str:
+    """Return ``ingress rule 1`` for the rule of a policy that an address set or an ACL is named after; else ""."""
+    rule = _RULE_IN_SET_NAME.search(text) or _RULE_IN_ACL_NAME.search(acl_name)
     if rule is None:
         return ""
-    number = int(rule[1]) + 1
-    return (
-        tr("ingress rule {number}", number=number)
-        if is_ingress
-        else tr("egress rule {number}", number=number)
-    )
-
-
-def _describe_traffic(match: str, *, is_blocked: bool) -> str:
-    """Return what the match of an ACL selects besides the pods and peers of its policy: ``TCP 80``."""
-    ports = []
-    others = []
-    for term in match.strip("() ").split(" && "):
-        if port := _describe_port(term):
-            ports.append(port)
-        elif not _POLICY_SELECTION.fullmatch(term):
-            others.append(_describe_address(term) or term)
-    return join(" ", (*ports, *others)) or tr("other traffic" if is_blocked else "all traffic")
-
-
-def _describe_port(term: str) -> str:
-    if port := _PORT.fullmatch(term):
-        return f"{port[1].upper()} {port[2].strip('{}')}"
-    if port_range := _PORT_RANGE.fullmatch(term):
-        low, protocol, high = port_range.groups()
-        return f"{protocol.upper()} {low}" if low == high else f"{protocol.upper()} {low}-{high}"
-    return ""
-
-
-def _describe_address(term: str) -> str:
-    address = _ADDRESS.fullmatch(term)
-    if address is None:
-        return ""
-    return (
-        tr("from {address}", address=address[2])
-        if address[1] == "src"
-        else tr("to {address}", address=address[2])
-    )
+    number = int(rule[2] or rule[3]) + 1
+    if rule[1] == "ingress":
+        return tr("ingress rule {number}", number=number)
+    return tr("egress rule {number}", number=number)
 
 
 def summarize(balance: Mapping[RowFact, int]) -> list[FactChange]:
@@ -232,21 +344,34 @@ def summarize(balance: Mapping[RowFact, int]) -> list[FactChange]:
 
     ``balance`` has, for each fact that changed, how many more rows have it now (negative for fewer).
     """
+    facts = list(_without_contents(balance))
+    listed = _by_aspect([fact for fact in facts if not fact.is_implied], balance) or _by_aspect(
+        facts, balance
+    )
+    return sorted(listed, key=lambda change: _FORM_RANKS.get(change.form, 0))
+
+
+def _by_aspect(facts: Sequence[RowFact], balance: Mapping[RowFact, int]) -> list[FactChange]:
     changes: dict[tuple[str, str], FactChange] = {}
-    for fact in sorted(_without_implied(balance), key=lambda fact: tuple(map(english, fact))):
+    for fact in sorted(facts, key=lambda fact: tuple(map(english, fact[:3]))):
         change = changes.setdefault((fact.form, fact.about), FactChange(fact.form, fact.about, [], []))
         values = change.new if balance[fact] > 0 else change.old
-        values.append(fact.value)
-    listed = [change for change in changes.values() if change.form != "stateless"] or list(changes.values())
-    return sorted(listed, key=lambda change: change.form != "object")
+        if fact.value not in values:
+            values.append(fact.value)
+    return [change for change in changes.values() if change.form != "priority" or (change.old and change.new)]
 
 
-def _without_implied(balance: Mapping[RowFact, int]) -> Iterator[RowFact]:
+def _without_contents(balance: Mapping[RowFact, int]) -> Iterator[RowFact]:
     """Yield the facts that do not follow from the creation or deletion of their object, row or Service port."""
-    created = balance.get(_EXISTS, 0)
+    created = existence(balance)
     changed_rows = tuple(f"{fact.about} " for fact in balance if fact.form in ("row", "service"))
     for fact in balance:
         if (created > 0 and fact.form in _CONTENT_FORMS) or (created < 0 and fact.form != "object"):
             continue
         if fact.form not in ("column", "endpoint") or not f"{fact.about} ".startswith(changed_rows):
             yield fact
+
+
+def existence(balance: Mapping[RowFact, int]) -> int:
+    """Return a positive number if an object was created, a negative one if it was deleted, else 0."""
+    return sum(count for fact, count in balance.items() if fact.form == EXISTS.form)

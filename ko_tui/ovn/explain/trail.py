@@ -79,8 +79,17 @@ class Trail(Struct):
             new = after.endpoint(side)
             if old and new and old != new:
                 kind = "service" if stage.startswith(("ls_in_lb", "ls_in_pre_stateful")) else side
+                kind, old = self._take_open_translation(old) or (kind, old)
                 target = tr("one of its endpoints") if UNKNOWN in new else new
                 self._notes[kind, old, new] = tr(_TRANSLATIONS[kind], before=old, after=target)
+
+    def _take_open_translation(self, target: str) -> tuple[str, str] | None:
+        """Remove the note of a translation to a ``target`` that was unknown, and return its kind and old address."""
+        key = next((key for key in self._notes if key[2:] == (target,)), None) if UNKNOWN in target else None
+        if key is None:
+            return None
+        del self._notes[key]
+        return key[0], key[1]
 
     def _record_next_hop(self, stage: str, before: RunningPacket, after: RunningPacket) -> None:
         for register in NEXT_HOP:

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from typing import Generic, Protocol, TypeVar
 
 from ko_tui.ovn.simulate.matching import Scope
@@ -94,9 +94,9 @@ class Classifier(Generic[FlowT]):
         (bucket,) = self._by_priority[0].buckets.values()
         return bucket[0] if len(bucket) == 1 else None
 
-    def matching(self, state: State) -> Sequence[FlowT]:
-        """Return the matching flows of the highest priority, in no particular order."""
-        if self._only_flow is not None:
+    def matching(self, state: State, only: Callable[[FlowT], bool] | None = None) -> Sequence[FlowT]:
+        """Return the matching flows of the highest priority, in no particular order. ``only`` limits the flows."""
+        if self._only_flow is not None and only is None:
             return (self._only_flow,) if self._only_flow.matches(state) else ()
         best: list[FlowT] = []
         priority = -1
@@ -107,7 +107,7 @@ class Classifier(Generic[FlowT]):
                 if priority > flow.priority:
                     if not subtable.port_field:  # a single bucket, so the rest have lower priorities too
                         break
-                elif flow.matches(state):
+                elif flow.matches(state) and (only is None or only(flow)):
                     best = [*best, flow] if priority == flow.priority else [flow]
                     priority = flow.priority
         return best

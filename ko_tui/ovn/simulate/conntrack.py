@@ -12,6 +12,7 @@ from ko_tui.ovn.simulate.packet_state import Ct, Eth, Proto, State, apply_late_s
 
 _ECHO_COUNTERPART = {8: 0, 0: 8, 128: 129, 129: 128}
 _ECHO_REQUESTS = (8, 128)
+_NO_PROTOCOL = 255  # reserved by IANA
 _SYN = 2
 _RST = 4
 _ACK = 16
@@ -41,6 +42,21 @@ def connection_key(state: State) -> ConnectionKey:
     return ConnectionKey(
         state["nw_proto"], state[f"{prefix}src"], state[f"{prefix}dst"], state["tp_src"], second
     )
+
+
+def connection_view(state: State) -> State:
+    """Return a packet as a node compares it with a flow that has the tag ``acl_ct_translation``; itself if the same.
+
+    In such a flow, ``tcp``, ``udp`` and ``sctp`` need a valid connection, and the ports are those of its first packet
+    before NAT. ovn-trace ignores the tag. Source: the OpenFlow of OVN 26.09.0; 26.03.1 drops the same packets.
+    """
+    if not state["chassis"] or state["nw_proto"] not in (Proto.TCP, Proto.UDP, Proto.SCTP):
+        return state
+    if state["ct_state"] & (Ct.TRK | Ct.INV) != Ct.TRK:
+        return state | {"nw_proto": _NO_PROTOCOL}
+    if (state["tp_src"], state["tp_dst"]) == (state["ct_tp_src"], state["ct_tp_dst"]):
+        return state
+    return state | {"tp_src": state["ct_tp_src"], "tp_dst": state["ct_tp_dst"]}
 
 
 class Connection(Struct, eq=False):

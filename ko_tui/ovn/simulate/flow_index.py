@@ -18,6 +18,7 @@ from ko_tui.ovn.output.trace_model import Stage as Visited
 from ko_tui.ovn.ovsdb.database import Table
 from ko_tui.ovn.ovsdb.order import RowPlaces, bucket, chain, mask_for
 from ko_tui.ovn.simulate.classifier import Classifier
+from ko_tui.ovn.simulate.conntrack import connection_view
 from ko_tui.ovn.simulate.matching import (
     Scope,
     Test,
@@ -61,6 +62,11 @@ class _Body(msgspec.Struct, gc=False):
     priority: int = 0
     match: str = ""
     actions: str = ""
+    tags: tuple[Any, ...] = ()
+
+    @property
+    def compares_connection(self) -> bool:
+        return bool(self.tags) and ["acl_ct_translation", "true"] in self.tags[1]
 
 
 class _Origin(msgspec.Struct, gc=False):
@@ -97,6 +103,7 @@ class CompiledFlow(msgspec.Struct, eq=False):
     written: str = ""  # of a filled-in flow: its match and actions in the database
     trivial: bool = False  # matches everything and only runs "next;", so traces omit it
     ids: dict[str, str] | None = None  # external_ids, cached
+    compares_connection: bool = False  # see ``connection_view``
 
     @property
     def rank(self) -> tuple[int, int]:
@@ -160,6 +167,7 @@ class FlowTable:
         """The matches compiled so far that name an unknown address set. OVN skips such flows."""
         self._deferred: list[str] = []
         self._classifier: Classifier[CompiledFlow] = Classifier(self.scope, index.groups_of(datapath))
+        self.compares_connection = False  # whether any of its flows does
 
     @property
     def name(self) -> str | None:
@@ -182,12 +190,23 @@ class FlowTable:
         ):
             self.all_flows()
         flows = self._classifier.matching(state)
+        if self.compares_connection and (view := connection_view(state)) is not state:
+            flows = self._matching_on_node(state, view)
         if len(flows) < 2:
             return flows
         hit = self.index.first(flows)
         actions = _LOG.sub("", hit.actions_text)
         rivals = [flow for flow in flows if _LOG.sub("", flow.actions_text) != actions]
         return hit, *sorted(rivals, key=lambda flow: flow.uuid)
+
+    def _matching_on_node(self, state: State, view: State) -> Sequence[CompiledFlow]:
+        """Return the matching flows of the highest priority, where some compare ``view`` and the others ``state``."""
+        flows = [
+            *self._classifier.matching(view, lambda flow: flow.compares_connection),
+            *self._classifier.matching(state, lambda flow: not flow.compares_connection),
+        ]
+        highest = max((flow.priority for flow in flows), default=0)
+        return [flow for flow in flows if flow.priority == highest]
 
     def lookup(self, state: State) -> CompiledFlow | None:
         """Return the flow that the packet hits, or None."""
@@ -205,7 +224,10 @@ class FlowTable:
         for uuid in new:
             body = self.index.rows.struct(uuid, _decode_body)
             if not defer or not is_arp_or_nd(body.match):
-                added.append(CompiledFlow(uuid, _intern_int(body.priority), self, body.match, body.actions))
+                flow = CompiledFlow(uuid, _intern_int(body.priority), self, body.match, body.actions)
+                if body.compares_connection:
+                    flow.compares_connection = self.compares_connection = True
+                added.append(flow)
             else:
                 self._deferred.append(uuid)
         self.flows = [*(flow for flow in self.flows if flow.uuid not in gone), *added]

@@ -258,13 +258,15 @@ class NetworkWalker(Walker):
     def on_entry(self, datapath: Datapath, state: State) -> State:
         """Place the packet on the node of its inport; for an external one, on a gateway of the switch or any node.
 
-        A port of type remote is on a node of another availability zone, so it counts as external.
+        A port of type remote is on a node of another availability zone, so it counts as external. A distributed
+        floating IP has the MAC of its pod, so the physical network delivers its packets to that pod's node.
         """
         port = datapath.ports.get(state["inport"] & 0xFFFF)
         southbound = self.southbound
         if port and port.type != "remote" and (chassis := southbound.chassis_of(port.name)):
             return state | {"chassis": chassis}
-        names = []
+        own = {candidate.name for candidate in datapath.ports.values()}
+        names = [name for name in southbound.ports_with_mac(state["eth.dst"]) if name not in own]
         for candidate in datapath.ports.values():
             if candidate.peer is not None:
                 names += [f"cr-{candidate.peer.name}", candidate.peer.name, candidate.name]

@@ -224,7 +224,16 @@ def _known_differences(simulation: Simulation) -> tuple[str, ...]:
         differences.append("dscp")
     if any("^" in flow.written for flow in flows):
         differences.append("template")
+    if any(map(_differs_by_connection, simulation.steps)):
+        differences.insert(0, "ct_translation")
     return tuple(dict.fromkeys(differences))
+
+
+def _differs_by_connection(step: Step) -> bool:
+    """Return whether a packet would hit another flow if ``acl_ct_translation`` were ignored."""
+    if step.flow is None or not step.flow.stage.compares_connection:
+        return False
+    return step.flow not in step.flow.stage.matching(step.state | {"chassis": 0})
 
 
 def simulate_in_network(

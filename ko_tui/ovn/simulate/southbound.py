@@ -7,7 +7,7 @@ from __future__ import annotations
 
 import re
 import socket
-from collections.abc import Callable, Collection, Mapping
+from collections.abc import Callable, Collection, Mapping, Sequence
 from functools import cache, lru_cache
 from typing import Any, NamedTuple, TypeVar
 
@@ -152,6 +152,7 @@ class Southbound:
         self._derived: dict[str, tuple[Table, Any]] = {}
         self._vips: list[Vip] | None = None
         self._chassis: dict[str, int] | None = None
+        self._ports_by_mac: dict[str, list[str]] | None = None
 
     def derived(self, table: str, make: Callable[[Table], T]) -> T:
         """Return ``make(table)``, cached until the table changes. Use only one ``make`` for each table."""
@@ -298,6 +299,16 @@ class Southbound:
             rows = self.database.table("Port_Binding").rows(("logical_port", "chassis"))
             self._chassis = {row["logical_port"]: numbers.get(row["chassis"], 0) for row in rows}
         return self._chassis.get(name, 0)
+
+    def ports_with_mac(self, mac: int) -> Sequence[str]:
+        """Return the names of the ports that have a MAC address."""
+        if self._ports_by_mac is None:
+            ports: dict[str, list[str]] = {}
+            for row in self.database.table("Port_Binding").rows(("logical_port", "mac")):
+                for addresses in row["mac"]:
+                    ports.setdefault(addresses.partition(" ")[0].lower(), []).append(row["logical_port"])
+            self._ports_by_mac = ports
+        return self._ports_by_mac.get(mac.to_bytes(6).hex(":"), ())
 
     def variables(self) -> dict[int, dict[str, str]]:
         """Return the template variables of each node, by its number. NO_NODE gets those of the first."""

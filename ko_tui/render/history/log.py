@@ -32,9 +32,17 @@ def change_line(change: ObjectChange, now: float) -> Line:
     return [
         (f"{moment_text(change.time, now)}  {number}", "dim"),
         (one_line(f"{change.object.kind} {change.object.path}".strip()), "name"),
-        (f": {one_line(join('; ', change.parts))}", ""),
+        (one_line(_predicate(change)), ""),
         *((f"  [{shortened(one_line(author))}]", author_tone) for author in change.by),
     ]
+
+
+def _predicate(change: ObjectChange) -> str:
+    """Return what follows the name of the object in the line of a change."""
+    if not change.existence:
+        return f": {join('; ', change.parts)}"
+    event = tr("was created") if change.existence > 0 else tr("was deleted")
+    return f" {join(': ', filter(None, (event, join('; ', change.parts[1:]))))}"
 
 
 def shortened(command: str) -> str:

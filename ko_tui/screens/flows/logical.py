@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING, ClassVar, NamedTuple
 
 from textual.widget import Widget
 
+from ko_tui.backend.cluster.port_group_owners import policy_port_groups
 from ko_tui.backend.flows.logical import DatapathInfo
 from ko_tui.backend.flows.owners import FlowOwners, find_owners
 from ko_tui.backend.flows.pipeline import Pipelines, RuleTable, build_pipelines, cached_endpoints
@@ -111,7 +112,8 @@ class FlowsScreen(BaseScreen):
 
         flows = session.flows(self.datapath.name, refresh=fresh, cancel=cancel, on_progress=report)
         stages = flows.value.stages(self.datapath.uuid) or flows.value.stages(self.datapath.name)
-        pipelines = build_pipelines(stages, cached_endpoints(session))
+        acls = "".join(str(stage.lines) for stage in stages if "_acl" in stage.stage)
+        pipelines = build_pipelines(stages, cached_endpoints(session), policy_port_groups(session, acls))
         if pipelines.count > MAX_DESCRIBED_FLOWS:
             return LoadedFlows(pipelines, FlowOwners(), {}, flows.taken_at)
         owners = FlowOwners() if session.live else find_owners(session, _uuids(pipelines.tables), cancel)

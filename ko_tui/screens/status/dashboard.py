@@ -103,8 +103,7 @@ class StatusScreen(OverviewScreen):
         if self.overview is None and self.session is not None and not self.session.live:
             self.set_timer(self.ko.timing.connections_delay, self._trace_dns)
         self._show_overview(result)
-        if self.ko.guided_to.startswith("svc/"):  # the demo guide has reached its third fault
-            show_guide(self, "status")
+        show_guide(self, "status")
 
     def _show_overview(self, overview: Overview) -> None:
         self.overview = overview

@@ -88,7 +88,7 @@ class PacketCommands:
         except CannotFollowError as error:
             self._notices.show_error(error)
             return
-        source = screen.result.plan.source.key
+        source = screen.result.plan.client.key
         effect: Line = [(tr("Sends a few packets as {source}.", source=source), "warn")]
         confirm_change(screen, [effect], source, partial(self._follow, probe=True))
 

@@ -122,7 +122,7 @@ def _make_preview(
 ) -> Preview:
     if previous is None:
         plan = session.preview(request)
-        backends: Sequence[str] = [*backend_pods(session, plan.destination).values()]
+        backends: Sequence[str] = [*backend_pods(session, plan.service).values()]
     else:
         plan = adapt_plan(session, previous.plan, request)
         backends = previous.backends

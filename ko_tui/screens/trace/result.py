@@ -143,7 +143,7 @@ class TraceScreen(VerdictScreen):
     def set_up(self) -> None:
         self.trace_view.show(self.stages.rail)
         self.show_verdict()
-        show_guide(self, "result", self.result.plan.request.destination)
+        show_guide(self, "result", self.result.plan)
         self.counters.repeat(self.action_counts)
 
     def load(self, *, fresh: bool = False) -> None:

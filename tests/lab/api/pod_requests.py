@@ -39,7 +39,7 @@ def command(request: web.Request, where: Route, controllers: Controllers) -> Com
     except KeyError:
         refused = f'unable to upgrade connection: container not found ("{container}")'
         return Command(key, (), argv, "/", {}, refused)
-    return Command(key, prefix, argv, directory, _environment(pod, container))
+    return Command(key, prefix, argv, directory, container_environment(pod, container))
 
 
 def exec_options(request: web.Request) -> dict[str, Any]:
@@ -81,7 +81,7 @@ def _container(request: web.Request, pod: Object) -> str:
     return asked
 
 
-def _environment(pod: Object, container: str) -> dict[str, str]:
+def container_environment(pod: Object, container: str) -> dict[str, str]:
     """PATH and what the container's spec sets, with the field references that Kube-OVN uses."""
     fields = {
         "status.podIP": at(pod, "status.podIP") or "",

@@ -242,13 +242,7 @@ class RealServer(ApiServer):
         self, request: web.Request, what: str, namespace: str, name: str, container: str
     ) -> web.StreamResponse:
         """Answer as the API server would be asked, whose code for commands and logs does the rest."""
-        query = request.rel_url.query.copy()
-        for ours, kubelets in (("stdin", "input"), ("stdout", "output"), ("stderr", "error")):
-            if kubelets in query:
-                query[ours] = "true"
-        query["container"] = container
-        path = f"/api/v1/namespaces/{namespace}/pods/{name}/{'exec' if what == 'exec' else 'log'}"
-        asked = request.clone(rel_url=request.rel_url.with_path(path).with_query(query))
+        asked = with_api_parameters(request, what, namespace, name, container)
         where = route.parse(asked, self.catalogue)
         loop = asyncio.get_running_loop()
         if what == "containerLogs":
@@ -261,14 +255,7 @@ class RealServer(ApiServer):
         )
         if command.refused:
             return web.Response(text=f'container not found ("{container}")', status=500)
-        if asked.headers.get("Upgrade", "").lower() != "spdy/3.1":
-            return await execution.execute(asked, command, self.faults, "")
-        about = execution.about_exec(asked, command, "")
-        if self.faults.take("no_handshake", **about):
-            await asyncio.Event().wait()
-        socket = await SpdySocket.accept(asked)
-        await execution.converse(asked, socket, command, self.faults, about)
-        return web.Response()  # to nobody: the connection is closed
+        return await serve_exec(asked, command, self.faults)
 
     # -- what was asked ------------------------------------------------------------------------------------
 
@@ -284,6 +271,31 @@ class RealServer(ApiServer):
     @audit.setter
     def audit(self, _: object) -> None:
         """The base class's own log is not used."""
+
+
+def with_api_parameters(
+    request: web.Request, what: str, namespace: str, name: str, container: str
+) -> web.Request:
+    """Return a request to a kubelet in the form that it had at the API server."""
+    query = request.rel_url.query.copy()
+    for ours, kubelets in (("stdin", "input"), ("stdout", "output"), ("stderr", "error")):
+        if kubelets in query:
+            query[ours] = "true"
+    query["container"] = container
+    path = f"/api/v1/namespaces/{namespace}/pods/{name}/{'exec' if what == 'exec' else 'log'}"
+    return request.clone(rel_url=request.rel_url.with_path(path).with_query(query))
+
+
+async def serve_exec(request: web.Request, command: execution.Command, faults: Faults) -> web.StreamResponse:
+    """Run a command over WebSocket or SPDY, as the request asks."""
+    if request.headers.get("Upgrade", "").lower() != "spdy/3.1":
+        return await execution.execute(request, command, faults, "")
+    about = execution.about_exec(request, command, "")
+    if faults.take("no_handshake", **about):
+        await asyncio.Event().wait()
+    socket = await SpdySocket.accept(request)
+    await execution.converse(request, socket, command, faults, about)
+    return web.Response()  # to nobody: the connection is closed
 
 
 def _audited(event: Object) -> Audit:

@@ -16,6 +16,7 @@ from ko_tui.cli.mcp.tools import TOOLS
 from ko_tui.errors import UsageError
 from ko_tui.queries import QUERIES
 from ko_tui.util.escaping import json_text
+from tests.saved import MODEL_FILE
 
 API = {"source": "default/server", "destination": "prod/api-6b9f7", "port": 80}
 
@@ -92,7 +93,9 @@ def test_the_cluster_is_never_writable(given: Any, used: str, monkeypatch: pytes
         return execute(query, cluster, *args)
 
     monkeypatch.setattr(whois, "execute", record)
-    answer = call_tool("whois", {"text": "10.16.0.12"}, SessionOptions(demo=True, mode=given), Cancel())
+    answer = call_tool(
+        "whois", {"text": "10.16.0.12"}, SessionOptions(snapshot=MODEL_FILE, mode=given), Cancel()
+    )
     assert modes == [used]
     assert (
         answer.content["data"].keys()

@@ -16,11 +16,12 @@ from ko_tui.backend.inventory import port_states
 from ko_tui.backend.status.pod_network import pod_network
 from ko_tui.cli.entry import main
 from ko_tui.errors import ClusterError
-from tests.changed_demo import changed_demo
+from tests.changed_model import changed_model
+from tests.saved import ON_MODEL
 
 
 def answer(capsys: pytest.CaptureFixture[str], line: str) -> tuple[int, Any]:
-    status = main(["--demo", *line.split(), "--json"])
+    status = main([ON_MODEL, *line.split(), "--json"])
     return status, json.loads(capsys.readouterr().out)
 
 
@@ -38,7 +39,7 @@ def test_n_qualifies_names(capsys: pytest.CaptureFixture[str], short: str, quali
 
 
 def test_n_qualifies_both_ends_of_a_trace(capsys: pytest.CaptureFixture[str]) -> None:
-    status = main(["--demo", "trace", "db-0", "api-6b9f7", "tcp", "80", "-n", "prod", "--plan"])
+    status = main([ON_MODEL, "trace", "db-0", "api-6b9f7", "tcp", "80", "-n", "prod", "--plan"])
     assert status == 0
     assert "db-0.prod" in capsys.readouterr().out
 
@@ -49,17 +50,17 @@ def test_pods_lists_one_namespace(capsys: pytest.CaptureFixture[str]) -> None:
 
 
 def test_a_namespace_without_pods_is_not_healthy() -> None:
-    assert main(["--demo", "pods", "-n", "nosuch"]) == 2
+    assert main([ON_MODEL, "pods", "-n", "nosuch"]) == 2
 
 
 @pytest.mark.parametrize("word", ["rbac", "drops", "map"])
 def test_n_is_not_ignored_silently(capsys: pytest.CaptureFixture[str], word: str) -> None:
-    main(["--demo", word, "-n", "prod"])
+    main([ON_MODEL, word, "-n", "prod"])
     assert "--kube-ovn-namespace" in capsys.readouterr().err
 
 
 def test_changes_keeps_objects_without_a_namespace(capsys: pytest.CaptureFixture[str]) -> None:
-    main(["--demo", "changes", "-n", "prod"])
+    main([ON_MODEL, "changes", "-n", "prod"])
     printed = capsys.readouterr().out
     assert "Vpc ovn-cluster" in printed
     assert "default/empty" not in printed
@@ -87,7 +88,7 @@ def test_a_running_pod_whose_steps_cannot_be_read_is_unknown(
     def fail(*_: object, **__: object) -> NoReturn:
         raise error("No answer.")
 
-    session = changed_demo()
+    session = changed_model()
     pod = find_endpoint(session, "default/client", "default")
     monkeypatch.setattr(session, "rows", fail)
     assert pod_network(session, pod).worst is Severity.UNKNOWN
@@ -98,18 +99,18 @@ def test_pods_whose_connections_cannot_be_traced_are_unknown(monkeypatch: pytest
         raise ClusterError("No answer.")
 
     monkeypatch.setattr(port_states, "load_simulator", fail)
-    states = port_states.read_states(changed_demo())
+    states = port_states.read_states(changed_model())
     assert states["prod/api-6b9f7"].key == "network.unread"
 
 
 def test_pods_of_a_cluster_too_large_to_trace_get_no_tick(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(port_states, "MAX_TRACED_PORTS", 5)
-    states = port_states.read_states(changed_demo())
+    states = port_states.read_states(changed_model())
     assert states["prod/api-6b9f7"].key == "network.untraced"
 
 
 def test_an_acl_that_cannot_be_read_is_not_called_removed(monkeypatch: pytest.MonkeyPatch) -> None:
-    session = changed_demo()
+    session = changed_model()
     read_rows = session.rows
 
     def without_northbound(database: Any, *arguments: Any, **options: Any) -> Any:

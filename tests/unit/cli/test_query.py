@@ -34,6 +34,7 @@ from ko_tui.queries import QUERIES
 from ko_tui.query_parser import ArgumentsError, QueryParser
 from ko_tui.render.lines import Line, plain
 from ko_tui.screens.inline_query import run_inline
+from tests.saved import MODEL_FILE
 
 
 class Ping(Query[Result], frozen=True):
@@ -77,7 +78,7 @@ def test_wrong_words_are_refused(line: str) -> None:
 @pytest.mark.parametrize(
     ("query", "options", "error"),
     [
-        (Ping("web"), SessionOptions(demo=True), UsageError),
+        (Ping("web"), SessionOptions(snapshot=MODEL_FILE), UsageError),
         (Ping("web"), SessionOptions(mode="strict"), PolicyRefusal),
         (Ping("web", flood=True), SessionOptions(), PolicyRefusal),
     ],
@@ -125,8 +126,8 @@ def test_every_command_can_be_loaded(name: str) -> None:
 
 
 @pytest.fixture
-def demo() -> Iterator[Cluster]:
-    with closing(open_session(SessionOptions(demo=True, mode="allow-write"))) as cluster:
+def model() -> Iterator[Cluster]:
+    with closing(open_session(SessionOptions(snapshot=MODEL_FILE, mode="allow-write"))) as cluster:
         yield cluster
 
 
@@ -134,37 +135,37 @@ def inline(line: str, present: Cluster, shown: Cluster | None = None) -> list[Li
     return run_inline(line.split(), present, 100, shown or present, Cancel())
 
 
-def test_a_command_on_the_screen_keeps_its_colours(demo: Cluster) -> None:
-    assert ("default/web-0", "strong") in inline("whois 10.16.0.12", demo)[0]
+def test_a_command_on_the_screen_keeps_its_colours(model: Cluster) -> None:
+    assert ("default/web-0", "strong") in inline("whois 10.16.0.12", model)[0]
 
 
-def test_a_command_on_the_screen_takes_a_namespace(demo: Cluster) -> None:
-    assert inline("why -n vpc2 tenant-b", demo) == inline("why vpc2/tenant-b", demo)
-    assert demo.options.namespace == ""
+def test_a_command_on_the_screen_takes_a_namespace(model: Cluster) -> None:
+    assert inline("why -n vpc2 tenant-b", model) == inline("why vpc2/tenant-b", model)
+    assert model.options.namespace == ""
 
 
-def test_a_command_on_the_screen_never_writes(demo: Cluster) -> None:
-    assert read_only_view(demo).options.mode == "read-only"
+def test_a_command_on_the_screen_never_writes(model: Cluster) -> None:
+    assert read_only_view(model).options.mode == "read-only"
     with pytest.raises(PolicyRefusal):
-        inline("fix default/server prod/api tcp 80 --pod", demo)
+        inline("fix default/server prod/api tcp 80 --pod", model)
     with pytest.raises(ArgumentsError):
-        inline("fix default/server prod/api tcp 80 --pod --allow-write", demo)
+        inline("fix default/server prod/api tcp 80 --pod --allow-write", model)
 
 
 @pytest.mark.parametrize(("line", "is_noted"), [("whois 10.16.0.12", False), ("preflight", True)])
-def test_a_command_uses_the_earlier_time_if_it_can(demo: Any, line: str, is_noted: bool) -> None:
-    with closing(cluster_at(demo, "1m")) as past:
-        first = plain(inline(line, demo, past)[0])
+def test_a_command_uses_the_earlier_time_if_it_can(model: Any, line: str, is_noted: bool) -> None:
+    with closing(cluster_at(model, "1m")) as past:
+        first = plain(inline(line, model, past)[0])
     assert ("as it is now" in first) is is_noted
 
 
 @pytest.mark.parametrize("line", ["whois", "why", "nb", "tcpdump default/client --nonsense"])
-def test_a_mistake_on_the_screen_is_one_line(demo: Cluster, line: str) -> None:
+def test_a_mistake_on_the_screen_is_one_line(model: Cluster, line: str) -> None:
     with pytest.raises(UsageError) as raised:
-        inline(line, demo)
+        inline(line, model)
     assert "\n" not in raised.value.what
 
 
 @pytest.mark.parametrize(("lang", "start"), [("en", "usage: :why"), ("zh", "用法：:why")])
-def test_help_on_the_screen_is_translated(demo: Cluster, lang: str, start: str) -> None:
-    assert plain(inline("why --help", demo)[0]).startswith(start)
+def test_help_on_the_screen_is_translated(model: Cluster, lang: str, start: str) -> None:
+    assert plain(inline("why --help", model)[0]).startswith(start)

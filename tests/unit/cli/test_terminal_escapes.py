@@ -10,7 +10,8 @@ import pytest
 
 from ko_tui.cli.entry import main
 from ko_tui.util.escaping import json_text
-from tests.changed_demo import changed_demo
+from tests.changed_model import changed_model
+from tests.saved import ON_MODEL
 
 HOSTILE = "ovn\x1b[2J\x9b2J\u202ecluster"
 
@@ -20,11 +21,11 @@ def printed(
 ) -> str:
     """Return what ``trace`` prints when the router is called HOSTILE."""
     columns: dict[str, Any] = {"external_ids": ["map", [["name", HOSTILE]]]}
-    session = changed_demo(("sb", "Datapath_Binding", "ovn-cluster", columns))
+    session = changed_model(("sb", "Datapath_Binding", "ovn-cluster", columns))
     monkeypatch.setattr("ko_tui.cli.cluster.open_session", lambda _options: session)
     monkeypatch.setattr(sys.stdout, "isatty", lambda: terminal, raising=False)
     monkeypatch.setattr("ko_tui.cli.output.terminal_size", lambda: (80, 24) if terminal else (0, 0))
-    words = ["--demo", "default/client", "8.8.8.8", "tcp", "80", *options]
+    words = [ON_MODEL, "default/client", "8.8.8.8", "tcp", "80", *options]
     main(["trace", *words])
     return capsys.readouterr().out
 

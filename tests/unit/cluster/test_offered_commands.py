@@ -13,10 +13,10 @@ import pytest
 
 from ko_tui.backend.snapshot.archive import Archive, write_archive
 from ko_tui.backend.snapshot.redaction import Redactor
-from ko_tui.backend.snapshot.source import demo_path
 from ko_tui.cli.entry import main
 from ko_tui.i18n import tr
 from ko_tui.util.templates import fill
+from tests.saved import MODEL_FILE
 
 HOSTILE = "-a'; touch x; $(touch y) `z` \"b\\\n&END"
 
@@ -32,12 +32,12 @@ class Renamed(Redactor):
 
 
 def test_a_name_in_a_saved_cluster(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
-    demo, saved = Archive(Path(demo_path())), tmp_path / "renamed.kosnap"
+    model, saved = Archive(Path(MODEL_FILE)), tmp_path / "renamed.kosnap"
     with write_archive(saved, Renamed([]).rewrite) as writer:
-        writer.objects, writer.runs = list(demo.manifest.objects), list(demo.manifest.runs)
-        for name in demo.manifest.members:
-            writer.add(name, demo.read(name))
-        writer.finish(demo.manifest)
+        writer.objects, writer.runs = list(model.manifest.objects), list(model.manifest.runs)
+        for name in model.manifest.members:
+            writer.add(name, model.read(name))
+        writer.finish(model.manifest)
     for language in ("en", "zh"):
         main(["--lang", language, "--snapshot", str(saved), "status"])
     offered = re.findall(r"(?:kubectl|ko-tui) .*touch.*", capsys.readouterr().out)

@@ -9,7 +9,6 @@ import msgspec
 import pytest
 from msgspec.structs import replace
 
-from ko_tui.backend.cluster.options import SessionOptions
 from ko_tui.backend.diagnosis.cause import with_first_backend
 from ko_tui.backend.diagnosis.kube_ovn_policies import (
     explain_policy_route,
@@ -20,20 +19,21 @@ from ko_tui.backend.diagnosis.kube_ovn_policies import (
 from ko_tui.backend.diagnosis.network_policies import NAMESPACE_NAME, Peer, denying_rule, failed_rule
 from ko_tui.backend.objects import KubeObject, Metadata
 from ko_tui.backend.reach.reachability import reach
-from ko_tui.backend.session import Session, open_session
+from ko_tui.backend.session import Session
 from ko_tui.backend.source import NETWORK_POLICIES, NotFoundError
 from ko_tui.backend.trace.request import parse_line, parse_words
 from ko_tui.backend.views import Subnet, Vpc
 from ko_tui.errors import UsageError
 from ko_tui.ovn.explain.objects import ObjectNames
 from ko_tui.ovn.output.trace_model import Stage
+from tests.saved import open_model
 
 SERVER = Peer("default/server", "10.16.0.11", "default", {"role": "web"}, {"team": "red"}, "TCP", "80")
 
 
 @pytest.fixture(scope="module")
 def session() -> Iterator[Session]:
-    session = open_session(SessionOptions(demo=True))
+    session = open_model()
     yield session
     session.close()
 
@@ -60,7 +60,7 @@ def session() -> Iterator[Session]:
         ),
     ],
 )
-def test_of_traces_in_the_demo(session: Session, line: str, cause: str) -> None:
+def test_of_traces_in_the_model(session: Session, line: str, cause: str) -> None:
     assert session.trace(session.plan(parse_line(line))).explained.cause == cause
 
 
@@ -79,7 +79,7 @@ def test_a_packet_to_a_service_counts_as_one_to_its_endpoint(session: Session) -
 
 
 def test_endpoints_that_a_service_has_lost_are_named() -> None:
-    session = open_session(SessionOptions(demo=True))
+    session = open_model()
     labels = Metadata(labels={"kubernetes.io/service-name": "web"})
     current = [
         KubeObject(metadata=labels, endpoints=[{"addresses": [address]}], ports=[{"port": port}])
@@ -113,7 +113,7 @@ def test_endpoints_that_a_service_has_lost_are_named() -> None:
 def test_a_policy_that_ovn_has_otherwise(
     monkeypatch: pytest.MonkeyPatch, spec: dict[str, Any] | None, cause: str
 ) -> None:
-    session = open_session(SessionOptions(demo=True))
+    session = open_model()
 
     get = session.source.get
 

@@ -8,6 +8,7 @@ import pytest
 
 from ko_tui.cli.entry import main
 from ko_tui.ovn.simulate.policy_rules import describe_policy_rule
+from tests.saved import ON_MODEL
 
 
 @pytest.mark.parametrize(
@@ -38,7 +39,7 @@ def test_rules(match: str, words: str) -> None:
 def test_a_drop_by_security_groups_names_the_rule_that_comes_nearest(
     capsys: pytest.CaptureFixture[str],
 ) -> None:
-    assert main(["--demo", "trace", "default/client", "prod/db-0", "tcp", "3306", "--why-not", "--json"]) == 1
+    assert main([ON_MODEL, "trace", "default/client", "prod/db-0", "tcp", "3306", "--why-not", "--json"]) == 1
     said = json.loads(capsys.readouterr().out)["why_not"]["drops"][0]["sentence"]
     assert (
         "No security group of db-0.prod allows TCP 3306 from 10.16.0.10 (client.default) to 10.16.0.21 (db-0.prod). "
@@ -49,7 +50,7 @@ def test_a_drop_by_security_groups_names_the_rule_that_comes_nearest(
 
 def test_the_sentence_names_both_ends_and_the_rule(capsys: pytest.CaptureFixture[str]) -> None:
     assert (
-        main(["--demo", "trace", "default/client", "prod/api-6b9f7", "tcp", "8080", "--why-not", "--json"])
+        main([ON_MODEL, "trace", "default/client", "prod/api-6b9f7", "tcp", "8080", "--why-not", "--json"])
         == 1
     )
     said = json.loads(capsys.readouterr().out)["why_not"]["drops"][0]["sentence"]
@@ -61,7 +62,7 @@ def test_the_sentence_names_both_ends_and_the_rule(capsys: pytest.CaptureFixture
 
 
 def test_the_cause_is_shown_once(capsys: pytest.CaptureFixture[str]) -> None:
-    assert main(["--demo", "trace", "default/server", "prod/api", "tcp", "80", "--why-not"]) == 1
+    assert main([ON_MODEL, "trace", "default/server", "prod/api", "tcp", "80", "--why-not"]) == 1
     said = capsys.readouterr().out
     assert said.count("Ingress rule 1 allows TCP 80 only from pods with role=client") == 1
     assert "No rule of NetworkPolicy" not in said

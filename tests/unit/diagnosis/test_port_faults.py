@@ -43,7 +43,8 @@ from ko_tui.ovn.verdict import Verdict
 from ko_tui.render.lines import plain
 from ko_tui.render.status.health import health_lines
 from ko_tui.render.trace.stages import trace_lines
-from tests.changed_demo import NO_NODE, Change, changed_demo, demo_in_kernel
+from tests.changed_model import NO_NODE, Change, changed_model, model_in_kernel
+from tests.saved import MODEL_COMMAND, MODEL_FILE
 
 GATEWAY = "cr-ovn-cluster-ovn-external"
 
@@ -68,7 +69,7 @@ def traced(session: Session, line: str) -> TraceResult:
     ],
 )
 def test_no_packet_goes_by_a_port_without_a_node(port: str, line: str, owner: str) -> None:
-    session = changed_demo(("sb", "Port_Binding", port, NO_NODE))
+    session = changed_model(("sb", "Port_Binding", port, NO_NODE))
     result = traced(session, line)
     assert result.explained.verdict is Verdict.DROPPED
     assert result.explained.headline == f"Dropped: port {owner} is not bound to any node."
@@ -79,13 +80,13 @@ def test_no_packet_goes_by_a_port_without_a_node(port: str, line: str, owner: st
 
 
 def test_the_next_step_of_an_unbound_port_finds_the_missing_step_of_its_pod() -> None:
-    session = changed_demo(("sb", "Port_Binding", "server.default", NO_NODE))
+    session = changed_model(("sb", "Port_Binding", "server.default", NO_NODE))
     steps = traced(session, "default/client default/server tcp 80").explained.next_steps
-    assert steps[0].endswith("ko-tui --demo why default/server")
+    assert steps[0].endswith(f"{MODEL_COMMAND} why default/server")
 
 
 def test_reach_does_not_count_an_unbound_port() -> None:
-    session = changed_demo(("sb", "Port_Binding", "server.default", NO_NODE))
+    session = changed_model(("sb", "Port_Binding", "server.default", NO_NODE))
     found = {
         one.source.key: one for one in reach(session, parse_words(["all", "default/server", "tcp", "80"]))
     }
@@ -95,14 +96,14 @@ def test_reach_does_not_count_an_unbound_port() -> None:
 
 def test_a_database_without_any_bound_port_is_no_cluster_without_network() -> None:
     """One that only ovn-northd wrote, for a test."""
-    session = changed_demo()
+    session = changed_model()
     ports = session.rows("sb", "Port_Binding", ("logical_port",)).value
-    session = changed_demo(*(("sb", "Port_Binding", str(row["logical_port"]), NO_NODE) for row in ports))
+    session = changed_model(*(("sb", "Port_Binding", str(row["logical_port"]), NO_NODE) for row in ports))
     assert traced(session, "default/client default/server tcp 80").explained.verdict is Verdict.DELIVERED
 
 
 def test_the_status_names_unbound_ports() -> None:
-    health = collect_health(changed_demo(("sb", "Port_Binding", "server.default", NO_NODE)))
+    health = collect_health(changed_model(("sb", "Port_Binding", "server.default", NO_NODE)))
     (finding,) = health.findings
     assert finding.key == "port.unbound" and "default/server" in finding.title
     assert health.exit_code == 1 and "default/server" in [
@@ -111,7 +112,7 @@ def test_the_status_names_unbound_ports() -> None:
 
 
 def test_diagnose_has_the_findings_of_the_status() -> None:
-    session = changed_demo(("sb", "Port_Binding", "server.default", NO_NODE))
+    session = changed_model(("sb", "Port_Binding", "server.default", NO_NODE))
     report = diagnose(session)
     assert [check for check in report.checks if check.severity is Severity.WARNING] == collect_health(
         session
@@ -125,7 +126,7 @@ def test_diagnose_has_the_findings_of_the_status() -> None:
     [("vpc2-net", ["port.unbound"]), ("ovn-default", ["port.shared_address"]), ("join", [])],
 )
 def test_diagnose_of_a_subnet_names_no_port_of_another(subnet: str, found: list[str]) -> None:
-    session = changed_demo(
+    session = changed_model(
         ("sb", "Port_Binding", "tenant-b.vpc2", NO_NODE),
         ("nb", "Logical_Switch_Port", "web-0.default", SHARED),
     )
@@ -142,7 +143,7 @@ def test_what_a_snapshot_lacks_is_unknown(monkeypatch: pytest.MonkeyPatch) -> No
         return listed(self, resource, **options)
 
     monkeypatch.setattr(SnapshotSource, "list", without_subnets)
-    health = collect_health(changed_demo())
+    health = collect_health(changed_model())
     assert not health.findings and health.exit_code == 3 and status_result(health).severity == "unknown"
     assert health.headline == "unknown: Kube-OVN objects: It does not hold subnets."
     assert plain(health_lines(health, 80)[0]).startswith(" ? Unknown: Kube-OVN objects")
@@ -156,13 +157,13 @@ def test_what_a_snapshot_lacks_is_unknown(monkeypatch: pytest.MonkeyPatch) -> No
     ],
 )
 def test_the_status_names_disabled_ports(table: str, port: str, command: str) -> None:
-    (finding,) = collect_health(changed_demo(("nb", table, port, {"enabled": False}))).findings
+    (finding,) = collect_health(changed_model(("nb", table, port, {"enabled": False}))).findings
     assert finding.title == f"Port {port} is disabled" and finding.evidence == "enabled=false"
     assert finding.next_step.endswith(f"{command} {port} enabled")
 
 
 def test_the_status_names_unbound_gateways() -> None:
-    (finding,) = collect_health(changed_demo(("sb", "Port_Binding", GATEWAY, NO_NODE))).findings
+    (finding,) = collect_health(changed_model(("sb", "Port_Binding", GATEWAY, NO_NODE))).findings
     assert finding.key == "port.gateway" and GATEWAY in finding.title
 
 
@@ -185,7 +186,7 @@ def test_whether_a_packet_reaches_an_address_of_two_ports_is_unknown(
     line: str, database: str, columns: dict[str, str], address: str
 ) -> None:
     table = {"nb": "Logical_Switch_Port", "sb": "Port_Binding"}[database]
-    session = changed_demo((database, table, "web-0.default", columns))
+    session = changed_model((database, table, "web-0.default", columns))
     result = traced(session, line)
     explained = result.explained
     owners = f"{address} is assigned to several ports: Pod default/server, Pod default/web-0"
@@ -197,14 +198,14 @@ def test_whether_a_packet_reaches_an_address_of_two_ports_is_unknown(
 
 
 def test_what_leaves_for_the_internet_by_a_shared_address_may_not_be_answered() -> None:
-    session = changed_demo(("nb", "Logical_Switch_Port", "web-0.default", SHARED))
+    session = changed_model(("nb", "Logical_Switch_Port", "web-0.default", SHARED))
     assert traced(session, "default/server 8.8.8.8 icmp").diagnosis.reason_key == "shared_address"
 
 
 def changed_chassis(node: str, columns: dict[str, Any], *ports: str) -> Session:
-    """The demo with columns of a node's chassis changed, and ``ports`` without a node."""
-    chassis = {row["hostname"]: str(row["_uuid"]) for row in changed_demo().rows("sb", "Chassis").value}
-    return changed_demo(
+    """The saved model with columns of a node's chassis changed, and ``ports`` without a node."""
+    chassis = {row["hostname"]: str(row["_uuid"]) for row in changed_model().rows("sb", "Chassis").value}
+    return changed_model(
         ("sb", "Chassis", chassis[node], columns), *(("sb", "Port_Binding", port, NO_NODE) for port in ports)
     )
 
@@ -266,7 +267,9 @@ def test_nothing_leaves_by_a_bridge_whose_nics_are_down(
 
 
 def test_the_status_names_shared_addresses() -> None:
-    (finding,) = collect_health(changed_demo(("nb", "Logical_Switch_Port", "web-0.default", SHARED))).findings
+    (finding,) = collect_health(
+        changed_model(("nb", "Logical_Switch_Port", "web-0.default", SHARED))
+    ).findings
     assert finding.key == "port.shared_address"
     assert finding.evidence == "10.16.0.11: default/server, default/web-0"
 
@@ -274,7 +277,7 @@ def test_the_status_names_shared_addresses() -> None:
 def test_a_pod_may_not_have_the_address_of_its_gateway() -> None:
     columns = {"addresses": "00:00:00:e6:ef:c8 10.16.0.1"}
     (finding,) = collect_health(
-        changed_demo(("nb", "Logical_Switch_Port", "web-0.default", columns))
+        changed_model(("nb", "Logical_Switch_Port", "web-0.default", columns))
     ).findings
     assert "ovn-cluster-ovn-default" in finding.evidence and "default/web-0" in finding.evidence
 
@@ -282,7 +285,7 @@ def test_a_pod_may_not_have_the_address_of_its_gateway() -> None:
 @pytest.mark.parametrize(("server", "owner"), [(SAME_MAC, "default/server"), (ROUTER_MAC, ROUTER_PORT)])
 def test_the_status_names_a_mac_address_of_two_ports(server: str, owner: str) -> None:
     """That of the router's port too: packets to other networks may then go to the pod."""
-    session = changed_demo(("sb", "Port_Binding", "web-0.default", {"mac": f"{server} 10.16.0.12"}))
+    session = changed_model(("sb", "Port_Binding", "web-0.default", {"mac": f"{server} 10.16.0.12"}))
     (finding,) = collect_health(session).findings
     owners = ", ".join(sorted(("default/web-0", owner)))
     assert finding.key == "port.shared_address" and finding.evidence == f"{server}: {owners}"
@@ -293,7 +296,7 @@ def test_the_status_names_a_mac_address_of_two_ports(server: str, owner: str) ->
 def test_the_status_names_the_node_that_may_claim_a_port_which_is_on_another() -> None:
     """A migration that failed leaves it so."""
     elsewhere = {"options": ["map", [["requested-chassis", "kube-ovn-control-plane"]]], **NO_NODE}
-    session = changed_demo(("sb", "Port_Binding", "vm1.default", elsewhere))
+    session = changed_model(("sb", "Port_Binding", "vm1.default", elsewhere))
     (finding,) = collect_health(session).findings
     assert finding.evidence.endswith("(kube-ovn-worker2; requested-chassis is kube-ovn-control-plane)")
     assert finding.next_step.endswith("vm1.default options:requested-chassis=kube-ovn-worker2")
@@ -310,13 +313,13 @@ def test_interfaces_of_one_port_on_two_nodes_and_those_that_are_down() -> None:
         "client.default": ["kube-ovn-worker"],
         "web-0.default": ["kube-ovn-worker2"],
     }
-    faults = interface_faults(changed_demo(), claims, {"client.default": "a1_h"})
+    faults = interface_faults(changed_model(), claims, {"client.default": "a1_h"})
     assert {(fault.key, fault.object, fault.evidence) for fault in faults} == {
         ("port.claimed", "default/server", "kube-ovn-worker, kube-ovn-worker2"),
         ("port.down", "default/client", "a1_h on kube-ovn-worker"),
     }
     migrated = {"options": ["map", [["requested-chassis", "kube-ovn-worker,kube-ovn-worker2"]]]}
-    session = changed_demo(("sb", "Port_Binding", "server.default", migrated))
+    session = changed_model(("sb", "Port_Binding", "server.default", migrated))
     assert not list(interface_faults(session, claims, {}))
 
 
@@ -342,7 +345,7 @@ def test_the_status_names_services_with_old_endpoints() -> None:
     vips = {"10.96.0.100:80": "10.16.0.10:8080,10.16.0.99:8080,192.0.2.1:80"}
     columns = {"vips": ["map", [list(pair) for pair in vips.items()]]}
     (finding,) = collect_health(
-        changed_demo(("nb", "Load_Balancer", "cluster-tcp-loadbalancer", columns))
+        changed_model(("nb", "Load_Balancer", "cluster-tcp-loadbalancer", columns))
     ).findings
     assert finding.title == "OVN has old endpoints for Service default/web"
     assert finding.evidence == "default/web: 10.16.0.99"
@@ -350,7 +353,7 @@ def test_the_status_names_services_with_old_endpoints() -> None:
 
 def test_two_vpcs_may_have_the_same_address() -> None:
     """vpc2/tenant-b has 10.16.0.11 too."""
-    session = changed_demo(options=SessionOptions(demo=True))
+    session = changed_model(options=SessionOptions(snapshot=MODEL_FILE))
     assert "port.shared_address" not in {one.key for one in collect_health(session).faults}
     assert not traced(session, "default/client default/server tcp 80").explained.notes
 
@@ -382,7 +385,7 @@ def test_nothing_goes_back_to_the_network_of_an_external_port() -> None:
 def test_what_leaves_for_the_physical_network_is_lost_when_a_pod_has_the_address(
     address: str, lost: bool
 ) -> None:
-    session = changed_demo()
+    session = changed_model()
     plan = session.plan(parse_line(f"default/web-0 {address} tcp 80"))
     port = "localnet.ovn-external"
     trace = Trace("", outcomes=[Outcome(Verdict.DELIVERED, "ovn-external", port=port, port_type="localnet")])
@@ -393,8 +396,8 @@ def test_what_leaves_for_the_physical_network_is_lost_when_a_pod_has_the_address
 @pytest.mark.parametrize(
     ("opened", "verdict", "reached", "words"),
     [
-        (changed_demo, Verdict.DROPPED, False, "pods there have no network"),
-        (demo_in_kernel, Verdict.UNKNOWN, None, "new ones may fail"),
+        (changed_model, Verdict.DROPPED, False, "pods there have no network"),
+        (model_in_kernel, Verdict.UNKNOWN, None, "new ones may fail"),
     ],
 )
 def test_nothing_arrives_by_a_node_whose_switch_has_stopped(
@@ -423,9 +426,11 @@ def test_nothing_arrives_by_a_node_whose_switch_has_stopped(
 
 def test_a_port_that_another_node_has_claimed_is_told() -> None:
     (other,) = (
-        changed_demo().rows("sb", "Port_Binding", ("chassis",), where=('logical_port="web-0.default"',)).value
+        changed_model()
+        .rows("sb", "Port_Binding", ("chassis",), where=('logical_port="web-0.default"',))
+        .value
     )
-    session = changed_demo(
+    session = changed_model(
         ("sb", "Port_Binding", "server.default", {"chassis": ["uuid", str(other["chassis"])]})
     )
     explained = traced(session, "default/web-1 default/server tcp 8080").explained
@@ -454,7 +459,7 @@ def test_the_routes_of_a_node_tell_its_own_addresses_and_ways(monkeypatch: pytes
         "_show_routes",
         lambda _, node: NodeToolOutput(ROUTES.format(own=own[node]) if node in own else ""),
     )
-    session = changed_demo()
+    session = changed_model()
     explained = traced(session, "default/client default/web-0 tcp 8080").explained
     assert explained.headline == "The tunnel address of node kube-ovn-worker2 does not work: 172.18.0.4."
     assert explained.verdict is Verdict.DROPPED
@@ -481,7 +486,7 @@ def test_reach_names_them_too(monkeypatch: pytest.MonkeyPatch) -> None:
         "ko_tui.backend.reach.reachability.unresponsive_controllers",
         lambda _, nodes: [node for node in nodes if node == "kube-ovn-worker2"],
     )
-    found = reach(changed_demo(), parse_words(["all", "default/client", "tcp", "80"]))
+    found = reach(changed_model(), parse_words(["all", "default/client", "tcp", "80"]))
     doubt = "is not connected: the node may not have the latest rules yet."
     whys = {one.source.key: one.why for one in found}
     assert (whys["default/server"], whys["default/web-0"].endswith(doubt)) == ("", True)
@@ -492,9 +497,9 @@ def test_reach_names_them_too(monkeypatch: pytest.MonkeyPatch) -> None:
 def test_an_acl_that_only_the_second_packet_to_a_service_meets_is_found(address: str) -> None:
     """The first has the Service's address at the ACLs, every other that of the endpoint."""
     where = ("priority=3003", 'match="reg0[9] == 1 && (inport == @ovn.sg.kubeovn_deny_all && ip)"')
-    (row,) = changed_demo().rows("sb", "Logical_Flow", ("_uuid",), where=where).value
+    (row,) = changed_model().rows("sb", "Logical_Flow", ("_uuid",), where=where).value
     match = f'reg0[9] == 1 && (inport == "server.default" && ip4.dst == {address})'
-    session = changed_demo(("sb", "Logical_Flow", str(row["_uuid"]), {"match": match}))
+    session = changed_model(("sb", "Logical_Flow", str(row["_uuid"]), {"match": match}))
     explained = traced(session, "default/server svc/default/web tcp 80").explained
     assert explained.headline == "2 of 3 endpoints of svc/default/web respond."
     assert "The first packet arrives and the connection opens." in explained.notes[1]
@@ -521,7 +526,7 @@ def test_a_port_whose_interface_is_down_gets_no_packets(monkeypatch: pytest.Monk
     interfaces_down = node_state.interfaces_down
     for module in (node_state, tracer):
         monkeypatch.setattr(module, "interfaces_down", lambda _, node: interfaces_down(live, node))
-    session = changed_demo()
+    session = changed_model()
     explained = traced(session, "default/server default/web-1 tcp 8080").explained
     assert explained.headline == "Interface a1_h of port web-1.default is down on kube-ovn-control-plane."
     assert explained.verdict is Verdict.DROPPED
@@ -535,8 +540,8 @@ def test_a_port_whose_interface_is_down_gets_no_packets(monkeypatch: pytest.Monk
 @pytest.mark.parametrize("port", [8080, 9090])
 def test_endpoints_that_the_health_check_of_ovn_has_taken_out_are_named(port: int) -> None:
     where = ('match="ct.new && ip4.dst == 10.96.0.101 && tcp.dst == 80"',)
-    (row,) = changed_demo().rows("sb", "Logical_Flow", ("_uuid",), where=where).value
-    session = changed_demo(("sb", "Logical_Flow", str(row["_uuid"]), {"actions": "drop;"}))
+    (row,) = changed_model().rows("sb", "Logical_Flow", ("_uuid",), where=where).value
+    session = changed_model(("sb", "Logical_Flow", str(row["_uuid"]), {"actions": "drop;"}))
     assert isinstance(session.source, SnapshotSource)
     monitor = {"ip": "10.16.0.10", "port": port, "protocol": "tcp", "status": "offline"}
     databases = session.source._databases
@@ -551,7 +556,7 @@ def test_endpoints_that_the_health_check_of_ovn_has_taken_out_are_named(port: in
 
 def test_a_load_balancer_of_a_router_serves_no_pods() -> None:
     """As OvnDnatRule makes it; real connections: tests/release/test_told_alike.py."""
-    session = changed_demo()
+    session = changed_model()
     assert isinstance(session.source, SnapshotSource)
     session.rows("nb", "Load_Balancer", ("name",))  # it is read now
     databases, uuid = session.source._databases, "6f1d5b0e-1111-4222-8333-44445555666"
@@ -589,7 +594,7 @@ def test_a_load_balancer_of_a_router_serves_no_pods() -> None:
 )
 def test_a_migrated_vm_gets_packets_once_it_has_announced_itself(activated: dict[str, str], key: str) -> None:
     """Kube-OVN sets activation-strategy=rarp; seen with ovn-controller 23.03 where only the new node has the VM."""
-    (there,) = changed_demo().rows("sb", "Chassis", ("_uuid",), where=("hostname=kube-ovn-worker",)).value
+    (there,) = changed_model().rows("sb", "Chassis", ("_uuid",), where=("hostname=kube-ovn-worker",)).value
     both = {
         "requested-chassis": "kube-ovn-worker2,kube-ovn-worker",
         "activation-strategy": "rarp",
@@ -600,16 +605,16 @@ def test_a_migrated_vm_gets_packets_once_it_has_announced_itself(activated: dict
         "additional_chassis": ["uuid", str(there["_uuid"])],
         "chassis": ["set", []],
     }
-    session = changed_demo(("sb", "Port_Binding", "vm1.default", columns))
+    session = changed_model(("sb", "Port_Binding", "vm1.default", columns))
     assert traced(session, "default/web-1 default/vm1 tcp 8080").diagnosis.reason_key == key
 
 
 def test_a_vm_that_is_migrated_gets_copies_on_both_nodes() -> None:
     """Both nodes have its interface: seen with ovn-controller 23.03, option requested-chassis of ovn-nb(5)."""
-    (there,) = changed_demo().rows("sb", "Chassis", ("_uuid",), where=("hostname=kube-ovn-worker",)).value
+    (there,) = changed_model().rows("sb", "Chassis", ("_uuid",), where=("hostname=kube-ovn-worker",)).value
     both = [["requested-chassis", "kube-ovn-worker2,kube-ovn-worker"]]
     columns = {"options": ["map", both], "additional_chassis": ["uuid", str(there["_uuid"])]}
-    session = changed_demo(("sb", "Port_Binding", "vm1.default", columns))
+    session = changed_model(("sb", "Port_Binding", "vm1.default", columns))
     explained = traced(session, "default/web-1 default/vm1 tcp 8080").explained
     assert explained.nodes == ("kube-ovn-control-plane", "kube-ovn-worker2")
     assert explained.hops[-1].note == "a copy also goes to kube-ovn-worker while the VM is migrated"
@@ -618,9 +623,9 @@ def test_a_vm_that_is_migrated_gets_copies_on_both_nodes() -> None:
 def test_what_leaves_without_an_snat_rule_has_the_address_of_the_pod() -> None:
     line, told = "default/dhcp-pod 203.0.113.1 icmp", "SNAT: 10.17.0.5 → 203.0.113.254"
 
-    def demo(*changes: Change) -> Session:
-        """Return the demo where OVN has learned the MAC address of the next hop."""
-        session = changed_demo(*changes)
+    def model(*changes: Change) -> Session:
+        """Return the saved model where OVN has learned the MAC address of the next hop."""
+        session = changed_model(*changes)
         assert isinstance(session.source, SnapshotSource)
         (router,) = (one.uuid for one in datapaths(session).value if one.name == "ovn-cluster")
         learned = {
@@ -637,13 +642,13 @@ def test_what_leaves_without_an_snat_rule_has_the_address_of_the_pod() -> None:
         databases["sb"] = databases["sb"].changed([row])
         return session
 
-    session = demo()
+    session = model()
     assert told in "\n".join(map(plain, trace_lines(traced(session, line).explained, 100)))
     flows = session.rows("sb", "Logical_Flow", ("_uuid", "match", "priority")).value
     (rule,) = (
         str(row["_uuid"]) for row in flows if "10.17.0.0/16" in row["match"] and row["priority"] == 145
     )
-    explained = traced(demo(("sb", "Logical_Flow", rule, {"match": "0"})), line).explained
+    explained = traced(model(("sb", "Logical_Flow", rule, {"match": "0"})), line).explained
     told = (
         "Leaves OVN for 203.0.113.1 with the pod's own address: router ovn-cluster has no SNAT rule for it."
     )
@@ -661,20 +666,20 @@ def test_what_leaves_without_an_snat_rule_has_the_address_of_the_pod() -> None:
 def test_a_pod_without_its_port_has_one_cause_for_all_senders(
     source: str, change: dict[str, str], key: str
 ) -> None:
-    session = changed_demo(("sb", "Port_Binding", "web-1.default", change))
+    session = changed_model(("sb", "Port_Binding", "web-1.default", change))
     assert traced(session, f"{source} default/web-1 tcp 8080").diagnosis.reason_key == key
 
 
 def test_an_address_that_no_port_has_is_nobodys() -> None:
     """All ports of the subnet have fixed addresses. With one that takes any, somebody may reply."""
     line = "default/dhcp-pod 10.16.0.99 tcp 80"
-    assert traced(changed_demo(), line).diagnosis.reason_key == "unowned_address"
+    assert traced(changed_model(), line).diagnosis.reason_key == "unowned_address"
     any_address = ("sb", "Port_Binding", "server.default", {"mac": "unknown"})
-    assert traced(changed_demo(any_address), line).explained.verdict is Verdict.CONTROLLER
+    assert traced(changed_model(any_address), line).explained.verdict is Verdict.CONTROLLER
 
 
 def test_each_reason_of_the_endpoints_is_told() -> None:
-    session = changed_demo(("sb", "Port_Binding", "web-1.default", NO_NODE))
+    session = changed_model(("sb", "Port_Binding", "web-1.default", NO_NODE))
     causes = traced(session, "default/dhcp-pod svc/default/web tcp 80").explained.cause.splitlines()
     assert [cause.split(":")[0] for cause in causes] == [
         "10.16.0.12 (default/web-0)",
@@ -683,11 +688,11 @@ def test_each_reason_of_the_endpoints_is_told() -> None:
 
 
 def test_nodes_with_different_tunnel_types_have_no_tunnel() -> None:
-    rows = changed_demo().rows("sb", "Encap", ("_uuid", "chassis_name")).value
-    chassis = changed_demo().rows("sb", "Chassis", ("name", "hostname")).value
+    rows = changed_model().rows("sb", "Encap", ("_uuid", "chassis_name")).value
+    chassis = changed_model().rows("sb", "Chassis", ("name", "hostname")).value
     (there,) = (row["name"] for row in chassis if row["hostname"] == "kube-ovn-worker2")
     (encap,) = (str(row["_uuid"]) for row in rows if row["chassis_name"] == there)
-    session = changed_demo(("sb", "Encap", encap, {"type": "vxlan"}))
+    session = changed_model(("sb", "Encap", encap, {"type": "vxlan"}))
     assert traced(session, "default/client prod/api tcp 80").diagnosis.reason_key == "tunnel_types"
 
 
@@ -695,12 +700,12 @@ def test_a_disabled_port_of_a_router_is_named() -> None:
     """ovn-northd makes no flow that delivers to it."""
     port = "ovn-cluster-dhcp-net"
     flows = (
-        changed_demo()
+        changed_model()
         .rows("sb", "Logical_Flow", ("_uuid", "match", "priority"), where=("priority=100",))
         .value
     )
     delivers = next(str(row["_uuid"]) for row in flows if row["match"] == f'outport == "{port}"')
-    session = changed_demo(
+    session = changed_model(
         ("nb", "Logical_Router_Port", port, {"enabled": False}),
         ("sb", "Logical_Flow", delivers, {"match": "0"}),
     )
@@ -713,7 +718,7 @@ def test_a_vlan_that_is_another_in_ovn_is_told() -> None:
         "default/underlay 192.168.100.1 icmp",
         "OVN has VLAN 101 for subnet vlan100, but its Vlan object has",
     )
-    session = changed_demo(("sb", "Port_Binding", "localnet.vlan100", {"tag": 101}))
+    session = changed_model(("sb", "Port_Binding", "localnet.vlan100", {"tag": 101}))
     with pytest.raises(NoDestinationMacError, match=told) as raised:
         session.plan(parse_line(line))
     (one,) = reach(
@@ -721,14 +726,14 @@ def test_a_vlan_that_is_another_in_ovn_is_told() -> None:
     )
     assert (raised.value.exit_code, one.reached, str(one.why)) == (1, False, raised.value.what)
     with pytest.raises(ProbeNotAllowedError) as unknown:
-        changed_demo().plan(parse_line(line))
+        changed_model().plan(parse_line(line))
     assert unknown.value.exit_code == 3
 
 
 def test_a_limit_of_the_rate_is_told() -> None:
-    flows = changed_demo().rows("sb", "Logical_Flow", ("_uuid", "external_ids")).value
+    flows = changed_model().rows("sb", "Logical_Flow", ("_uuid", "external_ids")).value
     limits = [str(row["_uuid"]) for row in flows if row["external_ids"]["stage-name"] == "ls_out_qos_meter"]
-    session = changed_demo(
+    session = changed_model(
         *(("sb", "Logical_Flow", uuid, {"actions": "set_meter(8, 1); next;"}) for uuid in limits)
     )
     notes = traced(session, "default/server default/web-1 tcp 8080").explained.notes
@@ -738,7 +743,7 @@ def test_a_limit_of_the_rate_is_told() -> None:
 def test_a_node_that_cannot_be_read_is_reported(monkeypatch: pytest.MonkeyPatch) -> None:
     unread = NodeToolOutput(error=ForbiddenError("pods/exec is forbidden"))
     monkeypatch.setattr(node_state, "_show_routes", lambda *_: unread)
-    facts = ClusterFacts(changed_demo())
+    facts = ClusterFacts(changed_model())
     assert facts.node_fault("kube-ovn-worker", by_tunnel=True) is None
     (finding,) = facts.unread.values()
     assert finding.key == "unread"

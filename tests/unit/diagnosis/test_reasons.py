@@ -4,10 +4,8 @@ from __future__ import annotations
 
 import pytest
 
-from ko_tui.backend.cluster.options import SessionOptions
 from ko_tui.backend.flows.owners import NorthboundRows
 from ko_tui.backend.reach.reachability import reach
-from ko_tui.backend.session import open_session
 from ko_tui.backend.trace.request import parse_line, parse_words
 from ko_tui.errors import KoError
 from ko_tui.ovn.explain.northbound import find_owner
@@ -17,6 +15,7 @@ from ko_tui.ovn.output.ovn_trace import parse
 from ko_tui.ovn.simulate.drop_reason import dropped_branches
 from ko_tui.ovn.simulate.random_choices import closest_simulation
 from ko_tui.ovn.verdict import Verdict
+from tests.saved import open_model
 from tests.unit.ovn.test_simulate_recorded import VERSIONS, asked, runs, simulator
 
 ICMP = "icmp4 {eth.dst <-> eth.src; };"
@@ -90,8 +89,8 @@ def test_a_trace_why_not_and_the_counters_name_the_same_reason(version: str) -> 
         "vpc2/tenant-b tcp 80", "svc/default/web tcp 8080", "svc/default/empty tcp 80", "10.16.0.1 tcp 80",
     ],
 )  # fmt: skip
-def test_a_pair_of_the_demo_has_the_same_reason_in_reach_and_trace(destination: str) -> None:
-    session = open_session(SessionOptions(demo=True))
+def test_a_pair_of_the_model_has_the_same_reason_in_reach_and_trace(destination: str) -> None:
+    session = open_model()
     compared = 0
     for one in reach(session, parse_words(["everybody", *destination.split()])):
         if not one.key:
@@ -112,7 +111,7 @@ def test_a_pair_of_the_demo_has_the_same_reason_in_reach_and_trace(destination: 
 
 def test_a_flow_with_an_old_hint_belongs_to_the_acl_that_is_like_it() -> None:
     """Kube-OVN writes a policy's ACLs again when its pods change, and ovn-northd keeps the flow with its hint."""
-    session = open_session(SessionOptions(demo=True))
+    session = open_model()
     rows, compared = NorthboundRows(session), 0
     for flow in session.rows("sb", "Logical_Flow").value:
         hint = str((flow["external_ids"] or {}).get("stage-hint", ""))

@@ -24,7 +24,7 @@ from ko_tui.ovn.explain.trace import explain_trace
 from ko_tui.ovn.output.trace_model import Outcome, Trace
 from ko_tui.ovn.packet import Packet, Protocol
 from ko_tui.ovn.verdict import Verdict
-from tests.changed_demo import changed_demo
+from tests.changed_model import changed_model
 from tests.plain_facts import PlainFacts
 
 
@@ -217,7 +217,7 @@ def test_an_unreadable_fact_differs_from_an_absent_one() -> None:
 
 
 def test_unreadable_port_bindings_give_no_good_verdict(monkeypatch: pytest.MonkeyPatch) -> None:
-    session = changed_demo()
+    session = changed_model()
     allowed = session.plan(parse_line("default/client default/server tcp 80"))
     refused = session.plan(parse_line("default/server prod/api tcp 80"))
     monkeypatch.setattr(facts, "port_bindings", raising(ForbiddenError("denied")))
@@ -228,7 +228,7 @@ def test_unreadable_port_bindings_give_no_good_verdict(monkeypatch: pytest.Monke
 
 
 def test_the_note_on_a_gateway_has_its_key() -> None:
-    session = changed_demo()
+    session = changed_model()
     result = session.trace(session.plan(parse_line("default/dhcp-pod 8.8.8.8 icmp")))
     assert TUNNEL_NOT_SHOWN in {note.key for note in flow_notes(explain_trace(result.flows.trace))}
     assert result.diagnosis.find({TUNNEL_NOT_SHOWN}) is None
@@ -243,7 +243,7 @@ def test_the_note_on_a_gateway_has_its_key() -> None:
     ],
 )
 def test_the_path_of_a_packet_to_its_sender_is_only_the_sender(ends: str) -> None:
-    session = changed_demo()
+    session = changed_model()
     result = session.trace(session.plan(parse_line(f"{ends} tcp 22")))
     assert result.diagnosis.deciding.key == "to_itself"
     assert [hop.name for hop in result.whole.hops] == [result.plan.source.lsp]

@@ -8,7 +8,6 @@ import pytest
 from msgspec.structs import replace
 
 from ko_tui.backend.cluster.endpoints import Endpoint
-from ko_tui.backend.cluster.options import SessionOptions
 from ko_tui.backend.cluster.runner import CommandRun
 from ko_tui.backend.cluster.tool_errors import ToolFailedError
 from ko_tui.backend.drops.counters import DropReport, RuleDrops, new_packets, read_drop_counters
@@ -29,7 +28,7 @@ from ko_tui.backend.drops.query import parse_duration
 from ko_tui.backend.drops.rules import CookieRows, RuleResolver
 from ko_tui.backend.flows.logical import datapaths
 from ko_tui.backend.guard.tables import ALL_FLOWS
-from ko_tui.backend.session import Session, open_session
+from ko_tui.backend.session import Session
 from ko_tui.backend.snapshot.source import SnapshotSource
 from ko_tui.backend.source import Cancel, PodRef
 from ko_tui.backend.trace.request import parse_words
@@ -42,7 +41,8 @@ from ko_tui.ovn.output.dump_flows import OpenFlow, parse_line
 from ko_tui.render.drops import PacketColumns, drop_lines, drops_lines
 from ko_tui.render.lines import plain
 from ko_tui.util.clock import now
-from tests.changed_demo import changed_demo
+from tests.changed_model import changed_model
+from tests.saved import ON_MODEL, open_model
 
 TABLES = """OFPST_TABLE reply (xid=0x2):
   table 0:
@@ -132,7 +132,7 @@ def test_a_table_that_is_only_looked_up_drops_nothing() -> None:
 
 def test_a_flow_of_several_subnets_belongs_to_the_one_that_dropped() -> None:
     """northd makes one logical flow of equal ACLs, with the hint of only one of them."""
-    session = open_session(SessionOptions(demo=True))
+    session = open_model()
     rules = RuleResolver(session)
     rules.load([])
     row = {"external_ids": {"stage-name": "ls_out_acl"}, "match": "udp", "actions": "drop;", "priority": 2300}
@@ -150,7 +150,7 @@ def test_a_flow_of_several_subnets_belongs_to_the_one_that_dropped() -> None:
     ("prefix", "status"), [("0.0.0.0/0", "down"), ("0.0.0.0/0", "up"), ("8.8.0.0/16", "down")]
 )
 def test_a_default_route_whose_bfd_session_is_down_is_named_as_a_trace_does(prefix: str, status: str) -> None:
-    session = changed_demo()
+    session = changed_model()
     assert isinstance(session.source, SnapshotSource)
     bfd, route = "6f1d5b0e-1111-4222-8333-444455556660", "6f1d5b0e-1111-4222-8333-444455556661"
     database = session.source.database("nb")
@@ -179,7 +179,7 @@ def test_a_default_route_whose_bfd_session_is_down_is_named_as_a_trace_does(pref
 
 
 def test_a_shared_flow_has_no_object_of_one_subnet() -> None:
-    session = open_session(SessionOptions(demo=True))
+    session = open_model()
     rows = session.rows("sb", "Logical_Flow", ("_uuid", "external_ids", "logical_datapath")).value
     shared = {str(row["_uuid"])[:8]: row for row in rows if not row["logical_datapath"]}
     found = session.objects(list(shared))
@@ -229,7 +229,7 @@ def test_a_saved_cluster_without_flows_says_so(monkeypatch: pytest.MonkeyPatch) 
     def gone(*_: object, **__: object) -> None:
         raise NotInSnapshotError("ovs-ofctl was not run when this cluster was saved.")
 
-    session = open_session(SessionOptions(demo=True))
+    session = open_model()
     assert read_drop_counters(session).rows
     monkeypatch.setattr(Session, "run", gone)
     with pytest.raises(NotInSnapshotError, match="no drop counters"):
@@ -238,16 +238,16 @@ def test_a_saved_cluster_without_flows_says_so(monkeypatch: pytest.MonkeyPatch) 
 
 
 def test_on_the_command_line(capsys: pytest.CaptureFixture[str]) -> None:
-    assert main(["--demo", "drops", "--once"]) == 1
+    assert main([ON_MODEL, "drops", "--once"]) == 1
     shown = capsys.readouterr().out
     assert "3 of 3 nodes read" in shown and "port security: address not allowed" in shown
     assert "do not forward RS" not in shown and "routine drops are not listed" in shown
-    assert main(["--demo", "drops", "--once", "--all"]) == 1
+    assert main([ON_MODEL, "drops", "--once", "--all"]) == 1
     assert "do not forward RS" in capsys.readouterr().out
-    assert main(["--demo", "drops", "--for", "3s"]) == 2
+    assert main([ON_MODEL, "drops", "--for", "3s"]) == 2
     assert main(["drops", "--once", "--for", "3s"]) == 2
     for interval in ("0", "-1", "inf", "nan"):
-        assert main(["--demo", "drops", "--interval", interval]) == 2
+        assert main([ON_MODEL, "drops", "--interval", interval]) == 2
 
 
 def test_times() -> None:
@@ -264,7 +264,7 @@ def test_a_span_counts_from_the_first_reading(monkeypatch: pytest.MonkeyPatch) -
         "ko_tui.backend.drops.query.read_drop_counters", lambda *_, **__: DropReport(now() - 2)
     )  # it took two seconds
     monkeypatch.setattr("ko_tui.backend.query.check_need", lambda *_: None)
-    main(["--demo", "drops", "--for", "6s"])
+    main([ON_MODEL, "drops", "--for", "6s"])
     assert 3 < waited[0] <= 4
 
 

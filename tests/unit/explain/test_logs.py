@@ -8,11 +8,9 @@ from pathlib import Path
 
 import pytest
 
-from ko_tui.backend.cluster.options import SessionOptions
+from ko_tui.backend.cluster.clock import cluster_now
 from ko_tui.backend.explain.text import explain_text
-from ko_tui.backend.session import open_session
 from ko_tui.backend.snapshot.source import SnapshotSource
-from ko_tui.backend.status.clock import cluster_now
 from ko_tui.backend.status.collect import collect_health
 from ko_tui.catalog import read_texts
 from ko_tui.cli.entry import main
@@ -24,6 +22,7 @@ from ko_tui.render.explain.sections import explanation_lines
 from ko_tui.render.lines import plain
 from ko_tui.util.data_files import load_toml
 from ko_tui.util.escaping import utc_time
+from tests.saved import open_model
 
 CATALOGUE = load_toml(Path(catalogue.__file__).parent / "data" / "logs.toml")
 ENTRIES = {key: forms for entries in CATALOGUE.values() for key, forms in entries.items()}
@@ -138,7 +137,7 @@ def test_failures_of_kube_ovn_are_grouped_by_their_cause() -> None:
 def test_status_finds_a_critical_message_repeated_in_the_last_hour(
     minutes: tuple[int, ...], keys: list[str], monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    session = open_session(SessionOptions(demo=True))
+    session = open_model()
     times = [utc_time(cluster_now(session) - 60 * ago) for ago in minutes]
     said = (
         "patch|WARN|Bridge 'br-a' not found for network 'a'",

@@ -21,7 +21,8 @@ from ko_tui.ovn.output.sections import sections, shell_command
 from ko_tui.ovn.verdict import Verdict
 from ko_tui.render.explain.sections import explanation_lines
 from ko_tui.render.lines import plain
-from tests.changed_demo import changed_demo
+from tests.changed_model import changed_model
+from tests.saved import ON_MODEL
 from tests.unit.explain_fixtures import traces
 
 PASTED = Path(__file__).parents[2] / "fixtures" / "pasted"
@@ -230,7 +231,7 @@ def test_a_drop_at_the_sender_that_its_switch_does_not_make_is_told() -> None:
 def test_a_cluster_gives_its_names_and_its_release(
     tmp_path: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
-    session = changed_demo()
+    session = changed_model()
     (port,) = session.rows("sb", "Port_Binding", ("chassis",), where=("logical_port=web-0.default",)).value
     end = main_outcome(
         session.trace(session.plan(parse_line("default/server prod/api tcp 80"))).explained.trace
@@ -239,7 +240,7 @@ def test_a_cluster_gives_its_names_and_its_release(
     flow = FLOW.replace("0x0", f"0x{end.decided.uuid}").replace("table=0", "table=46")
     record = f"$ list\nchassis             : {port['chassis']}\nlogical_port        : web-0.default\n"
     (tmp_path / "text").write_text(flow + record)
-    assert main(["--demo", "--lang", "en", "explain", str(tmp_path / "text")]) == 0
+    assert main([ON_MODEL, "--lang", "en", "explain", str(tmp_path / "text")]) == 0
     out = capsys.readouterr().out
     named = ("table 46  ls_out_acl", "NetworkPolicy prod/np1", "Node kube-ovn-worker2", "Pod default/web-0")
     assert [name for name in named if name not in out] == []

@@ -5,27 +5,27 @@ from __future__ import annotations
 import pytest
 from rich.cells import cell_len
 
-from ko_tui.backend.cluster.options import SessionOptions
 from ko_tui.backend.flows.owners import FlowOwners
 from ko_tui.backend.flows.pipeline import Pipelines, RuleTable, build_pipelines, cached_endpoints
 from ko_tui.backend.flows.subjects import find_subjects
-from ko_tui.backend.session import Session, open_session
+from ko_tui.backend.session import Session
 from ko_tui.ovn.explain.objects import ObjectNames
 from ko_tui.ovn.explain.rules import effect_of, merge_twins
 from ko_tui.ovn.versions import DEFAULT
 from ko_tui.render.flows.pipeline import flows_of, rule_columns, rule_details, rule_row
 from ko_tui.render.lines import plain
 from ko_tui.screens.flows.logical_filter import field_filter, flow_test, matching_tables
+from tests.saved import open_model
 
 
 @pytest.fixture(scope="module")
-def demo() -> Session:
-    return open_session(SessionOptions(demo=True))
+def model() -> Session:
+    return open_model()
 
 
 @pytest.fixture(scope="module")
-def switch(demo: Session) -> Pipelines:
-    return build_pipelines(demo.flows("ovn-default").value.stages("ovn-default"), cached_endpoints(demo))
+def switch(model: Session) -> Pipelines:
+    return build_pipelines(model.flows("ovn-default").value.stages("ovn-default"), cached_endpoints(model))
 
 
 def table_of(pipelines: Pipelines, stage: str) -> RuleTable:
@@ -108,7 +108,7 @@ def test_rows_fit_their_panel(switch: Pipelines, width: int) -> None:
 
 
 @pytest.mark.parametrize("text", ["api", "prod/api", "api-6b9f7", "prod/api-6b9f7"])
-def test_a_part_of_its_name_finds_the_flows_of_a_pod(demo: Session, switch: Pipelines, text: str) -> None:
-    test = flow_test(field_filter(text, find_subjects(demo, text).names))
+def test_a_part_of_its_name_finds_the_flows_of_a_pod(model: Session, switch: Pipelines, text: str) -> None:
+    test = flow_test(field_filter(text, find_subjects(model, text).names))
     counts = {table.stage: table.count for table in matching_tables(switch.tables, test)}
     assert counts == {"ls_in_acl_after_lb": 2, "ls_in_arp_rsp": 4, "ls_in_l2_lkup": 1, "ls_out_acl": 8}

@@ -13,7 +13,6 @@ from ko_tui.backend.capture.pcap import LINKTYPE_ETHERNET, CapturedPacket
 from ko_tui.backend.cluster.cache import TtlCache
 from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.inventory import Inventory
-from ko_tui.backend.cluster.options import SessionOptions
 from ko_tui.backend.cluster.runner import CommandRun
 from ko_tui.backend.cluster.switch_ports import SwitchPort, SwitchPorts
 from ko_tui.backend.drops.counters import DropReport, RuleDrops
@@ -32,7 +31,7 @@ from ko_tui.backend.follow.query import Follow, trace_to_follow
 from ko_tui.backend.follow.sampling import choose_sample_rate
 from ko_tui.backend.follow.stale_mac import compare_macs
 from ko_tui.backend.query import Frontend, to_json
-from ko_tui.backend.session import Session, open_session
+from ko_tui.backend.session import Session
 from ko_tui.backend.source import Cancel, PodRef
 from ko_tui.backend.status.model import Health
 from ko_tui.backend.trace.request import parse_line
@@ -42,6 +41,7 @@ from ko_tui.ovn.output.dump_flows import OpenFlow
 from ko_tui.ovn.packet import Packet, Protocol
 from ko_tui.render.follow import follow_lines
 from ko_tui.render.lines import plain
+from tests.saved import open_model
 
 ECHO_REQUEST = IcmpHeader(4, 8)
 
@@ -55,7 +55,7 @@ def seen(node: str, number: int, time: float) -> ObservedPacket:
 
 @pytest.fixture(scope="module")
 def session() -> Iterator[Session]:
-    opened = open_session(SessionOptions(demo=True))
+    opened = open_model()
     yield opened
     opened.close()
 

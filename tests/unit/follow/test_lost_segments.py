@@ -10,16 +10,16 @@ import pytest
 
 from ko_tui.backend.capture.decode import decode
 from ko_tui.backend.capture.pcap import CapturedPacket
-from ko_tui.backend.cluster.options import SessionOptions
 from ko_tui.backend.follow import health
 from ko_tui.backend.follow.counts import count_packets
 from ko_tui.backend.follow.model import ObservedPacket, PathCapture
 from ko_tui.backend.follow.query import follow_result
 from ko_tui.backend.follow.segments import is_full_speed
-from ko_tui.backend.session import Session, open_session
+from ko_tui.backend.session import Session
 from ko_tui.backend.status.model import Health
 from ko_tui.render.follow import verdict_lines
 from ko_tui.render.lines import plain
+from tests.saved import open_model
 from tests.unit.follow.test_lost_packets import CLIENT, SERVER, loss_of, way
 
 Segment = tuple[int, int, int]  # IP identification, sequence, bytes of data
@@ -33,7 +33,7 @@ ETHERNET = 1
 
 @pytest.fixture(scope="module")
 def session() -> Iterator[Session]:
-    with closing(open_session(SessionOptions(demo=True))) as opened:
+    with closing(open_model()) as opened:
         yield opened
 
 

@@ -15,14 +15,12 @@ import msgspec
 import pytest
 from msgspec.structs import replace
 
-from ko_tui.backend.cluster.options import SessionOptions
 from ko_tui.backend.database_log.changes import changes_since
 from ko_tui.backend.database_log.log import DatabaseLog
 from ko_tui.backend.database_log.times import parse_time
 from ko_tui.backend.history.connection_history import connection_history
 from ko_tui.backend.history.queries import When
 from ko_tui.backend.kube.decoding import read_object
-from ko_tui.backend.session import open_session
 from ko_tui.backend.source import Cancel, RequestCancelledError
 from ko_tui.backend.trace.request import parse_words
 from ko_tui.cli.entry import main
@@ -32,6 +30,7 @@ from ko_tui.ovn.object_ref import ObjectRef
 from ko_tui.ovn.ovsdb.history import History, Transaction, read_history
 from ko_tui.ovn.ovsdb.records import records
 from ko_tui.util.escaping import utc_time
+from tests.saved import ON_MODEL, open_model
 
 RECORDED = Path(__file__).parents[2] / "fixtures" / "history"
 SERVICES = {"10.96.0.100": ObjectRef("Service", "web", namespace="default")}
@@ -70,11 +69,11 @@ def test_each_object_that_changed_is_a_line() -> None:
     assert told(later) == [
         "Vpc ovn-cluster: route 0.0.0.0/0: next hop changed from 100.64.0.1 to 100.64.0.9",
         "NetworkPolicy prod/np1: ingress rule 1 now allows TCP 8080, no longer TCP 80",
-        "NetworkPolicy prod/np1: ingress rule 1 now includes 10.16.0.12",
+        "NetworkPolicy prod/np1: ingress rule 1 now includes default/web-0",
         "Vpc ovn-cluster: 10.96.0.200:443 tcp added to the load balancer",
         "Service default/web: 10.96.0.100:80 tcp: endpoints 10.16.0.10:8080 removed",
-        'Subnet ovn-default: ingress now blocks TCP 80 outport == "web-0.default" ovn-nbctl acl-add ovn-default '
-        'to-lport 1500 "outport == \\"web-0.default\\" && tcp.dst == 80" drop',
+        'Subnet ovn-default: ingress now blocks TCP 80 where outport == "web-0.default" ovn-nbctl acl-add '
+        'ovn-default to-lport 1500 "outport == \\"web-0.default\\" && tcp.dst == 80" drop',
         "Vpc ovn-cluster: new route 10.99.0.0/16 via 100.64.0.2 "
         "ovn-nbctl lr-route-add ovn-cluster 10.99.0.0/16 100.64.0.2",
         "NetworkPolicy prod/np1: ingress rule 1 now allows TCP 80; ingress now blocks other traffic",
@@ -82,13 +81,14 @@ def test_each_object_that_changed_is_a_line() -> None:
         "Vpc ovn-cluster: policy route 31500 ip4.dst == 10.17.0.0/16 removed: drop",
         "Vpc ovn-cluster: new policy route 31500 ip4.dst == 10.17.0.0/16: drop",
         "NetworkPolicy default/random-4: deleted",
-        "NetworkPolicy default/random-4: created; egress rule 1 now allows all traffic; egress now blocks other "
-        "traffic",
+        "NetworkPolicy default/random-4: created; egress rule 1 now allows all traffic to its peers; "
+        "egress now blocks other traffic",
         "NetworkPolicy prod/np1: ingress rule 1 now allows TCP 80; ingress now blocks other traffic",
         "NetworkPolicy prod/np1: ingress rule 1 no longer allows TCP 80; ingress no longer blocks other traffic",
         "NetworkPolicy default/random-2: deleted",
-        "NetworkPolicy default/random-2: created; egress rule 1 now allows all traffic; egress rule 2 now allows all "
-        "traffic; egress now blocks other traffic; ingress now blocks other traffic",
+        "NetworkPolicy default/random-2: created; egress rule 1 now allows all traffic to its peers; "
+        "egress rule 2 now allows all traffic to its peers; egress now blocks other traffic; "
+        "ingress now blocks other traffic",
     ]
 
 
@@ -178,7 +178,7 @@ def test_times_that_people_write() -> None:
 
 
 def test_when_names_the_change_that_broke_a_connection() -> None:
-    session = open_session(SessionOptions(demo=True))  # the lab has the same pods
+    session = open_model()  # the lab has the same pods
     for name in ("nb", "sb"):
         session.cache.get(("history", name), partial(DatabaseLog, history(recorded(name))))
     found = connection_history(session, parse_words(["default/client", "prod/api-6b9f7", "tcp", "80"]))
@@ -193,7 +193,7 @@ def test_when_names_the_change_that_broke_a_connection() -> None:
 
 
 def test_a_connection_that_never_changed_has_no_cause() -> None:
-    session = open_session(SessionOptions(demo=True))
+    session = open_model()
     for name in ("nb", "sb"):
         known = history(recorded(name))
         session.cache.get(("history", name), partial(DatabaseLog, known.after(1798007000.0)))
@@ -204,8 +204,8 @@ def test_a_connection_that_never_changed_has_no_cause() -> None:
     session.close()
 
 
-def test_the_demo_has_a_service_that_worked_the_day_before() -> None:
-    session = open_session(SessionOptions(demo=True))
+def test_the_model_has_a_service_that_worked_the_day_before() -> None:
+    session = open_model()
     broken, before = connection_history(
         session, parse_words(["default/client", "svc/default/empty", "tcp", "80"])
     ).states
@@ -224,7 +224,7 @@ def test_who_changed_an_object_is_known_of_its_latest_change(monkeypatch: pytest
     written = [{"manager": manager, "time": utc_time(time)} for manager, time in writers.items()]
     metadata = {"name": "np1", "namespace": "prod", "managedFields": written}
     item = read_object(json.dumps({"kind": "NetworkPolicy", "metadata": metadata}).encode(), "get")
-    with closing(open_session(SessionOptions(demo=True))) as session:
+    with closing(open_model()) as session:
         monkeypatch.setattr(session.source, "get", lambda *_: item)
         monkeypatch.setattr(
             "ko_tui.backend.database_log.changes.read_database_log", lambda *_, **__: DatabaseLog(known)
@@ -271,15 +271,15 @@ def test_the_number_of_a_change_is_the_same_for_all_members() -> None:
         ("changes svc/default/empty", 1, "#17  Service default/empty"),
     ],
 )
-def test_the_past_of_the_demo(
+def test_the_past_of_the_model(
     words: str, status: int, shown: str, capsys: pytest.CaptureFixture[str]
 ) -> None:
-    assert main(["--demo", *words.split()]) == status
+    assert main([ON_MODEL, *words.split()]) == status
     assert shown in "".join(capsys.readouterr())
 
 
 def test_when_obeys_cancel() -> None:
     cancel = Cancel()
     cancel.cancel()
-    with closing(open_session(SessionOptions(demo=True))) as session, pytest.raises(RequestCancelledError):
+    with closing(open_model()) as session, pytest.raises(RequestCancelledError):
         When(("default/client", "default/server")).run(session, cancel)

@@ -15,24 +15,24 @@ from typing import Any
 import pytest
 from msgspec.structs import replace
 
-from ko_tui.backend.cluster.options import SessionOptions
 from ko_tui.backend.database_log.consistency import differing_rows
 from ko_tui.backend.database_log.files import NoHistory
 from ko_tui.backend.database_log.log import read_database_log
-from ko_tui.backend.session import Session, open_session
+from ko_tui.backend.session import Session
 from ko_tui.errors import ClusterError
 from ko_tui.ovn.explain.changes import find_changes
 from ko_tui.ovn.ovsdb.database import Database
 from ko_tui.ovn.ovsdb.file import loads
 from ko_tui.ovn.ovsdb.records import DatabaseFileError
 from ko_tui.render.history.log import origin_notes
-from tests.changed_demo import changed_demo
+from tests.changed_model import changed_model
+from tests.saved import open_model
 from tests.unit.history.test_history import history, recorded
 
 
 @pytest.fixture
 def session() -> Iterator[Session]:
-    with closing(open_session(SessionOptions(demo=True))) as opened:
+    with closing(open_model()) as opened:
         yield opened
 
 
@@ -65,9 +65,9 @@ def test_each_time_has_the_schema_of_then() -> None:
 
 
 def test_changes_before_and_after_a_conversion_are_listed() -> None:
-    listed = find_changes(history(recorded("converted")), {}, together=-1.0).listed
+    listed = find_changes(history(recorded("converted")), {}).listed
     priorities = [command.split()[-5] for change in listed for command in change.commands if "acl" in command]
-    assert priorities == ["1700", "1600", "1500"]
+    assert sorted(priorities) == ["1500", "1600", "1700"]
 
 
 def test_a_conversion_has_the_time_of_the_transaction_before_it() -> None:
@@ -119,5 +119,5 @@ def test_a_row_with_the_same_uuid_and_other_contents_differs(session: Session) -
     logged = read_database_log(session, "nb").history
     assert not differing_rows(session, "nb", logged)
     uuid = str(session.rows("nb", "ACL", ("_uuid",)).value[0]["_uuid"])
-    with closing(changed_demo(("nb", "ACL", uuid, {"priority": 7}))) as changed:
+    with closing(changed_model(("nb", "ACL", uuid, {"priority": 7}))) as changed:
         assert differing_rows(changed, "nb", logged) == {uuid}

@@ -17,7 +17,8 @@ from ko_tui.cli.entry import main
 from ko_tui.i18n import set_language
 from ko_tui.render.lines import plain
 from ko_tui.render.network_map import entry_key, map_lines, map_rows
-from tests.changed_demo import NO_NODE, changed_demo
+from tests.changed_model import NO_NODE, changed_model
+from tests.saved import ON_MODEL
 
 
 def made(name: str, spec: dict[str, Any], **status: Any) -> KubeObject:
@@ -25,8 +26,8 @@ def made(name: str, spec: dict[str, Any], **status: Any) -> KubeObject:
 
 
 @pytest.fixture(scope="module")
-def demo() -> list[MapEntry]:
-    return network_map(changed_demo())
+def model() -> list[MapEntry]:
+    return network_map(changed_model())
 
 
 @pytest.fixture(scope="module")
@@ -46,7 +47,7 @@ def broken() -> list[MapEntry]:
             )
         ],
     }
-    session = changed_demo(("sb", "Port_Binding", "cr-ovn-cluster-ovn-external", NO_NODE))
+    session = changed_model(("sb", "Port_Binding", "cr-ovn-cluster-ovn-external", NO_NODE))
     listed = session.source.list
 
     def with_more(resource: Resource, **options: Any) -> Any:
@@ -61,8 +62,8 @@ def text(entries: list[MapEntry], width: int = 80) -> str:
     return "\n".join(plain(line) for line in map_lines(entries, width))
 
 
-def test_the_whole_network_in_80_columns(demo: list[MapEntry]) -> None:
-    shown = text(demo)
+def test_the_whole_network_in_80_columns(model: list[MapEntry]) -> None:
+    shown = text(model)
     assert max(map(len, shown.splitlines())) <= 80 and len(shown.splitlines()) <= 24
     assert "gateway ovn-external  203.0.113.254, active on kube-ovn-worker2" in shown
     assert "203.0.113.10  floating IP of default/web-0 (10.16.0.12)" in shown
@@ -70,10 +71,10 @@ def test_the_whole_network_in_80_columns(demo: list[MapEntry]) -> None:
     assert shown.endswith("2 problems")
 
 
-def test_in_chinese(demo: list[MapEntry]) -> None:
+def test_in_chinese(model: list[MapEntry]) -> None:
     set_language("zh")
     try:
-        shown = text(demo)
+        shown = text(model)
     finally:
         set_language("en")
     assert "网关 ovn-external" in shown and "{" not in shown
@@ -100,7 +101,7 @@ def test_closed_entries_and_a_filter(broken: list[MapEntry]) -> None:
 
 
 def test_the_command_line(capsys: pytest.CaptureFixture[str]) -> None:
-    assert main(["--demo", "map", "--json"]) == 0
+    assert main([ON_MODEL, "map", "--json"]) == 0
     first = json.loads(capsys.readouterr().out)["entries"][0]
     assert first["name"] == "ovn-cluster" and first["entries"][0]["address"] == "10.20.0.0/16"
 
@@ -111,6 +112,6 @@ def test_what_could_not_be_checked_makes_the_map_unknown(monkeypatch: pytest.Mon
 
     monkeypatch.setattr("ko_tui.backend.inventory.map_facts.port_bindings", refuse)
     monkeypatch.setattr("ko_tui.backend.inventory.map_facts.missing_rows", refuse)
-    result = NetworkMap().run(changed_demo())
+    result = NetworkMap().run(changed_model())
     assert result.ok is None
     assert [finding.key for finding in result.findings].count("unread") == 2

@@ -4,21 +4,21 @@ from __future__ import annotations
 
 import pytest
 
-from ko_tui.backend.cluster.options import SessionOptions
 from ko_tui.backend.cluster.port_bindings import port_bindings
 from ko_tui.backend.finding import Finding
 from ko_tui.backend.history.past_state import cluster_at
 from ko_tui.backend.inventory.port_states import NetworkFacts, port_states, read_states, with_age
-from ko_tui.backend.session import Session, open_session
+from ko_tui.backend.session import Session
 from ko_tui.backend.status.dns_check import last_dns_check
 from ko_tui.backend.status.faults import make_fault
 from ko_tui.backend.status.model import ChassisHealth, Health
 from ko_tui.render.endpoint import state_piece
+from tests.saved import open_model
 
 
 @pytest.fixture(scope="module")
-def demo() -> Session:
-    return open_session(SessionOptions(demo=True))
+def model() -> Session:
+    return open_model()
 
 
 @pytest.mark.parametrize(
@@ -52,54 +52,54 @@ def demo() -> Session:
     ],
 )
 def test_a_finding_concerns_the_endpoints_of_its_object(
-    demo: Session, fault: Finding, end: str, severity: str, reason: str
+    model: Session, fault: Finding, end: str, severity: str, reason: str
 ) -> None:
     known = NetworkFacts(
-        port_bindings(demo), Health(0.0, faults=[fault]), tracing_done=True, traced_on=[demo]
+        port_bindings(model), Health(0.0, faults=[fault]), tracing_done=True, traced_on=[model]
     )
-    state = port_states(demo.inventory().endpoints, known)[end]
+    state = port_states(model.inventory().endpoints, known)[end]
     assert state.severity == severity and state.title.startswith(reason)
 
 
-def test_what_a_silent_node_has_is_unknown(demo: Session) -> None:
+def test_what_a_silent_node_has_is_unknown(model: Session) -> None:
     silent = ChassisHealth("kube-ovn-worker", True, problem="no response")
     states = port_states(
-        demo.inventory().endpoints, NetworkFacts(port_bindings(demo), Health(0.0, chassis=[silent]))
+        model.inventory().endpoints, NetworkFacts(port_bindings(model), Health(0.0, chassis=[silent]))
     )
     assert states["default/client"].severity == "unknown"
     assert states["default/web-0"].severity == "ok"
 
 
-def test_what_cannot_be_read_is_unknown(demo: Session) -> None:
-    ends = demo.inventory().endpoints
+def test_what_cannot_be_read_is_unknown(model: Session) -> None:
+    ends = model.inventory().endpoints
     assert "default/client" not in port_states(ends, NetworkFacts())
-    unread = NetworkFacts(port_bindings(demo), Health(0.0, unread={"ports": "timeout"}), complete=True)
+    unread = NetworkFacts(port_bindings(model), Health(0.0, unread={"ports": "timeout"}), complete=True)
     for known in (NetworkFacts(complete=True), unread):
         assert port_states(ends, known)["default/client"].title == "could not be read"
 
 
-def test_no_tick_until_the_connections_are_judged(demo: Session) -> None:
-    state = port_states(demo.inventory().endpoints, NetworkFacts(port_bindings(demo), Health(0.0)))[
+def test_no_tick_until_the_connections_are_judged(model: Session) -> None:
+    state = port_states(model.inventory().endpoints, NetworkFacts(port_bindings(model), Health(0.0)))[
         "default/client"
     ]
     assert state_piece(state, brief=False) == ("… checking connections", "dim")
 
 
-def test_an_old_state_has_its_age_in_place_of_the_tick(demo: Session) -> None:
-    known = NetworkFacts(port_bindings(demo), Health(0.0), tracing_done=True, traced_on=[demo])
-    states = with_age(port_states(demo.inventory().endpoints, known), "3 min ago")
+def test_an_old_state_has_its_age_in_place_of_the_tick(model: Session) -> None:
+    known = NetworkFacts(port_bindings(model), Health(0.0), tracing_done=True, traced_on=[model])
+    states = with_age(port_states(model.inventory().endpoints, known), "3 min ago")
     assert state_piece(states["default/client"]) == ("· OK 3 min ago", "dim")
     assert states["vpc2/tenant-b"].key == "network.port.unbound"
 
 
-def test_a_node_that_a_snapshot_lacks_is_not_recorded(demo: Session) -> None:
+def test_a_node_that_a_snapshot_lacks_is_not_recorded(model: Session) -> None:
     lacking = ChassisHealth("kube-ovn-worker", True, problem="not in the file", unreached="save it again")
-    known = NetworkFacts(port_bindings(demo), Health(0.0, chassis=[lacking]), is_saved=True)
-    assert port_states(demo.inventory().endpoints, known)["default/client"].key == "network.unrecorded"
+    known = NetworkFacts(port_bindings(model), Health(0.0, chassis=[lacking]), is_saved=True)
+    assert port_states(model.inventory().endpoints, known)["default/client"].key == "network.unrecorded"
 
 
-def test_of_an_earlier_time_only_the_databases_are_judged(demo: Session) -> None:
-    earlier = cluster_at(demo, "12h")
+def test_of_an_earlier_time_only_the_databases_are_judged(model: Session) -> None:
+    earlier = cluster_at(model, "12h")
     states = read_states(earlier)
     assert states["default/client"].key == "network.unrecorded"
     assert states["default/pending"].key == "network.port.absent"
@@ -110,5 +110,5 @@ def test_of_an_earlier_time_only_the_databases_are_judged(demo: Session) -> None
 
 
 @pytest.mark.parametrize("key", ["prod/api-6b9f7", "default/web-0", "vpc2/tenant-b", "default/client"])
-def test_one_endpoint_has_the_state_that_it_has_among_all(demo: Session, key: str) -> None:
-    assert read_states(demo, only=key)[key] == read_states(demo)[key]
+def test_one_endpoint_has_the_state_that_it_has_among_all(model: Session, key: str) -> None:
+    assert read_states(model, only=key)[key] == read_states(model)[key]

@@ -16,7 +16,8 @@ from ko_tui.backend.source import ForbiddenError, Resource
 from ko_tui.cli.entry import main
 from ko_tui.render.lines import plain
 from ko_tui.render.whois import whois_lines
-from tests.changed_demo import changed_demo
+from tests.changed_model import changed_model
+from tests.saved import ON_MODEL
 
 
 def made(name: str, spec: dict[str, Any], namespace: str = "", **status: Any) -> KubeObject:
@@ -46,7 +47,7 @@ MORE = {
 
 @pytest.fixture(scope="module")
 def session() -> Session:
-    session = changed_demo()
+    session = changed_model()
     listed = session.source.list
 
     def with_more(resource: Resource, **options: Any) -> Any:
@@ -107,7 +108,7 @@ def test_an_address_without_an_owner(session: Session, address: str, state: str,
 
 
 def test_objects_that_cannot_be_read_may_have_it() -> None:
-    session = changed_demo()
+    session = changed_model()
     listed = session.source.list
 
     def refused(resource: Resource, **options: Any) -> Any:
@@ -121,11 +122,11 @@ def test_objects_that_cannot_be_read_may_have_it() -> None:
 
 
 def test_the_command_line(capsys: pytest.CaptureFixture[str]) -> None:
-    assert main(["--demo", "whois", "10.16.0.300"]) == 2
+    assert main([ON_MODEL, "whois", "10.16.0.300"]) == 2
     assert "Invalid IPv4 address: 10.16.0.300" in capsys.readouterr().err
-    assert main(["--demo", "whois", "203.0.113.10"]) == 0
+    assert main([ON_MODEL, "whois", "203.0.113.10"]) == 0
     assert "floating IP fip1  203.0.113.10\n  for default/web-0 (10.16.0.12)" in capsys.readouterr().out
-    assert main(["--demo", "whois", "10.16.0.99", "--json"]) == 1
+    assert main([ON_MODEL, "whois", "10.16.0.99", "--json"]) == 1
     assert json.loads(capsys.readouterr().out) == {
         "schema": 3,
         "ok": False,

@@ -6,13 +6,12 @@ from pathlib import Path
 
 import pytest
 
-from ko_tui.backend.cluster.options import SessionOptions
-from ko_tui.backend.session import open_session
 from ko_tui.backend.trace.request import parse_line
 from ko_tui.cli.entry import main
 from ko_tui.cli.messages import confirm
 from ko_tui.i18n import set_language, tr
 from ko_tui.ovn.verdict import Verdict
+from tests.saved import ON_MODEL, open_model
 
 DATABASES = Path(__file__).parents[2] / "fixtures" / "southbound"
 PACKET = (
@@ -52,7 +51,7 @@ def test_raw_output_stays_that_of_ovn_trace(capsys: pytest.CaptureFixture[str]) 
 @pytest.mark.parametrize("port", ["tcp 53", "udp 53", "tcp 9153"])
 def test_a_pod_reaches_itself_by_each_port_of_its_service(port: str) -> None:
     pod = "kube-system/coredns-7d9c4-abcde"
-    session = open_session(SessionOptions(demo=True))
+    session = open_model()
     try:
         result = session.trace(session.plan(parse_line(f"{pod} 10.96.0.10 {port} backend=10.16.0.4")))
         explained = result.explained
@@ -73,7 +72,7 @@ def test_a_pod_reaches_itself_by_each_port_of_its_service(port: str) -> None:
     ],
 )
 def test_a_given_endpoint_makes_no_service(packet: str, reached: str, note: str) -> None:
-    session = open_session(SessionOptions(demo=True))
+    session = open_model()
     try:
         explained = session.trace(
             session.plan(parse_line(f"default/client {packet} backend=10.16.0.4"))
@@ -94,7 +93,7 @@ def test_a_given_endpoint_makes_no_service(packet: str, reached: str, note: str)
     ],
 )
 def test_there_is_no_way_in(packet: str, why: str, capsys: pytest.CaptureFixture[str]) -> None:
-    assert main(["--demo", "trace", "203.0.113.1", *packet.split()]) != 0
+    assert main([ON_MODEL, "trace", "203.0.113.1", *packet.split()]) != 0
     assert why in capsys.readouterr().err
 
 

@@ -7,24 +7,24 @@ from typing import Any
 
 import pytest
 
-from ko_tui.backend.cluster.options import SessionOptions
 from ko_tui.backend.finding import Severity
 from ko_tui.backend.query import to_json
 from ko_tui.backend.reach.baseline import make_baseline
 from ko_tui.backend.reach.check_query import Check
 from ko_tui.backend.reach.reach_query import ReachQuery
-from ko_tui.backend.session import Session, open_session
+from ko_tui.backend.session import Session
 from ko_tui.backend.source import NETWORK_POLICIES, Cancel, ForbiddenError, Resource
 from ko_tui.backend.what_if.what_if_query import WhatIf
 from ko_tui.errors import UsageError
+from tests.saved import open_model
 
 TESTS = '[[test]]\nto = "prod/api-6b9f7 tcp 80"\nallow = ["default/client", "default/server"]'
 REFUSED = "{kind: NetworkPolicy, metadata: {name: a}, spec: {podSelector: {}, policyTypes: [Both]}}"
 
 
 @pytest.fixture(scope="module")
-def demo() -> Iterator[Session]:
-    session = open_session(SessionOptions(demo=True))
+def model() -> Iterator[Session]:
+    session = open_model()
     yield session
     session.close()
 
@@ -35,51 +35,51 @@ def cancelled() -> Cancel:
     return cancel
 
 
-def test_check_takes_its_tests_as_text(demo: Session) -> None:
-    result = Check(tests=TESTS).run(demo)
+def test_check_takes_its_tests_as_text(model: Session) -> None:
+    result = Check(tests=TESTS).run(model)
     assert result.ok is False
     assert [finding.key for finding in result.findings] == ["test_failed"]
     assert [path["source"] for path in to_json(result)["tests"][0]["broken"]] == ["default/server"]
 
 
-def test_a_cancelled_check_is_unknown(demo: Session) -> None:
-    result = Check(tests=TESTS).run(demo, cancelled())
+def test_a_cancelled_check_is_unknown(model: Session) -> None:
+    result = Check(tests=TESTS).run(model, cancelled())
     assert result.ok is None
     assert len(result.tests[0].unknown) == 2
 
 
-def test_a_cancelled_reach_is_unknown(demo: Session) -> None:
-    assert ReachQuery(("default/server", "icmp")).run(demo, cancelled()).ok is None
+def test_a_cancelled_reach_is_unknown(model: Session) -> None:
+    assert ReachQuery(("default/server", "icmp")).run(model, cancelled()).ok is None
 
 
-def test_reach_has_one_finding_for_each_reason(demo: Session) -> None:
-    result = ReachQuery(("prod/api-6b9f7", "tcp", "80"), sources="^vpc2/").run(demo)
+def test_reach_has_one_finding_for_each_reason(model: Session) -> None:
+    result = ReachQuery(("prod/api-6b9f7", "tcp", "80"), sources="^vpc2/").run(model)
     assert [(finding.key, finding.facts) for finding in result.findings] == [("other_vpc", {"sources": 2})]
 
 
-def test_what_if_takes_its_manifests_as_text(demo: Session) -> None:
-    result = WhatIf(manifests=REFUSED, json=True).run(demo)
+def test_what_if_takes_its_manifests_as_text(model: Session) -> None:
+    result = WhatIf(manifests=REFUSED, json=True).run(model)
     assert len(result.refused) == 1
     assert result.exit_status == 2
 
 
-def test_what_if_takes_exactly_one_change(demo: Session) -> None:
+def test_what_if_takes_exactly_one_change(model: Session) -> None:
     with pytest.raises(UsageError):
-        WhatIf(manifests=REFUSED, nbctl="nbctl show").run(demo)
+        WhatIf(manifests=REFUSED, nbctl="nbctl show").run(model)
 
 
 def test_a_baseline_reports_policies_that_cannot_be_listed(
-    demo: Session, monkeypatch: pytest.MonkeyPatch
+    model: Session, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    list_objects = type(demo.source).list
+    list_objects = type(model.source).list
 
     def without_policies(source: Any, resource: Resource, **options: Any) -> Any:
         if resource == NETWORK_POLICIES:
             raise ForbiddenError("forbidden")
         return list_objects(source, resource, **options)
 
-    monkeypatch.setattr(type(demo.source), "list", without_policies)
-    findings = make_baseline(demo, cancel=cancelled()).findings
+    monkeypatch.setattr(type(model.source), "list", without_policies)
+    findings = make_baseline(model, cancel=cancelled()).findings
     assert [(finding.severity, finding.object) for finding in findings] == [
         (Severity.UNKNOWN, "NetworkPolicy")
     ]

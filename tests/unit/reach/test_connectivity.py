@@ -12,19 +12,19 @@ from pathlib import Path
 import pytest
 
 from ko_tui.backend.cluster.endpoints import Endpoint
-from ko_tui.backend.cluster.options import SessionOptions
 from ko_tui.backend.reach import connectivity
 from ko_tui.backend.reach.baseline import Baseline, summarize
 from ko_tui.backend.reach.connectivity import ConnectivityResult, WatchedTests, check_connectivity
 from ko_tui.backend.reach.connectivity_file import InvalidTestsError, parse_destination, parse_tests
 from ko_tui.backend.reach.reachability import reach
 from ko_tui.backend.reach.selection import EndpointSelector
-from ko_tui.backend.session import Session, open_session
+from ko_tui.backend.session import Session
 from ko_tui.backend.trace.request import parse_words
 from ko_tui.cli.entry import main
 from ko_tui.errors import KoError
 from ko_tui.render.connectivity import failure_sentences
-from tests.changed_demo import changed_demo
+from tests.changed_model import changed_model
+from tests.saved import ON_MODEL, open_model
 
 POLICY = """
 [[test]]
@@ -37,14 +37,14 @@ skip = "default/underlay"
 
 
 @pytest.fixture(scope="module")
-def demo() -> Iterator[Session]:
-    found = open_session(SessionOptions(demo=True))
+def model() -> Iterator[Session]:
+    found = open_model()
     yield found
     found.close()
 
 
-def checked(demo: Session, text: str) -> ConnectivityResult:
-    (result,) = check_connectivity(demo, parse_tests(text, "network.toml"))
+def checked(model: Session, text: str) -> ConnectivityResult:
+    (result,) = check_connectivity(model, parse_tests(text, "network.toml"))
     return result
 
 
@@ -110,8 +110,8 @@ def test_destinations_are_written_as_for_a_trace(text: str, name: str, packet: s
         ("node//kube-ovn-worker", {"node//kube-ovn-worker"}),
     ],
 )
-def test_what_a_text_selects(demo: Session, text: str, keys: set[str]) -> None:
-    assert {end.key for end in EndpointSelector(demo).select(text).endpoints} == keys
+def test_what_a_text_selects(model: Session, text: str, keys: set[str]) -> None:
+    assert {end.key for end in EndpointSelector(model).select(text).endpoints} == keys
 
 
 @pytest.mark.parametrize(
@@ -127,20 +127,20 @@ def test_what_a_text_selects(demo: Session, text: str, keys: set[str]) -> None:
         ("svc/default/web", "A Service cannot send a packet."),
     ],
 )
-def test_what_does_not_exist_is_named_with_a_correction(demo: Session, text: str, said: str) -> None:
+def test_what_does_not_exist_is_named_with_a_correction(model: Session, text: str, said: str) -> None:
     with pytest.raises(KoError) as raised:
-        EndpointSelector(demo).select(text)
+        EndpointSelector(model).select(text)
     assert said in f"{raised.value.what} {raised.value.next_step}"
 
 
-def test_the_most_exact_entry_counts(demo: Session) -> None:
-    result = checked(demo, POLICY)
+def test_the_most_exact_entry_counts(model: Session) -> None:
+    result = checked(model, POLICY)
     assert result.passed is True
     assert result.paths > 5
 
 
-def test_a_path_that_must_be_blocked_names_the_rule_that_allows_it(demo: Session) -> None:
-    result = checked(demo, POLICY.replace("default/role=client", "default/server"))
+def test_a_path_that_must_be_blocked_names_the_rule_that_allows_it(model: Session) -> None:
+    result = checked(model, POLICY.replace("default/role=client", "default/server"))
     by_source = {path.reach.source.key: path for path in result.broken}
     assert by_source["default/client"].why.startswith(
         "NetworkPolicy prod/np1 allows it. Ingress rule 1 allows TCP 80"
@@ -151,9 +151,9 @@ def test_a_path_that_must_be_blocked_names_the_rule_that_allows_it(demo: Session
     assert len(by_source) == 2
 
 
-def test_each_ip_family_is_a_path_of_its_own(demo: Session) -> None:
+def test_each_ip_family_is_a_path_of_its_own(model: Session) -> None:
     text = '[[test]]\nto = "default/web-0 tcp 8080{}"\nallow = "default/dhcp-pod"\n'
-    both = check_connectivity(demo, parse_tests(text.format(" family=6") + text.format(""), "t.toml"))
+    both = check_connectivity(model, parse_tests(text.format(" family=6") + text.format(""), "t.toml"))
     six, four = (result.broken[0] for result in both)
     assert "has no IPv6 address" in six.why and six.destination == "default/web-0 tcp 8080 family=6"
     assert "reply is lost" in four.why and four.destination == "default/web-0 tcp 8080"
@@ -164,25 +164,25 @@ def test_each_ip_family_is_a_path_of_its_own(demo: Session) -> None:
     [("svc/default/web tcp 80", False), ("default/web-0 udp 53", False), ("default/web-0 tcp 8080", True)],
     ids=["two of three endpoints", "datagrams without a reply", "no handshake"],
 )
-def test_a_path_is_not_blocked_while_data_arrives(demo: Session, to: str, blocked: bool) -> None:
-    assert checked(demo, f"[[test]]\nto = '{to}'\ndeny = 'default/dhcp-pod'").passed is blocked
+def test_a_path_is_not_blocked_while_data_arrives(model: Session, to: str, blocked: bool) -> None:
+    assert checked(model, f"[[test]]\nto = '{to}'\ndeny = 'default/dhcp-pod'").passed is blocked
 
 
-def test_paths_that_leave_ovn_are_counted(demo: Session) -> None:
-    result = checked(demo, "[[test]]\nto = ['8.8.8.8', 'default/server']\nallow = 'default/client'")
+def test_paths_that_leave_ovn_are_counted(model: Session) -> None:
+    result = checked(model, "[[test]]\nto = ['8.8.8.8', 'default/server']\nallow = 'default/client'")
     assert (result.passed, result.paths, result.left) == (True, 2, 1)
 
 
-def test_a_test_of_what_does_not_exist_is_unknown(demo: Session) -> None:
-    result = checked(demo, POLICY.replace("default/role=client", "default/clint"))
+def test_a_test_of_what_does_not_exist_is_unknown(model: Session) -> None:
+    result = checked(model, POLICY.replace("default/role=client", "default/clint"))
     assert result.passed is None and result.error is not None
     assert result.error.what.startswith("network.toml:5: allow = 'default/clint': No running pod")
 
 
-def test_a_policy_that_admits_too_many_is_found(demo: Session) -> None:
+def test_a_policy_that_admits_too_many_is_found(model: Session) -> None:
     where = ("name=np1.prod.ingress.allow.IPv4.0",)
-    (row,) = demo.rows("sb", "Address_Set", ("_uuid",), where=where).value
-    changed = changed_demo(("sb", "Address_Set", str(row["_uuid"]), {"addresses": "10.16.0.0/16"}))
+    (row,) = model.rows("sb", "Address_Set", ("_uuid",), where=where).value
+    changed = changed_model(("sb", "Address_Set", str(row["_uuid"]), {"addresses": "10.16.0.0/16"}))
     result = checked(changed, POLICY)
     assert {path.reach.source.key for path in result.broken} >= {
         "default/server",
@@ -193,52 +193,52 @@ def test_a_policy_that_admits_too_many_is_found(demo: Session) -> None:
 
 
 def test_a_screen_checks_again_when_the_file_or_the_flows_change(
-    demo: Session, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+    model: Session, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(connectivity, "_PAUSE_FACTOR", 0)
     file = tmp_path / "network.toml"
     file.write_text("[[test]]\nto = 'prod/api:80'\nallow = 'default/client'\n")
     watched = WatchedTests(str(file))
-    first = watched.results(demo)
-    assert first[0].passed is True and watched.results(demo) is first
-    changed = changed_demo(("sb", "Port_Binding", "client.default", {"chassis": ["set", []], "up": False}))
+    first = watched.results(model)
+    assert first[0].passed is True and watched.results(model) is first
+    changed = changed_model(("sb", "Port_Binding", "client.default", {"chassis": ["set", []], "up": False}))
     assert watched.results(changed)[0].passed is False
     file.write_text("[[test]]\nto = 'prod/api:80'\ndeny = 'default/client'\n")
     assert watched.results(changed)[0].passed is True
 
 
-def test_a_service_that_sends_to_other_pods_is_found(demo: Session) -> None:
+def test_a_service_that_sends_to_other_pods_is_found(model: Session) -> None:
     text = "[[test]]\nto = '8.8.8.8'\nallow = 'default/client'\n[endpoints]\n'svc/default/web' = {}\n"
     tests = parse_tests(text.format("['default/web', 'default/client']"), "network.toml")
-    assert [result.passed for result in check_connectivity(demo, tests)] == [True, True]
+    assert [result.passed for result in check_connectivity(model, tests)] == [True, True]
     tests = parse_tests(text.format("'default/web'"), "network.toml")
-    assert failure_sentences(check_connectivity(demo, tests)[1]) == [
+    assert failure_sentences(check_connectivity(model, tests)[1]) == [
         "It also sends to default/client. Check its selector."
     ]
-    (row,) = demo.rows(
+    (row,) = model.rows(
         "sb", "Load_Balancer", ("_uuid", "vips"), where=("name=cluster-tcp-loadbalancer",)
     ).value
     vips = [[vip, "" if vip == "10.96.0.100:80" else to] for vip, to in row["vips"].items() if vip[0] != "["]
-    changed = changed_demo(("sb", "Load_Balancer", str(row["_uuid"]), {"vips": ["map", vips]}))
+    changed = changed_model(("sb", "Load_Balancer", str(row["_uuid"]), {"vips": ["map", vips]}))
     assert [result.passed for result in check_connectivity(changed, tests)] == [True, False]
 
 
-def test_a_test_without_a_path_does_not_pass(demo: Session) -> None:
-    result = checked(demo, "[[test]]\nto = 'default/client:80'\nallow = 'default/client'")
+def test_a_test_without_a_path_does_not_pass(model: Session) -> None:
+    result = checked(model, "[[test]]\nto = 'default/client:80'\nallow = 'default/client'")
     assert result.passed is None and result.error is not None and "no path to check" in result.error.what
 
 
-def test_a_port_that_a_service_does_not_have(demo: Session) -> None:
+def test_a_port_that_a_service_does_not_have(model: Session) -> None:
     for port in (":8080", ":metrics", " udp 80", " icmp"):
-        result = checked(demo, f"[[test]]\nto = 'svc/default/web{port}'\nallow = 'default/client'")
+        result = checked(model, f"[[test]]\nto = 'svc/default/web{port}'\nallow = 'default/client'")
         assert result.error is not None and "svc/default/web does not serve" in result.error.what, port
-    assert checked(demo, "[[test]]\nto = 'svc/kube-system/kube-dns:dns'\nallow = 'default/client'").passed
+    assert checked(model, "[[test]]\nto = 'svc/kube-system/kube-dns:dns'\nallow = 'default/client'").passed
 
 
 def test_the_command_line(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
     file, report = tmp_path / "network.toml", tmp_path / "report.xml"
     file.write_text(POLICY + "[[test]]\nname = 'web'\nto = 'svc/default/web'\ndeny = 'default/client'\n")
-    assert main(["--demo", "check", str(file), "--json", "--junit", str(report)]) == 1
+    assert main([ON_MODEL, "check", str(file), "--json", "--junit", str(report)]) == 1
     first, second = json.loads(capsys.readouterr().out)["tests"]
     assert first["passed"] is True and second["passed"] is False
     assert second["broken"][0]["why"] == "No policy blocks it."
@@ -253,7 +253,7 @@ def test_a_file_that_cannot_be_written_whole_stays_as_it_was(
     file = tmp_path / "network.toml"
     file.write_text("mine")
     file.chmod(0o640)
-    words = ["--demo", "check", str(file), "--write", "--force"]
+    words = [ON_MODEL, "check", str(file), "--write", "--force"]
     monkeypatch.setattr(
         "ko_tui.backend.reach.check_query.make_baseline", lambda *_, **__: Baseline((), (), {}, {})
     )
@@ -285,22 +285,22 @@ def test_few_texts_describe_the_current_state() -> None:
     assert lists == {"allow": ("*",), "deny": ("a/db", "b/*"), "skip": ("a/db-2",)}
 
 
-def test_a_path_ends_as_reach_tells(demo: Session) -> None:
+def test_a_path_ends_as_reach_tells(model: Session) -> None:
     ends = ("default/client", "default/server", "prod/db-0", "vpc2/tenant-a")
     passed = set()
     for to in (*ends, "prod/api-6b9f7"):
-        known = {one.source.key: one for one in reach(demo, parse_words(["everybody", to, "tcp", "80"]))}
+        known = {one.source.key: one for one in reach(model, parse_words(["everybody", to, "tcp", "80"]))}
         text = "".join(
             f"[[test]]\nto = '{to} tcp 80'\ndeny = '{source}'\n" for source in ends if source != to
         )
-        for result in check_connectivity(demo, parse_tests(text, "network.toml")):
+        for result in check_connectivity(model, parse_tests(text, "network.toml")):
             assert result.passed is not known[result.test.deny[0]].reached
             passed.add(result.passed)
     assert passed == {True, False}
 
 
-def test_a_node_among_the_sources_of_a_service_leaves_the_pods_as_they_are(demo: Session) -> None:
+def test_a_node_among_the_sources_of_a_service_leaves_the_pods_as_they_are(model: Session) -> None:
     text = '[[test]]\nto = "svc/default/web"\nallow = ["default/client", "node//kube-ovn-worker"]\n'
-    (result,) = check_connectivity(demo, parse_tests(text, "t.toml"))
+    (result,) = check_connectivity(model, parse_tests(text, "t.toml"))
     assert [path.reach.source.kind for path in result.unknown] == ["node"]
     assert "OVN does not see" in result.unknown[0].why

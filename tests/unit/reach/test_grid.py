@@ -7,21 +7,20 @@ from contextlib import closing
 
 import pytest
 
-from ko_tui.backend.cluster.options import SessionOptions
 from ko_tui.backend.query import to_json
 from ko_tui.backend.reach.grid import GridColumn, grid_targets, group_names, reach_grid, summarize_grid
-from ko_tui.backend.session import open_session
 from ko_tui.backend.source import Cancel
 from ko_tui.cli.entry import main
 from ko_tui.render.grid import cell_piece, grid_csv, grid_html, grid_lines
 from ko_tui.render.lines import plain
+from tests.saved import ON_MODEL, open_model
 
 
 @pytest.fixture(scope="module")
 def columns() -> list[GridColumn]:
-    with closing(open_session(SessionOptions(demo=True))) as demo:
-        wanted = grid_targets(demo, is_target=lambda end: end.name in ("hairpin", "sticky"))
-        return list(reach_grid(demo, wanted, is_source=lambda end: end.namespace in ("default", "vpc2")))
+    with closing(open_model()) as model:
+        wanted = grid_targets(model, is_target=lambda end: end.name in ("hairpin", "sticky"))
+        return list(reach_grid(model, wanted, is_source=lambda end: end.namespace in ("default", "vpc2")))
 
 
 def test_cells_count_the_sources_of_a_group(columns: list[GridColumn]) -> None:
@@ -61,13 +60,13 @@ def test_files(columns: list[GridColumn]) -> None:
 def test_it_ends_when_cancelled() -> None:
     cancel = Cancel()
     cancel.cancel()
-    with closing(open_session(SessionOptions(demo=True))) as demo:
-        assert list(reach_grid(demo, grid_targets(demo), cancel=cancel)) == []
+    with closing(open_model()) as model:
+        assert list(reach_grid(model, grid_targets(model), cancel=cancel)) == []
 
 
 def test_the_command_line(capsys: pytest.CaptureFixture[str]) -> None:
-    assert main(["--demo", "reach", "--to", "hairpin", "--from", "^vpc2/", "--by", "node", "--csv"]) == 0
+    assert main([ON_MODEL, "reach", "--to", "hairpin", "--from", "^vpc2/", "--by", "node", "--csv"]) == 0
     assert capsys.readouterr().out.splitlines()[0] == "node,hairpin:80"
-    assert main(["--demo", "reach", "--to", "hairpin", "--from", "default/client", "--csv"]) == 0
+    assert main([ON_MODEL, "reach", "--to", "hairpin", "--from", "default/client", "--csv"]) == 0
     assert capsys.readouterr().out.splitlines() == ["pod,hairpin:80", "default/client,yes"]
-    assert main(["--demo", "reach", "--to", "nothing"]) == 2
+    assert main([ON_MODEL, "reach", "--to", "nothing"]) == 2

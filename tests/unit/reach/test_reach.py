@@ -8,13 +8,11 @@ from collections.abc import Iterator
 import pytest
 
 from ko_tui.backend.cluster.endpoints import Endpoint
-from ko_tui.backend.cluster.options import SessionOptions
 from ko_tui.backend.diagnosis import nat_gateway
 from ko_tui.backend.reach import reachability as tracing
 from ko_tui.backend.reach.reachability import Reachability, reach
 from ko_tui.backend.reach.result import Reach, as_seen_from
-from ko_tui.backend.session import Session, open_session
-from ko_tui.backend.snapshot.source import demo_path
+from ko_tui.backend.session import Session
 from ko_tui.backend.source import PODS, Cancel
 from ko_tui.backend.trace import gateway
 from ko_tui.backend.trace.request import parse_words
@@ -25,22 +23,23 @@ from ko_tui.ovn.object_ref import ObjectRef
 from ko_tui.ovn.output.nat_rules import NatRule
 from ko_tui.ovn.simulate.equivalence import EquivalenceClasses
 from ko_tui.ovn.simulate.simulator import Simulator
-from tests.changed_demo import Change, changed_demo
+from tests.changed_model import Change, changed_model
+from tests.saved import ON_MODEL, open_model
 
 
 @pytest.fixture(scope="module")
-def demo() -> Iterator[Session]:
-    found = open_session(SessionOptions(snapshot=str(demo_path())))
+def model() -> Iterator[Session]:
+    found = open_model()
     yield found
     found.close()
 
 
-def reached(demo: Session, words: str) -> dict[str, Reach]:
-    return {one.source.key: one for one in reach(demo, parse_words(["everybody", *words.split()]))}
+def reached(model: Session, words: str) -> dict[str, Reach]:
+    return {one.source.key: one for one in reach(model, parse_words(["everybody", *words.split()]))}
 
 
-def test_a_policy_lets_one_in_and_names_itself_to_the_others(demo: Session) -> None:
-    found = reached(demo, "prod/api-6b9f7 tcp 80")
+def test_a_policy_lets_one_in_and_names_itself_to_the_others(model: Session) -> None:
+    found = reached(model, "prod/api-6b9f7 tcp 80")
     assert found["default/client"].reached is True
     assert found["default/server"].reached is False
     assert found["default/server"].why.startswith("NetworkPolicy prod/np1: Ingress rule 1 ")
@@ -52,25 +51,25 @@ def test_a_policy_lets_one_in_and_names_itself_to_the_others(demo: Session) -> N
     )
 
 
-def test_a_pod_sends_by_its_nic_in_the_receiver_s_subnet(demo: Session) -> None:
-    found = reached(demo, "default/multi-peer@net1 icmp")
+def test_a_pod_sends_by_its_nic_in_the_receiver_s_subnet(model: Session) -> None:
+    found = reached(model, "default/multi-peer@net1 icmp")
     assert found["default/multi"].reached is True and found["default/client"].reached is None
-    result = demo.trace(demo.plan(parse_words(["default/multi", "10.20.0.6", "icmp"])))
+    result = model.trace(model.plan(parse_words(["default/multi", "10.20.0.6", "icmp"])))
     assert result.plan.source.key.startswith("default/multi@net1") and result.explained.arrives
 
 
-def test_a_missing_policy_for_the_pods_of_a_node_is_named(demo: Session) -> None:
+def test_a_missing_policy_for_the_pods_of_a_node_is_named(model: Session) -> None:
     match = "ip4.src == $ovn.default.kube.ovn.worker_ip4"
-    rows = demo.rows("sb", "Logical_Flow", ("_uuid", "match")).value
+    rows = model.rows("sb", "Logical_Flow", ("_uuid", "match")).value
     (policy,) = (str(row["_uuid"]) for row in rows if row["match"] == match)
-    found = reached(changed_demo(("sb", "Logical_Flow", policy, {"match": "0"})), "8.8.8.8 icmp")[
+    found = reached(changed_model(("sb", "Logical_Flow", policy, {"match": "0"})), "8.8.8.8 icmp")[
         "default/server"
     ]
     assert (found.reached, found.key) == (False, "no_node_policy")
 
 
 def test_a_virtual_address_that_only_port_security_has_gets_no_policy_of_the_node() -> None:
-    changed = changed_demo(("sb", "Port_Binding", "client.default", {"port_security": ["set", []]}))
+    changed = changed_model(("sb", "Port_Binding", "client.default", {"port_security": ["set", []]}))
     words = ["default/client", "8.8.8.8", "icmp", "src-ip=10.16.0.99"]
     explained = changed.trace(changed.plan(parse_words(words))).explained
     told = "No policy of router ovn-cluster sends packets from 10.16.0.99 to kube-ovn-worker: "
@@ -79,7 +78,7 @@ def test_a_virtual_address_that_only_port_security_has_gets_no_policy_of_the_nod
 
 def test_a_pod_that_its_port_group_lacks_is_named() -> None:
     addresses = {"addresses": ["set", ["10.16.0.10", "10.16.0.31"]]}
-    changed = changed_demo(("sb", "Address_Set", "ovn.default.kube.ovn.worker_ip4", addresses))
+    changed = changed_model(("sb", "Address_Set", "ovn.default.kube.ovn.worker_ip4", addresses))
     found = reached(changed, "8.8.8.8 icmp")
     assert found["default/client"].key == "leaves" and found["default/server"].key == "not_in_group"
     assert (
@@ -93,9 +92,9 @@ def test_a_pod_that_its_port_group_lacks_is_named() -> None:
 
 
 @pytest.mark.parametrize(("hop", "verdict"), [("100.64.0.2", "left"), ("100.64.0.99", "partly")])
-def test_a_route_with_several_next_hops_is_judged_by_all(demo: Session, hop: str, verdict: str) -> None:
+def test_a_route_with_several_next_hops_is_judged_by_all(model: Session, hop: str, verdict: str) -> None:
     """The policy for pods of a node selects between two next hops."""
-    flows = {str(row["match"]): row for row in demo.rows("sb", "Logical_Flow").value}
+    flows = {str(row["match"]): row for row in model.rows("sb", "Logical_Flow").value}
 
     def changed(group: str, match: str, actions: str, stage: str, table: int) -> Change:
         row = flows[f"ip4.src == ${group}.kube.ovn.worker_ip4"]
@@ -112,7 +111,7 @@ def test_a_route_with_several_next_hops_is_judged_by_all(demo: Session, hop: str
             (2, "attach.net", way.replace("100.64.0.3", hop)),
         )
     ]
-    both = changed_demo(changed("ovn.default", str(policy["match"]), select, "lr_in_policy", 15), *members)
+    both = changed_model(changed("ovn.default", str(policy["match"]), select, "lr_in_policy", 15), *members)
     found = reached(both, "8.8.8.8 icmp")["default/server"]
     explained = both.trace(both.plan(parse_words(["default/server", "8.8.8.8", "icmp"]))).explained
     assert explained.verdict == verdict and found.reached is (False if verdict == "partly" else None)
@@ -125,8 +124,8 @@ def test_a_route_with_several_next_hops_is_judged_by_all(demo: Session, hop: str
         assert "The route has 2 ECMP next hops; the trace shows one." in explained.notes
 
 
-def test_every_endpoint_of_a_service_counts(demo: Session) -> None:
-    found = reached(demo, "svc/default/web tcp 80")
+def test_every_endpoint_of_a_service_counts(model: Session) -> None:
+    found = reached(model, "svc/default/web tcp 80")
     assert found["default/server"].reached is True and found["default/server"].tried == 3
     partly = found["default/dhcp-pod"]
     assert partly.partly and partly.missed == ("10.16.0.12:8080",), "its answers leave by a floating address"
@@ -135,8 +134,8 @@ def test_every_endpoint_of_a_service_counts(demo: Session) -> None:
 
 
 def test_a_source_without_a_port_does_not_end_the_others() -> None:
-    demo = changed_demo(("sb", "Port_Binding", "server.default", {"logical_port": "another"}))
-    found = reached(demo, "prod/api-6b9f7 tcp 80")
+    model = changed_model(("sb", "Port_Binding", "server.default", {"logical_port": "another"}))
+    found = reached(model, "prod/api-6b9f7 tcp 80")
     assert found["default/client"].reached is True
     assert found["default/server"].reached is None
     assert found["default/server"].why == "Its port is not in the southbound database."
@@ -152,27 +151,27 @@ def test_a_source_without_a_port_does_not_end_the_others() -> None:
     ],
 )
 def test_sources_that_are_alike_are_told_as_if_traced(
-    demo: Session, packet: str, monkeypatch: pytest.MonkeyPatch
+    model: Session, packet: str, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    each = reached(demo, packet)
+    each = reached(model, packet)
     monkeypatch.setattr(tracing, "MIN_SOURCES_TO_GROUP", 0)
     monkeypatch.setattr(tracing, "INITIAL_SAMPLES", 0)
     monkeypatch.setattr(tracing, "SAMPLES_PER_DESTINATION", 0)
-    assert reached(demo, packet) == each
+    assert reached(model, packet) == each
 
 
-def test_a_gateway_may_translate_only_some(demo: Session, monkeypatch: pytest.MonkeyPatch) -> None:
-    pod = demo.source.get(PODS, "default", "client")
+def test_a_gateway_may_translate_only_some(model: Session, monkeypatch: pytest.MonkeyPatch) -> None:
+    pod = model.source.get(PODS, "default", "client")
     rules = [NatRule("POSTROUTING", {"-s": "10.16.0.0/28"}, "SNAT", ("203.0.113.9",))]
     monkeypatch.setattr(gateway, "gateway_behind", lambda *_: ("VpcNatGateway", pod))
     monkeypatch.setattr(nat_gateway, "read_nat_rules", lambda *_: rules)
-    each = reached(demo, "8.8.8.8 icmp")
+    each = reached(model, "8.8.8.8 icmp")
     assert (
         each["default/server"].key == "leaves" and "no SNAT rule for 10.16.0.20" in each["prod/api-6b9f7"].why
     )
     for name in ("MIN_SOURCES_TO_GROUP", "INITIAL_SAMPLES", "SAMPLES_PER_DESTINATION"):
         monkeypatch.setattr(tracing, name, 0)
-    assert reached(demo, "8.8.8.8 icmp") == each
+    assert reached(model, "8.8.8.8 icmp") == each
 
 
 def test_the_name_in_a_reason_is_the_source_s_own() -> None:
@@ -185,9 +184,9 @@ def test_the_name_in_a_reason_is_the_source_s_own() -> None:
     assert seen.cause is not None and seen.cause.path == "ns/b"
 
 
-def test_pods_behind_one_service_are_alike(demo: Session) -> None:
-    ends = {end.lsp: (*end.ips, end.mac) for end in demo.inventory().endpoints if end.lsp}
-    database = demo.source.database("sb")  # type: ignore[attr-defined]
+def test_pods_behind_one_service_are_alike(model: Session) -> None:
+    ends = {end.lsp: (*end.ips, end.mac) for end in model.inventory().endpoints if end.lsp}
+    database = model.source.database("sb")  # type: ignore[attr-defined]
     flows = [
         row for row in database.table("Logical_Flow").rows() if "10.16.0.10:8080,10.16" in row["actions"]
     ]
@@ -199,14 +198,14 @@ def test_pods_behind_one_service_are_alike(demo: Session) -> None:
     assert client == web != server
 
 
-def test_what_is_outside_is_not_judged_by_what_answers_there(demo: Session) -> None:
-    found = reached(demo, "8.8.8.8 icmp")
+def test_what_is_outside_is_not_judged_by_what_answers_there(model: Session) -> None:
+    found = reached(model, "8.8.8.8 icmp")
     assert found["default/client"].reached is None and found["default/client"].key == "leaves"
     assert found["default/web-0"].reached is None and "203.0.113.1" in found["default/web-0"].why
     assert found["vpc2/tenant-a"].reached is False
 
 
-def test_it_stops_when_told_and_needs_somebody(demo: Session) -> None:
+def test_it_stops_when_told_and_needs_somebody(model: Session) -> None:
     cancel = Cancel()
     request = parse_words(["everybody", "default/server", "icmp"])
     seen: list[tuple[int, int]] = []
@@ -215,39 +214,39 @@ def test_it_stops_when_told_and_needs_somebody(demo: Session) -> None:
         seen.append((done, count))
         cancel.cancel()
 
-    assert len(reach(demo, request, cancel=cancel, on_progress=progress)) <= 1
+    assert len(reach(model, request, cancel=cancel, on_progress=progress)) <= 1
     assert seen[0][0] == 0 and seen[0][1] > 10
     with pytest.raises(UsageError):
-        reach(demo, request, is_source=lambda _end: False)
+        reach(model, request, is_source=lambda _end: False)
 
 
 def test_a_ping_is_called_one_and_vpcs_with_the_same_addresses_are_not_to_be_peered(
     capsys: pytest.CaptureFixture[str],
 ) -> None:
-    main(["--demo", "reach", "default/web-0", "--from", "^vpc2/tenant-a"])
+    main([ON_MODEL, "reach", "default/web-0", "--from", "^vpc2/tenant-a"])
     assert "no port given: this is a ping. To test a port, add it: tcp 8080" in capsys.readouterr().err
-    main(["--demo", "reach", "prod/db-0", "--from", "^vpc2/tenant-a"])
+    main([ON_MODEL, "reach", "prod/db-0", "--from", "^vpc2/tenant-a"])
     assert "add it: tcp 5432" in capsys.readouterr().err, "what its security group allows"
-    main(["--demo", "trace", "default/client", "vpc2/tenant-a", "icmp"])
+    main([ON_MODEL, "trace", "default/client", "vpc2/tenant-a", "icmp"])
     said = capsys.readouterr()
     assert "These overlap and cannot be peered" in said.out and "ping" not in said.err
 
 
 def test_the_command_line(capsys: pytest.CaptureFixture[str]) -> None:
-    assert main(["--demo", "reach", "prod/api-6b9f7", "tcp", "80"]) == 1
+    assert main([ON_MODEL, "reach", "prod/api-6b9f7", "tcp", "80"]) == 1
     said = " ".join(capsys.readouterr().out.split())
     assert "2 of 20 can connect, 1 unknown." in said and "NetworkPolicy prod/np1: Ingress rule 1" in said
-    assert main(["--demo", "reach", "default/server", "icmp", "--from", "^default/web", "--json"]) == 0
+    assert main([ON_MODEL, "reach", "default/server", "icmp", "--from", "^default/web", "--json"]) == 0
     assert [one["source"] for one in json.loads(capsys.readouterr().out)["sources"]] == [
         "default/web-0",
         "default/web-1",
     ]
-    assert main(["--demo", "reach", "default/server", "icmp", "--from", "("]) == 2
-    assert main(["--demo", "reach", "default/server", "tcp"]) == 2
+    assert main([ON_MODEL, "reach", "default/server", "icmp", "--from", "("]) == 2
+    assert main([ON_MODEL, "reach", "default/server", "tcp"]) == 2
 
 
 def test_sources_have_the_names_of_the_list_of_pods(capsys: pytest.CaptureFixture[str]) -> None:
-    main(["--demo", "reach", "default/client", "icmp", "--all"])
+    main([ON_MODEL, "reach", "default/client", "icmp", "--all"])
     printed = capsys.readouterr().out
     assert "default/vm1" in printed and "default/multi@net1" in printed
     assert "virt-launcher" not in printed and "net1.default.ovn" not in printed
@@ -261,37 +260,37 @@ def test_sources_have_the_names_of_the_list_of_pods(capsys: pytest.CaptureFixtur
         ("default/underlay", "default/web-0", "no_mac"),
     ],
 )
-def test_each_reason_has_a_key(demo: Session, source: str, destination: str, key: str) -> None:
-    assert reached(demo, f"{destination} tcp 80")[source].key == key
+def test_each_reason_has_a_key(model: Session, source: str, destination: str, key: str) -> None:
+    assert reached(model, f"{destination} tcp 80")[source].key == key
 
 
 def test_a_trace_has_the_key_of_a_lost_reply(capsys: pytest.CaptureFixture[str]) -> None:
-    assert main(["--demo", "trace", "default/dhcp-pod", "default/web-0", "tcp", "80", "--json"]) == 1
+    assert main([ON_MODEL, "trace", "default/dhcp-pod", "default/web-0", "tcp", "80", "--json"]) == 1
     found = json.loads(capsys.readouterr().out)
     assert found["reason"] == "reply_lost" and "the reply is lost" in found["headline"]
-    assert main(["--demo", "trace", "default/dhcp-pod", "default/web-0", "tcp", "80"]) == 1
+    assert main([ON_MODEL, "trace", "default/dhcp-pod", "default/web-0", "tcp", "80"]) == 1
     assert not {"✔", "+"} & {capsys.readouterr().out[0]}
 
 
 def test_a_trace_without_a_packet_has_a_key_too(capsys: pytest.CaptureFixture[str]) -> None:
-    assert main(["--demo", "trace", "default/client", "10.16.0.99", "tcp", "80", "--json"]) == 1
+    assert main([ON_MODEL, "trace", "default/client", "10.16.0.99", "tcp", "80", "--json"]) == 1
     assert json.loads(capsys.readouterr().out)["reason"] == "no_mac"
 
 
-def test_one_reason_is_one_sentence_for_all(demo: Session, capsys: pytest.CaptureFixture[str]) -> None:
-    found = reached(demo, "fd00:10:96::64 tcp 80")
+def test_one_reason_is_one_sentence_for_all(model: Session, capsys: pytest.CaptureFixture[str]) -> None:
+    found = reached(model, "fd00:10:96::64 tcp 80")
     without = {one.why for one in found.values() if not one.source.ip(6)}
     assert without == {"The sender has no address of the IP family of svc/default/web (fd00:10:96::64)."}
     assert found["prod/db-0"].why == "SecurityGroup sg1 allows egress only for IPv4 to 0.0.0.0/0."
     assert (
         "the MAC address of next hop 203.0.113.1 is unknown"
-        in reached(demo, "8.8.8.8 tcp 443")["default/web-0"].why
+        in reached(model, "8.8.8.8 tcp 443")["default/web-0"].why
     )
-    main(["--demo", "reach", "8.8.8.8", "tcp", "443"])
+    main([ON_MODEL, "reach", "8.8.8.8", "tcp", "443"])
     assert "  No route.\n" in capsys.readouterr().out
 
 
 def test_sources_in_the_group_of_a_policy_differ_from_others() -> None:
-    likeness = Reachability(open_session(SessionOptions(demo=True))).port_classes()
+    likeness = Reachability(open_model()).port_classes()
     stances = {likeness.membership(port, {"@np1.prod"}) for port in ("api-6b9f7.prod", "client.default")}
     assert len(stances) == 2

@@ -37,7 +37,7 @@ def test_no_private_word_stays_in_an_old_transaction(word: str) -> None:
 
 
 def test_deleted_objects_keep_their_kind_and_their_common_namespace() -> None:
-    listed = find_changes(history(redacted(recorded("deleted"))), {}, everything=True, together=-1.0).listed
+    listed = find_changes(history(redacted(recorded("deleted"))), {}, everything=True).listed
     namespaces = {change.object.kind: change.object.namespace for change in listed}
     assert namespaces["Pod"] == namespaces["NetworkPolicy"] != ""
 

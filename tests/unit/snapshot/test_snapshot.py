@@ -21,13 +21,14 @@ from ko_tui.backend.operations.daemon_logs import read_daemon_logs
 from ko_tui.backend.session import Session
 from ko_tui.backend.snapshot.archive import FORMAT, Archive, SnapshotError, write_archive
 from ko_tui.backend.snapshot.redaction import Redactor
-from ko_tui.backend.snapshot.source import SnapshotSource, demo_path, open_snapshot
+from ko_tui.backend.snapshot.source import SnapshotSource, open_snapshot
 from ko_tui.backend.source import PODS, SERVICES, NotInSnapshotError
 from ko_tui.cli.entry import main
 from ko_tui.errors import KoError, UsageError
 from ko_tui.ovn.ovsdb.file import loads
 from ko_tui.ovn.ovsdb.history import read_history
 from ko_tui.ovn.simulate.simulator import Simulator
+from tests.saved import MODEL_FILE, ON_MODEL
 from tests.unit.ovn.test_simulate_recorded import member
 
 
@@ -122,15 +123,15 @@ def test_a_wrong_checksum_is_found_when_the_member_is_read(tmp_path: Path) -> No
 def test_the_status_of_a_damaged_southbound_database_is_unknown(
     tmp_path: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
-    demo = Archive(Path(demo_path()))
-    members = {name: demo.read(name) for name in demo.manifest.members}
+    model = Archive(Path(MODEL_FILE))
+    members = {name: model.read(name) for name in model.manifest.members}
     members["db/sb.db"] = members["db/sb.db"][:1000]
     path = tmp_path / "damaged.kosnap"
     with write_archive(path) as writer:
-        writer.objects, writer.runs = list(demo.manifest.objects), list(demo.manifest.runs)
+        writer.objects, writer.runs = list(model.manifest.objects), list(model.manifest.runs)
         for name, content in members.items():
             writer.add(name, content)
-        writer.finish(demo.manifest)
+        writer.finish(model.manifest)
     assert main(["--snapshot", str(path), "status"]) == 3
     assert "unknown" in capsys.readouterr().out
 
@@ -152,9 +153,9 @@ def test_a_missing_file_is_an_expected_error(tmp_path: Path) -> None:
 def test_force_replaces_files_only(tmp_path: Path) -> None:
     pipe = tmp_path / "pipe"
     os.mkfifo(pipe)
-    assert main(["--demo", "snapshot", "save", "--force", str(pipe)]) == 2
+    assert main([ON_MODEL, "snapshot", "save", "--force", str(pipe)]) == 2
     with pytest.raises(UsageError, match="not a regular file"):
-        backup(Session(open_snapshot(demo_path())), "nb", pipe, force=True)
+        backup(Session(open_snapshot(MODEL_FILE)), "nb", pipe, force=True)
     assert pipe.is_fifo()
 
 
@@ -280,14 +281,14 @@ def test_what_was_not_saved_is_told_once_for_each_reason(
     assert told == [f"not saved: {first} (and 4 more): no such container", "not saved: db/sb.db: no leader"]
 
 
-def test_the_demo_shows_why_a_port_has_no_node(capfd: pytest.CaptureFixture[str]) -> None:
+def test_the_model_shows_why_a_port_has_no_node(capfd: pytest.CaptureFixture[str]) -> None:
     """The steps that Status names: the interface is not found, and the log has the reason."""
-    find = ["--demo", "vsctl", "kube-ovn-worker2", "find", "Interface"]
+    find = [ON_MODEL, "vsctl", "kube-ovn-worker2", "find", "Interface"]
     assert main([*find, "external_ids:iface-id=tenant-b.vpc2"]) == 0
     assert capfd.readouterr().out.strip() == ""
     assert main([*find, "external_ids:iface-id=web-0.default"]) == 0
     assert capfd.readouterr().out.count("_uuid") == 1
-    session = Session(open_snapshot(demo_path()))
+    session = Session(open_snapshot(MODEL_FILE))
     logs = read_daemon_logs(session, "kube-ovn-worker2")
     session.close()
     released = next(line for line in logs["ovn-controller"] if "Releasing lport tenant-b.vpc2" in line.text)

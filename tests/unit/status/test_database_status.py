@@ -8,6 +8,7 @@ import pytest
 
 from ko_tui.backend.status import database_query
 from ko_tui.cli.entry import main
+from tests.saved import ON_MODEL
 from tests.unit.status.test_findings import cluster
 
 LOST = "OVN_Northbound has lost quorum"
@@ -21,7 +22,7 @@ def no_quorum(monkeypatch: pytest.MonkeyPatch) -> None:
 
 @pytest.mark.usefixtures("no_quorum")
 def test_a_lost_quorum_comes_first(capsys: pytest.CaptureFixture[str]) -> None:
-    assert main(["--demo", "nb", "status"]) == 1
+    assert main([ON_MODEL, "nb", "status"]) == 1
     first, *rest = capsys.readouterr().out.splitlines()
     assert "CRITICAL" in first and LOST in first
     assert any("1 of 3 members respond, 2 are needed" in line for line in rest)
@@ -30,7 +31,7 @@ def test_a_lost_quorum_comes_first(capsys: pytest.CaptureFixture[str]) -> None:
 @pytest.mark.usefixtures("no_quorum")
 @pytest.mark.parametrize("form", ["--json", "--raw"])
 def test_forms_for_programs_keep_their_output(form: str, capsys: pytest.CaptureFixture[str]) -> None:
-    assert main(["--demo", "nb", "status", form]) == 1
+    assert main([ON_MODEL, "nb", "status", form]) == 1
     out, err = capsys.readouterr()
     assert LOST in err
     if form == "--raw":

@@ -16,11 +16,11 @@ from ko_tui.backend.status.collect import collect_health
 from ko_tui.backend.status.custom_resources import add_objects
 from ko_tui.backend.status.diagnose import diagnose
 from ko_tui.backend.status.model import Health
-from tests.changed_demo import changed_demo
+from tests.changed_model import changed_model
 
 
 def found(monkeypatch: pytest.MonkeyPatch, **objects: dict[str, Any]) -> list[Finding]:
-    """Return the findings on the demo with these objects instead of its own: KIND__NAME={"spec": .., "status": ..}."""
+    """Return the findings on the model with these objects for its own: KIND__NAME={"spec": .., "status": ..}."""
     made: dict[str, list[KubeObject]] = {}
     for key, parts in objects.items():
         plural, _, name = key.replace("_", "-").partition("--")
@@ -33,7 +33,7 @@ def found(monkeypatch: pytest.MonkeyPatch, **objects: dict[str, Any]) -> list[Fi
         return saved(self, resource, **options)
 
     monkeypatch.setattr(SnapshotSource, "list", listed)
-    return collect_health(changed_demo()).findings
+    return collect_health(changed_model()).findings
 
 
 def test_an_eip_without_its_gateway_stops_its_rules_too(monkeypatch: pytest.MonkeyPatch) -> None:
@@ -62,7 +62,7 @@ def test_a_rule_names_what_it_translates(monkeypatch: pytest.MonkeyPatch) -> Non
         ovn_fips__fip1={"spec": {"ovnEip": "eip1", "v4Ip": "10.16.0.12"}, "status": {"ready": False}},
     )
     health = Health(0.0)
-    add_objects(changed_demo(), health)
+    add_objects(changed_model(), health)
     assert [(one.name, one.serves) for one in health.unready] == [("eip1", ""), ("fip1", "10.16.0.12")]
 
 
@@ -146,7 +146,7 @@ GONE = {"name": "gone", "external_ids": ["map", []]}
 def test_an_object_without_a_row_is_missing(table: str, row: str, title: str, effect: str) -> None:
     missing = [
         f
-        for f in collect_health(changed_demo(("nb", table, row, GONE))).findings
+        for f in collect_health(changed_model(("nb", table, row, GONE))).findings
         if f.key == "object.missing"
     ]
     assert [(f.title, f.effect) for f in missing] == [(f"{title} is incomplete in OVN", effect)]
@@ -181,11 +181,11 @@ def test_an_object_without_a_row_is_missing(table: str, row: str, title: str, ef
 def test_the_status_and_the_map_name_what_connects_no_subnet(
     table: str, record: str, columns: dict[str, Any], evidence: str, entry: str
 ) -> None:
-    session = changed_demo()
+    session = changed_model()
     if table == "Logical_Router_Static_Route":
         (row,) = session.rows("nb", table, ("_uuid",), where=("ip_prefix=0.0.0.0/0",)).value
         record = str(row["_uuid"])
-    session = changed_demo(("nb", table, record, columns))
+    session = changed_model(("nb", table, record, columns))
     (finding,) = collect_health(session).findings
     assert finding.evidence == evidence
     (problem,) = (
@@ -200,11 +200,11 @@ def test_the_status_and_the_map_name_what_connects_no_subnet(
 
 
 def test_nat_rules_without_their_row() -> None:
-    session = changed_demo()
+    session = changed_model()
     rows = session.rows("nb", "NAT", ("_uuid",)).value
     other = {"external_ip": "203.0.113.99"}
     changes = [("nb", "NAT", str(row["_uuid"]), other) for row in rows]
-    findings = collect_health(changed_demo(*changes)).findings  # type: ignore[arg-type]
+    findings = collect_health(changed_model(*changes)).findings  # type: ignore[arg-type]
     assert {f.title for f in findings} == {
         "OvnFip fip1 is incomplete in OVN",
         "OvnSnatRule snat1 is incomplete in OVN",
@@ -229,7 +229,7 @@ def test_gateways_and_vpcs_that_do_not_work(monkeypatch: pytest.MonkeyPatch) -> 
 
 def test_a_default_router_without_policies() -> None:
     """The status and diagnose tell it once."""
-    session = changed_demo(("nb", "Logical_Router", "ovn-cluster", {"policies": ["set", []]}))
+    session = changed_model(("nb", "Logical_Router", "ovn-cluster", {"policies": ["set", []]}))
     for checks in (collect_health(session).findings, diagnose(session).checks):
         (found,) = [check for check in checks if check.key == "router.policies"]
         assert found.evidence == "0 policies, 4 routes" and found.severity is Severity.WARNING
@@ -237,11 +237,11 @@ def test_a_default_router_without_policies() -> None:
 
 def test_a_node_without_a_bridge_to_a_physical_network() -> None:
     """kube-ovn-worker2 has an underlay pod and the external gateway, the others have neither."""
-    session = changed_demo()
+    session = changed_model()
     rows = session.rows("sb", "Chassis", ("_uuid",)).value
     unmapped = {"other_config": ["map", [["ovn-bridge-mappings", "provider:br-provider"]]]}
     changes = [("sb", "Chassis", str(row["_uuid"]), unmapped) for row in rows]
-    (finding,) = collect_health(changed_demo(*changes)).findings  # type: ignore[arg-type]
+    (finding,) = collect_health(changed_model(*changes)).findings  # type: ignore[arg-type]
     assert finding.title == "Node kube-ovn-worker2 is not connected to a physical network"
     assert finding.evidence == "ovn-bridge-mappings lacks external"
 
@@ -250,5 +250,5 @@ def test_policies_that_kube_ovn_ignores_are_not_missing() -> None:
     """With --enable-np=false it writes no ACLs for nodes either."""
     nodes = ("control.plane", "worker", "worker2")
     groups = [("nb", "Port_Group", f"node.kube.ovn.{node}", {"acls": ["set", []]}) for node in nodes]
-    session = changed_demo(("nb", "Port_Group", "np1.prod", GONE), *groups)  # type: ignore[arg-type]
+    session = changed_model(("nb", "Port_Group", "np1.prod", GONE), *groups)  # type: ignore[arg-type]
     assert not collect_health(session).findings

@@ -13,7 +13,8 @@ from ko_tui.backend.inventory.why import explain_network
 from ko_tui.backend.status.pod_network import pod_network
 from ko_tui.cli.entry import main
 from ko_tui.ovn.explain.state.outputs import explain_state
-from tests.changed_demo import NO_NODE, Change, changed_demo
+from tests.changed_model import NO_NODE, Change, changed_model
+from tests.saved import ON_MODEL
 
 SANDBOX = (
     "Failed to create pod sandbox: rpc error: code = Unknown desc = failed to setup network for sandbox "
@@ -40,7 +41,7 @@ SANDBOX = (
     ],
 )
 def test_the_databases_tell_the_missing_step(row: Change, title: str) -> None:
-    session = changed_demo(row)
+    session = changed_model(row)
     report = pod_network(session, find_endpoint(session, "default/client", "default"))
     first = next(step for step in report.checks if step.severity not in PASSED)
     assert title in first.title and first.next_step
@@ -48,25 +49,25 @@ def test_the_databases_tell_the_missing_step(row: Change, title: str) -> None:
 
 
 def test_every_nic_of_a_pod_is_checked() -> None:
-    session = changed_demo(("sb", "Port_Binding", "multi.default.net1.default.ovn", NO_NODE))
+    session = changed_model(("sb", "Port_Binding", "multi.default.net1.default.ovn", NO_NODE))
     report = explain_network(session, find_endpoint(session, "default/multi", "default"))
     assert report.title.endswith("Port multi.default.net1.default.ovn is not bound to any node")
 
 
 def test_a_pod_of_another_namespace_is_suggested(capsys: pytest.CaptureFixture[str]) -> None:
-    assert main(["--demo", "why", "tenant-b"]) == 3
+    assert main([ON_MODEL, "why", "tenant-b"]) == 3
     assert "Did you mean vpc2/tenant-b?" in capsys.readouterr().err
 
 
 def test_a_pod_that_is_deleted_lacks_nothing() -> None:
-    session = changed_demo()
+    session = changed_model()
     ending = replace(find_endpoint(session, "default/client", "default"), phase="Terminating")
     (check,) = pod_network(session, ending).checks
     assert (check.severity, check.evidence) == ("info", "it is being deleted")
 
 
 def test_a_nic_without_the_name_of_its_subnet_has_that_of_its_network() -> None:
-    session = changed_demo()
+    session = changed_model()
     nic = find_endpoint(session, "default/multi@net1", "default")
     report = pod_network(session, replace(nic, switch=""))
     assert next(step.evidence for step in report.checks if step.key == "pod.subnet") == "attach-net"
@@ -82,12 +83,12 @@ def test_a_nic_without_the_name_of_its_subnet_has_that_of_its_network() -> None:
 def test_a_service_alone_is_answered_by_what_to_write(
     line: str, advice: str, capsys: pytest.CaptureFixture[str]
 ) -> None:
-    assert main(["--demo", *line.split()]) == 2
+    assert main([ON_MODEL, *line.split()]) == 2
     assert advice in capsys.readouterr().err
 
 
 def test_a_trace_from_a_pod_without_a_network_names_the_command(capsys: pytest.CaptureFixture[str]) -> None:
-    assert main(["--demo", "trace", "default/pending", "default/client", "icmp"]) != 0
+    assert main([ON_MODEL, "trace", "default/pending", "default/client", "icmp"]) != 0
     assert "ko-tui why default/pending" in capsys.readouterr().err
 
 
@@ -118,6 +119,6 @@ def test_the_kubelets_event_is_explained(error: str, text: str) -> None:
 
 
 def test_the_same_as_json(capsys: pytest.CaptureFixture[str]) -> None:
-    assert main(["--demo", "why", "default/pending", "--json"]) == 1
+    assert main([ON_MODEL, "why", "default/pending", "--json"]) == 1
     report = json.loads(capsys.readouterr().out)
     assert [step["key"] for step in report["checks"]] == ["pod.node"]

@@ -7,11 +7,10 @@ from collections.abc import Iterator
 import pytest
 from msgspec.structs import replace
 
-from ko_tui.backend.cluster.options import SessionOptions
 from ko_tui.backend.diagnosis.facts import ClusterFacts
 from ko_tui.backend.diagnosis.model import ENDPOINT_NOTES
 from ko_tui.backend.diagnosis.next_steps import steps_by_flows
-from ko_tui.backend.session import Session, open_session
+from ko_tui.backend.session import Session
 from ko_tui.backend.trace.model import TracePlan, TraceResult
 from ko_tui.backend.trace.request import parse_line
 from ko_tui.ovn.explain.model import ExplainedTrace
@@ -20,11 +19,12 @@ from ko_tui.ovn.explain.trace import explain_trace
 from ko_tui.ovn.output.ovn_trace import parse
 from ko_tui.ovn.verdict import Verdict
 from tests.plain_facts import PlainFacts
+from tests.saved import MODEL_COMMAND, open_model
 
 
 @pytest.fixture(scope="module")
-def demo() -> Iterator[Session]:
-    session = open_session(SessionOptions(demo=True))
+def model() -> Iterator[Session]:
+    session = open_model()
     session.inventory()
     yield session
     session.close()
@@ -41,12 +41,12 @@ def traced(session: Session, line: str) -> TraceResult:
 @pytest.mark.parametrize(
     ("line", "words"),
     [
-        ("default/client default/web-0 tcp 8080", ["--ovs", "--reply", "ko-tui --demo tcpdump default/web-0"]),
+        ("default/client default/web-0 tcp 8080", ["--ovs", "--reply", f"{MODEL_COMMAND} tcpdump default/web-0"]),
         ("default/client 8.8.8.8 icmp", ["Node kube-ovn-worker forwards it", "ip route get 8.8.8.8; iptables "]),
         ("default/client 2001:4860::8 icmp", ["Node kube-ovn-worker forwards it", "natOutgoing of", " ip6tables "]),
         ("default/client 172.18.0.3 tcp 22", ["The node receives it on ovn0"]),
         ("default/client default/host-agent tcp 80", ["The node receives it on ovn0"]),
-        ("default/client default/vm1 tcp 22", ["ko-tui --demo tcpdump default/vm1)"]),
+        ("default/client default/vm1 tcp 22", [f"{MODEL_COMMAND} tcpdump default/vm1)"]),
         ("default/client default/web-0 tcp 80 ct=est,rpl", ["Request and reply are delivered"]),
         ("default/client svc/default/sticky tcp 80", ["Connect again", "sessionAffinity: None"]),
         ("default/web-0 8.8.8.8 icmp", ["find MAC_Binding 'ip=\"203.0.113.1\"' "]),
@@ -67,22 +67,22 @@ def traced(session: Session, line: str) -> TraceResult:
         ("vpc2/tenant-a 8.8.8.8 icmp", ["routes for 8.8.8.8: kubectl ko nbctl lr-route-list vpc2"]),
     ],
 )  # fmt: skip
-def test_where_to_look_now(demo: Session, line: str, words: list[str]) -> None:
-    steps = traced(demo, line).explained.next_steps
+def test_where_to_look_now(model: Session, line: str, words: list[str]) -> None:
+    steps = traced(model, line).explained.next_steps
     assert steps and all(word in steps[0] for word in words), steps
 
 
-def test_nobody_replies_to_all(demo: Session) -> None:
-    group = traced(demo, "default/client 224.0.0.5 udp 99")
-    assert group.explained.arrives and demo.return_path(group) is None
-    request = traced(demo, "default/client 255.255.255.255 udp 67")
+def test_nobody_replies_to_all(model: Session) -> None:
+    group = traced(model, "default/client 224.0.0.5 udp 99")
+    assert group.explained.arrives and model.return_path(group) is None
+    request = traced(model, "default/client 255.255.255.255 udp 67")
     assert request.explained.headline == "OVN does not answer DHCP requests of this port."
-    assert request.explained.verdict is Verdict.UNKNOWN and demo.return_path(request) is None
+    assert request.explained.verdict is Verdict.UNKNOWN and model.return_path(request) is None
 
 
-def test_port_security_names_the_annotation_of_the_nic(demo: Session) -> None:
+def test_port_security_names_the_annotation_of_the_nic(model: Session) -> None:
     steps = traced(
-        demo, "default/multi@net1.default.ovn 10.20.0.6 icmp src-ip=10.20.0.99"
+        model, "default/multi@net1.default.ovn 10.20.0.6 icmp src-ip=10.20.0.99"
     ).explained.next_steps
     assert "default/multi@net1.default.ovn" in steps[0] and "10.20.0." in steps[0]
     assert "net1.default.ovn.kubernetes.io/port_vips" in steps[1]
@@ -92,28 +92,28 @@ def test_port_security_names_the_annotation_of_the_nic(demo: Session) -> None:
     ("masquerades", "words"), [(True, "natOutgoing of"), (False, "replies need a route"), (None, "when")]
 )
 def test_the_node_is_asked_by_what_the_subnet_does(
-    demo: Session, masquerades: bool | None, words: str
+    model: Session, masquerades: bool | None, words: str
 ) -> None:
-    result = traced(demo, "default/client 8.8.8.8 icmp")
+    result = traced(model, "default/client 8.8.8.8 icmp")
     steps = next_steps(result.plan, result.flows, PlainFacts(has_nat_outgoing=masquerades))
     assert words in steps[0]
 
 
-def test_a_capture_names_the_nic(demo: Session) -> None:
+def test_a_capture_names_the_nic(model: Session) -> None:
     line = "default/multi@net1.default.ovn default/multi-peer@net1.default.ovn tcp 80"
-    steps = traced(demo, line).explained.next_steps
-    assert "ko-tui --demo tcpdump default/multi-peer@net1.default.ovn)" in steps[0]
+    steps = traced(model, line).explained.next_steps
+    assert f"{MODEL_COMMAND} tcpdump default/multi-peer@net1.default.ovn)" in steps[0]
 
 
-def test_a_policy_whose_name_is_not_told_is_not_guessed(demo: Session) -> None:
-    plan = demo.plan(parse_line("default/client prod/api-6b9f7 tcp 8080"))
+def test_a_policy_whose_name_is_not_told_is_not_guessed(model: Session) -> None:
+    plan = model.plan(parse_line("default/client prod/api-6b9f7 tcp 8080"))
     text = ending("egress", "net", "ls_out_acl", "outport == @a.b.prod && ip", 3000)
     steps = next_steps(plan, explain_trace(parse(text)))
     assert "kubectl get networkpolicy -n prod" in steps[0]
 
 
-def test_nothing_is_said_where_ovn_answers(demo: Session) -> None:
-    assert traced(demo, "default/client 10.16.0.1 icmp").explained.next_steps == []
+def test_nothing_is_said_where_ovn_answers(model: Session) -> None:
+    assert traced(model, "default/client 10.16.0.1 icmp").explained.next_steps == []
 
 
 @pytest.mark.parametrize(
@@ -133,8 +133,8 @@ def test_nothing_is_said_where_ovn_answers(demo: Session) -> None:
         ("10.16.0.10 tcp 80", "default/client is sender and receiver"),
     ],
 )
-def test_the_headline_names_the_addresses(demo: Session, line: str, words: str) -> None:
-    assert words in traced(demo, f"default/client {line}").explained.headline
+def test_the_headline_names_the_addresses(model: Session, line: str, words: str) -> None:
+    assert words in traced(model, f"default/client {line}").explained.headline
 
 
 @pytest.mark.parametrize(
@@ -144,8 +144,8 @@ def test_the_headline_names_the_addresses(demo: Session, line: str, words: str) 
         ("default/dhcp-pod 224.0.0.5 udp 9", "lr_in_ip_input: multicast relay is off"),
     ],
 )
-def test_what_a_router_drops_has_its_reason(demo: Session, line: str, words: str) -> None:
-    assert words in traced(demo, line).explained.headline
+def test_what_a_router_drops_has_its_reason(model: Session, line: str, words: str) -> None:
+    assert words in traced(model, line).explained.headline
 
 
 @pytest.mark.parametrize(
@@ -162,15 +162,15 @@ def test_each_drop_of_a_router_by_its_match(match: str, words: str) -> None:
     assert words in explain_trace(parse(ending("ingress", "r", "lr_in_ip_input", match, 50))).headline
 
 
-def test_a_given_endpoint_is_the_destination_from_then_on(demo: Session) -> None:
+def test_a_given_endpoint_is_the_destination_from_then_on(model: Session) -> None:
     line = "default/client svc/default/web tcp 80 backend=10.16.0.13:8080"
-    hops = traced(demo, line).explained.hops
+    hops = traced(model, line).explained.hops
     assert "10.96.0.100:80 -> 10.16.0.13:8080" in hops[1].note
     assert hops[2].note == "next hop 10.16.0.13"
 
 
-def test_the_headline_names_the_next_hop_that_is_asked_for(demo: Session) -> None:
-    explained = traced(demo, "default/web-0 8.8.8.8 icmp").explained
+def test_the_headline_names_the_next_hop_that_is_asked_for(model: Session) -> None:
+    explained = traced(model, "default/web-0 8.8.8.8 icmp").explained
     assert "assuming that next hop 203.0.113.1 replies to ARP" in explained.headline
     assert "203.0.113.1 is unknown" in explained.hops[-1].note
 
@@ -215,8 +215,8 @@ def test_a_headline_without_a_packet_has_the_plain_reason() -> None:
         ("default/client 8.8.8.8 icmp src-mac=02:00:00:00:00:01", "not that of default/client (00:00:00:99"),
     ],
 )
-def test_what_is_odd_about_the_packet_is_told_first_and_once(demo: Session, line: str, words: str) -> None:
-    explained = traced(demo, line).explained
+def test_what_is_odd_about_the_packet_is_told_first_and_once(model: Session, line: str, words: str) -> None:
+    explained = traced(model, line).explained
     told = [explained.headline, *explained.notes]
     assert words in " ".join(told[:2]) and sum(words in text for text in told) == 1, told
 
@@ -233,26 +233,26 @@ def test_what_is_odd_about_the_packet_is_told_first_and_once(demo: Session, line
         "default/multi@net1 default/multi-peer@net1 icmp",
     ],
 )
-def test_of_a_usual_packet_nothing_odd_is_told(demo: Session, line: str) -> None:
-    result = traced(demo, line)
+def test_of_a_usual_packet_nothing_odd_is_told(model: Session, line: str) -> None:
+    result = traced(model, line)
     assert result.diagnosis.is_by_flows
     assert {note.key for note in result.diagnosis.notes} <= ENDPOINT_NOTES
     assert not any("ip route get" in note for note in result.explained.notes)
 
 
-def test_a_random_endpoint_says_of_how_many_and_how_to_choose(demo: Session) -> None:
-    notes = traced(demo, "default/client svc/kube-system/kube-dns udp 53").explained.notes
+def test_a_random_endpoint_says_of_how_many_and_how_to_choose(model: Session) -> None:
+    notes = traced(model, "default/client svc/kube-system/kube-dns udp 53").explained.notes
     assert "Endpoint 10.16.0.4 picked at random from 2. Choose another with --backend." in notes
 
 
-def test_dropped_copies_are_counted_by_reason(demo: Session) -> None:
-    notes = traced(demo, "default/client 224.0.0.251 udp 5353").explained.notes
+def test_dropped_copies_are_counted_by_reason(model: Session) -> None:
+    notes = traced(model, "default/client 224.0.0.251 udp 5353").explained.notes
     assert any("1 in ls_out_acl (blocked by NetworkPolicy prod/np1), 1 in ls_in_l2_lkup" in n for n in notes)
 
 
-def test_a_port_that_a_service_has_not_is_told(demo: Session) -> None:
+def test_a_port_that_a_service_has_not_is_told(model: Session) -> None:
     for line, told in (("svc/kube-system/kube-dns tcp 80", True), ("svc/kube-system/kube-dns tcp 53", False)):
-        explained = traced(demo, f"default/client {line}").explained
+        explained = traced(model, f"default/client {line}").explained
         assert ("has no port tcp 80. Its ports: udp 53, tcp 53" in explained.headline) is told
         assert explained.arrives is not told
 
@@ -282,9 +282,9 @@ ENDINGS = {
 
 @pytest.mark.parametrize("lang", ["en", "zh"])
 @pytest.mark.parametrize("case", ENDINGS)
-def test_every_ending_has_its_place(demo: Session, case: str, lang: str) -> None:
+def test_every_ending_has_its_place(model: Session, case: str, lang: str) -> None:
     text, wanted = ENDINGS[case]
-    plan = demo.plan(parse_line("default/client default/web-0 tcp 80"))
+    plan = model.plan(parse_line("default/client default/web-0 tcp 80"))
     explained = explain_trace(parse(text))  # type: ignore[arg-type]
     steps = next_steps(plan, explained)  # type: ignore[arg-type]
     assert steps and wanted in steps[0], steps
@@ -298,15 +298,15 @@ def test_a_flow_below_all_routes_is_no_route() -> None:
     assert "no route" in explain_trace(parse(none)).headline
 
 
-def test_without_endpoints_there_is_none(demo: Session) -> None:
-    plan = demo.plan(parse_line("default/client default/web-0 tcp 80"))
+def test_without_endpoints_there_is_none(model: Session) -> None:
+    plan = model.plan(parse_line("default/client default/web-0 tcp 80"))
     bare = replace(plan, source=replace(plan.source, ips=()))
     text = ENDINGS["receiver"][0].replace("egress", "ingress").replace("ls_out", "ls_in")
     assert next_steps(bare, explain_trace(parse(text))) == []
 
 
-def test_a_ping_of_a_service_names_its_own_ports(demo: Session) -> None:
-    explained = traced(demo, "default/client svc/kube-system/kube-dns icmp").explained
+def test_a_ping_of_a_service_names_its_own_ports(model: Session) -> None:
+    explained = traced(model, "default/client svc/kube-system/kube-dns icmp").explained
     assert "Trace one of its ports: udp 53, tcp 53, tcp 9153." in explained.headline
 
 
@@ -326,6 +326,8 @@ def test_a_load_balancer_that_rejects_is_no_acl() -> None:
         ("default/client default/server tcp 80", ""),
     ],
 )
-def test_a_refused_packet_has_the_command_that_finds_a_repair(demo: Session, line: str, command: str) -> None:
-    steps = traced(demo, line).explained.next_steps
+def test_a_refused_packet_has_the_command_that_finds_a_repair(
+    model: Session, line: str, command: str
+) -> None:
+    steps = traced(model, line).explained.next_steps
     assert [step.endswith(command) for step in steps if " fix " in step] == [True] * bool(command)

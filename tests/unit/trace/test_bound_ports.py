@@ -12,10 +12,11 @@ from ko_tui.backend.cluster.lookup import find_endpoint
 from ko_tui.backend.cluster.options import SessionOptions
 from ko_tui.backend.objects import KubeObject, Metadata
 from ko_tui.backend.session import Session, open_session
-from ko_tui.backend.snapshot.source import demo_path, open_snapshot
+from ko_tui.backend.snapshot.source import open_snapshot
 from ko_tui.backend.source import NotInSnapshotError
 from ko_tui.backend.trace.request import parse_line
 from ko_tui.errors import KoError
+from tests.saved import MODEL_FILE, open_model
 
 # What only Kubernetes knows: a node's own addresses, and the gateway of a subnet that no router serves.
 LEFT_OUT = {"tenant-b": {"node"}, "node": {"ips"}, "underlay": {"vpc", "gateway", "cidr"}}
@@ -23,14 +24,14 @@ COMPARED = ("ips", "mac", "switch", "vpc", "node", "lsp", "provider", "gateway",
 
 
 def archive_member(name: str) -> bytes:
-    archive = open_snapshot(demo_path()).archive
+    archive = open_snapshot(MODEL_FILE).archive
     assert archive is not None
     return archive.read(name)
 
 
 @pytest.fixture(scope="module")
 def whole() -> Iterator[Session]:
-    opened = open_session(SessionOptions(snapshot=str(demo_path())))
+    opened = open_model()
     yield opened
     opened.close()
 

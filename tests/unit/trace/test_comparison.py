@@ -9,23 +9,22 @@ from pathlib import Path
 
 import pytest
 
-from ko_tui.backend.cluster.options import SessionOptions
-from ko_tui.backend.session import Session, open_session
-from ko_tui.backend.snapshot.source import demo_path
+from ko_tui.backend.session import Session
 from ko_tui.backend.trace.request import parse_line
 from ko_tui.cli.entry import main
 from ko_tui.ovn.explain.comparison import TraceComparison, compare, comparison_rows
+from tests.saved import ON_MODEL, open_model
 
 
 @pytest.fixture(scope="module")
-def demo() -> Iterator[Session]:
-    found = open_session(SessionOptions(snapshot=str(demo_path())))
+def model() -> Iterator[Session]:
+    found = open_model()
     yield found
     found.close()
 
 
-def compared(demo: Session, *lines: str) -> TraceComparison:
-    a, b = (demo.trace(demo.plan(parse_line(line))).explained for line in lines)
+def compared(model: Session, *lines: str) -> TraceComparison:
+    a, b = (model.trace(model.plan(parse_line(line))).explained for line in lines)
     return compare(a, b)
 
 
@@ -42,22 +41,22 @@ def compared(demo: Session, *lines: str) -> TraceComparison:
          "ls_in_apply_port_sec"),
     ],
 )  # fmt: skip
-def test_where_two_packets_part(demo: Session, a: str, b: str, stage: str) -> None:
-    parts = compared(demo, a, b).divergence
+def test_where_two_packets_part(model: Session, a: str, b: str, stage: str) -> None:
+    parts = compared(model, a, b).divergence
     assert (parts.stage.stage.name if parts else "") == stage
 
 
-def test_every_stage_of_both_is_in_it_once_and_in_order(demo: Session) -> None:
+def test_every_stage_of_both_is_in_it_once_and_in_order(model: Session) -> None:
     found = compared(
-        demo, "default/client svc/kube-system/kube-dns udp 53", "vpc2/tenant-a vpc2/tenant-b icmp"
+        model, "default/client svc/kube-system/kube-dns udp 53", "vpc2/tenant-a vpc2/tenant-b icmp"
     )
     assert [pair.a for pair in found.pairs if pair.a is not None] == found.a.stages
     assert [pair.b for pair in found.pairs if pair.b is not None] == found.b.stages
 
 
 @pytest.mark.parametrize("lang", ["en", "zh"])
-def test_the_difference_names_both_flows_and_folds_what_is_alike(demo: Session, lang: str) -> None:
-    found = compared(demo, "default/client prod/api-6b9f7 tcp 80", "default/server prod/api-6b9f7 tcp 80")
+def test_the_difference_names_both_flows_and_folds_what_is_alike(model: Session, lang: str) -> None:
+    found = compared(model, "default/client prod/api-6b9f7 tcp 80", "default/server prod/api-6b9f7 tcp 80")
     said = list(comparison_rows(found))
     at = next(number for number, row in enumerate(said) if row.kind == "stage" and "ls_out_acl" in row.text)
     a, b = said[at + 1], said[at + 2]
@@ -68,9 +67,9 @@ def test_the_difference_names_both_flows_and_folds_what_is_alike(demo: Session, 
     assert len(said) < len(found.pairs)
 
 
-def test_a_stage_of_one_packet_alone_begins_no_group(demo: Session) -> None:
+def test_a_stage_of_one_packet_alone_begins_no_group(model: Session) -> None:
     line = "svc/default/web tcp 80 backend=10.16.0.13:8080"
-    found = compared(demo, f"default/multi-peer@net1 {line}", f"default/client {line}")
+    found = compared(model, f"default/multi-peer@net1 {line}", f"default/client {line}")
     groups = [row.text for row in comparison_rows(found) if row.kind == "group"]
     assert groups[0] == "attach-net | ovn-default  ingress"
     assert all(one != other for one, other in pairwise(groups)) and groups.count(groups[0]) == 1
@@ -81,7 +80,7 @@ def test_recorded_traces_are_compared_without_a_cluster(
 ) -> None:
     files = []
     for source in ("client", "server"):
-        assert main(["--demo", "trace", f"default/{source}", "prod/api-6b9f7", "tcp", "80", "--raw"]) in (
+        assert main([ON_MODEL, "trace", f"default/{source}", "prod/api-6b9f7", "tcp", "80", "--raw"]) in (
             0,
             1,
         )
@@ -98,7 +97,7 @@ def test_recorded_traces_are_compared_without_a_cluster(
 
 
 def test_the_command_line_traces_both(capsys: pytest.CaptureFixture[str]) -> None:
-    line = ["--demo", "trace", "default/server", "prod/api-6b9f7", "tcp", "80"]
+    line = [ON_MODEL, "trace", "default/server", "prod/api-6b9f7", "tcp", "80"]
     assert main([*line, "--compare", "default/client prod/api-6b9f7 tcp 80"]) == 1
     said = capsys.readouterr().out
     assert "Paths diverge at ovn-default / ls_out_acl." in said

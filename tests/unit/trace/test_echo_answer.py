@@ -4,18 +4,17 @@ from __future__ import annotations
 
 import pytest
 
-from ko_tui.backend.cluster.options import SessionOptions
-from ko_tui.backend.session import open_session
 from ko_tui.backend.trace.request import parse_line
 from ko_tui.ovn.explain.trace import explain_trace
 from ko_tui.ovn.output.ovn_trace import parse
 from ko_tui.ovn.output.trace_model import states_for_answer
 from ko_tui.ovn.verdict import Verdict
+from tests.saved import open_model
 
 
 @pytest.mark.parametrize("router", ["10.17.0.1", "100.64.0.1", "fd00:100:64::1"])
 def test_a_pod_that_a_policy_guards_may_ping_a_router(router: str) -> None:
-    session = open_session(SessionOptions(demo=True))
+    session = open_model()
     try:
         result = session.trace(session.plan(parse_line(f"prod/api-6b9f7 {router} icmp")))
         assert result.explained.verdict is Verdict.REPLIED

@@ -11,10 +11,10 @@ import pytest
 from ko_tui.backend.cluster.options import SessionOptions
 from ko_tui.backend.reach.reachability import reach
 from ko_tui.backend.session import Session, open_session
-from ko_tui.backend.snapshot.source import demo_path
 from ko_tui.backend.trace.next_hop import NoDestinationMacError
 from ko_tui.backend.trace.request import parse_line, parse_words
-from tests.changed_demo import changed_demo
+from tests.changed_model import changed_model
+from tests.saved import MODEL_FILE, open_model
 
 VIP = "default/client 10.16.0.50 tcp 80"
 
@@ -23,7 +23,7 @@ def with_vip(parent: list[Any] | str) -> Session:
     """Make a Kube-OVN Vip of a port: 10.16.0.50 for web-0 and web-1."""
     options = ["map", [["virtual-ip", "10.16.0.50"], ["virtual-parents", "web-0.default,web-1.default"]]]
     columns = {"type": "virtual", "mac": ["set", []], "options": options, "virtual_parent": parent}
-    return changed_demo(("sb", "Port_Binding", "hostile.default", columns))
+    return changed_model(("sb", "Port_Binding", "hostile.default", columns))
 
 
 def test_a_packet_to_a_virtual_address_goes_to_the_port_that_has_claimed_it() -> None:
@@ -51,7 +51,7 @@ def test_a_virtual_address_that_no_port_has_claimed_names_those_that_may() -> No
     ],
 )
 def test_facts_of_the_ends_need_no_mac_address(line: str, key: str) -> None:
-    session = changed_demo()
+    session = changed_model()
     diagnosis = session.trace(session.plan(parse_line(line))).diagnosis
     (found,) = reach(
         session, parse_words(["all", *line.split()[1:]]), is_source=lambda end: end.key == line.split()[0]
@@ -61,7 +61,7 @@ def test_facts_of_the_ends_need_no_mac_address(line: str, key: str) -> None:
 
 
 def test_a_look_at_what_is_learned_leaves_the_packet_as_it_is() -> None:
-    session = open_session(SessionOptions(demo=True))
+    session = open_model()
     result = session.trace(session.plan(parse_line("default/server 10.16.0.1 arp-reply")))
     (step,) = [one for one in result.explained.stages if one.stage.name == "lr_in_lookup_neighbor"]
     assert "eth.dst" not in step.changed and not step.assumptions
@@ -70,7 +70,7 @@ def test_a_look_at_what_is_learned_leaves_the_packet_as_it_is() -> None:
 def test_a_southbound_database_alone_has_the_neighbours(tmp_path: Path) -> None:
     """vpc2 has the address too."""
     file = tmp_path / "sb.db"
-    file.write_bytes(zipfile.ZipFile(demo_path()).read("db/sb.db"))
+    file.write_bytes(zipfile.ZipFile(MODEL_FILE).read("db/sb.db"))
     session = open_session(SessionOptions(snapshot=str(file)))
     result = session.trace(session.plan(parse_line("default/client 10.16.0.11 tcp 80")))
     assert result.explained.trace.outputs == ["server.default"]
@@ -78,7 +78,7 @@ def test_a_southbound_database_alone_has_the_neighbours(tmp_path: Path) -> None:
 
 def test_a_pod_whose_gateway_has_changed_cannot_leave_its_subnet() -> None:
     router = {"mac": "00:00:00:63:d8:e3 10.17.0.254/16"}
-    session = changed_demo(("sb", "Port_Binding", "ovn-cluster-dhcp-net", router))
+    session = changed_model(("sb", "Port_Binding", "ovn-cluster-dhcp-net", router))
     with pytest.raises(NoDestinationMacError) as caught:
         session.plan(parse_line("default/dhcp-pod default/client tcp 80"))
     assert caught.value.what == (
@@ -98,12 +98,12 @@ def test_a_pod_whose_gateway_has_changed_cannot_leave_its_subnet() -> None:
 )
 def test_a_route_past_the_subnet_of_the_receiver_is_named(line: str) -> None:
     where = ("priority=50", 'match="ip4.dst == 10.17.0.0/16"')
-    (row,) = changed_demo().rows("sb", "Logical_Flow", ("_uuid",), where=where).value
+    (row,) = changed_model().rows("sb", "Logical_Flow", ("_uuid",), where=where).value
     actions = (
         'ip.ttl--; reg8[0..15] = 0; reg0 = 100.64.0.3; reg1 = 100.64.0.1; outport = "ovn-cluster-join"; next;'
     )
     flow = {"match": "ip4.dst == 10.17.0.0/24", "actions": actions}
-    session = changed_demo(("sb", "Logical_Flow", str(row["_uuid"]), flow))
+    session = changed_model(("sb", "Logical_Flow", str(row["_uuid"]), flow))
     explained = session.trace(session.plan(parse_line(line))).explained
     assert explained.headline == (
         "Dropped: routed to node-kube-ovn-worker (Node kube-ovn-worker) instead of the receiver's subnet."
@@ -122,8 +122,8 @@ def test_a_route_past_the_subnet_of_the_receiver_is_named(line: str) -> None:
 )
 def test_a_receiver_whose_port_or_mac_address_ovn_lacks_is_named(column: str, value: str, cause: str) -> None:
     where = ('match="eth.dst == 00:00:00:da:8a:6d"',)
-    (row,) = changed_demo().rows("sb", "Logical_Flow", ("_uuid",), where=where).value
-    session = changed_demo(
+    (row,) = changed_model().rows("sb", "Logical_Flow", ("_uuid",), where=where).value
+    session = changed_model(
         ("sb", "Logical_Flow", str(row["_uuid"]), {"match": "eth.dst == 00:00:00:00:00:01"}),
         ("sb", "Port_Binding", "server.default", {column: value}),
     )

@@ -8,20 +8,19 @@ from collections.abc import Iterator
 import pytest
 from msgspec import structs
 
-from ko_tui.backend.cluster.options import SessionOptions
-from ko_tui.backend.session import Session, open_session
-from ko_tui.backend.snapshot.source import demo_path
+from ko_tui.backend.session import Session
 from ko_tui.backend.source import PODS, NotFoundError
 from ko_tui.backend.trace.request import check_request, parse_line
 from ko_tui.backend.trace.return_path import reply_request
 from ko_tui.cli.entry import main
 from ko_tui.errors import UsageError
 from ko_tui.ovn.verdict import Verdict
+from tests.saved import ON_MODEL, open_model
 
 
 @pytest.fixture(scope="module")
 def session() -> Iterator[Session]:
-    opened = open_session(SessionOptions(snapshot=demo_path()))
+    opened = open_model()
     yield opened
     opened.close()
 
@@ -90,13 +89,13 @@ def test_an_address_needs_a_port() -> None:
 
 
 def test_the_select_id_reaches_ovn_trace(capsys: pytest.CaptureFixture[str]) -> None:
-    assert main(["--demo", "trace", "default/client", "8.8.8.8", "icmp", "--select-id", "3", "--plan"]) == 0
+    assert main([ON_MODEL, "trace", "default/client", "8.8.8.8", "icmp", "--select-id", "3", "--plan"]) == 0
     assert "--select-id=3" in capsys.readouterr().out
-    assert main(["--demo", "trace", "default/client", "8.8.8.8", "icmp", "--select-id", "70000"]) == 2
+    assert main([ON_MODEL, "trace", "default/client", "8.8.8.8", "icmp", "--select-id", "70000"]) == 2
 
 
 def test_the_reply(session: Session, capsys: pytest.CaptureFixture[str]) -> None:
-    assert main(["--demo", "trace", "default/client", "default/server", "tcp", "80", "--reply", "--raw"]) == 0
+    assert main([ON_MODEL, "trace", "default/client", "default/server", "tcp", "80", "--reply", "--raw"]) == 0
     assert "tcp.src == 80" in (raw := capsys.readouterr().out) or "tp_src=80" in raw
     there = session.trace(session.plan(parse_line("default/client default/server tcp 80")))
     back = session.trace(session.plan(reply_request(session, there)))
@@ -112,11 +111,11 @@ def test_the_reply_of_a_hairpin_is_not_made_up(session: Session) -> None:
 
 
 def test_json_says_what_was_asked_where_and_when(capsys: pytest.CaptureFixture[str]) -> None:
-    assert main(["--demo", "trace", "default/client", "default/server", "tcp", "80", "--json"]) == 0
+    assert main([ON_MODEL, "trace", "default/client", "default/server", "tcp", "80", "--json"]) == 0
     traced = json.loads(capsys.readouterr().out)["traced"]
     asked = parse_line(traced["line"])
     assert (asked.source, asked.destination, asked.dst_port) == ("default/client", "default/server", 80)
-    assert traced["cluster"] == "demo.kosnap"
+    assert traced["cluster"] == "model-1.12.kosnap"
     assert traced["saved_at"] and traced["at"].endswith("Z") and traced["engine"] == "local"
     assert traced["datapath"] == "ovn-default" and 'inport == "client.default"' in traced["microflow"]
 

@@ -6,15 +6,15 @@ from typing import Any
 
 import pytest
 
-from ko_tui.backend.cluster.options import SessionOptions
-from ko_tui.backend.session import Session, open_session
+from ko_tui.backend.session import Session
 from ko_tui.backend.trace.preview import adapt_plan, can_adapt, trace_by_flows
 from ko_tui.backend.trace.request import parse_line
+from tests.saved import open_model
 
 
 @pytest.fixture
-def demo() -> Session:
-    return open_session(SessionOptions(demo=True))
+def model() -> Session:
+    return open_model()
 
 
 def go_live(session: Session, monkeypatch: pytest.MonkeyPatch) -> None:
@@ -41,27 +41,27 @@ def go_live(session: Session, monkeypatch: pytest.MonkeyPatch) -> None:
     ],
 )
 def test_a_changed_field_needs_no_request(
-    demo: Session, monkeypatch: pytest.MonkeyPatch, ends: str, packet: str
+    model: Session, monkeypatch: pytest.MonkeyPatch, ends: str, packet: str
 ) -> None:
-    first = demo.plan(parse_line(f"{ends} tcp 1"))
+    first = model.plan(parse_line(f"{ends} tcp 1"))
     request = parse_line(f"{ends} {packet}")
-    planned = demo.plan(request)
-    traced = demo.trace(planned)
-    go_live(demo, monkeypatch)
+    planned = model.plan(request)
+    traced = model.trace(planned)
+    go_live(model, monkeypatch)
     assert can_adapt(first, request)
-    plan = adapt_plan(demo, first, request)
+    plan = adapt_plan(model, first, request)
     assert plan.packet == planned.packet
-    preview = trace_by_flows(demo, plan)
+    preview = trace_by_flows(model, plan)
     assert preview is not None
     assert preview.explained.verdict is traced.explained.verdict
 
 
 @pytest.mark.parametrize("other", ["default/server prod/api tcp 80", "default/client prod/api arp request"])
-def test_other_ends_or_another_next_hop_are_looked_up(demo: Session, other: str) -> None:
-    assert not can_adapt(demo.plan(parse_line("default/client prod/api tcp 80")), parse_line(other))
+def test_other_ends_or_another_next_hop_are_looked_up(model: Session, other: str) -> None:
+    assert not can_adapt(model.plan(parse_line("default/client prod/api tcp 80")), parse_line(other))
 
 
-def test_flows_are_not_read_for_a_preview(demo: Session, monkeypatch: pytest.MonkeyPatch) -> None:
-    plan = demo.plan(parse_line("default/client prod/api tcp 80"))
-    go_live(demo, monkeypatch)
-    assert trace_by_flows(demo, plan) is None
+def test_flows_are_not_read_for_a_preview(model: Session, monkeypatch: pytest.MonkeyPatch) -> None:
+    plan = model.plan(parse_line("default/client prod/api tcp 80"))
+    go_live(model, monkeypatch)
+    assert trace_by_flows(model, plan) is None

@@ -8,8 +8,7 @@ import pytest
 from msgspec.structs import replace
 from rich.cells import cell_len
 
-from ko_tui.backend.cluster.options import SessionOptions
-from ko_tui.backend.session import Session, open_session
+from ko_tui.backend.session import Session
 from ko_tui.backend.trace.model import TraceResult
 from ko_tui.backend.trace.request import parse_line
 from ko_tui.backend.trace.service import with_endpoint
@@ -28,6 +27,7 @@ from ko_tui.render.trace.packet import packet_strip, register_strip, state_lines
 from ko_tui.render.trace.rail import rail_lines
 from ko_tui.render.trace.stage_card import stage_card
 from ko_tui.render.trace.verdict import note_lines
+from tests.saved import open_model
 from tests.unit.explain_fixtures import VERSIONS, traces
 
 OLD, NEW = VERSIONS
@@ -42,8 +42,8 @@ def recorded(name: str, version: str = NEW) -> Rail:
 
 
 @pytest.fixture(scope="module")
-def demo() -> Session:
-    return open_session(SessionOptions(demo=True))
+def model() -> Session:
+    return open_model()
 
 
 def traced(session: Session, line: str) -> TraceResult:
@@ -178,50 +178,50 @@ def test_every_bit_has_words_for_both_values() -> None:
     "line",
     ["default/server prod/api tcp 80", "default/client svc/web tcp 80", "default/client 8.8.8.8 udp 53"],
 )
-def test_a_usual_path_fits_80x24(demo: Session, line: str) -> None:
-    result = traced(demo, line)
+def test_a_usual_path_fits_80x24(model: Session, line: str) -> None:
+    result = traced(model, line)
     rows = make_rail(result.whole).rows(Weight.MAJOR)
     assert len(head_lines(result, 80, 0, {})) + len(rows) <= RAIL_AND_HEAD_ROWS
 
 
-def test_the_tunnel_is_before_the_egress_pipeline_of_the_receiver(demo: Session) -> None:
-    rail = make_rail(traced(demo, "default/server prod/api tcp 80").whole)
+def test_the_tunnel_is_before_the_egress_pipeline_of_the_receiver(model: Session) -> None:
+    rail = make_rail(traced(model, "default/server prod/api tcp 80").whole)
     (index,) = filter(rail.crosses_tunnel, rail.path)
     assert (rail.stages[index].stage.name, rail.stages[index].node) == ("ls_out_pre_acl", "kube-ovn-worker2")
 
 
-def test_a_wrong_route_opens_on_the_routing_stage(demo: Session) -> None:
-    rail = make_rail(traced(demo, "default/web-0 svc/kube-system/kube-dns udp 53").whole)
+def test_a_wrong_route_opens_on_the_routing_stage(model: Session) -> None:
+    rail = make_rail(traced(model, "default/web-0 svc/kube-system/kube-dns udp 53").whole)
     assert rail.stages[rail.deciding_stage()].stage.name == "lr_in_ip_routing"
 
 
-def test_the_sender_is_the_last_endpoint_of_its_service(demo: Session) -> None:
-    result = traced(demo, "default/client svc/web tcp 80")
+def test_the_sender_is_the_last_endpoint_of_its_service(model: Session) -> None:
+    result = traced(model, "default/client svc/web tcp 80")
     assert [choice.pod for choice in result.choices] == ["default/web-0", "default/web-1", "default/client"]
     assert result.shown_endpoint(result.choices) is result.choices[0]
 
 
-def test_a_picked_endpoint_is_reached_through_the_load_balancer(demo: Session) -> None:
-    result = with_endpoint(demo, traced(demo, "default/client svc/web tcp 80"), "10.16.0.13:8080")
+def test_a_picked_endpoint_is_reached_through_the_load_balancer(model: Session) -> None:
+    result = with_endpoint(model, traced(model, "default/client svc/web tcp 80"), "10.16.0.13:8080")
     rail = make_rail(result.whole)
     assert rail.stages[rail.deciding_stage()].stage.name == "ls_in_lb"
     assert result.explained.trace.outputs == ["web-1.default"]
 
 
-def test_a_busy_machine_does_not_change_what_the_simulator_traces(demo: Session) -> None:
-    slow = replace(traced(demo, "default/client default/server tcp 80"), duration_ms=60_000)
+def test_a_busy_machine_does_not_change_what_the_simulator_traces(model: Session) -> None:
+    slow = replace(traced(model, "default/client default/server tcp 80"), duration_ms=60_000)
     assert slow.is_cheap
     assert not replace(slow, engine="ovn-trace").is_cheap
 
 
-def test_good_news_is_not_a_warning(demo: Session) -> None:
-    explained = traced(demo, "default/client svc/web tcp 80").explained
+def test_good_news_is_not_a_warning(model: Session) -> None:
+    explained = traced(model, "default/client svc/web tcp 80").explained
     assert all(isinstance(note, Remark) for note in explained.notes)
     assert {tone for line in note_lines(explained) for _, tone in line} == {"dim"}
 
 
-def test_a_packet_that_waits_for_arp_is_followed_to_its_end(demo: Session) -> None:
-    result = traced(demo, "default/dhcp-pod 8.8.8.8 tcp 80")
+def test_a_packet_that_waits_for_arp_is_followed_to_its_end(model: Session) -> None:
+    result = traced(model, "default/dhcp-pod 8.8.8.8 tcp 80")
     rail = make_rail(result.whole)
     last = rail.stages[rail.path[-1]]
     assert (rail.outcome.port, last.packet["ip4.src"]) == ("localnet.ovn-external", "203.0.113.254")
@@ -229,8 +229,8 @@ def test_a_packet_that_waits_for_arp_is_followed_to_its_end(demo: Session) -> No
     assert result.works is None
 
 
-def test_no_reply_is_assumed_of_an_address_that_no_pod_has(demo: Session) -> None:
-    assert traced(demo, "default/client 10.17.9.9 icmp").explained.resumed is None
+def test_no_reply_is_assumed_of_an_address_that_no_pod_has(model: Session) -> None:
+    assert traced(model, "default/client 10.17.9.9 icmp").explained.resumed is None
 
 
 def test_an_admin_policy_is_not_taken_for_a_network_policy() -> None:
@@ -252,14 +252,14 @@ def test_an_acl_reads_its_hint_first() -> None:
 @pytest.mark.parametrize(
     "line", ["default/dhcp-pod 8.8.8.8 tcp 53", "default/web-0 svc/kube-system/kube-dns udp 53"]
 )
-def test_a_path_with_a_long_verdict_fits_80x24_without_its_routine_rows(demo: Session, line: str) -> None:
-    result = traced(demo, line)
+def test_a_path_with_a_long_verdict_fits_80x24_without_its_routine_rows(model: Session, line: str) -> None:
+    result = traced(model, line)
     rows = make_rail(result.whole).rows(Weight.CRUCIAL)
     assert len(head_lines(result, 80, 0, {})) + len(rows) <= RAIL_AND_HEAD_ROWS
 
 
-def test_a_packet_from_outside_has_the_node_of_its_receiver(demo: Session) -> None:
-    rail = make_rail(traced(demo, "203.0.113.1 203.0.113.10 tcp 8080").whole)
+def test_a_packet_from_outside_has_the_node_of_its_receiver(model: Session) -> None:
+    rail = make_rail(traced(model, "203.0.113.1 203.0.113.10 tcp 8080").whole)
     assert rail.stages[rail.path[-1]].node == "kube-ovn-worker2"
 
 
@@ -273,9 +273,9 @@ def test_a_packet_from_outside_has_the_node_of_its_receiver(demo: Session) -> No
 )
 @pytest.mark.parametrize("least", Weight)
 def test_every_fold_keeps_both_ends_the_tunnels_and_the_deciding_stage(
-    demo: Session, line: str, least: Weight
+    model: Session, line: str, least: Weight
 ) -> None:
-    rail = make_rail(traced(demo, line).whole)
+    rail = make_rail(traced(model, line).whole)
     rows = rail.rows(least, {rail.deciding_stage()})
     assert (rows[0].kind, rows[-1].kind) == ("sender", "receiver")
     assert RailRow("stage", rail.deciding_stage()) in rows

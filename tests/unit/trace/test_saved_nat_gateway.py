@@ -9,11 +9,11 @@ import msgspec
 import pytest
 
 from ko_tui.backend.cluster.lookup import NotTraceableError
-from ko_tui.backend.cluster.options import SessionOptions
 from ko_tui.backend.objects import KubeObject, Metadata
-from ko_tui.backend.session import Session, open_session
+from ko_tui.backend.session import Session
 from ko_tui.backend.source import Resource
 from ko_tui.backend.trace.request import parse_line
+from tests.saved import open_model
 
 EIP = "198.51.100.5"
 LABELS = {"ovn.kubernetes.io/vpc-nat-gw": "true", "app": "vpc-nat-gw-gw1"}
@@ -32,9 +32,9 @@ def dnat(name: str, address: str, port: int = 80, *, ready: bool = True) -> Kube
 
 
 @pytest.fixture
-def demo(monkeypatch: pytest.MonkeyPatch) -> Iterator[Session]:
-    """The demo, in which the pod default/server is a NAT gateway with two backends for port 80."""
-    session = open_session(SessionOptions(demo=True))
+def model(monkeypatch: pytest.MonkeyPatch) -> Iterator[Session]:
+    """The saved model, in which the pod default/server is a NAT gateway with two backends for port 80."""
+    session = open_model()
     saved: Any = session.source._saved  # type: ignore[attr-defined]
     more = {
         "iptables-eips": [KubeObject(Metadata(name="eip5"), spec={"natGwDp": "gw1"}, status={"ip": EIP})],
@@ -60,16 +60,16 @@ def demo(monkeypatch: pytest.MonkeyPatch) -> Iterator[Session]:
     session.close()
 
 
-def test_in_from_outside(demo: Session) -> None:
-    result = demo.trace(demo.plan(parse_line(f"203.0.113.1 {EIP} tcp 80")))
+def test_in_from_outside(model: Session) -> None:
+    result = model.trace(model.plan(parse_line(f"203.0.113.1 {EIP} tcp 80")))
     assert result.plan.source.key == "default/server" and result.plan.packet.ip_dst == "10.16.0.12"
     assert result.plan.reasons[1].why == (
         f"NAT gateway default/server translates {EIP} to one of 2 backends: 10.16.0.12:8080, 10.16.0.13:8080."
     )
 
 
-def test_an_endpoint_may_be_chosen_without_its_port(demo: Session) -> None:
-    plan = demo.plan(parse_line(f"203.0.113.1 {EIP} tcp 80 backend=10.16.0.13"))
+def test_an_endpoint_may_be_chosen_without_its_port(model: Session) -> None:
+    plan = model.plan(parse_line(f"203.0.113.1 {EIP} tcp 80 backend=10.16.0.13"))
     assert (plan.packet.ip_dst, plan.packet.dst_port, plan.warnings) == ("10.16.0.13", 8080, ())
 
 
@@ -80,7 +80,7 @@ def test_an_endpoint_may_be_chosen_without_its_port(demo: Session) -> None:
         (82, "IptablesDnatRule lost covers it, but the gateway lacks its rule: recreate lost."),
     ],
 )
-def test_a_port_without_a_rule(demo: Session, port: int, step: str) -> None:
+def test_a_port_without_a_rule(model: Session, port: int, step: str) -> None:
     with pytest.raises(NotTraceableError, match=f"has no DNAT rule for {EIP} and this port") as raised:
-        demo.plan(parse_line(f"203.0.113.1 {EIP} tcp {port}"))
+        model.plan(parse_line(f"203.0.113.1 {EIP} tcp {port}"))
     assert raised.value.next_step == step

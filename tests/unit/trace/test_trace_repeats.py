@@ -16,12 +16,13 @@ from ko_tui.backend.trace.return_path import reply_request
 from ko_tui.backend.trace.run import run_trace
 from ko_tui.cli.entry import main
 from ko_tui.ovn.verdict import Verdict
-from tests.changed_demo import changed_demo, demo_in_kernel
+from tests.changed_model import changed_model, model_in_kernel
+from tests.saved import ON_MODEL
 
 
 @pytest.fixture(scope="module")
-def demo() -> Iterator[Session]:
-    session = demo_in_kernel()
+def model() -> Iterator[Session]:
+    session = model_in_kernel()
     yield session
     session.close()
 
@@ -30,8 +31,8 @@ def traced(session: Session, line: str) -> TraceResult:
     return session.trace(session.plan(parse_line(line)))
 
 
-def test_a_service_with_session_affinity_is_reached(demo: Session) -> None:
-    result = traced(demo, "default/client svc/default/sticky tcp 80")
+def test_a_service_with_session_affinity_is_reached(model: Session) -> None:
+    result = traced(model, "default/client svc/default/sticky tcp 80")
     assert result.explained.verdict is Verdict.DELIVERED
     assert "first packet only selects an endpoint" in result.explained.notes[0]
     assert result.plan.request.line() == "default/client -> svc/default/sticky:80 tcp"
@@ -40,7 +41,7 @@ def test_a_service_with_session_affinity_is_reached(demo: Session) -> None:
 
 def test_a_switch_in_userspace_loses_the_first_connection() -> None:
     """The next one arrives, so that a rule to block it is not kept either."""
-    session, line = changed_demo(), "default/client svc/default/sticky tcp 80"
+    session, line = changed_model(), "default/client svc/default/sticky tcp 80"
     diagnosis = traced(session, line).diagnosis
     assert diagnosis.verdict is Verdict.PARTLY
     assert "the first connection of each client times out" in diagnosis.headline
@@ -48,7 +49,7 @@ def test_a_switch_in_userspace_loses_the_first_connection() -> None:
     one = found["default/client"]
     assert (one.reached, one.partly, one.why) == (False, True, diagnosis.headline)
     assert one.key == diagnosis.reason_key == "first_connection"
-    assert main(["--demo", "trace", *line.split(), "--one-way"]) == 1
+    assert main([ON_MODEL, "trace", *line.split(), "--one-way"]) == 1
 
 
 @pytest.mark.parametrize(
@@ -64,34 +65,34 @@ def test_a_switch_in_userspace_recirculates_a_packet_a_few_times(
 ) -> None:
     """On the client's node: conntrack, the choice of an endpoint, its translation."""
     monkeypatch.setattr(node_state, "MAX_RECIRCULATIONS", allowed)
-    session, line = changed_demo(), "default/client svc/default/web tcp 80"
+    session, line = changed_model(), "default/client svc/default/web tcp 80"
     diagnosis = traced(session, line).diagnosis
     assert (diagnosis.verdict, diagnosis.reason_key) == (verdict, key)
     found = {one.source.key: one for one in reach(session, parse_words(["all", *line.split()[1:]]))}
     assert (found["default/client"].reached is True) == (not key)
 
 
-def test_a_trace_that_ends_before_any_endpoint_lists_all_of_them(demo: Session) -> None:
-    explained = traced(demo, "default/client svc/default/sticky tcp 80 ttl=1").explained
+def test_a_trace_that_ends_before_any_endpoint_lists_all_of_them(model: Session) -> None:
+    explained = traced(model, "default/client svc/default/sticky tcp 80 ttl=1").explained
     assert not explained.arrives and "TTL expired" in explained.headline
     assert len(explained.endpoints) == 2 and all("TTL" in why for why in explained.endpoints.values())
 
 
-def test_affinity_changes_nothing_in_reach(demo: Session) -> None:
+def test_affinity_changes_nothing_in_reach(model: Session) -> None:
     """sticky has two of the three endpoints of web."""
     found = {
-        one.source.key: one for one in reach(demo, parse_words(["all", "svc/default/sticky", "tcp", "80"]))
+        one.source.key: one for one in reach(model, parse_words(["all", "svc/default/sticky", "tcp", "80"]))
     }
     assert found["default/client"].reached is True and found["default/client"].tried == 2
     assert found["default/dhcp-pod"].partly
     assert not any("affinity" in one.why for one in found.values())
 
 
-def test_an_endpoint_with_affinity_may_reach_itself(demo: Session) -> None:
+def test_an_endpoint_with_affinity_may_reach_itself(model: Session) -> None:
     line = "default/web-1 svc/default/sticky tcp 80"
     for backend in ("10.16.0.12:8080", "10.16.0.13:8080"):
-        plan = demo.plan(parse_line(line))
-        result = demo.trace(replace(plan, lb_dst=backend))
+        plan = model.plan(parse_line(line))
+        result = model.trace(replace(plan, lb_dst=backend))
         assert result.explained.verdict is Verdict.DELIVERED, backend
 
 
@@ -100,26 +101,26 @@ def test_an_endpoint_with_affinity_may_reach_itself(demo: Session) -> None:
     [(4, "icmp4.type == 8 ", "icmp4.type == 0 "), (6, "icmp6.type == 128 ", "icmp6.type == 129 ")],
 )
 def test_the_reply_of_a_ping_is_an_echo_reply(
-    demo: Session, family: int, request_type: str, reply_type: str
+    model: Session, family: int, request_type: str, reply_type: str
 ) -> None:
-    result = traced(demo, f"default/client default/server icmp family={family}")
+    result = traced(model, f"default/client default/server icmp family={family}")
     assert request_type in result.plan.packet.microflow()
-    back = demo.return_path(result)
+    back = model.return_path(result)
     assert back is not None and not back.why
     assert reply_type in back.result.plan.packet.microflow()
-    assert reply_type in demo.plan(reply_request(demo, result)).packet.microflow()
+    assert reply_type in model.plan(reply_request(model, result)).packet.microflow()
 
 
-def test_a_reply_that_waits_for_a_next_hop_is_not_lost(demo: Session) -> None:
+def test_a_reply_that_waits_for_a_next_hop_is_not_lost(model: Session) -> None:
     """The router asks for the MAC address of the sender outside first."""
-    result = traced(demo, "203.0.113.1 203.0.113.10 tcp 8080")
-    assert result.explained.verdict is Verdict.DELIVERED and demo.return_path(result) is None
+    result = traced(model, "203.0.113.1 203.0.113.10 tcp 8080")
+    assert result.explained.verdict is Verdict.DELIVERED and model.return_path(result) is None
 
 
-def test_the_sender_as_its_own_endpoint_is_named(demo: Session) -> None:
+def test_the_sender_as_its_own_endpoint_is_named(model: Session) -> None:
     """A load balancer with several endpoints chose the sender."""
     result = run_trace(
-        demo, demo.plan(parse_line("kube-system/coredns-7d9c4-abcde svc/kube-system/kube-dns udp 53"))
+        model, model.plan(parse_line("kube-system/coredns-7d9c4-abcde svc/kube-system/kube-dns udp 53"))
     )
     assert result.explained.trace.outputs == ["coredns-7d9c4-abcde.kube-system"]
     (balanced,) = [step for step in result.explained.stages if step.stage.name == "ls_in_lb"]

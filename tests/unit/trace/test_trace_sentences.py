@@ -6,19 +6,19 @@ from collections.abc import Iterator
 
 import pytest
 
-from ko_tui.backend.cluster.options import SessionOptions
-from ko_tui.backend.session import Session, open_session
+from ko_tui.backend.session import Session
 from ko_tui.backend.trace.request import parse_line
 from ko_tui.ovn.explain.model import ExplainedStage, ExplainedTrace
 from ko_tui.ovn.explain.trace import explain_trace
 from ko_tui.ovn.output.ovn_trace import parse
 from ko_tui.render.lines import plain
 from ko_tui.render.trace.stages import trace_lines
+from tests.saved import open_model
 
 
 @pytest.fixture(scope="module")
-def demo() -> Iterator[Session]:
-    session = open_session(SessionOptions(demo=True))
+def model() -> Iterator[Session]:
+    session = open_model()
     session.inventory()
     yield session
     session.close()
@@ -38,8 +38,8 @@ def traced(session: Session, line: str) -> ExplainedTrace:
         ("default/client vpc2/tenant-a icmp", ("kube-ovn-worker",)),
     ],
 )
-def test_the_nodes_on_the_way(demo: Session, line: str, nodes: tuple[str, ...]) -> None:
-    assert traced(demo, line).nodes == nodes
+def test_the_nodes_on_the_way(model: Session, line: str, nodes: tuple[str, ...]) -> None:
+    assert traced(model, line).nodes == nodes
 
 
 def first(explained: ExplainedTrace, name: str) -> ExplainedStage:
@@ -63,8 +63,8 @@ def first(explained: ExplainedTrace, name: str) -> ExplainedStage:
         ("default/client default/server tcp 80", "ls_in_pre_hairpin", "hairpin traffic: no"),
     ],
 )
-def test_a_question_has_its_answer(demo: Session, line: str, stage: str, answer: str) -> None:
-    assert any(sentence.text.endswith(answer) for sentence in first(traced(demo, line), stage).actions)
+def test_a_question_has_its_answer(model: Session, line: str, stage: str, answer: str) -> None:
+    assert any(sentence.text.endswith(answer) for sentence in first(traced(model, line), stage).actions)
 
 
 def test_an_answer_that_the_trace_does_not_tell_is_not_made_up() -> None:
@@ -77,33 +77,33 @@ def test_an_answer_that_the_trace_does_not_tell_is_not_made_up() -> None:
     assert sentences[0].text.endswith("table (input port, ARP sender IP, ARP sender MAC)")
 
 
-def test_the_default_of_the_rules_is_told_as_such(demo: Session) -> None:
-    by_default = first(traced(demo, "default/client default/server tcp 80"), "ls_in_acl")
+def test_the_default_of_the_rules_is_told_as_such(model: Session) -> None:
+    by_default = first(traced(model, "default/client default/server tcp 80"), "ls_in_acl")
     assert by_default.actions[0].text == "Allow it: no ACL matches (default)"
-    by_rule = first(traced(demo, "default/client prod/db-0 tcp 5432"), "ls_out_acl")
+    by_rule = first(traced(model, "default/client prod/db-0 tcp 5432"), "ls_out_acl")
     assert not any("default" in sentence.text for sentence in by_rule.actions)
 
 
-def test_an_answer_passes_as_such(demo: Session) -> None:
-    explained = traced(demo, "default/server default/client tcp 40000 ct=est,rpl;est,rpl")
+def test_an_answer_passes_as_such(model: Session) -> None:
+    explained = traced(model, "default/server default/client tcp 40000 ct=est,rpl;est,rpl")
     assert "reply of an allowed connection" in first(explained, "ls_in_acl").actions[0].text
     assert explained.notes[0].startswith("This is the reply of default/server to 10.16.0.10")
 
 
-def test_the_pods_of_a_subnet_on_a_node_are_named(demo: Session) -> None:
-    policy = first(traced(demo, "default/client 8.8.8.8 icmp"), "lr_in_policy")
+def test_the_pods_of_a_subnet_on_a_node_are_named(model: Session) -> None:
+    policy = first(traced(model, "default/client 8.8.8.8 icmp"), "lr_in_policy")
     assert policy.match is not None
     assert "(Subnet ovn-default, Node kube-ovn-worker)" in policy.match.text
 
 
-def test_a_range_of_one_port_is_that_port(demo: Session) -> None:
-    rule = first(traced(demo, "default/client prod/db-0 tcp 5432"), "ls_out_acl")
+def test_a_range_of_one_port_is_that_port(model: Session) -> None:
+    rule = first(traced(model, "default/client prod/db-0 tcp 5432"), "ls_out_acl")
     assert rule.match is not None
     assert rule.match.text.endswith("the TCP destination port is 5432")
 
 
-def test_a_terminal_shows_the_way_and_each_stage_in_brief(demo: Session) -> None:
-    explained = traced(demo, "default/client default/web-0 tcp 80 src-ip=10.16.0.99")
+def test_a_terminal_shows_the_way_and_each_stage_in_brief(model: Session) -> None:
+    explained = traced(model, "default/client default/web-0 tcp 80 src-ip=10.16.0.99")
     texts = [plain(line) for line in trace_lines(explained, 80)]
     assert any("ls_in_check_port_sec" in text for text in texts[1:5]), "the picture ends where it was dropped"
     start = next(i for i, text in enumerate(texts) if text.startswith("   0 ls_in_check_port_sec  "))
@@ -111,8 +111,8 @@ def test_a_terminal_shows_the_way_and_each_stage_in_brief(demo: Session) -> None
     assert any("reg0[15]" in text for text in texts[start:])
 
 
-def test_what_is_allowed_for_the_gateway_is_no_network_policy(demo: Session) -> None:
-    rule = first(traced(demo, "default/client 10.16.0.1 icmp"), "ls_in_pre_acl")
+def test_what_is_allowed_for_the_gateway_is_no_network_policy(model: Session) -> None:
+    rule = first(traced(model, "default/client 10.16.0.1 icmp"), "ls_in_pre_acl")
     assert rule.use == "traffic with the subnet's gateway is always allowed, regardless of NetworkPolicies"
 
 

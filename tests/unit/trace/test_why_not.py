@@ -8,11 +8,10 @@ import msgspec
 import pytest
 from msgspec.structs import replace
 
-from ko_tui.backend.cluster.options import SessionOptions
 from ko_tui.backend.diagnosis.facts import ClusterFacts
 from ko_tui.backend.diagnosis.model import Diagnosis
 from ko_tui.backend.diagnosis.rules import logical_flows
-from ko_tui.backend.session import Session, open_session
+from ko_tui.backend.session import Session
 from ko_tui.backend.trace.model import TraceResult
 from ko_tui.backend.trace.replay import replay_trace
 from ko_tui.backend.trace.request import parse_line
@@ -22,6 +21,7 @@ from ko_tui.ovn.simulate.options import SimulationOptions
 from ko_tui.ovn.verdict import Verdict
 from ko_tui.render.lines import plain
 from ko_tui.render.trace.why_not import stage_why_not_lines, why_not_lines
+from tests.saved import open_model
 
 VIP, ALLOWED, REFUSED = "10.96.0.100", "10.16.0.12:8080", "10.16.0.20:8080"
 
@@ -29,7 +29,7 @@ VIP, ALLOWED, REFUSED = "10.96.0.100", "10.16.0.12:8080", "10.16.0.20:8080"
 @pytest.fixture(scope="module")
 def session() -> Iterator[Session]:
     """The snapshot, with a second endpoint of Service web whose NetworkPolicy refuses port 8080."""
-    found = open_session(SessionOptions(demo=True))
+    found = open_model()
     flows = found.source.database("sb").table("Logical_Flow")  # type: ignore[attr-defined]
     uuid = next(
         r["_uuid"] for r in flows.rows() if f"{VIP} && tcp" in r["match"] and "ct_lb_mark(b" in r["actions"]
@@ -89,19 +89,19 @@ def test_a_drop_that_has_gone_since_is_told(session: Session) -> None:
     ],
 )
 def test_a_packet_that_no_flow_drops(line: str, headline: str) -> None:
-    demo = open_session(SessionOptions(demo=True))
-    result = demo.trace(demo.plan(parse_line(line)))
+    model = open_model()
+    result = model.trace(model.plan(parse_line(line)))
     assert result.explained.headline == headline
-    with replay_trace(demo, result) as replay:
+    with replay_trace(model, result) as replay:
         assert [plain(each) for each in why_not_lines(replay.why_not())] == ["No flow drops this packet."]
         assert plain(stage_why_not_lines(replay, "ls_out_apply_port_sec")[0]).endswith(headline)
-    demo.close()
+    model.close()
 
 
 def test_a_lookup_changes_no_address() -> None:
     """``lookup_arp`` only looks whether the binding is known; ``get_arp`` writes the MAC address."""
-    demo = open_session(SessionOptions(demo=True))
-    stages = demo.trace(demo.plan(parse_line("default/server 10.16.0.1 arp-reply"))).explained.stages
-    demo.close()
+    model = open_model()
+    stages = model.trace(model.plan(parse_line("default/server 10.16.0.1 arp-reply"))).explained.stages
+    model.close()
     (lookup,) = (step for step in stages if step.stage.name == "lr_in_lookup_neighbor")
     assert "eth.dst" not in lookup.changed and not lookup.assumptions

@@ -10,12 +10,13 @@ from pathlib import Path
 
 import pytest
 
-from ko_tui.backend.cluster.options import SessionOptions
-from ko_tui.backend.session import Session, open_session
+from ko_tui.backend.session import Session
 from ko_tui.backend.what_if import trial
 from ko_tui.backend.what_if.manifests import ObjectManifest, UnsupportedChangeError, read_manifests
 from ko_tui.backend.what_if.ovn_copy import OvnCopy
-from ko_tui.backend.what_if.validation import ObjectRefusedError, validate_manifests
+from ko_tui.backend.what_if.plan import plan_change
+from ko_tui.backend.what_if.validation import ObjectRefusedError
+from tests.saved import open_model
 
 SG = "{{kind: SecurityGroup, metadata: {{name: a}}, spec: {{ingressRules: [{{ipVersion: ipv4, {}, policy: allow}}]}}}}"
 ANYWHERE = "remoteType: address, remoteAddress: 0.0.0.0/0"
@@ -26,19 +27,19 @@ VPC = "{{kind: Vpc, metadata: {{name: vpc2}}, spec: {{{}}}}}"
 
 
 @pytest.fixture(scope="module")
-def demo() -> Iterator[Session]:
-    found = open_session(SessionOptions(demo=True))
+def model() -> Iterator[Session]:
+    found = open_model()
     yield found
     found.close()
 
 
-def refused(demo: Session, text: str, release: tuple[int, int] = (1, 16)) -> str:
+def refused(model: Session, text: str, release: tuple[int, int] = (1, 16)) -> str:
     """Return why an object is refused, "" when it is not."""
     try:
-        validate_manifests(demo, read_manifests(text, "a.yaml", "default"), release)
+        reasons = plan_change(model, read_manifests(text, "a.yaml", "default"), release, delete=False).refused
     except ObjectRefusedError as error:
-        return error.what.partition(": ")[2]
-    return ""
+        reasons = [error.what]
+    return "".join(reason.partition(": ")[2] for reason in reasons)
 
 
 @pytest.mark.parametrize(
@@ -117,8 +118,8 @@ def refused(demo: Session, text: str, release: tuple[int, int] = (1, 16)) -> str
         ),
     ],
 )  # fmt: skip
-def test_what_is_refused(demo: Session, text: str, why: str) -> None:
-    assert refused(demo, text) == why
+def test_what_is_refused(model: Session, text: str, why: str) -> None:
+    assert refused(model, text) == why
 
 
 VERDICTS = Path(__file__).parents[2] / "fixtures" / "what_if" / "verdicts.jsonl.xz"
@@ -130,7 +131,7 @@ LATER = re.compile(
 
 
 @pytest.mark.parametrize("tag", ["v1.12.35", "v1.13.15", "v1.14.41", "v1.15.24", "v1.16.2"])
-def test_the_verdicts_of_kube_ovn(demo: Session, tag: str, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_the_verdicts_of_kube_ovn(model: Session, tag: str, monkeypatch: pytest.MonkeyPatch) -> None:
     """Nothing is predicted for an object that the API server or Kube-OVN refuses, and the others are taken."""
     monkeypatch.setattr(trial, "kube_ovn_release", lambda _cluster: (1, int(tag.split(".")[1])))
     with lzma.open(VERDICTS, "rt") as lines:
@@ -140,8 +141,10 @@ def test_the_verdicts_of_kube_ovn(demo: Session, tag: str, monkeypatch: pytest.M
     for case in cases:
         kind, name, spec = (case["object"][part] for part in ("kind", "metadata", "spec"))
         namespace, why = "default" if kind in ("NetworkPolicy", "Service") else "", ""
+        if kind == "Service":  # the verdict is that for a new object, which kubectl does not merge
+            name = {"name": f"new-{name['name']}"}
         try:
-            trial.prepare_change(demo, OvnCopy(demo), [ObjectManifest(kind, name["name"], namespace, spec)])
+            trial.prepare_change(model, OvnCopy(model), [ObjectManifest(kind, name["name"], namespace, spec)])
         except (ObjectRefusedError, UnsupportedChangeError) as error:
             why = error.what
         if bool(why) != bool(case["refused_by"][tag]) and not LATER.search(why):
@@ -149,7 +152,7 @@ def test_the_verdicts_of_kube_ovn(demo: Session, tag: str, monkeypatch: pytest.M
     assert wrong == []
 
 
-def test_limits_differ_by_release(demo: Session) -> None:
+def test_limits_differ_by_release(model: Session) -> None:
     group = SG.format(f"priority: 201, {ANYWHERE}")
-    assert refused(demo, group, (1, 15)) == "spec.ingressRules[0].priority is 201, outside of 1-200."
-    assert refused(demo, group, (1, 16)) == ""
+    assert refused(model, group, (1, 15)) == "spec.ingressRules[0].priority is 201, outside of 1-200."
+    assert refused(model, group, (1, 16)) == ""

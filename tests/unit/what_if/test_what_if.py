@@ -10,45 +10,45 @@ from pathlib import Path
 import pytest
 
 from ko_tui.backend.cluster.endpoints import Endpoint
-from ko_tui.backend.cluster.options import SessionOptions
 from ko_tui.backend.finding import Finding, Severity
 from ko_tui.backend.reach.comparison import Effect, NetworkComparison, comparable_endpoints, compare
 from ko_tui.backend.reach.network_state import NetworkState
 from ko_tui.backend.reach.port_partition import PortRange
-from ko_tui.backend.session import Session, open_session
-from ko_tui.backend.snapshot.source import demo_path
+from ko_tui.backend.session import Session
 from ko_tui.backend.source import NETWORK_POLICIES, SECURITY_GROUPS, SERVICES, ForbiddenError, Resource
 from ko_tui.backend.what_if.manifests import ObjectManifest, UnsupportedChangeError, read_manifests
 from ko_tui.backend.what_if.northbound import NorthboundTransaction
 from ko_tui.backend.what_if.notes import missing_object_notes
 from ko_tui.backend.what_if.ovn_copy import OvnCopy
-from ko_tui.backend.what_if.trial import as_applied, kube_ovn_release, prepare_change
+from ko_tui.backend.what_if.plan import as_applied
+from ko_tui.backend.what_if.trial import kube_ovn_release, prepare_change
 from ko_tui.backend.what_if.writers import WRITERS
 from ko_tui.cli.entry import main
 from ko_tui.ovn.ovsdb.database import Database
 from ko_tui.ovn.packet import Protocol
 from ko_tui.render.lines import plain
 from ko_tui.render.what_if import comparison_lines
+from tests.saved import ON_MODEL, open_model
 
 
 @pytest.fixture(scope="module")
-def demo() -> Iterator[Session]:
-    found = open_session(SessionOptions(snapshot=str(demo_path())))
+def model() -> Iterator[Session]:
+    found = open_model()
     yield found
     found.close()
 
 
-def compared(demo: Session, changed: Database, keys: Sequence[str]) -> NetworkComparison:
-    inventory = demo.inventory()
-    saved = demo.source.database  # type: ignore[attr-defined]
-    before = NetworkState(demo, inventory, {"nb": saved("nb"), "sb": saved("sb")})
-    after = NetworkState(demo, inventory, {"nb": saved("nb"), "sb": changed})
+def compared(model: Session, changed: Database, keys: Sequence[str]) -> NetworkComparison:
+    inventory = model.inventory()
+    saved = model.source.database  # type: ignore[attr-defined]
+    before = NetworkState(model, inventory, {"nb": saved("nb"), "sb": saved("sb")})
+    after = NetworkState(model, inventory, {"nb": saved("nb"), "sb": changed})
     ends = [end for end in comparable_endpoints(inventory.endpoints) if end.key in keys]
     return compare(before, after, ends)
 
 
-def test_a_policy_that_no_longer_drops(demo: Session) -> None:
-    database = demo.saved_southbound()
+def test_a_policy_that_no_longer_drops(model: Session) -> None:
+    database = model.saved_southbound()
     drops = [
         ("Logical_Flow", str(row["_uuid"]), None)
         for row in database.table("Logical_Flow").rows()
@@ -56,7 +56,7 @@ def test_a_policy_that_no_longer_drops(demo: Session) -> None:
     ]
     assert drops
     result = compared(
-        demo, database.changed(drops), ["default/client", "default/server", "prod/api-6b9f7", "prod/db-0"]
+        model, database.changed(drops), ["default/client", "default/server", "prod/api-6b9f7", "prod/db-0"]
     )
     text = "\n".join(map(plain, comparison_lines(result)))
     assert text == (
@@ -69,8 +69,8 @@ def test_a_policy_that_no_longer_drops(demo: Session) -> None:
     )
 
 
-def test_the_same_flows_change_nothing(demo: Session) -> None:
-    result = compared(demo, demo.saved_southbound(), ["default/client", "default/server"])
+def test_the_same_flows_change_nothing(model: Session) -> None:
+    result = compared(model, model.saved_southbound(), ["default/client", "default/server"])
     assert (result.effects, result.compared) == ([], 0)
     assert [plain(line) for line in comparison_lines(result)] == ["No connection changes."]
 
@@ -90,13 +90,13 @@ def test_many_endpoints_are_told_by_namespace() -> None:
     ("kind", "resource"), [("NetworkPolicy", NETWORK_POLICIES), ("SecurityGroup", SECURITY_GROUPS)]
 )
 def test_objects_are_written_as_kube_ovn_has_written_them(
-    demo: Session, kind: str, resource: Resource
+    model: Session, kind: str, resource: Resource
 ) -> None:
-    database: Database = demo.source.database("nb")  # type: ignore[attr-defined]
-    assert kube_ovn_release(demo) == (1, 12)
-    for thing in demo.source.list(resource).items:
+    database: Database = model.source.database("nb")  # type: ignore[attr-defined]
+    assert kube_ovn_release(model) == (1, 12)
+    for thing in model.source.list(resource).items:
         transaction = NorthboundTransaction(database, (1, 12))
-        WRITERS[kind].put(demo, ObjectManifest(kind, thing.name, thing.namespace, thing.spec), transaction)
+        WRITERS[kind].put(model, ObjectManifest(kind, thing.name, thing.namespace, thing.spec), transaction)
         written = [one["row"] for one in transaction.operations if one["table"] == "ACL"]
         parents = {dict(row["external_ids"][1])["parent"] for row in written}
         rows = database.table("ACL").rows()
@@ -110,10 +110,10 @@ def test_objects_are_written_as_kube_ovn_has_written_them(
         )
 
 
-def written(demo: Session, text: str, release: tuple[int, int]) -> list[tuple[str, int, str, str]]:
+def written(model: Session, text: str, release: tuple[int, int]) -> list[tuple[str, int, str, str]]:
     (manifest,) = read_manifests(text, "a.yaml", "default")
-    transaction = NorthboundTransaction(demo.source.database("nb"), release)  # type: ignore[attr-defined]
-    WRITERS[manifest.kind].put(demo, as_applied(demo, manifest), transaction)
+    transaction = NorthboundTransaction(model.source.database("nb"), release)  # type: ignore[attr-defined]
+    WRITERS[manifest.kind].put(model, as_applied(model, manifest), transaction)
     rows = [one["row"] for one in transaction.operations if one["table"] in ("ACL", "Logical_Router_Policy")]
     return [(row.get("direction", ""), row["priority"], row["match"], row["action"]) for row in rows]
 
@@ -129,9 +129,9 @@ spec:
 """
 
 
-def test_an_ip_block_has_its_own_rule_since_1_15(demo: Session) -> None:
+def test_an_ip_block_has_its_own_rule_since_1_15(model: Session) -> None:
     group = "outport == @web.default"
-    old, new = (written(demo, POLICY, release) for release in ((1, 14), (1, 15)))
+    old, new = (written(model, POLICY, release) for release in ((1, 14), (1, 15)))
     sets = "ip4.src == $web.default.ingress.allow.IPv4.0 && ip4.src != $web.default.ingress.except.IPv4.0"
     drop = ("to-lport", 2000, f"{group} && ip", "drop")
     allow = ("to-lport", 2001, f"{group} && ip && {sets} && 80 <= tcp.dst <= 90", "allow-related")
@@ -142,7 +142,7 @@ def test_an_ip_block_has_its_own_rule_since_1_15(demo: Session) -> None:
     assert ("to-lport", 2001, "ip4.src == 10.16.0.1", "allow-stateless") in old
 
 
-def test_an_admin_policy_has_a_tier_of_its_own(demo: Session) -> None:
+def test_an_admin_policy_has_a_tier_of_its_own(model: Session) -> None:
     policy = """
 kind: AdminNetworkPolicy
 metadata: {name: a-b}
@@ -154,23 +154,22 @@ spec:
     from: [{pods: {podSelector: {matchLabels: {role: client}}}}]
     ports: [{portRange: {protocol: UDP, start: 5, end: 9}}]
 """
-    match = "outport == @a.b && ip && ip{}.src == $a.b.ingress.0.IPv{} && 5 <= udp.dst <= 9"
-    assert written(demo, policy, (1, 13)) == [
+    match = "outport == @a.b && ip && ip{}.src == $a.b.ingress.0..IPv{} && 5 <= udp.dst <= 9"
+    assert written(model, policy, (1, 13)) == [
         ("to-lport", 29300, match.format(family, family), "pass") for family in (4, 6)
     ]
     newer = (
         policy.replace("Admin", "Cluster").replace("spec:", "spec:\n  tier: Admin").replace("Pass", "Accept")
     )
-    assert written(demo, newer, (1, 16)) == [
+    assert written(model, newer, (1, 16)) == [
         ("to-lport", 29825, match.format(family, family), "allow-related") for family in (4, 6)
     ]
-    with pytest.raises(UnsupportedChangeError, match=r"needs Kube-OVN 1\.13"):
-        written(demo, policy, (1, 12))
+    assert written(model, policy, (1, 12)) == []
 
 
-def test_a_private_subnet_and_a_policy_route(demo: Session) -> None:
+def test_a_private_subnet_and_a_policy_route(model: Session) -> None:
     subnet = "{kind: Subnet, metadata: {name: dhcp-net}, spec: {private: true, allowSubnets: [10.16.0.0/16]}}"
-    assert written(demo, subnet, (1, 12)) == [
+    assert written(model, subnet, (1, 12)) == [
         ("to-lport", 1000, "ip", "drop"),
         ("to-lport", 1001, "ip4.src == 10.17.0.0/16 && ip4.dst == 10.17.0.0/16", "allow-related"),
         ("to-lport", 3000, "ip4.src == 100.64.0.0/16", "allow-related"),
@@ -184,33 +183,28 @@ def test_a_private_subnet_and_a_policy_route(demo: Session) -> None:
     ]
     vpc = """{kind: Vpc, metadata: {name: vpc2}, spec: {policyRoutes: [
         {priority: 10, match: ip4.dst == 10.9.0.0/16, action: drop}]}}"""
-    assert written(demo, vpc, (1, 12)) == [("", 10, "ip4.dst == 10.9.0.0/16", "drop")]
+    assert written(model, vpc, (1, 12)) == [("", 10, "ip4.dst == 10.9.0.0/16", "drop")]
 
 
 @pytest.mark.parametrize(
-    ("text", "part"),
+    ("text", "told"),
     [
-        ("{kind: Deployment, metadata: {name: web}}", "Deployment web"),
-        ("{kind: Subnet, metadata: {name: join}, spec: {gateway: 10.0.0.1}}", "Subnet join: spec.gateway"),
+        ("{kind: CronJob, metadata: {name: web}}", "CronJob web"),
         (
             "{kind: NetworkPolicy, metadata: {name: a}, spec: {podselector: {}}}",
-            "NetworkPolicy default/a: spec.podselector",
+            "NetworkPolicy default/a because of spec.podselector",
         ),
-        ("{kind: Vpc, metadata: {name: vpc2}, spec: {enableBfd: true}}", "Vpc vpc2: spec.enableBfd"),
     ],
 )
-def test_what_is_not_known_is_refused(demo: Session, text: str, part: str) -> None:
+def test_a_file_with_nothing_to_predict_is_an_error(model: Session, text: str, told: str) -> None:
     with pytest.raises(UnsupportedChangeError) as refused:
-        if text.startswith("{kind: Deployment"):
-            prepare_change(demo, OvnCopy(demo), read_manifests(text, "a.yaml", "default"))
-        else:
-            written(demo, text, (1, 12))
-    assert refused.value.what in (f"what-if cannot apply {part}.", f"Unknown field in {part}.")
+        prepare_change(model, OvnCopy(model), read_manifests(text, "a.yaml", "default"))
+    assert refused.value.what == f"what-if cannot apply {told}."
 
 
-def test_what_leaves_the_cluster_and_what_a_service_gets(demo: Session) -> None:
+def test_what_leaves_the_cluster_and_what_a_service_gets(model: Session) -> None:
     """A route that drops packets to one prefix, and an endpoint that a Service loses."""
-    database = demo.saved_southbound()
+    database = model.saved_southbound()
     changes = []
     for row in database.table("Logical_Flow").rows():
         whole = {name: row[name] for name in ("match", "actions", "pipeline", "table_id", "priority")}
@@ -224,7 +218,7 @@ def test_what_leaves_the_cluster_and_what_a_service_gets(demo: Session) -> None:
         whole["logical_dp_group"] = ["uuid", group] if group else ["set", []]
         whole["logical_datapath"] = ["uuid", datapath] if datapath else ["set", []]
         changes.append(("Logical_Flow", str(row["_uuid"]), whole))
-    result = compared(demo, database.changed(changes), ["default/server"])
+    result = compared(model, database.changed(changes), ["default/server"])
     assert [plain(line) for line in comparison_lines(result)] == [
         "1 pair loses connections; no pair gains connections; 1 pair is rerouted.",
         "",
@@ -240,17 +234,17 @@ def test_missing_programs_are_named(
     monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
     monkeypatch.setattr(shutil, "which", lambda name, path="": None)
-    assert main(["--demo", "what-if", "--", "nbctl", "show"]) == 2
+    assert main([ON_MODEL, "what-if", "--", "nbctl", "show"]) == 2
     assert "Not found: ovsdb-server, ovn-northd, ovn-nbctl." in capsys.readouterr().err
 
 
-def test_the_endpoints_of_services_are_those_that_kube_ovn_has_written(demo: Session) -> None:
-    database: Database = demo.source.database("nb")  # type: ignore[attr-defined]
+def test_the_endpoints_of_services_are_those_that_kube_ovn_has_written(model: Session) -> None:
+    database: Database = model.source.database("nb")  # type: ignore[attr-defined]
     for name in ("web", "kube-dns"):
-        (service,) = (each for each in demo.source.list(SERVICES).items if each.name == name)
+        (service,) = (each for each in model.source.list(SERVICES).items if each.name == name)
         transaction = NorthboundTransaction(database, (1, 12))
         whole = ObjectManifest("Service", service.name, service.namespace, service.spec)
-        WRITERS["Service"].put(demo, whole, transaction)
+        WRITERS["Service"].put(model, whole, transaction)
         assert transaction.operations == []
 
 
@@ -260,7 +254,7 @@ GROUP = f"{{kind: SecurityGroup, metadata: {{name: unused}}, spec: {{ingressRule
 
 def told_of(text: str, tmp_path: Path, capsys: pytest.CaptureFixture[str], *words: str) -> tuple[int, str]:
     (tmp_path / "change.yaml").write_text(text)
-    status = main(["--demo", "what-if", str(tmp_path / "change.yaml"), *words])
+    status = main([ON_MODEL, "what-if", str(tmp_path / "change.yaml"), *words])
     return status, "".join(capsys.readouterr())
 
 
@@ -269,13 +263,13 @@ def test_a_refused_file_as_json(tmp_path: Path, capsys: pytest.CaptureFixture[st
     assert status == 2 and json.loads(told)["refused"][0].startswith("Kube-OVN refuses SecurityGroup unused")
 
 
-def test_what_cannot_be_listed_is_not_missing(demo: Session, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_what_cannot_be_listed_is_not_missing(model: Session, monkeypatch: pytest.MonkeyPatch) -> None:
     def forbidden(*_: object, **__: object) -> None:
         raise ForbiddenError("forbidden")
 
     findings: list[Finding] = []
-    assert missing_object_notes(demo, "Vpc", ["vpc2", "nope"], findings) == ["Vpc nope does not exist."]
+    assert missing_object_notes(model, "Vpc", ["vpc2", "nope"], findings) == ["Vpc nope does not exist."]
     assert findings == []
-    monkeypatch.setattr(type(demo.source), "list", forbidden)
-    assert missing_object_notes(demo, "Vpc", ["vpc2", "nope"], findings) == []
+    monkeypatch.setattr(type(model.source), "list", forbidden)
+    assert missing_object_notes(model, "Vpc", ["vpc2", "nope"], findings) == []
     assert [(finding.severity, finding.object) for finding in findings] == [(Severity.UNKNOWN, "Vpc")]

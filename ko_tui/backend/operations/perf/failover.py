@@ -99,7 +99,7 @@ def measure_recovery(
         raise UnsafeFailoverError(tr("No pod {roles}.", roles=duty), tr("See ko-tui status."))
     on_text(tr("deleting {name}, which {roles}", name=old.name, roles=duty))
     began = time.monotonic()
-    cluster.source.delete(PODS, cluster.namespace, old.name)
+    cluster.source.delete(PODS, old.namespace, old.name)
     cluster.cache.forget()
 
     waiter = Waiter(cluster, seconds, cancel, patient=True)

@@ -3,11 +3,11 @@
 from __future__ import annotations
 
 from collections.abc import Callable
-from typing import Any, Literal
+from typing import Literal
 
-from msgspec import Struct, field, to_builtins
+from msgspec import Struct, field
 
-from ko_tui.i18n import N_, encode_phrase, tr
+from ko_tui.i18n import N_, tr
 
 PerfPart = Literal["pod", "host", "service", "multicast", "host-multicast"]
 PARTS: dict[PerfPart, str] = {

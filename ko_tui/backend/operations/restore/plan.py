@@ -229,16 +229,22 @@ def _read_deployment(cluster: Cluster) -> KubeObject:
             tr("Change it there: ko-tui --context {context} --allow-write ...", context=context),
         )
     try:
-        deployment = cluster.source.get(DEPLOYMENTS, cluster.namespace, CENTRAL)
+        deployment = cluster.source.get(DEPLOYMENTS, cluster.central_namespace, CENTRAL)
     except NotFoundError as error:
         raise UsageError(
             tr(
-                "Deployment {central} not found in {namespace}.", central=CENTRAL, namespace=cluster.namespace
+                "Deployment {central} not found in {namespace}.",
+                central=CENTRAL,
+                namespace=cluster.central_namespace,
             ),
             tr(
                 "A control plane that is hosted elsewhere, or a StatefulSet, is not restored by this command."
             ),
         ) from error
+    if deployment.namespace != cluster.namespace:
+        raise UsageError(
+            tr("A control plane that is hosted elsewhere, or a StatefulSet, is not restored by this command.")
+        )
     files_volume(deployment)
     return deployment
 

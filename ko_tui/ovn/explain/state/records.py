@@ -79,7 +79,7 @@ def _session_problems(record: _Record) -> Iterator[str]:
         )
     if record.get("ip") and record.get("port") and status in ("offline", "error"):
         yield tr(
-            "Endpoint {ip} port {port} fails the health check and gets no traffic.",
+            "Endpoint {ip} port {port} gets no traffic: it fails the health check, or has not passed it yet.",
             ip=record["ip"],
             port=record["port"],
         )

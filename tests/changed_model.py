@@ -1,4 +1,4 @@
-"""The snapshot that comes with ko-tui, with some rows of its databases changed: one fault at a time."""
+"""The saved model with some rows of its databases changed: one fault at a time."""
 
 from __future__ import annotations
 
@@ -9,17 +9,18 @@ import msgspec
 from ko_tui.backend.cluster.options import SessionOptions
 from ko_tui.backend.session import Session, open_session
 from ko_tui.backend.snapshot.source import SnapshotSource
+from tests.saved import MODEL_FILE
 
 Change = tuple[Literal["nb", "sb"], str, str, dict[str, Any]]
 NO_NODE = {"chassis": ["set", []], "up": False}  # of a Port_Binding
 
 
-def changed_demo(*rows: Change, options: SessionOptions | None = None) -> Session:
+def changed_model(*rows: Change, options: SessionOptions | None = None) -> Session:
     """Open it with ``(database, table, name or UUID, columns as a file spells them)`` changed.
 
     Its own port on no node gets one first.
     """
-    session = open_session(options or SessionOptions(demo=True))
+    session = open_session(options or SessionOptions(snapshot=MODEL_FILE))
     source = session.source
     assert isinstance(source, SnapshotSource)
     (neighbour,) = source.database("sb").find("Port_Binding", ("chassis",), record="web-0.default")
@@ -34,8 +35,8 @@ def changed_demo(*rows: Change, options: SessionOptions | None = None) -> Sessio
     return session
 
 
-def demo_in_kernel(*rows: Change) -> Session:
+def model_in_kernel(*rows: Change) -> Session:
     """Open it with nodes whose kernels forward the packets; its own do so in userspace."""
-    chassis = changed_demo().rows("sb", "Chassis", ("_uuid",)).value
+    chassis = changed_model().rows("sb", "Chassis", ("_uuid",)).value
     settings = {"other_config": ["map", [["datapath-type", "system"]]]}
-    return changed_demo(*(("sb", "Chassis", str(row["_uuid"]), settings) for row in chassis), *rows)
+    return changed_model(*(("sb", "Chassis", str(row["_uuid"]), settings) for row in chassis), *rows)

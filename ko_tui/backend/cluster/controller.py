@@ -1,0 +1,46 @@
+"""The release and the flags of a cluster's kube-ovn-controller, live or saved."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+
+from ko_tui.backend.cluster.connection import Cluster
+from ko_tui.backend.cluster.pods import CONTROLLER
+from ko_tui.backend.containers import image_release
+from ko_tui.backend.controller_flags import UNKNOWN_FLAGS, ControllerFlags, parse_flags
+from ko_tui.backend.json_fields import Fields, entries_field
+from ko_tui.backend.source import DEPLOYMENTS
+from ko_tui.backend.views import Pod
+from ko_tui.errors import ClusterError
+
+FLAGS_AGE = 60.0  # seconds
+
+
+def controller_flags(cluster: Cluster) -> ControllerFlags:
+    """Return the flags in the controller's Deployment; UNKNOWN_FLAGS if it cannot be read or was saved without them."""
+
+    def fetch() -> ControllerFlags:
+        try:
+            deployment = cluster.source.get(DEPLOYMENTS, cluster.namespace, CONTROLLER)
+        except ClusterError:
+            return UNKNOWN_FLAGS
+        return parse_flags(controller_container(deployment.spec))
+
+    return cluster.cache.get("controller flags", fetch, max_age=FLAGS_AGE).value
+
+
+def controller_container(deployment_spec: Fields) -> Fields:
+    """Return the container that runs the controller: the one with its name, else the first; {} if there is none."""
+    pod_spec = (deployment_spec.get("template") or {}).get("spec") or {}
+    containers: Sequence[Fields] = entries_field(pod_spec, "containers") or [{}]
+    return next((entry for entry in containers if entry.get("name") == CONTROLLER), containers[0])
+
+
+def controller_release(cluster: Cluster) -> tuple[int, int] | None:
+    """Return the release in the tag of the controller's image, such as (1, 15); None if the tag has none."""
+    for pod in map(Pod, cluster.app_pods(CONTROLLER)):
+        main = [container for container in pod.containers if container.name == CONTROLLER]
+        for container in main or pod.containers[:1]:
+            if release := image_release(container.image):
+                return release
+    return None

@@ -1,0 +1,128 @@
+"""Services in a cluster whose kube-ovn-controller runs with ``--enable-lb=false``, so that OVN has no load balancers.
+
+Cilium translates a cluster IP at the sender's socket or interface, so OVN only sees a packet to the endpoint.
+kube-proxy translates it on the node that OVN hands the packet to. Kube-OVN masquerades such packets with that node's
+address on the join subnet (kube-ovn 1.16, pkg/daemon/gateway_linux.go).
+"""
+
+from __future__ import annotations
+
+from collections.abc import Hashable
+from enum import StrEnum
+from functools import partial
+
+from msgspec import Struct
+from msgspec.structs import replace
+
+from ko_tui.backend.cluster.connection import Cluster
+from ko_tui.backend.cluster.controller import FLAGS_AGE, controller_flags
+from ko_tui.backend.cluster.endpoints import Endpoint, logical_port
+from ko_tui.backend.cluster.lookup import find_endpoint, known_port, list_or_empty, service_ports
+from ko_tui.backend.cluster.services import SLICES_AGE, ReadyEndpoint, host_of, ready_endpoints
+from ko_tui.backend.source import DAEMONSETS, SERVICES, NotFoundError
+from ko_tui.backend.views import DEFAULT_PROVIDER
+from ko_tui.ovn.packet import Packet
+
+
+class ServiceProxy(StrEnum):
+    """What handles Services. OTHER has no DaemonSet, like the kube-proxy in k3s, and is taken to work as that does."""
+
+    CILIUM = "cilium"
+    KUBE_PROXY = "kube-proxy"
+    OTHER = "other"
+
+
+class ProxiedService(Struct, frozen=True):
+    """A connection of a ``client`` to a Service. It goes to the endpoint ``chosen``, which is "" if there is none."""
+
+    proxy: ServiceProxy
+    client: Endpoint
+    service: Endpoint
+    endpoints: tuple[ReadyEndpoint, ...]
+    chosen: str = ""
+
+    @property
+    def addresses(self) -> list[str]:
+        """``ADDRESS:PORT`` of each endpoint."""
+        return [endpoint.address for endpoint in self.endpoints]
+
+    def is_translated_by(self, sender: Endpoint) -> bool:
+        """Return whether the packets of a sender have the endpoint's address when they enter OVN."""
+        return self.proxy is ServiceProxy.CILIUM or sender.kind == "node"
+
+
+def service_proxy(cluster: Cluster) -> ServiceProxy | None:
+    """Return what handles Services in place of OVN; None if OVN does, or if the controller's flags are unknown."""
+    return installed_proxy(cluster) if controller_flags(cluster).enable_lb is False else None
+
+
+def installed_proxy(cluster: Cluster) -> ServiceProxy:
+    """Return the proxy that has a DaemonSet. Cilium comes first, since it gets the packets before kube-proxy does."""
+
+    def fetch() -> ServiceProxy:
+        selector = f"k8s-app in ({ServiceProxy.CILIUM},{ServiceProxy.KUBE_PROXY})"
+        apps = {
+            item.labels["k8s-app"] for item in list_or_empty(cluster, DAEMONSETS, label_selector=selector)
+        }
+        return next((proxy for proxy in ServiceProxy if proxy in apps), ServiceProxy.OTHER)
+
+    return cluster.cache.get("service proxy", fetch, max_age=FLAGS_AGE).value
+
+
+def proxied_service(
+    cluster: Cluster, client: Endpoint, service: Endpoint, packet: Packet
+) -> ProxiedService | None:
+    """Return the endpoints that a proxy sends a packet to; None if none handles the packet. Raises ClusterError."""
+    if service.kind != "service" or client.kind in ("attachment", "address"):
+        return None
+    wanted = (packet.protocol, packet.dst_port)
+    port = next((port for port in service_ports(service) if (port.protocol, port.number) == wanted), None)
+    proxy = service_proxy(cluster) if port else None
+    if port is None or proxy is None:
+        return None
+    endpoints = ready_endpoints(cluster, service, port.name, packet.family)
+    if _is_node_local(cluster, service):
+        endpoints = [endpoint for endpoint in endpoints if endpoint.node == client.node]
+    return ProxiedService(proxy, client, service, tuple(endpoints), endpoints[0].address if endpoints else "")
+
+
+def proxy_class(cluster: Cluster, client: Endpoint, service: Endpoint) -> Hashable:
+    """Return a value that is equal for clients whose connections a proxy treats alike. Raises ClusterError."""
+    proxy = service_proxy(cluster) if service.kind == "service" else None
+    if proxy is None:
+        return None
+
+    def pods() -> set[str]:
+        names = (port.name for port in service_ports(service))
+        return {endpoint.pod for name in names for endpoint in ready_endpoints(cluster, service, name)}
+
+    if client.key in cluster.cache.get(("endpoint pods", service.key), pods, max_age=SLICES_AGE).value:
+        return client.key
+    return client.node if proxy is not ServiceProxy.CILIUM or _is_node_local(cluster, service) else None
+
+
+def chosen_receiver(cluster: Cluster, proxied: ProxiedService) -> Endpoint:
+    """Return the pod behind the chosen endpoint; only its address if it has no port. Raises ClusterError."""
+    host = host_of(proxied.chosen)
+    address = Endpoint("address", host, ips=(host,))
+    key = next(endpoint.pod for endpoint in proxied.endpoints if endpoint.address == proxied.chosen)
+    if not key:
+        return address
+    namespace, _, name = key.partition("/")
+    try:
+        pod = known_port(cluster, logical_port(name, namespace, DEFAULT_PROVIDER))
+        fetch = partial(find_endpoint, cluster, key, "")
+        pod = pod or cluster.cache.get(("endpoint pod", key), fetch, max_age=SLICES_AGE).value
+    except NotFoundError:
+        return address
+    return replace(pod, ips=(host,)) if pod.lsp and host in pod.ips else address
+
+
+def _is_node_local(cluster: Cluster, service: Endpoint) -> bool:
+    """Return whether a Service has ``internalTrafficPolicy: Local``."""
+
+    def fetch() -> bool:
+        spec = cluster.source.get(SERVICES, service.namespace, service.name).spec
+        return spec.get("internalTrafficPolicy") == "Local"
+
+    return cluster.cache.get(("node-local", service.key), fetch, max_age=SLICES_AGE).value

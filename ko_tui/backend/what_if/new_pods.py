@@ -1,0 +1,287 @@
+"""Give a new pod what the cluster would: a name, a node, subnets and addresses.
+
+Source: Kube-OVN 1.12 to 1.17, pkg/controller/pod.go and namespace.go.
+"""
+
+from __future__ import annotations
+
+import zlib
+from collections.abc import Callable, Iterator, Sequence
+from typing import NamedTuple
+
+from msgspec.structs import replace
+
+from ko_tui.backend.cluster.addresses import in_networks, split_addresses
+from ko_tui.backend.cluster.connection import Cluster
+from ko_tui.backend.cluster.controller import controller_flags
+from ko_tui.backend.cluster.endpoints import Endpoint
+from ko_tui.backend.cluster.kinds import KINDS, PORT_SETTINGS, list_optional
+from ko_tui.backend.cluster.label_selectors import selector_matches
+from ko_tui.backend.objects import KubeObject
+from ko_tui.backend.source import NAMESPACES, SUBNETS, VPCS
+from ko_tui.backend.views import DEFAULT_PROVIDER, Pod, Subnet
+from ko_tui.backend.what_if.ipam import lowest_free_address
+from ko_tui.backend.what_if.manifests import ObjectManifest, UnsupportedChangeError, cannot_apply
+from ko_tui.backend.what_if.northbound import ip_field
+from ko_tui.backend.what_if.pods import NETWORKS_ANNOTATION, NODE_SETTINGS
+from ko_tui.i18n import tr
+from ko_tui.ovn.packet import MAC
+from ko_tui.util.regex import regex
+
+_KNOWN_SETTINGS = (
+    *PORT_SETTINGS,
+    *NODE_SETTINGS,
+    "/logical_switch",
+    "/ip_address",
+    "/mac_address",
+    "/layer2_forward",
+)
+_DEFAULT_NETWORK_ANNOTATION = "v1.multus-cni.io/default-network"
+_ADDRESS_LIST = regex(r"[0-9a-f]*[.:][0-9a-f.:,; ]+")
+
+
+class PodRequest(NamedTuple):
+    """A pod to create. With ``workload``, its name is a placeholder. It takes the place of the pod ``replaces``."""
+
+    manifest: ObjectManifest
+    workload: str = ""
+    replaces: KubeObject | None = None
+
+
+Precedent = Callable[[PodRequest], KubeObject | None]
+"""Returns a pod whose name, node and addresses a new pod gets, as far as its manifest leaves them open.
+
+The new pod is also only as ready as that one, unless it replaces it.
+"""
+
+
+def replaced_pod(request: PodRequest) -> KubeObject | None:
+    """Return the pod that a new one replaces. With its name and addresses, only the real differences show."""
+    return request.replaces
+
+
+class _NoNetworkError(Exception):
+    """Kube-OVN would give the pod no address. The argument is the reason."""
+
+
+class PodPlacer:
+    """Completes the manifests of new pods, and never gives out an address twice. Adds what it assumes to ``notes``."""
+
+    def __init__(self, cluster: Cluster, precedent: Precedent, notes: list[str]) -> None:
+        self._cluster = cluster
+        self._precedent = precedent
+        self._notes = notes
+        self._given: set[str] = set()
+
+    def place(self, request: PodRequest) -> ObjectManifest | None:
+        """Return the pod as it would be once it runs; None if it gets no network. Raises UnsupportedChangeError."""
+        pod = request.manifest
+        precedent = self._precedent(request) or KubeObject()
+        if request.workload and precedent.name:
+            pod = replace(pod, name=precedent.name)
+        node = self._node(pod, precedent)
+        annotations = dict(pod.annotations)
+        try:
+            for provider, subnet in self._subnets(pod):
+                nic = self._nic(pod, provider, subnet, Pod(precedent))
+                annotations |= {f"{provider}.kubernetes.io/{key}": value for key, value in nic.items()}
+        except _NoNetworkError as error:
+            self._notes.append(tr("{name} gets no network: {reason}.", name=pod.title, reason=error.args[0]))
+            return None
+        ips = split_addresses(annotations.get("ovn.kubernetes.io/ip_address", ""))
+        if pod.spec.get("hostNetwork"):
+            ips = tuple(ip for ip in node.ips if not in_networks(ip, node.cidr))
+        if not precedent.name:
+            self._notes.append(
+                tr(
+                    "what-if assumes that {name} runs on {node} with {ips}.",
+                    name=pod.title,
+                    node=node.name,
+                    ips=ips,
+                )
+            )
+        status = {"phase": "Running", "podIP": next(iter(ips), ""), "podIPs": [{"ip": ip} for ip in ips]}
+        is_ready = not precedent.name or precedent is request.replaces or Pod(precedent).is_ready
+        status["conditions"] = [{"type": "Ready", "status": str(is_ready)}]
+        return replace(pod, spec={**pod.spec, "nodeName": node.name}, annotations=annotations, status=status)
+
+    def _node(self, pod: ObjectManifest, precedent: KubeObject) -> Endpoint:
+        wanted = pod.spec.get("nodeName") or Pod(precedent).node
+        nodes = [endpoint for endpoint in self._cluster.inventory().endpoints if endpoint.kind == "node"]
+        for node in reversed(nodes):
+            if node.name == wanted or (not wanted and node.ready):
+                return node
+        raise cannot_apply(f"{pod.title}: spec.nodeName")
+
+    def _subnets(self, pod: ObjectManifest) -> Iterator[tuple[str, Subnet]]:
+        """Yield the provider and the subnet of each NIC. Raises _NoNetworkError and UnsupportedChangeError."""
+        if pod.spec.get("hostNetwork"):
+            return
+        _check_annotations(pod)
+        subnets = {item.name: Subnet(item) for item in self._cluster.source.list(SUBNETS).items}
+        providers = _attachment_providers(pod)
+        if not controller_flags(self._cluster).non_primary_cni_mode:
+            providers.insert(0, DEFAULT_PROVIDER)
+        for provider in providers:
+            name = pod.annotations.get(f"{provider}.kubernetes.io/logical_switch")
+            if not name and provider == DEFAULT_PROVIDER:
+                name = self._namespace_subnet(pod, list(subnets.values()))
+            name = name or next(
+                (subnet.name for subnet in subnets.values() if subnet.provider == provider), ""
+            )
+            if not name:
+                raise cannot_apply(f"{pod.title}: metadata.annotations.{NETWORKS_ANNOTATION}")
+            if name not in subnets:
+                raise _NoNetworkError(tr("Subnet {name} does not exist", name=name))
+            yield provider, subnets[name]
+
+    def _namespace_subnet(self, pod: ObjectManifest, subnets: Sequence[Subnet]) -> str:
+        """Return the subnet of a pod's namespace. Raises UnsupportedChangeError if the pod can get one of several."""
+        namespace = self._cluster.source.get(NAMESPACES, "", pod.namespace)
+        bound = [subnet.name for subnet in subnets if _is_bound(subnet, namespace)]
+        _check_not_racing(pod, [subnet for subnet in subnets if subnet.name in bound])
+        vpcs = [
+            vpc
+            for vpc in self._cluster.source.list(VPCS).items
+            if pod.namespace in (vpc.spec.get("namespaces") or ())
+        ]
+        if preferred := [vpc.spec["defaultSubnet"] for vpc in vpcs if vpc.spec.get("defaultSubnet")]:
+            return str(preferred[0])
+        if len(bound) > 1:  # in the order of a Go map, which only the annotation shows
+            bound = [
+                name
+                for name in namespace.annotations.get("ovn.kubernetes.io/logical_switch", "").split(",")
+                if name in bound
+            ]
+            if not bound:
+                raise cannot_apply(f"{pod.title}: metadata.annotations.ovn.kubernetes.io/logical_switch")
+        defaults = [
+            vpc.status["defaultLogicalSwitch"] for vpc in vpcs if vpc.status.get("defaultLogicalSwitch")
+        ]
+        return str(next(iter([*bound, *defaults]), controller_flags(self._cluster).default_ls))
+
+    def _nic(self, pod: ObjectManifest, provider: str, subnet: Subnet, precedent: Pod) -> dict[str, str]:
+        """Return the annotations that Kube-OVN writes for a NIC, without their prefix. Raises _NoNetworkError."""
+        wanted = Pod(pod.as_object())
+        keeps_subnet = precedent.ovn_annotation("logical_switch", provider) == subnet.name
+        earlier = split_addresses(precedent.ovn_annotation("ip_address", provider)) if keeps_subnet else ()
+        taken = self._taken(subnet) - {*earlier} | self._given
+        fixed = split_addresses(wanted.ovn_annotation("ip_address", provider)) or _from_pool(
+            wanted, provider, earlier, taken
+        )
+        for address in fixed:
+            _check_fixed_address(address, subnet, taken)
+        ips = []
+        for network in subnet.cidrs:
+            same_family = (ip for ip in (*fixed, *earlier) if ip_field(ip) == ip_field(network))
+            ips.append(next(same_family, "") or _free_address(network, subnet, taken))
+        self._given.update(ips)
+        mac = wanted.ovn_annotation("mac_address", provider) or precedent.ovn_annotation(
+            "mac_address", provider
+        )
+        if mac and not MAC.fullmatch(mac):
+            raise _NoNetworkError(tr("{mac} is not a MAC address", mac=mac))
+        return {
+            "allocated": "true",
+            "ip_address": ",".join(ips),
+            "mac_address": mac or f"0a:00:{zlib.crc32(ips[0].encode()).to_bytes(4).hex(':')}",
+            "cidr": subnet.cidr_block,
+            "gateway": subnet.gateway,
+            "logical_switch": subnet.name,
+            "logical_router": subnet.vpc,
+        }
+
+    def _taken(self, subnet: Subnet) -> set[str]:
+        """Return the addresses of a subnet that pods, Vips and EIPs have."""
+        endpoints = self._cluster.inventory().endpoints
+        taken = {
+            ip for nic in endpoints if nic.switch == subnet.name and not nic.why_untraceable for ip in nic.ips
+        }
+        for kind in ("Vip", "OvnEip"):
+            for item in list_optional(self._cluster, KINDS[kind], None):
+                if subnet.name in item.values("subnet externalSubnet"):
+                    taken.update(item.values("v4ip v6ip v4Ip v6Ip"))
+        return taken
+
+
+def _check_annotations(pod: ObjectManifest) -> None:
+    """Raise UnsupportedChangeError for an annotation of Kube-OVN or Multus whose effect is not predicted."""
+    for name in sorted(pod.annotations):
+        is_of_kube_ovn = name.partition("/")[0].endswith("ovn.kubernetes.io")
+        if name.endswith("/ip_pool") and _ADDRESS_LIST.fullmatch(
+            pod.annotations[name]
+        ):  # not the name of an IPPool
+            continue
+        if name == _DEFAULT_NETWORK_ANNOTATION or (is_of_kube_ovn and not name.endswith(_KNOWN_SETTINGS)):
+            raise cannot_apply(f"{pod.title}: metadata.annotations.{name}")
+
+
+def _attachment_providers(pod: ObjectManifest) -> list[str]:
+    """Return the providers for an annotation such as ``net1, shop/net2@eth2``. Raises UnsupportedChangeError."""
+    annotation = pod.annotations.get(NETWORKS_ANNOTATION, "")
+    providers = []
+    for network in filter(None, map(str.strip, annotation.split(","))):
+        namespace, _, name = network.partition("@")[0].rpartition("/")
+        providers.append(f"{name}.{namespace or pod.namespace}.ovn")
+    if "{" in annotation or len(set(providers)) < len(providers):
+        raise cannot_apply(f"{pod.title}: metadata.annotations.{NETWORKS_ANNOTATION}")
+    return providers
+
+
+def _check_not_racing(pod: ObjectManifest, subnets: Sequence[Subnet]) -> None:
+    """Raise UnsupportedChangeError if a subnet of the pod's namespace is created by the same file."""
+    for subnet in subnets:
+        if not subnet.uid:
+            raise UnsupportedChangeError(
+                tr(
+                    "{name} may start before Subnet {subnet} is ready, and then gets another subnet.",
+                    name=pod.title,
+                    subnet=subnet.name,
+                ),
+                tr("Apply the Subnet first, or name it in the annotation ovn.kubernetes.io/logical_switch."),
+            )
+
+
+def _is_bound(subnet: Subnet, namespace: KubeObject) -> bool:
+    spec = subnet.raw.spec
+    selectors = spec.get("namespaceSelectors") or ()
+    return namespace.name in (spec.get("namespaces") or ()) or any(
+        selector_matches(selector, namespace.labels) for selector in selectors
+    )
+
+
+def _check_fixed_address(address: str, subnet: Subnet, taken: set[str]) -> None:
+    try:
+        is_inside = in_networks(address, subnet.cidr_block)
+    except ValueError:
+        is_inside = False
+    if not is_inside:
+        raise _NoNetworkError(tr("{address} is not in Subnet {name}", address=address, name=subnet.name))
+    if address in taken or address in split_addresses(subnet.gateway):
+        raise _NoNetworkError(tr("{address} is in use", address=address))
+
+
+def _from_pool(pod: Pod, provider: str, earlier: Sequence[str], taken: set[str]) -> Sequence[str]:
+    """Return a pod's addresses from the list in its annotation ip_pool, if any. Raises _NoNetworkError."""
+    pool = pod.ovn_annotation("ip_pool", provider)
+    if not pool:
+        return ()
+    is_one_dual_entry = len(set(map(ip_field, split_addresses(pool)))) > 1
+    entries = [
+        split_addresses(entry) for entry in pool.split(";" if ";" in pool or is_one_dual_entry else ",")
+    ]
+    index = pod.labels.get("apps.kubernetes.io/pod-index", "")
+    if index.isdecimal():  # a pod of a StatefulSet gets the entry with its number
+        entries = entries[int(index) :][:1]
+    free = [entry for entry in entries if taken.isdisjoint(entry)]
+    if not free:
+        raise _NoNetworkError(tr("{address} is in use", address=pool))
+    return next((entry for entry in free if set(entry) <= set(earlier)), free[0])
+
+
+def _free_address(cidr: str, subnet: Subnet, taken: set[str]) -> str:
+    """Return the lowest address that is neither taken nor excluded. Raises _NoNetworkError."""
+    address = lowest_free_address(cidr, [*subnet.excluded_ips, *split_addresses(subnet.gateway), *taken])
+    if not address:
+        raise _NoNetworkError(tr("Subnet {name} has no free address", name=subnet.name))
+    return address

@@ -1,0 +1,21 @@
+"""Saved clusters for tests that need fixed rows. Tests of what a new user sees use the demo instead."""
+
+from __future__ import annotations
+
+import shlex
+from pathlib import Path
+
+from ko_tui.backend.cluster.options import SessionOptions
+from ko_tui.backend.session import Session, open_session
+
+MODEL_FILE = str(Path(__file__).parent / "fixtures" / "saved" / "model-1.12.kosnap")
+"""The lab's own model of Kube-OVN 1.12 on OVN 23.03. No real controller wrote its rows."""
+ON_MODEL = f"--snapshot={MODEL_FILE}"
+"""The option that runs a command on it."""
+MODEL_COMMAND = shlex.join(("ko-tui", "--snapshot", MODEL_FILE))
+"""How the commands start that ko-tui suggests for it."""
+
+
+def open_model() -> Session:
+    """Open the saved model of Kube-OVN 1.12."""
+    return open_session(SessionOptions(snapshot=MODEL_FILE))

@@ -1,0 +1,98 @@
+"""What OVN 26.09 does differently. The scripts in findings/ show each with the real programs."""
+
+from __future__ import annotations
+
+import gzip
+from pathlib import Path
+
+import pytest
+
+from ko_tui.backend.cluster import health_checks
+from ko_tui.backend.cluster.lookup import find_destination
+from ko_tui.backend.cluster.northd import vlan_setting
+from ko_tui.backend.drops.node_counters import has_dropped
+from ko_tui.backend.session import Session
+from ko_tui.backend.snapshot.source import SnapshotSource
+from ko_tui.ovn.output.dump_flows import parse_line
+from ko_tui.ovn.ovsdb.file import loads
+from ko_tui.ovn.simulate.options import SimulationOptions
+from ko_tui.ovn.simulate.simulator import Simulator, simulate_in_network
+from ko_tui.ovn.verdict import Verdict
+from tests.changed_model import Change, changed_model
+
+CT_TRANSLATION = Path(__file__).parents[2] / "fixtures" / "southbound" / "acl-ct-translation-26.09.db.gz"
+
+
+def on_release(release: str, *changes: Change) -> Session:
+    (row,) = changed_model().rows("sb", "SB_Global", ("_uuid",)).value
+    options = {"options": ["map", [["northd_internal_version", f"{release}-21.13.0-84.16"]]]}
+    return changed_model(("sb", "SB_Global", str(row["_uuid"]), options), *changes)
+
+
+@pytest.mark.parametrize(
+    ("address", "port", "arrives"), [("10.96.0.1", 80, False), ("10.5.0.10", 8080, True)]
+)
+def test_an_egress_rule_compares_the_port_of_the_service(address: str, port: int, arrives: bool) -> None:
+    simulator = Simulator(loads(gzip.decompress(CT_TRANSLATION.read_bytes()), "sb"))
+    microflow = (
+        'inport == "client" && eth.src == 02:00:00:00:05:09 && eth.dst == 02:00:00:00:05:0a && ip.ttl == 64 && '
+        f"ip4.src == 10.5.0.9 && ip4.dst == {address} && tcp.dst == {port} && tcp.flags == 2"
+    )
+    like_ovn_trace = simulator.run("net", microflow, SimulationOptions(("new",) * 4))
+    assert like_ovn_trace.trace().verdict is Verdict.DELIVERED
+    corrected = simulate_in_network(simulator, like_ovn_trace, begins=True)
+    seen = corrected and (corrected.trace().verdict, corrected.corrections)
+    assert seen == (None if arrives else (Verdict.DROPPED, ("ct_translation",)))
+
+
+@pytest.mark.parametrize(
+    ("release", "requested", "vlan", "setting"),
+    [
+        ("26.09.0", None, 100, "tag_request=100"),
+        ("25.03.0", None, 100, "tag=100"),
+        ("25.03.0", None, 0, "'tag=[]'"),
+        ("25.03.0", 101, 100, "tag=100 'tag_request=[]'"),
+    ],
+)
+def test_the_advice_for_a_vlan(release: str, requested: int | None, vlan: int, setting: str) -> None:
+    port = "localnet.vlan100"
+    cluster = on_release(
+        release, ("nb", "Logical_Switch_Port", port, {"tag_request": requested or ["set", []]})
+    )
+    assert vlan_setting(cluster, port, vlan) == setting
+
+
+@pytest.mark.parametrize(
+    ("release", "protocol", "age", "wait"),
+    [
+        ("26.09.0", "tcp", 5, 10),
+        ("26.09.0", "tcp", 30, 0),
+        ("26.09.0", "udp", 30, 45),
+        ("26.03.1", "tcp", 5, 0),
+    ],
+)
+def test_a_new_endpoint_waits_for_its_health_checks(
+    monkeypatch: pytest.MonkeyPatch, release: str, protocol: str, age: int, wait: int
+) -> None:
+    monkeypatch.setattr(health_checks, "seconds_since", lambda _cluster, _time: age)
+    cluster = on_release(release)
+    assert isinstance(cluster.source, SnapshotSource)
+    options = ["map", [["interval", "5"], ["success_count", "3"], ["timeout", "20"]]]
+    monitor = {
+        "ip": "10.16.0.10",
+        "port": 8080,
+        "protocol": protocol,
+        "status": "offline",
+        "options": options,
+    }
+    databases = cluster.source._databases
+    databases["sb"] = databases["sb"].changed(
+        [("Service_Monitor", "6f1d5b0e-1111-4222-8333-444455556666", monitor)]
+    )
+    service = find_destination(cluster, "svc/default/hairpin", "")
+    assert health_checks.offline_endpoints(cluster, service) == (["10.16.0.10"], wait)
+
+
+def test_the_egress_tables_are_where_lookups_used_to_be() -> None:
+    flow = parse_line("cookie=0x6f18a099, table=68, n_packets=3, n_bytes=9, priority=3000,ip actions=drop")
+    assert has_dropped(flow, "26.09") and not has_dropped(flow, "25.03")

@@ -1,0 +1,65 @@
+"""``why`` and ``pods`` on saved clusters of the real kube-ovn-controller."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from contextlib import closing
+from functools import partial
+
+import pytest
+
+from ko_tui.backend.cluster.lookup import find_destination
+from ko_tui.backend.cluster.options import SessionOptions
+from ko_tui.backend.finding import PASSED
+from ko_tui.backend.inventory.port_states import trace_dns
+from ko_tui.backend.session import Session, open_session
+from ko_tui.backend.source import PODS as POD_RESOURCE
+from ko_tui.backend.status.dns_check import last_dns_check
+from ko_tui.backend.status.pod_messages import failed_attempt
+from ko_tui.backend.status.pod_network import pod_network
+from ko_tui.backend.status.pod_requests import find_refusal
+from ko_tui.backend.views import Pod
+from tests.causes.files import RECORD, SNAPSHOT
+from tests.causes.pods import PODS, RefusedPod
+from tests.recordings import read_records
+
+
+@pytest.fixture(scope="module")
+def session() -> Iterator[Session]:
+    with closing(open_session(SessionOptions(snapshot=str(SNAPSHOT)))) as opened:
+        yield opened
+
+
+@pytest.mark.parametrize("case", PODS, ids=lambda case: case.path)
+def test_the_controllers_error_is_traced_to_its_cause(session: Session, case: RefusedPod) -> None:
+    (record,) = read_records(RECORD)
+    error = failed_attempt(record["log"], "pod", case.path)
+    assert error
+    pod = Pod(session.source.get(POD_RESOURCE, *case.path.split("/")))
+    cause = find_refusal(session, pod, error, partial(failed_attempt, record["log"], "subnet"))
+    assert cause is not None and case.named in cause.title
+    assert "restart" not in cause.next_step.lower()
+
+
+@pytest.mark.parametrize("case", [case for case in PODS if case.shows_in_objects], ids=lambda case: case.path)
+def test_a_snapshot_has_the_cause_without_the_error(session: Session, case: RefusedPod) -> None:
+    nic = find_destination(session, case.path, "default")
+    report = pod_network(session, nic, *nic.attached)
+    assert next(step.key for step in report.checks if step.severity not in PASSED) == case.key
+    assert case.named in report.title
+
+
+def test_an_obstacle_that_the_error_does_not_confirm_is_not_blamed(session: Session) -> None:
+    cause = find_refusal(
+        session, Pod(session.source.get(POD_RESOURCE, "default", "taken")), "etcd is read-only", str
+    )
+    assert cause is not None and (cause.key, cause.facts) == ("pod.refused", {"error": "etcd is read-only"})
+
+
+def test_only_a_vpc_with_dns_of_its_own_is_checked_for_dns(session: Session) -> None:
+    trace_dns(session)
+    check = last_dns_check(session)
+    assert check is not None
+    assert {pod: finding.facts["dns"] for pod, finding in check.value.failures.items()} == {
+        "tenant-b/b1": "svc/kube-system/slr-vpc-dns-b"
+    }

@@ -1,0 +1,94 @@
+"""Causes in the objects that look like a fault of a component: a wrong address, pool or Vpc."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from contextlib import closing
+from typing import Any
+
+import pytest
+from msgspec.structs import replace
+
+from ko_tui.backend.cluster.lookup import find_destination
+from ko_tui.backend.cluster.options import SessionOptions
+from ko_tui.backend.finding import PASSED, Finding
+from ko_tui.backend.objects import KubeObject
+from ko_tui.backend.session import Session, open_session
+from ko_tui.backend.snapshot.source import SnapshotSource
+from ko_tui.backend.source import PODS, Resource
+from ko_tui.backend.status import missing_rows
+from ko_tui.backend.status.pod_network import pod_network
+from ko_tui.backend.status.pod_requests import find_refusal
+from ko_tui.backend.views import Pod
+from tests.causes.files import SNAPSHOT
+
+
+@pytest.fixture(scope="module")
+def session() -> Iterator[Session]:
+    with closing(open_session(SessionOptions(snapshot=str(SNAPSHOT)))) as opened:
+        yield opened
+
+
+def annotate_pods(monkeypatch: pytest.MonkeyPatch, **values: str) -> None:
+    saved = SnapshotSource.get
+    annotations = {f"ovn.kubernetes.io/{name}": value for name, value in values.items()}
+
+    def get(self: SnapshotSource, resource: Resource, *args: Any, **options: Any) -> KubeObject:
+        item = saved(self, resource, *args, **options)
+        if resource != PODS:
+            return item
+        return replace(item, metadata=replace(item.metadata, annotations={**item.annotations, **annotations}))
+
+    monkeypatch.setattr(SnapshotSource, "get", get)
+
+
+def steps(session: Session, pod: str) -> list[Finding]:
+    return pod_network(session, find_destination(session, pod, "default")).checks
+
+
+def test_a_pod_with_the_address_of_its_gateway(session: Session, monkeypatch: pytest.MonkeyPatch) -> None:
+    annotate_pods(monkeypatch, ip_address="10.17.0.1")
+    (cause,) = (step for step in steps(session, "priv/fills") if step.severity not in PASSED)
+    assert (cause.key, cause.facts["name"], cause.facts["subnet"]) == ("pod.range", "10.17.0.1", "priv-net")
+    assert "kube-ovn-cni" not in cause.next_step
+
+
+def test_an_address_from_a_pool_of_another_subnet(session: Session, monkeypatch: pytest.MonkeyPatch) -> None:
+    annotate_pods(monkeypatch, logical_switch="ovn-default")
+    cause = steps(session, "priv/fills")[-1]
+    assert (cause.key, cause.facts) == (
+        "pod.pool",
+        {"name": "single", "owner": "priv-net", "subnet": "ovn-default"},
+    )
+
+
+def test_a_full_pool_of_another_subnet(session: Session, monkeypatch: pytest.MonkeyPatch) -> None:
+    annotate_pods(monkeypatch, logical_switch="ovn-default")
+    pod = Pod(session.source.get(PODS, "default", "pool-full"))
+    cause = find_refusal(session, pod, "NoAvailableAddress", str)
+    assert cause is not None
+    assert (cause.key, cause.facts) == (
+        "pod.pool",
+        {"name": "single", "owner": "priv-net", "subnet": "ovn-default"},
+    )
+
+
+@pytest.mark.parametrize(
+    ("pod", "keys"),
+    [
+        ("default/no-vpc", ["pod.node", "pod.parent"]),
+        ("default/bad-gateway", ["pod.node", "pod.parent"]),
+        ("default/pool-full", ["pod.node", "pod.subnet", "pod.pool"]),
+    ],
+)
+def test_a_subnet_that_is_the_cause_is_not_ok(session: Session, pod: str, keys: list[str]) -> None:
+    assert [step.key for step in steps(session, pod)][: len(keys)] == keys
+
+
+def test_the_status_names_the_missing_vpc_of_a_subnet(
+    session: Session, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(missing_rows, "is_recent", lambda *_: False)
+    (fault,) = (fault for fault in missing_rows.missing_rows(session) if fault.object == "orphan")
+    assert (fault.key, fault.facts["case"], fault.facts["parent"]) == ("object.missing", "parent", "Vpc nope")
+    assert "restart" not in fault.next_step.lower()

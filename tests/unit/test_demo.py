@@ -1,0 +1,50 @@
+"""What must hold for the demo each time that it is recorded, and what it shows of the real controller."""
+
+from __future__ import annotations
+
+import gzip
+import json
+import re
+import zipfile
+from typing import Any
+
+import pytest
+
+from ko_tui.cli.entry import main
+from ko_tui.ovn import DEMO
+
+MAX_BYTES = 450_000
+EMPTY_SERVICE = "default/client svc/default/empty tcp 80"
+
+
+def run(line: str, capsys: pytest.CaptureFixture[str]) -> tuple[int, Any]:
+    status = main(["--demo", *line.split(), "--json"])
+    return status, json.loads(capsys.readouterr().out)
+
+
+def test_it_is_small_and_names_no_folder_or_registry_of_the_lab() -> None:
+    assert DEMO.stat().st_size < MAX_BYTES
+    with zipfile.ZipFile(DEMO) as archive:
+        members = [archive.read(name) for name in archive.namelist()]
+    for member in members:
+        text = gzip.decompress(member) if member.startswith(b"\x1f\x8b") else member
+        assert not re.findall(rb'(?:/tmp|/dev/shm|/home|/root)/[^\s"]*|"image": ?"[^"/]*\.[^"/]*/', text)
+
+
+@pytest.mark.parametrize(
+    ("line", "key"),
+    [
+        (EMPTY_SERVICE, "no_ready_endpoint"),
+        ("vpc2/tenant-a svc/kube-system/kube-dns udp 53", "not_balanced"),
+    ],
+)
+def test_a_service_that_is_in_no_load_balancer_fails(
+    line: str, key: str, capsys: pytest.CaptureFixture[str]
+) -> None:
+    status, result = run(f"trace {line}", capsys)
+    assert status == 1 and key in {finding["key"] for finding in result["findings"]}
+
+
+def test_the_service_without_endpoints_worked_at_first(capsys: pytest.CaptureFixture[str]) -> None:
+    status, result = run(f"when {EMPTY_SERVICE}", capsys)
+    assert status == 1 and [turn["works"] for turn in result["turns"]] == [False, True]
