@@ -23,6 +23,9 @@ class Workloads:
         self.source = self
         self.cache = SimpleNamespace(forget=lambda *_: None)
 
+    def namespace_of(self, _component: str) -> str:
+        return self.namespace
+
     def get(self, resource: Any, _namespace: str, name: str) -> KubeObject:
         if (resource.plural, name) != ("deployments", "kube-ovn-pinger"):
             raise NotFoundError(name)
