@@ -8,6 +8,7 @@ from ko_tui.backend.cluster.service_proxy import ServiceProxy, installed_proxy
 from ko_tui.backend.cluster.unchecked_policies import unchecked_policies
 from ko_tui.backend.diagnosis.facts import ClusterFacts
 from ko_tui.backend.diagnosis.route_rules import sender_selects_nic
+from ko_tui.backend.diagnosis.service_rules import no_endpoint_finding
 from ko_tui.backend.diagnosis.traced_packet import TracedPacket
 from ko_tui.backend.finding import Finding
 from ko_tui.catalog import text_for
@@ -32,14 +33,7 @@ def no_ready_endpoint(trace: TracedPacket, facts: ClusterFacts) -> Finding | Non
     """Report a Service for which its proxy has no endpoint."""
     if trace.proxied is None or trace.proxied.endpoints:
         return None
-    service = trace.proxied.service
-    return packet_finding(
-        "no_ready_endpoint",
-        Verdict.DROPPED,
-        end=service.key,
-        namespace=service.namespace,
-        service=service.name,
-    )
+    return no_endpoint_finding(trace.proxied.service)
 
 
 def to_proxy(trace: TracedPacket, facts: ClusterFacts) -> Finding | None:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from ko_tui.backend.cluster.endpoints import Endpoint
 from ko_tui.backend.cluster.lookup import ServedPort, service_ports
 from ko_tui.backend.cluster.packet_findings import packet_finding
 from ko_tui.backend.cluster.services import host_of, load_balancer_backends
@@ -93,6 +94,11 @@ def without_endpoints(trace: TracedPacket, facts: ClusterFacts) -> Finding | Non
     port = _served_port(trace) if is_untranslated else None
     if port is None or not facts.lacks_ready_endpoint(service, port.name, trace.packet.family):
         return None
+    return no_endpoint_finding(service)
+
+
+def no_endpoint_finding(service: Endpoint) -> Finding:
+    """Return the verdict on a connection to a Service without a ready endpoint."""
     return packet_finding(
         "no_ready_endpoint",
         Verdict.DROPPED,
