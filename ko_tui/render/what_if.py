@@ -31,6 +31,7 @@ class _Entry(NamedTuple):
     traffic: str
     kind: str
     route: str
+    is_under_source: bool = False  # for one pair, whose source has more changes than its destination
 
     @property
     def pair_count(self) -> int:
@@ -39,7 +40,7 @@ class _Entry(NamedTuple):
     @property
     def is_incoming(self) -> bool:
         """Whether it is listed under its destinations. An entry is listed under its smaller side."""
-        return len(self.destinations) <= len(self.sources)
+        return len(self.destinations) <= len(self.sources) and not self.is_under_source
 
     @property
     def subject(self) -> frozenset[Endpoint]:
@@ -156,7 +157,7 @@ def _entries(effects: Iterable[Effect]) -> list[_Entry]:
         )
         for (sources, destinations, kind, route), ranges in traffic.items()
     ]
-    return _merge_destinations(_merge_sources(entries))
+    return _place_pairs(_merge_mutual(_merge_destinations(_merge_sources(entries))))
 
 
 def _new_route(effect: Effect) -> str:
@@ -179,6 +180,35 @@ def _merge_destinations(entries: Iterable[_Entry]) -> list[_Entry]:
     for entry in entries:
         destinations.setdefault(entry._replace(destinations=frozenset()), set()).update(entry.destinations)
     return [entry._replace(destinations=frozenset(merged)) for entry, merged in destinations.items()]
+
+
+def _merge_mutual(entries: Sequence[_Entry]) -> list[_Entry]:
+    """Merge the entries of single destinations whose sources differ only in that they include each other."""
+    groups: dict[_Entry, list[_Entry]] = {}
+    for entry in entries:
+        shared = entry._replace(sources=entry.sources | entry.destinations, destinations=frozenset())
+        groups.setdefault(shared if len(entry.destinations) == 1 < len(entry.sources) else entry, []).append(
+            entry
+        )
+    return [
+        shared._replace(destinations=frozenset().union(*(entry.destinations for entry in group)))
+        if len(group) > 1
+        else group[0]
+        for shared, group in groups.items()
+    ]
+
+
+def _place_pairs(entries: Sequence[_Entry]) -> list[_Entry]:
+    """Return the entries, with each single pair that is lost or gained listed under the end that has more entries."""
+    counts = Counter(
+        end for entry in entries if entry.kind != "moved" for end in (entry.sources, entry.destinations)
+    )
+    return [
+        entry._replace(is_under_source=counts[entry.sources] > counts[entry.destinations])
+        if entry.kind != "moved" and len(entry.sources) == len(entry.destinations) == 1
+        else entry
+        for entry in entries
+    ]
 
 
 def _names(endpoints: Collection[Endpoint], limit: int) -> str:
@@ -216,10 +246,7 @@ def traffic_text(ranges: Sequence[PortRange], source: Endpoint, destination: End
     shared_families = {family for family in (4, 6) if source.ip(family) and destination.ip(family)}
     if len(set(texts.values())) == 1 and texts.keys() == shared_families:
         return next(iter(texts.values()))
-    return join(
-        "; ",
-        [tr("{traffic} over IPv{family}", family=family, traffic=text) for family, text in texts.items()],
-    )
+    return join("; ", [join(": ", (f"IPv{family}", text)) for family, text in texts.items()])
 
 
 def _ports_text(ranges: Sequence[PortRange]) -> str:

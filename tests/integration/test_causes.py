@@ -22,7 +22,7 @@ from ko_tui.backend.trace.request import parse_words
 from ko_tui.backend.views import Service
 from ko_tui.render.history.log import change_line
 from ko_tui.render.lines import plain
-from tests.causes.breaks import BREAKS, SERVICE
+from tests.causes.breaks import BREAKS, SERVICE, WEB
 from tests.causes.files import RECORD, SNAPSHOT
 from tests.recordings import read_records
 
@@ -88,14 +88,76 @@ def test_the_address_of_a_deleted_service_is_broken(
         source = type(session.source)
     list_all = source.list
 
-    def list_without_services(self: Any, resource: Any, **options: Any) -> Any:
+    def list_without_web(self: Any, resource: Any, **options: Any) -> Any:
         listed = list_all(self, resource, **options)
-        return replace(listed, items=[]) if resource == SERVICES else listed
+        others = [item for item in listed.items if item.name != "web"]
+        return replace(listed, items=others) if resource == SERVICES else listed
 
-    monkeypatch.setattr(source, "list", list_without_services)
+    monkeypatch.setattr(source, "list", list_without_web)
     broken, *_, before = states_in(logs, f"9lives/cat {address} tcp 80", *service_period())
     assert broken.result and broken.result.plan.destination.kind == "address"
     assert (broken.works, before.works) == (False, True)
+    assert [(cause.object.kind, cause.object.name) for cause in broken.causes] == [("Service", address)]
+
+
+def test_a_port_that_the_service_no_longer_has_worked_while_it_had_it(
+    logs: tuple[DatabaseLog, DatabaseLog],
+) -> None:
+    (record,) = read_records(RECORD)
+    index = next(index for index, case in enumerate(BREAKS) if '"port": 81' in str(case.change))
+    start, end = record["periods"][index][0], record["periods"][index + 1][0]
+    states = states_in(logs, "9lives/cat svc/shop/web tcp 81", start, end)
+    assert [state.works for state in states if not state.brief] == [False, True, False]
+    assert [cause.object.path for cause in states[0].causes] == ["shop/web"]
+
+
+@pytest.mark.slow
+def test_a_target_port_that_the_pods_do_not_declare_is_unknown(logs: tuple[DatabaseLog, DatabaseLog]) -> None:
+    """The last change of the Service's port is replayed with another target port."""
+    (record,) = read_records(RECORD)
+    index = next(index for index, case in enumerate(BREAKS) if '"port": 81' in str(case.change))
+    start, changed = record["periods"][index]
+
+    def retargeted(log: DatabaseLog) -> DatabaseLog:
+        transactions = [
+            replace(step, data=bytes(step.data).replace(b"6:8080", b"6:8081").replace(b"7:8080", b"7:8081"))
+            if step.time > changed
+            else step
+            for step in log.history.transactions
+        ]
+        return DatabaseLog(replace(log.history, transactions=transactions))
+
+    north, south = map(retargeted, logs)
+    with pytest.MonkeyPatch.context() as patch:
+        patch.setattr(
+            services, "current_endpoints", lambda *_: {("10.16.0.6", "8081"), ("10.16.0.7", "8081")}
+        )
+        latest, *_, first = states_in((north, south), SERVICE, start, record["periods"][index + 1][0])
+    assert (latest.works, first.works) == (None, True)
+    assert latest.result and latest.result.works
+
+
+@pytest.mark.slow
+def test_a_repair_is_a_state_of_its_own_however_soon_the_next_break_follows(
+    logs: tuple[DatabaseLog, DatabaseLog], monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr("ko_tui.backend.history.connection_history.MERGE_SECONDS", 600.0)
+    (record,) = read_records(RECORD)
+    first, second, *_ = (
+        period for period, case in zip(record["periods"], BREAKS, strict=True) if case.connection == WEB
+    )
+    broken, repaired, *_ = states_in(logs, WEB, first[1], second[1])
+    assert (broken.works, repaired.works, repaired.brief) == (False, True, 0.0)
+
+
+@pytest.mark.slow
+def test_a_new_pod_is_not_broken_until_its_node_has_claimed_its_port(
+    logs: tuple[DatabaseLog, DatabaseLog],
+) -> None:
+    (record,) = read_records(RECORD)
+    (state,) = states_in(logs, WEB, logs[1].history.since, record["periods"][0][0])
+    assert state.works
+    assert [(cause.object.path, cause.existence > 0) for cause in state.causes] == [("shop/web-1", True)]
 
 
 def test_only_the_last_state_is_compared_with_the_present_endpoints(

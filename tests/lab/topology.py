@@ -12,7 +12,7 @@ from typing import Literal
 
 DEFAULT_VPC = "ovn-cluster"
 NAMESPACE = "kube-system"
-IMAGE = "docker.io/kubeovn/kube-ovn:v1.12.22"
+IMAGE = "kubeovn/kube-ovn:v1.12.22"
 
 PodKind = Literal["normal", "statefulset", "host", "vm", "pending", "completed", "hostile"]
 

@@ -271,7 +271,7 @@ def test_modules_of_old_releases_only(own_api: ApiOnlyLab, line: CommandLine) ->
         if entry.labels.get("app") == "kube-ovn-cni":
 
             def newer(pod: Object) -> None:
-                pod["spec"]["containers"][0]["image"] = "docker.io/kubeovn/kube-ovn:v1.13.0"
+                pod["spec"]["containers"][0]["image"] = "kubeovn/kube-ovn:v1.13.0"
 
             own_api.patch("Pod", entry.name, NAMESPACE, newer)
     for action in ("install-fastpath", "local-install-stt", "remove-fastpath", "remove-stt"):

@@ -50,7 +50,7 @@ def test_commands_are_tried_on_a_copy(capsys: pytest.CaptureFixture[str], tmp_pa
     ]
     route = ("--policy=src-ip", "lr-route-del", "ovn-cluster", "10.16.0.12")
     assert main([ON_MODEL, "what-if", "--", "nbctl", *route]) == 1
-    dns = "svc/kube-system/kube-dns\n  + gains 1 caller (TCP 53, TCP 9153, UDP 53 over IPv4): default/web-0\n"
+    dns = "svc/kube-system/kube-dns\n  + gains 1 caller (IPv4: TCP 53, TCP 9153, UDP 53): default/web-0\n"
     assert dns in capsys.readouterr().out
     assert main([ON_MODEL, "what-if", "--", "nbctl", f"--db=unix:{tmp_path}/other", "show"]) == 2
     assert "ovn-nbctl" in capsys.readouterr().err
@@ -116,7 +116,7 @@ CLIENT = "{{kind: Pod, metadata: {{name: client, {}}}}}"
         (
             CLIENT.format("annotations: {ovn.kubernetes.io/security_groups: sg1}"),
             1,
-            "default/client\n  - loses 10 callers (all traffic except TCP 5432, ICMP over IPv4",
+            "default/client\n  - loses 10 callers (IPv4: all traffic except TCP 5432, ICMP",
         ),
         (CLIENT.format("annotations: {ovn.kubernetes.io/eip: 203.0.113.9}"), 2, "ovn.kubernetes.io/eip."),
         (

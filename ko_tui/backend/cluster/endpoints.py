@@ -169,7 +169,9 @@ def _providers(annotations: Mapping[str, str]) -> list[str]:
 def _ovn_nic(pod: Pod, provider: str, common: Endpoint) -> Endpoint:
     annotation = pod.ovn_annotation
     vm = annotation("virtualmachine", provider)
-    ips = split_addresses(annotation("ip_address", provider))
+    # Until kube-ovn-controller has allocated them, the addresses in the annotations are only a request.
+    is_requested = pod.phase == "Pending" and not annotation("allocated", provider)
+    ips = () if is_requested else split_addresses(annotation("ip_address", provider))
     switch = annotation("logical_switch", provider)
     kind: EndpointKind = "vm" if vm else "pod"
     why_untraceable = _why_ended(common.phase)
@@ -179,7 +181,7 @@ def _ovn_nic(pod: Pod, provider: str, common: Endpoint) -> Endpoint:
         common,
         kind=kind if provider == DEFAULT_PROVIDER else "attachment",
         ips=ips,
-        mac=annotation("mac_address", provider).lower(),
+        mac="" if is_requested else annotation("mac_address", provider).lower(),
         switch=intern(switch),
         vpc=intern(annotation("logical_router", provider) or DEFAULT_VPC),
         lsp=logical_port(vm or common.name, common.namespace, provider),

@@ -22,6 +22,7 @@ from ko_tui.errors import KoError
 from ko_tui.ovn.explain.changes import ChangeSet, ObjectChange, find_changes, find_learned_macs, find_moves
 from ko_tui.ovn.explain.row_owners import RuleLookup
 from ko_tui.ovn.object_ref import ObjectRef
+from ko_tui.ovn.packet import is_address
 
 
 def changes_since(
@@ -69,7 +70,7 @@ def service_refs(cluster: Cluster) -> dict[str, ObjectRef]:
     """Return the Services by their cluster and external IPs; none if they cannot be listed."""
     try:
         services = [Service(item) for item in cluster.source.list(SERVICES).items]
-    except KoError:  # their changes are then listed by address
+    except KoError:  # their changes are then listed under their Vpc
         return {}
     return {
         address: ObjectRef("Service", service.name, namespace=service.namespace)
@@ -151,7 +152,7 @@ def _add_writers(cluster: Cluster, changes: Sequence[ObjectChange], cancel: Canc
 def _find_writer(cluster: Cluster, cancel: Cancel, change: ObjectChange) -> str:
     """Return the field manager that wrote an object just before the change; "" if it is not known."""
     ref = change.object
-    if ref.kind not in KINDS or cancel.cancelled:
+    if ref.kind not in KINDS or is_address(ref.name) or cancel.cancelled:
         return ""
     try:
         item = cluster.source.get(KINDS[ref.kind], ref.namespace, ref.name)

@@ -76,7 +76,9 @@ def port_not_served(trace: TracedPacket, facts: ClusterFacts) -> Finding | None:
     packet = trace.packet
     if not trace.needs_load_balancer or packet.protocol not in PORT_PROTOCOLS:
         return None
-    if _is_served(trace) or load_balancer_backends(trace.flows.trace):
+    # Conntrack translates the second packet, so that passes no load balancer.
+    is_translated = trace.last_address() not in ("", packet.ip_dst)
+    if _is_served(trace) or is_translated or load_balancer_backends(trace.flows.trace):
         return None
     port = f"{packet.protocol} {packet.dst_port}"
     return packet_finding(

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from functools import partial
 from itertools import pairwise
 
@@ -19,7 +19,9 @@ from ko_tui.backend.database_log.log import DatabaseLog, read_database_logs
 from ko_tui.backend.history.cause import TERMINATION_SECONDS, FlowUpdate, find_cause, with_pods_first
 from ko_tui.backend.history.past_state import CLOCK_TOLERANCE, NORTHD, NORTHD_SECONDS, TICK, stop_if_cancelled
 from ko_tui.backend.history.replay import PastTrace, trace_on_state
+from ko_tui.backend.history.target_ports import container_ports, target_ports
 from ko_tui.backend.source import Cancel
+from ko_tui.backend.status.clock import STARTUP_SECONDS
 from ko_tui.backend.trace.model import TracePlan, TraceResult
 from ko_tui.backend.trace.plan import make_plan
 from ko_tui.backend.trace.request import TraceRequest
@@ -31,6 +33,7 @@ from ko_tui.ovn.packet import with_port
 from ko_tui.ovn.simulate.simulator import Simulator
 from ko_tui.ovn.verdict import Verdict
 
+_NODE_WRITER = "ovn-controller"  # the comment of its transactions
 _ChangeFinder = Callable[..., Sequence[PossibleCause]]
 
 
@@ -45,6 +48,7 @@ class StateChange(Struct, frozen=True):
     causes: Sequence[ObjectChange] = ()
     brief: float = 0.0  # its duration in seconds, if it only interrupts a longer state
     removed_vips: frozenset[str] = frozenset()  # by its cause, unless that was made by hand
+    starts_change: bool = False  # its cause is a new change, and not the next step of a rewrite
 
 
 class ConnectionHistory(Struct, frozen=True):
@@ -75,17 +79,19 @@ def connection_history(
     first = replay.trace
     states = [StateChange(south_log.history.since, first.works, first.text, first.result)]
     for retrace in replay.run(cancel):
-        # States are shown by their text, so one that would look the same is not a new state.
-        if (retrace.after.works, retrace.after.text) == (states[-1].works, states[-1].text):
+        if _is_same_state(states[-1], retrace.after):
             continue
+        state = _state_change(retrace, find_changes)
         if len(states) == 1 and not retrace.ports_existed:
             states.clear()  # the connection was not broken before: its pod did not exist yet
-        states.append(_state_change(retrace, find_changes))
+        elif _ends_startup(states[-1], state):
+            state = replace(state, causes=states.pop().causes)
+        states.append(state)
     if not cluster.is_past and states[-1].works and _backends(states[-1].result):
         present = replay.trace_present(north_log.history)
         states[-1] = replace(states[-1], works=present.works, text=present.text, result=present.result)
     if any(_backends(state.result) for state in states) or _is_unused_cluster_ip(cluster, plan):
-        states = list(_judge_missing_vip(cluster, plan, states))
+        states = list(_judge_target_ports(cluster, _judge_missing_vip(cluster, plan, states)))
     return ConnectionHistory(_mark_brief_states(states)[::-1], south_log)
 
 
@@ -149,6 +155,14 @@ class _Replay:
         )
 
 
+def _is_same_state(state: StateChange, trace: PastTrace) -> bool:
+    """Return whether a trace would be shown like a state, and its Service, if any, has kept a target port."""
+    old = target_ports(state.result)
+    new = target_ports(trace.result)
+    is_retargeted = bool(old and new) and old.isdisjoint(new)
+    return (trace.works, trace.text) == (state.works, state.text) and not is_retargeted
+
+
 def _state_change(retrace: _Retrace, find_changes: _ChangeFinder) -> StateChange:
     transaction = retrace.transaction
     trace = retrace.after
@@ -160,8 +174,17 @@ def _state_change(retrace: _Retrace, find_changes: _ChangeFinder) -> StateChange
         changes = find_changes(retrace.recent_north, ports=ports)
         if cause := find_cause(changes, retrace):
             removed_vips = frozenset() if cause.commands else cause.removed_vips
-            return replace(state, causes=with_pods_first(cause, changes), removed_vips=removed_vips)
+            # The controller may finish a change after the step that decided.
+            causes = with_pods_first(replace(cause, time=min(cause.time, transaction.time)), changes)
+            return replace(state, causes=causes, removed_vips=removed_vips, starts_change=not cause.is_undone)
     return state
+
+
+def _ends_startup(previous: StateChange, state: StateChange) -> bool:
+    """Return whether a node has claimed the port of a new pod in the usual time. Until then nothing was broken."""
+    is_new_pod = any(cause.object.kind == "Pod" and cause.existence > 0 for cause in previous.causes)
+    is_claim = state.comment.startswith(_NODE_WRITER) and previous.works is False
+    return is_new_pod and is_claim and state.time - previous.time <= STARTUP_SECONDS
 
 
 def _backends(result: TraceResult | None) -> set[str]:
@@ -198,15 +221,41 @@ def _judge_missing_vip(
             yield replace(state, works=None if state.works else state.works)
 
 
+def _judge_target_ports(cluster: Cluster, states: Iterable[StateChange]) -> Iterator[StateChange]:
+    """Yield the states, oldest first. One is unknown if its Service has left the ports that its pods declare."""
+    earlier: set[int] = set()
+    for state in states:
+        ports = target_ports(state.result)
+        declared = container_ports(cluster, state.result) if state.works and earlier - ports else set()
+        if declared & earlier and declared.isdisjoint(ports):
+            text = tr(
+                "Delivered to port {new}, but the pods declare {declared}. Check the Service's targetPort.",
+                new=list(map(str, sorted(ports))),
+                declared=list(map(str, sorted(declared))),
+            )
+            yield replace(state, works=None, text=text)
+        else:
+            yield state
+        earlier |= ports
+
+
 def _mark_brief_states(states: Sequence[StateChange]) -> list[StateChange]:
     """Return the states, oldest first, with ``brief`` set for each that only interrupts a longer one."""
     marked = []
     lasting = states[0].works
     for state, following in pairwise(states):
         seconds = following.time - state.time
-        if state.works is not lasting and following.works is lasting and 0 <= seconds < MERGE_SECONDS:
+        is_interruption = state.works is not lasting and following.works is lasting
+        if is_interruption and 0 <= seconds < MERGE_SECONDS and not _has_own_change(following, state):
             marked.append(replace(state, brief=max(seconds, TICK)))
         else:
             marked.append(state)
             lasting = state.works
     return [*marked, states[-1]]
+
+
+def _has_own_change(state: StateChange, previous: StateChange) -> bool:
+    """Return whether a state comes from another change than the one before it, however soon after."""
+    return (
+        state.starts_change and bool(previous.causes) and state.causes[-1].first != previous.causes[-1].first
+    )

@@ -8,8 +8,10 @@ A fault of a port, node or subnet applies to each endpoint there if texts/checks
 from __future__ import annotations
 
 import time
+from collections import defaultdict
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from functools import partial
+from itertools import count
 from operator import is_
 
 from msgspec import Struct
@@ -224,7 +226,7 @@ def read_ports(
     without_network = _without_network(facts)
     facts.some_lack_network = bool(without_network)
     # The steps are read on the nodes, so an earlier time has none.
-    steps = {} if large or cluster.is_past else _missing_steps(cluster, without_network[:MAX_EXPLAINED])
+    steps = {} if large or cluster.is_past else _missing_steps(cluster, without_network)
     if steps != facts.missing_steps:
         facts.missing_steps = steps
         yield port_states(endpoints, facts)
@@ -264,8 +266,11 @@ def _without_network(facts: NetworkFacts) -> list[Endpoint]:
 
 
 def _missing_steps(cluster: Cluster, endpoints: Iterable[Endpoint]) -> dict[str, Finding]:
-    steps = {}
-    for endpoint in endpoints:
+    """Return the first missing step of MAX_EXPLAINED endpoints. Other pending ones are marked as not looked up."""
+    ordered = _workloads_in_turn(endpoints)
+    skipped = (endpoint.key for endpoint in ordered[MAX_EXPLAINED:] if endpoint.phase == "Pending")
+    steps = dict.fromkeys(skipped, make_finding("network.unexplained"))
+    for endpoint in ordered[:MAX_EXPLAINED]:
         read = partial(_first_missing_step, cluster, endpoint)
         try:
             step = cluster.cache.get(("step", endpoint), read, max_age=STEP_MAX_AGE).value
@@ -274,6 +279,12 @@ def _missing_steps(cluster: Cluster, endpoints: Iterable[Endpoint]) -> dict[str,
         if step is not None:
             steps[endpoint.key] = step
     return steps
+
+
+def _workloads_in_turn(endpoints: Iterable[Endpoint]) -> list[Endpoint]:
+    """Return the first endpoint of each workload, then the second of each, and so on: replicas share their cause."""
+    turns: dict[tuple[str, str], Iterator[int]] = defaultdict(count)
+    return sorted(endpoints, key=lambda endpoint: next(turns[endpoint.namespace, endpoint.workload]))
 
 
 @background_work()

@@ -6,10 +6,12 @@ from collections.abc import Iterator, Sequence
 from ipaddress import ip_address
 from typing import NamedTuple
 
+from msgspec.structs import replace
+
 from ko_tui.backend.cluster.addresses import in_networks, parse_networks, split_addresses
 from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.kinds import list_optional
-from ko_tui.backend.finding import Finding, make_finding
+from ko_tui.backend.finding import Finding, Severity, make_finding
 from ko_tui.backend.objects import KubeObject
 from ko_tui.backend.source import KUBE_OVN_KINDS, PODS
 from ko_tui.backend.status.custom_resources import full_subnet, unready_object
@@ -76,7 +78,8 @@ def subnet_obstacles(
     full = list(filter(None, map(full_subnet, subnets)))
     if len(full) == len(subnets):
         for finding in check_faults(Health(0.0, cluster.namespace, faults=full)):
-            yield Obstacle(finding, ("NoAvailableAddress",))
+            # A full subnet is only a warning until a pod needs an address from it.
+            yield Obstacle(replace(finding, severity=Severity.CRITICAL), ("NoAvailableAddress",))
     elif all(map(_has_no_addresses, subnets)):
         names = ", ".join(subnet.name for subnet in subnets)
         yield Obstacle(make_finding("pod.parent", "excluded", subnet=names), ("NoAvailableAddress",))

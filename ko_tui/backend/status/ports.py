@@ -121,7 +121,9 @@ def _unbound_fault(port: PortBinding, endpoint: Endpoint) -> Finding:
     seen = (
         tr("{node}; requested-chassis is {requested}", node=node, requested=requested) if requested else node
     )
-    case = "requested" if requested else ""
+    case = "node" if endpoint.kind == "node" else ""
+    if requested:
+        case = "requested"
     return make_fault(
         "port.unbound", endpoint.key, seen, case=case, port=port.name, node=node, requested=requested
     )

@@ -36,7 +36,7 @@ def read_waiting_pods(cluster: Cluster) -> list[WaitingPod]:
 def _needs_address(pod: Pod) -> bool:
     if not pod.node or pod.host_network or pod.is_terminating:
         return False
-    return not any(key.endswith(".kubernetes.io/ip_address") for key in pod.annotations)
+    return not any(key.endswith(".kubernetes.io/allocated") for key in pod.annotations)
 
 
 def last_network_event(cluster: Cluster, pod_key: str, *, since: str = "") -> str:

@@ -17,6 +17,7 @@ from ko_tui.backend.finding import Finding, unread
 from ko_tui.backend.json_fields import Fields
 from ko_tui.backend.objects import KubeObject
 from ko_tui.backend.source import ForbiddenError, NotFoundError, NotInSnapshotError
+from ko_tui.backend.status.faults import join_first
 from ko_tui.backend.what_if.kubectl_apply import last_applied, merge_with_existing
 from ko_tui.backend.what_if.manifest_fields import InvalidFieldError
 from ko_tui.backend.what_if.manifests import ObjectManifest, UnsupportedChangeError, cannot_apply, left_out
@@ -33,6 +34,7 @@ from ko_tui.i18n import join, tr
 from ko_tui.ovn.ovsdb.database import DECODE_ERRORS
 
 _MAX_NAMED = 3
+_UNRELATED_KINDS = ("ConfigMap", "Secret", "ServiceAccount", "Role", "RoleBinding", "PersistentVolumeClaim")
 _FIRST_KINDS = (
     "Namespace",
     "ProviderNetwork",
@@ -73,15 +75,27 @@ def plan_change(
     If all are refused, raises ObjectRefusedError. If all are unsupported, raises UnsupportedChangeError.
     """
     planner = _Planner(cluster, release, ChangePlan(delete))
-    ordered = sorted(manifests, key=_rank, reverse=delete)
+    if unrelated := [manifest.title for manifest in manifests if _is_unrelated(cluster, manifest)]:
+        planner.plan.notes.append(tr("No effect on OVN: {objects}.", objects=join_first(unrelated, ", ")))
+    related = (manifest for manifest in manifests if not _is_unrelated(cluster, manifest))
+    ordered = sorted(related, key=_rank, reverse=delete)
     if delete:
         planner.delete(ordered)
     else:
         planner.apply(ordered)
     errors = planner.errors
-    if len(errors) == len(manifests) and len({type(error) for error in errors}) == 1:
+    if len(errors) == len(ordered) and len({type(error) for error in errors}) == 1:
         planner.raise_errors()
     return planner.plan
+
+
+def _is_unrelated(cluster: Cluster, manifest: ObjectManifest) -> bool:
+    """Return whether Kube-OVN ignores an object.
+
+    It reads its own namespace, and ovn-external-gw-config in any that a flag names (pkg/controller, v1.16.2).
+    """
+    is_for_kube_ovn = manifest.namespace == cluster.namespace or manifest.name == "ovn-external-gw-config"
+    return manifest.kind in _UNRELATED_KINDS and not is_for_kube_ovn
 
 
 def _rank(manifest: ObjectManifest) -> int:

@@ -67,6 +67,7 @@ class PossibleCause(ObjectChange):
     """A change, with what it means for the ports of one connection."""
 
     selection: PodSelection | None = None
+    is_undone: bool = False  # see Delta
     removed_vips: frozenset[str] = frozenset()  # each with its port
     removed_backends: frozenset[str] = frozenset()  # the pods, as ``namespace/name``
 
@@ -128,6 +129,7 @@ class _Log:
         backends = (pod_of(fact, owners) for fact in removed if fact.form == "endpoint")
         return PossibleCause(
             **asdict(change),
+            is_undone=delta.is_undone,
             selection=None if change.commands else find_selection(delta, own, owners),
             removed_vips=frozenset(
                 fact.about.partition(" ")[0] for fact in removed if fact.form == "service"
@@ -199,10 +201,21 @@ def _to_change(delta: Delta) -> ObjectChange:
         delta.object,
         list(commands),
         frozenset(delta.rows),
-        [change.describe() for change in delta.fact_changes()],
+        [*(change.describe() for change in delta.fact_changes()), *_deletion_note(delta)],
         started=first.time,
         existence=existence(delta.balance),
     )
+
+
+def _deletion_note(delta: Delta) -> Iterator[str]:
+    """Yield a phrase if an object that is only known by its address lost VIPs and gained none."""
+    counts = [
+        count
+        for fact, count in delta.balance.items()
+        if fact.form == "service" and without_port(fact.about.partition(" ")[0]) == delta.object.name
+    ]
+    if counts and max(counts) < 0:
+        yield tr("probably deleted: no {kind} with this address was found", kind=delta.object.kind)
 
 
 def _replay(history: History) -> Iterator[tuple[Transaction, list[_RowUpdate]]]:

@@ -25,6 +25,7 @@ class Delta(Struct):
     balance: Counter[RowFact] = field(default_factory=Counter)  # how many more rows have each fact; never 0
     rows: set[str] = field(default_factory=set)
     transactions: list[Transaction] = field(default_factory=list)
+    is_undone: bool = False  # it is a part of a rewrite that ended with the same facts as before
 
     def add(self, later: Delta) -> None:
         """Add the effect of later transactions."""
@@ -55,7 +56,7 @@ class Delta(Struct):
 def merge(deltas: Iterable[Delta], *, with_undone: bool = False) -> list[Delta]:
     """Return one delta for each change of an object, from those of single transactions in the order of the log.
 
-    Steps that cancel out are dropped; ``with_undone`` returns each of them.
+    Steps that cancel out are dropped; ``with_undone`` returns them too, as the removal and the addition.
     """
     runs: list[_Run] = []
     latest: dict[tuple[str, str], _Run] = {}
@@ -66,7 +67,7 @@ def merge(deltas: Iterable[Delta], *, with_undone: bool = False) -> list[Delta]:
             run = latest[key] = _Run(Delta(delta.object))
             runs.append(run)
         run.add(delta)
-    undone = [step for run in runs if with_undone and not run.total.balance for step in run.steps]
+    undone = [phase for run in runs if with_undone and not run.total.balance for phase in _phases(run.steps)]
     return [*_join_continuations([run.total for run in runs if run.total.balance]), *undone]
 
 
@@ -88,6 +89,20 @@ class _Run(Struct):
         return bool(self.total.balance) and _gap(self.total, step) <= seconds and not step.undoes(self.total)
 
 
+def _phases(steps: Sequence[Delta]) -> list[Delta]:
+    """Merge steps that cancel out, up to each one that reverses what came before it."""
+    phases: list[Delta] = []
+    for step in steps:
+        if not phases or _reverses(step, phases[-1]):
+            phases.append(Delta(step.object, is_undone=True))
+        phases[-1].add(step)
+    return phases
+
+
+def _reverses(later: Delta, earlier: Delta) -> bool:
+    return any(count * earlier.balance[fact] < 0 for fact, count in later.balance.items())
+
+
 def _join_continuations(deltas: Sequence[Delta]) -> Iterator[Delta]:
     """Join a delta to the one before it if, taken as a whole, it only continues it.
 
@@ -105,7 +120,7 @@ def _join_continuations(deltas: Sequence[Delta]) -> Iterator[Delta]:
 
 
 def _continues(earlier: Delta, later: Delta) -> bool:
-    if any(count * earlier.balance[fact] < 0 for fact, count in later.balance.items()):
+    if _reverses(later, earlier):
         return False
     is_by_controller = not any(transaction.comment for transaction in later.transactions)
     is_rest = is_by_controller and all(fact.is_implied for fact in later.balance)

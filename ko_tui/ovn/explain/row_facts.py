@@ -43,6 +43,7 @@ _OBJECT_KINDS = {  # the kinds whose objects exist as long as one row of a table
 }
 # Not listed for a new object:
 _CONTENT_FORMS = ("address", "balancer", "column", "distributed", "endpoint", "member", "priority")
+_IMPLIED_TABLES = ("Gateway_Chassis", "Load_Balancer_Health_Check")
 _UUID_LENGTH = 36
 _MAX_LISTED = {"address": 8, "member": 8, "distributed": 3}  # values, by form
 _FORM_RANKS = {"object": -2, "private": -1, "security_group": -1, "address": 1}  # the order of phrases
@@ -276,7 +277,7 @@ def _generic_facts(
         yield EXISTS
     else:
         about = f"{row.table} {row.text('name') or row.text('vip') or row.text('cidr')}".strip()
-        yield RowFact("row", about, is_implied=is_implied or row.table == "Gateway_Chassis")
+        yield RowFact("row", about, is_implied=is_implied or row.table in _IMPLIED_TABLES)
     for column, value in row.columns.items():
         if column not in (*STATUS_COLUMNS, "_uuid", "name", *without) and value not in ((), {}, None, ""):
             yield from _column_facts(f"{about} {column}".strip(), value)

@@ -43,10 +43,18 @@ class RowOwners:
         return self._with_real_name(reference.owner) if reference.owner else reference
 
     def of_vip(self, address: str, balancer: NbRow) -> ObjectRef:
-        """Return the Service or SwitchLBRule with an address, else the owner of its load balancer."""
-        return (
-            self._services.get(address) or self._rules("SwitchLBRule").get(address) or self.of_row(balancer)
-        )
+        """Return the Service or SwitchLBRule with an address, else the owner of its load balancer.
+
+        OVN does not keep the name of one that was deleted, so in the load balancers of a Vpc the address is its name.
+        """
+        if known := self._services.get(address) or self._rules("SwitchLBRule").get(address):
+            return known
+        owner = self.of_row(balancer)
+        if (
+            owner.kind != "Vpc" or not self._services
+        ):  # a cluster always has a Service, unless it cannot be read
+            return owner
+        return ObjectRef("SwitchLBRule" if address in self._checked_addresses else "Service", address)
 
     def of_network(self, cidr: str) -> ObjectRef | None:
         """Return the Subnet that is or was connected to a router with this network."""
@@ -130,6 +138,11 @@ class RowOwners:
             unprefixed = replace(owner, name=owner.name.removeprefix("np"))
             return unprefixed if self.rows.by_text("ACL", "name", unprefixed.path) else owner
         return owner
+
+    @cached_property
+    def _checked_addresses(self) -> set[str]:
+        """The VIPs with a health check. Kube-OVN writes one only for those of SwitchLBRules."""
+        return {without_port(row.text("vip")) for row in self.rows.of_table("Load_Balancer_Health_Check")}
 
     @cached_property
     def _cluster_policy_names(self) -> dict[str, str]:

@@ -76,7 +76,7 @@ def state_change_lines(state: StateChange, now: float) -> list[Line]:
     lines = text_lines(text, tone=TONES[state.works], indent="  ")
     lines += [[("  ", ""), *change_line(change, now)] for change in state.causes]
     if state.comment and not state.causes:
-        author = tr("by {program}", program=shortened(one_line(state.comment)))
+        author = tr("Southbound database changed by {program}", program=shortened(one_line(state.comment)))
         lines.append([(f"  {time}  {author}", "dim")])
     return lines
 

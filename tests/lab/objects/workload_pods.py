@@ -8,7 +8,7 @@ from tests.lab.api.workloads import REVISION, owner, template_hash
 from tests.lab.objects.made import Made, Object, container, deployment, new, pod_of, template, uid
 from tests.lab.topology import CONTROL, NODES, PODS, WORKER, Nic, Pod, subnet
 
-IMAGE = "docker.io/library/nginx:1.27"
+IMAGE = "nginx:1.27"
 HOSTILE = (
     "[bold red]not a colour[/] [@click=app.quit]x[/] \x1b]0;owned\x07\x1b[2J\x1b[31mred\x1b[0m \x00\x9b5m"
 )

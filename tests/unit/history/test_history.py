@@ -70,7 +70,7 @@ def test_each_object_that_changed_is_a_line() -> None:
         "Vpc ovn-cluster: route 0.0.0.0/0: next hop changed from 100.64.0.1 to 100.64.0.9",
         "NetworkPolicy prod/np1: ingress rule 1 now allows TCP 8080, no longer TCP 80",
         "NetworkPolicy prod/np1: ingress rule 1 now includes default/web-0",
-        "Vpc ovn-cluster: 10.96.0.200:443 tcp added to the load balancer",
+        "Service 10.96.0.200: 10.96.0.200:443 tcp added to the load balancer",
         "Service default/web: 10.96.0.100:80 tcp: endpoints 10.16.0.10:8080 removed",
         'Subnet ovn-default: ingress now blocks TCP 80 where outport == "web-0.default" ovn-nbctl acl-add '
         'ovn-default to-lport 1500 "outport == \\"web-0.default\\" && tcp.dst == 80" drop',

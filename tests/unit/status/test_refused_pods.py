@@ -10,8 +10,8 @@ import pytest
 
 from ko_tui.backend.cluster.lookup import find_destination
 from ko_tui.backend.cluster.options import SessionOptions
-from ko_tui.backend.finding import PASSED
-from ko_tui.backend.inventory.port_states import trace_dns
+from ko_tui.backend.finding import PASSED, Severity
+from ko_tui.backend.inventory.port_states import NetworkFacts, read_ports, trace_dns
 from ko_tui.backend.session import Session, open_session
 from ko_tui.backend.source import PODS as POD_RESOURCE
 from ko_tui.backend.status.dns_check import last_dns_check
@@ -47,6 +47,21 @@ def test_a_snapshot_has_the_cause_without_the_error(session: Session, case: Refu
     report = pod_network(session, nic, *nic.attached)
     assert next(step.key for step in report.checks if step.severity not in PASSED) == case.key
     assert case.named in report.title
+    assert report.worst is Severity.CRITICAL
+
+
+def test_a_requested_address_is_not_shown_as_assigned(session: Session) -> None:
+    assert Pod(session.source.get(POD_RESOURCE, "default", "taken")).ovn_annotation("ip_address")
+    assert find_destination(session, "default/taken", "default").ips == ()
+
+
+def test_pods_beyond_the_limit_are_marked_as_not_looked_up(
+    session: Session, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr("ko_tui.backend.inventory.port_states.MAX_EXPLAINED", 1)
+    *_, states = read_ports(session, NetworkFacts())
+    keys = [states[case.path].key for case in PODS]
+    assert keys.count("network.unexplained") >= len(PODS) - 1
 
 
 def test_an_obstacle_that_the_error_does_not_confirm_is_not_blamed(session: Session) -> None:

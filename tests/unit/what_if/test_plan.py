@@ -64,6 +64,19 @@ def test_an_unsupported_kind_is_named_and_the_rest_is_predicted(base: Step) -> N
     ]
 
 
+def test_only_a_config_map_that_kube_ovn_may_read_has_an_unknown_effect(base: Step) -> None:
+    paths = [("shop", "settings"), ("shop", "ovn-external-gw-config"), ("kube-system", "vpc-dns-config")]
+    maps = (
+        f"{{kind: ConfigMap, metadata: {{namespace: {namespace}, name: {name}}}}}"
+        for namespace, name in paths
+    )
+    _, applied = applied_to(base, *maps, SERVICE)
+    assert [finding.object for finding in applied.findings] == [
+        "ConfigMap shop/ovn-external-gw-config",
+        "ConfigMap kube-system/vpc-dns-config",
+    ]
+
+
 def test_a_field_that_the_crd_lacks_is_refused(base: Step) -> None:
     facts, applied = applied_to(base, SUBNET.format("privat: true"))
     assert (facts, applied.findings) == ([], ())

@@ -65,7 +65,7 @@ def test_a_policy_that_no_longer_drops(model: Session) -> None:
         "prod/api-6b9f7\n"
         "  + gains 1 caller (all traffic except TCP 80): default/client\n"
         "  + gains 1 caller (all traffic): default/server\n"
-        "  + gains 1 caller (all traffic over IPv4): prod/db-0"
+        "  + gains 1 caller (IPv4: all traffic): prod/db-0"
     )
 
 
@@ -73,6 +73,32 @@ def test_the_same_flows_change_nothing(model: Session) -> None:
     result = compared(model, model.saved_southbound(), ["default/client", "default/server"])
     assert (result.effects, result.compared) == ([], 0)
     assert [plain(line) for line in comparison_lines(result)] == ["No connection changes."]
+
+
+def _subjects(*pairs: tuple[str, str, int]) -> list[str]:
+    """Return the headings for lost connections. Each letter of the sources and destinations is a pod."""
+    pods = {name: Endpoint("pod", name, "n", ("10.0.0.1",), lsp=name) for name in "abcd"}
+    effects = [
+        Effect(
+            tuple(map(pods.__getitem__, sources)),
+            (pods[destination],),
+            (PortRange(4, Protocol.TCP, port, port),),
+            "connected",
+            "",
+        )
+        for sources, destination, port in pairs
+    ]
+    lines = comparison_lines(NetworkComparison(effects, endpoints=tuple(pods.values())))
+    return [text for text in map(plain, lines) if text.startswith("n/")]
+
+
+def test_replicas_that_also_lose_each_other_are_listed_together() -> None:
+    assert _subjects(("bcd", "a", 80), ("acd", "b", 80)) == ["n/a, n/b"]
+
+
+def test_single_pairs_are_listed_under_the_end_that_they_share() -> None:
+    assert _subjects(("a", "b", 1), ("a", "c", 2), ("a", "d", 3)) == ["n/a"]
+    assert _subjects(("b", "a", 1), ("c", "a", 2), ("d", "a", 3)) == ["n/a"]
 
 
 def test_many_endpoints_are_told_by_namespace() -> None:
@@ -226,7 +252,7 @@ def test_what_leaves_the_cluster_and_what_a_service_gets(model: Session) -> None
         "  - loses 1 caller (all traffic): default/server",
         "",
         "svc/default/web",
-        "  ~ is balanced to 10.16.0.12:8080, 10.16.0.13:8080 (TCP 80 over IPv4): default/server",
+        "  ~ is balanced to 10.16.0.12:8080, 10.16.0.13:8080 (IPv4: TCP 80): default/server",
     ]
 
 
