@@ -83,30 +83,16 @@ class Pods:
             seen += 1
 
     def list(self, resource: Any, **_: Any) -> Any:
-        from ko_tui.backend.source import Listing
-
-        return Listing(Made(self.count if resource.plural == "pods" else 0))
-
-    def close(self) -> None:
-        return
-
-
-class Made:
-    """A sequence that holds nothing."""
-
-    def __init__(self, count: int) -> None:
-        self.count = count
-
-    def __len__(self) -> int:
-        return self.count
-
-    def __iter__(self) -> Iterator[Any]:
         import msgspec
 
         from ko_tui.backend.objects import KubeObject
+        from ko_tui.backend.source import Listing
 
-        for n in range(self.count):
-            yield msgspec.convert(made(n), KubeObject)
+        count = self.count if resource.plural == "pods" else 0
+        return Listing([msgspec.convert(made(n), KubeObject) for n in range(count)])
+
+    def close(self) -> None:
+        return
 
 
 def made(n: int) -> dict[str, Any]:

@@ -6,19 +6,16 @@ compared. ``WALKS`` is how many there are (default 10).
 
 from __future__ import annotations
 
-import io
 import os
-import subprocess
 import sys
-import tarfile
 import tempfile
 from pathlib import Path
 
+from bench._builds import ROOT, export_baseline
 from bench._terminal import Pty
 from tests.lab.cluster import why_unavailable
 from tests.lab.running import RunningLab
 
-ROOT = Path(__file__).parent.parent
 WALKS = int(os.environ.get("WALKS", "10"))
 LINES = (
     b":trace default/client svc/kube-system/kube-dns udp 53\r",
@@ -69,11 +66,8 @@ def main() -> None:
         return
     with tempfile.TemporaryDirectory() as folder, RunningLab() as lab:
         places = {"now": ROOT}
-        if commit := os.environ.get("BASELINE"):
-            archive = subprocess.run(["git", "archive", commit], cwd=ROOT, check=True, capture_output=True)
-            with tarfile.open(fileobj=io.BytesIO(archive.stdout)) as files:
-                files.extractall(f"{folder}/old", filter="data")
-            places["old"] = Path(folder, "old")
+        if baseline := export_baseline(Path(folder, "old")):
+            places["old"] = baseline
         walkers = {name: Walker(place, lab, f"{folder}/{name}-state") for name, place in places.items()}
         try:
             for walker in walkers.values():

@@ -39,6 +39,7 @@ from ko_tui.screens.timing import Timing
 from ko_tui.terminal import clipboard
 from ko_tui.terminal.driver import KeyboardDriver
 from ko_tui.terminal.key_order import KeyOrder
+from ko_tui.util.clock import now
 from ko_tui.util.files import has_journal
 from ko_tui.widgets.input_history import InputHistory
 from ko_tui.widgets.keymap import keymap_problems, textual_keymap
@@ -97,6 +98,7 @@ class KoTuiApp(CompatApp, inherit_bindings=False):
         )  # Textual reads it from the class
         # Textual chooses its filter for NO_COLOR here, before the theme is set.
         super().__init__(KeyboardDriver, ansi_color=True if os.environ.get("NO_COLOR") else None)
+        self.last_key_at = now()  # screens refresh less often while no key is pressed
         self.key_order = KeyOrder(self, super().on_event, self.timing.reaction)
         self.session_holder = SessionHolder(open_session, self._confirm_large_log)
         self.reopen = reopen
@@ -230,6 +232,7 @@ class KoTuiApp(CompatApp, inherit_bindings=False):
 
     async def on_event(self, event: Event) -> None:
         if isinstance(event, (Key, Paste)) and not event.is_forwarded:
+            self.last_key_at = now()
             await self.key_order.take(event)
         else:
             await super().on_event(event)

@@ -61,10 +61,6 @@ class Settings(SimpleNamespace):
     openflow_seconds: Annotated[
         int, "Seconds between two looks at a node's flows, or at a trace's counts; 0 asks only on r or #."
     ] = 0
-    local_trace_flows: Annotated[
-        int,
-        "From how many logical flows traces are made here (engine local) unless told otherwise; 0: never.",
-    ] = 50_000
     history_lines: Annotated[int, "How many traces and commands are remembered. 0 remembers nothing."] = 500
     ask_before_quit: Annotated[bool, "q asks before it leaves; :q never does."] = True
     show_quiet_stages: Annotated[bool, "Show stages where nothing happens instead of folding them."] = False

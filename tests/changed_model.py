@@ -6,6 +6,7 @@ from typing import Any, Literal
 
 import msgspec
 
+from ko_tui.backend.cluster.object_cache import ObjectCache
 from ko_tui.backend.cluster.options import SessionOptions
 from ko_tui.backend.session import Session, open_session
 from ko_tui.backend.snapshot.source import SnapshotSource
@@ -21,7 +22,8 @@ def changed_model(*rows: Change, options: SessionOptions | None = None) -> Sessi
     Its own port on no node gets one first.
     """
     session = open_session(options or SessionOptions(snapshot=MODEL_FILE))
-    source = session.source
+    assert isinstance(session.source, ObjectCache)
+    source = session.source.uncached
     assert isinstance(source, SnapshotSource)
     (neighbour,) = source.database("sb").find("Port_Binding", ("chassis",), record="web-0.default")
     healed = {"chassis": ["uuid", str(neighbour["chassis"])], "up": True}

@@ -9,6 +9,7 @@ import gc
 import importlib
 import os
 import pkgutil
+import shutil
 import signal
 import tempfile
 from collections import Counter
@@ -52,6 +53,21 @@ def language(request: pytest.FixtureRequest) -> Iterator[None]:
     yield
     set_language(ENGLISH)
     errors._secrets.clear()
+
+
+@pytest.fixture(autouse=True, scope="session")
+def cache_home() -> Iterator[Path]:
+    """Keep the copies of databases out of the user's cache, also those of fixtures that outlive a test."""
+    with tempfile.TemporaryDirectory(prefix="ko-cache-") as folder, pytest.MonkeyPatch.context() as patch:
+        patch.setenv("XDG_CACHE_HOME", folder)
+        yield Path(folder)
+
+
+@pytest.fixture(autouse=True)
+def empty_cache(cache_home: Path) -> Iterator[None]:
+    """Remove the copies of databases after each test, so that the next one sends the same commands in any order."""
+    yield
+    shutil.rmtree(cache_home / "ko-tui" / "databases", ignore_errors=True)
 
 
 def pytest_configure() -> None:
@@ -151,4 +167,4 @@ def no_earlier_connections(request: pytest.FixtureRequest) -> None:
 def no_unrelated_findings(request: pytest.FixtureRequest, monkeypatch: pytest.MonkeyPatch) -> None:
     """Keep out of the findings the faults of earlier tests, which stay in the logs of a shared lab."""
     if request.node.get_closest_marker("lab") or "running_lab" in request.fixturenames:
-        monkeypatch.setattr("ko_tui.backend.status.node_logs.LOG_SECONDS", -3600.0)
+        monkeypatch.setenv("KO_TUI_LOG_SECONDS", "0")

@@ -4,7 +4,10 @@ from __future__ import annotations
 
 import shlex
 from pathlib import Path
+from typing import Any
 
+from ko_tui.backend.cluster.connection import Cluster
+from ko_tui.backend.cluster.object_cache import ObjectCache
 from ko_tui.backend.cluster.options import SessionOptions
 from ko_tui.backend.session import Session, open_session
 
@@ -19,3 +22,9 @@ MODEL_COMMAND = shlex.join(("ko-tui", "--snapshot", MODEL_FILE))
 def open_model() -> Session:
     """Open the saved model of Kube-OVN 1.12."""
     return open_session(SessionOptions(snapshot=MODEL_FILE))
+
+
+def uncached(cluster: Cluster) -> Any:
+    """Return the source below a cluster's object cache, for a test that changes what it has saved."""
+    assert isinstance(cluster.source, ObjectCache)
+    return cluster.source.uncached

@@ -32,7 +32,7 @@ class Metadata(msgspec.Struct, frozen=True, rename="camel"):
 
     @property
     def managed_fields(self) -> list[ManagedFields]:
-        """The writers of the object. Items of a list have none, since these would take most of their memory."""
+        """The writers of the object. Listed pods and other numerous kinds have none, to save memory."""
         return []
 
 

@@ -41,7 +41,8 @@ The type of a field decides how it is parsed, so its names must be imported at r
 
 Global options, such as ``-n`` or ``--snapshot``, are in ``cluster.options``. For ``--at`` and ``--continue-in`` see
 ``Query.cluster_options``. A command that repeats or streams sets ``Query.streams`` and calls ``Frontend.update``,
-``emit`` or ``write``. Helpers that several commands share: ``trace.ping_note``, ``cluster.selection`` and
+``emit`` or ``write``. Long work reports through ``backend.progress``.
+Helpers that several commands share: ``trace.ping_note``, ``cluster.selection`` and
 ``operations.leftover_notes``.
 """
 
@@ -49,17 +50,19 @@ from __future__ import annotations
 
 import io
 import threading
-from collections.abc import Callable, Iterable, Mapping, Sequence
-from contextlib import AbstractContextManager, nullcontext
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from contextlib import AbstractContextManager, contextmanager, nullcontext
 from typing import TYPE_CHECKING, Any, ClassVar, Generic, Literal, TextIO, TypeVar
 
 from msgspec import UNSET, Struct, to_builtins
 
 from ko_tui.backend.cluster.options import SessionOptions
+from ko_tui.backend.cluster.question import fresh_facts, question
 from ko_tui.backend.finding import PASSED, Finding
+from ko_tui.backend.progress import step
 from ko_tui.backend.source import Cancel
 from ko_tui.errors import KoError, NotConfirmed, PolicyRefusal, UsageError
-from ko_tui.i18n import english, tr
+from ko_tui.i18n import N_, english, tr
 
 if TYPE_CHECKING:
     from ko_tui.backend.cluster.connection import Cluster
@@ -139,7 +142,7 @@ class Frontend:
         """Show an error that does not end the query."""
 
     def progress(self, text: str = "") -> None:
-        """Replace the line of progress; "" removes it. It is also removed when the query ends."""
+        """Replace the line of progress; "" removes it. A query reports through ``backend.progress`` instead."""
 
     def confirm(self, effect: str, *, target: str, aliases: Sequence[str] = ()) -> None:
         """Show the effect of a change, and have the user type ``target``. Raises NotConfirmed.
@@ -184,33 +187,23 @@ class Frontend:
         """Whether standard output is a terminal."""
         return False
 
-    def counter(self, phrase: str) -> Callable[[int, int], None]:
-        """Return a callback that shows a phrase with ``{done}`` and ``{count}`` as the line of progress."""
-        return lambda done, count: self.progress(tr(phrase, done=done, count=count))
 
-    def check_progress(self) -> Callable[[list[Finding]], None]:
-        """Return a callback that counts findings in the line of progress."""
-        places: set[str] = set()
-        total = 0
-        failed = 0
-        lock = threading.Lock()
+@contextmanager
+def counting_checks() -> Iterator[Callable[[list[Finding]], None]]:
+    """Provide a callback that counts findings in the line of progress. It may be called from any thread."""
+    places: set[str] = set()
+    failed: list[Finding] = []
+    lock = threading.Lock()
+    template = N_("{done:,} checks, {places:,} places, {failed:,} failed")
+    with step(template, places=0, failed=0) as counter:
 
         def add(findings: list[Finding]) -> None:
-            nonlocal total, failed
             with lock:
-                total += len(findings)
-                failed += sum(finding.severity not in PASSED for finding in findings)
                 places.update(finding.object for finding in findings if finding.object)
-                self.progress(
-                    tr(
-                        "{total:,} checks, {places:,} places, {failed:,} failed (Ctrl-C shows the results so far)",
-                        total=total,
-                        places=len(places),
-                        failed=failed,
-                    )
-                )
+                failed.extend(finding for finding in findings if finding.severity not in PASSED)
+                counter.update(counter.done + len(findings), places=len(places), failed=len(failed))
 
-        return add
+        yield add
 
 
 class Result(Struct, frozen=True, kw_only=True):
@@ -320,6 +313,11 @@ class Query(Struct, Generic[R_co], frozen=True, kw_only=True):
         """Whether all output goes through the front end while it runs. The result then only gives the exit status."""
         return False
 
+    @property
+    def observes_changes(self) -> bool:
+        """Whether the query changes the cluster or follows it over time. Any other is one question."""
+        return self.streams or any(isinstance(need, Live | Write) for need in self.needs())
+
     def needs(self) -> Iterable[Need]:
         """Yield what the query needs with these arguments. The first that is not met is reported."""
         return ()
@@ -355,7 +353,8 @@ class Query(Struct, Generic[R_co], frozen=True, kw_only=True):
             return self.execute_offline(options, cancel or Cancel(), frontend or Frontend())
         if cluster is None:
             raise TypeError(f"{type(self).__name__}.run() needs a cluster")
-        return self.execute(cluster, cancel or Cancel(), frontend or Frontend())
+        with fresh_facts() if self.observes_changes else question():
+            return self.execute(cluster, cancel or Cancel(), frontend or Frontend())
 
 
 def check_query(query: Query[Result], options: SessionOptions) -> None:

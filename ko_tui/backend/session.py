@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import math
-from collections.abc import Callable, Sequence
+from collections.abc import Sequence
 from copy import copy
 from functools import partial
 from pathlib import Path
@@ -49,16 +49,18 @@ class Session(Cluster):
         """Return the parts of a trace, each with its cluster."""
         return [(self.other if part.cluster and self.other else self, part) for part in result.parts]
 
-    def plan(self, request: TraceRequest) -> TracePlan:
+    def plan(self, request: TraceRequest, *, cancel: Cancel | None = None) -> TracePlan:
         """Resolve a request to a packet and commands, with reasons. Raises UsageError or ClusterError kinds."""
-        from ko_tui.backend.trace.plan import make_plan
+        from ko_tui.backend.trace.plan import prepare_trace
 
-        return make_plan(self, request)
+        return prepare_trace(self, request, cancel)
 
     @background_work()
     def preview(self, request: TraceRequest) -> TracePlan:
-        """Return :meth:`plan` without sending an ARP request. Raises ProbeNotAllowedError where it would take one."""
-        return self.plan(request)
+        """Return :meth:`plan` without a download. Raises ProbeNotAllowedError where it would send an ARP request."""
+        from ko_tui.backend.trace.plan import make_plan
+
+        return make_plan(self, request)
 
     def trace(
         self, plan: TracePlan, *, cancel: Cancel | None = None, connections: Tracker | None = None
@@ -77,7 +79,13 @@ class Session(Cluster):
 
         return check_return_path(self, result, cancel=cancel)
 
-    def objects(self, uuids: Sequence[str], *, cancel: Cancel | None = None) -> dict[str, ObjectRef]:
+    def with_return_path(self, result: TraceResult, *, cancel: Cancel | None = None) -> TraceResult:
+        """Return a trace with its :meth:`return_path`, or with an unknown verdict if that fails."""
+        from ko_tui.backend.trace.whole import with_return_path
+
+        return with_return_path(self, result, cancel=cancel)
+
+    def flow_objects(self, uuids: Sequence[str], *, cancel: Cancel | None = None) -> dict[str, ObjectRef]:
         """Return the object behind each logical flow that has one, by the flow's UUID (first eight digits)."""
         from ko_tui.backend.flows.owners import flow_objects
 
@@ -93,10 +101,9 @@ class Session(Cluster):
         *,
         refresh: bool = False,
         cancel: Cancel | None = None,
-        on_progress: Callable[[int], None] = lambda _: None,
     ) -> Cached[FlowStore]:
         """Return the logical flows of one datapath (name or UUID), or of all if it is ""."""
-        read = partial(load_flows, self, datapath, cancel=cancel, on_progress=on_progress)
+        read = partial(load_flows, self, datapath, cancel=cancel)
         return self.cache.get(("flows", datapath), read, max_age=0.0 if refresh else 300.0)
 
     def network_tests(self, path: str, *, cancel: Cancel | None = None) -> list[ConnectivityResult]:

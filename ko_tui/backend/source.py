@@ -272,19 +272,24 @@ class RequestCancelledError(ClusterError):
 OnBytes = Callable[[bytes], None]
 
 
-class ListOptions(TypedDict, total=False):
-    """The options of a list. Without a ``namespace``, or with None, it covers all namespaces.
-
-    If ``whole`` is False, the objects may go only to ``on_page``, so that a large list is never in memory at once. An
-    empty page means that the list restarts, and that the earlier pages must be discarded.
-    """
+class SelectorOptions(TypedDict, total=False):
+    """What a list or a watch selects. Without a ``namespace``, or with None, it covers all namespaces."""
 
     namespace: str | None
     label_selector: str
     field_selector: str
+
+
+class ListOptions(SelectorOptions, total=False):
+    """The options of a list.
+
+    ``on_page`` may get the objects early, to show progress. An empty page means that the list restarts, and that the
+    earlier pages must be discarded. With ``only_pages``, the result need not have the objects that ``on_page`` got.
+    """
+
     cancel: Cancel | None
     on_page: Callable[[Sequence[KubeObject]], None] | None
-    whole: bool
+    only_pages: bool
 
 
 class ExecOptions(TypedDict, total=False):
@@ -339,7 +344,12 @@ class Source(Protocol):
         ...
 
     def watch(
-        self, resource: Resource, *, resource_version: str = "", cancel: Cancel | None = None
+        self,
+        resource: Resource,
+        *,
+        resource_version: str = "",
+        cancel: Cancel | None = None,
+        **selection: Unpack[SelectorOptions],
     ) -> Iterator[WatchEvent]:
         """Yield the changes since ``resource_version`` until cancelled, and reconnect with back-off."""
         ...

@@ -8,7 +8,7 @@ from typing import Any
 
 from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.inventory import describe_incomplete
-from ko_tui.backend.cluster.options import SessionOptions, session_options
+from ko_tui.backend.cluster.options import session_options
 from ko_tui.backend.query import Frontend
 from ko_tui.backend.session import open_session
 from ko_tui.cli.messages import confirm_large_read
@@ -16,21 +16,24 @@ from ko_tui.cli.signals import cancel_requests_on_signal
 
 
 @contextmanager
-def open_cluster(options: SessionOptions, frontend: Frontend) -> Iterator[Cluster]:
-    """Yield a cluster, and close it at the end. Notes show if a snapshot or the inventory is incomplete."""
-    with closing(open_session(options)) as cluster:
-        if cluster.info.warning:
-            frontend.note(cluster.info.warning)
-        yield cluster
-        inventory = cluster.cache.peek("inventory") if cluster.live else None
-        if inventory is not None and inventory.value.problems:
-            frontend.note(describe_incomplete(inventory.value))
+def noting_gaps(cluster: Cluster, frontend: Frontend) -> Iterator[None]:
+    """Note before the block if a snapshot is incomplete, and after it if the inventory is."""
+    if cluster.info.warning:
+        frontend.note(cluster.info.warning)
+    yield
+    inventory = cluster.cache.peek("inventory") if cluster.live else None
+    if inventory is not None and inventory.value.problems:
+        frontend.note(describe_incomplete(inventory.value))
 
 
 @contextmanager
 def open_for_command(args: Any, frontend: Frontend) -> Iterator[Cluster]:
     """Yield the cluster that the parsed options select, at the time of ``--at``. Signals end its requests."""
-    with open_cluster(session_options(args), frontend) as cluster, cancel_requests_on_signal(cluster):
+    with (
+        closing(open_session(session_options(args))) as cluster,
+        noting_gaps(cluster, frontend),
+        cancel_requests_on_signal(cluster),
+    ):
         cluster.confirm_large_read = (
             (lambda *_: True) if getattr(args, "large", False) else confirm_large_read
         )

@@ -6,15 +6,17 @@ import codecs
 import sys
 import threading
 from collections.abc import Sequence
-from contextlib import AbstractContextManager
+from contextlib import AbstractContextManager, suppress
 from typing import TextIO
 
 from ko_tui.backend.cluster.options import SessionOptions
+from ko_tui.backend.progress import tracking
 from ko_tui.backend.query import Frontend, Query, Result, to_json
 from ko_tui.backend.source import Cancel
 from ko_tui.cli import messages, output
 from ko_tui.cli.signals import cancel_on_signal
 from ko_tui.errors import KoError
+from ko_tui.i18n import N_, tr
 from ko_tui.queries import CommandEntry
 from ko_tui.render.page import Page
 from ko_tui.util.escaping import json_text, visible
@@ -50,6 +52,17 @@ class TerminalFrontend(MessageFrontend):
         self._stdout = _ByteWriter(sys.stdout)
         self._stderr = _ByteWriter(sys.stderr)
         self._printing = threading.Lock()
+        self._reads_terminal = False  # a line of progress would then overwrite what the user types
+
+    def tracking(self) -> AbstractContextManager[None]:
+        """Return a context in which long work shows its progress. Between the parts of a stream, only steps do."""
+        is_plain = sys.stderr.isatty() and not self._query.streams and self._query.uses_cluster(self.options)
+        default = N_("Working for {seconds} s") if is_plain else ""
+        return tracking(self.cancel, self._show_progress, default=default)
+
+    def _show_progress(self, text: str) -> None:
+        with suppress(OSError):  # the terminal may be gone
+            self.progress("" if self._reads_terminal else text and text + tr(" (ctrl+c stops)"))
 
     def confirm(self, effect: str, *, target: str, aliases: Sequence[str] = ()) -> None:
         given = target if self._yes and self._yes in aliases else self._yes
@@ -73,13 +86,16 @@ class TerminalFrontend(MessageFrontend):
             print("\x1b[H\x1b[2J", end="", flush=True)
 
     def write(self, data: bytes) -> None:
+        self.progress()
         self._stdout.write(data)
 
     def write_error(self, data: bytes) -> None:
+        self.progress()
         self._stderr.write(data)
 
     @property
     def stdin(self) -> TextIO:
+        self._reads_terminal = sys.stdin.isatty()
         return sys.stdin
 
     @property
@@ -88,6 +104,7 @@ class TerminalFrontend(MessageFrontend):
 
     def show(self, value: object, *, json_indent: int | None = None, max_rows: int = 0) -> None:
         """Print a result or an item of a stream, as JSON or by the command's renderer."""
+        self.progress()
         with self._printing:
             if self._query.prints_json:
                 print(json_text(to_json(value), indent=json_indent))

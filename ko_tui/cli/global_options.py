@@ -87,6 +87,7 @@ COMMON_OPTIONS = (
         repeated=True,
     ),
     GlobalOption("--demo", N_("read the built-in demo snapshot"), group=_CLUSTER),
+    GlobalOption("--no-cache", N_("do not read or write the disk cache of OVN's databases"), group=_CLUSTER),
     GlobalOption(
         "--allow-write",
         N_("allow commands that change the cluster; each asks for confirmation"),

@@ -2,11 +2,26 @@
 
 from __future__ import annotations
 
+import os
 import sys
+import threading
+from collections.abc import Iterator
+from contextlib import contextmanager
 
 from ko_tui.errors import KoError, NotConfirmed
 from ko_tui.i18n import tr
 from ko_tui.util.escaping import visible
+
+
+class _ProgressLine:
+    """The state of the line of progress, which another thread draws."""
+
+    def __init__(self) -> None:
+        self.lock = threading.RLock()
+        self.is_shown = False
+
+
+_line = _ProgressLine()
 
 
 def note(text: str) -> None:
@@ -16,7 +31,8 @@ def note(text: str) -> None:
 
 def detail(text: str) -> None:
     """Print a message without the name of the program."""
-    print(visible(text), file=sys.stderr, flush=True)
+    with _without_progress():
+        print(visible(text), file=sys.stderr, flush=True)
 
 
 def report(error: KoError) -> None:
@@ -27,17 +43,34 @@ def report(error: KoError) -> None:
 
 
 def progress(text: str = "") -> None:
-    """Replace the line of progress on a terminal; "" removes it."""
+    """Replace the line of progress on a terminal; "" removes it. It is cut, since only one row can be replaced."""
     if sys.stderr.isatty():
-        print(f"\r\x1b[K{visible(tr(text))}", end="", file=sys.stderr, flush=True)
+        with _line.lock:
+            if text or _line.is_shown:
+                print(f"\r\x1b[K{_cut_to_row(visible(tr(text)))}", end="", file=sys.stderr, flush=True)
+            _line.is_shown = bool(text)
+
+
+def _cut_to_row(text: str) -> str:
+    columns = os.get_terminal_size(sys.stderr.fileno()).columns or 80
+    return text[: (columns - 1) // (1 if text.isascii() else 2)]
+
+
+@contextmanager
+def _without_progress() -> Iterator[None]:
+    """Remove the line of progress, and keep it away while a block uses the terminal."""
+    with _line.lock:
+        progress()
+        yield
 
 
 def ask(prompt: str) -> str | None:
     """Return the line that the user types after a prompt; None without a terminal."""
     if not sys.stdin.isatty():
         return None
-    print(visible(prompt), end="", file=sys.stderr, flush=True)
-    return sys.stdin.readline().strip()
+    with _without_progress():
+        print(visible(prompt), end="", file=sys.stderr, flush=True)
+        return sys.stdin.readline().strip()
 
 
 def confirm(effect: str, *, target: str, given: str = "") -> None:

@@ -63,7 +63,7 @@ def _run_query(name: str, query: Query[Result], args: Any) -> int:
     options = session_options(args)
     check_query(query, options)
     frontend = TerminalFrontend(QUERIES[name], query, options, args.yes)
-    try:
+    with frontend.tracking():
         if query.uses_cluster(options):
             from ko_tui.cli.cluster import (
                 open_for_command,  # refusals and offline commands do not wait for it
@@ -71,11 +71,9 @@ def _run_query(name: str, query: Query[Result], args: Any) -> int:
 
             with open_for_command(args, frontend) as cluster:
                 frontend.options = cluster.options
-                result = query.execute(cluster, frontend.cancel, frontend)
+                result = query.run(cluster, frontend.cancel, frontend)
         else:
             result = query.execute_offline(options, frontend.cancel, frontend)
-    finally:
-        frontend.progress()
     if not query.streams:
         frontend.show(result, json_indent=query.json_indent)
     return result.exit_status

@@ -14,7 +14,7 @@ from typing import TYPE_CHECKING
 
 from ko_tui.backend.kube.cancel import Abort
 from ko_tui.backend.source import Cancel, ExecCancelledError, RequestCancelledError
-from ko_tui.cli.messages import note, progress
+from ko_tui.cli.messages import note
 
 if TYPE_CHECKING:
     from ko_tui.backend.cluster.connection import Cluster
@@ -127,7 +127,7 @@ def cancel_requests_on_signal(cluster: Cluster) -> Iterator[None]:
 
 @contextlib.contextmanager
 def cancel_on_signal(cancel: Cancel, message: str) -> Iterator[None]:
-    """Let Ctrl-C, SIGTERM and SIGHUP print a message and set ``cancel``. The line of progress is removed at the end."""
+    """Let Ctrl-C, SIGTERM and SIGHUP print a message and set ``cancel``."""
     entry = message, cancel
     _cancels.append(entry)
     try:
@@ -138,4 +138,3 @@ def cancel_on_signal(cancel: Cancel, message: str) -> Iterator[None]:
         raise
     finally:
         _cancels.remove(entry)
-        progress()

@@ -29,8 +29,8 @@ def render_check(result: CheckResult, query: Check, page: Page) -> Iterator[Bloc
 
 
 def unreadable_text(finding: Finding) -> str:
-    """Return a sentence for a kind of object that could not be listed, or for a limit of what-if."""
-    if finding.key.startswith("what_if."):
+    """Return a sentence for a kind of object that could not be listed, or for another limit of a result."""
+    if finding.key != "unread":
         return join(" ", filter(None, (finding.title, finding.next_step)))
     return tr("{kind} objects could not be read: {reason}", kind=finding.object, reason=finding.evidence)
 
@@ -50,13 +50,15 @@ def connectivity_lines(results: Sequence[ConnectivityResult], *, show_passed: bo
 
 
 def paths_summary(results: Sequence[ConnectivityResult]) -> str:
-    """Return ``12 of 12 paths as expected``, and how many tests could not be checked."""
+    """Return ``12 of 12 paths as expected``, and how many tests and nodes were not checked."""
     count = sum(result.paths for result in results)
     passed = count - sum(result.failed for result in results)
     text = tr("{passed:,} of {count:,} paths as expected", passed=passed, count=count)
     text = with_unknown(text, sum(len(result.unknown) for result in results), count)
     if unchecked := sum(result.error is not None for result in results):
-        return join(", ", (text, plural(unchecked, "{count} test not checked", "{count} tests not checked")))
+        text = join(", ", (text, plural(unchecked, "{count} test not checked", "{count} tests not checked")))
+    if unqueried := max((result.unqueried_nodes for result in results), default=0):
+        return tr("{text}; {count:,} nodes not queried", text=text, count=unqueried)
     return text
 
 

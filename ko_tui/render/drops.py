@@ -10,7 +10,7 @@ from rich.cells import cell_len
 
 from ko_tui.backend.drops.query import DropsResult, PacketRow
 from ko_tui.catalog import find_text
-from ko_tui.i18n import N_, english, plural, tr
+from ko_tui.i18n import N_, english, join, plural, tr
 from ko_tui.ovn.explain.objects import owner_label
 from ko_tui.render.capture import time_of_day
 from ko_tui.render.flows.logical import logical_flow_lines
@@ -92,13 +92,15 @@ def drops_lines(report: DropReport, *, everything: bool = False, new_only: bool 
     lines = [summary_line(report)]
     if not new_only:
         lines += text_lines(top_rule(shown))
-    lines += warnings((finding.title for finding in report.unread), "")
+    lines += warnings(
+        (join("  ", filter(None, (finding.title, finding.next_step))) for finding in report.unread), ""
+    )
     return lines + _table_lines(shown) + _hidden_note(len(rows) - len(shown))
 
 
 def summary_line(report: DropReport) -> Line:
     """Return how many packets were dropped, and how many nodes were read."""
-    read = report.nodes - len(report.failed)
+    read = report.nodes_read
     if report.nodes and not read:
         return [(tr("None of {count:,} nodes could be read", count=report.nodes), "bad")]
     if report.seconds is None:
@@ -114,8 +116,8 @@ def summary_line(report: DropReport) -> Line:
         )
     nodes = tr("{count:,} of {all:,} nodes read", count=read, all=report.nodes)
     return [
-        (dropped, "strong" if report.dropped else "good"),
-        (f"  {nodes}", "warn" if report.failed else "dim"),
+        (dropped, "strong" if report.dropped or read < report.nodes else "good"),
+        (f"  {nodes}", "warn" if read < report.nodes else "dim"),
     ]
 
 

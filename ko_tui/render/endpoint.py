@@ -25,7 +25,7 @@ _KIND_TITLES = {
     "address": N_("Address"),
 }
 # These states have no known problem, but get no tick: not everything was checked, or not recently.
-_UNCHECKED_STATES = ("network.checking", "network.untraced", "network.unrecorded", "connection.old")
+_UNCHECKED_STATES = ("network.checking", "network.unrecorded", "network.node_unqueried", "connection.old")
 
 
 def state_piece(state: Finding | None, *, brief: bool = True) -> Piece:
@@ -42,7 +42,9 @@ def state_piece(state: Finding | None, *, brief: bool = True) -> Piece:
 
 def state_rank(state: Finding | None) -> tuple[int, str]:
     """Return the sort key of a state: the worst first, then by reason."""
-    return (RANKS[state.severity], state.title) if state is not None else (len(RANKS), "")
+    if state is None:
+        return len(RANKS), ""
+    return RANKS.get(state.severity, RANKS["ok"]), state.title
 
 
 def endpoint_lines(endpoint: Endpoint, state: Finding | None = None) -> list[Line]:

@@ -12,6 +12,7 @@ from typing import TYPE_CHECKING
 from rich.cells import cell_len
 
 from ko_tui.backend.reach.grid import GridCell, GridColumn, Grouping, failure_reasons, group_names
+from ko_tui.backend.reach.result import Reach
 from ko_tui.i18n import N_, tr
 from ko_tui.render.lines import BLANK, Line, Piece, Tone, cut, named, padded, plain, warnings
 from ko_tui.render.page import Block, Page, Unfolded, Verbatim
@@ -102,9 +103,9 @@ def cell_reason_lines(column: GridColumn, by: Grouping, name: str) -> list[Line]
     return lines
 
 
-def cell_reasons_text(column: GridColumn, by: Grouping, name: str, limit: int = 1) -> str:
+def cell_reasons_text(results: Iterable[Reach], limit: int = 1) -> str:
     """Return the most frequent reasons of a cell. If there are several, each has its number of sources."""
-    reasons = failure_reasons(column.of(by, name))
+    reasons = failure_reasons(results)
     if len(reasons) == 1:
         return reasons[0][0]
     return "; ".join(f"{why} ({len(sources)})" for why, sources in reasons[:limit])
@@ -199,19 +200,23 @@ def grid_html(columns: Sequence[GridColumn], by: Grouping, cluster: str = "") ->
     title = _escape(tr("Reachability of Services {cluster}", cluster=cluster)).strip()
     headings = "".join(f"<th>{_escape(column.target.title)}</th>" for column in columns)
     rows = [f"<tr><th>{_escape(tr(HEADINGS[by]))}</th>{headings}</tr>"]
-    for name in group_names(columns, by):
-        cells = "".join(_html_cell(column, by, name) for column in columns)
-        rows.append(f"<tr><th>{_escape(name)}</th>{cells}</tr>")
+    names = group_names(columns, by)
+    for name, *cells in zip(names, *(_html_cells(column, by, names) for column in columns), strict=True):
+        rows.append(f"<tr><th>{_escape(name)}</th>{''.join(cells)}</tr>")
     return (
         f'<!doctype html><html><head><meta charset="utf-8"><title>{title}</title><style>{_STYLE}</style></head>'
         f"<body><h1>{title}</h1><table>{''.join(rows)}</table></body></html>\n"
     )
 
 
-def _html_cell(column: GridColumn, by: Grouping, name: str) -> str:
-    text, tone = cell_piece(column.cells(by).get(name))
-    tooltip = cell_reasons_text(column, by, name, _MAX_TOOLTIP_REASONS)
-    return f'<td class="{tone}" title="{_escape(tooltip)}">{_escape(text)}</td>'
+def _html_cells(column: GridColumn, by: Grouping, names: Sequence[str]) -> list[str]:
+    groups = column.groups(by)
+    cells = []
+    for name in names:
+        text, tone = cell_piece(column.cells(by).get(name))
+        tooltip = cell_reasons_text(groups.get(name, ()), _MAX_TOOLTIP_REASONS)
+        cells.append(f'<td class="{tone}" title="{_escape(tooltip)}">{_escape(text)}</td>')
+    return cells
 
 
 def _escape(text: str) -> str:

@@ -24,6 +24,7 @@ class AppState(Protocol):
     dashboard: bool
     session_holder: SessionHolder
     key_order: KeyOrder
+    last_key_at: float
     reopen: Callable[[str], Callable[[], Session]] | None
     completion_names: dict[str, list[str]]
     requested_names: set[str]

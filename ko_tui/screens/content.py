@@ -31,6 +31,7 @@ class ContentScreen(WorkerScreen):
     topic = ""  # of the task that runs ``fetch``; "" if there is nothing to fetch
     activity = ""  # the label of that task
     transient = False  # a text about another screen, closed when its mode is opened again
+    shows_screen_below = False  # it has another view of that content, which must go on refreshing
     counts_rows = True  # ``count_text`` begins with the number of rows, so a filter can prefix "3 of"
     file_suffixes: ClassVar[tuple[str, ...]] = (".txt",)  # that :save can write, the default first
 
@@ -71,6 +72,10 @@ class ContentScreen(WorkerScreen):
 
     def refresh_interval(self) -> float:
         """Return the seconds between automatic refreshes; 0 for none."""
+        return 0
+
+    def idle_interval(self) -> float:
+        """Return the minimum seconds between automatic refreshes while no key is pressed; see ``pacing.py``."""
         return 0
 
     def release_keys(self) -> None:

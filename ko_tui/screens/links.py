@@ -19,7 +19,7 @@ _OBJECT_KINDS = {"node": "Node", "service": "Service"}  # every other endpoint i
 
 def flow_object(session: Session, uuid: str) -> ObjectRef | None:
     """Return the northbound row behind a logical flow, with its owners; None if the flow has none."""
-    return session.objects([uuid]).get(uuid)
+    return session.flow_objects([uuid]).get(uuid)
 
 
 def object_of_endpoint(endpoint: Endpoint) -> ObjectRef:

@@ -11,6 +11,7 @@ from textual.timer import Timer
 from ko_tui.errors import KoError
 from ko_tui.screens.content import ContentScreen
 from ko_tui.screens.error_banner import ErrorBanner
+from ko_tui.screens.pacing import is_shown, seconds_until_due
 from ko_tui.util.clock import now
 
 
@@ -22,6 +23,7 @@ class Loader:
         self._error_banner = error_banner
         self.paused = False
         self.keeps_interval = False  # if set, ``refresh`` waits until the content is one interval old
+        self._fetched_at = 0.0  # when the last fetch began
         self._timer: Timer | None = None
 
     def start(self) -> None:
@@ -39,6 +41,7 @@ class Loader:
         screen = self._screen
         if not screen.topic or (screen.topic in screen.tasks and not fresh):
             return
+        self._fetched_at = now()
         screen.run_task(
             screen.topic,
             partial(screen.fetch, fresh=fresh),
@@ -77,12 +80,19 @@ class Loader:
             self._load_if_shown()
 
     def _load_if_shown(self) -> None:
-        if self._screen.is_current and not self.paused:
-            self._screen.load()
+        screen = self._screen
+        if not is_shown(screen) or self.paused:
+            return
+        if seconds := seconds_until_due(screen, self._fetched_at):
+            # A key may end the wait, so check again after the usual interval.
+            self._schedule(min(seconds, screen.refresh_interval()), self._load_if_shown)
+        else:
+            screen.load()
 
     def action_refresh(self) -> None:
         if self._screen.session is not None:
             self._screen.session.cache.renew()
+            self._screen.session.source.forget()
         self._screen.load(fresh=True)
 
     def action_pause(self) -> None:

@@ -70,9 +70,11 @@ class Navigator:
         screen.app.push_screen(target)
 
     async def back(self) -> None:
-        """Clear a filter that was typed here; without one, return to the previous screen."""
+        """Stop long work, or else clear a filter that was typed here, or else return to the previous screen."""
         screen = self._screen
         app = screen.app
+        if screen.stop_long_tasks():
+            return
         if screen.filter_text() and (screen.filter_typed or not screen.came_from):
             screen.filter_changed("")
         elif screen.came_from:

@@ -8,9 +8,11 @@ from msgspec.structs import replace
 
 from ko_tui.backend.cluster.options import session_options
 from ko_tui.backend.session import Session, in_context, open_session
+from ko_tui.util.memory import limit_heap
 
 
 def open_app_session(args: argparse.Namespace, context: str = "") -> Session:
     """Open a long-lived session for the options of the command line, or for another kubeconfig ``context``."""
+    limit_heap()
     options = replace(session_options(args), is_long_lived=True)
     return open_session(in_context(options, context) if context else options)

@@ -56,6 +56,10 @@ class Progress(TaskMessage):
         return self.latest and is_report
 
 
+class Activity(TaskMessage):
+    """``value`` is the text of the task's lasting steps (see ``backend.progress``), or ""."""
+
+
 @dataclass(eq=False)
 class BackgroundTask:
     """A function that runs in a thread. ``WorkerScreen.run_task`` describes the fields up to ``cleans_up``."""
@@ -70,6 +74,7 @@ class BackgroundTask:
     cleans_up: bool = False
     stopping: bool = False
     has_partial_result: bool = False
+    activity: str = ""  # the text of its lasting steps
     cancel: Cancel | None = None  # set by the thread
     done: threading.Event = field(default_factory=threading.Event)
 

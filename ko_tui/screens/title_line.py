@@ -45,6 +45,8 @@ class TitleLine:
         optional: list[Piece] = []
         if session is not None:
             facts = [*self._problem_facts(session), *facts]
+            if session.busy_for:
+                facts.insert(0, (tr("API server busy"), "warn"))
             if session.options.mode == "allow-write":
                 facts.append((tr("may write"), "warn"))
             else:
@@ -82,12 +84,14 @@ class TitleLine:
         return facts
 
     def _activity(self) -> str:
-        """Return what the newest labelled task does, or ""."""
+        """Return what the newest task with a label or with progress does, or ""."""
         tasks = self._screen.tasks.values()
-        newest = next((task for task in reversed(tasks) if task.label), None)
+        newest = next((task for task in reversed(tasks) if task.label or task.activity), None)
         if newest is None:
             return ""
-        label = tr("stopping {activity}", activity=tr(newest.label)) if newest.stopping else tr(newest.label)
+        label = newest.activity or tr(newest.label)
+        if newest.stopping:
+            label = tr("stopping {activity}", activity=tr(newest.label))
         hint = "" if all(task.stopping for task in tasks) else tr(" (ctrl+c stops)")
         return f"{label}{glyphs().ellipsis}{hint}"
 

@@ -7,7 +7,7 @@ from collections.abc import Callable, Sequence
 from functools import partial
 from typing import TYPE_CHECKING
 
-from ko_tui.backend.source import Cancel, ExecCancelledError
+from ko_tui.backend.source import Cancel
 from ko_tui.backend.what_if.manifests import read_manifests, read_text
 from ko_tui.backend.what_if.ovn_copy import OvnCopy
 from ko_tui.backend.what_if.repairs import find_repairs
@@ -72,7 +72,7 @@ class WhatIfScreen(TextScreen):
                 read_text(first), first, given.value("-n") or session.default_namespace
             )
             change = prepare_change(session, copy, manifests, delete="--delete" in given.options)
-        comparison = try_change(session, copy, change, partial(_stop_if_cancelled, cancel))
+        comparison = try_change(session, copy, change)
         return comparison_lines(comparison, everyone="--all" in given.options)
 
     def show_result(self, result: list[Line]) -> None:
@@ -82,9 +82,7 @@ class WhatIfScreen(TextScreen):
 
 def find_repair_lines(request: TraceRequest, session: Session, cancel: Cancel) -> list[Line]:
     """Return the repairs for a connection as lines. Raises what ``find_repairs`` raises."""
-    result = find_repairs(
-        session, OvnCopy(session, cancel=cancel), request, partial(_stop_if_cancelled, cancel)
-    )
+    result = find_repairs(session, OvnCopy(session, cancel=cancel), request)
     return repair_lines(result, session.options.add_cluster_flags)
 
 
@@ -97,8 +95,3 @@ def _split_change(text: str) -> list[str]:
     if not args or args[0] == "-":
         raise UsageError(tr("Name a file, or commands of ovn-nbctl."), tr("For example: policy.yaml"))
     return args
-
-
-def _stop_if_cancelled(cancel: Cancel, _done: int, _total: int) -> None:
-    if cancel.cancelled:
-        raise ExecCancelledError(tr("The comparison was cancelled."))

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import itertools
 from collections.abc import Callable, Sequence
+from contextlib import nullcontext
 from functools import partial
 from typing import TYPE_CHECKING, Any, TypeVar, cast
 
@@ -11,6 +12,7 @@ from ko_tui.i18n import tr
 from ko_tui.screens.notices import Notices
 from ko_tui.screens.registry import make_screen
 from ko_tui.screens.tasks import (
+    Activity,
     BackgroundTask,
     Progress,
     TaskMessage,
@@ -31,6 +33,13 @@ if TYPE_CHECKING:
 
 T = TypeVar("T")
 _task_ids = itertools.count(1)
+
+
+def _ask(
+    session: Session, task: BackgroundTask, function: Callable[[Session, Cancel], T], cancel: Cancel
+) -> T:
+    with nullcontext() if task.cleans_up else session.question():
+        return function(session, cancel)
 
 
 class WorkerScreen(CompatScreen):
@@ -91,7 +100,7 @@ class WorkerScreen(CompatScreen):
         ``opens_screen`` delays the result while the prompt is open, or the rest of the typed line would reach the
         new screen as keys.
         ``cleans_up`` marks a task that undoes its changes when it is cancelled. It keeps reporting until it ends or
-        is cancelled a second time.
+        is cancelled a second time. Any other task is one question, and sees one set of facts.
         """
         self.cancel_task(topic)
         task = BackgroundTask(
@@ -108,12 +117,19 @@ class WorkerScreen(CompatScreen):
     def _run_in_thread(
         self, task: BackgroundTask, function: Callable[[Session, Cancel], object], holder: SessionHolder
     ) -> None:
+        from ko_tui.backend.progress import tracking  # the first paint must not wait for the backend
+
+        def show(text: str) -> None:
+            self.post_message(Activity(task.topic, task.id, text))
+
         cancel = task.cancel = new_cancel()
         holder.running.add(task)
         if task.stopping:  # cancelled before the thread started
             cancel.cancel()
         try:
-            self.post_message(task.outcome(lambda: function(holder.session(), cancel)))
+            with tracking(cancel, show):
+                outcome = task.outcome(lambda: _ask(holder.session(), task, function, cancel))
+            self.post_message(outcome)
         finally:
             holder.running.discard(task)
             task.done.set()
@@ -152,6 +168,15 @@ class WorkerScreen(CompatScreen):
         else:
             self.notices.warn(tr("No running task. Press q to quit."))
 
+    def stop_long_tasks(self) -> bool:
+        """Cancel the labelled tasks that show their progress, and return whether there was one."""
+        tasks = [task for task in self.tasks.values() if task.label and task.activity]
+        for task in tasks:
+            self.cancel_task(task.topic)
+        if tasks:
+            self.notices.warn(tr("Stopped: {stopped}.", stopped=", ".join(tr(task.label) for task in tasks)))
+        return bool(tasks)
+
     def tasks_changed(self) -> None:
         """React to a task that started, ended, was cancelled or sent a partial result."""
 
@@ -178,6 +203,12 @@ class WorkerScreen(CompatScreen):
             self.tasks_changed()
         if task.on_progress is not None:
             task.on_progress(message.value)
+
+    def on_activity(self, message: Activity) -> None:
+        message.stop()
+        if (task := self._sender_of(message)) is not None:
+            task.activity = message.value
+            self.tasks_changed()
 
     def _deliver(self, message: TaskMessage) -> None:
         task = self._sender_of(message)

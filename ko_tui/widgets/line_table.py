@@ -57,6 +57,7 @@ class LineTable(WrappingView, Generic[T]):
         self.matching: Sequence[int] = range(0)  # the part of ``order`` that passes the filter
         self.allowed: Callable[[T], bool] | None = None  # a condition in addition to the filter
         self.typed = ""  # the whole filter as it was typed, if it has options too
+        self.wide_rows: Sequence[T] = ()  # that decide the column widths too, wherever they are
         self.closest = False  # no row matches the filter: ``matching`` has those that are most like it
         self.behind = ""  # or the rows behind this object, whose name matches
         self.instead: Sequence[str] = ()  # texts that replace the rows if none matches
@@ -94,6 +95,12 @@ class LineTable(WrappingView, Generic[T]):
     def shown(self) -> list[T]:
         """Return the rows that the filter lets through, in order."""
         return [self.rows[i] for i in self.matching]
+
+    def rows_near_cursor(self) -> list[T]:
+        """Return the rows within one page of the cursor, which include all that are visible."""
+        page = self.size.height
+        indexes = self.matching[max(0, self.cursor - page) : self.cursor + page + 1]
+        return [self.rows[index] for index in indexes if index < len(self.rows)]
 
     def haystack(self) -> list[str]:
         """Return the searchable text of each row."""
@@ -212,7 +219,7 @@ class LineTable(WrappingView, Generic[T]):
         width = self.size.width
         if self._layout_width != width:
             first = [self.rows[index] for index in self.order[:SAMPLE_ROWS]]
-            self._cells = CellWriter(self.columns, first, width)
+            self._cells = CellWriter(self.columns, [*first, *self.wide_rows], width)
             self._layout_width = width
         return self._cells.widths
 

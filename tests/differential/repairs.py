@@ -245,7 +245,7 @@ def judge(trial: Trial, random: Random, sample: int) -> tuple[str, str]:
             return kind, "-"
         source, destination, port = wanted = random.choice(lost)
         request = parse_line(f"{source} {destination} {f'tcp {port}' if port else 'icmp'}")
-        result = find_repairs(trial.session, OvnCopy(trial.session), request, lambda _done, _all: None)
+        result = find_repairs(trial.session, OvnCopy(trial.session), request)
         repairs = result.repairs
         about = f"{fault.text or fault.objects}\n  {request.line()}: {result.cause}"
         if not repairs:

@@ -112,13 +112,17 @@ def test_a_next_hop_whose_mac_is_not_known_is_not_broken() -> None:
     assert text.startswith("Unknown since") and "new route 10.99.0.0/16" in text
 
 
-@pytest.mark.parametrize(
-    ("steps", "verdict"), [((BLOCK, ALLOW), "Works since before"), ((BLOCK, ALLOW, BLOCK), "Broken since")]
-)
-def test_a_gap_of_a_second_is_a_line(steps: tuple[str, ...], verdict: str) -> None:
-    with lived(*steps, apart=1.0) as session:
+def test_a_repair_that_is_undone_after_a_second_is_a_line() -> None:
+    with lived(BLOCK, ALLOW, BLOCK, apart=1.0) as session:
         text = when(session, PAIR)
-    assert text.startswith(verdict) and ", for 1." in text.replace("for 0.", "for 1.")
+    assert text.startswith("Broken since") and ", for 1." in text.replace("for 0.", "for 1.")
+
+
+def test_a_repair_that_lasts_begins_a_period_however_soon_it_comes() -> None:
+    with lived(BLOCK, ALLOW, apart=1.0) as session:
+        text = when(session, PAIR)
+    periods = [line.split()[:2] for line in text.splitlines() if line.startswith(("Work", "Broken"))]
+    assert periods == [["Works", "since"], ["Broken", "until"], ["Worked", "until"]]
 
 
 @pytest.mark.parametrize("ahead", [-90.0, 90.0])

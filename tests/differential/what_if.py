@@ -17,7 +17,7 @@ from random import Random
 from typing import Any, NamedTuple
 
 from ko_tui.backend.cluster.options import SessionOptions
-from ko_tui.backend.cluster.southbound import backup_argv
+from ko_tui.backend.cluster.replicator import backup_argv
 from ko_tui.backend.reach.changed_flows import changes_between
 from ko_tui.backend.reach.comparison import NetworkComparison, comparable_endpoints, compare
 from ko_tui.backend.reach.network_state import NetworkState

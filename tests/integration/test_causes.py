@@ -3,21 +3,26 @@
 from __future__ import annotations
 
 import json
+from collections import Counter
 from collections.abc import Iterator
 from contextlib import closing
 from functools import partial
 from typing import Any
+from unittest.mock import Mock
 
 import pytest
 from msgspec.structs import replace
 
 from ko_tui.backend.cluster import services
 from ko_tui.backend.cluster.options import SessionOptions
+from ko_tui.backend.database_log.changes import changes_since
 from ko_tui.backend.database_log.files import log_cache_key
 from ko_tui.backend.database_log.log import DatabaseLog, read_database_logs
 from ko_tui.backend.history.connection_history import StateChange, connection_history
+from ko_tui.backend.history.replay import Footprint, trace_on_state
+from ko_tui.backend.objects import KubeObject
 from ko_tui.backend.session import open_session
-from ko_tui.backend.source import SERVICES
+from ko_tui.backend.source import SERVICES, Resource
 from ko_tui.backend.trace.request import parse_words
 from ko_tui.backend.views import Service
 from ko_tui.render.history.log import change_line
@@ -25,6 +30,7 @@ from ko_tui.render.lines import plain
 from tests.causes.breaks import BREAKS, SERVICE, WEB
 from tests.causes.files import RECORD, SNAPSHOT
 from tests.recordings import read_records
+from tests.saved import uncached
 
 EARLIER_SECONDS = 30.0  # of northbound changes before a break, which must not be taken for its cause
 
@@ -85,7 +91,7 @@ def test_the_address_of_a_deleted_service_is_broken(
 ) -> None:
     with closing(open_session(SessionOptions(snapshot=str(SNAPSHOT)))) as session:
         address = Service(session.source.get(SERVICES, "shop", "web")).cluster_ips[0]
-        source = type(session.source)
+        source = type(uncached(session))
     list_all = source.list
 
     def list_without_web(self: Any, resource: Any, **options: Any) -> Any:
@@ -186,3 +192,40 @@ def test_a_pod_that_terminates_after_it_left_its_service_is_named_first(
     broken, *_ = states_in((north, cut(south, start, end)), SERVICE, start, deletion.time)
     causes = [(cause.object.path, cause.existence < 0) for cause in broken.causes]
     assert causes == [("shop/web-1", True), ("shop/web", False)]
+
+
+def test_the_writers_of_many_changes_take_few_requests(
+    logs: tuple[DatabaseLog, DatabaseLog], monkeypatch: pytest.MonkeyPatch
+) -> None:
+    north, south = logs
+    gets: Counter[str] = Counter()
+    with closing(open_session(SessionOptions(snapshot=str(SNAPSHOT)))) as session:
+        get = session.source.get
+
+        def counted_get(resource: Resource, namespace: str, name: str) -> KubeObject:
+            gets[resource.plural] += 1
+            return get(resource, namespace, name)
+
+        monkeypatch.setattr(session.source, "get", counted_get)
+        session.cache.put(log_cache_key("nb"), cut(north, 0.0, north.history.since + 120.0))
+        session.cache.put(log_cache_key("sb"), cut(south, 0.0, 0.0))
+        listed = changes_since(session, everything=True)[0].listed
+    assert len({change.object.path for change in listed if change.object.kind == "Pod"}) > 10
+    assert max(gets.values()) == 5
+
+
+@pytest.mark.slow
+def test_writes_that_leave_the_hit_flows_alone_cause_no_trace(
+    logs: tuple[DatabaseLog, DatabaseLog], monkeypatch: pytest.MonkeyPatch
+) -> None:
+    def states_and_traces() -> tuple[list[tuple[float, str]], int]:
+        traced = Mock(wraps=trace_on_state)
+        monkeypatch.setattr("ko_tui.backend.history.connection_history.trace_on_state", traced)
+        states = states_in(logs, SERVICE, start - 60.0, end)
+        return [(state.time, state.text) for state in states], traced.call_count
+
+    start, end = service_period()
+    states, traces = states_and_traces()
+    monkeypatch.setattr(Footprint, "hits", lambda *_: [])
+    all_states, all_traces = states_and_traces()
+    assert states == all_states and traces < all_traces

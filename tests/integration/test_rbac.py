@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import shlex
 
+from ko_tui.backend.cluster.row_query import RowQuery, query_argv
 from ko_tui.backend.guard.expressions import SEPARATOR
 from tests.lab.api.admission import Admission
 from tests.unit.guard.test_rbac import ALLOWED, OTHER, QUERY, READER, REFUSED, policies
@@ -14,6 +15,7 @@ __all__ = ["policies"]
 def test_the_admission_policy_admits_what_the_client_runs(policies: dict[str, Admission]) -> None:
     sample = [w for w in ALLOWED if w not in QUERY and w[0] != "tcpdump"][::6]
     sample.append(("timeout", "-k", "2", "30", "ovn-trace", "--ct=new", "ovn-default", 'inport=="a"'))
+    sample.append(query_argv([RowQuery("sb", "Port_Binding", ("mac",), ('logical_port="a.b"',))]))
     for words in sample:
         assert policies["read-only"].admits({"command": list(words)}, READER), shlex.join(words)
 

@@ -1,6 +1,6 @@
 """``python -m tests.lab``: a lab by hand.
 
-up [--dir D] [--api-only] [--port N]    start it and stay until Ctrl-C or SIGTERM
+up [--dir D] [--api-only] [--port N]    start it and stay until Ctrl-C or SIGTERM; --pods N: a large cluster
 run [--api-only] -- CMD ...             start it, run a command with KUBECONFIG set, tear it down
 api --pods N [--nodes M]                an API with made pods, for tests of size
 record CASES [--only PATTERN]           record what the real kube-ovn-controller does with cases
@@ -20,6 +20,7 @@ from collections.abc import Iterator
 from pathlib import Path
 from types import FrameType
 
+from tests.lab.big.lab import BigLab
 from tests.lab.cluster import LabFailed, LabUnavailable, clean_stale
 from tests.lab.handle import ApiOnlyLab
 from tests.lab.kube_ovn.installs import INSTALLS, install_lab
@@ -56,6 +57,7 @@ def main(words: list[str]) -> int:
             choices=INSTALLS,
             help="another way to install the chart",
         )
+        each.add_argument("--pods", type=int, default=0, help="add a cluster of this many pods")
         each.add_argument("--base", type=Path, default=BASE, help="the objects for the real controller")
     recorder = actions.add_parser("record", help="record what the real controller does with cases")
     recorder.add_argument("cases", type=Path, help="a file of cases, or a folder of such files")
@@ -103,6 +105,8 @@ def _lab(asked: argparse.Namespace) -> ApiOnlyLab | ControllerLab:
         return ScaleLab(asked.pods, asked.nodes, asked.dir, port=asked.port)
     if asked.api_only:
         return ApiOnlyLab(asked.dir, port=asked.port)
+    if asked.pods:
+        return BigLab(asked.pods, asked.dir, port=asked.port)
     if has_controller():
         values = dict(setting.split("=", 1) for setting in asked.set)
         return install_lab(asked.install, asked.dir, base=asked.base, values=values, port=asked.port)

@@ -2,9 +2,14 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING
+import contextlib
+import socket
+from collections.abc import Sequence
+from typing import TYPE_CHECKING, Any
 
-from tests.lab.places import until
+import msgspec
+
+from tests.lab.places import LabFailed, until
 from tests.lab.topology import NODES
 
 if TYPE_CHECKING:
@@ -14,6 +19,7 @@ PORTS = {"nb": (6641, 6643), "sb": (6642, 6644)}
 SCHEMA_FILE = {"nb": "/usr/share/ovn/ovn-nb.ovsschema", "sb": "/usr/share/ovn/ovn-sb.ovsschema"}
 NAME = {"nb": "OVN_Northbound", "sb": "OVN_Southbound"}
 DATABASES: tuple[Database, ...] = ("nb", "sb")
+_REPLY_SECONDS = 900  # for the rows of 50,000 pods on a busy machine
 
 
 def raft(index: int, database: Database) -> str:
@@ -30,7 +36,8 @@ def start_first(lab: Lab) -> None:
     place = lab.central_place(0)
     for database in DATABASES:
         file, own = f"/etc/ovn/ovn{database}_db.db", raft(0, database)
-        place.run("ovsdb-tool", "--election-timer=1000", "create-cluster", file, SCHEMA_FILE[database], own)
+        timer = f"--election-timer={lab.election_timer_ms}"
+        place.run("ovsdb-tool", timer, "create-cluster", file, SCHEMA_FILE[database], own)
         start_server(lab, 0, database)
     for database in DATABASES:
         until(lambda d=database: lab.role(0, d) == "leader", "the first member to lead")
@@ -92,3 +99,26 @@ def start_northd(lab: Lab, index: int) -> None:
         f"--ovnnb-db={remotes('nb')}",
         f"--ovnsb-db={remotes('sb')}",
     )
+
+
+def transact(lab: Lab, index: int, database: Database, operations: Sequence[dict[str, Any]]) -> list[Any]:
+    """Run a transaction on a member, and return the result of each operation. Raises LabFailed."""
+    results: list[Any] = call(lab, index, database, "transact", NAME[database], *operations)
+    if errors := [result for result in results if result and "error" in result]:
+        raise LabFailed(f"{NAME[database]} refused a transaction: {errors}")
+    return results
+
+
+def call(lab: Lab, index: int, database: Database, method: str, *parameters: Any) -> Any:
+    """Return the result of a JSON-RPC request to a member. Raises LabFailed."""
+    with socket.socket(socket.AF_UNIX) as connection:
+        connection.settimeout(_REPLY_SECONDS)
+        connection.connect(str(lab.central_place(index).path(f"/var/run/ovn/ovn{database}_db.sock")))
+        connection.sendall(msgspec.json.encode({"id": 0, "method": method, "params": parameters}))
+        reply = bytearray()
+        while piece := connection.recv(1 << 20):
+            reply += piece
+            if reply.endswith(b"}"):
+                with contextlib.suppress(msgspec.DecodeError):
+                    return msgspec.json.decode(reply)["result"]
+    raise LabFailed(f"{NAME[database]} did not reply to {method}")

@@ -17,7 +17,7 @@ import tempfile
 import time
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
-from typing import Literal
+from typing import Literal, Self
 
 from tests.lab import central, northbound, workloads
 from tests.lab.places import NETNS, LabFailed, Place, end, environment, processes, run, send_signal, until
@@ -68,6 +68,7 @@ class Lab:
     """Start with ``start()`` or as a context manager. Names of pods are those that the API shows."""
 
     has_topology = True  # the rows, pods and servers of topology.py
+    election_timer_ms = 1000
 
     def __init__(self, directory: Path | None = None) -> None:
         self.id = secrets.token_hex(2)
@@ -79,7 +80,7 @@ class Lab:
 
     # -- life -------------------------------------------------------------------------------------------------
 
-    def __enter__(self) -> Lab:
+    def __enter__(self) -> Self:
         self.start()
         return self
 

@@ -8,7 +8,7 @@ import tempfile
 from collections.abc import Callable
 from pathlib import Path
 from types import TracebackType
-from typing import Any
+from typing import Any, Self
 
 from tests.lab import objects
 from tests.lab.api import kubeconfig
@@ -64,7 +64,7 @@ class ApiOnlyLab:
         if self._own_directory:
             shutil.rmtree(self.directory, ignore_errors=True)
 
-    def __enter__(self) -> ApiOnlyLab:
+    def __enter__(self) -> Self:
         try:
             self.start()
         except BaseException:

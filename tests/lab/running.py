@@ -24,7 +24,7 @@ class RunningLab(ApiOnlyLab):
     """
 
     def __init__(self, directory: Path | None = None, *, port: int = 0) -> None:
-        self.cluster = Lab(directory / "ovn" if directory else None)
+        self.cluster = self._ovn(directory / "ovn" if directory else None)
         super().__init__(directory, port=port)
 
     def start(self) -> None:
@@ -51,6 +51,9 @@ class RunningLab(ApiOnlyLab):
         until(lambda: agree("nb") and agree("sb"), "the members to follow one leader", step=0.1)
         self.cluster.sync()
         self.labels.check()
+
+    def _ovn(self, directory: Path | None) -> Lab:
+        return Lab(directory)
 
     def _runtime(self) -> Runtime:
         return ClusterRuntime(self.cluster)

@@ -19,7 +19,7 @@ from pathlib import Path
 
 from ko_tui.backend.cluster.databases import SCHEMA
 from ko_tui.backend.cluster.options import SessionOptions
-from ko_tui.backend.database_log.files import database_path, member_with_longest_log
+from ko_tui.backend.database_log.files import database_path, members_with_longest_log
 from ko_tui.backend.session import open_session
 from ko_tui.backend.snapshot.archive import Archive, SavedRun, write_archive
 from ko_tui.backend.what_if.ovn_copy import OvnCopy
@@ -81,7 +81,7 @@ def add_history(file: Path) -> None:
     saved = session.source.database("sb").table("Logical_Flow")  # type: ignore[attr-defined]
     gone = {_content(row): row["_uuid"] for row in saved.rows() if row["_uuid"] not in made}
     names = {row["_uuid"]: gone[_content(row)] for row in made.rows() if row["_uuid"] not in saved}
-    pod = member_with_longest_log(session, "nb")
+    pod = members_with_longest_log(session, "nb")[0]
     archive = Archive(file)
     members = {name: archive.read(name) for name in archive.manifest.members}
     runs = [run for run in archive.manifest.runs if run.argv[0] not in ("stat", "nice")]

@@ -9,7 +9,6 @@ import pytest
 
 from ko_tui.backend.cluster.options import SessionOptions
 from ko_tui.backend.session import Session, open_session
-from ko_tui.config import Settings
 from ko_tui.render.trace.export import FORMATS, export
 from ko_tui.screens.flows.logical import FlowsScreen
 from ko_tui.screens.flows.openflow import NodeFlowsScreen
@@ -225,16 +224,14 @@ async def test_the_engine_is_proposed_and_switched(running: Running, running_lab
         builder = driven.app.screen
         await driven.until(lambda: builder.engine.proposal is not None)
         assert [m.topic for m in driven.heard(TaskResult)].count("engine") == 1
-        assert (
-            builder.engine.proposal.engine == "ovn-trace" and 0 < (builder.engine.proposal.flows or 0) < 5_000
-        )
+        assert builder.engine.proposal.engine == "ovn-trace"
         for name, value in (
             ("source", "default/client"),
             ("destination", "default/server"),
             ("protocol", "icmp"),
         ):
             builder.field(name).value = value
-        await driven.sees("traced by", "ovn-trace, in the leader pod", "at most", "The command")
+        await driven.sees("traced by", "ovn-trace, in a pod of ovn-central", "is small", "The command")
         await driven.press("alt+e", "alt+e")
         assert builder.field("engine").value == "local"
         await driven.sees("ko-tui, on a copy of the SB database", "Chosen by you.")
@@ -247,16 +244,18 @@ async def test_the_engine_is_proposed_and_switched(running: Running, running_lab
 
 
 @lab
-async def test_a_big_cluster_is_traced_here(running: Running, running_lab: RunningLab) -> None:
-    small = Settings(start="trace", local_trace_flows=100)
-    async with running((160, 48), open_session=opening(running_lab), settings=small) as driven:
+async def test_a_big_cluster_is_traced_here(
+    running: Running, running_lab: RunningLab, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr("ko_tui.backend.trace.engine.SECONDS_PER_CELL", 1.0)
+    async with running((160, 48), open_session=opening(running_lab), settings=START) as driven:
         builder = driven.app.screen
         await driven.until(lambda: builder.engine.proposal is not None)
         assert builder.engine.proposal.engine == "local"
         screen = await driven.traced(SAME_NODE)
-        assert screen.result.engine == "local" and screen.result.plan.request.engine == "local"
+        assert screen.result.engine == "local" and screen.result.plan.request.engine == "auto"
         await driven.sees("Traced by ko-tui on")
         await driven.press("E")
         await driven.until(lambda: hasattr(driven.app.screen, "engine") and driven.app.screen.engine.proposal)
         assert driven.app.screen.field("engine").value == "auto"
-        await driven.sees("ko-tui, on a copy of the SB database", "would read them all each time")
+        await driven.sees("ko-tui, on a copy of the SB database", "would keep a database server busy")

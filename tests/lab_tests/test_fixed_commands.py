@@ -3,17 +3,14 @@
 from __future__ import annotations
 
 import shlex
-from contextlib import suppress
 
 import pytest
 
-from ko_tui.backend.cluster.long_running import long_command
 from ko_tui.backend.cluster.options import SessionOptions
-from ko_tui.backend.cluster.southbound_monitor import MONITOR
 from ko_tui.backend.guard.check import guard_for
 from ko_tui.backend.guard.tables import COMPLETE, DROPPING, FIXED, find_fixed
-from ko_tui.backend.session import Session, open_session
-from ko_tui.backend.source import ExecTimeoutError, ProgramStartError
+from ko_tui.backend.session import open_session
+from ko_tui.backend.source import ProgramStartError
 from tests.lab.running import RunningLab
 from tests.lab.topology import NODES
 
@@ -26,8 +23,8 @@ CENTRAL = (
     "stat -c %s /etc/ovn/ovnsb_db.db",
     "nice gzip -c /etc/ovn/ovnnb_db.db",
     "tail -c +100 /etc/ovn/ovnnb_db.db",
-    'find /etc/ovn/ovnsb_db.db -size -100M -exec nice grep -anoE "_date":[0-9]+|"0123abcd- /etc/ovn/ovnsb_db.db ;',
     "ovn-nbctl --version",
+    "head -c 100 /etc/ovn/ovnnb_db.db",
 )  # fmt: skip
 NODE = (
     "cat /proc/net/snmp",
@@ -77,6 +74,7 @@ NODE = (
 
 
 DROPS = (*DROPPING, "table=8 reg0=0x8000/0x8000")
+WRITES = ("tail", "-c", "1", "-F", "/etc/ovn/ovnsb_db.db")  # never ends; test_replica.py runs it
 MAY_BE_ABSENT = {
     "/usr/sbin/ip6tables-legacy", "/usr/sbin/ip6tables-nft", "/usr/sbin/iptables-legacy",
     "/usr/sbin/iptables-nft", "/kube-ovn/kube-ovn-acl-sample",
@@ -105,7 +103,7 @@ def state(lab: RunningLab) -> list[str]:
 
 
 def test_an_example_for_every_entry() -> None:
-    examples = [words(line) for line in (*CENTRAL, *NODE)] + [MONITOR, DROPS]
+    examples = [words(line) for line in (*CENTRAL, *NODE)] + [DROPS, WRITES]
     assert not [e for e in examples if find_fixed(e) is None]
     assert not [entry.words for entry in FIXED if not any(entry.matches(e) for e in examples)]
 
@@ -128,14 +126,7 @@ def test_they_run_and_change_nothing(running_lab: RunningLab) -> None:
                 else:
                     assert run.exit_code is not None, line
         assert COMPLETE.issubset(session.run(session.ovs(NODES[1].name), DROPS).stdout.splitlines())
-        follow(session)
     finally:
         session.close()
     assert state(running_lab) == before
     assert absent <= MAY_BE_ABSENT, absent
-
-
-def follow(session: Session) -> None:
-    with suppress(ExecTimeoutError):
-        run = session.run(session.leader("sb").pod, long_command(MONITOR, 1).argv, timeout=15)
-        assert run.exit_code in (124, 143)

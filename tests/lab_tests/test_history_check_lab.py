@@ -1,20 +1,19 @@
-"""The end of a member's log, compared with the live database."""
+"""A member's log as the history reads it: its end, and what it costs the cluster."""
 
 from __future__ import annotations
 
-import gzip
 from collections.abc import Iterator
 from contextlib import closing
-from typing import Any
 
 import pytest
-from msgspec.structs import replace
 
 from ko_tui.backend.cluster.options import SessionOptions
-from ko_tui.backend.database_log import log as history
+from ko_tui.backend.cluster.replicator import backup_argv
+from ko_tui.backend.database_log.log import read_database_log
 from ko_tui.backend.session import Session, open_session
-from tests.lab.places import until
+from ko_tui.ovn.ovsdb.file import loads
 from tests.lab.running import RunningLab
+from tests.lab_tests.command_line import CommandLine
 
 pytestmark = pytest.mark.lab
 RULE = ("ovn-default", "to-lport", "1501", "ip4.dst == 192.0.2.77")
@@ -28,26 +27,27 @@ def admin(changed_lab: RunningLab) -> Iterator[Session]:
     changed_lab.cluster.nbctl("--wait=sb", "acl-del", *RULE)
 
 
-def test_only_a_row_that_the_log_does_not_explain_is_a_difference(
-    changed_lab: RunningLab, admin: Session, monkeypatch: pytest.MonkeyPatch
+def test_the_history_ends_with_what_the_leader_serves(changed_lab: RunningLab, admin: Session) -> None:
+    cluster = changed_lab.cluster
+    cluster.nbctl("--wait=sb", "acl-add", *RULE, "drop")
+    log = read_database_log(admin, "nb")
+    served = loads(cluster.central_place(cluster.leader("nb")).run(*backup_argv("nb")).stdout.encode(), "nb")
+    logged_rules, served_rules = (
+        {row["_uuid"]: row for row in nb.table("ACL").rows()} for nb in (log.history.at(), served)
+    )
+    assert not log.unverified
+    assert logged_rules == served_rules and any(row["match"] == RULE[-1] for row in logged_rules.values())
+
+
+def test_a_copy_in_doubt_gives_an_unverified_history(admin: Session, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr("ko_tui.backend.cluster.replicator.Replicator._doubt", lambda *_: "No leader.")
+    assert read_database_log(admin, "nb").unverified
+
+
+def test_when_lists_no_pods_but_those_of_kube_ovn_and_of_its_ends(
+    changed_lab: RunningLab, line: CommandLine
 ) -> None:
-    monkeypatch.setattr(history, "MAX_AGE", 0.0)
-    before = history.fetch_log(admin, "nb")
-    changed_lab.cluster.nbctl("--wait=sb", "acl-add", *RULE, "drop")
-    until(lambda: b"192.0.2.77" in gzip.decompress(history.fetch_log(admin, "nb")[1]), "the member to log it")
-
-    with monkeypatch.context() as patched:  # the ACL is added after the file was read
-        patched.setattr(history, "fetch_log", lambda *_, **__: before)
-        assert not history.read_database_log(admin, "nb").unverified
-
-    read_history = history.read_history  # type: ignore[attr-defined]
-
-    def without_the_acl(*args: Any) -> Any:
-        whole = read_history(*args)
-        return replace(
-            whole, transactions=[t for t in whole.transactions if b"192.0.2.77" not in bytes(t.data)]
-        )
-
-    monkeypatch.setattr(history, "read_history", without_the_acl)
-    with pytest.raises(history.NoHistory, match="does not match"):
-        history.read_database_log(admin, "nb")
+    count = len(changed_lab.audit)
+    assert line(changed_lab, "when", "default/client", "default/server", "tcp", "8080").status == 0
+    lists = [request.query for request in changed_lab.audit[count:] if request.path == "/api/v1/pods"]
+    assert all("Selector" in query for query in lists)

@@ -94,9 +94,9 @@ def test_rows_and_a_trace_follow(moving: Moving) -> None:
         moving.move(database)
     assert session.trace(plan).explained.verdict is Verdict.DELIVERED
     assert session.rows("nb", "Logical_Router", ("name",)).value
-    for tool in ("ovn-trace", "ovn-nbctl"):
-        first, second = moving.of(tool)
-        assert first.exit_code == 1 and second.exit_code == 0 and first.pod != second.pod
+    [traced] = moving.of("ovn-trace")  # it runs on any current member, so it is not repeated
+    assert traced.exit_code == 0 and "--no-leader-only" in traced.argv
+    assert {run.exit_code for run in moving.of("ovsdb-client")} == {0}
 
 
 def test_a_write_is_not_run_twice(moving: Moving) -> None:
@@ -158,12 +158,12 @@ def test_a_leader_that_dies_under_a_trace(moving: Moving) -> None:
 
 
 def test_a_cut_in_the_middle_of_a_list_is_never_half_a_list(moving: Moving) -> None:
-    """The stream breaks once: what came before is dropped, and the whole comes from the leader."""
-    whole = moving.session.flows("ovn-cluster").value.flows("ovn-cluster")
-    moving.session.cache.forget()
-    with moving.lab.faults.active("cut_stream", command="lflow-list", after=30_000, times=1) as fault:
+    """The stream breaks once: what came before is dropped, and the whole comes from another member."""
+    moving.session.options = SessionOptions(no_cache=True)
+    with moving.lab.faults.active("cut_stream", command="gzip", after=30_000, times=1) as fault:
         again = moving.session.flows("ovn-cluster").value.flows("ovn-cluster")
-    assert fault.hits == 1 and len(again) == len(whole) > 100
+    whole = moving.lab.cluster.sbctl("lflow-list", "ovn-cluster").count("\n  table=")
+    assert fault.hits == 1 and len(again) == whole > 100
 
 
 def test_what_was_shown_is_not_shown_twice(moving: Moving) -> None:

@@ -32,7 +32,7 @@ def session(running_lab: RunningLab) -> Iterator[Session]:
 def test_every_table_has_a_name(session: Session) -> None:
     dump = node_flows.dump_flows(session, NODE)
     tables = table_keys(RELEASE)
-    assert dump.complete and dump.version is not None and table_keys(dump.version) == tables
+    assert dump.version is not None and table_keys(dump.version) == tables
     assert set(dump.stages) == {flow.table for flow in dump.flows}
     assert dump.stages[8].startswith("lr_in_admission / ls_in_check_port_sec")
     own = {tables[number]: name for number, name in dump.stages.items() if number in tables}
@@ -54,21 +54,6 @@ def test_a_node_is_looked_at_while_the_southbound_database_is_down(
     dump = node_flows.dump_flows(session, NODE)
     assert len(dump.flows) > 1000 and not dump.stages and dump.unnamed == "No server answers."
     assert dump.command.endswith("-- ovs-ofctl --timeout=60 --no-names dump-flows br-int")
-
-
-def test_a_big_cluster_is_asked_for_few_flows(session: Session, monkeypatch: pytest.MonkeyPatch) -> None:
-    """The names are the same, and what was not asked for is had one by one."""
-    whole = node_flows.dump_flows(session, NODE)
-    monkeypatch.setattr(node_flows, "is_large", lambda _: True)
-    few = node_flows.dump_flows(session, NODE)
-    assert not few.complete and len(few.by_cookie) < len(whole.by_cookie) / 2
-    assert few.version == whole.version and set(few.stages) == set(whole.stages)
-    for table, stages in few.stages.items():
-        assert set(stages.split(" / ")) <= set(whole.stages[table].split(" / ")), table
-    left = next(f.cookie for f in few.flows if f.cookie in whole.by_cookie and f.cookie not in few.by_cookie)
-    assert node_flows.logical_flow(session, left) == whole.by_cookie[left]
-    own = next(f.cookie for f in few.flows if f.cookie.strip("0") and f.cookie not in whole.by_cookie)
-    assert node_flows.logical_flow(session, own) is None
 
 
 def test_what_is_made_without_a_logical_flow_names_its_row(session: Session) -> None:

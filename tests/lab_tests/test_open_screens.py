@@ -31,7 +31,7 @@ def watched(running_lab: RunningLab) -> Iterator[Watched]:
 def test_pods(watched: Watched) -> None:
     session, words = watched
     assert "default/underlay" in read_states(session)
-    assert "backup" in words  # connections were traced
+    assert session.replicators["sb"].replica is not None  # connections were traced
     assert not words & {"arping", "ndisc6", "count-flows"}
 
 

@@ -14,6 +14,7 @@ from tests.lab.places import end, run, until
 from tests.lab.running import RunningLab
 from tests.lab.topology import NAMESPACE, NODES
 from tests.lab_tests.command_line import CommandLine
+from tests.lab_tests.test_replica import control, program
 
 pytestmark = pytest.mark.lab
 
@@ -86,3 +87,15 @@ def test_health_and_diagnosis(single: RunningLab, line: CommandLine) -> None:
     found = {c["key"]: c for c in json.loads(done.out)["checks"]}
     assert found["router.policies"]["severity"] == "ok"
     assert found["component.ovn-central"]["evidence"] == "1 of 1 ready"
+
+
+def test_the_copy_sees_two_compactions_of_one_size(single: RunningLab) -> None:
+    with program(single) as run:
+        place = single.cluster.central_place(run.copied_member("nb"))
+        for mark, is_compacted in (("a", False), ("b", True), ("c", True), ("d", False)):
+            place.run("ovn-nbctl", "set", "NB_Global", ".", f"external_ids:mark={mark}")
+            if is_compacted:
+                control(place, "ovsdb-server/compact")
+            run.sent()
+            assert run.mark() == mark
+            assert ("gzip" in run.sent()) == is_compacted

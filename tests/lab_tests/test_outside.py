@@ -293,7 +293,7 @@ def described(running_lab: RunningLab, gateway: str) -> Iterator[None]:
 
 
 def repairs_of(session: Session, packet: str) -> list[Repair]:
-    return find_repairs(session, OvnCopy(session), parse_line(packet), lambda _done, _all: None).repairs
+    return find_repairs(session, OvnCopy(session), parse_line(packet)).repairs
 
 
 @pytest.mark.slow
@@ -328,7 +328,7 @@ def test_a_missing_dnat_rule_is_repaired(lab_cluster: Lab, session: Session, gat
     ]
     (written,) = read_manifests(repair.edits[0].texts()[1], "repair.yaml", "default")
     copy = OvnCopy(session)
-    again = try_change(session, copy, prepare_change(session, copy, [written]), lambda _done, _all: None)
+    again = try_change(session, copy, prepare_change(session, copy, [written]))
     assert again.effects == repair.effects and again.selected[-1].endswith("1 pod: vpc2/tenant-a")
     assert not connects(outside, 8025)
     rule = f"SHARED_DNAT -d {EIP} -p tcp --dport {spec['externalPort']} -j DNAT --to-destination "

@@ -35,7 +35,7 @@ def test_every_exec_is_in_the_audit_log(running_lab: RunningLab, line: CommandLi
     assert len(written) == execs(running_lab) - before > 20
     assert {entry["decision"] for entry in written} == {"allowed"}
     ran = [" ".join(entry["argv"]) for entry in written]
-    for words in ("ovsdb-client -t 120 backup", "ovn-nbctl --timeout=", "ovs-vsctl --version", "dump-flows"):
+    for words in ("nice gzip", "ovsdb-client --timeout=30 query", "ovs-vsctl --version", "dump-flows"):
         assert any(words in argv for argv in ran), words
 
 
@@ -46,7 +46,7 @@ def test_the_guard_is_asked(running_lab: RunningLab, tmp_path: Path) -> None:
 
     def guard(argv: object) -> None:
         words = list(argv)  # type: ignore[call-overload]
-        if "backup" in words:
+        if "gzip" in words:
             raise PolicyRefusal("no backups today")
         allowed(words)
 
@@ -56,10 +56,10 @@ def test_the_guard_is_asked(running_lab: RunningLab, tmp_path: Path) -> None:
         )
         manifest = save_snapshot(session, tmp_path / "lab.kosnap")
         session.close()
-    assert {f.what for f in manifest.failed} == {"db/nb.db", "db/sb.db"}
+    assert {f.what for f in manifest.failed} >= {"db/nb.db", "db/sb.db"}
     assert all("no backups today" in f.reason for f in manifest.failed)
     refused = [run for run, fine in written if not fine]
-    assert len(refused) == 2 and all("backup" in run.argv for run in refused)
+    assert len(refused) >= 2 and all("gzip" in run.argv for run in refused)
 
 
 def test_what_goes_to_the_disk_may_be_large(

@@ -6,6 +6,7 @@ import gzip
 import re
 from collections import Counter
 from collections.abc import Iterator
+from contextlib import closing
 from pathlib import Path
 
 import pytest
@@ -25,6 +26,7 @@ from ko_tui.backend.trace.request import parse_line
 from ko_tui.ovn.simulate.random_choices import strip_flow_line
 from ko_tui.ovn.verdict import Verdict
 from tests.lab.running import RunningLab
+from tests.lab.topology import NODES
 
 pytestmark = pytest.mark.lab
 
@@ -133,3 +135,20 @@ def test_a_redacted_snapshot_holds_no_name_of_a_pod(
         rb"(?<![A-Za-z0-9])(" + b"|".join(map(re.escape, (n.encode() for n in names))) + rb")(?![A-Za-z0-9])"
     )
     assert not set(standing.findall(content))
+
+
+def test_nodes_beyond_the_limit_are_not_read_and_are_named(
+    running_lab: RunningLab, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr("ko_tui.backend.snapshot.save.MAX_NODES", 1)
+    *others, chosen = (node.name for node in NODES)
+    with closing(
+        open_session(SessionOptions(kubeconfig=str(running_lab.kubeconfig), context="admin"))
+    ) as session:
+        manifest = save_snapshot(session, tmp_path / "few.kosnap", nodes=[chosen])
+        assert {run.pod for run in manifest.runs if run.pod.startswith("ovs-ovn")} == {
+            session.ovs(chosen).name
+        }
+    assert [failure.what for failure in manifest.failed] == [
+        f"Open vSwitch of {node}" for node in sorted(others)
+    ]

@@ -33,6 +33,7 @@ from tests.lab.api import controllers
 from tests.lab.places import until
 from tests.lab.running import RunningLab
 from tests.lab.topology import NODES
+from tests.moved_clock import MovedClock
 
 pytestmark = pytest.mark.lab
 
@@ -558,3 +559,31 @@ def test_an_ovn_central_that_crashes_over_and_over(
                 "Pod", name, "kube-system", lambda pod, status=status: pod.update(status=status)
             )
     health_when(running_lab, lambda h: not keys(h))
+
+
+@pytest.mark.slow
+def test_a_repeated_status_sees_a_write_at_its_next_refresh(
+    broken: RunningLab, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    clock = MovedClock(monkeypatch)
+    session = open_session(
+        SessionOptions(kubeconfig=str(broken.kubeconfig), context="admin", is_long_lived=True)
+    )
+    writes = session.writes["nb"]
+
+    def refresh() -> Health:
+        clock.advance(10)
+        return collect_health(session)
+
+    try:
+        assert "port.disabled" not in keys(refresh())
+        until(lambda: writes.state is not None, "the watch of the northbound file")
+        before = writes.state
+        broken.cluster.nbctl("--wait=sb", "lsp-set-enabled", "client.default", "disabled")
+        until(lambda: writes.state != before, "the write to be noticed")
+        health = refresh()
+        assert "port.disabled" in keys(health)
+        assert all(chassis.was_queried for chassis in health.chassis)
+    finally:
+        broken.cluster.nbctl("--wait=sb", "clear", "Logical_Switch_Port", "client.default", "enabled")
+        session.close()

@@ -7,9 +7,7 @@ from collections.abc import Iterator
 import pytest
 
 from ko_tui.backend import source as interface
-from ko_tui.backend.cluster import southbound
 from ko_tui.backend.cluster.options import SessionOptions
-from ko_tui.backend.cluster.southbound import read_ahead
 from ko_tui.backend.session import Session, open_session
 from ko_tui.backend.trace import ovn_trace
 from ko_tui.backend.trace.model import TraceFailedError
@@ -95,23 +93,14 @@ def test_leader_labels_may_be_wrong(running_lab: RunningLab, session: Session, f
 
 
 @pytest.mark.parametrize("fault", ["missing", "doubled", "moved"])
-def test_contents_of_a_pod_that_does_not_lead_are_not_used(
+def test_ovn_trace_spares_the_leader_whatever_the_labels(
     running_lab: RunningLab, session: Session, fault: str
 ) -> None:
     real = session.leader("sb").pod
     getattr(running_lab.labels, fault)("sb")
     session.cache.forget()
-    session.read_ahead = session.pool.submit(read_ahead, session)
     result = session.trace(session.plan(parse_line("default/client svc/default/web tcp 80")))
-    assert result.explained.arrives and result.commands[-1].pod == real
-
-
-def test_a_large_database_is_not_read_for_one_trace(
-    session: Session, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    assert read_ahead(session) is not None
-    monkeypatch.setattr(southbound, "AHEAD_MB", 0)
-    assert read_ahead(session) is None
+    assert result.explained.arrives and result.commands[-1].pod != real
 
 
 def test_the_label_may_be_left_on_a_dead_pod(running_lab: RunningLab, session: Session) -> None:

@@ -12,7 +12,6 @@ import pytest
 from msgspec.structs import replace
 
 from ko_tui.backend.cluster.options import SessionOptions
-from ko_tui.backend.cluster.southbound import read_ahead
 from ko_tui.backend.reach.reachability import reach
 from ko_tui.backend.session import Session, open_session
 from ko_tui.backend.trace.request import parse_line, parse_words
@@ -38,13 +37,9 @@ VIPS = [
 BY_CHANCE = {ip for s in SERVICES for ip in s.ips if any(EIP_TARGET in pod(key).ips for key in s.backends)}
 
 
-@pytest.fixture(scope="module", params=[False, True], ids=["ovn-trace", "read-ahead"])
-def session(running_lab: RunningLab, request: pytest.FixtureRequest) -> Iterator[Session]:
-    """A session, also one that reads the southbound contents at its begin, as the command does."""
+@pytest.fixture(scope="module")
+def session(running_lab: RunningLab) -> Iterator[Session]:
     found = open_session(SessionOptions(kubeconfig=str(running_lab.kubeconfig), context="admin"))
-    if request.param:
-        found.read_ahead = found.pool.submit(read_ahead, found)
-        assert found.read_ahead.result() is not None
     yield found
     found.close()
 

@@ -113,7 +113,7 @@ ROUTE = "{priority: 31500, match: 'ip4.dst == 10.17.0.0/16', action: drop}"
 )
 def test_the_smallest_change_of_each_kind(fault: str, packet: str, changes: str, tmp_path: Path) -> None:
     with model_with(fault, tmp_path) as cluster:
-        result = find_repairs(cluster, OvnCopy(cluster), parse_line(packet), lambda _done, _all: None)
+        result = find_repairs(cluster, OvnCopy(cluster), parse_line(packet))
     repairs = result.repairs
     assert result.works is False
     wanted = [each.partition(": ") for each in changes.split("; ")]
@@ -130,7 +130,7 @@ def test_a_selector_with_a_typing_mistake_and_a_missing_port(tmp_path: Path, fix
     fault = "{kind: Service, metadata: {name: web}, spec: {selector: {app: wbe}}}"
     request = parse_line("default/server svc/default/web tcp 80")
     with model_with(fault, tmp_path) as cluster:
-        result = find_repairs(cluster, OvnCopy(cluster), request, lambda _done, _all: None)
+        result = find_repairs(cluster, OvnCopy(cluster), request)
     repairs = result.repairs
     assert repairs[0].edits[0].changed.spec["selector"] == {"app": "web"}
     text = fix("default/server", "svc/default/web", "tcp", "81")
@@ -161,7 +161,7 @@ def test_a_cluster_network_policy_gets_a_first_rule(tmp_path: Path, monkeypatch:
     fault = f"{{kind: ClusterNetworkPolicy, metadata: {{name: lock}}, spec: {spec}}}"
     with model_with(fault, tmp_path) as cluster:
         request = parse_line("default/client default/server tcp 80")
-        result = find_repairs(cluster, OvnCopy(cluster), request, lambda _done, _all: None)
+        result = find_repairs(cluster, OvnCopy(cluster), request)
     repairs = result.repairs
     assert result.works is False and len(repairs[0].edits) == 1
     first, *others = repairs[0].edits[0].changed.spec["ingress"]
@@ -269,7 +269,7 @@ def test_nat_routes_gateways_and_endpoints(
     )  # the lab judges side effects
     monkeypatch.setattr("ko_tui.backend.what_if.repairs.MAX_REPAIRS", 1)
     with model_with(fault, tmp_path) as cluster:
-        result = find_repairs(cluster, OvnCopy(cluster), parse_line(packet), lambda _done, _all: None)
+        result = find_repairs(cluster, OvnCopy(cluster), parse_line(packet))
     repairs = result.repairs
     texts = {str(edit): edit.texts() for edit in repairs[0].edits}
     assert not result.works and texts.keys() == added.keys()
@@ -298,7 +298,7 @@ def test_a_pod_keeps_what_kubectl_has_applied(tmp_path: Path) -> None:
     pod = {"kind": "Pod", "metadata": {"name": "server", "namespace": "default", "annotations": notes}}
     with model_with(Fault(objects=json.dumps([pod])), tmp_path) as cluster:
         request = parse_line("default/server prod/api-6b9f7 tcp 80")
-        (edit,) = find_repairs(cluster, OvnCopy(cluster), request, lambda _done, _all: None).repairs[1].edits
+        (edit,) = find_repairs(cluster, OvnCopy(cluster), request).repairs[1].edits
     assert yaml.safe_load(edit.manifest()) is None
     assert edit.command == (
         "kubectl patch pod/server --namespace=default --type=merge "

@@ -28,7 +28,7 @@ def fix(fault: Fault | str, packet: str, folder: Path) -> tuple[list[Repair], di
     """Return the repairs, their JSON, and the text of each."""
     request = parse_line(packet)
     with model_with(fault, folder) as cluster:
-        result = find_repairs(cluster, OvnCopy(cluster), request, lambda _done, _all: None)
+        result = find_repairs(cluster, OvnCopy(cluster), request)
     text = "\n".join("".join(part for part, _ in line) for line in repair_lines(result, str))
     return list(result.repairs), to_json(result), text.split("\nRepair ")[1:]
 

@@ -91,10 +91,8 @@ def saved(tmp_path_factory: pytest.TempPathFactory) -> Iterator[tuple[Path, Path
                   'records={"payroll.acme.example"="10.1.0.11"}')  # fmt: skip
         ovn.settle()
         session = Session(LocalCluster(ovn))  # type: ignore[arg-type]
-        told: list[str] = []
         plain, redacted = directory / "plain.kosnap", directory / "redacted.kosnap"
-        save_snapshot(session, plain, on_progress=lambda what, done, total: told.append(f"{done}/{total}"))
-        assert told
+        save_snapshot(session, plain)
         save_snapshot(session, redacted, redact=True)
         session.close()
     yield plain, redacted

@@ -28,6 +28,7 @@ from ko_tui.backend.snapshot import save
 from ko_tui.backend.source import Cancel, ExecTimeoutError, PodRef
 from ko_tui.backend.status import collect
 from ko_tui.backend.status.diagnose import diagnose
+from ko_tui.backend.status.schedule import MAX_NODES
 from tests.integration.source_lab import opened
 from tests.lab.api.runtime import Runtime, Sandbox
 from tests.lab.central_pods import ClusterRuntime
@@ -155,18 +156,18 @@ def test_logs(session: Session, tmp_path: Path, monkeypatch: pytest.MonkeyPatch)
     assert set(map(str, done.failed)) >= {line for line in failed if line.partition("/")[0] in NAMES}
 
 
-def test_status(session: Session, monkeypatch: pytest.MonkeyPatch) -> None:
-    health = collect.collect_health(session)
+def test_status(session: Session) -> None:
+    health = collect.collect_health(session, all_nodes=True)
     assert {c.node for c in health.chassis if "did not begin" in c.problem} == NAMES
     assert {c.node for c in health.chassis if c.flows} == OTHERS
-    for module in ("collect", "nodes", "interfaces", "node_logs"):
-        monkeypatch.setattr(f"ko_tui.backend.status.{module}.MAX_NODES", 10)
-    (words,) = collect.collect_health(session).partial
-    assert f"{len(OTHERS | NAMES)} nodes themselves" in words and "env-check" in words
+    sampled = collect.collect_health(session)
+    (words,) = sampled.partial
+    assert sampled.not_queried == len(OTHERS | NAMES) - MAX_NODES > 0 and "--all-nodes" in words
 
 
 def test_a_snapshot(session: Session, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(save, "_NODE_TOOLS", save._NODE_TOOLS[:2])
+    monkeypatch.setattr(save, "MAX_NODES", len(NAMES | OTHERS))
     manifest = save.save_snapshot(session, tmp_path / "many.kosnap")
     missing: dict[str, list[str]] = {}
     for failure in manifest.failed:

@@ -114,12 +114,11 @@ def counting(monkeypatch: pytest.MonkeyPatch) -> Counting:
     session.close()
     monkeypatch.setattr(
         "ko_tui.screens.drops.counters.read_drop_counters",
-        lambda _, before, cancel: found(before, cancel=cancel),
+        lambda _, before, cancel, most=None: found(before, cancel=cancel),
     )
     monkeypatch.setattr(Session, "live", True)
     monkeypatch.setattr("ko_tui.screens.drops.counters.FIRST_SECONDS", 0.01)
     monkeypatch.setattr("ko_tui.screens.drops.counters.MIN_SECONDS", 0.01)
-    monkeypatch.setattr("ko_tui.screens.drops.counters.NODES_PER_SECOND", 1000)
     return found
 
 

@@ -54,16 +54,16 @@ class Slow(Recorded):
         self.through = threading.Semaphore(0)
         self.breaks = 0
 
-    def list(self, resource: Resource, *, on_page: Any = None, whole: bool = True, **wanted: Any) -> Listing:
+    def list(self, resource: Resource, *, on_page: Any = None, **wanted: Any) -> Listing:
         if resource.plural != "pods" or on_page is None:
-            return super().list(resource, on_page=on_page, whole=whole, **wanted)
+            return super().list(resource, on_page=on_page, **wanted)
         pods = self.objects["pods"]
         for page, start in enumerate(range(0, len(pods), 150)):
             assert self.through.acquire(timeout=30)
             if self.breaks and page == self.breaks:
                 raise ApiUnavailableError("It went away.")
             on_page(pods[start : start + 150])
-        return Listing([], "7")
+        return Listing(pods, "7")
 
 
 async def test_details_and_the_typed_filter_belong_to_the_row_in_sight(running: Running) -> None:
@@ -555,3 +555,13 @@ async def test_a_message_of_another_screen_stays_when_the_list_arrives(running: 
         await driven.until(lambda: screen.inventory is not inventory)
         await driven.settled()
         assert "refreshed" not in driven.text() and "Capture:" not in driven.text()
+
+
+async def test_a_problem_far_down_the_list_is_not_cut(
+    running: Running, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    for module in ("widgets.line_table", "screens.inventory.pods"):
+        monkeypatch.setattr(f"ko_tui.{module}.SAMPLE_ROWS", 1)
+    async with running(size=(200, 50), open_session=open_demo, timing=ALL_POD_STATES) as driven:
+        await all_states(driven)
+        assert re.search(r"blocked by prod/np1 from \d+ of \d+ sources", driven.text())

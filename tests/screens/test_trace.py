@@ -44,7 +44,7 @@ async def test_the_commonest_trace_takes_less_than_ten_keys(running: Running) ->
         assert "udp" in driven.text() and "53" in driven.text()
         await driven.press("enter")
         await driven.until(lambda: isinstance(driven.app.screen, TraceScreen))
-        assert "Delivered to kube-system/coredns" in driven.text()
+        assert "Delivered: 2 of 2 endpoints" in driven.text()
         assert len(keys) < 10
         assert [m for m in driven.heard(TaskResult) if m.topic == "trace"]
 
@@ -156,7 +156,7 @@ async def test_a_part_of_a_name_that_fits_one_alone_is_that_one(running: Running
         screen.field("port").input.focus()
         await driven.press("enter")
         await driven.until(lambda: isinstance(driven.app.screen, TraceScreen), "traced at once")
-        assert "Delivered to kube-system/coredns" in driven.text()
+        assert "Delivered: 2 of 2 endpoints" in driven.text()
 
 
 async def test_a_part_of_a_name_that_fits_several_is_told_and_asked_for(running: Running) -> None:
@@ -310,7 +310,7 @@ async def test_what_is_running_is_shown_and_can_be_stopped(running: Running) -> 
 
 async def test_a_lost_connection_is_a_banner_with_a_countdown(running: Running) -> None:
     session = open_recorded()
-    source = session.source
+    source = session.source.uncached
     assert isinstance(source, Recorded)
     async with running(open_session=lambda: session) as driven:
         source.broken = ApiUnavailableError("127.0.0.1:6443 refused the connection.", "Is the VPN up?")
@@ -400,6 +400,17 @@ async def test_a_stopped_trace_leaves_one_in_its_fields(running: Running) -> Non
         assert driven.app.focused is screen.field("source").input
 
 
+async def test_a_mistake_in_the_command_does_not_show_the_earlier_packet(running: Running) -> None:
+    async with running((100, 40), open_session=open_model) as driven:
+        await driven.command("trace default/server prod/api-6b9f7 tcp 80")
+        await driven.until(lambda: isinstance(driven.app.screen, TraceScreen))
+        await driven.command("trace default/client default/server smtp")
+        await driven.until(lambda: isinstance(driven.app.screen, BuilderScreen))
+        shown = await driven.sees("smtp")
+        assert driven.app.screen.field("destination").value == ""
+        assert driven.app.screen.previewer.current is None and "Enter traces this packet" not in shown
+
+
 async def test_a_stage_is_explained_in_one_language(running: Running) -> None:
     chinese = Settings(lang="zh")
     async with running((100, 40), open_session=open_model, settings=chinese) as driven:
@@ -410,7 +421,7 @@ async def test_a_stage_is_explained_in_one_language(running: Running) -> None:
 
 async def tracing(driven: Driven) -> tuple[BuilderScreen, threading.Event]:
     """The builder, with a trace under way whose commands end when the event is set."""
-    source = driven.app.session_holder.session().source
+    source = driven.app.session_holder.session().source.uncached
     assert isinstance(source, Recorded)
     source.hold = threading.Event()
     driven.app.call_later(driven.app.screen.run_line, f"trace {DNS}")
@@ -430,7 +441,7 @@ async def test_a_result_does_not_come_between_what_is_typed(running: Running) ->
         await driven.press("a", "t", "u", "s", "enter")
         await driven.until(lambda: driven.app.current_mode == "status")
         await driven.press("3")
-        await driven.sees("Delivered to kube-system/coredns")
+        await driven.sees("Delivered: 2 of 2 endpoints")
 
 
 async def test_a_result_does_not_open_over_another_place(running: Running) -> None:
@@ -441,7 +452,7 @@ async def test_a_result_does_not_open_over_another_place(running: Running) -> No
         await driven.until(lambda: builder._held, "the answer to wait")
         assert driven.app.current_mode == "status"
         await driven.press("3")
-        await driven.sees("Delivered to kube-system/coredns")
+        await driven.sees("Delivered: 2 of 2 endpoints")
 
 
 async def test_a_line_that_is_given_up_lets_the_result_come(running: Running) -> None:
@@ -505,7 +516,7 @@ async def test_the_demo_leads_to_four_faults_in_few_keys_each(running: Running) 
         await driven.sees("Policy route ip4.src == 10.16.0.12", "203.0.113.1", "Fault 3 of 4")
         await driven.press("1")
         await driven.sees(
-            "The port of vpc2/tenant-b is not bound to any node", "has its interface", "Fault 4 of 4"
+            "The port of vpc2/tenant-b is not bound to any node", "why vpc2/tenant-b", "Fault 4 of 4"
         )
         await driven.command("changes")
         await driven.sees("Try next: :map")

@@ -41,7 +41,7 @@ async def test_the_effects_of_a_file_open_as_text(
 async def test_a_trace_opens_its_repairs(running: Running, monkeypatch: pytest.MonkeyPatch) -> None:
     """Without OVN on this machine, as above."""
 
-    def find_repairs(_cluster: object, _copy: object, request: TraceRequest, _progress: object) -> object:
+    def find_repairs(_cluster: object, _copy: object, request: TraceRequest) -> object:
         return FixResult(request, False, "", f"asked for {request.destination}", ok=False)
 
     monkeypatch.setattr("ko_tui.screens.what_if.find_repairs", find_repairs)

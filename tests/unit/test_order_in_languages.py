@@ -35,7 +35,7 @@ def test_the_parts_of_a_change() -> None:
 
 
 def test_pods_with_problems(monkeypatch: pytest.MonkeyPatch) -> None:
-    def read_states(*_: object) -> dict[str, Finding]:
+    def read_states(*_: object, **__: object) -> dict[str, Finding]:
         titles = zip(("default/client", "default/server"), directions(), strict=True)
         return {pod: Finding(Severity.CRITICAL, "broken", title) for pod, title in titles}
 

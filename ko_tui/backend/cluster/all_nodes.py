@@ -3,13 +3,15 @@
 from __future__ import annotations
 
 import time
-from collections.abc import Callable, Generator, Iterable, Sequence
+from collections.abc import Callable, Generator, Iterable, Iterator, Sequence
 from concurrent.futures import FIRST_COMPLETED, ThreadPoolExecutor, wait
+from contextlib import nullcontext
 from contextvars import copy_context
 from typing import TypeVar
 
 from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.runner import CommandRun, RunInPod
+from ko_tui.backend.progress import step
 from ko_tui.backend.source import Cancel, ExecCancelledError, ExecTimeoutError, PodRef, program_name
 from ko_tui.errors import ClusterError, KoError
 from ko_tui.i18n import N_, tr
@@ -20,12 +22,17 @@ PARALLEL = 16
 SECONDS = 15.0  # for one command
 NODE_SECONDS = 40.0  # for all commands of one check on one node
 SLOW_SECONDS = 15.0  # how long to wait for a slow node after the others have responded
+NODES_READ = N_("{done:,} of {count:,} nodes read")
 
 
 class NodeUnresponsiveError(ClusterError):
     """An earlier command did not start on the node, so the node is skipped."""
 
     title = N_("The node does not respond")
+
+
+class NotStartedError(ExecTimeoutError):
+    """A command was given up before it started. It may only have waited for its turn, so its node is not to blame."""
 
 
 def map_parallel(
@@ -35,13 +42,27 @@ def map_parallel(
     parallel: int = PARALLEL,
     cancel: Cancel | None = None,
     late: Cancel | None = None,
+    progress: str = "",
 ) -> Generator[tuple[K, T | KoError], None, None]:
     """Call ``function`` for all items in threads, and yield each item with its result or KoError as it completes.
 
     ``function`` must limit its own time. Once most calls have succeeded, ``late`` is cancelled if the next one takes
     both SLOW_SECONDS and half of the time so far; see :func:`run_unless_late`. Do not pass ``late`` if a missing
-    result would be reported as a fault.
+    result would be reported as a fault. ``progress`` is the template of a step that counts the items.
     """
+    items = list(items)
+    with step(progress, len(items)) if progress else nullcontext() as counter:
+        for outcome in _outcomes(items, function, parallel, late):
+            if counter is not None:
+                counter.done += 1
+            yield outcome
+            if cancel is not None and cancel.cancelled:
+                return
+
+
+def _outcomes(
+    items: Iterable[K], function: Callable[[K], T], parallel: int, late: Cancel | None
+) -> Iterator[tuple[K, T | KoError]]:
     pool = ThreadPoolExecutor(parallel, thread_name_prefix="ko-fanout")
     try:
         item_of = {pool.submit(copy_context().run, _result_or_error, function, item): item for item in items}
@@ -60,8 +81,6 @@ def map_parallel(
                 result = future.result()
                 succeeded += not isinstance(result, KoError)
                 yield item_of[future], result
-                if cancel is not None and cancel.cancelled:
-                    return
     finally:
         pool.shutdown(wait=False, cancel_futures=True)
 
@@ -78,11 +97,15 @@ def run_unless_late(
 ) -> CommandRun:
     """Run a command of OVN or Open vSwitch. Raises ExecTimeoutError if ``late`` is cancelled first.
 
-    That error does not prove that the daemon hangs, because its tool was stopped before its own time limit.
+    That error does not prove that the daemon hangs, because its tool was stopped before its own time limit. A command
+    that had not started by then raises NotStartedError.
     """
     try:
         return cluster.run(pod, argv, timeout=timeout, cancel=late)
     except ExecCancelledError as cancelled:
+        if not cancelled.begun:
+            problem = tr("The command in {pod} had not started when the other nodes were done.", pod=pod)
+            raise NotStartedError(problem, begun=False) from None
         raise ExecTimeoutError(
             tr(
                 "{pod} is slow: {tool} was still running long after the other nodes had responded.",
@@ -90,25 +113,30 @@ def run_unless_late(
                 tool=program_name(argv),
             ),
             tr("See the log of that pod, and the load of its node."),
-            begun=cancelled.begun,
+            begun=True,
         ) from None
 
 
 def node_runner(cluster: Cluster, node: str, cancel: Cancel | None = None) -> RunInPod:
-    """Return a function that runs commands on one node: each within SECONDS, and all within NODE_SECONDS from now.
+    """Return a function that runs commands on one node: each within SECONDS, and all within NODE_SECONDS.
 
-    That function raises ExecTimeoutError when the time is up, and the errors of the source.
+    The time for which a command waits for its turn does not count. That function raises ExecTimeoutError when the time
+    is up, and the errors of the source.
     """
-    deadline = time.monotonic() + NODE_SECONDS
+    remaining = NODE_SECONDS
 
     def run(pod: PodRef, argv: Sequence[str]) -> CommandRun:
-        remaining = deadline - time.monotonic()
-        if remaining > 0:
+        nonlocal remaining
+        if (timeout := min(SECONDS, remaining)) > 0:
             try:
-                return cluster.run(pod, argv, timeout=min(SECONDS, remaining), cancel=cancel)
+                result = cluster.run(pod, argv, timeout=timeout, cancel=cancel)
             except ExecTimeoutError:
-                if remaining >= SECONDS:  # the limit of the command expired, not that of the node
+                remaining -= timeout
+                if timeout == SECONDS:  # the limit of the command expired, not that of the node
                     raise
+            else:
+                remaining -= result.duration_ms / 1000
+                return result
         raise ExecTimeoutError(
             tr("{node} took more than {total:g} s to respond.", node=node, total=NODE_SECONDS),
             tr("See the load of that node."),

@@ -18,6 +18,16 @@ def node_names(cluster: Cluster) -> dict[str, str]:
     return {str(row["_uuid"]): str(row["hostname"]) for row in _chassis_rows(cluster)}
 
 
+def lagging_nodes(cluster: Cluster) -> set[str]:
+    """Return the nodes that have not applied a configuration (nb_cfg) that another node has."""
+    rows = cluster.rows("sb", "Chassis_Private", ("name", "nb_cfg")).value
+    newest = max((row["nb_cfg"] for row in rows), default=0)
+    behind = {row["name"] for row in rows if row["nb_cfg"] < newest}
+    return (
+        {str(row["hostname"]) for row in _chassis_rows(cluster) if row["name"] in behind} if behind else set()
+    )
+
+
 def node_of_tunnel(cluster: Cluster, address: str) -> str:
     """Return the node that has a tunnel address, or ""."""
     return next((node for ip, node in _tunnel_endpoints(cluster) if ip == address), "")

@@ -5,17 +5,20 @@ from __future__ import annotations
 import time
 from collections.abc import Callable, Iterator, Sequence
 from concurrent.futures import Future, ThreadPoolExecutor
+from contextvars import copy_context
 from functools import cached_property, partial
 from math import inf
-from typing import Any, Protocol, Unpack
+from typing import Any, Unpack
 
 from ko_tui.backend.cluster.cache import Cached, TtlCache
+from ko_tui.backend.cluster.context_pool import ContextPool
 from ko_tui.backend.cluster.databases import DatabaseName
 from ko_tui.backend.cluster.endpoints import Endpoint
 from ko_tui.backend.cluster.heavy_reads import run_read, timed_out
-from ko_tui.backend.cluster.inventory import Inventory, list_inventory
+from ko_tui.backend.cluster.inventory import ENDPOINTS_OF, Inventory, list_inventory
 from ko_tui.backend.cluster.inventory_updates import InventoryEvent, InventoryWatcher
-from ko_tui.backend.cluster.leader import DatabaseLeader, find_leader
+from ko_tui.backend.cluster.leader import LEADER_AGE, LEADER_ATTEMPTS, POD_GONE, DatabaseLeader, find_leader
+from ko_tui.backend.cluster.object_cache import with_object_cache
 from ko_tui.backend.cluster.options import SessionOptions
 from ko_tui.backend.cluster.pods import (
     CENTRAL,
@@ -29,22 +32,24 @@ from ko_tui.backend.cluster.pods import (
     ovs_pod,
     tool_container,
 )
-from ko_tui.backend.cluster.row_query import TOOL_SECONDS, RowQuery
+from ko_tui.backend.cluster.question import current_question, question
+from ko_tui.backend.cluster.replica import Replica
+from ko_tui.backend.cluster.replicator import Replicator
+from ko_tui.backend.cluster.row_query import RowQuery
+from ko_tui.backend.cluster.row_reader import select
 from ko_tui.backend.cluster.runner import AuditSink, CommandRun, CommandRunner, RunOptions
 from ko_tui.backend.cluster.southbound_inventory import southbound_inventory
-from ko_tui.backend.cluster.tool_errors import refused_by_follower, require_success
+from ko_tui.backend.cluster.tool_errors import refused_by_follower
+from ko_tui.backend.cluster.write_watch import WriteWatch, stop_watches
 from ko_tui.backend.guard.check import Guard
 from ko_tui.backend.objects import KubeObject
 from ko_tui.backend.source import (
-    ApiUnavailableError,
     Cancel,
-    ContainerNotFoundError,
-    ExecInterruptedError,
     ForbiddenError,
-    NotFoundError,
     NotInSnapshotError,
     OnBytes,
     PodRef,
+    Resource,
     Source,
     SourceInfo,
 )
@@ -52,31 +57,17 @@ from ko_tui.backend.views import Pod
 from ko_tui.errors import KoError
 from ko_tui.i18n import tr
 from ko_tui.ovn.ovsdb.database import Database
-from ko_tui.ovn.ovsdb.rows import Row, parse_table
+from ko_tui.ovn.ovsdb.rows import Row
 
 # Maximum ages in the cache, in seconds.
-LEADER_AGE = 10.0
+ROWS_AGE = 10.0
 PODS_AGE = 15.0
 INVENTORY_AGE = 60.0
 NAMESPACE_AGE = 3600.0
 
 PARALLEL = 16
-CLOSE_SECONDS = 3.0  # how long closing waits for a command that still runs in a pod
-LEADER_ATTEMPTS = 3
 ELECTION_SECONDS = 10.0  # Kube-OVN's election timer is five seconds, and an election can take twice that
 ELECTION_POLL_SECONDS = 0.25
-_POD_GONE = (ApiUnavailableError, ExecInterruptedError, ContainerNotFoundError, NotFoundError)
-
-
-class SouthboundFollower(Protocol):
-    """A stream of changes to the southbound database; see ``southbound_monitor.py``."""
-
-    @property
-    def follows(self) -> bool: ...
-
-    def take(self) -> Any: ...
-
-    def stop(self, wait: float = 0.0) -> None: ...
 
 
 class Cluster:
@@ -93,13 +84,15 @@ class Cluster:
         guard: Guard | None = None,
         audit: AuditSink | None = None,
     ) -> None:
-        self.source = source
+        self.source = with_object_cache(source)
         self.options = options or SessionOptions()
+        if self.options.is_long_lived:
+            self.source.keep_current()
         self.cache = TtlCache()
         self.runner = CommandRunner(source, guard, audit, self.options.mode)
-        self.southbound_follower: SouthboundFollower | None = None
-        # The southbound database, prefetched for one trace.
-        self.read_ahead: Future[Database | None] | None = None
+        self.has_saved_databases = hasattr(source, "database")
+        self.replicators = {"nb": Replicator("nb"), "sb": Replicator("sb")}
+        self.writes = {"nb": WriteWatch("nb"), "sb": WriteWatch("sb")}
         # Whether a trace describes what each stage does.
         self.explains_stages = True
         # Gets the size of a database log in bytes and the name of its pod, and returns whether to read it.
@@ -116,7 +109,7 @@ class Cluster:
     @cached_property
     def pool(self) -> ThreadPoolExecutor:
         """Threads for concurrent reads."""
-        return ThreadPoolExecutor(PARALLEL, thread_name_prefix="ko-session")
+        return ContextPool(PARALLEL, thread_name_prefix="ko-session")
 
     @property
     def info(self) -> SourceInfo:
@@ -126,6 +119,11 @@ class Cluster:
     def live(self) -> bool:
         """False for a saved cluster, where no command can run."""
         return self.source.info.kind == "live"
+
+    @property
+    def busy_for(self) -> float:
+        """Seconds for which automatic refreshes should pause, because the API server has responded with 429."""
+        return getattr(self.source, "busy_for", 0.0)
 
     @property
     def default_namespace(self) -> str:
@@ -174,11 +172,19 @@ class Cluster:
     def close(self) -> None:
         """End the commands that still run in pods, and close the connection to the API server."""
         self._closed.cancel()
-        if self.southbound_follower is not None:
-            self.southbound_follower.stop(wait=CLOSE_SECONDS)
+        stop_watches([*self.writes.values()])
         if "pool" in vars(self):
             self.pool.shutdown(wait=False, cancel_futures=True)
         self.source.close()
+
+    question = staticmethod(question)
+
+    def objects(self, resource: Resource, *, cancel: Cancel | None = None) -> Sequence[KubeObject]:
+        """Return all objects of a kind: one list for each question, which a long session keeps current by a watch.
+
+        Raises NotFoundError if the cluster does not have that kind.
+        """
+        return self.source.list(resource, cancel=cancel).items
 
     def app_pods(self, *apps: str, max_age: float = PODS_AGE) -> Sequence[KubeObject]:
         """Return every pod of Kube-OVN with one of these ``app`` labels, ready or not."""
@@ -213,7 +219,7 @@ class Cluster:
         """Run a command in a pod; see :meth:`CommandRunner.run`."""
         return self.runner.run(pod, argv, **options)
 
-    def leader(self, database: DatabaseName) -> DatabaseLeader:
+    def leader(self, database: DatabaseName, *, max_age: float = LEADER_AGE) -> DatabaseLeader:
         """Return the pod that leads a database. Raises ComponentNotFoundError if no server responds."""
 
         def fetch() -> DatabaseLeader:
@@ -232,18 +238,16 @@ class Cluster:
             finally:
                 pool.shutdown(wait=False, cancel_futures=True)
 
-        return self.cache.get(("leader", database), fetch, max_age=LEADER_AGE).value
+        leader = self.writes[database].get(self, ("leader", database), fetch, max_age).value
+        if not leader.certain:
+            self.writes[database].keep_polling(("leader", database))
+        return leader
 
     def forget_leader(self, database: DatabaseName) -> None:
         """Remove the leader from the cache, so that :meth:`leader` queries the servers again."""
         self.cache.forget(("leader", database), ("pods", (CENTRAL,)))
 
-    def is_still_leader(self, database: DatabaseName, leader: DatabaseLeader) -> bool:
-        """Query the servers, and return whether they confirm that the same pod leads the database."""
-        current = self._fresh_leader(database)
-        return current is not None and current.certain and current.pod == leader.pod
-
-    def _fresh_leader(self, database: DatabaseName) -> DatabaseLeader | None:
+    def fresh_leader(self, database: DatabaseName) -> DatabaseLeader | None:
         """Return the leader without using the cache; None if no server responds."""
         self.forget_leader(database)
         try:
@@ -290,30 +294,18 @@ class Cluster:
                 begin()
             try:
                 run = run_read(self, leader.pod, argv, **options)
-            except _POD_GONE:
+            except POD_GONE:
                 self.forget_leader(database)
                 if not may_repeat(argv):
                     raise
                 continue
             if not refused_by_follower(run) or not may_repeat(argv) or leader.cut_off:
                 return run, leader
-            successor = self._wait_for_election(database, leader, cancel)
+            successor = _wait_for_election(self, database, leader, cancel or self._closed)
             if successor is None:
                 return run, leader
             if not successor.certain and (successor.pod, tuple(argv_for(successor))) == (leader.pod, argv):
                 return run, leader  # the same command would fail on the same follower
-
-    def _wait_for_election(
-        self, database: DatabaseName, previous: DatabaseLeader, cancel: Cancel | None
-    ) -> DatabaseLeader | None:
-        """Return the new leader; None if no server responds. This waits only if ``previous`` was certain to lead."""
-        deadline = time.monotonic() + (ELECTION_SECONDS if previous.certain else 0.0)
-        cancel = cancel or self._closed
-        while True:
-            leader = self._fresh_leader(database)
-            is_elected = leader is not None and leader.certain
-            if is_elected or time.monotonic() >= deadline or cancel.wait(ELECTION_POLL_SECONDS):
-                return leader
 
     def rows(
         self,
@@ -323,50 +315,53 @@ class Cluster:
         *,
         where: Sequence[str] = (),
         record: str = "",
-        max_age: float = 10.0,
+        max_age: float = ROWS_AGE,
     ) -> Cached[list[Row]]:
-        """Return rows of an OVN table, as ``list TABLE [RECORD]`` or ``find TABLE WHERE...`` selects them.
-
-        ``where`` has conditions of ovn-nbctl(8), such as ``name=web``. A missing ``record`` gives no rows. Raises
-        ClusterError if the tool fails.
-        """
+        """Return rows of an OVN table, which the caller must not change; see RowQuery and :meth:`select`."""
         query = RowQuery(database, table, tuple(columns), tuple(where), record)
-        return self.cache.get(query, partial(self._fetch_rows, query), max_age=max_age if self.live else inf)
+        return self.select([query], max_age=max_age)[0]
 
-    def _fetch_rows(self, query: RowQuery) -> list[Row]:
-        if (local := self._local_database(query.database)) is not None:
-            return list(local.find(query.table, query.columns, query.where, query.record))
-        leader = self.leader(query.database)
-        if not leader.cut_off:
-            run, leader = self.run_on_leader(
-                query.database,
-                lambda leader: query.argv(leader_only=leader.certain),
-                timeout=TOOL_SECONDS + 5,
-            )
-            if leader.certain or not refused_by_follower(run) or timed_out(self, run.argv):
-                return parse_table(require_success(run).stdout)
-        # OVN's own tools reject a member that is cut off from its cluster, but ovsdb-client can read it.
-        run = run_read(self, leader.pod, query.dump_argv(), timeout=TOOL_SECONDS + 5)
-        return query.pick(parse_table(require_success(run).stdout))
+    def select(self, queries: Sequence[RowQuery], *, max_age: float = ROWS_AGE) -> list[Cached[list[Row]]]:
+        """Return the rows of each query: from the copy if it is in memory, else by one exec for each database.
 
-    def _local_database(self, name: DatabaseName) -> Database | None:
-        """Return a database that is saved or prefetched, or None if it must be read from its server."""
-        if hasattr(self.source, "database"):
-            return self.saved_database(name)
-        return self.read_ahead.result() if name == "sb" and self.read_ahead else None
+        Raises ClusterError if any query fails.
+        """
+        return select(self, queries, max_age)
 
-    def saved_database(self, name: DatabaseName) -> Database:
-        """Return a database of a saved cluster. Raises NotInSnapshotError."""
-        if not hasattr(self.source, "database"):
-            raise NotInSnapshotError(tr("A live cluster has no saved database."))
-        database: Database = self.source.database(name)
-        return database
+    def database(
+        self, name: DatabaseName, *, cancel: Cancel | None = None, max_age: float = ROWS_AGE
+    ) -> Database:
+        """Return a whole database, live or saved. It is the same object until it changes. Raises ClusterError."""
+        return self.replica(name, cancel=cancel, max_age=max_age).value.database
 
-    def saved_southbound(self) -> Database:
-        """Return the southbound database of a saved cluster. Raises NotInSnapshotError."""
-        if self.live:
-            raise NotInSnapshotError(tr("A live cluster has no saved database."))
-        return self.saved_database("sb")
+    def replica(
+        self, name: DatabaseName, *, cancel: Cancel | None = None, max_age: float = ROWS_AGE
+    ) -> Cached[Replica]:
+        """Return :meth:`database` with its age, its file, and why it may be stale."""
+        if self.has_saved_databases:
+            saved: Any = self.source
+            return self.cache.get(("replica", name), lambda: Replica(saved.database(name)), max_age=inf)
+        max_age = self.writes[name].shortened(self, ("replica", name), max_age)
+        update = partial(self.replicators[name].update, self, max_age, cancel)
+        replica = self.writes[name].get(self, ("replica", name), update, max_age)
+        if replica.value.doubt:
+            self.writes[name].keep_polling(("replica", name))
+        return replica
+
+    def release_database(self, name: DatabaseName) -> None:
+        """Free the memory of a live database's copy. The next :meth:`database` starts from the disk cache."""
+        self.replicators[name].replica = None
+        self.cache.forget(("replica", name))
+
+    def has_database(self, name: DatabaseName) -> bool:
+        """Return whether :meth:`database` is likely to need no download: it is saved, in memory or in the cache."""
+        return self.has_saved_databases or self.replicators[name].is_at_hand(self)
+
+    def prefetch_database(self, name: DatabaseName, *, cancel: Cancel | None = None) -> Future[Database]:
+        """Begin to read :meth:`database`. From now on, :meth:`rows` waits for it in place of a query."""
+        replicator = self.replicators[name]
+        replicator.is_expected = replicator.replica is None
+        return self.pool.submit(copy_context().run, partial(self.database, name, cancel=cancel))
 
     def inventory(
         self,
@@ -380,15 +375,22 @@ class Cluster:
         ``on_progress`` gets the endpoints so far while they are listed.
         """
         watcher = self._watcher
-        if watcher is not None and watcher.is_current and not refresh:
-            return watcher.inventory
+        if refresh:
+            self.source.forget(*ENDPOINTS_OF)
+        elif watcher is not None and watcher.is_current:
+            asked = current_question()
+            held: Inventory = (asked.facts if asked else {}).setdefault((watcher, ""), watcher.inventory)
+            return held
 
         def fetch() -> Inventory:
             try:
-                return list_inventory(self.source, self.pool, cancel=cancel, on_progress=on_progress)
+                with question():  # so that a long session watches what a refresh has listed
+                    return list_inventory(self.source, self.pool, cancel=cancel, on_progress=on_progress)
             except NotInSnapshotError as no_objects:
+                if self.live:
+                    raise
                 try:
-                    return southbound_inventory(self.saved_southbound())
+                    return southbound_inventory(self.database("sb"))
                 except NotInSnapshotError:
                     raise no_objects from None
 
@@ -402,6 +404,18 @@ class Cluster:
         finally:
             if self._watcher is watcher:
                 self._watcher = None
+
+
+def _wait_for_election(
+    cluster: Cluster, database: DatabaseName, previous: DatabaseLeader, cancel: Cancel
+) -> DatabaseLeader | None:
+    """Return the new leader; None if no server responds. This waits only if ``previous`` was certain to lead."""
+    deadline = time.monotonic() + (ELECTION_SECONDS if previous.certain else 0.0)
+    while True:
+        leader = cluster.fresh_leader(database)
+        is_elected = leader is not None and leader.certain
+        if is_elected or time.monotonic() >= deadline or cancel.wait(ELECTION_POLL_SECONDS):
+            return leader
 
 
 class _OutputTracker:

@@ -10,12 +10,13 @@ from ko_tui.util.regex import regex
 SIZE_AGE = 60.0  # seconds
 # About 7,000 pods, or a file of 20 MB. Reading that many flows takes the server more than a second.
 LARGE_FLOWS = 50_000
+SMALL_MB = 20  # a file that takes about a second to download
 CELLS_PER_FLOW = 12  # the columns of Logical_Flow, with _uuid and _version (ovn-sb(5))
 _SHOW_MEMORY = ("ovn-appctl", "-T", "5", "-t", "/var/run/ovn/ovnsb_db.ctl", "memory/show")
 _CELLS = regex(r"\bcells:(\d+)")
 
 
-def max_flows(cluster: Cluster) -> int | None:
+def max_flows(cluster: Cluster, max_age: float = SIZE_AGE) -> int | None:
     """Return an upper bound for the logical flows of a live cluster; None if the server prints no size.
 
     Raises ClusterError.
@@ -26,7 +27,7 @@ def max_flows(cluster: Cluster) -> int | None:
         cells = _CELLS.search(run.stdout)
         return int(cells[1]) // CELLS_PER_FLOW if cells else None
 
-    return cluster.cache.get("southbound-size", fetch, max_age=SIZE_AGE).value
+    return cluster.cache.get("southbound-size", fetch, max_age=max_age).value
 
 
 def is_large(cluster: Cluster) -> bool:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from concurrent.futures import Executor
+from itertools import chain
 
 from msgspec import Struct, field
 
@@ -17,6 +18,7 @@ from ko_tui.backend.source import (
     Listing,
     RequestCancelledError,
     Resource,
+    SelectorOptions,
     Source,
 )
 from ko_tui.errors import KoError
@@ -34,14 +36,14 @@ class Inventory(Struct, frozen=True):
     """Pods, their NICs, VMs, nodes and Services.
 
     ``taken_at`` is the time of ``clock.now`` at which the listing began. ``problems`` has the kinds that could not be
-    listed, with the reason. ``versions`` has the resourceVersion of each kind that can be watched, by its plural.
+    listed, with the reason. ``listings`` has the objects of the other kinds, from which a watch can continue.
     """
 
     endpoints: tuple[Endpoint, ...]
     taken_at: float
     complete: bool = True
     problems: tuple[str, ...] = ()
-    versions: Mapping[str, str] = field(default_factory=dict)
+    listings: Mapping[Resource, Listing] = field(default_factory=dict)
 
 
 def describe_incomplete(inventory: Inventory) -> str:
@@ -58,43 +60,48 @@ def list_inventory(
     source: Source,
     pool: Executor,
     *,
+    pods: SelectorOptions | None = None,
     cancel: Cancel | None = None,
     on_progress: Callable[[Sequence[Endpoint]], None] | None = None,
 ) -> Inventory:
-    """List pods, nodes and Services in parallel. ``on_progress`` gets the growing list of the pods' endpoints.
+    """List nodes, Services and all or some ``pods`` in parallel. ``on_progress`` gets the endpoints so far.
 
     Raises ClusterError if the pods cannot be listed. Other failures make the inventory incomplete.
     """
     taken_at = now()
     endpoints: list[Endpoint] = []
+    converted = 0
 
     def add_pods(page: Sequence[KubeObject]) -> None:
-        # Convert each page at once: all pods of a large cluster take hundreds of megabytes.
+        nonlocal converted
         if not page:
             endpoints.clear()
+        converted = converted + len(page) if page else 0
         for pod in page:
             endpoints.extend(pod_endpoints(pod))
         if on_progress:
             on_progress(endpoints)
 
-    nodes = pool.submit(_list_or_error, source, NODES, cancel)
-    services = pool.submit(_list_or_error, source, SERVICES, cancel)
-    pods = source.list(PODS, cancel=cancel, on_page=add_pods, whole=False)
-    if pods.items:  # the source has also returned the pages, which the loop below adds
-        endpoints = []
-    problems = []
-    versions = {}
-    for resource, listing in ((PODS, pods), (NODES, nodes.result()), (SERVICES, services.result())):
+    others = {
+        resource: pool.submit(_list_or_error, source, resource, cancel) for resource in (NODES, SERVICES)
+    }
+    listed = source.list(PODS, cancel=cancel, on_page=add_pods, **(pods or {}))
+    endpoints += chain.from_iterable(
+        map(pod_endpoints, listed.items[converted:])
+    )  # those that were in memory
+    listings = {PODS: listed}
+    problems = [] if listed.complete else [f"{PODS.plural.capitalize()}: {listed.reason}"]
+    for resource, future in others.items():
+        listing = future.result()
         kind = resource.plural.capitalize()
         if isinstance(listing, KoError):
             problems.append(f"{kind}: {listing.what}")
             continue
-        versions[resource.plural] = listing.resource_version
-        for item in listing.items:
-            endpoints += ENDPOINTS_OF[resource](item)
+        listings[resource] = listing
+        endpoints += chain.from_iterable(map(ENDPOINTS_OF[resource], listing.items))
         if not listing.complete:
             problems.append(f"{kind}: {listing.reason}")
-    return Inventory(tuple(endpoints), taken_at, not problems, tuple(problems), versions)
+    return Inventory(tuple(endpoints), taken_at, not problems, tuple(problems), listings)
 
 
 def _list_or_error(source: Source, resource: Resource, cancel: Cancel | None) -> Listing | KoError:

@@ -1,29 +1,26 @@
-"""Keep an inventory current.
-
-One thread watches each kind. If a watch expires (410), the kind is listed again and compared with the last state.
-"""
+"""Keep an inventory current, from the watches of its kinds."""
 
 from __future__ import annotations
 
 import threading
-import time
 from collections.abc import Iterator, Mapping
 from itertools import chain
-from queue import Empty, SimpleQueue
 from typing import Literal
 
 from msgspec import Struct, field
 
 from ko_tui.backend.cluster.endpoints import Endpoint
 from ko_tui.backend.cluster.inventory import ENDPOINTS_OF, Inventory, object_id
-from ko_tui.backend.source import NODES, PODS, SERVICES, Cancel, Listing, Resource, Source
-from ko_tui.errors import ClusterError, KoError
-from ko_tui.i18n import tr
+from ko_tui.backend.cluster.object_cache import CachedSource
+from ko_tui.backend.cluster.object_list import ObjectList, ObjectScope
+from ko_tui.backend.cluster.object_watch import WatchState
+from ko_tui.backend.objects import KubeObject
+from ko_tui.backend.source import PODS, Cancel, Listing, Resource
+from ko_tui.errors import KoError
 from ko_tui.util.clock import now
 
 BATCH_SECONDS = 0.5  # the minimum time between two batches, which limits repainting
 BURST_SECONDS = 0.03  # how long a batch waits for more changes
-RELIST_SECONDS = 5.0  # the delay before a failed list is repeated
 REPORT_ATTEMPTS = 2  # a connection that recovers at the first attempt is not reported
 
 _EndpointsById = dict[str, tuple[Endpoint, ...]]
@@ -48,155 +45,107 @@ class InventoryEvent(Struct, frozen=True):
 class InventoryWatcher:
     """Yields the events of one inventory. It can be iterated once."""
 
-    def __init__(self, source: Source, inventory: Inventory, cancel: Cancel) -> None:
-        self._source = source
+    def __init__(self, source: CachedSource, inventory: Inventory, cancel: Cancel) -> None:
         self._cancel = cancel
-        self._initial = inventory
-        self._events: SimpleQueue[InventoryEvent | None] = SimpleQueue()  # None: a watch has ended
-        self._lock = threading.Lock()
+        self._complete = inventory.complete
+        self._problems = inventory.problems
+        self._endpoints = inventory.endpoints
+        self._listings = dict(inventory.listings)
+        self._watches = {
+            resource: source.watch_from(ObjectList(ObjectScope(resource), listing))
+            for resource, listing in inventory.listings.items()
+        }
+        self._states = dict.fromkeys(self._watches, WatchState())  # as last reported
         self._objects: _EndpointsById = {}
-        self._endpoints: tuple[Endpoint, ...] | None = None  # those of _objects, computed on demand
-        self._lost_kinds: set[Resource] = set()
-        self._started = False
+        for endpoint in inventory.endpoints:
+            key = object_id(endpoint)
+            self._objects[key] = (*self._objects.get(key, ()), endpoint)
 
     @property
     def inventory(self) -> Inventory:
         """The inventory with all changes so far."""
-        with self._lock:
-            if self._endpoints is None:
-                self._endpoints = tuple(chain.from_iterable(self._objects.values()))
-            return Inventory(self._endpoints, now(), self._initial.complete, self._initial.problems)
+        return Inventory(self._endpoints, now(), self._complete, self._problems)
 
     @property
     def is_current(self) -> bool:
-        """Whether every kind that can be watched has a working connection."""
-        return self._started and not self._lost_kinds
+        """Whether the pods are watched, and no other watch is lost."""
+        states = [watch.state for watch in self._watches.values()]
+        return (
+            PODS in self._watches
+            and self._watches[PODS].is_current
+            and all(state.kind != "lost" for state in states)
+        )
 
     def __iter__(self) -> Iterator[InventoryEvent]:
-        running_watches = self._start()
-        last_batch_at = 0.0
-        postponed: list[InventoryEvent | None] = []
-        while running_watches and not self._cancel.cancelled:
-            event = postponed.pop() if postponed else self._events.get()
-            if event is None:
-                running_watches -= 1
-            elif event.kind != "changed":
-                yield event
-            else:
-                changes = dict(event.objects)
-                deadline = max(time.monotonic() + BURST_SECONDS, last_batch_at + BATCH_SECONDS)
-                postponed = self._collect_changes(changes, deadline)
-                self._apply(changes)
-                last_batch_at = time.monotonic()
-                yield InventoryEvent("changed", changes)
-
-    def _start(self) -> int:
-        """Start the watches, and return their number."""
-        for endpoint in self._initial.endpoints:
-            key = object_id(endpoint)
-            self._objects[key] = (*self._objects.get(key, ()), endpoint)
-        self._started = True
-        kinds = [resource for resource in ENDPOINTS_OF if resource.plural in self._initial.versions]
-        for resource in kinds:
-            threading.Thread(
-                target=self._watch, args=(resource,), name=f"watch-{resource.plural}", daemon=True
-            ).start()
-        self._cancel.on_cancel(lambda: self._events.put(None))
-        return len(kinds)
-
-    def _collect_changes(self, changes: _EndpointsById, deadline: float) -> list[InventoryEvent | None]:
-        """Add queued changes to ``changes`` until the deadline. Stop at any other event, and return it in a list."""
-        while (seconds := deadline - time.monotonic()) > 0:
-            try:
-                event = self._events.get(timeout=seconds)
-            except Empty:
-                break
-            if event is None or event.kind != "changed":
-                return [event]
-            changes.update(event.objects)
-        return []
-
-    def _apply(self, changes: _EndpointsById) -> None:
-        with self._lock:
-            for key, endpoints in changes.items():
-                if endpoints:
-                    self._objects[key] = endpoints
-                else:
-                    self._objects.pop(key, None)
-            self._endpoints = None
-
-    def _watch(self, resource: Resource) -> None:
-        """Queue the events of one kind until cancelled. This runs in its own thread."""
-        version: str | None = self._initial.versions[resource.plural]
+        has_news = threading.Event()
+        has_news.set()  # the watches may be ahead of the inventory
+        self._cancel.on_cancel(has_news.set)
+        for watch in self._watches.values():
+            watch.listeners.add(has_news.set)
         try:
-            while version is not None and not self._cancel.cancelled:
-                version = self._watch_from(resource, version)
-        except Exception as error:  # an uncaught error of a thread would only be printed to the terminal
-            if not isinstance(error, KoError):
-                error = ClusterError(tr("{name}: {error}", name=type(error).__name__, error=error))
-            if not self._cancel.cancelled:
-                self._events.put(InventoryEvent("unwatched", what=resource.plural, error=error))
+            while self._is_running() and has_news.wait() and not self._cancel.wait(BURST_SECONDS):
+                has_news.clear()
+                if changes := self._take_changes():
+                    yield InventoryEvent("changed", changes)
+                yield from self._state_events()
+                self._cancel.wait(BATCH_SECONDS if changes else 0.0)
         finally:
-            self._events.put(None)
+            for watch in self._watches.values():
+                watch.listeners.discard(has_news.set)
 
-    def _watch_from(self, resource: Resource, version: str) -> str | None:
-        """Watch from a version on. Return the version of a new list if the watch expires, and None if it ends."""
-        failed_attempts = 0
-        for event in self._source.watch(resource, resource_version=version, cancel=self._cancel):
-            if event.type == "RESYNC":
-                return self._relist(resource)
-            if event.type == "LOST":
-                failed_attempts += 1
-                if failed_attempts >= REPORT_ATTEMPTS:
-                    self._report_lost(resource, event.error, event.retry)
-            elif event.type == "BACK":
-                failed_attempts = 0
-                self._report_back(resource)
-            elif event.object is not None:
-                endpoints = tuple(ENDPOINTS_OF[resource](event.object))
-                change = {object_id(endpoints[0]): () if event.type == "DELETED" else endpoints}
-                self._events.put(InventoryEvent("changed", change))
-        return None
+    def _is_running(self) -> bool:
+        return not self._cancel.cancelled and any(state.kind != "ended" for state in self._states.values())
 
-    def _relist(self, resource: Resource) -> str | None:
-        """List a kind, queue what has changed, and return the new version; None if cancelled."""
-        while not self._cancel.cancelled:
-            try:
-                listing = self._source.list(resource, cancel=self._cancel)
-            except KoError as error:
-                self._report_lost(resource, error, RELIST_SECONDS)
-                self._cancel.wait(RELIST_SECONDS)
-                continue
-            if changes := self._changes_in(resource, listing):
-                self._events.put(InventoryEvent("changed", changes))
-            self._report_back(resource)
-            return listing.resource_version
-        return None
-
-    def _changes_in(self, resource: Resource, listing: Listing) -> _EndpointsById:
-        listed: _EndpointsById = {}
-        for item in listing.items:
-            endpoints = tuple(ENDPOINTS_OF[resource](item))
-            listed[object_id(endpoints[0])] = endpoints
-        with self._lock:
-            previous = {key: nics for key, nics in self._objects.items() if _resource_of(nics[0]) == resource}
-        changes = {key: endpoints for key, endpoints in listed.items() if previous.get(key) != endpoints}
-        if listing.complete:
-            changes |= dict.fromkeys(previous.keys() - listed.keys(), ())
+    def _take_changes(self) -> _EndpointsById:
+        """Apply what the watches have received since the last call, and return it."""
+        changes: _EndpointsById = {}
+        for resource, watch in self._watches.items():
+            listing = watch.objects().listing
+            if listing is not self._listings[resource]:
+                changes |= _changed_endpoints(resource, self._listings[resource], listing)
+                self._listings[resource] = listing
+        changes = {
+            key: endpoints for key, endpoints in changes.items() if self._objects.get(key, ()) != endpoints
+        }
+        for key, endpoints in changes.items():
+            if endpoints:
+                self._objects[key] = endpoints
+            else:
+                del self._objects[key]
+        if changes:
+            self._endpoints = tuple(chain.from_iterable(self._objects.values()))
         return changes
 
-    def _report_lost(self, resource: Resource, error: KoError | None, retry: float) -> None:
-        with self._lock:
-            self._lost_kinds.add(resource)
-        self._events.put(InventoryEvent("lost", what=resource.plural, error=error, retry=retry))
+    def _state_events(self) -> Iterator[InventoryEvent]:
+        was_lost = self._is_lost()
+        for resource, watch in self._watches.items():
+            state = watch.state
+            if state is self._states[resource] or (state.kind == "lost" and state.attempts < REPORT_ATTEMPTS):
+                continue
+            self._states[resource] = state
+            if state.kind == "lost":
+                yield InventoryEvent("lost", what=resource.plural, error=state.error, retry=state.retry)
+            elif state.error is not None:
+                yield InventoryEvent("unwatched", what=resource.plural, error=state.error)
+        if was_lost and not self._is_lost() and self.is_current:
+            yield InventoryEvent("back")
 
-    def _report_back(self, resource: Resource) -> None:
-        with self._lock:
-            was_last_lost_kind = self._lost_kinds == {resource}
-            self._lost_kinds.discard(resource)
-        if was_last_lost_kind:
-            self._events.put(InventoryEvent("back"))
+    def _is_lost(self) -> bool:
+        return any(state.kind == "lost" for state in self._states.values())
 
 
-def _resource_of(endpoint: Endpoint) -> Resource:
-    return {"node": NODES, "service": SERVICES}.get(endpoint.kind, PODS)
+def _changed_endpoints(resource: Resource, before: Listing, after: Listing) -> _EndpointsById:
+    """Return the endpoints of the objects that were replaced or added, and none for those that were deleted."""
+    changes: _EndpointsById = {}
+    for item in _missing_from(after, before):
+        changes[object_id(next(iter(ENDPOINTS_OF[resource](item))))] = ()
+    for item in _missing_from(before, after):
+        endpoints = tuple(ENDPOINTS_OF[resource](item))
+        changes[object_id(endpoints[0])] = endpoints
+    return changes
+
+
+def _missing_from(listing: Listing, other: Listing) -> list[KubeObject]:
+    """Return the objects of ``other`` that a listing lacks. A watch keeps the identity of unchanged objects."""
+    listed = set(map(id, listing.items))
+    return [item for item in other.items if id(item) not in listed]

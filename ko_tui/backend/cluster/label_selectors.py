@@ -91,7 +91,10 @@ def parse_field_selector(selector: str) -> ObjectFilter:
 
 
 def _field_value(item: KubeObject, path: str) -> str:
-    value = msgspec.to_builtins(item)
-    for name in path.split("."):
+    part, *names = path.split(".")
+    if part == "metadata" and names in (["name"], ["namespace"]):
+        return str(getattr(item, names[0]))
+    value = getattr(item, part) if part in ("spec", "status") else msgspec.to_builtins(item).get(part)
+    for name in names:
         value = value.get(name) if isinstance(value, dict) else None
     return "" if value is None else str(value)

@@ -18,7 +18,11 @@ from ko_tui.backend.cluster.pods import ComponentNotFoundError, tool_container, 
 from ko_tui.backend.cluster.runner import CommandRun, RunInPod
 from ko_tui.backend.objects import KubeObject
 from ko_tui.backend.source import (
+    ApiUnavailableError,
+    ContainerNotFoundError,
+    ExecInterruptedError,
     ForbiddenError,
+    NotFoundError,
     NotInSnapshotError,
     PodRef,
     PodUnreachableError,
@@ -28,7 +32,11 @@ from ko_tui.backend.source import (
 from ko_tui.backend.views import Pod
 from ko_tui.errors import KoError, PolicyRefusal
 from ko_tui.i18n import tr
+from ko_tui.ovn.output.cluster_status import RaftStatus, parse_status
 
+LEADER_AGE = 10.0  # seconds for which the leader is cached
+LEADER_ATTEMPTS = 3
+POD_GONE = (ApiUnavailableError, ExecInterruptedError, ContainerNotFoundError, NotFoundError)
 HEAD_START = 1.0  # seconds during which only the labelled leader is queried
 CUT_OFF_SECONDS = 1.0  # how long to wait for other servers once one is disconnected from its cluster
 
@@ -39,12 +47,14 @@ class DatabaseLeader(Struct, frozen=True):
     ``certain`` is False if no server reports itself as leader. ``pod`` is then a follower whose data may be stale, and
     tools need ``--no-leader-only``. ``cut_off`` means that this follower is disconnected from its cluster: OVN's own
     tools reject such a server (lib/ovsdb-cs.c), but ovsdb-client can read it. ``why`` explains the choice to the user.
+    ``status`` is what a certain leader reported.
     """
 
     pod: PodRef
     certain: bool
     why: str
     cut_off: bool = False
+    status: RaftStatus = RaftStatus("silent")
 
 
 class _ServerStatus(Struct, frozen=True):
@@ -64,6 +74,10 @@ class _ServerStatus(Struct, frozen=True):
         if "unknown cluster" in self.run.stderr:
             return "unknown"
         return "standalone" if "not a valid command" in self.run.stderr else ""
+
+    @property
+    def raft(self) -> RaftStatus:
+        return parse_status(self.run.stdout, self.run.stderr)
 
     @property
     def leads(self) -> bool:
@@ -166,12 +180,13 @@ class _LeaderSearch:
             statuses = statuses + self._query_all(self._unready)
         for status in statuses:
             if status.leads:
-                return self._reported_leader(status.pod)
+                return self._reported_leader(status)
         if not any(status.role for status in statuses):
             raise self._no_response()
         return self._best_follower(statuses)
 
-    def _reported_leader(self, pod: Pod) -> DatabaseLeader:
+    def _reported_leader(self, status: _ServerStatus) -> DatabaseLeader:
+        pod = status.pod
         state = "" if pod.is_ready else tr(", though its pod is not ready")
         why = tr(
             "{name} reports itself as leader{state}; {note}.",
@@ -179,7 +194,7 @@ class _LeaderSearch:
             state=state,
             note=self._label_note(),
         )
-        return DatabaseLeader(tool_container(pod.raw), True, why)
+        return DatabaseLeader(tool_container(pod.raw), True, why, status=status.raft)
 
     def _label_note(self) -> str:
         """Return why the label did not identify the leader."""
@@ -259,9 +274,8 @@ def _labelled_leader(status: _ServerStatus) -> DatabaseLeader:
         role = tr("is the leader (label and Raft status agree)")
     else:
         role = tr("is a standalone database")
-    return DatabaseLeader(
-        tool_container(status.pod.raw), True, tr("{name} {role}.", name=status.pod.name, role=role)
-    )
+    why = tr("{name} {role}.", name=status.pod.name, role=role)
+    return DatabaseLeader(tool_container(status.pod.raw), True, why, status=status.raft)
 
 
 def _any_leader(statuses: Sequence[_ServerStatus]) -> bool:

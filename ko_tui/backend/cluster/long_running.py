@@ -14,7 +14,7 @@ from typing import Unpack
 
 from msgspec import Struct
 
-from ko_tui.backend.cluster.connection import Cluster
+from ko_tui.backend.cluster.access import ClusterAccess
 from ko_tui.backend.cluster.runner import MAX_FILE_OUTPUT, CommandRun, RunOptions
 from ko_tui.backend.source import Cancel, ExecCancelledError, ExecError, PodRef
 from ko_tui.errors import KoError
@@ -42,7 +42,7 @@ def long_command(argv: Sequence[str], seconds: int) -> LongCommand:
 
 
 def run_long(
-    cluster: Cluster,
+    cluster: ClusterAccess,
     pod: PodRef,
     command: LongCommand,
     *,
@@ -87,7 +87,7 @@ def describe_failure(run: CommandRun | None) -> str:
 
 
 def _end_after_reconnect(
-    cluster: Cluster,
+    cluster: ClusterAccess,
     pod: PodRef,
     command: LongCommand,
     cancel: Cancel,
@@ -111,7 +111,7 @@ def _end_after_reconnect(
     )
 
 
-def end_long(cluster: Cluster, pod: PodRef, command: LongCommand, cancel: Cancel | None = None) -> bool:
+def end_long(cluster: ClusterAccess, pod: PodRef, command: LongCommand, cancel: Cancel | None = None) -> bool:
     """Signal the command to end. Return whether the signal reached the pod."""
     try:
         cluster.runner.run(pod, command.kill_argv, timeout=8, cancel=cancel or Cancel())

@@ -3,14 +3,16 @@
 from __future__ import annotations
 
 import ipaddress
-from collections.abc import Collection, Mapping, Sequence
+from collections.abc import Collection, Iterator, Mapping, Sequence, Set
 from contextlib import suppress
 from functools import partial
 from typing import Any, NamedTuple
 
 from msgspec.structs import replace
 
+from ko_tui.backend.cluster.addresses import in_networks
 from ko_tui.backend.cluster.connection import Cluster
+from ko_tui.backend.cluster.controller import controller_flags
 from ko_tui.backend.cluster.endpoints import Endpoint, node_endpoint, pod_endpoints, service_endpoint
 from ko_tui.backend.cluster.port_bindings import port_bindings
 from ko_tui.backend.cluster.trace_names import object_of, trace_names, with_lookups
@@ -211,9 +213,28 @@ def find_destination(cluster: Cluster, text: str, namespace: str) -> Endpoint:
         return endpoint
     if pod := owner_of_address(cluster, endpoint.name):
         return endpoint if pod.host_network else replace(pod, ips=endpoint.ips)
-    services = map(service_endpoint, list_or_empty(cluster, SERVICES))
+    services = map(service_endpoint, _services_that_may_have(cluster, endpoint.name))
     service = next((service for service in services if endpoint.name in service.ips), endpoint)
     return replace(service, ips=endpoint.ips)
+
+
+def _services_that_may_have(cluster: Cluster, address: str) -> Iterator[KubeObject]:
+    """Yield Services among which is the one with an address. All are listed only if the selectors can miss it.
+
+    ``spec.clusterIP`` is a field selector since Kubernetes 1.31, and does not find the second address of a Service.
+    The Service of a SwitchLBRule is headless.
+    """
+    if cluster.live:
+        with suppress(KoError):
+            for cluster_ip in (address, "None"):
+                yield from cluster.source.list(SERVICES, field_selector=f"spec.clusterIP={cluster_ip}").items
+            ranges = controller_flags(cluster).service_cluster_ip_range
+            is_outside = (
+                not in_networks(address, ranges) if ranges else ipaddress.ip_address(address).is_global
+            )
+            if is_outside:
+                return
+    yield from list_or_empty(cluster, SERVICES)
 
 
 def _bound_endpoint(cluster: Cluster, text: str, namespace: str) -> Endpoint:
@@ -370,8 +391,15 @@ def receiver(cluster: Cluster, destination: Endpoint, address: str) -> Endpoint:
     """Return the pod that gets a packet for ``address``, such as a Service's endpoint. At most 10 s old."""
     if destination.lsp or not address:
         return destination
-    find_owner = partial(owner_of_address, cluster, address)
+    find_owner = partial(_find_receiver, cluster, destination, address)
     return cluster.cache.get(("owner", address), find_owner, max_age=10.0).value or destination
+
+
+def _find_receiver(cluster: Cluster, destination: Endpoint, address: str) -> Endpoint | None:
+    """Return the pod with an address. For a Service, one list of its namespace serves all endpoints."""
+    nics = pods_of(cluster, destination.namespace) if cluster.live and destination.kind == "service" else ()
+    running = (nic for nic in nics if address in nic.ips and not nic.why_untraceable)
+    return next(running, None) or owner_of_address(cluster, address)
 
 
 def owner_of_address(cluster: Cluster, address: str) -> Endpoint | None:
@@ -382,13 +410,17 @@ def owner_of_address(cluster: Cluster, address: str) -> Endpoint | None:
     pods = list_or_empty(cluster, PODS, field_selector=f"status.podIP={address}")
     nics = [nic for pod in pods for nic in pod_endpoints(pod)]
     if not nics and ":" in address:
-        nics = _nics_by_port_binding(cluster, address)
+        nics = nics_by_port_binding(cluster, {address})
     return next((nic for nic in nics if address in nic.ips and not nic.why_untraceable), None)
 
 
-def _nics_by_port_binding(cluster: Cluster, address: str) -> list[Endpoint]:
+def nics_by_port_binding(cluster: Cluster, addresses: Set[str]) -> list[Endpoint]:
+    """Return the pods and VMs whose logical ports have one of these addresses."""
+    if not addresses:
+        return []
     try:
-        ports = [port.name for port in port_bindings(cluster).ports.values() if address in port.addresses]
+        bindings = port_bindings(cluster).ports.values()
+        ports = [port.name for port in bindings if not addresses.isdisjoint(port.addresses)]
     except KoError:
         return []  # the address then has no name, and a trace reports the unread bindings itself
     return [nic for port in ports if (nic := endpoint_of_port(cluster, port)) is not None]

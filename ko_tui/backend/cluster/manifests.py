@@ -10,6 +10,7 @@ import yaml
 
 from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.kinds import KINDS, LAST_APPLIED, PORT_SETTINGS, kubernetes_owner
+from ko_tui.backend.cluster.object_cache import whole_object
 from ko_tui.backend.objects import KubeObject, Metadata
 from ko_tui.backend.source import VMIS, JsonObject, NotFoundError
 from ko_tui.errors import ClusterError
@@ -23,7 +24,9 @@ def read_manifest(cluster: Cluster, reference: ObjectRef) -> tuple[str, str]:
     if owner is not None:
         resource = KINDS[owner.kind]
         try:
-            item = cluster.source.get(resource, owner.namespace if resource.namespaced else "", owner.name)
+            item = whole_object(
+                cluster.source, resource, owner.namespace if resource.namespaced else "", owner.name
+            )
             return f"{owner.kind} {item.key}", as_yaml(manifest_of(owner.kind, item))
         except NotFoundError:
             if not reference.uuid:

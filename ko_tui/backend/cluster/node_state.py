@@ -1,7 +1,8 @@
 """The state of a node that decides about packets: its daemons, tunnel addresses, routes and interfaces.
 
 Results are cached for MAX_AGE. If a command cannot run on a node, its result is unknown or empty, and
-:func:`node_error` has the reason. Sources: ovs-vswitchd(8), ovn-controller(8), ovs-vswitchd.conf.db(5).
+:func:`node_error` has the reason. The same goes, without an error, for a node that a ``NodeLimit`` leaves out.
+Sources: ovs-vswitchd(8), ovn-controller(8), ovs-vswitchd.conf.db(5).
 """
 
 from __future__ import annotations
@@ -12,8 +13,10 @@ from functools import partial
 from ipaddress import ip_address, ip_network
 from typing import NamedTuple
 
+from ko_tui.backend.cluster.all_nodes import map_parallel
 from ko_tui.backend.cluster.chassis import in_userspace, tunnel_addresses
 from ko_tui.backend.cluster.connection import Cluster
+from ko_tui.backend.cluster.node_limit import may_query
 from ko_tui.backend.cluster.packet_findings import packet_finding
 from ko_tui.backend.cluster.routes import route_to
 from ko_tui.backend.finding import Finding
@@ -32,6 +35,7 @@ MAX_RECIRCULATIONS = (6, 8)
 _VSCTL = ("ovs-vsctl", f"--timeout={DAEMON_SECONDS}")
 _VSWITCHD = ("ovs-appctl", "-T", str(DAEMON_SECONDS), "-t", "ovs-vswitchd")
 _CONNECTION_STATUS = ("ovn-appctl", "-T", str(DAEMON_SECONDS), "-t", "ovn-controller", "connection-status")
+_SHOW_ROUTES = (*_VSWITCHD, "ovs/route/show")
 _PING_BUSY_VSWITCHD = ("ovs-appctl", "-T", "4", "-t", "ovs-vswitchd", "version")
 # Open vSwitch cannot see the state of an internal interface that was moved into a pod.
 _IS_DOWN = ("link_state=down", "type!=internal")
@@ -57,10 +61,7 @@ class _Route(NamedTuple):
 def prefetch_node_state(cluster: Cluster, nodes: Iterable[str]) -> None:
     """Read the state of Open vSwitch on these nodes in parallel, so that no trace has to wait for it."""
     if cluster.live:
-        reads = (interfaces_down, _show_routes)
-        futures = [cluster.pool.submit(read, cluster, node) for node in set(nodes) for read in reads]
-        for future in futures:
-            future.result()
+        _run_tools(cluster, nodes, _FIND_DOWN, _SHOW_ROUTES)
 
 
 def node_error(cluster: Cluster, node: str) -> KoError | None:
@@ -72,7 +73,9 @@ def unresponsive_controllers(cluster: Cluster, nodes: Iterable[str]) -> list[str
     """Return the nodes whose ovn-controller does not respond or is not connected, so that their flows may be stale."""
     if not cluster.live:
         return []
-    outputs = {node: _run_tool(cluster, node, *_CONNECTION_STATUS) for node in filter(None, nodes)}
+    nodes = list(filter(None, nodes))
+    _run_tools(cluster, nodes, _CONNECTION_STATUS)
+    outputs = {node: _run_tool(cluster, node, *_CONNECTION_STATUS) for node in nodes}
     return [
         node
         for node, output in outputs.items()
@@ -155,7 +158,7 @@ def device_to(cluster: Cluster, node: str, address: str) -> str | None:
 
 def interfaces_down(cluster: Cluster, node: str) -> Mapping[str, str]:
     """Return the logical port of each interface of a node that is down; "" for a NIC."""
-    rows = parse_table(_run_tool(cluster, node, *_FIND_DOWN).stdout) if node else []
+    rows = parse_table(_run_tool(cluster, node, *_FIND_DOWN).stdout) if node and may_query(node) else []
     return {str(row["name"]): str((row["external_ids"] or {}).get("iface-id", "")) for row in rows}
 
 
@@ -186,13 +189,21 @@ def _routes(cluster: Cluster, node: str) -> list[_Route]:
 
 
 def _show_routes(cluster: Cluster, node: str) -> NodeToolOutput:
-    return (
-        _run_tool(cluster, node, *_VSWITCHD, "ovs/route/show") if cluster.live and node else NodeToolOutput()
-    )
+    return _run_tool(cluster, node, *_SHOW_ROUTES) if cluster.live and node else NodeToolOutput()
+
+
+def _run_tools(cluster: Cluster, nodes: Iterable[str], *commands: tuple[str, ...]) -> None:
+    """Run commands on nodes in parallel, except those whose output is cached."""
+    runs = [(argv, node) for node in set(nodes) if node and may_query(node) for argv in commands]
+    missing = [run for run in runs if cluster.cache.recent(run, MAX_AGE) is None]
+    for _ in map_parallel(missing, lambda run: _run_tool(cluster, run[1], *run[0])):
+        pass
 
 
 def _run_tool(cluster: Cluster, node: str, *argv: str) -> NodeToolOutput:
     """Run a tool on a node. Errors are cached too, so that an unreachable node delays only one trace."""
+    if not may_query(node):
+        return NodeToolOutput()
 
     def fetch() -> NodeToolOutput:
         try:

@@ -9,7 +9,7 @@ from collections.abc import Iterable
 from functools import partial
 from typing import TYPE_CHECKING
 
-from msgspec import Struct
+from msgspec import Struct, field
 
 from ko_tui.backend.guard.modes import Mode
 from ko_tui.i18n import Phrase
@@ -73,6 +73,11 @@ _PROGRAM_IN_SENTENCE = regex(
 )
 
 
+def _default_log_seconds() -> int:
+    text = os.environ.get("KO_TUI_LOG_SECONDS", "")
+    return int(text) if text.isdecimal() and len(text) < 9 else 3600
+
+
 class SessionOptions(Struct, frozen=True):
     """The cluster, the user and the mode of a session. Empty means "as kubectl would"."""
 
@@ -91,9 +96,9 @@ class SessionOptions(Struct, frozen=True):
     as_groups: tuple[str, ...] = ()
     as_uid: str = ""
     config: str = ""  # the configuration file, if not the default one
-    is_long_lived: bool = (
-        False  # true in the terminal UI, which keeps its copy of the southbound database current
-    )
+    no_cache: bool = False  # keep no copy of the databases on disk
+    is_long_lived: bool = False  # true in the terminal UI
+    log_seconds: int = field(default_factory=_default_log_seconds)  # for which a logged message counts
 
     def add_cluster_flags(self, line: str) -> str:
         """Return ``kubectl ...`` or ``ko-tui ...`` with the options that select this session's cluster and user."""
@@ -133,6 +138,8 @@ class SessionOptions(Struct, frozen=True):
         words = _as_words(values.items())
         if self.demo and not self.snapshot:
             words.append("--demo")
+        if self.no_cache:
+            words.append("--no-cache")
         return words + _as_words(("--history", file) for file in self.history)
 
 
@@ -168,4 +175,5 @@ def session_options(args: argparse.Namespace) -> SessionOptions:
         as_groups=tuple(args.as_group),
         as_uid=args.as_uid,
         config=args.config,
+        no_cache=args.no_cache,
     )

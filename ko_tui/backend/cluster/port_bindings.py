@@ -3,11 +3,13 @@
 from __future__ import annotations
 
 import socket
-from collections.abc import Iterable, Iterator, Mapping, Sequence
-from functools import cached_property, lru_cache
+from collections.abc import Iterable, Mapping, Sequence
+from functools import cached_property
 from math import inf
+from typing import cast
 
 from msgspec import Struct
+from msgspec.structs import replace
 
 from ko_tui.backend.cluster.addresses import in_networks
 from ko_tui.backend.cluster.connection import Cluster
@@ -15,6 +17,7 @@ from ko_tui.errors import KoError
 from ko_tui.ovn.ovsdb.database import Database
 from ko_tui.ovn.ovsdb.rows import Row, many
 
+BINDINGS_KEY = "port-bindings"  # in the cache
 MAX_AGE = 30.0  # seconds, for all ports
 SINGLE_PORT_AGE = 5.0  # seconds
 ON_A_NODE = frozenset({"", "l3gateway", "l2gateway", "chassisredirect", "virtual", "external"})
@@ -22,7 +25,7 @@ ON_A_NODE = frozenset({"", "l3gateway", "l2gateway", "chassisredirect", "virtual
 _COLUMNS = ("logical_port", "type", "datapath", "chassis", "mac", "options", "virtual_parent", "tag")
 
 
-class PortBinding(Struct, frozen=True):
+class PortBinding(Struct, frozen=True, gc=False):
     """A logical port. ``datapath`` and ``chassis`` are UUIDs of rows."""
 
     name: str
@@ -59,8 +62,9 @@ class PortBinding(Struct, frozen=True):
 class PortBindings:
     """All logical ports of a cluster by name."""
 
-    def __init__(self, ports: Mapping[str, PortBinding]) -> None:
+    def __init__(self, ports: Mapping[str, PortBinding], rows: Sequence[Row] = ()) -> None:
         self.ports = ports
+        self.rows = rows  # that they were made from
         self.networks = {port.name: port.network for port in ports.values() if port.network}
         # No port is bound if no node runs ovn-controller, as in a database that was made for a test.
         self._any_bound = any(port.bound for port in ports.values())
@@ -82,7 +86,7 @@ class PortBindings:
         if name in self.ports:
             return self.ports[name]
         switch = self._datapath_of(port)
-        router_ports = (candidate for candidate in self.ports.values() if candidate.is_router_port)
+        router_ports = (other for other in self.ports.values() if other.peer and other.is_router_port)
         return next(
             (gateway for gateway in router_ports if switch and self._datapath_of(gateway.peer) == switch),
             None,
@@ -178,13 +182,14 @@ class PortBindings:
                     names.append(port.name)
         return owners
 
-    def _claims(self, port: PortBinding) -> Iterator[tuple[str, str]]:
-        """Yield the switch and each address for which a port replies to ARP. A virtual port leaves that to a parent."""
+    def _claims(self, port: PortBinding) -> list[tuple[str, str]]:
+        """Return the switch and each address for which a port replies to ARP. For a virtual port, a parent does."""
+        claims = []
         if port.type == "":
-            yield from ((port.datapath, address) for address in (*port.addresses, port.mac) if address)
-        switch = self._datapath_of(port.peer)
-        if switch and port.is_router_port:
-            yield from ((switch, address.partition("/")[0]) for address in (port.mac, *port.addresses))
+            claims = [(port.datapath, address) for address in (*port.addresses, port.mac) if address]
+        if port.peer and (switch := self._datapath_of(port.peer)) and port.is_router_port:
+            claims += [(switch, address.partition("/")[0]) for address in (port.mac, *port.addresses)]
+        return claims
 
     @cached_property
     def _neighbours(self) -> Mapping[str, set[str]]:
@@ -217,19 +222,22 @@ def port_bindings(
 
     def fetch() -> PortBindings:
         if contents is not None or not cluster.live:
-            rows = (contents or cluster.saved_southbound()).find("Port_Binding", _COLUMNS)
+            rows = (contents or cluster.database("sb")).find("Port_Binding", _COLUMNS)
         else:
             rows = cluster.rows("sb", "Port_Binding", _COLUMNS, max_age=max_age).value
-        return PortBindings(_bindings(cluster, rows, {} if cluster.live else _northbound_addresses(cluster)))
+        if (previous := cluster.cache.peek("port-bindings")) is not None and previous.value.rows is rows:
+            return cast("PortBindings", previous.value)  # the table of the copy has not changed
+        newer_addresses = {} if cluster.live else _northbound_addresses(cluster)
+        return PortBindings(_bindings(cluster, rows, newer_addresses), rows)
 
     cached_age = max_age if cluster.live else inf
-    return cluster.cache.get("port-bindings", fetch, max_age=cached_age if contents is None else 0.0).value
+    return cluster.cache.get(BINDINGS_KEY, fetch, max_age=cached_age if contents is None else 0.0).value
 
 
 def current_bindings(cluster: Cluster, names: Iterable[str]) -> PortBindings:
     """Return the logical ports of a cluster, with the ports ``names`` up to date. Raises ClusterError."""
     bindings = port_bindings(cluster)
-    cached = cluster.cache.peek("port-bindings")
+    cached = cluster.cache.peek(BINDINGS_KEY)
     if not cluster.live or cached is None or cached.age < SINGLE_PORT_AGE:
         return bindings
     ports = dict(bindings.ports)
@@ -256,8 +264,8 @@ def _with_migration(cluster: Cluster, row: Row) -> Row:
 
     The column ``additional_chassis`` exists only since OVN 22.06, so just these few rows are read with all columns.
     """
-    options = row["options"] or {}
-    if "," not in str(options.get("requested-chassis", "")):
+    options = row["options"]
+    if not options or "," not in options.get("requested-chassis", ""):
         return row
     full_rows = _rows_of_port(cluster, row["logical_port"], ())
     additional = [chassis for full_row in full_rows for chassis in many(full_row.get("additional_chassis"))]
@@ -267,33 +275,41 @@ def _with_migration(cluster: Cluster, row: Row) -> Row:
 
 
 def _binding(row: Row, newer_addresses: Mapping[str, tuple[str, ...]]) -> PortBinding:
-    name = str(row["logical_port"])
-    options = row["options"] or {}
-    entries = [str(entry) for entry in many(row["mac"])]
-    chassis = [str(uuid) for uuid in many(row["chassis"])]
-    virtual_ips = tuple(filter(None, map(_canonical, _list_option(options, "virtual-ip"))))
-    return PortBinding(
+    name = row["logical_port"]
+    entries = many(row["mac"])
+    chassis = many(row["chassis"])
+    macs = [entry.split()[0] for entry in entries if entry.count(":") >= 5]
+    binding = PortBinding(
         name=name,
-        type=str(row["type"] or ""),
-        datapath=str(row["datapath"]),
+        type=row["type"] or "",
+        datapath=row["datapath"],
         bound=bool(chassis),
-        addresses=virtual_ips or newer_addresses.get(name) or _ip_addresses(entries),
-        mac=next((entry.split()[0] for entry in entries if entry.count(":") >= 5), ""),
-        peer=str(options.get("peer", "")),
-        parents=_list_option(options, "virtual-parents"),
-        parent=next(map(str, many(row["virtual_parent"])), ""),
-        hosts=_list_option(options, "requested-chassis"),
-        chassis=next(iter(chassis), ""),
-        copied_to=tuple(chassis[1:]),
-        awaits=str(row.get("awaits", "")),
-        network=str(options.get("network_name", "")),
-        tag=next(map(int, many(row["tag"])), 0),
+        addresses=newer_addresses.get(name) or _ip_addresses(entries),
+        mac=macs[0] if macs else "",
+        parent=row["virtual_parent"] or "",
+        chassis=chassis[0] if chassis else "",
+        copied_to=chassis[1:],
+        awaits=row.get("awaits", ""),
+        tag=row["tag"] or 0,
         any_address="unknown" in entries,
+    )
+    return _with_options(binding, row["options"]) if row["options"] else binding
+
+
+def _with_options(binding: PortBinding, options: Mapping[str, str]) -> PortBinding:
+    virtual_ips = tuple(filter(None, map(_canonical, _list_option(options, "virtual-ip"))))
+    return replace(
+        binding,
+        addresses=virtual_ips or binding.addresses,
+        peer=options.get("peer", ""),
+        parents=_list_option(options, "virtual-parents"),
+        hosts=_list_option(options, "requested-chassis"),
+        network=options.get("network_name", ""),
     )
 
 
 def _list_option(options: Mapping[str, str], name: str) -> tuple[str, ...]:
-    return tuple(filter(None, options.get(name, "").split(",")))
+    return tuple(filter(None, options[name].split(","))) if name in options else ()
 
 
 def _northbound_addresses(cluster: Cluster) -> dict[str, tuple[str, ...]]:
@@ -314,12 +330,12 @@ def _ip_addresses(entries: Sequence[object]) -> tuple[str, ...]:
     return tuple(filter(None, map(_canonical, words)))
 
 
-@lru_cache(10_000)
 def _canonical(text: str) -> str:
     """Return an IP address in its canonical form, with any prefix length; "" for other text."""
     address, slash, length = text.partition("/")
     family = socket.AF_INET6 if ":" in address else socket.AF_INET
     try:
-        return f"{socket.inet_ntop(family, socket.inet_pton(family, address))}{slash}{length}"
+        packed = socket.inet_pton(family, address)
     except (OSError, ValueError):
         return ""
+    return text if family == socket.AF_INET else f"{socket.inet_ntop(family, packed)}{slash}{length}"

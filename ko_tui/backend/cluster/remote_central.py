@@ -12,6 +12,7 @@ from typing import Any
 
 from msgspec.structs import replace
 
+from ko_tui.backend.cluster.object_cache import with_object_cache
 from ko_tui.backend.cluster.pods import CENTRAL
 from ko_tui.backend.objects import KubeObject
 from ko_tui.backend.source import (
@@ -35,8 +36,8 @@ class RemoteCentralSource:
     """A Source that sends requests about ovn-central to ``management``, and all others to ``tenant``."""
 
     def __init__(self, tenant: Source, management: Source, namespace: str = "") -> None:
-        self._tenant = tenant
-        self._management = management
+        self._tenant = with_object_cache(tenant)
+        self._management = with_object_cache(management)
         self._given_namespace = namespace
 
     def __getattr__(self, name: str) -> Any:
@@ -45,6 +46,10 @@ class RemoteCentralSource:
     @property
     def silent_for(self) -> float:
         return max(self._tenant.silent_for, self._management.silent_for)
+
+    @property
+    def busy_for(self) -> float:
+        return max(getattr(source, "busy_for", 0.0) for source in (self._tenant, self._management))
 
     def list(self, resource: Resource, *, namespace: str | None = None, **options: Any) -> Listing:
         """List objects. A list across all namespaces covers only the tenant cluster."""
@@ -78,6 +83,10 @@ class RemoteCentralSource:
         """Delete an object of the tenant cluster. Raises UsageError for ovn-central."""
         self._refuse_central(name)
         self._tenant.delete(resource, namespace, name)
+
+    def keep_current(self) -> None:
+        self._management.keep_current()
+        self._tenant.keep_current()
 
     def close(self) -> None:
         self._management.close()

@@ -1,4 +1,4 @@
-"""``lflow-list`` of ovn-sbctl(8) for a saved database."""
+"""``lflow-list`` of ovn-sbctl(8) for a copied or saved database."""
 
 from __future__ import annotations
 
@@ -7,11 +7,13 @@ from collections.abc import Iterator, Mapping, Sequence
 from operator import itemgetter
 from typing import NamedTuple
 
+import msgspec
+
 from ko_tui.errors import UsageError
 from ko_tui.i18n import tr
 from ko_tui.ovn.ovsdb.database import Database
-from ko_tui.ovn.ovsdb.datapaths import datapath_groups, datapaths_of
-from ko_tui.ovn.ovsdb.rows import Row
+from ko_tui.ovn.ovsdb.notation import NO_PAIRS, StringMap
+from ko_tui.ovn.simulate.flow_locations import flows_by_datapath
 
 _NAME_KEYS = ("name", "name2", "logical-switch", "logical-router")
 
@@ -28,6 +30,16 @@ class _FlowPosition(NamedTuple):
     match: str
 
 
+class _FlowRow(msgspec.Struct, gc=False):
+    priority: int = 0
+    match: str = ""
+    actions: str = ""
+    external_ids: StringMap = NO_PAIRS
+
+
+_FLOW_DECODER = msgspec.json.Decoder(_FlowRow)
+
+
 def lflow_list(database: Database, operands: Sequence[str], *, uuids: bool = False) -> Iterator[str]:
     """Yield the lines of ``lflow-list [DATAPATH] [FLOW...]`` with their newlines. FLOW is the start of a UUID.
 
@@ -35,14 +47,14 @@ def lflow_list(database: Database, operands: Sequence[str], *, uuids: bool = Fal
     """
     names, flow_prefixes = _parse_operands(database, operands)
     pipeline = None
-    for position, flow in sorted(_flows(database, names, flow_prefixes), key=itemgetter(0)):
+    for position, flow_uuid, actions in sorted(_flows(database, names, flow_prefixes), key=itemgetter(0)):
         name, datapath, is_egress, table, stage, negated_priority, match = position
         if (datapath, is_egress) != pipeline:
             pipeline = (datapath, is_egress)
             yield f'Datapath: "{name}" ({datapath})  Pipeline: {"egress" if is_egress else "ingress"}\n'
-        uuid = f"uuid=0x{str(flow['_uuid'])[:8]}, " if uuids else ""
+        uuid = f"uuid=0x{flow_uuid[:8]}, " if uuids else ""
         head = f"  {uuid}table={table:<2}({stage:<19}), priority={-negated_priority:<5}"
-        yield f"{head}, match=({match}), action=({flow['actions']})\n"
+        yield f"{head}, match=({match}), action=({actions})\n"
 
 
 def _parse_operands(database: Database, operands: Sequence[str]) -> tuple[dict[str, str], tuple[str, ...]]:
@@ -70,19 +82,15 @@ def _find_datapaths(name: str, external_ids: Mapping[str, Mapping[str, str]]) ->
 
 def _flows(
     database: Database, names: Mapping[str, str], prefixes: tuple[str, ...]
-) -> Iterator[tuple[_FlowPosition, Row]]:
-    """Yield each selected flow once for each of its datapaths that is in ``names``."""
-    groups = datapath_groups(database)
-    for flow in database.table("Logical_Flow").rows():
-        if prefixes and not str(flow["_uuid"]).startswith(prefixes):
+) -> Iterator[tuple[_FlowPosition, str, str]]:
+    """Yield each selected flow with its UUID and actions, once for each of its datapaths that is in ``names``."""
+    rows = database.table("Logical_Flow")
+    for datapath, (pipeline, table), uuids in flows_by_datapath(database):
+        if datapath not in names:
             continue
-        in_datapath = (
-            flow["pipeline"] == "egress",
-            int(flow["table_id"]),
-            str(flow["external_ids"].get("stage-name", "")),
-            -int(flow["priority"]),
-            str(flow["match"]),
-        )
-        for datapath in datapaths_of(flow, groups):
-            if datapath in names:
-                yield _FlowPosition(names[datapath], datapath, *in_datapath), flow
+        for uuid in uuids:
+            if not prefixes or uuid.startswith(prefixes):
+                flow = rows.struct(uuid, _FLOW_DECODER)
+                stage = dict(flow.external_ids[1]).get("stage-name", "")
+                in_datapath = (pipeline == "egress", table, stage, -flow.priority, flow.match)
+                yield _FlowPosition(names[datapath], datapath, *in_datapath), uuid, flow.actions

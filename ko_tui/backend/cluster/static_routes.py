@@ -11,6 +11,7 @@ from typing import NamedTuple
 
 from ko_tui.backend.cluster.addresses import in_networks, parse_networks
 from ko_tui.backend.cluster.connection import Cluster
+from ko_tui.backend.cluster.row_query import RowQuery
 from ko_tui.catalog import text_for
 from ko_tui.ovn.explain.model import ExplainedStage
 from ko_tui.ovn.ovsdb.rows import Row, many
@@ -18,6 +19,14 @@ from ko_tui.ovn.ovsdb.rows import Row, many
 MAX_AGE = 60.0  # seconds
 LINK_LOCAL = "fe80::/10"  # every port has an address in this network
 _ROUTE_COLUMNS = ("_uuid", "ip_prefix", "nexthop", "output_port", "bfd", "policy", "external_ids")
+_QUERIES = (
+    RowQuery("nb", "Logical_Router", ("name", "ports", "static_routes", "policies")),
+    RowQuery("nb", "Logical_Switch_Port", ("options",), where=("type=router",)),
+    RowQuery("nb", "Logical_Router_Static_Route", _ROUTE_COLUMNS),
+    RowQuery("nb", "Logical_Router_Policy", ("_uuid", "match", "priority", "nexthops")),
+    RowQuery("nb", "Logical_Router_Port", ("_uuid", "name", "networks", "peer")),
+    RowQuery("nb", "BFD", ("_uuid", "status")),
+)
 
 
 class UnusedRoute(NamedTuple):
@@ -70,24 +79,14 @@ def unused_routes(cluster: Cluster) -> Sequence[UnusedRoute]:
 
 
 def _find_unused(cluster: Cluster) -> Iterator[UnusedRoute]:
-    routes = _by_uuid(cluster, "Logical_Router_Static_Route", _ROUTE_COLUMNS)
-    policies = _by_uuid(cluster, "Logical_Router_Policy", ("_uuid", "match", "priority", "nexthops"))
-    ports = _by_uuid(cluster, "Logical_Router_Port", ("_uuid", "name", "networks", "peer"))
-    peers = cluster.rows(
-        "nb", "Logical_Switch_Port", ("options",), where=("type=router",), max_age=MAX_AGE
-    ).value
+    routers, peers, *tables = (answer.value for answer in cluster.select(_QUERIES, max_age=MAX_AGE))
+    routes, policies, ports, sessions = ({row["_uuid"]: row for row in rows} for rows in tables)
     attached_ports = {(row["options"] or {}).get("router-port") for row in peers}
-    sessions = _by_uuid(cluster, "BFD", ("_uuid", "status"))
     sessions_up = {uuid for uuid, row in sessions.items() if row["status"] == "up"}
-    columns = ("name", "ports", "static_routes", "policies")
-    for row in cluster.rows("nb", "Logical_Router", columns, max_age=MAX_AGE).value:
+    for row in routers:
         router = _router(str(row["name"]), _referenced(ports, row["ports"]), attached_ports)
         yield from _unused_static_routes(router, _referenced(routes, row["static_routes"]), sessions_up)
         yield from _unused_policies(router, _referenced(policies, row["policies"]))
-
-
-def _by_uuid(cluster: Cluster, table: str, columns: Sequence[str]) -> dict[str, Row]:
-    return {row["_uuid"]: row for row in cluster.rows("nb", table, columns, max_age=MAX_AGE).value}
 
 
 def _referenced(rows: Mapping[str, Row], uuids: object) -> list[Row]:

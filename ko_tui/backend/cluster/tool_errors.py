@@ -9,6 +9,7 @@ from ko_tui.ovn.output.daemon_errors import STUCK, daemon_of, tool_timed_out
 from ko_tui.util.regex import regex
 
 _NOT_LEADER = regex(r"database connection failed|not cluster leader|connection to database lost")
+_NO_SERVER = regex(r"failed to connect to|transaction failed|receive failed")
 
 
 class ToolFailedError(ClusterError):
@@ -20,6 +21,13 @@ class ToolFailedError(ClusterError):
 def refused_by_follower(run: CommandRun) -> bool:
     """Return whether an OVN tool failed because its server is not the leader, or has stopped."""
     return run.exit_code not in (0, None) and _NOT_LEADER.search(run.stderr) is not None
+
+
+def lost_server(run: CommandRun) -> bool:
+    """Return whether a tool failed because its server is not running, or stopped during the read."""
+    return refused_by_follower(run) or (
+        run.exit_code not in (0, None) and bool(_NO_SERVER.search(run.stderr))
+    )
 
 
 def require_success(run: CommandRun) -> CommandRun:

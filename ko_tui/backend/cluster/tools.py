@@ -86,7 +86,7 @@ def _run_on_saved(cluster: Cluster, database: DatabaseName, call: ToolCall) -> C
     )
 
     try:
-        stdout = tool_output(cluster.saved_database(database), call.argv[1:])
+        stdout = tool_output(cluster.database(database), call.argv[1:])
     except RefusedError:
         return None
     return (

@@ -5,24 +5,29 @@ from __future__ import annotations
 import heapq
 from collections import Counter
 from collections.abc import Sequence
+from contextlib import suppress
 from datetime import datetime
 from functools import cache, partial
 
 from msgspec.structs import replace
 
 from ko_tui.backend.cluster.connection import Cluster
+from ko_tui.backend.cluster.database_size import SMALL_MB
 from ko_tui.backend.cluster.kinds import KINDS
-from ko_tui.backend.cluster.southbound import AHEAD_MB
+from ko_tui.backend.cluster.lookup import find_source
+from ko_tui.backend.cluster.object_cache import whole_object
 from ko_tui.backend.database_log.log import PROPAGATION_SECONDS, DatabaseLog, read_database_log
 from ko_tui.backend.database_log.times import cluster_time, parse_time
 from ko_tui.backend.objects import KubeObject
-from ko_tui.backend.source import SERVICES, Cancel
+from ko_tui.backend.source import PODS, SERVICES, Cancel
 from ko_tui.backend.views import Service
 from ko_tui.errors import KoError
 from ko_tui.ovn.explain.changes import ChangeSet, ObjectChange, find_changes, find_learned_macs, find_moves
 from ko_tui.ovn.explain.row_owners import RuleLookup
 from ko_tui.ovn.object_ref import ObjectRef
 from ko_tui.ovn.packet import is_address
+
+_MAX_GETS = 5  # for the writers of one kind
 
 
 def changes_since(
@@ -57,7 +62,7 @@ def changes_since(
     if not limit:
         changes = _with_southbound_changes(cluster, changes, log.history.since, port, everything, cancel)
     changes.listed = _with_name(changes.listed, name_filter)
-    _add_writers(cluster, changes.listed[:1] if limit else changes.listed, cancel or Cancel())
+    _add_writers(cluster, changes.listed[:1] if limit else changes.listed)
     return changes, log
 
 
@@ -109,7 +114,10 @@ def _port_of(cluster: Cluster, name: str) -> str:
     """Return the logical port of the endpoint ``NAMESPACE/NAME``; "" if there is none."""
     if "/" not in name:
         return ""
-    endpoints = cluster.inventory().endpoints
+    with suppress(KoError):  # a pod by its exact name needs no list
+        if (pod := find_source(cluster, name, "")).key == name:
+            return pod.lsp
+    endpoints = cluster.inventory().endpoints if not name.lower().startswith(("svc/", "service/")) else ()
     return next((endpoint.lsp for endpoint in endpoints if name in (endpoint.key, endpoint.short_key)), "")
 
 
@@ -125,7 +133,7 @@ def _with_southbound_changes(
     A large southbound log is read only with ``everything``. If it is not read, ``without_moves`` stays set.
     """
     try:
-        log = read_database_log(cluster, "sb", limit=0 if everything else AHEAD_MB, cancel=cancel)
+        log = read_database_log(cluster, "sb", limit=0 if everything else SMALL_MB, cancel=cancel)
         history = log.history.after(since)
         macs = [] if port else find_learned_macs(history)
         moves = find_moves(history, port)
@@ -135,29 +143,38 @@ def _with_southbound_changes(
     return replace(changes, listed=list(listed), learned=len(macs), without_moves=False)
 
 
-def _add_writers(cluster: Cluster, changes: Sequence[ObjectChange], cancel: Cancel) -> None:
-    """Set the writer of each object's latest change. That takes one request for each object."""
-    by_object = {
-        (change.object.kind, change.object.path): change
-        for change in reversed(changes)
-        if not change.commands
-    }
-    latest = list(by_object.values())
-    for change, writer in zip(
-        latest, cluster.pool.map(partial(_find_writer, cluster, cancel), latest), strict=True
-    ):
-        change.writer = writer
+def _add_writers(cluster: Cluster, changes: Sequence[ObjectChange]) -> None:
+    """Set the writer of each object's latest change."""
+    latest: dict[str, dict[str, ObjectChange]] = {}
+    for change in changes:
+        if not change.commands and change.object.kind in KINDS and not is_address(change.object.name):
+            latest.setdefault(change.object.kind, {}).setdefault(change.object.path, change)
+    objects = cluster.pool.map(lambda kind: _read_objects(cluster, kind, list(latest[kind].values())), latest)
+    for by_path, items in zip(latest.values(), objects, strict=True):
+        for item in items:
+            if (changed := by_path.get(item.key)) is not None:
+                changed.writer = _writer_of(item, changed)
 
 
-def _find_writer(cluster: Cluster, cancel: Cancel, change: ObjectChange) -> str:
-    """Return the field manager that wrote an object just before the change; "" if it is not known."""
-    ref = change.object
-    if ref.kind not in KINDS or is_address(ref.name) or cancel.cancelled:
-        return ""
-    try:
-        item = cluster.source.get(KINDS[ref.kind], ref.namespace, ref.name)
-    except KoError:  # it was deleted, or may not be read
-        return ""
+def _read_objects(cluster: Cluster, kind: str, changes: Sequence[ObjectChange]) -> Sequence[KubeObject]:
+    """Return the objects of some changes with their field managers, as far as they exist and may be read.
+
+    Many take one list. That of pods has no field managers, so only the latest pods are read.
+    """
+    if len(changes) > _MAX_GETS and KINDS[kind] != PODS:
+        with suppress(KoError):
+            return cluster.objects(KINDS[kind])
+    items = []
+    for change in changes[:_MAX_GETS]:
+        with suppress(KoError):
+            items.append(
+                whole_object(cluster.source, KINDS[kind], change.object.namespace, change.object.name)
+            )
+    return items
+
+
+def _writer_of(item: KubeObject, change: ObjectChange) -> str:
+    """Return the field manager that wrote an object just before its change; "" if it is not known."""
     writes = [
         (datetime.fromisoformat(entry.time).timestamp(), entry.manager)
         for entry in item.metadata.managed_fields

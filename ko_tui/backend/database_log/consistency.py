@@ -1,4 +1,4 @@
-"""Check that a history ends in the actual database, by comparing the main columns of a few tables."""
+"""Check that a history ends in the saved database, by comparing the main columns of a few tables."""
 
 from __future__ import annotations
 
@@ -17,8 +17,6 @@ COMPARED_COLUMNS: Mapping[DatabaseName, Mapping[str, tuple[str, ...]]] = {
     },
     "sb": {"Datapath_Binding": ("tunnel_key",), "Port_Binding": ("mac", "chassis")},
 }
-MAX_ROWS = 5_000
-"""A table with more rows is not compared, since listing it would keep the leader busy."""
 
 _Contents = set[tuple[str, tuple[frozenset[str], ...]]]
 """The rows of a table, each as its UUID and the values of its compared columns."""
@@ -34,22 +32,25 @@ def is_far_from_saved(cluster: Cluster, database: DatabaseName, history: History
 
     A few may differ, since a snapshot does not read both at the same moment.
     """
-    tables = list(_tables(cluster, database, history))
-    differing = {uuid for logged, actual in tables for uuid, _ in logged ^ actual}
-    return len(differing) > sum(len(logged & actual) for logged, actual in tables)
+    saved = cluster.database(database)
+    count = sum(len(saved.table(table)) for table in COMPARED_COLUMNS[database])
+    return 2 * len(differing_rows(cluster, database, history)) > count
 
 
 def _tables(
     cluster: Cluster, database: DatabaseName, history: History
 ) -> Iterator[tuple[_Contents, _Contents]]:
-    """Yield, for each compared table, its rows at the end of the history and those in the database."""
+    """Yield, for each compared table, the rows that the end of the history and the database store differently."""
     tables = COMPARED_COLUMNS[database]
     end = history.begin.after((transaction.data for transaction in history.transactions), only=tuple(tables))
-    for table, columns in tables.items():
-        if len(end.table(table)) <= MAX_ROWS:
-            wanted = ("_uuid", *columns)
-            actual = cluster.rows(database, table, wanted, max_age=0.0).value
-            yield _contents(end.find(table, wanted), columns), _contents(actual, columns)
+    saved = cluster.database(database)
+    for name, columns in tables.items():
+        logged = end.table(name)
+        actual = saved.table(name)
+        yield (
+            _contents(logged.without(actual).rows(columns), columns),
+            _contents(actual.without(logged).rows(columns), columns),
+        )
 
 
 def _contents(rows: Iterable[Row], columns: Sequence[str]) -> _Contents:

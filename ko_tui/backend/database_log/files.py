@@ -1,32 +1,30 @@
-"""Fetch the database file of an ovn-central member.
+"""Get the database file of an ovn-central member: that of the live copy, or the one in a snapshot.
 
 The file holds the member's last compaction and every transaction since. Each member compacts at its own times.
 """
 
 from __future__ import annotations
 
-import gzip
 from collections import Counter
 from contextlib import suppress
+from math import inf
+from typing import NamedTuple
 
 from ko_tui.backend.cluster.connection import Cluster
-from ko_tui.backend.cluster.databases import SCHEMA, DatabaseName
+from ko_tui.backend.cluster.databases import SCHEMA, DatabaseName, database_path
+from ko_tui.backend.cluster.followers import find_reader
 from ko_tui.backend.cluster.pods import CENTRAL, tool_container
-from ko_tui.backend.cluster.southbound import BACKUP_SECONDS
 from ko_tui.backend.cluster.tool_errors import require_success
 from ko_tui.backend.operations.members import probe_members
-from ko_tui.backend.source import Cancel, ForbiddenError, PodRef
+from ko_tui.backend.source import Cancel, NotInSnapshotError, PodRef
 from ko_tui.errors import ClusterError, UsageError
 from ko_tui.i18n import N_, tr
 
 ASK_MB = 100
-"""A larger file is read only after a confirmation."""
-_OVERLAP_BYTES = 4096  # that are read again, to check that the file was not compacted
-_MAX_GROWTH = 1.2  # beyond this factor, the whole file in compressed form is smaller than its new part
+"""A larger file is downloaded only after a confirmation."""
 _MAX_LAG = (
     100  # log entries by which a member may seem behind, since the members are not read at the same moment
 )
-_GZIP_WARNING = 2  # exit status when the file grew while it was compressed
 
 
 class NoHistory(ClusterError):
@@ -41,9 +39,16 @@ class LargeLog(UsageError):
     title = N_("The log is large")
 
 
-def database_path(database: DatabaseName) -> str:
-    """Return the path of a database's file in an ovn-central pod."""
-    return f"/etc/ovn/ovn{database}_db.db"
+class LogFile(NamedTuple):
+    """The file in a ``pod``, of ``size`` bytes, compressed with gzip.
+
+    ``is_current`` is whether it has all that the leader had committed; None for a saved file.
+    """
+
+    pod: PodRef
+    size: int
+    packed: bytes
+    is_current: bool | None = None
 
 
 def log_cache_key(database: DatabaseName) -> tuple[str, str]:
@@ -51,20 +56,66 @@ def log_cache_key(database: DatabaseName) -> tuple[str, str]:
     return "history", database
 
 
+def size_argv(database: DatabaseName) -> tuple[str, ...]:
+    """Return the command that prints the size of a database's file."""
+    return "stat", "-c", "%s", database_path(database)
+
+
+def content_argv(database: DatabaseName) -> tuple[str, ...]:
+    """Return the command under which a snapshot has a database's file."""
+    return "nice", "gzip", "-c", database_path(database)
+
+
 def fetch_log(
     cluster: Cluster, database: DatabaseName, *, limit: float = 0, cancel: Cancel | None = None
-) -> tuple[str, bytes]:
-    """Return the name of a member's pod, and its database file compressed with gzip.
+) -> LogFile:
+    """Return a member's file. Raises NoHistory, LargeLog and other kinds of ClusterError.
 
-    If the file was fetched before, only its new part is read. A file above ``limit`` MB is not read; without a limit,
-    one above ASK_MB needs the user's confirmation. Raises ClusterError and LargeLog.
+    A file above ``limit`` MB is not read; without a limit, the download of one above ASK_MB needs the user's
+    confirmation. Of a file that is in memory or in the disk cache, only the new part is downloaded.
     """
-    pod = member_with_longest_log(cluster, database)
-    size = int(
-        require_success(cluster.run(pod, ("stat", "-c", "%s", database_path(database)), cancel=cancel)).stdout
+    if not cluster.live:
+        return _saved_file(cluster, database, limit)
+    replicator = cluster.replicators[database]
+    if limit and (known := replicator.replica) is not None and known.file is not None:
+        _check_size(cluster, database, known.file.pod, known.size, limit)
+    elif limit != inf and (limit or not cluster.has_database(database)):
+        pod = replicator.preferred[0] if replicator.preferred else find_reader(cluster, database)
+        _check_size(cluster, database, pod, _size(cluster, database, pod, cancel), limit)
+    replica = cluster.replica(database, cancel=cancel).value
+    if replica.file is not None and replicator.preferred and replica.file.pod not in replicator.preferred:
+        replica = cluster.replica(database, cancel=cancel, max_age=0.0).value
+    if replica.file is None:
+        raise NoHistory(
+            tr("The file of {schema} cannot be read in the ovn-central pods.", schema=SCHEMA[database]),
+            tr("The history needs gzip and tail there, which strict mode does not allow."),
+        )
+    return LogFile(replica.file.pod, replica.file.size, replica.file.packed, not replica.doubt)
+
+
+def _saved_file(cluster: Cluster, database: DatabaseName, limit: float) -> LogFile:
+    with suppress(NotInSnapshotError):
+        for pod in central_pods(cluster).values():
+            with suppress(NotInSnapshotError):
+                size = _size(cluster, database, pod, None)
+                _check_size(cluster, database, pod, size, limit)
+                packed = bytearray()
+                cluster.run(pod, content_argv(database), on_stdout=packed.extend)
+                return LogFile(pod, size, bytes(packed))
+    raise NoHistory(
+        tr("{name} has no history.", name=cluster.info.label),
+        tr("ko-tui snapshot save keeps it in new snapshots."),
     )
-    if (updated := _update_cached_file(cluster, pod, database, size, cancel)) is not None:
-        return pod.name, updated
+
+
+def _size(cluster: Cluster, database: DatabaseName, pod: PodRef, cancel: Cancel | None) -> int:
+    size = require_success(cluster.run(pod, size_argv(database), cancel=cancel)).stdout.strip()
+    if not size.isdecimal():
+        raise NoHistory(tr("stat did not print the size of {file}.", file=database_path(database)))
+    return int(size)
+
+
+def _check_size(cluster: Cluster, database: DatabaseName, pod: PodRef, size: int, limit: float) -> None:
     if size > (limit or ASK_MB) * 1e6 and (limit or not cluster.confirm_large_read(size, pod.name)):
         raise LargeLog(
             tr(
@@ -75,31 +126,19 @@ def fetch_log(
             ),
             tr("To read it, add --large on the command line, or confirm the question."),
         )
-    compressed = bytearray()
-    argv = ("nice", "gzip", "-c", database_path(database))
-    run = cluster.run(pod, argv, timeout=BACKUP_SECONDS, cancel=cancel, on_stdout=compressed.extend)
-    if run.exit_code != _GZIP_WARNING or not compressed:
-        require_success(run)
-    return pod.name, bytes(compressed)
 
 
-def read_appended(
-    cluster: Cluster, pod: PodRef, database: DatabaseName, earlier: bytes, cancel: Cancel | None = None
-) -> bytes | None:
-    """Return what was appended to a member's file since it had the content ``earlier``.
-
-    Returns None if the file was compacted since, or if it may not be read in part.
-    """
-    overlap = earlier[-_OVERLAP_BYTES:]
-    tail = bytearray()
-    argv = ("tail", "-c", f"+{len(earlier) - len(overlap) + 1}", database_path(database))
-    with suppress(ForbiddenError):  # the admission policy of an older ko-tui does not allow tail
-        require_success(cluster.run(pod, argv, cancel=cancel, on_stdout=tail.extend))
-    return bytes(tail[len(overlap) :]) if tail.startswith(overlap) else None
+def prefer_longest_log(cluster: Cluster, database: DatabaseName) -> None:
+    """Make the copy of a live database come from a member whose log reaches back farthest. Raises NoHistory."""
+    replicator = cluster.replicators[database]
+    replicator.preferred = members_with_longest_log(cluster, database)
+    file = replicator.replica and replicator.replica.file
+    if file and file.pod not in replicator.preferred:
+        cluster.cache.forget(log_cache_key(database))
 
 
-def member_with_longest_log(cluster: Cluster, database: DatabaseName) -> PodRef:
-    """Return the up-to-date member whose log reaches back farthest, preferring a follower. Raises NoHistory.
+def members_with_longest_log(cluster: Cluster, database: DatabaseName) -> list[PodRef]:
+    """Return the up-to-date members whose logs reach back farthest, followers first. Raises NoHistory.
 
     Members are compared by their log indexes, which unlike clocks are the same across a Raft cluster.
     """
@@ -112,29 +151,13 @@ def member_with_longest_log(cluster: Cluster, database: DatabaseName) -> PodRef:
     [(cluster_id, _)] = Counter(status.cluster_id for status in statuses.values()).most_common(1)
     statuses = {pod: status for pod, status in statuses.items() if status.cluster_id == cluster_id}
     current = max(status.log_next for status in statuses.values()) - _MAX_LAG
-
-    def rank(pod: str) -> tuple[bool, int, bool]:
-        status = statuses[pod]
-        return status.log_next < current, status.log_first, status.is_leader
-
-    return central_pods(cluster)[min(statuses, key=rank)]
+    statuses = {pod: status for pod, status in statuses.items() if status.log_next >= current}
+    first = min(status.log_first for status in statuses.values())
+    longest = [pod for pod, status in statuses.items() if status.log_first == first]
+    pods = central_pods(cluster)
+    return [pods[pod] for pod in sorted(longest, key=lambda pod: statuses[pod].is_leader)]
 
 
 def central_pods(cluster: Cluster) -> dict[str, PodRef]:
     """Return the ovn-central pods by name."""
     return {pod.name: tool_container(pod) for pod in cluster.app_pods(CENTRAL)}
-
-
-def _update_cached_file(
-    cluster: Cluster, pod: PodRef, database: DatabaseName, size: int, cancel: Cancel | None
-) -> bytes | None:
-    """Return the cached file with its new part added; None if the whole file of ``size`` bytes must be read."""
-    cached = cluster.cache.peek(log_cache_key(database))
-    if cached is None or cached.value.pod != pod.name:
-        return None
-    compressed: bytes = cached.value.packed
-    earlier = gzip.decompress(compressed)
-    if not _OVERLAP_BYTES < len(earlier) <= size < len(earlier) * _MAX_GROWTH:
-        return None
-    appended = read_appended(cluster, pod, database, earlier, cancel)
-    return None if appended is None else compressed + gzip.compress(appended, 1)

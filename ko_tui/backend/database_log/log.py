@@ -5,6 +5,7 @@ from __future__ import annotations
 import gzip
 import io
 import zlib
+from functools import partial
 from math import inf
 from pathlib import Path
 
@@ -12,18 +13,12 @@ from msgspec import Struct
 from msgspec.structs import replace
 
 from ko_tui.backend.cluster.connection import Cluster
-from ko_tui.backend.cluster.databases import SCHEMA, DatabaseName
-from ko_tui.backend.database_log.consistency import differing_rows, is_far_from_saved
-from ko_tui.backend.database_log.files import (
-    NoHistory,
-    central_pods,
-    database_path,
-    fetch_log,
-    log_cache_key,
-    read_appended,
-)
+from ko_tui.backend.cluster.database_size import SMALL_MB
+from ko_tui.backend.cluster.databases import SCHEMA, DatabaseName, database_path
+from ko_tui.backend.database_log.consistency import is_far_from_saved
+from ko_tui.backend.database_log.files import NoHistory, fetch_log, log_cache_key, prefer_longest_log
 from ko_tui.backend.database_log.times import cluster_time
-from ko_tui.backend.source import Cancel, NotInSnapshotError
+from ko_tui.backend.source import Cancel
 from ko_tui.errors import KoError
 from ko_tui.i18n import tr
 from ko_tui.ovn.explain.northbound import HINT_LENGTH
@@ -42,9 +37,8 @@ class DatabaseLog(Struct, frozen=True):
 
     history: History
     pod: str = ""  # "" for a local file
-    packed: bytes = b""  # the file, compressed with gzip
     skew: float = 0.0  # of a southbound log: the seconds by which its clock was ahead of the northbound one
-    unverified: bool = False  # its end could not be compared with the database
+    unverified: bool = False  # it is not known to end with the database
 
 
 def read_database_log(
@@ -52,18 +46,23 @@ def read_database_log(
 ) -> DatabaseLog:
     """Return the log of a database, preceded by that of any ``--history`` snapshots.
 
-    For ``limit``, see :func:`fetch_log`. Raises NoHistory, LargeLog, DatabaseFileError and ClusterError.
+    For ``limit``, see :func:`fetch_log`; with it, any member's log will do, and not only the longest.
+    Raises NoHistory, LargeLog, DatabaseFileError and ClusterError.
     """
 
     def read() -> DatabaseLog:
         if (path := getattr(cluster.source, "log_file", None)) is not None:
             log = _read_local_file(cluster, database, path)
         else:
-            log = _verified(cluster, database, _read_member_file(cluster, database, limit, cancel))
+            log = _read_member_file(cluster, database, limit, cancel)
         for snapshot in sorted(cluster.earlier_snapshots, key=cluster_time, reverse=True):
             log = replace(log, history=_prepend(snapshot, cluster, database, log.history))
         return log
 
+    if cluster.live and not limit:
+        cluster.cache.get(
+            ("longest log", database), partial(prefer_longest_log, cluster, database), max_age=MAX_AGE
+        )
     return cluster.cache.get(log_cache_key(database), read, max_age=MAX_AGE if cluster.live else inf).value
 
 
@@ -93,22 +92,19 @@ def _read_local_file(cluster: Cluster, database: DatabaseName, path: Path) -> Da
 def _read_member_file(
     cluster: Cluster, database: DatabaseName, limit: float, cancel: Cancel | None
 ) -> DatabaseLog:
+    file = fetch_log(cluster, database, limit=limit, cancel=cancel)
+    if file.size > SMALL_MB * 1e6 and cluster.live and not cluster.options.is_long_lived:
+        cluster.release_database(database)  # the history has the same rows
     try:
-        pod, packed = fetch_log(cluster, database, limit=limit, cancel=cancel)
-    except NotInSnapshotError:
-        raise NoHistory(
-            tr("{name} has no history.", name=cluster.info.label),
-            tr("ko-tui snapshot save keeps it in new snapshots."),
-        ) from None
-    try:
-        with gzip.open(io.BytesIO(packed)) as stream:
+        with gzip.open(io.BytesIO(file.packed)) as stream:
             history = read_history(stream, database_path(database))  # type: ignore[arg-type]
     except (OSError, EOFError, zlib.error) as error:
         raise NoHistory(
-            tr("The log of {pod} did not arrive whole: {error}", pod=pod, error=error),
+            tr("The log of {pod} did not arrive whole: {error}", pod=file.pod.name, error=error),
             tr("Run the command again."),
         ) from None
-    return DatabaseLog(history, pod, packed)
+    log = DatabaseLog(history, file.pod.name, unverified=not file.is_current)
+    return log if cluster.live else _verified(cluster, database, log)
 
 
 def _prepend(snapshot: Cluster, cluster: Cluster, database: DatabaseName, history: History) -> History:
@@ -125,9 +121,9 @@ def _prepend(snapshot: Cluster, cluster: Cluster, database: DatabaseName, histor
 
 
 def _verified(cluster: Cluster, database: DatabaseName, log: DatabaseLog) -> DatabaseLog:
-    """Return the log, marked ``unverified`` if it cannot be checked. Raises NoHistory if the database differs."""
+    """Return a saved log, marked ``unverified`` if it cannot be checked. Raises NoHistory if the database differs."""
     try:
-        differs = _differs_from_database(cluster, database, log)
+        differs = is_far_from_saved(cluster, database, log.history)
     except KoError:
         differs = None
     if differs:
@@ -140,19 +136,6 @@ def _verified(cluster: Cluster, database: DatabaseName, log: DatabaseLog) -> Dat
             tr("Check the members with ko-tui status, then run the command again."),
         )
     return replace(log, unverified=differs is None)
-
-
-def _differs_from_database(cluster: Cluster, database: DatabaseName, log: DatabaseLog) -> bool | None:
-    """Return whether the end of a log differs from the database; None if that is not known. Raises KoError."""
-    if not cluster.live:
-        return is_far_from_saved(cluster, database, log.history)
-    differing = differing_rows(cluster, database, log.history)
-    if not differing:
-        return False
-    # The database was read after the file, so rows that were written in between do not count.
-    pod = central_pods(cluster).get(log.pod)
-    appended = read_appended(cluster, pod, database, gzip.decompress(log.packed)) if pod else None
-    return None if appended is None else any(uuid.encode() not in appended for uuid in differing)
 
 
 def _clock_skew(north: History, south: History) -> float:

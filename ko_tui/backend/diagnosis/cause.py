@@ -6,13 +6,14 @@ ovn-northd(8) for the router tables of routes and policies.
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Callable, Hashable, Mapping
 from enum import Enum, auto
 from functools import partial
 
 from msgspec import Struct
 from msgspec.structs import asdict, replace
 
+from ko_tui.backend.cluster.addresses import in_networks
 from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.endpoints import Endpoint
 from ko_tui.backend.cluster.kinds import CLUSTER_POLICY_KINDS, KINDS, kubernetes_owner
@@ -27,7 +28,13 @@ from ko_tui.backend.diagnosis.kube_ovn_policies import (
     explain_security_groups,
     explain_subnet_acl,
 )
-from ko_tui.backend.diagnosis.network_policies import Peer, denying_rule, describe_rules, failed_rule
+from ko_tui.backend.diagnosis.network_policies import (
+    Peer,
+    PolicyRule,
+    denying_rule,
+    describe_rules,
+    failed_rule,
+)
 from ko_tui.backend.diagnosis.traced_packet import TracedPacket
 from ko_tui.backend.finding import Finding, Severity
 from ko_tui.backend.flows.owners import flow_objects
@@ -277,37 +284,12 @@ class _CauseSearch(Struct, frozen=True):
             port=packet.get(f"{protocol}.dst", ""),
             source_port=packet.get(f"{protocol}.src", ""),
         )
-        if owner is None or owner.kind == "node" or owner.host_network:
-            return peer
-        return replace(
-            peer,
-            namespace=owner.namespace,
-            labels=self._labels(owner),
-            namespace_labels=namespace_labels(self.cluster, owner.namespace),
-        )
+        return peer if owner is None else _with_labels(self.cluster, peer, owner, self.detail)
 
     def _owner(self, expected: Endpoint, address: str) -> Endpoint | None:
         if expected.kind not in ("service", "address") and address in expected.ips:
             return expected
         return owner_of_address(self.cluster, address)
-
-    def _labels(self, pod: Endpoint) -> Mapping[str, str]:
-        source = self.cluster.source
-
-        def read_one() -> Mapping[str, str]:
-            return source.get(PODS, pod.namespace, pod.name).labels
-
-        def read_all() -> dict[str, Mapping[str, str]]:
-            return {item.metadata.uid: item.labels for item in source.list(PODS).items}
-
-        if self.detail is CauseDetail.OBJECT:
-            return {}
-        if self.detail is CauseDetail.PEER:
-            return self.cluster.cache.get(
-                ("pod-labels", pod.namespace, pod.name), read_one, max_age=MAX_AGE
-            ).value
-        # Many peers are traced for the same rule, so one list is cheaper.
-        return self.cluster.cache.get("pod-labels", read_all, max_age=MAX_AGE).value.get(pod.uid, {})
 
     def _route_to(self, hop: str) -> Finding | None:
         """Return the route or policy that chose ``hop``. "" is any next hop that leads past the receiver's subnet."""
@@ -363,6 +345,59 @@ class _CauseSearch(Struct, frozen=True):
         vpc = Vpc(_get(self.cluster, reference))
         in_spec = {route.cidr for route in vpc.static_routes} | {route.match for route in vpc.policy_routes}
         return reference if in_spec & {row.name, stage.match} else replace(row, owner=None)
+
+
+def rules_selecting(cluster: Cluster, cause: Finding) -> Callable[[Endpoint], Hashable] | None:
+    """Return a function for which rules of a cause's policy select an endpoint as their peer. Raises KoError.
+
+    Peers with equal values get the same title, apart from their names. Returns None if all peers do.
+    """
+    if cause.cause is None or cause.key not in ("network_policy", "cluster_policy", "security_group"):
+        return None
+    direction = cause.facts["direction"]
+    family = 6 if ":" in cause.facts["peer"]["address"] else 4
+    if cause.key == "security_group":
+        specs = [group.spec for group in cluster.source.list(KINDS["SecurityGroup"]).items]
+        rules = (rule for spec in specs for rule in spec.get(f"{direction}Rules") or ())
+        remotes = sorted({str(rule.get("remoteAddress") or "") for rule in rules} - {""})
+        return lambda endpoint: tuple(in_networks(endpoint.ip(family), remote) for remote in remotes)
+    entries = _get(cluster, cause.cause).spec.get(direction) or []
+    policy_rules = [PolicyRule.of(0, entry, direction, cause.cause.namespace) for entry in entries]
+
+    def selecting(endpoint: Endpoint) -> Hashable:
+        peer = _with_labels(cluster, Peer(address=endpoint.ip(family)), endpoint, CauseDetail.RULE)
+        return tuple(rule.selects_peer(peer) for rule in policy_rules)
+
+    return selecting
+
+
+def _with_labels(cluster: Cluster, peer: Peer, owner: Endpoint, detail: CauseDetail) -> Peer:
+    """Return a peer with the namespace and the labels of its pod, if it has one."""
+    if owner.kind == "node" or owner.host_network:
+        return peer
+    return replace(
+        peer,
+        namespace=owner.namespace,
+        labels=_labels(cluster, owner, detail),
+        namespace_labels=namespace_labels(cluster, owner.namespace),
+    )
+
+
+def _labels(cluster: Cluster, pod: Endpoint, detail: CauseDetail) -> Mapping[str, str]:
+    source = cluster.source
+
+    def read_one() -> Mapping[str, str]:
+        return source.get(PODS, pod.namespace, pod.name).labels
+
+    def read_all() -> dict[str, Mapping[str, str]]:
+        return {item.metadata.uid: item.labels for item in source.list(PODS).items}
+
+    if detail is CauseDetail.OBJECT:
+        return {}
+    if detail is CauseDetail.PEER or cluster.cache.peek("inventory") is None:
+        return cluster.cache.get(("pod-labels", pod.namespace, pod.name), read_one, max_age=MAX_AGE).value
+    # With the inventory, many peers are traced for the same rule, so one list is cheaper.
+    return cluster.cache.get("pod-labels", read_all, max_age=MAX_AGE).value.get(pod.uid, {})
 
 
 def _chosen_hop(stage: Stage) -> str:

@@ -36,7 +36,7 @@ def diagnose_in_detail(trace: TracedPacket, facts: ClusterFacts, fix_args: Seque
     if cause is not None and cause.cause is not None:
         steps = _with_object_step(steps, trace, cause.cause, fix_args)
     findings = (
-        *_unused_route_notes(trace, facts, decision, cause),
+        *_unused_route_notes(trace, facts, cause),
         *decision.findings,
         *_silent_controller_notes(trace, facts),
         *_engine_notes(trace),
@@ -52,12 +52,8 @@ def with_cluster_options(step: NextStep, facts: ClusterFacts) -> NextStep:
     return NextStep(step.key, add_options(step.text), add_options(step.text_after_openflow))
 
 
-def _unused_route_notes(
-    trace: TracedPacket, facts: ClusterFacts, decision: Diagnosis, cause: Finding | None
-) -> list[Finding]:
+def _unused_route_notes(trace: TracedPacket, facts: ClusterFacts, cause: Finding | None) -> list[Finding]:
     """Return a note for each route or policy that would apply to the packet, but that ovn-northd leaves out."""
-    if facts.cluster.live and decision.arrives and trace.destination.kind != "address":
-        return []  # not worth the queries
     packet = trace.packet
     texts = facts.read(
         "Logical_Router_Static_Route",

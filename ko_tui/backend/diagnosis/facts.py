@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Mapping, Sequence
-from concurrent.futures import Future
 from functools import partial
 from typing import TypeVar
 
@@ -12,13 +11,13 @@ from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.controller import controller_flags
 from ko_tui.backend.cluster.endpoints import Endpoint
 from ko_tui.backend.cluster.health_checks import OfflineEndpoints, offline_endpoints
-from ko_tui.backend.cluster.port_bindings import MAX_AGE, PortBindings, port_bindings
+from ko_tui.backend.cluster.port_bindings import PortBindings, port_bindings
 from ko_tui.backend.controller_flags import UNKNOWN_FLAGS, ControllerFlags
 from ko_tui.backend.diagnosis import nat_gateway
 from ko_tui.backend.finding import Finding, Severity
 from ko_tui.backend.source import NODES, SUBNETS, NotFoundError
 from ko_tui.backend.views import Node, Subnet
-from ko_tui.errors import ClusterError, KoError
+from ko_tui.errors import KoError
 from ko_tui.i18n import tr
 from ko_tui.ovn.explain.objects import ObjectNames
 from ko_tui.ovn.output.nat_rules import NatPacket
@@ -27,7 +26,6 @@ from ko_tui.ovn.ovsdb.rows import Row, many
 T = TypeVar("T")
 
 BINDINGS = "Port_Binding"
-BINDINGS_SECONDS = 5.0  # to wait for the port bindings once the trace itself has finished
 _NO_BINDINGS = PortBindings({})
 
 
@@ -41,14 +39,12 @@ class ClusterFacts:
     """The facts for the diagnosis of one trace.
 
     No method raises KoError. One that cannot read its fact returns None or an empty value, and adds a finding to
-    ``unread``. Values come from the cluster's cache, so an instance is cheap. ``bindings`` is a read of the port
-    bindings that has already been started.
+    ``unread``. Values come from the cluster's cache, so an instance is cheap.
     """
 
-    def __init__(self, cluster: Cluster, bindings: Future[PortBindings] | None = None) -> None:
+    def __init__(self, cluster: Cluster) -> None:
         self.cluster = cluster
         self.unread: dict[str, Finding] = {}  # by the table or kind that could not be read
-        self._started_bindings = bindings
         self._bindings: PortBindings | None = None
         self._node_names: Mapping[str, str] | None = None
 
@@ -68,20 +64,8 @@ class ClusterFacts:
     def bindings(self) -> PortBindings:
         """The port bindings. They have no ports if they cannot be read; ``unread`` then has BINDINGS."""
         if self._bindings is None:
-            self._bindings = self.read(BINDINGS, self._read_bindings) or _NO_BINDINGS
+            self._bindings = self.read(BINDINGS, lambda: port_bindings(self.cluster)) or _NO_BINDINGS
         return self._bindings
-
-    def _read_bindings(self) -> PortBindings:
-        future = self._started_bindings
-        if future is None:
-            cached = self.cluster.cache.peek("port-bindings")
-            if not self.cluster.live or (cached is not None and cached.age <= MAX_AGE):
-                return port_bindings(self.cluster)
-            future = self.cluster.pool.submit(port_bindings, self.cluster)
-        try:
-            return future.result(BINDINGS_SECONDS)
-        except TimeoutError:
-            raise ClusterError(tr("No response within {seconds:.0f} s.", seconds=BINDINGS_SECONDS)) from None
 
     @property
     def node_names(self) -> Mapping[str, str] | None:

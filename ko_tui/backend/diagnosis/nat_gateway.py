@@ -64,6 +64,8 @@ def gateway_behind(cluster: Cluster, port: str) -> tuple[str, KubeObject] | None
 
     def find() -> tuple[str, KubeObject] | None:
         name, _, namespace = port.rpartition(".")
+        if not name:  # the port of a node
+            return None
         # Most ports are not those of a gateway, and some are not those of a pod at all.
         with suppress(KoError):
             pod = cluster.source.get(PODS, namespace, name)

@@ -7,14 +7,16 @@ from collections.abc import Collection, Iterator, Mapping, Sequence
 from typing import ClassVar
 
 from msgspec import Struct, field
+from msgspec.structs import replace
 
-from ko_tui.backend.cluster.all_nodes import map_parallel
+from ko_tui.backend.cluster.all_nodes import NODES_READ, NotStartedError, map_parallel
 from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.pods import OVS_LABELS
 from ko_tui.backend.drops.node_counters import NO_COOKIE, PORT_SECURITY_ACTIONS, NodeCounters, read_node
 from ko_tui.backend.drops.rules import ROUTINE_REASONS, RuleResolver
-from ko_tui.backend.finding import Finding, Severity
-from ko_tui.backend.source import Cancel, NotInSnapshotError
+from ko_tui.backend.finding import Finding, Severity, make_finding
+from ko_tui.backend.source import Cancel, ExecCancelledError, NotInSnapshotError
+from ko_tui.backend.status.faults import join_first
 from ko_tui.backend.views import Pod
 from ko_tui.errors import KoError
 from ko_tui.i18n import tr
@@ -24,6 +26,7 @@ from ko_tui.ovn.output.dump_flows import OpenFlow, logical_keys
 from ko_tui.util.clock import now
 from ko_tui.util.regex import regex
 
+MAX_NODES = 32  # of one reading
 _IDLE_AGE = regex(r"\bidle_age=(\d+)")
 
 
@@ -88,7 +91,10 @@ class RuleDrops(Struct, frozen=True):
 
 
 class DropReport(Struct, frozen=True):
-    """One reading of the drop counters of all nodes. ``rows`` has the highest rate first."""
+    """One reading of the drop counters. ``rows`` has the highest rate first.
+
+    Of the ``nodes``, those that are ``left_out`` were not read this time. They keep their last rows, without a rate.
+    """
 
     taken_at: float  # by clock.now()
     rows: Sequence[RuleDrops] = ()
@@ -98,6 +104,12 @@ class DropReport(Struct, frozen=True):
     rules_error: str = ""  # why the databases could not be read, so that rules and objects are missing
     node_counters: Mapping[str, NodeCounters] = field(default_factory=dict)  # the latest of each node
     commands: Sequence[str] = ()
+    left_out: Sequence[str] = ()
+    tried_at: Mapping[str, float] = field(default_factory=dict)  # node -> its last turn, by clock.now()
+
+    @property
+    def nodes_read(self) -> int:
+        return self.nodes - len(self.failed) - len(self.left_out)
 
     @property
     def dropped(self) -> int:
@@ -107,7 +119,7 @@ class DropReport(Struct, frozen=True):
 
     @property
     def unread(self) -> list[Finding]:
-        """A finding for each node that could not be read, and one if the rules are missing."""
+        """A finding for each node that could not be read, one for those left out, and one for missing rules."""
         findings = [
             Finding(
                 Severity.UNKNOWN,
@@ -117,6 +129,11 @@ class DropReport(Struct, frozen=True):
             )
             for node, why in self.failed.items()
         ]
+        if self.left_out:
+            names = join_first(self.left_out, ", ")
+            findings.append(
+                make_finding("drops.left_out", left=len(self.left_out), names=names, nodes=self.left_out)
+            )
         if self.rules_error:
             title = tr("Without rules and objects: {why}", why=self.rules_error)
             findings.append(Finding(Severity.UNKNOWN, "drops.rules_unread", title))
@@ -128,32 +145,54 @@ def read_drop_counters(
     previous: DropReport | None = None,
     *,
     only: Collection[str] = (),
+    most: int | None = MAX_NODES,
+    same_nodes: bool = False,
     cancel: Cancel | None = None,
 ) -> DropReport:
-    """Read the drop counters of all nodes, or ``only`` of some, and their growth since the ``previous`` report.
+    """Read the drop counters of the nodes, and their growth since the ``previous`` report.
 
-    A node that cannot be read is listed in ``failed``. Raises NotInSnapshotError for a saved cluster without flows,
-    and ClusterError if the pods cannot be listed.
+    These are ``only`` some nodes, however many, or else at ``most`` so many of a live cluster: the ``same_nodes`` as
+    in the previous report, or the next in turn. A node that cannot be read is listed in ``failed``. Raises
+    NotInSnapshotError for a saved cluster without flows, and ClusterError if the pods cannot be listed.
     """
     nodes = sorted(only or {Pod(pod).node for pod in cluster.app_pods(*OVS_LABELS)} - {""})
     taken_at = now()
-    earlier = previous.node_counters if previous else {}
-    counters, failed = _read_nodes(cluster, nodes, earlier, cancel)
+    before = previous or DropReport(taken_at)
+    if same_nodes:
+        chosen = [node for node in nodes if node not in before.left_out]
+    else:
+        chosen = nodes if only or most is None or not cluster.live else _next_nodes(nodes, before, most)
+    earlier = before.node_counters
+    counters, failed = _read_nodes(cluster, chosen, earlier, cancel)
+    left_out = set(nodes) - counters.keys() - failed.keys()
     if not counters and not cluster.live:
         raise _no_counters_error(cluster)
     rules = RuleResolver(cluster)
     rules_error = _load_rules(rules, counters)
     rows = [row for node in counters for row in _node_drops(node, counters[node], earlier.get(node), rules)]
+    rows += [replace(row, new=None, per_second=None) for row in before.rows if row.node in left_out]
     return DropReport(
         taken_at,
-        sorted(rows, key=_hottest_first),
+        sorted(rows, key=hottest_first),
         nodes=len(nodes),
         failed=failed,
         seconds=taken_at - previous.taken_at if previous else None,
         rules_error=rules_error,
         node_counters={**earlier, **counters},
         commands=sorted(reading.command for reading in counters.values()),
+        left_out=sorted(left_out),
+        tried_at={**before.tried_at, **dict.fromkeys((*counters, *failed), taken_at)},
     )
+
+
+def _next_nodes(nodes: Sequence[str], previous: DropReport, most: int) -> list[str]:
+    """Return the nodes of one reading: up to half that may be dropping packets, then those that have waited longest."""
+    # A node that was read for the first time has totals and no rate yet.
+    unrated = (row for row in previous.rows if row.new is None and row.node not in previous.left_out)
+    dropping = [row.node for row in (*(row for row in previous.rows if row.new), *unrated) if not row.routine]
+    first = [node for node in dict.fromkeys(dropping) if node in nodes][: most // 2]
+    waiting = sorted(nodes, key=lambda node: previous.tried_at.get(node, 0.0))
+    return list(dict.fromkeys((*first, *waiting)))[:most]
 
 
 def new_packets(flow: OpenFlow, previous: NodeCounters) -> int:
@@ -167,7 +206,7 @@ def new_packets(flow: OpenFlow, previous: NodeCounters) -> int:
 def _read_nodes(
     cluster: Cluster, nodes: Sequence[str], earlier: Mapping[str, NodeCounters], cancel: Cancel | None
 ) -> tuple[dict[str, NodeCounters], dict[str, str]]:
-    """Return the counters of each node that could be read, and the error of each other node."""
+    """Return the counters of each node that could be read, and the error of each whose command had its turn."""
     late = Cancel()  # gives up on nodes that are much slower than the others
     if cancel is not None:
         cancel.on_cancel(late.cancel)
@@ -177,7 +216,9 @@ def _read_nodes(
 
     counters = {}
     failed = {}
-    for node, result in map_parallel(nodes, read, cancel=cancel, late=late):
+    for node, result in map_parallel(nodes, read, cancel=cancel, late=late, progress=NODES_READ):
+        if isinstance(result, (NotStartedError, ExecCancelledError)):
+            continue
         if isinstance(result, KoError):
             failed[node] = result.what
         else:
@@ -262,5 +303,5 @@ def _idle_seconds(flows: Sequence[OpenFlow]) -> int | None:
     return min((int(age[1]) for flow in flows if (age := _IDLE_AGE.search(flow.raw))), default=None)
 
 
-def _hottest_first(row: RuleDrops) -> tuple[float, bool, int, str]:
+def hottest_first(row: RuleDrops) -> tuple[float, bool, int, str]:
     return -(row.per_second or 0.0), row.routine, -row.packets, row.node

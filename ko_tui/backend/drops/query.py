@@ -11,7 +11,7 @@ from msgspec import Struct
 from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.endpoints import Endpoint
 from ko_tui.backend.cluster.options import SessionOptions
-from ko_tui.backend.drops.counters import DropReport, RuleDrops, read_drop_counters
+from ko_tui.backend.drops.counters import MAX_NODES, DropReport, RuleDrops, read_drop_counters
 from ko_tui.backend.drops.packets import DroppedPacket
 from ko_tui.backend.drops.sampling import MAX_SECONDS, SamplingSummary, sample_dropped_packets
 from ko_tui.backend.finding import unread
@@ -49,7 +49,7 @@ class DropsResult(Result, frozen=True):
             taken_at=utc_time(to_record(report.taken_at)),
             seconds=None if report.seconds is None else round(report.seconds, 1),
             nodes=report.nodes,
-            not_read=report.failed,
+            not_read={**dict.fromkeys(report.left_out, tr("not its turn")), **report.failed},
             without_rules=report.rules_error or None,
             drops=report.rows,
             report=report,
@@ -67,20 +67,19 @@ class PacketRow(Struct, frozen=True):
 
 
 class Drops(Query[Result], frozen=True):
-    """Count dropped packets on every node, and name the rule and the object behind each drop. Without --once or
+    """Count dropped packets on the nodes, and name the rule and the object behind each drop. Without --once or
     --for the table is refreshed until Ctrl-C. Exit status 0: no drops; 1: drops; 3: a node could not be read. Routine
     drops, such as copies of multicast packets, do not count. With --packets each dropped packet is a line; that changes
     the configuration of OVN meanwhile. Packets that OVN does not sample, such as those with an expired TTL, are counted
-    at the end."""
+    at the end. One reading covers at most 32 nodes; a table that is refreshed takes them in turns."""
 
     once: Annotated[bool, option("read the counters once: totals without rates")] = False
     duration: Annotated[str, option("drops within this time: 30s, 5m", "--for", metavar="TIME")] = ""
     interval: Annotated[float, option("seconds between two readings (default 5)")] = 5.0
     all: Annotated[bool, option("list routine drops too")] = False
     packets: Annotated[bool, option("list each dropped packet (OVN 22.12 or later, --allow-write)")] = False
-    node: Annotated[
-        tuple[str, ...], option("with --packets: only from this node; repeatable", metavar="NAME")
-    ] = ()
+    node: Annotated[tuple[str, ...], option("only this node; repeatable", metavar="NAME")] = ()
+    all_nodes: Annotated[bool, option("read every node each time")] = False
 
     @property
     def streams(self) -> bool:
@@ -103,8 +102,6 @@ class Drops(Query[Result], frozen=True):
                 )
             if self.duration and parse_duration(self.duration) > MAX_SECONDS:
                 raise UsageError(tr("--packets lasts an hour at most."), tr("Write --for 1h or less."))
-        elif self.node:
-            raise UsageError(tr("--node needs --packets."), tr("Without --packets all nodes are read."))
         elif self.once and self.duration:
             raise UsageError(
                 tr("Use either --once or --for, not both."), tr("--for counts the drops within a time.")
@@ -119,13 +116,18 @@ class Drops(Query[Result], frozen=True):
         if self.packets:
             return self._list_packets(cluster, cancel, frontend)
         with frontend.interruptible(tr("stopping")):
-            report = read_drop_counters(cluster, cancel=cancel)
+            report = self._read(cluster, None, cancel)
             if self.duration:
                 cancel.wait(report.taken_at + parse_duration(self.duration) - now())
-                report = read_drop_counters(cluster, report)  # also after Ctrl-C, which only ends the wait
+                # Also after Ctrl-C, which only ends the wait.
+                report = read_drop_counters(cluster, report, only=self.node, same_nodes=True)
             elif self.streams:
                 report = self._refresh(cluster, report, cancel, frontend)
         return DropsResult.of(report)
+
+    def _read(self, cluster: Cluster, previous: DropReport | None, cancel: Cancel) -> DropReport:
+        most = None if self.all_nodes else MAX_NODES
+        return read_drop_counters(cluster, previous, only=self.node, most=most, cancel=cancel)
 
     def _refresh(
         self, cluster: Cluster, report: DropReport, cancel: Cancel, frontend: Frontend
@@ -135,9 +137,12 @@ class Drops(Query[Result], frozen=True):
             frontend.emit(DropsResult.of(report))
             return report
         frontend.update(DropsResult.of(report))
-        while not cancel.wait(self.interval):
-            report = read_drop_counters(cluster, report, cancel=cancel)
+        cluster.source.keep_current()
+        while not cancel.wait(max(self.interval, cluster.busy_for)):
+            with cluster.question():
+                newer = self._read(cluster, report, cancel)
             if not cancel.cancelled:
+                report = newer
                 frontend.update(DropsResult.of(report))
         return report
 

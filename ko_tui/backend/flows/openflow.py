@@ -12,7 +12,6 @@ from msgspec import Struct, field
 from msgspec.structs import replace
 
 from ko_tui.backend.cluster.connection import Cluster
-from ko_tui.backend.cluster.database_size import is_large
 from ko_tui.backend.cluster.tool_errors import require_success
 from ko_tui.backend.flows.logical import DatapathInfo, cookie_of, datapaths, flow_rows, stage_name
 from ko_tui.backend.source import Cancel, ContainerNotFoundError
@@ -27,9 +26,8 @@ from ko_tui.ovn.versions import DEFAULT, OvnVersion
 from ko_tui.util.clock import now
 
 DUMP_FLOWS = ("ovs-ofctl", "--timeout=60", "--no-names", "dump-flows", "br-int")
-_DUMP_SECONDS = 120
+DUMP_SECONDS = 120
 _MAX_AGE = 120.0  # seconds for which southbound rows are cached
-_COOKIES_PER_TABLE = 4
 _FLOW_COLUMNS = ("_uuid", "external_ids", "match", "table_id")
 # The other southbound tables that flows are made from, each with the columns that describe a row.
 _DESCRIBING_COLUMNS = {
@@ -51,7 +49,6 @@ class NodeFlows(Struct, frozen=True):
     by_cookie: dict[str, tuple[str, str]] = field(
         default_factory=dict
     )  # the stage and match of each logical flow
-    complete: bool = True  # False in a large cluster, where ``by_cookie`` has only a few flows of each table
     version: OvnVersion | None = DEFAULT  # None for a release whose tables are not known
     datapaths: dict[int, str] = field(default_factory=dict)  # metadata -> switch or router
     ports: dict[tuple[int, int], str] = field(
@@ -64,9 +61,9 @@ class NodeFlows(Struct, frozen=True):
 def dump_flows(cluster: Cluster, node: str, *, named: bool = True, cancel: Cancel | None = None) -> NodeFlows:
     """Return the flows of a node; with ``named``, also the names from the southbound database. Raises ClusterError."""
     try:
-        run = cluster.run(cluster.ovs(node), DUMP_FLOWS, timeout=_DUMP_SECONDS, cancel=cancel)
+        run = cluster.run(cluster.ovs(node), DUMP_FLOWS, timeout=DUMP_SECONDS, cancel=cancel)
     except ContainerNotFoundError:  # the pod was replaced after the pods were listed
-        run = cluster.run(cluster.ovs(node, max_age=0.0), DUMP_FLOWS, timeout=_DUMP_SECONDS, cancel=cancel)
+        run = cluster.run(cluster.ovs(node, max_age=0.0), DUMP_FLOWS, timeout=DUMP_SECONDS, cancel=cancel)
     dump = NodeFlows(tuple(parse_dump(require_success(run).stdout)), now(), command=run.kubectl())
     if not named:
         return dump
@@ -76,12 +73,6 @@ def dump_flows(cluster: Cluster, node: str, *, named: bool = True, cancel: Cance
         if cancel is not None and cancel.cancelled:
             raise
         return replace(dump, unnamed=error.what)
-
-
-def logical_flow(cluster: Cluster, cookie: str) -> tuple[str, str] | None:
-    """Return the stage and match of the logical flow with this cookie; None if there is none."""
-    flows = cluster.cache.get(("cookie", cookie), lambda: flows_by_cookie(cluster, [cookie]), max_age=600.0)
-    return flows.value.get(cookie)
 
 
 def flows_by_cookie(cluster: Cluster, cookies: Sequence[str]) -> dict[str, tuple[str, str]]:
@@ -116,16 +107,6 @@ def table_stages(
     }
 
 
-def sample_cookies(flows: Sequence[OpenFlow]) -> list[str]:
-    """Return a few cookies of each table, but not 0, the cookie of flows that have no southbound row."""
-    by_table: dict[int | None, list[str]] = {}
-    for flow in flows:
-        cookies = by_table.setdefault(flow.table, [])
-        if len(cookies) < _COOKIES_PER_TABLE and flow.cookie.strip("0") and flow.cookie not in cookies:
-            cookies.append(flow.cookie)
-    return list(dict.fromkeys(cookie for cookies in by_table.values() for cookie in cookies))
-
-
 def port_names(cluster: Cluster, all_datapaths: Sequence[DatapathInfo]) -> dict[tuple[int, int], str]:
     """Return the logical ports by the tunnel keys of their datapath and of themselves."""
     keys = {datapath.uuid: datapath.tunnel_key for datapath in all_datapaths}
@@ -140,11 +121,7 @@ def port_names(cluster: Cluster, all_datapaths: Sequence[DatapathInfo]) -> dict[
 
 
 def _with_names(cluster: Cluster, dump: NodeFlows) -> NodeFlows:
-    complete = not is_large(cluster)
-    if complete:
-        rows = cluster.rows("sb", "Logical_Flow", _FLOW_COLUMNS, max_age=_MAX_AGE).value
-    else:
-        rows = flow_rows(cluster, sample_cookies(dump.flows), _FLOW_COLUMNS)
+    rows = flow_rows(cluster, list({flow.cookie for flow in dump.flows}), _FLOW_COLUMNS)
     all_datapaths = datapaths(cluster).value
     by_cookie = _by_cookie(rows)
     logical_version = infer_version((stage_name(row), int(row["table_id"])) for row in rows) or DEFAULT
@@ -154,10 +131,9 @@ def _with_names(cluster: Cluster, dump: NodeFlows) -> NodeFlows:
         dump,
         stages=table_stages(dump.flows, by_cookie, version),
         by_cookie=by_cookie,
-        complete=complete,
         version=version,
         datapaths={datapath.tunnel_key: f"{datapath.kind} {datapath.name}" for datapath in all_datapaths},
-        ports=port_names(cluster, all_datapaths) if complete else {},
+        ports=port_names(cluster, all_datapaths),
     )
 
 

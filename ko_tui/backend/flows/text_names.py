@@ -11,7 +11,7 @@ from msgspec.structs import replace
 from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.port_group_owners import policy_port_groups
 from ko_tui.backend.cluster.trace_names import trace_names
-from ko_tui.backend.flows.logical import UUIDS_PER_COMMAND, cookie_of, datapaths, flow_rows
+from ko_tui.backend.flows.logical import cookie_of, datapaths, flow_rows
 from ko_tui.backend.flows.owners import OWNER_AGE, NorthboundRows, flow_objects
 from ko_tui.errors import KoError
 from ko_tui.ovn.explain.northbound import find_owner
@@ -21,6 +21,7 @@ from ko_tui.ovn.versions import OvnVersion, known_release
 from ko_tui.util.regex import regex
 
 NAMES_SECONDS = 10
+_MAX_UUIDS = 200
 _UUID = regex(r"[\da-f]{8}(?:-[\da-f-]{27})?")  # whole, or as a cookie
 
 
@@ -66,7 +67,7 @@ def _find_objects(
     """Yield words with their objects, the cheapest lookups first. A later entry for a word replaces an earlier one."""
     for word in words:
         yield word, names.addresses.get(word) or names.ports.get(word)
-    uuids = list(filter(_UUID.fullmatch, words))[:UUIDS_PER_COMMAND]
+    uuids = list(filter(_UUID.fullmatch, words))[:_MAX_UUIDS]
     southbound = _southbound_objects(cluster, [uuid[:8] for uuid in uuids], names)
     northbound = NorthboundRows(cluster)
     for uuid in uuids:

@@ -10,6 +10,7 @@ from msgspec.structs import replace
 
 from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.options import SessionOptions
+from ko_tui.backend.cluster.question import question
 from ko_tui.backend.finding import Finding, Severity, unread
 from ko_tui.backend.follow.model import PLACEHOLDER_MAC, PathCapture
 from ko_tui.backend.follow.packets import follow, require_sender_in_cluster
@@ -18,7 +19,7 @@ from ko_tui.backend.query import Frontend, Live, Need, Probe, Query, Result, Wri
 from ko_tui.backend.source import Cancel
 from ko_tui.backend.trace.model import TraceResult
 from ko_tui.backend.trace.next_hop import NoDestinationMacError
-from ko_tui.backend.trace.plan import make_plan
+from ko_tui.backend.trace.plan import make_plan, prepare_trace
 from ko_tui.backend.trace.request import TraceRequest, check_request, parse_words
 from ko_tui.backend.trace.whole import trace_whole_path
 from ko_tui.errors import ClusterError, UsageError
@@ -129,10 +130,11 @@ def follow_result(paths: Sequence[PathCapture]) -> FollowResult:
     return FollowResult([_path_counts(path) for path in paths], paths, ok=_arrives(paths), findings=findings)
 
 
+@question()
 def trace_to_follow(cluster: Cluster, request: TraceRequest, cancel: Cancel) -> TraceResult:
     """Return the trace of the packets to follow. If they cannot be traced, it has no stages."""
     try:
-        plan = make_plan(cluster, request)
+        plan = prepare_trace(cluster, request, cancel)
     except NoDestinationMacError:  # real packets can be captured without knowing it
         plan = make_plan(cluster, replace(request, dst_mac=PLACEHOLDER_MAC))
     try:

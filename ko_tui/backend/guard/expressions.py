@@ -1,8 +1,8 @@
 """The allow lists as regular expressions, for the admission policy.
 
 An expression is in RE2 syntax and matches a whole argv, joined by SEPARATOR, which no argument may contain. The
-expressions and the checkers are built from the same tables, and tests compare them. ``query`` of the OVSDB tools is
-left out, because a transaction is not a regular language.
+expressions and the checkers are built from the same tables, and tests compare them. JSON is not a regular language,
+so of the OVSDB transactions that the guard allows, they match only the form that ko-tui itself sends.
 """
 
 from __future__ import annotations
@@ -23,6 +23,8 @@ _TIMEOUT = rf"(timeout{_SEP}-k{_SEP}2{_SEP}[0-9]{{1,6}}(\.[0-9]{{1,6}})?{_SEP})?
 _NETNS = rf"(nsenter{_SEP}--net=/(var/)?run/netns/[A-Za-z0-9_-][A-Za-z0-9._-]*{_SEP})?"
 # A packet in hex would have side effects, so a flow must contain a character that is not a hex digit.
 _FLOW = r"[^\x1f-][^\x1f]*[^0-9A-Fa-f\s\x1f][^\x1f]*|[^0-9A-Fa-f\s\x1f-][^\x1f]*"
+# Outside its strings, a condition has no colon or brace, so it cannot add a key to its operation, or an operation.
+_CONDITIONS = r'("([^"\\\x1f]|\\[^\x1f])*"|[\[\],0-9-]|true|false)*'
 _TABLE_COMMANDS = ("list", "find", "get")
 
 
@@ -35,7 +37,9 @@ class ArgvPattern(Struct, frozen=True):
 
 def read_only_patterns() -> list[ArgvPattern]:
     """Return a pattern for each tool, daemon and fixed command. An argv may run if one of them matches."""
-    patterns = [ArgvPattern(_ctl(tool), (tool,)) for tool in tables.CTL]
+    # The query is first: the cost of an expression grows with the argv, and the API server stops at the first match.
+    patterns = [ArgvPattern(_select_query(), ("ovsdb-client",))]
+    patterns += [ArgvPattern(_ctl(tool), (tool,)) for tool in tables.CTL]
     patterns += [ArgvPattern(_appctl(daemon), ("ovs-appctl", "ovn-appctl")) for daemon in tables.APPCTL]
     patterns += [ArgvPattern(fixed, ("sh",) if fixed.startswith("sh") else ()) for fixed in _fixed_commands()]
     patterns += [ArgvPattern(expression) for expression in _other_tools()]
@@ -45,6 +49,15 @@ def read_only_patterns() -> list[ArgvPattern]:
 def capture_pattern() -> ArgvPattern:
     """Return the pattern for tcpdump, in the network of the container or of a pod."""
     return ArgvPattern(f"^{_TIMEOUT}{_NETNS}tcpdump{_tail(tables.OPTIONS['tcpdump'])}$", ("tcpdump",))
+
+
+def _select_query() -> str:
+    """Return the expression for ``ovsdb-client query`` with ``select`` operations, as compact JSON."""
+    name = f'"{tables.NAME}"'
+    columns = rf'(,"columns":\[{name}(,{name})*\])?'
+    select = rf'\{{"op":"select","table":{name},"where":\[{_CONDITIONS}\]{columns}\}}'
+    transaction = rf"\[{name}(,{select})+\]"
+    return _call("ovsdb-client", tables.OPTIONS["timeout"], "query", tables.OVSDB_SERVER, transaction)
 
 
 def _ctl(tool: str) -> str:

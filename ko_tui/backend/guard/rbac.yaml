@@ -31,7 +31,7 @@ rules:
 - {apiGroups: [''], resources: [pods/exec], verbs: [get, create]}
 - {apiGroups: [''], resources: [pods/log], verbs: [get]}
 - {apiGroups: [''], resources: [serviceaccounts], verbs: [get]}
-- {apiGroups: [coordination.k8s.io], resources: [leases], verbs: [get, list]}
+- {apiGroups: [coordination.k8s.io], resources: [leases], verbs: [get, list, watch]}
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: RoleBinding

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import gc
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from functools import partial
 from itertools import pairwise
@@ -12,22 +13,25 @@ from msgspec.structs import replace
 from ko_tui.backend.cluster.addresses import in_networks
 from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.controller import controller_flags
+from ko_tui.backend.cluster.database_size import LARGE_FLOWS
 from ko_tui.backend.cluster.service_proxy import service_proxy
 from ko_tui.backend.cluster.services import host_of
 from ko_tui.backend.database_log.changes import rule_lookup, service_refs
 from ko_tui.backend.database_log.log import DatabaseLog, read_database_logs
 from ko_tui.backend.history.cause import TERMINATION_SECONDS, FlowUpdate, find_cause, with_pods_first
 from ko_tui.backend.history.past_state import CLOCK_TOLERANCE, NORTHD, NORTHD_SECONDS, TICK, stop_if_cancelled
-from ko_tui.backend.history.replay import PastTrace, trace_on_state
+from ko_tui.backend.history.replay import MATCH_TABLES, PastTrace, trace_on_state
 from ko_tui.backend.history.target_ports import container_ports, target_ports
+from ko_tui.backend.progress import counted
 from ko_tui.backend.source import Cancel
 from ko_tui.backend.status.clock import STARTUP_SECONDS
 from ko_tui.backend.trace.model import TracePlan, TraceResult
 from ko_tui.backend.trace.plan import make_plan
 from ko_tui.backend.trace.request import TraceRequest
-from ko_tui.i18n import tr
+from ko_tui.i18n import N_, tr
 from ko_tui.ovn.explain.changes import ObjectChange, PossibleCause, find_possible_causes
 from ko_tui.ovn.explain.deltas import MERGE_SECONDS, UNFINISHED_SECONDS
+from ko_tui.ovn.ovsdb.database import Database
 from ko_tui.ovn.ovsdb.history import History, Transaction
 from ko_tui.ovn.packet import with_port
 from ko_tui.ovn.simulate.simulator import Simulator
@@ -109,14 +113,22 @@ class _Replay:
         self.trace = trace_on_state(cluster, plan, self._simulator, south.begin, north.begin)
 
     def run(self, cancel: Cancel | None) -> Iterator[_Retrace]:
-        """Trace again after each transaction that touches the trace's footprint. Others are applied in batches."""
+        """Trace again after each transaction that changes the trace's footprint. Others are applied in batches."""
         pending: list[Transaction] = []
-        for transaction in self._transactions:
+        hits: list[list[tuple[str, str]]] = []  # of the current trace, once they are needed
+        for transaction in counted(self._transactions, N_("{done:,} of {count:,} transactions replayed")):
             stop_if_cancelled(cancel)
             pending.append(transaction)
-            if self.trace.footprint.is_touched_by(transaction, self._simulator, self._database):
-                yield self._retrace(pending)
+            footprint = self.trace.footprint
+            if touched := footprint.touched_tables(transaction, self._simulator, self._database):
+                previous = self._database
+                ports_existed = self._has_ports()
+                hits = (hits or footprint.hits(self._simulator)) if touched <= MATCH_TABLES else []
+                self._apply(pending)
                 pending = []
+                if not hits or footprint.hits(self._simulator) != hits:
+                    hits = []
+                    yield self._retrace(transaction, previous, ports_existed)
             if transaction.comment == NORTHD:
                 self._previous_run = transaction.time
 
@@ -127,19 +139,21 @@ class _Replay:
             self._cluster, self._plan, self._simulator, self._database, latest, is_past=False
         )
 
-    def _retrace(self, transactions: Sequence[Transaction]) -> _Retrace:
+    def _has_ports(self) -> bool:
         ports = self._simulator.southbound.ports
-        ports_existed = all(
-            end.lsp in ports for end in (self._plan.source, self._plan.destination) if end.lsp
-        )
-        previous = self._database
-        self._database = previous.after(transaction.data for transaction in transactions)
+        return all(end.lsp in ports for end in (self._plan.source, self._plan.destination) if end.lsp)
+
+    def _apply(self, transactions: Sequence[Transaction]) -> None:
+        self._database = self._database.after(transaction.data for transaction in transactions)
         changed_rows = {
             (table, uuid) for transaction in transactions for table, uuid, _ in transaction.rows()
         }
         self._simulator = self._simulator.updated(self._database, changed_rows)
+        if len(self._simulator.index.rows) > LARGE_FLOWS:
+            gc.collect()  # earlier simulators have reference cycles, and each takes tens of megabytes
 
-        time = transactions[-1].time
+    def _retrace(self, transaction: Transaction, previous: Database, ports_existed: bool) -> _Retrace:
+        time = transaction.time
         self._north = self._north.after(time - NORTHD_SECONDS)
         north = self._north.at(self._north.count_until(time + CLOCK_TOLERANCE))
         before = self.trace
@@ -151,7 +165,7 @@ class _Replay:
         recent_north = replace(self._north, transactions=recent)
         south = (previous, self._database)
         return _Retrace(
-            transactions[-1], south, before, self.trace, self._previous_run, recent_north, ports_existed
+            transaction, south, before, self.trace, self._previous_run, recent_north, ports_existed
         )
 
 

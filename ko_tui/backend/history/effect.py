@@ -34,6 +34,4 @@ def change_effect(
         closing(state(count_before, south.count_until(just_before))) as before,
         closing(state(count_after, southbound_count_after(north, south, count_after))) as after,
     ):
-        return compare(
-            before, after, comparable_endpoints(inventory.endpoints), lambda *_: stop_if_cancelled(cancel)
-        )
+        return compare(before, after, comparable_endpoints(inventory.endpoints))

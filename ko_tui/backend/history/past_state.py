@@ -54,6 +54,8 @@ def cluster_at(cluster: ClusterT, at: str, *, cancel: Cancel | None = None) -> C
     databases = {"nb": north.at(north_count), "sb": south.at(south_count)}
     past = cluster_with_databases(cluster, databases, datetime.fromtimestamp(time, UTC).isoformat())
     past.is_past = True
+    if not cluster.live or cluster.cache.peek("inventory") is not None:  # traces take names from it
+        past.cache.get("inventory", cluster.inventory)
     past.cache.get(log_cache_key("nb"), lambda: north_log)
     past.cache.get(log_cache_key("sb"), lambda: south_log)
     return past
@@ -63,7 +65,7 @@ def cluster_with_databases(cluster: ClusterT, databases: dict[str, Database], ta
     """Return a saved cluster with other OVN databases and the current Kubernetes objects. The caller closes it."""
     source: Any = CopiedSource(cluster.source, databases, {}, taken_at)
     copy = type(cluster)(source, cluster.options)
-    copy.cache.get("inventory", cluster.inventory)
+    copy.inventory = cluster.inventory  # type: ignore[method-assign]  # listed once, and only if it is needed
     return copy
 
 

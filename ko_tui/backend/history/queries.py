@@ -15,11 +15,12 @@ from ko_tui.backend.database_log.times import cluster_time
 from ko_tui.backend.finding import Finding, Severity
 from ko_tui.backend.history.connection_history import ConnectionHistory, StateChange, connection_history
 from ko_tui.backend.history.effect import change_effect
+from ko_tui.backend.progress import counted
 from ko_tui.backend.query import Frontend, Query, Result, argument, option
 from ko_tui.backend.reach.comparison import NetworkComparison
 from ko_tui.backend.source import Cancel
 from ko_tui.backend.trace.request import parse_words
-from ko_tui.i18n import tr
+from ko_tui.i18n import N_, tr
 from ko_tui.ovn.explain.changes import ChangeSet, ObjectChange
 from ko_tui.util.escaping import utc_time
 
@@ -108,7 +109,10 @@ class Changes(Query[ChangesResult], frozen=True):
             changes = replace(changes, listed=in_namespace(changes.listed, cluster.options.namespace))
             effects = None
             if self.effects:
-                effects = [change_effect(cluster, change, cancel=cancel) for change in changes.listed]
+                effects = [
+                    change_effect(cluster, change, cancel=cancel)
+                    for change in counted(changes.listed, N_("Change {done:,} of {count:,}"))
+                ]
         return ChangesResult.of(changes, log, cluster_time(cluster), effects)
 
 

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Iterable, Mapping, Sequence
 from contextlib import closing
 
@@ -9,6 +10,7 @@ from msgspec import Struct, field
 from msgspec.structs import replace
 
 from ko_tui.backend.cluster.connection import Cluster
+from ko_tui.backend.diagnosis.facts import ClusterFacts
 from ko_tui.backend.history.past_state import cluster_with_databases
 from ko_tui.backend.trace.local import simulate_verdict
 from ko_tui.backend.trace.model import TracePlan, TraceResult
@@ -25,6 +27,8 @@ from ko_tui.ovn.simulate.simulator import Simulator
 from ko_tui.ovn.simulate.southbound import TRACED_TABLES
 from ko_tui.util.regex import regex
 
+MATCH_TABLES = frozenset({"Logical_Flow", "Logical_DP_Group", "Address_Set", "Port_Group"})
+"""The tables that only decide which flow a packet hits."""
 _DELETED = b"null"  # a row in a transaction
 _PORT_OR_ADDRESS = regex(r'"[\w.-]+"|[\da-f]*[.:][\da-f.:]+')  # in the actions of a flow
 _MIN_NAME_LENGTH = 4  # a shorter one would be found in almost any row
@@ -40,21 +44,35 @@ class Footprint(Struct, frozen=True):
         default_factory=dict
     )  # those that matched, in that order, by UUID
 
-    def is_touched_by(self, transaction: Transaction, simulator: Simulator, database: Database) -> bool:
-        """Return False only if a transaction cannot change the trace. The other arguments are the state before it."""
+    def touched_tables(self, transaction: Transaction, simulator: Simulator, database: Database) -> set[str]:
+        """Return the tables in which a transaction may change the trace. The others are the state before it."""
+        touched = set()
         for table, uuid, written in transaction.rows():
-            row = bytes(written)
-            if table == "Logical_Flow":
-                is_touched = uuid in self.flows or (
-                    row != _DELETED and simulator.index.may_hit(self.tables, row)
-                )
-            elif table in ("Logical_DP_Group", "Datapath_Binding"):
-                is_touched = uuid.encode() in self.datapaths or _contains_any(row, self.datapaths)
-            else:
-                is_touched = self._is_named_in(table, uuid, row, database)
-            if is_touched:
-                return True
-        return False
+            if table not in touched and self._is_touched_by(table, uuid, bytes(written), simulator, database):
+                touched.add(table)
+        return touched
+
+    def hits(self, simulator: Simulator) -> list[list[tuple[str, str]]]:
+        """Return the UUIDs and actions of the flows that each packet of the trace hits in each of its tables.
+
+        The trace is the same in two states that have the same hits, and differ only in MATCH_TABLES.
+        """
+        datapaths = simulator.southbound.datapaths
+        stages = (
+            (simulator.index.stage(datapaths[step.datapath.uuid], step.pipeline, table), step.state)
+            for (_, table), steps in self.tables.items()
+            for step in steps
+        )
+        return [[(flow.uuid, flow.actions_text) for flow in stage.matching(state)] for stage, state in stages]
+
+    def _is_touched_by(
+        self, table: str, uuid: str, row: bytes, simulator: Simulator, database: Database
+    ) -> bool:
+        if table == "Logical_Flow":
+            return uuid in self.flows or (row != _DELETED and simulator.index.may_hit(self.tables, row))
+        if table in ("Logical_DP_Group", "Datapath_Binding"):
+            return uuid.encode() in self.datapaths or _contains_any(row, self.datapaths)
+        return self._is_named_in(table, uuid, row, database)
 
     def _is_named_in(self, table: str, uuid: str, row: bytes, database: Database) -> bool:
         if table not in TRACED_TABLES and table != "Chassis":
@@ -91,7 +109,7 @@ def trace_on_state(
     Only if it is not past are the backends of a load balancer compared with the endpoints of its Service.
     """
     names = {name for end in (plan.source, plan.destination) for name in (end.lsp, end.mac, *end.ips)}
-    with closing(cluster_with_databases(cluster, {"sb": south, "nb": north})) as past:
+    with closing(cluster_with_databases(cluster, {"sb": south, "nb": north})) as past, past.cache.temporary():
         past.is_past = is_past
         use_simulator(past, simulator, south)
         try:
@@ -108,7 +126,13 @@ def trace_on_state(
     works = replace(result, return_path=return_path).works
     if works and result.diagnosis.find({"not_balanced"}):
         works = None  # it depends on whether the Service had endpoints then
-    return PastTrace(works, text, result, _footprint(traces, names))
+    return PastTrace(works, text, _detached(result), _footprint(traces, names))
+
+
+def _detached(result: TraceResult) -> TraceResult:
+    """Return a result that keeps neither its simulator nor its tables in memory. A history has many results."""
+    continued = result.continued and replace(result.continued, result=_detached(result.continued.result))
+    return replace(result, steps=(), facts=ClusterFacts(result.facts.cluster), continued=continued)
 
 
 def _endpoint_traces(cluster: Cluster, request: TraceRequest, endpoints: Iterable[str]) -> list[TraceResult]:
@@ -144,4 +168,5 @@ def _encoded(names: Iterable[str]) -> frozenset[bytes]:
 
 
 def _contains_any(row: bytes, names: Iterable[bytes]) -> bool:
-    return any(name in row for name in names)
+    """Return whether a row has one of the names, and not only as the start of a longer address or name."""
+    return any(name in row and re.search(re.escape(name) + rb"(?![0-9a-z])", row) for name in names)

@@ -2,8 +2,7 @@
 
 from __future__ import annotations
 
-from collections import Counter
-from collections.abc import Collection, Hashable, Iterable, Iterator, Mapping, Sequence
+from collections.abc import Collection, Iterator, Sequence
 
 from ko_tui.backend.cluster.background import background_work
 from ko_tui.backend.cluster.connection import Cluster
@@ -13,21 +12,26 @@ from ko_tui.backend.cluster.kinds import list_optional
 from ko_tui.backend.cluster.lookup import allowed_ports, first_port
 from ko_tui.backend.cluster.unchecked_policies import unchecked_policies
 from ko_tui.backend.finding import Finding, make_finding
-from ko_tui.backend.reach.reachability import EndpointFilter, Reachability, possible_sources
+from ko_tui.backend.progress import step
+from ko_tui.backend.reach.reachability import EndpointFilter, Reachability
 from ko_tui.backend.reach.result import Reach
-from ko_tui.backend.reach.tracer import placement
-from ko_tui.backend.source import KUBE_OVN_KINDS, SUBNETS, ForbiddenError, NotInSnapshotError
+from ko_tui.backend.source import (
+    KUBE_OVN_KINDS,
+    SUBNETS,
+    ForbiddenError,
+    NotInSnapshotError,
+    RequestCancelledError,
+)
 from ko_tui.backend.status.dns_check import DnsCheck
 from ko_tui.backend.trace.request import TraceRequest
 from ko_tui.backend.views import Subnet
 from ko_tui.errors import UsageError
+from ko_tui.i18n import N_, tr
 from ko_tui.ovn.object_ref import ObjectRef
 from ko_tui.ovn.packet import Protocol
-from ko_tui.util.regex import regex
 
 _NOT_MEANT_TO_ARRIVE = ("other_vpc", "not_balanced", "nic_sends")
 _SWITCH_LB_RULE = "slr-"  # before its name, in the name of its Service; a VpcDns has one
-_SET_NAME = regex(r"[@$][A-Za-z_][\w.]*")  # a port group or an address set in a match
 
 
 @background_work()
@@ -77,12 +81,14 @@ def _cluster_dns(endpoints: Sequence[Endpoint]) -> str:
 
 def _trace_dns(tracer: Reachability, service: str, is_source: EndpointFilter) -> list[Reach]:
     """Return the traces to a DNS Service that have a verdict. A pod that has not started has another problem."""
+    request = TraceRequest("everybody", service, Protocol.UDP, dst_port=53)
     try:
-        results = tracer.to(
-            TraceRequest("everybody", service, Protocol.UDP, dst_port=53), is_source=is_source
-        )
+        with step(N_("DNS: {done:,} of {count:,} traced")) as counter:
+            results = tracer.to(request, is_source=is_source, on_progress=counter.update)
     except UsageError:  # no endpoint is a source
         return []
+    if counter.done < counter.count:
+        raise RequestCancelledError(tr("Stopped before the result was complete."))
     return [result for result in results if result.reached is not None and result.source.phase != "Pending"]
 
 
@@ -139,64 +145,32 @@ def _dns_failure(service: str, result: Reach) -> Finding:
     )
 
 
-@background_work()
-def blocked_endpoints(
-    cluster: Cluster, tracer: Reachability, endpoints: Sequence[Endpoint], *, only: str = ""
-) -> dict[str, Finding]:
-    """Return a finding for each endpoint that a policy blocks connections to, by its key; with ``only``, for that one.
+class PolicyCheck:
+    """Finds the policies that block connections to each endpoint. The methods raise ClusterError.
 
-    The packet goes to a port that the endpoint serves or the policy allows; without one it is a ping. Of endpoints that
-    the flows treat alike, one is traced for all.
+    The packet goes to a port that the endpoint serves or a policy allows; without one it is a ping.
     """
-    groups = _equivalent_endpoints(cluster, tracer, endpoints)
-    group_sizes = {group[0].key: len(group) for group in groups}
-    allowed = allowed_ports(cluster)
-    findings: dict[str, Finding] = {}
-    for group in groups:
-        keys = [endpoint.key for endpoint in group]
-        if only and only not in keys:
-            continue
-        protocol, port = first_port(group[-1], allowed) or (Protocol.ICMP, 0)
-        request = TraceRequest("everybody", keys[-1], protocol, dst_port=port)
-        results = tracer.to(request, is_source=lambda endpoint: endpoint.key in group_sizes)
-        if (finding := _blocking_policy(results, group_sizes)) or (
-            finding := _unchecked_policy(cluster, group[0])
-        ):
-            findings |= dict.fromkeys(keys, finding)
-    return findings
+
+    @background_work()
+    def __init__(self, cluster: Cluster, tracer: Reachability) -> None:
+        allowed = allowed_ports(cluster)
+        self._cluster = cluster
+        self._blockers = tracer.blockers(lambda endpoint: first_port(endpoint, allowed) or (Protocol.ICMP, 0))
+        self.endpoints = self._blockers.endpoints
+
+    @background_work()
+    def finding(self, endpoint: Endpoint) -> Finding | None:
+        """Return a finding for the policy that blocks the most sources of one of the ``endpoints``."""
+        blocked = self._blockers.of(endpoint)
+        if not blocked:
+            return _unchecked_policy(self._cluster, endpoint)
+        policy = min(blocked, key=lambda name: (-blocked[name], name))
+        return make_finding(
+            "connection.blocked", name=policy, blocked=blocked[policy], total=len(self.endpoints) - 1
+        )
 
 
 def _unchecked_policy(cluster: Cluster, endpoint: Endpoint) -> Finding | None:
     """Return a finding if a NetworkPolicy that OVN does not enforce selects an endpoint. Raises ClusterError."""
     ingress, egress = unchecked_policies(cluster, endpoint)
     return make_finding("connection.unchecked", name=(*ingress, *egress)[0]) if ingress or egress else None
-
-
-def _equivalent_endpoints(
-    cluster: Cluster, tracer: Reachability, endpoints: Sequence[Endpoint]
-) -> list[list[Endpoint]]:
-    """Return the endpoints that can send, in groups that the flows treat alike."""
-    classes = tracer.port_classes()
-    acls = cluster.rows("nb", "ACL", ("match",)).value
-    sets_in_acls = {name for acl in acls for name in _SET_NAME.findall(str(acl["match"]))}
-    groups: dict[Hashable, list[Endpoint]] = {}
-    for endpoint in possible_sources(endpoints, Endpoint("pod", "")):
-        signature = classes.signature(endpoint.lsp)
-        membership = classes.membership(endpoint.lsp, sets_in_acls)
-        key = (signature, placement(cluster, endpoint), membership) if signature else endpoint.key
-        groups.setdefault(key, []).append(endpoint)
-    return list(groups.values())
-
-
-def _blocking_policy(results: Iterable[Reach], group_sizes: Mapping[str, int]) -> Finding | None:
-    """Return a finding for the policy that blocks the most sources. Each result stands for the group of its source."""
-    blocked: Counter[str] = Counter()
-    total = 0
-    for result in results:
-        total += group_sizes[result.source.key]
-        if result.key in ("acl", "nic_sends") and result.cause is not None:
-            blocked[result.cause.path] += group_sizes[result.source.key]
-    if not blocked:
-        return None
-    policy, count = blocked.most_common(1)[0]
-    return make_finding("connection.blocked", name=policy, blocked=count, total=total)

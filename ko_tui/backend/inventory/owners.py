@@ -6,7 +6,7 @@ Sources: kube-ovn pkg/apis/kubeovn/v1; ovn-nb(5), Logical_Router_Port.
 from __future__ import annotations
 
 import ipaddress
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from functools import partial
 from typing import ClassVar, NamedTuple
 
@@ -16,6 +16,7 @@ from ko_tui.backend.cluster.addresses import in_networks
 from ko_tui.backend.cluster.all_nodes import map_parallel
 from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.endpoints import Endpoint, by_address
+from ko_tui.backend.cluster.inventory import Inventory
 from ko_tui.backend.cluster.kinds import KINDS, WORKLOAD_KINDS
 from ko_tui.backend.diagnosis.policy_summary import describe_policy
 from ko_tui.backend.inventory.policies import POLICIES
@@ -147,15 +148,21 @@ def first_address(kind: str, item: KubeObject) -> str:
 
 def read_index(cluster: Cluster, *, cancel: Cancel | None = None) -> OwnerIndex:
     """Return the index, at most INDEX_MAX_AGE old. Raises ClusterError if the pods cannot be listed."""
-    return cluster.cache.get("owners", partial(_build_index, cluster, cancel), max_age=INDEX_MAX_AGE).value
+
+    def build() -> OwnerIndex:
+        return build_index(cluster, cluster.inventory(cancel=cancel), KINDS, cancel)
+
+    return cluster.cache.get("owners", build, max_age=INDEX_MAX_AGE).value
 
 
-def _build_index(cluster: Cluster, cancel: Cancel | None) -> OwnerIndex:
-    inventory = cluster.inventory(cancel=cancel)
+def build_index(
+    cluster: Cluster, inventory: Inventory, kinds: Iterable[str], cancel: Cancel | None
+) -> OwnerIndex:
+    """Return the index of an inventory, of the objects of ``kinds``, and of the router ports."""
     problems = list(inventory.problems)
     endpoints = by_address(inventory.endpoints)
     owners = [owner for endpoint in inventory.endpoints for owner in _endpoint_owners(endpoint)]
-    for kind, items in _list_other_kinds(cluster, cancel):
+    for kind, items in _list_other_kinds(cluster, kinds, cancel):
         if not isinstance(items, KoError):
             make_owner = _policy_owner if kind in POLICIES else object_owner
             owners += (make_owner(kind, item, endpoints) for item in items)
@@ -169,16 +176,17 @@ def _build_index(cluster: Cluster, cancel: Cancel | None) -> OwnerIndex:
 
 
 def _list_other_kinds(
-    cluster: Cluster, cancel: Cancel | None
+    cluster: Cluster, wanted: Iterable[str], cancel: Cancel | None
 ) -> list[tuple[str, Sequence[KubeObject] | KoError]]:
     """Return the objects, or the error, for each kind that is not an endpoint, in the order of KINDS."""
 
     def list_kind(kind: str) -> Sequence[KubeObject]:
         return cluster.source.list(KINDS[kind], cancel=cancel).items
 
-    kinds = [kind for kind in KINDS if kind not in _COVERED_BY_ENDPOINTS]
+    listed = set(wanted) - _COVERED_BY_ENDPOINTS
+    kinds = [kind for kind in KINDS if kind in listed]
     return sorted(
-        map_parallel(kinds, list_kind, parallel=4, cancel=cancel), key=lambda pair: kinds.index(pair[0])
+        map_parallel(kinds, list_kind, parallel=8, cancel=cancel), key=lambda pair: kinds.index(pair[0])
     )
 
 

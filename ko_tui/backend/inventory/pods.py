@@ -17,6 +17,7 @@ from ko_tui.backend.inventory.pod_groups import PodGroup, group_pods
 from ko_tui.backend.inventory.port_states import read_states
 from ko_tui.backend.query import Frontend, Query, Result, all_ok, argument, option
 from ko_tui.backend.source import Cancel
+from ko_tui.backend.stale_copies import with_stale_findings
 from ko_tui.errors import UsageError
 from ko_tui.i18n import english, tr
 
@@ -85,16 +86,18 @@ class Pods(Query[PodsResult], frozen=True):
         compile_pattern("pods", self.pods)
 
     def execute(self, cluster: Cluster, cancel: Cancel, frontend: Frontend) -> PodsResult:
-        with frontend.interruptible(tr("stopping")):
+        with frontend.interruptible(tr("stopping; results so far:")):
             states = self._selected_states(cluster, cancel)
         ok = all_ok(_is_ok(state) for _, state in states)
         findings = [
             replace(state, object=endpoint.key) for endpoint, state in states if state.severity not in PASSED
         ]
         if self.by == "pod":
-            return PodsResult(pods=[_endpoint_row(*pair) for pair in states], ok=ok, findings=findings)
-        groups = group_pods(states, by_workload=self.by == "workload")
-        return PodsResult(groups=[_group_row(group) for group in groups], ok=ok, findings=findings)
+            result = PodsResult(pods=[_endpoint_row(*pair) for pair in states], ok=ok, findings=findings)
+        else:
+            groups = group_pods(states, by_workload=self.by == "workload")
+            result = PodsResult(groups=[_group_row(group) for group in groups], ok=ok, findings=findings)
+        return with_stale_findings(cluster, result, frontend)
 
     def _selected_states(self, cluster: Cluster, cancel: Cancel) -> list[tuple[Endpoint, Finding]]:
         """Return the selected endpoints with their states, the worst first."""
@@ -104,8 +107,8 @@ class Pods(Query[PodsResult], frozen=True):
             raise UsageError(
                 tr("No pods found in namespace {name}.", name=namespace), tr("Omit -n for all namespaces.")
             )
-        selected = filter(endpoint_filter(compile_pattern("pods", self.pods), namespace), endpoints)
-        states = read_states(cluster, cancel)
+        selected = list(filter(endpoint_filter(compile_pattern("pods", self.pods), namespace), endpoints))
+        states = read_states(cluster, cancel, only={endpoint.key for endpoint in selected})
         pairs = [(endpoint, states[endpoint.key]) for endpoint in selected if endpoint.key in states]
         if self.problems:
             pairs = [(endpoint, state) for endpoint, state in pairs if not _is_ok(state)]

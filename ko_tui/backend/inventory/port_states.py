@@ -8,23 +8,25 @@ A fault of a port, node or subnet applies to each endpoint there if texts/checks
 from __future__ import annotations
 
 import time
-from collections import defaultdict
-from collections.abc import Iterable, Iterator, Mapping, Sequence
+from collections import defaultdict, deque
+from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from functools import partial
 from itertools import count
 from operator import is_
 
 from msgspec import Struct
 
+from ko_tui.backend import progress
 from ko_tui.backend.cluster.background import background_work
 from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.database_size import is_large
 from ko_tui.backend.cluster.endpoints import NODE_PORT, Endpoint
 from ko_tui.backend.cluster.port_bindings import MAX_AGE, PortBindings, port_bindings
 from ko_tui.backend.finding import PASSED, RANK, Finding, make_finding
-from ko_tui.backend.inventory.connection_checks import blocked_endpoints, check_dns
+from ko_tui.backend.inventory.connection_checks import PolicyCheck, check_dns
+from ko_tui.backend.reach.classes import has_own_port
 from ko_tui.backend.reach.reachability import Reachability
-from ko_tui.backend.source import PODS, Cancel
+from ko_tui.backend.source import PODS, Cancel, ExecCancelledError, RequestCancelledError
 from ko_tui.backend.status.clock import scheduled_seconds
 from ko_tui.backend.status.collect import collect_health
 from ko_tui.backend.status.dns_check import DnsCheck, keep_dns_check, last_dns_check
@@ -32,10 +34,11 @@ from ko_tui.backend.status.faults import fault_name
 from ko_tui.backend.status.model import PORTS, Health
 from ko_tui.backend.status.pod_network import pod_network
 from ko_tui.backend.status.ports import ENDED_PHASES
-from ko_tui.backend.trace.simulator_cache import is_followed, load_simulator, southbound_is_cached
+from ko_tui.backend.trace.simulator_cache import is_followed, load_simulator
 from ko_tui.backend.views import Pod
 from ko_tui.catalog import has_text
 from ko_tui.errors import KoError
+from ko_tui.i18n import N_
 from ko_tui.ovn.ovsdb.database import Table
 from ko_tui.util.clock import now
 
@@ -45,11 +48,13 @@ LARGE_MAX_AGE = 60.0  # seconds for which the port bindings of a large cluster a
 GRACE_SECONDS = 10.0  # the time that a pod may be on its node without a network
 RETRY_SECONDS = 60.0  # until connections are traced again after an error
 MAX_EXPLAINED = 20  # endpoints without a network whose missing step is looked up
-MAX_TRACED_PORTS = 10_000  # connections are not traced in a larger cluster
+UPDATE_SECONDS = 2.0  # between the states that a long trace yields
 PAUSE_FACTOR = 9  # after tracing, wait this many times its CPU time, so that it takes a tenth of a core
 
 _NO_NETWORK = frozenset({"network.starting", "network.port.missing", "network.port.unbound"})
 """The states that a missing step can explain."""
+_AFTER_TRACING = frozenset({"network.well", "network.node_unqueried"})
+"""The states of an endpoint whose connections were traced without a finding."""
 
 NetworkStates = dict[str, Finding]
 """By the key of the endpoint."""
@@ -64,15 +69,17 @@ class NetworkFacts(Struct):
     health: Health | None = None
     missing_steps: Mapping[str, Finding] = {}  # endpoint -> the first missing step to its network
     dns: DnsCheck = DnsCheck()
-    blocked: Mapping[str, Finding] = {}  # endpoint -> the policy that blocks connections to it
+    blocked: dict[str, Finding] = {}  # endpoint -> the policy that blocks connections to it
+    traced: dict[str, str] = {}  # endpoint whose connections were traced -> the UID that it had
+    visible: Sequence[str] = ()  # the endpoints to trace first; another thread may replace them
     complete: bool = False
     tracing_done: bool = False  # the connections were traced, or will not be
     trace_failed: bool = False  # the last attempt to trace them could not read the cluster
     traced_on: Sequence[object] = ()  # the endpoints and tables of the last trace
     pause_until: float = 0.0  # time.monotonic() before which they are not traced again
     endpoints: Sequence[Endpoint] = ()
-    only: str = ""  # the key of the only endpoint whose state is needed; "" for all
-    some_lack_network: bool = False
+    only: Collection[str] | None = None  # the keys of the endpoints whose states are needed; None for all
+    without_network: Sequence[Endpoint] = ()
     bindings_table: Table | None = None  # the source of the bindings, if the database is followed
     started: frozenset[str] | None = (
         None  # if the bindings are cached: the endpoints that ran when they were read
@@ -83,9 +90,15 @@ class NetworkFacts(Struct):
         str, float
     ] = {}  # "ports", "findings" or "connections" -> when it was last confirmed (clock.now)
 
+    def needs(self, key: str) -> bool:
+        """Return whether the state of an endpoint is needed."""
+        return self.only is None or key in self.only
 
-def read_states(cluster: Cluster, cancel: Cancel | None = None, *, only: str = "") -> NetworkStates:
-    """Read all facts, and return the states. ``only`` is an endpoint's key, and skips work that others alone need."""
+
+def read_states(
+    cluster: Cluster, cancel: Cancel | None = None, *, only: Collection[str] | None = None
+) -> NetworkStates:
+    """Read all facts, and return the states. With ``only``, work for other endpoints is skipped."""
     facts = NetworkFacts(only=only)
     states: NetworkStates = {}
     for read in (read_ports, read_findings, read_connections):
@@ -99,6 +112,10 @@ def port_states(endpoints: Iterable[Endpoint], facts: NetworkFacts) -> NetworkSt
     faults = _faults_by_object(facts)
     default = _state_without_faults(facts)
     defaults_by_node = dict.fromkeys(_unrecorded_nodes(facts), make_finding("network.unrecorded"))
+    if default is not None and default.key == "network.well":
+        defaults_by_node |= dict.fromkeys(_unqueried_nodes(facts), make_finding("network.node_unqueried"))
+    is_given_up = facts.tracing_done and not facts.traced_on
+    untraced = make_finding("network.untraced" if is_given_up else "network.checking")
     states: NetworkStates = {}
     for endpoint in endpoints:
         if endpoint.kind == "service":
@@ -108,14 +125,18 @@ def port_states(endpoints: Iterable[Endpoint], facts: NetworkFacts) -> NetworkSt
         else:
             state = _worst_problem(endpoint, facts, faults) or defaults_by_node.get(endpoint.node, default)
         if state is not None:
-            states[endpoint.key] = state
+            is_premature = state.key in _AFTER_TRACING and not _is_traced(endpoint, facts)
+            states[endpoint.key] = untraced if is_premature else state
     return states
 
 
 def with_age(states: Mapping[str, Finding], age: str) -> NetworkStates:
     """Return the states with their ``age`` in place of "no known problem", which may no longer be true."""
     old = make_finding("connection.old", age=age)
-    return {key: old if state.key == "network.well" else state for key, state in states.items()}
+    return {
+        key: old if state.key in ("network.well", "network.node_unqueried") else state
+        for key, state in states.items()
+    }
 
 
 def _worst_problem(endpoint: Endpoint, facts: NetworkFacts, faults: _FaultsByObject) -> Finding | None:
@@ -160,9 +181,11 @@ def _state_without_faults(facts: NetworkFacts) -> Finding | None:
     is_read = facts.bindings is not None and facts.health is not None and PORTS not in facts.health.unread
     if not is_read or facts.trace_failed:
         return make_finding("network.unread") if facts.complete else None
-    if not facts.tracing_done:
-        return make_finding("network.checking")
-    return make_finding("network.well" if facts.traced_on else "network.untraced")
+    return make_finding("network.well")
+
+
+def _is_traced(endpoint: Endpoint, facts: NetworkFacts) -> bool:
+    return facts.traced.get(endpoint.key) == endpoint.uid if has_own_port(endpoint) else bool(facts.traced_on)
 
 
 def _unrecorded_nodes(facts: NetworkFacts) -> set[str]:
@@ -170,6 +193,13 @@ def _unrecorded_nodes(facts: NetworkFacts) -> set[str]:
     if not facts.is_saved or facts.health is None or facts.bindings is None:
         return set()
     return {chassis.node for chassis in facts.health.chassis if chassis.unreached}
+
+
+def _unqueried_nodes(facts: NetworkFacts) -> list[str]:
+    """Return the nodes on which the status has run no command, because the cluster is large."""
+    return (
+        [chassis.node for chassis in facts.health.chassis if not chassis.was_queried] if facts.health else []
+    )
 
 
 def _faults_by_object(facts: NetworkFacts) -> _FaultsByObject:
@@ -211,22 +241,19 @@ def read_ports(
 ) -> Iterator[NetworkStates]:
     """Read where the ports are bound, then which step the endpoints without a network lack.
 
-    If the southbound database is followed, only its size is read. On a large cluster no step is looked up, since each
-    takes a scan of two tables.
+    If the southbound database is followed, only its size is read.
     """
     endpoints = cluster.inventory(cancel=cancel).endpoints
     large = is_large(cluster)
     facts.is_past = cluster.is_past
     facts.is_saved = not cluster.live
     bindings_changed = _update_bindings(cluster, facts, endpoints, large=large)
-    if not bindings_changed and endpoints is facts.endpoints and not facts.some_lack_network:
-        return
-    facts.endpoints = endpoints
-    yield port_states(endpoints, facts)
-    without_network = _without_network(facts)
-    facts.some_lack_network = bool(without_network)
+    if bindings_changed or endpoints is not facts.endpoints:
+        facts.endpoints = endpoints
+        yield port_states(endpoints, facts)
+        facts.without_network = _without_network(facts)
     # The steps are read on the nodes, so an earlier time has none.
-    steps = {} if large or cluster.is_past else _missing_steps(cluster, without_network)
+    steps = {} if cluster.is_past else _missing_steps(cluster, facts.without_network)
     if steps != facts.missing_steps:
         facts.missing_steps = steps
         yield port_states(endpoints, facts)
@@ -239,7 +266,7 @@ def _update_bindings(
     """Read the bindings, and return whether they have changed."""
     before = facts.bindings
     try:
-        contents = load_simulator(cluster).value.southbound.database if is_followed(cluster) else None
+        contents = cluster.database("sb") if is_followed(cluster) else None
         table = contents.table("Port_Binding") if contents is not None else None
         if table is None or table is not facts.bindings_table:
             facts.bindings = port_bindings(
@@ -261,7 +288,7 @@ def _started(endpoints: Sequence[Endpoint]) -> frozenset[str]:
 
 def _without_network(facts: NetworkFacts) -> list[Endpoint]:
     states = port_states(facts.endpoints, NetworkFacts(facts.bindings, is_past=facts.is_past))
-    keys = {key for key, state in states.items() if state.key in _NO_NETWORK and facts.only in ("", key)}
+    keys = {key for key, state in states.items() if state.key in _NO_NETWORK and facts.needs(key)}
     return [endpoint for endpoint in facts.endpoints if endpoint.key in keys]
 
 
@@ -321,27 +348,21 @@ def read_connections(
 ) -> Iterator[NetworkStates]:
     """Trace which endpoints reach DNS, then which are blocked by a policy, unless nothing has changed.
 
-    This is skipped for more than MAX_TRACED_PORTS, and for a large southbound database that is not cached. No ARP
-    request is sent.
+    If cancelled, the endpoints that are left count as not traced. No ARP request is sent.
     """
     failed_before = facts.trace_failed
     try:
-        if _should_trace(cluster, facts):
+        if facts.bindings is not None and facts.bindings.ports and time.monotonic() >= facts.pause_until:
             yield from _trace_connections(cluster, facts, cancel)
             facts.trace_failed = False
+    except (RequestCancelledError, ExecCancelledError):
+        facts.traced_on = ()
     except KoError:
         facts.trace_failed = True
         facts.pause_until = time.monotonic() + RETRY_SECONDS
     if not facts.tracing_done or facts.trace_failed != failed_before:
         facts.tracing_done = True
         yield port_states(facts.endpoints, facts)
-
-
-def _should_trace(cluster: Cluster, facts: NetworkFacts) -> bool:
-    ports = len(facts.bindings.ports) if facts.bindings is not None else 0
-    if not 0 < ports <= MAX_TRACED_PORTS or time.monotonic() < facts.pause_until:
-        return False
-    return southbound_is_cached(cluster) or not is_large(cluster)
 
 
 def _trace_connections(
@@ -360,7 +381,7 @@ def _trace_connections(
     facts.dns = check_dns(cluster, tracer, facts.endpoints)
     keep_dns_check(cluster, facts.dns, flows.taken_at)
     yield port_states(facts.endpoints, facts)
-    facts.blocked = blocked_endpoints(cluster, tracer, facts.endpoints, only=facts.only)
+    yield from _check_policies(PolicyCheck(cluster, tracer), facts)
     facts.traced_on = inputs
     facts.read_at["connections"] = flows.taken_at
     facts.tracing_done = True
@@ -368,10 +389,37 @@ def _trace_connections(
     yield port_states(facts.endpoints, facts)
 
 
+def _check_policies(check: PolicyCheck, facts: NetworkFacts) -> Iterator[NetworkStates]:
+    """Trace the connections to each endpoint, the visible ones first. Yield the states now and then."""
+    left = {endpoint.key: endpoint for endpoint in check.endpoints if facts.needs(endpoint.key)}
+    for key in facts.traced.keys() - left.keys():
+        del facts.traced[key]
+        facts.blocked.pop(key, None)
+    in_order = deque(left)
+    next_update = time.monotonic() + UPDATE_SECONDS
+    with progress.step(N_("connections to {done:,} of {count:,} traced"), len(left)) as counter:
+        while left:
+            visible = [key for key in facts.visible if key in left]
+            if (endpoint := left.pop(visible[0] if visible else in_order.popleft(), None)) is not None:
+                _check_policy(check, endpoint, facts)
+                counter.advance()
+            if len(visible) == 1 or (facts.visible and time.monotonic() >= next_update):
+                yield port_states(facts.endpoints, facts)
+                next_update = time.monotonic() + UPDATE_SECONDS
+
+
+def _check_policy(check: PolicyCheck, endpoint: Endpoint, facts: NetworkFacts) -> None:
+    if (finding := check.finding(endpoint)) is not None:
+        facts.blocked[endpoint.key] = finding
+    else:
+        facts.blocked.pop(endpoint.key, None)
+    facts.traced[endpoint.key] = endpoint.uid
+
+
 @background_work()
 def trace_dns(cluster: Cluster, cancel: Cancel | None = None) -> None:
     """Trace once which endpoints of a snapshot reach DNS, for :func:`last_dns_check`. Raises KoError."""
     endpoints = cluster.inventory(cancel=cancel).endpoints
-    if last_dns_check(cluster) is None and len(endpoints) <= MAX_TRACED_PORTS:
+    if last_dns_check(cluster) is None:
         tracer = Reachability(cluster, cancel=cancel, reasons=False)
         keep_dns_check(cluster, check_dns(cluster, tracer, endpoints), now())

@@ -11,16 +11,31 @@ from msgspec import Struct
 
 from ko_tui.backend.cluster.addresses import in_networks, parse_networks, split_addresses
 from ko_tui.backend.cluster.connection import Cluster
+from ko_tui.backend.cluster.endpoints import node_endpoint
+from ko_tui.backend.cluster.inventory import list_inventory
 from ko_tui.backend.cluster.kinds import KINDS
+from ko_tui.backend.cluster.lookup import list_or_empty
 from ko_tui.backend.finding import Finding, Severity
-from ko_tui.backend.inventory.owners import Owner, canonical, object_owner, read_index
+from ko_tui.backend.inventory.candidates import inventory_near
+from ko_tui.backend.inventory.owners import (
+    ADDRESS_FIELDS,
+    Owner,
+    OwnerIndex,
+    build_index,
+    canonical,
+    object_owner,
+    read_index,
+)
 from ko_tui.backend.query import Frontend, Query, Result, argument
-from ko_tui.backend.source import Cancel, NotFoundError, NotInSnapshotError
+from ko_tui.backend.source import NODES, Cancel, NotFoundError, NotInSnapshotError
 from ko_tui.backend.views import Subnet
 from ko_tui.errors import UsageError
 from ko_tui.i18n import tr
 from ko_tui.ovn.ovsdb.rows import Row, many
 from ko_tui.ovn.packet import MAC
+from ko_tui.util.regex import regex
+
+_NAMESPACED = regex(r"(?:svc/)?([a-z0-9-]+)/[^/\s]+")
 
 
 class ContainingSubnet(Struct, frozen=True):
@@ -85,9 +100,9 @@ def whois(cluster: Cluster, text: str, *, cancel: Cancel | None = None) -> Whois
 
     Raises UsageError for a malformed IPv4 address, and ClusterError if the pods cannot be listed.
     """
-    index = read_index(cluster, cancel=cancel)
     text = text.strip()
     address = canonical(text)
+    index = _small_index(cluster, text, cancel) or read_index(cluster, cancel=cancel)
     owners = index.find(text)
     if not address:
         if not owners:
@@ -98,6 +113,36 @@ def whois(cluster: Cluster, text: str, *, cancel: Cancel | None = None) -> Whois
         return _result(address, owners, index.problems)
     subnets = _containing_subnets(cluster, address, cancel)
     return _result(address, (), index.problems, subnets, () if subnets else list(_exits(cluster, address)))
+
+
+def _small_index(cluster: Cluster, text: str, cancel: Cancel | None) -> OwnerIndex | None:
+    """Return an index that answers for an address or for ``NAMESPACE/NAME``; None if that takes all pods."""
+    if not cluster.live or cluster.options.is_long_lived or cluster.cache.peek("inventory"):
+        return None
+    if address := canonical(text):
+        return _address_index(cluster, address, cancel)
+    if (path := _NAMESPACED.fullmatch(text)) is None:
+        return None
+    inventory = list_inventory(cluster.source, cluster.pool, pods={"namespace": path[1]}, cancel=cancel)
+    index = build_index(cluster, inventory, KINDS, cancel)
+    owners = [owner for owner in index.owners if text in (owner.name, owner.key)]
+    # Whether a NAT rule forwards to this pod depends on the addresses in other namespaces too.
+    return index if owners and not any(owner.inner for owner in owners) else None
+
+
+def _address_index(cluster: Cluster, address: str, cancel: Cancel | None) -> OwnerIndex | None:
+    def index_near(*addresses: str) -> OwnerIndex | None:
+        inventory = inventory_near(cluster, addresses, cancel)
+        return None if inventory is None else build_index(cluster, inventory, ADDRESS_FIELDS, cancel)
+
+    index = index_near(address)
+    owners = index.find(address) if index else []
+    if not owners:
+        # The API server selects pods only by their first address, which is an IPv4 address as a rule.
+        return None if ":" in address else index
+    # A NAT rule names the pod that it forwards to.
+    inner = {canonical(owner.inner.partition(",")[0]) for owner in owners} - {"", address}
+    return index_near(address, *sorted(inner)) if inner else index
 
 
 def _result(
@@ -158,7 +203,7 @@ def _exits(cluster: Cluster, address: str) -> Iterator[VpcExit]:
     """Yield the route to an address in each VPC (ovn-nb(5), Logical_Router_Static_Route)."""
     columns = ("_uuid", "ip_prefix", "nexthop", "policy")
     routes = {row["_uuid"]: row for row in cluster.rows("nb", "Logical_Router_Static_Route", columns).value}
-    nodes = (endpoint for endpoint in cluster.inventory().endpoints if endpoint.kind == "node")
+    nodes = map(node_endpoint, list_or_empty(cluster, NODES))
     join_gateways = {gateway for node in nodes for gateway in split_addresses(node.gateway)}
     for router in cluster.rows("nb", "Logical_Router", ("name", "static_routes")).value:
         prefix, hop = _longest_match(

@@ -1,7 +1,7 @@
 """Requests to the API server, over a pool of connections.
 
 A request is repeated in only three cases: once after a 401, with renewed credentials; once if it is a GET and its
-pooled connection was closed; and twice after a 429, when its ``Retry-After`` has passed.
+pooled connection was closed; and twice after a 429, if its ``Retry-After`` is short and has passed.
 """
 
 from __future__ import annotations
@@ -13,6 +13,7 @@ import time
 import weakref
 from collections.abc import Mapping
 from datetime import UTC, datetime
+from itertools import count
 from typing import Any
 from urllib.parse import quote, urlencode
 
@@ -28,6 +29,7 @@ from ko_tui.backend.kube.http import HttpConnection, HttpResponse, NotConnectedE
 from ko_tui.backend.kube.kubeconfig import ContextConfig, KubeconfigError
 from ko_tui.backend.kube.proxy import proxy_for
 from ko_tui.backend.kube.stall import StallDetector
+from ko_tui.backend.kube.throttle import Throttle, retry_delay
 from ko_tui.backend.kube.tls import expired_at, tls_context
 from ko_tui.backend.kube.urls import DEFAULT_PORTS, host_and_port, split_url
 from ko_tui.backend.source import Cancel, RequestCancelledError
@@ -40,8 +42,6 @@ CONNECT_S = 10.0
 READ_S = 60.0
 MAX_IDLE_CONNECTIONS = 16
 MAX_IDLE_S = 5.0  # an older connection is used only for requests that can be repeated
-BUSY_RETRIES = 2
-BUSY_WAIT_MAX_S = 5.0
 BODY_LIMIT = 256 * 1024 * 1024  # bytes after decompression; a page of 500 pods has about 5 MiB
 CLOCK_TOLERANCE_S = 5.0
 _MONTHS = ("Jan", "Feb", "Mar", "Apr", "May", "Jun", "Jul", "Aug", "Sep", "Oct", "Nov", "Dec")
@@ -84,6 +84,7 @@ class ApiClient:
         self.clock_ahead = 0.0  # seconds by which the server's clock is ahead of the local one
         origin = f"{self.scheme}://{host_and_port(self.host, self.port)}"
         self.stall = StallDetector(tr("The API server {url}", url=origin))
+        self.throttle = Throttle()
         proxy = proxy_for(origin, config.proxy_url, os.environ if environment is None else environment)
         self._dialer = Dialer(self.host, self.port, proxy)
         self._path_prefix = quote(url.path.rstrip("/"), safe="/%:")
@@ -129,10 +130,10 @@ class ApiClient:
         """
         action = action or f"{method} {path}"
         with self.new_abort(cancel) as abort:
-            for retries in range(BUSY_RETRIES + 1):
+            for retries in count():
                 response = self.open(method, path, query, abort=abort, **options)
                 body = self.read_body(response, action, abort)
-                if response.status != 429 or retries == BUSY_RETRIES or abort.wait(_retry_delay(response)):
+                if (delay := retry_delay(response, retries)) is None or abort.wait(delay):
                     break
         if response.status < 300:
             return body
@@ -293,10 +294,12 @@ class ApiClient:
             )
             events = (head, h11.Data(data=request.payload), h11.EndOfMessage())
             connection.sock.sendall(b"".join(connection.http.send(event) or b"" for event in events))
-            return HttpResponse(connection, self._release)
+            response = HttpResponse(connection, self._release)
         except BaseException:
             connection.sock.close()
             raise
+        self.throttle.observe(response)
+        return response
 
     def _identity_headers(self, identity: Identity) -> list[tuple[str, str]]:
         headers = [("User-Agent", USER_AGENT)]
@@ -336,11 +339,6 @@ def _is_hang_up(error: OSError) -> bool:
     if isinstance(error, NotConnectedError):
         return False
     return isinstance(error, ConnectionError) or is_tls_closed(error)
-
-
-def _retry_delay(response: HttpResponse) -> float:
-    seconds = response.headers.get("Retry-After", "")
-    return min(BUSY_WAIT_MAX_S, float(seconds) if seconds.isdecimal() else 1.0)
 
 
 def _clock_difference(date: str) -> float:

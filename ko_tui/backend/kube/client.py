@@ -36,6 +36,7 @@ from ko_tui.backend.source import (
     ListOptions,
     PodRef,
     Resource,
+    SelectorOptions,
     SourceInfo,
     WatchEvent,
 )
@@ -142,6 +143,11 @@ class LiveSource:
     def silent_for(self) -> float:
         return self._opened_client.stall.seconds if self._opened_client else 0.0
 
+    @property
+    def busy_for(self) -> float:
+        """Seconds for which automatic refreshes should pause, because the server has responded with 429."""
+        return self._opened_client.throttle.seconds if self._opened_client else 0.0
+
     def list(self, resource: Resource, **options: Unpack[ListOptions]) -> Listing:
         return list_all(self._client, resource, **options)
 
@@ -152,9 +158,14 @@ class LiveSource:
         )
 
     def watch(
-        self, resource: Resource, *, resource_version: str = "", cancel: Cancel | None = None
+        self,
+        resource: Resource,
+        *,
+        resource_version: str = "",
+        cancel: Cancel | None = None,
+        **selection: Unpack[SelectorOptions],
     ) -> Iterator[WatchEvent]:
-        return ResourceWatch(self._client, resource, resource_version, self.backoff).events(cancel)
+        return ResourceWatch(self._client, resource, resource_version, self.backoff, selection).events(cancel)
 
     def exec(self, pod: PodRef, argv: Sequence[str], **options: Unpack[ExecOptions]) -> ExecResult:
         """Run a command. Its ``timeout`` starts when it gets a slot. Cancelling closes the stream at once."""

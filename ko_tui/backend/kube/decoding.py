@@ -16,11 +16,14 @@ from typing import Any, Generic, TypedDict, TypeVar
 import msgspec
 
 from ko_tui.backend.kube.api_errors import JSON_ERRORS, unparsable_response
+from ko_tui.backend.kube.shared_fields import with_shared_fields
 from ko_tui.backend.objects import KubeObject, ManagedFields, Metadata
 from ko_tui.backend.source import Resource
 from ko_tui.i18n import tr
 
 T = TypeVar("T")
+
+_WITHOUT_WRITERS = ("ips", "endpointslices", "events")  # numerous, and written only by controllers
 
 
 class _Port(TypedDict, total=False):
@@ -107,6 +110,7 @@ class ListPage(msgspec.Struct, Generic[T], frozen=True):
 
 
 _PAGE = msgspec.json.Decoder(ListPage[KubeObject])
+_PAGE_WITH_WRITERS = msgspec.json.Decoder(ListPage[_Object])
 _POD_PAGE = msgspec.json.Decoder(ListPage[_Pod])
 _POD = msgspec.json.Decoder(_Pod)
 _OBJECT = msgspec.json.Decoder(_Object)
@@ -145,9 +149,13 @@ def read_object(body: bytes, action: str) -> KubeObject:
 
 def read_page(resource: Resource, body: bytes, action: str) -> ListPage[KubeObject]:
     """Return the page of a list in a response. Raises ApiUnavailableError for any other body."""
-    decoder: msgspec.json.Decoder[Any] = _POD_PAGE if _is_pods(resource) else _PAGE
+    decoder: msgspec.json.Decoder[Any] = _PAGE if resource.plural in _WITHOUT_WRITERS else _PAGE_WITH_WRITERS
+    if _is_pods(resource):
+        decoder = _POD_PAGE
     with _gc_paused():
         page: ListPage[KubeObject] = decode(decoder, body, action)
+        if _is_pods(resource) and page.items:
+            page.items[:] = with_shared_fields(page.items)
     if not page.kind.endswith("List"):
         raise unparsable_response(action, tr("it is not a list"))
     return page

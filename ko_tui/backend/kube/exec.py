@@ -20,7 +20,8 @@ from ko_tui.backend.kube.connect import MIN_TIMEOUT_S
 from ko_tui.backend.kube.credentials import Identity
 from ko_tui.backend.kube.exec_errors import handshake_error, runtime_error, start_timeout
 from ko_tui.backend.kube.exec_stream import V4, V5, ExecRequest, ExecStream, ExecTiming
-from ko_tui.backend.kube.http import BadResponseError, HttpResponse
+from ko_tui.backend.kube.http import BadResponseError, HttpConnection, HttpResponse
+from ko_tui.backend.kube.throttle import retry_delay
 from ko_tui.backend.source import ApiUnavailableError, ExecCancelledError, ExecResult
 from ko_tui.i18n import tr
 
@@ -29,9 +30,8 @@ TIMEOUT_MARGIN_S = 2  # the limit in the pod is this much longer than that of th
 
 def run_exec(client: ApiClient, request: ExecRequest, abort: Abort, timing: ExecTiming) -> ExecResult:
     """Run a command to its end. Raises the errors of :mod:`ko_tui.backend.source`."""
-    started = time.monotonic()
+    upgraded, started = _upgrade(client, request, abort, timing)
     deadline = started + request.timeout
-    upgraded = _upgrade(client, request, abort, timing, deadline)
     protocol = upgraded.headers.get("Sec-Websocket-Protocol", V4)
     try:
         stream = ExecStream(upgraded.connection, protocol, request, abort, timing, deadline)
@@ -54,25 +54,40 @@ def with_time_limit(request: ExecRequest) -> list[str]:
 
 
 def _upgrade(
-    client: ApiClient, request: ExecRequest, abort: Abort, timing: ExecTiming, deadline: float
-) -> HttpResponse:
-    """Return the response that switches to WebSocket. Renews the credentials once on 401."""
+    client: ApiClient, request: ExecRequest, abort: Abort, timing: ExecTiming
+) -> tuple[HttpResponse, float]:
+    """Return the response that switches to WebSocket, and the time from which the command's time limit runs.
+
+    Renews the credentials once on 401. A credential plugin, connecting, and the wait after a 429 do not count against
+    the limit.
+    """
     action = f"exec in {request.pod}"
     may_renew = True
+    retries = 0
+    seconds = max(MIN_TIMEOUT_S, min(timing.handshake, request.timeout))
     while True:
         identity = client.credentials.identity()
-        seconds = max(MIN_TIMEOUT_S, min(timing.handshake, deadline - time.monotonic()))
-        response = _handshake(client, identity, request, abort, seconds)
+        connection = _connect(client, identity, seconds, abort)
+        started = time.monotonic()
+        response = _handshake(client, connection, identity, request, abort, seconds)
         if response.status == 101:
-            return response
+            return response, started
         body = client.read_body(response, action, abort)
-        if not (response.status == 401 and may_renew and client.credentials.renew(identity)):
+        if (delay := retry_delay(response, retries)) is not None and not abort.wait(delay):
+            retries += 1
+        elif response.status == 401 and may_renew and client.credentials.renew(identity):
+            may_renew = False
+        else:
             raise handshake_error(response.status, body, action)
-        may_renew = False
 
 
 def _handshake(
-    client: ApiClient, identity: Identity, request: ExecRequest, abort: Abort, seconds: float
+    client: ApiClient,
+    connection: HttpConnection,
+    identity: Identity,
+    request: ExecRequest,
+    abort: Abort,
+    seconds: float,
 ) -> HttpResponse:
     """Send the opening handshake (RFC 6455, section 4.1), and return the response."""
     headers = {
@@ -82,10 +97,8 @@ def _handshake(
         "Sec-WebSocket-Key": base64.b64encode(os.urandom(16)).decode(),
         "Sec-WebSocket-Protocol": f"{V5}, {V4}",
     }
-    deadline = time.monotonic() + seconds
     try:
-        connection = client.connect(identity, min(seconds, client.connect_timeout), abort)
-        connection.deadline = deadline
+        connection.deadline = time.monotonic() + seconds
         return client.send(connection, identity, HttpRequest("GET", _exec_target(request), headers))
     except OSError as error:
         if abort.triggered:
@@ -106,6 +119,16 @@ def _handshake(
                 ),
                 tr("A proxy on the way may not let WebSocket through."),
             ) from None
+        raise client.network_error(error, abort) from None
+
+
+def _connect(client: ApiClient, identity: Identity, seconds: float, abort: Abort) -> HttpConnection:
+    """Return a connection to the API server. No kubelet is involved yet, so a failure is unrelated to the node."""
+    try:
+        return client.connect(identity, min(seconds, client.connect_timeout), abort)
+    except OSError as error:
+        if abort.triggered:
+            raise ExecCancelledError(tr("It was cancelled before it began.")) from None
         raise client.network_error(error, abort) from None
 
 

@@ -7,7 +7,7 @@ from collections.abc import Callable, Iterator, Mapping, Sequence
 from ko_tui.backend.kube.api_client import ApiClient
 from ko_tui.backend.kube.api_errors import GoneError, response_too_large
 from ko_tui.backend.kube.decoding import ListPage, read_page
-from ko_tui.backend.kube.urls import collection_path
+from ko_tui.backend.kube.urls import collection_path, selector_query
 from ko_tui.backend.objects import KubeObject
 from ko_tui.backend.source import ApiUnavailableError, Cancel, Listing, NotFoundError, Resource
 from ko_tui.i18n import tr
@@ -27,16 +27,14 @@ def list_all(
     field_selector: str = "",
     cancel: Cancel | None = None,
     on_page: Callable[[Sequence[KubeObject]], None] | None = None,
-    whole: bool = True,
+    only_pages: bool = False,
 ) -> Listing:
     """Return all pages of a list; see ListOptions.
 
     If a ``continue`` token expires (410), the list restarts, up to MAX_RESTARTS times. After that this raises
     ApiUnavailableError, so that a partial list is never mistaken for a complete one.
     """
-    selectors = {"labelSelector": label_selector, "fieldSelector": field_selector}
-    query = {"limit": str(PAGE_SIZE)} | {name: value for name, value in selectors.items() if value}
-    keeps_items = whole or on_page is None
+    query = {"limit": str(PAGE_SIZE)} | selector_query(label_selector, field_selector)
     on_page = on_page or _ignore_page
     restarts = 0
     while True:
@@ -46,8 +44,7 @@ def list_all(
             for page in _pages(client, resource, namespace, query, cancel):
                 is_first_page = False
                 if page.items:
-                    if keeps_items:
-                        items += page.items
+                    items += () if only_pages else page.items
                     on_page(page.items)
             return Listing(items, page.metadata.resource_version)
         except GoneError as error:

@@ -42,3 +42,9 @@ def collection_path(resource: Resource, namespace: str | None) -> str:
 def object_path(resource: Resource, namespace: str, name: str) -> str:
     """Return the path of one object."""
     return f"{collection_path(resource, namespace)}/{quote(name, safe='')}"
+
+
+def selector_query(label_selector: str, field_selector: str) -> dict[str, str]:
+    """Return the query parameters for the selectors that are not empty."""
+    selectors = {"labelSelector": label_selector, "fieldSelector": field_selector}
+    return {name: value for name, value in selectors.items() if value}

@@ -3,8 +3,10 @@
 from __future__ import annotations
 
 import random
+import socket
 import time
 from collections.abc import Iterator
+from contextlib import suppress
 from typing import Literal, cast
 
 import msgspec
@@ -14,7 +16,7 @@ from ko_tui.backend.kube.api_errors import JSON_ERRORS, GoneError, parse_status,
 from ko_tui.backend.kube.cancel import Abort
 from ko_tui.backend.kube.decoding import bookmark_version, decode, object_decoder
 from ko_tui.backend.kube.http import BadResponseError, HttpResponse, body_chunks
-from ko_tui.backend.kube.urls import collection_path
+from ko_tui.backend.kube.urls import collection_path, selector_query
 from ko_tui.backend.objects import KubeObject
 from ko_tui.backend.source import (
     ApiUnavailableError,
@@ -23,12 +25,15 @@ from ko_tui.backend.source import (
     NotFoundError,
     RequestCancelledError,
     Resource,
+    SelectorOptions,
     UnauthorizedError,
     WatchEvent,
 )
 from ko_tui.errors import KoError
 from ko_tui.i18n import tr
 
+OPEN_SECONDS = 10.0  # for the headers of the response
+MAX_GAP_SECONDS = 3.0  # a longer pause between two connections counts as a lost watch
 LINE_LIMIT = 64 * 1024 * 1024  # bytes; by default etcd accepts objects of up to 1.5 MiB
 
 
@@ -39,7 +44,7 @@ class Backoff(msgspec.Struct, frozen=True):
     maximum: float = 30.0
     reset_after: float = 60.0
     read_timeout: float = 90.0
-    server_timeout: int = 240
+    server_timeout: int = 540
 
 
 class _RawEvent(msgspec.Struct, frozen=True):
@@ -54,12 +59,18 @@ class ResourceWatch:
     """A watch of one kind, from a resourceVersion on."""
 
     def __init__(
-        self, client: ApiClient, resource: Resource, resource_version: str, backoff: Backoff
+        self,
+        client: ApiClient,
+        resource: Resource,
+        resource_version: str,
+        backoff: Backoff,
+        selection: SelectorOptions,
     ) -> None:
         self._client = client
         self._resource = resource
         self._version = resource_version
         self._backoff = backoff
+        self._selection = selection
         self._is_lost = False
 
     def events(self, cancel: Cancel | None) -> Iterator[WatchEvent]:
@@ -85,7 +96,11 @@ class ResourceWatch:
                     failure = error
                 if time.monotonic() - started >= self._backoff.reset_after:
                     delay = self._backoff.initial
-                pause = delay * random.uniform(0.75, 1.25)
+                pause = max(
+                    delay * random.uniform(0.75, 1.25), self._client.throttle.seconds if failure else 0.0
+                )
+                if failure is None and pause > MAX_GAP_SECONDS and not abort.triggered:
+                    failure = ApiUnavailableError(tr("The API server or a proxy keeps closing the watch."))
                 if failure is not None:
                     self._is_lost = True
                     yield WatchEvent("LOST", None, error=failure, retry=pause)
@@ -123,11 +138,26 @@ class ResourceWatch:
             "watch": "true",
             "allowWatchBookmarks": "true",
             "timeoutSeconds": str(self._backoff.server_timeout + random.randint(0, 60)),
+            **selector_query(
+                self._selection.get("label_selector", ""), self._selection.get("field_selector", "")
+            ),
         }
         if self._version:
             query["resourceVersion"] = self._version
-        path = collection_path(self._resource, None)
-        return self._client.open("GET", path, query, read_timeout=self._backoff.read_timeout, abort=abort)
+        path = collection_path(self._resource, self._selection.get("namespace"))
+        timeout = self._backoff.read_timeout
+        response = self._client.open("GET", path, query, read_timeout=min(OPEN_SECONDS, timeout), abort=abort)
+        with suppress(OSError):  # an abort has closed it, which the first read reports
+            response.connection.sock.settimeout(timeout)
+            _probe_often(response.connection.sock)
+        return response
+
+
+def _probe_often(sock: socket.socket) -> None:
+    """Have the kernel close a connection within 14 s after its peer has gone (tcp(7)). macOS has TCP_KEEPALIVE."""
+    for name, value in (("TCP_KEEPIDLE", 5), ("TCP_KEEPALIVE", 5), ("TCP_KEEPINTVL", 3), ("TCP_KEEPCNT", 3)):
+        if hasattr(socket, name):
+            sock.setsockopt(socket.IPPROTO_TCP, getattr(socket, name), value)
 
 
 def _lines(response: HttpResponse) -> Iterator[bytes]:

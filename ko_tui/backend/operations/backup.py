@@ -15,11 +15,10 @@ from msgspec import Struct
 from msgspec.structs import replace
 
 from ko_tui.backend.cluster.connection import Cluster
-from ko_tui.backend.cluster.databases import SCHEMA, DatabaseName
+from ko_tui.backend.cluster.databases import SCHEMA, SOCKETS, DatabaseName
 from ko_tui.backend.cluster.heavy_reads import is_heavy
 from ko_tui.backend.cluster.leader import DatabaseLeader
 from ko_tui.backend.cluster.runner import MAX_FILE_OUTPUT
-from ko_tui.backend.cluster.southbound import SOCKETS
 from ko_tui.backend.source import Cancel
 from ko_tui.errors import ClusterError
 from ko_tui.i18n import N_, tr
@@ -127,10 +126,16 @@ def _stream(
                 )
             )
         # With a single remote, ovsdb-client does not check the role of the server.
-        leader_changed = leader.certain and not cluster.is_still_leader(database, leader)
+        leader_changed = leader.certain and not _is_still_leader(cluster, database, leader)
         if not leader_changed or is_heavy(run):  # A heavy read may have caused the election.
             break
     return leader, leader_changed
+
+
+def _is_still_leader(cluster: Cluster, database: DatabaseName, leader: DatabaseLeader) -> bool:
+    """Query the servers, and return whether they confirm that the same pod leads the database."""
+    current = cluster.fresh_leader(database)
+    return current is not None and current.certain and current.pod == leader.pod
 
 
 def backup_argv(database: DatabaseName, *, leader_only: bool = True) -> tuple[str, ...]:

@@ -16,7 +16,7 @@ from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.runner import CommandRun
 from ko_tui.backend.finding import Finding, OnFindings, Report, make_finding, quiet
 from ko_tui.backend.operations.node_checks import check_all_nodes
-from ko_tui.backend.query import Frontend, Need, Probe, Query, option
+from ko_tui.backend.query import Frontend, Need, Probe, Query, counting_checks, option
 from ko_tui.backend.report_result import ReportResult, report_result
 from ko_tui.backend.source import Cancel, PodRef
 from ko_tui.i18n import tr
@@ -39,8 +39,8 @@ class EnvCheck(Query[ReportResult], frozen=True):
         yield Probe(tr("env-check runs ps and reads settings of each node"))
 
     def execute(self, cluster: Cluster, cancel: Cancel, frontend: Frontend) -> ReportResult:
-        with frontend.interruptible(tr("stopping; results so far:")):
-            return report_result(env_check(cluster, on_checks=frontend.check_progress(), cancel=cancel))
+        with frontend.interruptible(tr("stopping; results so far:")), counting_checks() as on_checks:
+            return report_result(env_check(cluster, on_checks=on_checks, cancel=cancel))
 
 
 def env_check(cluster: Cluster, *, on_checks: OnFindings = quiet, cancel: Cancel | None = None) -> Report:

@@ -10,6 +10,7 @@ from msgspec import Struct
 from msgspec.structs import replace
 
 from ko_tui.backend.cluster.connection import Cluster
+from ko_tui.backend.cluster.question import fresh_facts
 from ko_tui.backend.finding import OnText, quiet
 from ko_tui.backend.objects import KubeObject
 from ko_tui.backend.source import (
@@ -116,7 +117,8 @@ class Waiter(Struct, frozen=True):
 
     def _poll(self, pending: Callable[[], str]) -> str:
         try:
-            return pending()
+            with fresh_facts():
+                return pending()
         except ExecCancelledError:
             raise
         except KoError as error:

@@ -13,15 +13,17 @@ from msgspec.structs import replace
 from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.endpoints import Endpoint
 from ko_tui.backend.cluster.lookup import service_ports
+from ko_tui.backend.cluster.node_limit import NodeLimit
 from ko_tui.backend.finding import Finding
 from ko_tui.backend.objects import KubeObject
 from ko_tui.backend.reach.connectivity import backend_addresses
 from ko_tui.backend.reach.connectivity_file import ConnectivityTest, format_destination
-from ko_tui.backend.reach.listing import list_objects
+from ko_tui.backend.reach.listing import inventory_findings, list_objects
 from ko_tui.backend.reach.reachability import OnProgress, Reachability, ignore_progress
 from ko_tui.backend.reach.result import Reach
 from ko_tui.backend.reach.selection import ALL, EndpointSelector, group_by, workload_key
 from ko_tui.backend.source import Cancel
+from ko_tui.backend.stale_copies import stale_findings
 from ko_tui.backend.trace.request import TraceRequest
 from ko_tui.errors import KoError
 from ko_tui.i18n import tr
@@ -41,7 +43,7 @@ class Baseline(Struct, frozen=True):
     """Tests that pass now. ``reasons`` has one entry for each test.
 
     ``endpoints`` has the workloads behind each Service. ``left_out`` has the destinations without a test, each with
-    the reason. ``findings`` lists what could not be read.
+    the reason. ``findings`` lists what was not read, or may be stale.
     """
 
     tests: tuple[ConnectivityTest, ...]
@@ -71,8 +73,9 @@ def make_baseline(
 ) -> Baseline:
     """Return tests for every Service, every workload with a NetworkPolicy or SecurityGroup, and the outside."""
     selector = EndpointSelector(cluster, cancel=cancel)
-    reachability = Reachability(cluster, cancel=cancel)
-    findings: list[Finding] = []
+    nodes = NodeLimit(cluster, all_receivers=True)
+    reachability = Reachability(cluster, cancel=cancel, nodes=nodes)
+    findings = inventory_findings(cluster.inventory(cancel=cancel))
     destinations = list(_destinations(cluster, selector, findings))
     texts: dict[SourceSelectors, list[str]] = {}  # destinations with the same sources share a test
     reasons: dict[SourceSelectors, _Reasons] = {}
@@ -94,9 +97,9 @@ def make_baseline(
         texts.setdefault(sources, []).append(text)
         reasons.setdefault(sources, _reasons(selector, sources, states, results[0]))
     tests = tuple(_test(selector, to, sources) for sources, to in texts.items())
-    return Baseline(
-        tests, tuple(reasons.values()), _backend_workloads(cluster, selector, cancel), left_out, findings
-    )
+    workloads = _backend_workloads(cluster, selector, cancel)
+    findings += [*nodes.findings, *stale_findings(cluster)]
+    return Baseline(tests, tuple(reasons.values()), workloads, left_out, findings)
 
 
 def _destinations(

@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
-import re
 from collections.abc import Callable, Iterator
+from functools import partial
 from typing import NamedTuple
 
 from msgspec import Struct
@@ -18,6 +18,7 @@ from ko_tui.ovn.simulate.equivalence import FlowRow
 from ko_tui.util.regex import regex
 
 _DATAPATH_PREFIX = regex(r"^\d+_(?=.)")
+_SET_NAME = regex(r"[$@]([\w.]+)")
 _LOCATION_COLUMNS = frozenset({"up", "chassis", "nb_cfg", "additional_chassis", "encap", "requested_chassis"})
 """The columns of Port_Binding that only record where a port is."""
 _FORWARDING_TABLES = ("Static_MAC_Binding", "Load_Balancer", "Multicast_Group", "Datapath_Binding")
@@ -85,21 +86,22 @@ def port_group_name(row_name: str) -> str:
 
 def _subtract(database: Database, other: Database) -> Database:
     """Return the rows of a database that the other does not have."""
-    tables = {name: table.without(other.table(name)) for name, table in database.tables.items()}
+    tables = {
+        name: table.without(other.table(name))
+        for name, table in database.tables.items()
+        if table is not other.table(name)
+    }
     return Database(database.name, database.version, tables)
 
 
 def _changed_flows(
     before: Database, after: Database, removed: Database, added: Database
 ) -> frozenset[ChangedFlow]:
-    if len(removed.table("Logical_DP_Group")) or len(added.table("Logical_DP_Group")):
-        flows = _placed_flows(before, before) ^ _placed_flows(
-            after, after
-        )  # any flow may be on other datapaths
-    else:
-        flows = _placed_flows(before, removed) ^ _placed_flows(after, added)
+    flows = _placed_flows(before, removed) ^ _placed_flows(after, added)
+    if groups := {*removed.table("Logical_DP_Group")} & {*added.table("Logical_DP_Group")}:
+        flows ^= _flows_of_groups(before, groups, removed) ^ _flows_of_groups(after, groups, added)
     if names := _changed_sets(removed, added):
-        uses_set = re.compile(rf"[$@](?:{'|'.join(map(re.escape, names))})(?:_ip[46])?(?![\w.])").search
+        uses_set = partial(_uses_set, names | {f"{name}_ip{family}" for name in names for family in (4, 6)})
         flows |= _placed_flows(before, before, uses_set) | _placed_flows(after, after, uses_set)
     balancing_table = max(
         (row.table_id for row in all_flows(before, after) if "backends=" in row.actions), default=0
@@ -116,17 +118,31 @@ def _changed_flows(
     )
 
 
+def _uses_set(names: set[str], _: str, row: FlowRow) -> bool:
+    return ("$" in row.match or "@" in row.match) and not names.isdisjoint(_SET_NAME.findall(row.match))
+
+
+def _flows_of_groups(database: Database, groups: set[str], changed: Database) -> set[tuple[FlowRow, str]]:
+    """Return the placed flows of these datapath groups, except those whose own rows have ``changed``."""
+    changed_rows = changed.table("Logical_Flow")
+
+    def is_in_group(uuid: str, row: FlowRow) -> bool:
+        return not groups.isdisjoint(many(typed(row.logical_dp_group))) and uuid not in changed_rows
+
+    return _placed_flows(database, database, is_in_group)
+
+
 def _placed_flows(
-    database: Database, part: Database, match_filter: Callable[[str], object] = bool
+    database: Database, part: Database, is_wanted: Callable[[str, FlowRow], bool] = lambda *_: True
 ) -> set[tuple[FlowRow, str]]:
     """Return (flow, datapath UUID) for each flow in a part of a database, and for each of its datapaths."""
     groups = datapath_groups(database)
     flows = set()
-    for _, row in part.table("Logical_Flow").structs(FlowRow):
-        if match_filter(row.match):
+    for uuid, row in part.table("Logical_Flow").structs(FlowRow):
+        if is_wanted(uuid, row):
             flow = FlowRow(row.match, row.actions, row.pipeline, row.table_id, row.priority)
-            for uuid in (*many(typed(row.logical_datapath)), *many(typed(row.logical_dp_group))):
-                flows |= {(flow, datapath) for datapath in groups.get(uuid, (uuid,))}
+            for owner in (*many(typed(row.logical_datapath)), *many(typed(row.logical_dp_group))):
+                flows |= {(flow, datapath) for datapath in groups.get(owner, (owner,))}
     return flows
 
 

@@ -8,14 +8,18 @@ from pathlib import Path
 from typing import Annotated
 
 from ko_tui.backend.cluster.connection import Cluster
+from ko_tui.backend.cluster.node_limit import NodeLimit
 from ko_tui.backend.finding import Finding, Severity
+from ko_tui.backend.progress import step
 from ko_tui.backend.query import Frontend, Query, Result, all_ok, argument, option
 from ko_tui.backend.reach.baseline import make_baseline
 from ko_tui.backend.reach.check_files import format_baseline, junit_xml
 from ko_tui.backend.reach.connectivity import ConnectivityResult, check_connectivity
 from ko_tui.backend.reach.connectivity_file import parse_tests, read_tests
 from ko_tui.backend.reach.failures import describe_failures
+from ko_tui.backend.reach.listing import inventory_findings
 from ko_tui.backend.source import Cancel
+from ko_tui.backend.stale_copies import with_stale_findings
 from ko_tui.i18n import N_, tr
 from ko_tui.util.files import check_free, writable, write_file
 
@@ -47,22 +51,36 @@ class Check(Query[CheckResult], frozen=True):
         tests = parse_tests(self.tests, "tests") if self.tests else read_tests(path)
         if self.junit:
             check_free(Path(self.junit), force=True)
+        nodes = NodeLimit(cluster, all_receivers=True)
         started = time.monotonic()
-        on_progress = frontend.counter(N_("{done:,} of {count:,} tests checked"))
-        with frontend.interruptible(tr("stopping")):
-            results = check_connectivity(cluster, tests, cancel=cancel, on_progress=on_progress)
+        with (
+            frontend.interruptible(tr("stopping")),
+            step(N_("{done:,} of {count:,} tests checked")) as counter,
+        ):
+            results = check_connectivity(
+                cluster, tests, cancel=cancel, on_progress=counter.update, nodes=nodes
+            )
+        for note in nodes.notes:
+            frontend.note(note)
         if self.junit:
             _save(Path(self.junit), junit_xml(results, path.stem, time.monotonic() - started))
             frontend.note(tr("wrote {path}", path=self.junit))
         findings = [_finding(result) for result in results if not result.passed]
-        return CheckResult(results, ok=all_ok(result.passed for result in results), findings=findings)
+        unlisted = inventory_findings(cluster.inventory(cancel=cancel))
+        ok = all_ok(result.passed for result in results)
+        checked = CheckResult(
+            results, ok=None if ok and unlisted else ok, findings=[*findings, *unlisted, *nodes.findings]
+        )
+        return with_stale_findings(cluster, checked, frontend)
 
     def _write_baseline(self, cluster: Cluster, cancel: Cancel, frontend: Frontend) -> CheckResult:
         path = Path(self.file)
         check_free(path, force=self.force)
-        on_progress = frontend.counter(N_("{done:,} of {count:,} destinations traced"))
-        with frontend.interruptible(tr("stopping")):
-            baseline = make_baseline(cluster, cancel=cancel, on_progress=on_progress)
+        with (
+            frontend.interruptible(tr("stopping")),
+            step(N_("{done:,} of {count:,} destinations traced")) as counter,
+        ):
+            baseline = make_baseline(cluster, cancel=cancel, on_progress=counter.update)
         if cancel.cancelled:
             frontend.note(tr("{path} was not written", path=path))
             return CheckResult(ok=None)

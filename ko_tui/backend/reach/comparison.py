@@ -2,8 +2,10 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Hashable, Iterator, Sequence
-from typing import Literal, NamedTuple
+from collections.abc import Hashable, Iterable, Iterator, Mapping, Sequence
+from functools import cache
+from itertools import product
+from typing import Literal
 
 from msgspec import Struct
 from msgspec.structs import replace
@@ -11,28 +13,35 @@ from msgspec.structs import replace
 from ko_tui.backend.cluster.endpoints import Endpoint
 from ko_tui.backend.cluster.lookup import service_ports
 from ko_tui.backend.finding import Finding
-from ko_tui.backend.reach.changed_flows import FlowChanges, changes_between
-from ko_tui.backend.reach.endpoint_masks import AffectedPairs, EndpointMasks, set_bits
-from ko_tui.backend.reach.network_state import CONNECTED, LOST, NetworkState, Traffic
+from ko_tui.backend.progress import step
+from ko_tui.backend.reach.affected_pairs import AffectedPairs, PairSets
+from ko_tui.backend.reach.block_tracer import BlockTracer, Outcomes
+from ko_tui.backend.reach.changed_flows import FlowChanges, all_flows, changes_between
+from ko_tui.backend.reach.endpoint_sets import EndpointSets, overlay
+from ko_tui.backend.reach.network_state import CONNECTED, LOST, NetworkState
 from ko_tui.backend.reach.outside_addresses import outside_client, outside_destinations
+from ko_tui.backend.reach.pair_blocks import Connections, PairBlock
 from ko_tui.backend.reach.port_partition import (
     COMPARED_PROTOCOLS,
-    PortPartition,
+    PORT_FIELD,
     PortRange,
+    boundaries_of,
     merge_ranges,
     split_ports,
 )
-from ko_tui.backend.reach.reachability import OnProgress, ignore_progress, reach_from
+from ko_tui.backend.reach.reachability import reach_from
 from ko_tui.backend.trace.request import TraceRequest
+from ko_tui.i18n import N_
+from ko_tui.ovn.language.match_parser import parse_or_none
 from ko_tui.ovn.packet import Protocol
-
-OnOutcome = Callable[[Endpoint, Endpoint, Traffic, str], None]
+from ko_tui.ovn.simulate.port_masks import lowest_bit, mask_of
 
 
 class Effect(Struct, frozen=True):
     """A change of the ``traffic`` from each of the ``sources`` to each of the ``destinations``.
 
-    ``before`` and ``after`` are the texts of a ConnectionOutcome.
+    An endpoint that is among both is not paired with itself. Two effects of a comparison have the same pairs or none
+    in common. ``before`` and ``after`` are the texts of a ConnectionOutcome.
     """
 
     not_in_json = ("sources", "destinations")
@@ -56,6 +65,11 @@ class Effect(Struct, frozen=True):
         return "lost" if LOST in self.after else "gained"
 
     @property
+    def pair_count(self) -> int:
+        both = {*self.source_keys}.intersection(self.destination_keys)
+        return len(self.sources) * len(self.destinations) - len(both)
+
+    @property
     def loses_snat(self) -> bool:
         """Whether the packets take the same next hop as before, but are no longer translated."""
         return self.before.startswith(f"{self.after} (SNAT")
@@ -74,10 +88,10 @@ class NetworkComparison(Struct, frozen=True):
 
     ``compared`` is the number of simulated connections, and ``flows`` that of the flows that differ. ``findings``
     lists what could not be read. ``selected`` describes which pods the changed objects select, and ``refused`` why
-    some objects would not take effect.
+    some objects would not take effect. ``disputed`` names pairs for which the witness of :func:`compare` disagrees.
     """
 
-    not_in_json = ("compared", "flows", "endpoints")
+    not_in_json = ("compared", "flows", "endpoints", "disputed")
     also_in_json = ("changes",)
 
     effects: Sequence[Effect] = ()
@@ -88,6 +102,7 @@ class NetworkComparison(Struct, frozen=True):
     selected: Sequence[str] = ()
     refused: Sequence[str] = ()
     findings: Sequence[Finding] = ()
+    disputed: Sequence[tuple[str, str]] = ()
 
     @property
     def changes(self) -> bool:
@@ -112,14 +127,13 @@ def compare(
     before: NetworkState,
     after: NetworkState,
     endpoints: Sequence[Endpoint],
-    on_progress: OnProgress = ignore_progress,
-    on_outcome: OnOutcome | None = None,
+    witness: NetworkState | None = None,
 ) -> NetworkComparison:
     """Compare the connections from ``endpoints`` to each other, to Services and to the outside.
 
-    Only pairs that the difference between the states can affect are simulated, and only one pair for all that the
-    flows treat alike. ``on_progress`` gets the number of compared pairs and their total. ``on_outcome`` gets each
-    simulated connection with its outcome in the state ``before``.
+    Only connections that the difference between the states can affect are simulated, and only one for all that hit
+    the same flows. Each simulation of ``before`` is repeated in the state ``witness``, which should be the same
+    network. Raises RequestCancelledError.
     """
     changes = changes_between(before.simulator.southbound.database, after.simulator.southbound.database)
     nat_addresses = {rule.external for rule in before.translations ^ after.translations}
@@ -128,149 +142,211 @@ def compare(
     )
     if not changes and not nat_addresses:
         return comparison
-    comparer = _Comparer(before, after, endpoints, changes, nat_addresses)
-    comparer.on_outcome = on_outcome
-    effects = comparer.effects_from_inside(on_progress)
+    if nat_addresses:  # the rules of a NAT gateway have no flows
+        changes = replace(
+            changes, ports=changes.ports | _ports_with_new_snat(before, after, endpoints), only_flows=False
+        )
+    inside = [*endpoints, *_services(before, after)]
+    sets = EndpointSets(
+        [*inside, *outside_destinations(changes.destination_prefixes() - nat_addresses, inside)]
+    )
+    classes = _classes(before, after, sets.endpoints)
+    tracer = BlockTracer(before, after, witness, changes, sets, classes)
+    affected = list(_affected_connections(before, after, changes, sets, classes))
+    effects = _effects(_changed_connections(tracer, affected, sets), sets)
     changed_receivers = {ip for effect in effects for endpoint in effect.destinations for ip in endpoint.ips}
     forwarded = {rule.external for rule in after.translations if rule.internal in changed_receivers}
-    for address in sorted(nat_addresses | forwarded):
-        effects += comparer.effects_from_outside(address)
-    return replace(comparison, effects=effects, compared=comparer.simulated)
+    effects += _effects_from_outside(before, after, sorted(nat_addresses | forwarded))
+    return replace(comparison, effects=effects, compared=tracer.simulated, disputed=list(tracer.disputed))
 
 
-class _Outcomes(NamedTuple):
-    before: str
-    after: str
+def _classes(before: NetworkState, after: NetworkState, endpoints: Sequence[Endpoint]) -> dict[int, int]:
+    """Return, by the number of each endpoint with a port, the set of those that differ only in groups and sets."""
+    members: dict[Hashable, list[int]] = {}
+    for number, endpoint in enumerate(endpoints):
+        if endpoint.lsp:
+            key = (before.equivalence_class(endpoint), after.equivalence_class(endpoint))
+            members.setdefault(key, []).append(number)
+    return {number: mask for numbers in members.values() for mask in [mask_of(numbers)] for number in numbers}
 
 
-class _GroupPair(NamedTuple):
-    """The numbers of a source group and a destination group, and the IP family of their connections."""
+def _affected_connections(
+    before: NetworkState,
+    after: NetworkState,
+    changes: FlowChanges,
+    sets: EndpointSets,
+    classes: Mapping[int, int],
+) -> Iterator[Connections]:
+    """Yield the connections that the changes can affect, divided by the classes of their ends."""
+    affected = AffectedPairs(changes, before.simulator.southbound, after.simulator.southbound, sets)
+    for family in (4, 6):
+        usable = sets.with_family(family)
+        protocols: dict[PairSets, list[Protocol]] = {}
+        for protocol in COMPARED_PROTOCOLS:
+            for pairs in affected.disjoint(family, protocol):
+                protocols.setdefault(pairs, []).append(protocol)
+        for pairs in protocols:
+            sources = list(_by_class(pairs.senders & usable, sets, classes))
+            for destination, destinations in _by_class(pairs.receivers & usable, sets, classes):
+                for traffic, (source, members) in product(
+                    _traffic(destination, family, protocols[pairs]), sources
+                ):
+                    if _can_simulate(source, destination):
+                        yield Connections(members, destinations, traffic)
 
-    source: int
-    destination: int
-    family: int
+
+def _by_class(members: int, sets: EndpointSets, classes: Mapping[int, int]) -> Iterator[tuple[Endpoint, int]]:
+    """Yield the members of a set in each class, with the first of them."""
+    while members:
+        first = lowest_bit(members)
+        alike = members & classes.get(first, 1 << first)
+        members ^= alike
+        yield sets.endpoints[first], sets.interned(alike)
 
 
-class _Comparer:
-    """Simulates connections in two states. ``nat_addresses`` are the external addresses whose NAT rules differ."""
+def _traffic(
+    destination: Endpoint, family: int, protocols: Sequence[Protocol]
+) -> list[tuple[PortRange, ...]]:
+    """Return the traffic of each block for a destination: all ports together, or each port of a Service."""
+    if destination.kind != "service":
+        return [tuple(ports for protocol in protocols for ports in split_ports(family, protocol))]
+    served = {
+        (port.protocol, port.number) for port in service_ports(destination) if port.protocol in protocols
+    }
+    return [(PortRange(family, protocol, number, number),) for protocol, number in sorted(served)]
 
-    def __init__(
-        self,
-        before: NetworkState,
-        after: NetworkState,
-        endpoints: Sequence[Endpoint],
-        changes: FlowChanges,
-        nat_addresses: set[str],
-    ) -> None:
-        self.simulated = 0
-        self.on_outcome: OnOutcome | None = None
-        self._before = before
-        self._after = after
-        retranslated = _ports_with_new_snat(before, after, endpoints) if nat_addresses else frozenset()
-        if not changes:  # only the rules of a NAT gateway differ
-            changes = replace(changes, ports=retranslated)
-        inside = [*endpoints, *_services(before, after)]
-        outside = outside_destinations(changes.destination_prefixes() - nat_addresses, inside)
-        self._groups = _equivalent_groups(before, after, [*inside, *outside], retranslated)
-        masks = EndpointMasks(before.simulator.southbound, after.simulator.southbound, self._groups)
-        self._affected = AffectedPairs(changes, masks)
-        self._partition = PortPartition(
-            before.simulator.southbound.database, after.simulator.southbound.database, masks
-        )
-        self._only_flows = changes.only_flows and not nat_addresses
-        self._changed_tables: dict[tuple[str, str], set[int]] = {}
-        for flow in changes.flows:
-            self._changed_tables.setdefault((flow.datapath, flow.pipeline), set()).add(flow.table)
-        self._for_any_protocol: dict[_GroupPair, _Outcomes] = {}
 
-    def effects_from_inside(self, on_progress: OnProgress) -> list[Effect]:
-        """Return the effects on connections that start in the cluster."""
-        traffic: dict[tuple[int, int, _Outcomes], list[PortRange]] = {}
-        for pair, protocol in self._affected_pairs(on_progress):
-            for ports, outcomes in self._compare_pair(pair, protocol):
-                traffic.setdefault((pair.source, pair.destination, outcomes), []).append(ports)
-        return [
-            Effect(
-                tuple(self._groups[source]), tuple(self._groups[destination]), merge_ranges(ranges), *outcomes
-            )
-            for (source, destination, outcomes), ranges in traffic.items()
-            if outcomes.before != outcomes.after
-        ]
+def _can_simulate(source: Endpoint, destination: Endpoint) -> bool:
+    # OVN does not see what a node sends to a Service or to the outside.
+    return bool(source.lsp) and (source.kind != "node" or bool(destination.lsp))
 
-    def _affected_pairs(self, on_progress: OnProgress) -> Iterator[tuple[_GroupPair, Protocol]]:
-        affected = {
-            (family, protocol): self._affected.destinations_by_source(family, protocol)
-            for protocol in COMPARED_PROTOCOLS
-            for family in (4, 6)
-        }
-        total = sum(mask.bit_count() for by_source in affected.values() for mask in by_source.values())
-        done = 0
-        for (family, protocol), by_source in affected.items():
-            for source, destinations in by_source.items():
-                for destination in set_bits(destinations):
-                    done += 1
-                    on_progress(done, total)
-                    yield _GroupPair(source, destination, family), protocol
 
-    def _compare_pair(self, pair: _GroupPair, protocol: Protocol) -> list[tuple[PortRange, _Outcomes]]:
-        """Return the outcomes between two groups for each range of ports."""
-        # The first and the last member, so that a group is also compared with itself.
-        source = self._groups[pair.source][0]
-        destination = self._groups[pair.destination][-1]
-        if not _can_simulate(source, destination, pair.family):
-            return []
-        if pair in self._for_any_protocol:
-            return [(ports, self._for_any_protocol[pair]) for ports in split_ports(pair.family, protocol)]
-        if destination.kind == "service":
-            served = _served_ports(destination, pair.family, protocol)
-            return [(ports, self._simulate(source, destination, ports)) for ports in served]
-        ranges = self._partition.ranges(pair.family, protocol, pair.source, pair.destination)
-        outcomes = [self._simulate(source, destination, ports) for ports in ranges]
-        if len(ranges) == 1 and not self._partition.depends_on_protocol(
-            pair.family, pair.source, pair.destination
-        ):
-            self._for_any_protocol[pair] = outcomes[0]
-        return list(zip(ranges, outcomes, strict=True))
+def _changed_connections(
+    tracer: BlockTracer, affected: Sequence[Connections], sets: EndpointSets
+) -> Iterator[tuple[Connections, Outcomes]]:
+    """Trace all of the ``affected`` connections, block by block. Yield those whose outcome changes."""
+    with step(N_("{done:,} of {count:,} pairs compared"), sum(map(_pair_count, affected))) as progress:
+        for whole in affected:
+            pending = [whole]
+            while pending:
+                connections = pending.pop()
+                if (block := PairBlock.of(connections, sets)) is not None:
+                    outcomes = tracer.trace(block)
+                    pending += block.cut_off
+                    connections = block.connections
+                    if outcomes.before != outcomes.after:
+                        yield connections, outcomes
+                progress.advance(_pair_count(connections) if _ends_with(connections, whole) else 0)
 
-    def _simulate(self, source: Endpoint, destination: Endpoint, ports: PortRange) -> _Outcomes:
-        self.simulated += 1
-        traffic = Traffic(ports.family, ports.protocol, ports.low)
-        old = self._before.outcome(source, destination, traffic)
-        if self.on_outcome is not None:
-            self.on_outcome(source, destination, traffic, old.text)
-        if (
-            self._only_flows
-            and old.steps
-            and self._before.matches_same_flows(self._after, old.steps, self._changed_tables)
-        ):
-            return _Outcomes(old.text, old.text)
-        return _Outcomes(old.text, self._after.outcome(source, destination, traffic).text)
 
-    def effects_from_outside(self, address: str) -> list[Effect]:
-        """Return the effects on a client outside that connects to an external address of a router."""
+def _ends_with(part: Connections, whole: Connections) -> bool:
+    """Return whether a part has the last port of the whole, with which its pairs count as compared."""
+    last = part.traffic[-1]
+    whole_last = whole.traffic[-1]
+    return (last.protocol, last.high) == (whole_last.protocol, whole_last.high)
+
+
+def _pair_count(connections: Connections) -> int:
+    return connections.sources.bit_count() * connections.destinations.bit_count()
+
+
+_PortChange = tuple[PortRange, Outcomes]
+_Changes = tuple[tuple[Outcomes, tuple[PortRange, ...]], ...]
+"""All that changes between two endpoints: the ports with each pair of outcomes."""
+
+
+def _effects(changed: Iterable[tuple[Connections, Outcomes]], sets: EndpointSets) -> list[Effect]:
+    """Return the effects, in which destinations are together if the same changes for the same sources."""
+    labelled = (
+        (destinations, (sources, (ports, outcomes)))
+        for (sources, destinations, traffic), outcomes in changed
+        for ports in traffic
+    )
+    merged: dict[tuple[int, _Changes], int] = {}
+    for destinations, labels in overlay(labelled):
+        for changes, sources in _sources_by_changes(labels).items():
+            if destinations.bit_count() == 1:
+                sources &= ~destinations
+            merged[sources, changes] = merged.get((sources, changes), 0) | destinations
+    members = cache(sets.members)
+    divided = sorted(_by_families(merged, sets), key=lambda item: tuple(map(lowest_bit, item[0])))
+    return [
+        Effect(members(pairs.senders), members(pairs.receivers), ranges, *outcomes)
+        for pairs, changes in divided
+        for outcomes, ranges in changes
+    ]
+
+
+def _by_families(
+    merged: Mapping[tuple[int, _Changes], int], sets: EndpointSets
+) -> Iterator[tuple[PairSets, _Changes]]:
+    """Divide pairs so that all members of a side have the same IP families."""
+    ipv4, ipv6 = map(sets.with_family, (4, 6))
+    stacks = (ipv4 & ipv6, ipv4 & ~ipv6, ipv6 & ~ipv4)
+    for ((senders, changes), receivers), source_stack, destination_stack in product(
+        merged.items(), stacks, stacks
+    ):
+        sources = senders & source_stack
+        destinations = receivers & destination_stack
+        if destinations.bit_count() == 1:
+            sources &= ~destinations
+        if sources.bit_count() == 1:
+            destinations &= ~sources
+        if sources and destinations:
+            yield PairSets(sources, destinations), changes
+
+
+def _sources_by_changes(labels: Iterable[tuple[int, _PortChange]]) -> dict[_Changes, int]:
+    """Return the sources that have the same changes, from the sources of each change."""
+    sources_of: dict[_PortChange, int] = {}
+    for sources, change in labels:
+        sources_of[change] = sources_of.get(change, 0) | sources
+    alike: dict[_Changes, int] = {}
+    for sources, port_changes in overlay((sources, change) for change, sources in sources_of.items()):
+        changes = _by_outcomes(port_changes)
+        alike[changes] = alike.get(changes, 0) | sources
+    return alike
+
+
+def _by_outcomes(port_changes: Iterable[_PortChange]) -> _Changes:
+    traffic: dict[Outcomes, list[PortRange]] = {}
+    for ports, outcomes in sorted(port_changes):
+        traffic.setdefault(outcomes, []).append(ports)
+    return tuple((outcomes, merge_ranges(ranges)) for outcomes, ranges in traffic.items())
+
+
+def _effects_from_outside(
+    before: NetworkState, after: NetworkState, addresses: Sequence[str]
+) -> Iterator[Effect]:
+    """Yield the effects on a client outside that connects to external addresses of routers."""
+    boundaries = _port_boundaries(before, after) if addresses else {}
+    for address in addresses:
         family = 6 if ":" in address else 4
         client = outside_client(family)
-        nat_boundaries = self._nat_port_boundaries()
-        traffic: dict[_Outcomes, list[PortRange]] = {}
+        changed = []
         for protocol in COMPARED_PROTOCOLS:
-            for ports in self._partition.finest_ranges(family, protocol, nat_boundaries):
+            for ports in split_ports(family, protocol, boundaries[protocol]):
                 request = TraceRequest(client.ips[0], address, protocol, dst_port=ports.low)
-                outcomes = _Outcomes(
-                    _trace(self._before, request, client), _trace(self._after, request, client)
-                )
-                traffic.setdefault(outcomes, []).append(ports)
+                outcomes = Outcomes(_trace(before, request, client), _trace(after, request, client))
+                if outcomes.before != outcomes.after:
+                    changed.append((ports, outcomes))
         destination = Endpoint("address", address, ips=(address,))
-        return [
-            Effect((client,), (destination,), merge_ranges(ranges), *outcomes)
-            for outcomes, ranges in traffic.items()
-            if outcomes.before != outcomes.after
-        ]
+        yield from (
+            Effect((client,), (destination,), ranges, *outcomes) for outcomes, ranges in _by_outcomes(changed)
+        )
 
-    def _nat_port_boundaries(self) -> set[int]:
-        """Return the boundaries around the ports that NAT gateways translate. No flow has these ports."""
-        rules = self._before.translations | self._after.translations
-        ports = {int(word) for rule in rules for word in rule.ports.split() if word.isdecimal()}
-        return ports | {port + 1 for port in ports}
+
+def _port_boundaries(before: NetworkState, after: NetworkState) -> dict[Protocol, set[int]]:
+    """Return the ports at which any flow, or any rule of a NAT gateway, can treat a packet differently."""
+    rules = before.translations | after.translations
+    translated = {int(word) for rule in rules for word in rule.ports.split() if word.isdecimal()}
+    flows = all_flows(before.simulator.southbound.database, after.simulator.southbound.database)
+    boundaries = {protocol: translated | {port + 1 for port in translated} for protocol in Protocol}
+    for text in {row.match for row in flows if PORT_FIELD.search(row.match)}:
+        if (match := parse_or_none(text)) is not None:
+            for protocol, ports in boundaries_of(match).items():
+                boundaries[protocol].update(ports)
+    return boundaries
 
 
 def _trace(state: NetworkState, request: TraceRequest, client: Endpoint) -> str:
@@ -303,35 +379,3 @@ def _services(before: NetworkState, after: NetworkState) -> Iterator[Endpoint]:
         ports = tuple(dict.fromkeys((*service.ports, *changed.ports)))
         added = tuple(ip for ip in changed.ips if ip not in service.ips)
         yield from (replace(service, ips=ips, ports=ports) for ips in (service.ips, added) if ips)
-
-
-def _served_ports(service: Endpoint, family: int, protocol: Protocol) -> list[PortRange]:
-    numbers = [port.number for port in service_ports(service) if port.protocol is protocol]
-    return [PortRange(family, protocol, number, number) for number in numbers]
-
-
-def _equivalent_groups(
-    before: NetworkState, after: NetworkState, endpoints: Sequence[Endpoint], retranslated: frozenset[str]
-) -> list[list[Endpoint]]:
-    """Group the endpoints that both states treat alike. The ports in ``retranslated`` get another SNAT address."""
-    groups: dict[Hashable, list[Endpoint]] = {}
-    for endpoint in endpoints:
-        if not endpoint.lsp:
-            groups[endpoint.key, endpoint.ips] = [endpoint]
-            continue
-        classes = (before.equivalence_class(endpoint), after.equivalence_class(endpoint))
-        families = tuple(":" in ip for ip in endpoint.ips)
-        location = (endpoint.kind, endpoint.vpc, endpoint.switch, endpoint.gateway)
-        snat = None
-        if endpoint.lsp in retranslated:
-            snat = (before.snat_address(endpoint, 4), after.snat_address(endpoint, 4))
-        groups.setdefault((classes, families, location, snat), []).append(endpoint)
-    return list(groups.values())
-
-
-def _can_simulate(source: Endpoint, destination: Endpoint, family: int) -> bool:
-    if not source.lsp or source is destination:
-        return False
-    if source.kind == "node" and not destination.lsp:
-        return False  # OVN does not see what a node sends to a Service or to the outside
-    return bool(source.ip(family) and destination.ip(family))

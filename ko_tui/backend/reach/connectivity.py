@@ -17,6 +17,7 @@ from ko_tui.backend.cluster.background import background_work
 from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.endpoints import Endpoint
 from ko_tui.backend.cluster.lookup import find_destination, service_ports
+from ko_tui.backend.cluster.node_limit import NodeLimit
 from ko_tui.backend.cluster.service_proxy import service_proxy
 from ko_tui.backend.cluster.services import host_of, ready_endpoints
 from ko_tui.backend.diagnosis.cause import allowing_rule
@@ -80,10 +81,11 @@ class ConnectivityResult(Struct, frozen=True):
     """The result of a test. ``error`` is set if it could not be checked.
 
     ``wrong_endpoints`` describes what is behind a Service in place of its own pods. ``left`` is the number of allowed
-    paths that leave OVN, and were checked only that far.
+    paths that leave OVN, and were checked only that far. ``unqueried_nodes`` is the number of nodes that the whole
+    run has left out.
     """
 
-    not_in_json = ("test", "error", "left")
+    not_in_json = ("test", "error", "left", "unqueried_nodes")
     also_in_json = ("name", "place", "passed", "problem")
 
     test: ConnectivityTest
@@ -93,6 +95,7 @@ class ConnectivityResult(Struct, frozen=True):
     wrong_endpoints: str = ""
     error: KoError | None = None
     left: int = 0
+    unqueried_nodes: int = 0
 
     @property
     def name(self) -> str:
@@ -127,12 +130,14 @@ def check_connectivity(
     *,
     cancel: Cancel | None = None,
     on_progress: OnProgress = ignore_progress,
+    nodes: NodeLimit | None = None,
 ) -> list[ConnectivityResult]:
     """Return a result for each test. No packet is sent. After ``cancel``, the remaining paths are unknown.
 
     A test that names a missing object gets an ``error``. Raises ClusterError kinds if the cluster cannot be read.
     """
-    checker = _Checker(cluster, cancel or Cancel())
+    nodes = nodes or NodeLimit(cluster)
+    checker = _Checker(cluster, cancel or Cancel(), nodes)
     results = []
     for done, test in enumerate(tests):
         on_progress(done, len(tests))
@@ -140,7 +145,8 @@ def check_connectivity(
             results.append(checker.check_endpoints(test) if test.endpoints else checker.check_paths(test))
         except KoError as error:
             results.append(ConnectivityResult(test, error=error))
-    return results
+    unqueried = len(nodes.left_out)
+    return [replace(result, unqueried_nodes=unqueried) for result in results]
 
 
 class _Expectation(NamedTuple):
@@ -155,11 +161,11 @@ class _Expectation(NamedTuple):
 class _Checker:
     """Checks tests one after another. A path that several tests share is traced once."""
 
-    def __init__(self, cluster: Cluster, cancel: Cancel) -> None:
+    def __init__(self, cluster: Cluster, cancel: Cancel, nodes: NodeLimit) -> None:
         self._cluster = cluster
         self._cancel = cancel
         self._selector = EndpointSelector(cluster, cancel=cancel)
-        self._reachability = Reachability(cluster, cancel=cancel)
+        self._reachability = Reachability(cluster, cancel=cancel, nodes=nodes)
         self._endpoints = {endpoint.key: endpoint for endpoint in self._selector.endpoints}
         self._traced: dict[str, dict[str, Reach]] = {}  # by destination, then by source
 
@@ -197,14 +203,16 @@ class _Checker:
             traced |= {
                 source.key: Reach.undecided(source, "", why) for source in sources if source.kind == "node"
             }
+        else:
+            self._reachability.nodes.require(source.node for source in sources if source.kind == "node")
         why = self._trace_into(traced, request, {source.key for source in sources} - traced.keys())
-        return [
-            (
-                traced.get(expectation.source.key) or Reach.undecided(expectation.source, "", why),
-                expectation.key == "allow",
-            )
-            for expectation in expectations
-        ]
+        results = []
+        for expectation in expectations:
+            reach = traced.get(expectation.source.key) or Reach.undecided(expectation.source, "", why)
+            allowed = expectation.key == "allow"
+            # A path that OVN must block and does not is broken, whatever the state of the nodes.
+            results.append((self._reachability.confirm(request, reach) if allowed else reach, allowed))
+        return results
 
     def _trace_into(self, traced: dict[str, Reach], request: TraceRequest, sources: set[str]) -> str:
         """Trace from the sources with these keys. Return the reason for any of them that gets no result."""

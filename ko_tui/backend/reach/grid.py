@@ -3,20 +3,26 @@
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
+from functools import lru_cache
+from itertools import groupby
 from typing import Literal, get_args
 
 from msgspec import Struct, field
+from msgspec.structs import astuple, replace
 
 from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.endpoints import Endpoint
 from ko_tui.backend.cluster.lookup import service_ports
+from ko_tui.backend.cluster.node_limit import NodeLimit
+from ko_tui.backend.progress import step
 from ko_tui.backend.reach.reachability import EndpointFilter, Reachability, any_endpoint
 from ko_tui.backend.reach.result import Reach
 from ko_tui.backend.source import Cancel
 from ko_tui.backend.trace.request import TraceRequest
 from ko_tui.errors import ClusterError, UsageError
-from ko_tui.i18n import english
+from ko_tui.i18n import N_, english
+from ko_tui.ovn.simulate.port_masks import mask_of, set_bits
 
 Grouping = Literal["namespace", "subnet", "node", "pod"]
 GROUPINGS: tuple[Grouping, ...] = get_args(Grouping)
@@ -41,14 +47,44 @@ class GridCell(Struct, frozen=True):
     @classmethod
     def of(cls, results: Sequence[Reach]) -> GridCell:
         states = Counter("partly" if reach.partly else reach.reached for reach in results)
-        return cls(len(results), reached=states[True], unknown=states[None], partly=states["partly"])
+        return _shared_cell(len(results), states[True], states[None], states["partly"])
+
+
+_shared_cell = lru_cache(maxsize=4096)(GridCell)  # most cells of a large grid are equal
+
+
+class PackedResults:
+    """The results for one destination, with one bit for each source. A grid has too many to keep an object for each.
+
+    ``endpoints`` are sorted by key, and ``numbers`` has their positions. The order of ``results`` is kept.
+    """
+
+    def __init__(
+        self, results: Iterable[Reach], endpoints: Sequence[Endpoint], numbers: Mapping[str, int]
+    ) -> None:
+        self._endpoints = endpoints
+        self._runs: list[
+            tuple[Reach, int, int]
+        ] = []  # a result, its source's number, and the mask from there on
+        for _, equal in groupby(results, key=_without_source):
+            run = list(equal)
+            first = numbers[run[0].source.key]
+            self._runs.append((run[0], first, mask_of(numbers[result.source.key] - first for result in run)))
+
+    def __iter__(self) -> Iterator[Reach]:
+        for result, first, mask in self._runs:
+            yield from (replace(result, source=self._endpoints[first + offset]) for offset in set_bits(mask))
+
+
+def _without_source(result: Reach) -> tuple[object, ...]:
+    return astuple(result)[1:]
 
 
 class GridColumn(Struct, frozen=True):
     """The results of all sources for one Service. ``problem`` is why none could be traced."""
 
     target: GridTarget
-    results: Sequence[Reach] = ()
+    results: Iterable[Reach] = ()
     problem: str = ""
     _cells: dict[Grouping, dict[str, GridCell]] = field(default_factory=dict)  # a cache
 
@@ -132,19 +168,25 @@ def reach_grid(
     *,
     is_source: EndpointFilter = any_endpoint,
     cancel: Cancel | None = None,
+    nodes: NodeLimit | None = None,
 ) -> Iterator[GridColumn]:
     """Yield the column of each target as soon as it is traced, until cancelled. Raises ClusterError kinds."""
     cancel = cancel or Cancel()
-    reachability = Reachability(cluster, cancel=cancel)
-    for target in targets:
-        if cancel.cancelled:
-            return
-        try:
-            column = GridColumn(target, reachability.to(target.request, is_source=is_source))
-        except (ClusterError, UsageError) as error:
-            column = GridColumn(target, problem=error.what)
-        if not cancel.cancelled:  # otherwise it has only some of the sources
-            yield column
+    reachability = Reachability(cluster, cancel=cancel, nodes=nodes)
+    endpoints = sorted(reachability.endpoints.values(), key=lambda endpoint: endpoint.key)
+    numbers = {endpoint.key: number for number, endpoint in enumerate(endpoints)}
+    with step(N_("{done:,} of {count:,} Services traced"), len(targets)) as counter:
+        for target in targets:
+            if cancel.cancelled:
+                return
+            try:
+                results = reachability.to(target.request, is_source=is_source)
+                column = GridColumn(target, PackedResults(results, endpoints, numbers))
+            except (ClusterError, UsageError) as error:
+                column = GridColumn(target, problem=error.what)
+            if not cancel.cancelled:  # otherwise it has only some of the sources
+                yield column
+            counter.done += 1
 
 
 def summarize_grid(columns: Sequence[GridColumn], by: Grouping) -> list[ServiceSummary]:

@@ -5,8 +5,9 @@ from __future__ import annotations
 from collections.abc import Sequence
 
 from ko_tui.backend.cluster.connection import Cluster
+from ko_tui.backend.cluster.inventory import Inventory, describe_incomplete
 from ko_tui.backend.cluster.kinds import KINDS
-from ko_tui.backend.finding import Finding, unread
+from ko_tui.backend.finding import Finding, Severity, unread
 from ko_tui.backend.objects import KubeObject
 from ko_tui.backend.source import NotFoundError, NotInSnapshotError
 from ko_tui.errors import KoError
@@ -17,14 +18,28 @@ def list_objects(
 ) -> Sequence[KubeObject] | None:
     """Return the objects of a kind, or None if they cannot be listed.
 
-    A failure adds a finding of severity UNKNOWN to ``findings``, once for each kind. A kind that is not installed, or
-    not part of a snapshot, is not a failure.
+    A failure, or a partial list, adds a finding of severity UNKNOWN to ``findings``, once for each kind. A kind
+    that is not installed, or not part of a snapshot, is not a failure.
     """
     try:
-        return cluster.source.list(KINDS[kind], namespace=namespace).items
+        listing = cluster.source.list(KINDS[kind], namespace=namespace)
     except (NotFoundError, NotInSnapshotError):
         return None
     except KoError as error:
-        if all(finding.object != kind for finding in findings):
-            findings.append(unread(kind, error.what, error.next_step, about=kind))
+        _add_unread(findings, kind, error.what, error.next_step)
         return None
+    if not listing.complete:
+        _add_unread(findings, kind, listing.reason)
+    return listing.items
+
+
+def _add_unread(findings: list[Finding], kind: str, reason: str, advice: str = "") -> None:
+    if all(finding.object != kind for finding in findings):
+        findings.append(unread(kind, reason, advice, about=kind))
+
+
+def inventory_findings(inventory: Inventory) -> list[Finding]:
+    """Return a finding if endpoints are missing, since their connections are then not tested."""
+    if inventory.complete:
+        return []
+    return [Finding(Severity.UNKNOWN, "inventory.incomplete", describe_incomplete(inventory))]

@@ -2,20 +2,25 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection, Hashable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Hashable, Iterable, Iterator, Mapping, Sequence
+from functools import cached_property
+from ipaddress import ip_address
 from types import MappingProxyType
 from typing import Any, NamedTuple
 
-from ko_tui.backend.cluster.addresses import in_networks, parse_networks
+from ko_tui.backend.cluster.addresses import parse_networks
 from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.copied_source import ChangedObjects, CopiedSource
+from ko_tui.backend.cluster.databases import DatabaseName
 from ko_tui.backend.cluster.endpoints import Endpoint, by_address, pod_endpoints
 from ko_tui.backend.cluster.inventory import Inventory
 from ko_tui.backend.finding import Finding
-from ko_tui.backend.reach.endpoint_masks import ICMPV6_ECHO_REPLY, NEXT_HOP_ACTION
-from ko_tui.backend.reach.listing import list_objects
-from ko_tui.backend.reach.reachability import port_addresses
-from ko_tui.backend.source import PODS
+from ko_tui.backend.reach.affected_pairs import NEXT_HOP_ACTION
+from ko_tui.backend.reach.block_traffic import ECHO_TYPES, TCP_SYN_ACK
+from ko_tui.backend.reach.classes import port_addresses
+from ko_tui.backend.reach.listing import inventory_findings, list_objects
+from ko_tui.backend.reach.pair_blocks import names_sets
+from ko_tui.backend.source import NETWORK_POLICIES, PODS
 from ko_tui.backend.trace.next_hop import choose_mac
 from ko_tui.backend.trace.request import TraceRequest
 from ko_tui.backend.trace.simulator_cache import use_simulator
@@ -25,7 +30,7 @@ from ko_tui.ovn.ovsdb.rows import many
 from ko_tui.ovn.packet import DEFAULT_SOURCE_PORT, TCP_SYN, Packet, Protocol, split_port
 from ko_tui.ovn.simulate.clauses import state_of
 from ko_tui.ovn.simulate.conntrack import Tracker
-from ko_tui.ovn.simulate.equivalence import EquivalenceClasses
+from ko_tui.ovn.simulate.equivalence import EquivalenceClasses, FlowRow
 from ko_tui.ovn.simulate.flow_index import Step
 from ko_tui.ovn.simulate.options import SimulationOptions
 from ko_tui.ovn.simulate.output_tree import layout
@@ -40,13 +45,16 @@ GATEWAY_NAT_KINDS = (
 CONNECTED = "connected"
 LOST = "✖"
 
-_TCP_SYN_ACK = 18
+_NEIGHBOUR_TABLES: Sequence[tuple[DatabaseName, str]] = (
+    ("sb", "Port_Binding"),
+    ("sb", "MAC_Binding"),
+    ("nb", "Logical_Switch_Port"),
+)
+"""The tables from which a sender gets the MAC address of its next hop."""
 _OUTPUT = regex(r'/\* output to "(.*)", type "(.*)" \*/')
 _BACKENDS = regex(r"\bbackends=([^;)]+)")
+_RESIDENT_PORT = regex(r'is_chassis_resident\("([^"]+)"')
 _NEIGHBOR_REQUEST = regex(r"\b(?:arp|nd_ns) \{")
-
-ChangedTables = Mapping[tuple[str, str], Collection[int]]
-"""The numbers of the tables with changed flows, by datapath UUID and pipeline."""
 
 
 class Traffic(NamedTuple):
@@ -64,12 +72,21 @@ class ConnectionOutcome(NamedTuple):
     - for a Service: its backends, with LOST after those that do not respond;
     - for an address outside: the next hop, followed by ``(SNAT ADDRESS)`` if the source is translated.
 
-    ``steps`` are the tables that its packets pass. ``physical`` is whether it leaves through a NIC or NAT gateway.
+    ``steps`` are the tables that its packets pass; None if they go to the backends of a Service.
+    ``physical`` is whether it leaves through a NIC or NAT gateway.
     """
 
     text: str
-    steps: Sequence[Step] = ()
+    steps: Sequence[Step] | None = ()
     physical: bool = False
+
+
+AlikeBackends = Callable[[Endpoint, Sequence[Step], Sequence[Endpoint]], Iterable[Endpoint]]
+"""Gets a backend, the steps of a connection to it, and other backends. Returns those that take the same steps."""
+
+
+def _no_alike_backends(_: Endpoint, __: Sequence[Step], ___: Sequence[Endpoint]) -> Iterable[Endpoint]:
+    return ()
 
 
 class NatTranslation(NamedTuple):
@@ -100,7 +117,7 @@ class NetworkState:
         self.cluster = Cluster(source, cluster.options)
         if not any(resource.plural in ("pods", "services") for resource, _ in changed):
             self.cluster.cache.get("inventory", lambda: inventory)
-        self.findings: list[Finding] = []
+        self.findings = inventory_findings(inventory)
         self.translations = {
             *_gateway_translations(self.cluster, self.findings),
             *_router_translations(databases["nb"]),
@@ -108,38 +125,83 @@ class NetworkState:
         self.simulator = Simulator(databases["sb"])
         use_simulator(self.cluster, self.simulator, databases["sb"])
         self._base = base
+        self._has_neighbours_of_base = (
+            base is not None
+            and all(resource == NETWORK_POLICIES for resource, _ in changed)
+            and all(
+                databases[name].table(table) is base.cluster.database(name).table(table)
+                for name, table in _NEIGHBOUR_TABLES
+            )
+        )
         self._macs: dict[Hashable, str] = {}
         self.changed_nics = _changed_nics(changed)
         self._owners = by_address([*self.changed_nics.values(), *inventory.endpoints])
-        index = self.simulator.index
-        new_flows = index.rows.without(base.simulator.index.rows) if base else None
-        self._classes = EquivalenceClasses(index, port_addresses(inventory.endpoints), new_flows)
+        self._endpoints = inventory.endpoints
 
     def close(self) -> None:
         """Stop the threads of this state."""
         self.cluster.close()
 
     def equivalence_class(self, endpoint: Endpoint) -> Hashable:
-        """Return a value that is equal for endpoints that the flows treat alike."""
-        signature = self._classes.signature(endpoint.lsp, strict=True)
-        if signature is None:
+        """Return a value that is equal for endpoints that only the flows with groups and sets distinguish."""
+        number = self._class_numbers.get(endpoint.lsp)
+        families = tuple(":" in ip for ip in endpoint.ips)
+        if number is None or endpoint.key in self.changed_nics:
             return endpoint.key
-        return signature, self._base and self._base.equivalence_class(endpoint)
+        location = (endpoint.kind, endpoint.vpc, endpoint.switch, endpoint.gateway, endpoint.cidr)
+        snat = (self.snat_address(endpoint, 4), self.snat_address(endpoint, 6))
+        return number, families, location, snat, self._base and self._base._class_numbers.get(endpoint.lsp)
+
+    @cached_property
+    def _class_numbers(self) -> dict[str, int]:
+        """The number of each port's class. With a base, only the flows that differ from it count."""
+        index = self.simulator.index
+        tables = [index.rows]
+        if self._base is not None:
+            base_rows = self._base.simulator.index.rows
+            tables = [index.rows.without(base_rows), base_rows.without(index.rows)]
+        resident: set[str] = set()
+
+        def flows() -> Iterator[tuple[str, FlowRow]]:
+            for uuid, row in (flow for table in tables for flow in table.structs(FlowRow)):
+                if "is_chassis_resident" in row.match:
+                    resident.update(_RESIDENT_PORT.findall(row.match))
+                if not names_sets(row.match):
+                    yield uuid, row
+
+        ports = port_addresses(self._endpoints)
+        classes = EquivalenceClasses(index, ports, flows())
+        nodes = set(map(index.southbound.chassis_of, resident))
+        numbers: dict[Hashable, int] = {}
+        signatures = ((port, classes.signature(port, nodes)) for port in ports)
+        return {port: numbers.setdefault(key, len(numbers)) for port, key in signatures if key is not None}
 
     def snat_address(self, endpoint: Endpoint, family: int) -> str:
         """Return the source address that an endpoint's packets have on a physical network; "" without SNAT."""
-        rules = [
-            rule
-            for rule in self.translations
-            if rule.router == endpoint.vpc
-            and not rule.ports
-            and in_networks(endpoint.ip(family), rule.internal)
-        ]
-        if not rules:
+        rules = self._snat_rules.get((endpoint.vpc, family))
+        if not rules or not endpoint.ip(family):
             return ""
-        return max(rules, key=lambda rule: parse_networks(rule.internal)[0].prefixlen).external
+        address = int(ip_address(endpoint.ip(family)))
+        matching = (rules[mask].get(address & mask) for mask in sorted(rules, reverse=True))
+        return next(filter(None, matching), "")
 
-    def outcome(self, source: Endpoint, destination: Endpoint, traffic: Traffic) -> ConnectionOutcome:
+    @cached_property
+    def _snat_rules(self) -> dict[tuple[str, int], dict[int, dict[int, str]]]:
+        """The external addresses by router and IP family, then by the mask and address of the internal network."""
+        rules: dict[tuple[str, int], dict[int, dict[int, str]]] = {}
+        for rule in sorted(rule for rule in self.translations if not rule.ports):
+            for network in parse_networks(rule.internal):
+                by_mask = rules.setdefault((rule.router, network.version), {})
+                by_mask.setdefault(int(network.netmask), {})[int(network.network_address)] = rule.external
+        return rules
+
+    def outcome(
+        self,
+        source: Endpoint,
+        destination: Endpoint,
+        traffic: Traffic,
+        alike: AlikeBackends = _no_alike_backends,
+    ) -> ConnectionOutcome:
         """Simulate a connection. A pod that was replaced takes part with its new addresses."""
         source = self.changed_nics.get(source.key, source)
         destination = self.changed_nics.get(destination.key, destination)
@@ -147,7 +209,7 @@ class NetworkState:
         if request is None:
             return ConnectionOutcome("")
         if destination.kind == "service":
-            return self._service_outcome(source, destination, traffic, request)
+            return self._service_outcome(source, destination, traffic, request, alike)
         if destination.kind == "address":
             return self._outside_outcome(source, traffic.family, request)
         return self._round_trip(source, destination, traffic, request)
@@ -179,61 +241,47 @@ class NetworkState:
         )
 
     def _service_outcome(
-        self, source: Endpoint, service: Endpoint, traffic: Traffic, request: Simulation
+        self, source: Endpoint, service: Endpoint, traffic: Traffic, request: Simulation, alike: AlikeBackends
     ) -> ConnectionOutcome:
-        """Return which backends of a Service respond. One is simulated for all that the flows treat alike."""
+        """Return which backends of a Service respond."""
         backend_lists = _BACKENDS.findall(_actions(request))
-        if not backend_lists:
-            return ConnectionOutcome("", request.steps)
-        outcomes: dict[Hashable, ConnectionOutcome] = {}
-        texts = []
-        for backend in sorted(backend_lists[-1].split(",")):
+        backends = backend_lists[-1].split(",") if backend_lists else []
+        requests = dict.fromkeys(
+            backends[:1] if len(backend_lists) == 1 else (), request
+        )  # it took the first one
+        responds: dict[str, bool] = {}
+        for pending in self._comparable_backends(backends, traffic.family):
+            while pending:
+                backend = next(iter(pending))
+                pod = pending.pop(backend)
+                sent = requests.get(backend) or self._send(source, service, traffic, backend=backend)
+                outcome = self._backend_outcome(source, traffic, backend, pod, sent)
+                ports = {other.lsp for other in alike(pod, outcome.steps or (), list(pending.values()))}
+                for same in [backend, *(name for name, other in pending.items() if other.lsp in ports)]:
+                    responds[same] = bool(outcome.text)
+                    pending.pop(same, None)
+        texts = (backend if responds[backend] else f"{backend} {LOST}" for backend in sorted(backends))
+        return ConnectionOutcome(
+            ", ".join(texts) if any(responds.values()) else "", None if backends else request.steps
+        )
+
+    def _comparable_backends(self, backends: Iterable[str], family: int) -> Iterable[dict[str, Endpoint]]:
+        """Return the backends with their pods, together if they have the same port and their pods' first addresses."""
+        groups: dict[object, dict[str, Endpoint]] = {}
+        for backend in backends:
             host, port = split_port(backend)
             pod = next(iter(self._owners.get(host, ())), Endpoint("address", host))
-            key = pod.key if pod.lsp == source.lsp else (self.equivalence_class(pod), port)
-            if key not in outcomes:
-                outcomes[key] = self._backend_outcome(source, service, traffic, backend, pod)
-            texts.append(backend if outcomes[key].text else f"{backend} {LOST}")
-        any_responds = any(outcome.text for outcome in outcomes.values())
-        steps = [step for outcome in outcomes.values() for step in outcome.steps]
-        return ConnectionOutcome(", ".join(texts) if any_responds else "", steps)
+            groups.setdefault(port if pod.ip(family) == host else backend, {})[backend] = pod
+        return groups.values()
 
     def _backend_outcome(
-        self, source: Endpoint, service: Endpoint, traffic: Traffic, backend: str, pod: Endpoint
+        self, source: Endpoint, traffic: Traffic, backend: str, pod: Endpoint, request: Simulation | None
     ) -> ConnectionOutcome:
-        request = self._send(source, service, traffic, backend=backend)
         if request is None:
             return ConnectionOutcome("")
         if not pod.lsp or pod.lsp == source.lsp:  # outside OVN, or a hairpin: no reply can be simulated
             return ConnectionOutcome(" ".join(_outputs(request)), request.steps)
         return self._round_trip(source, pod, traffic._replace(port=int(split_port(backend)[1])), request)
-
-    def matches_same_flows(self, other: NetworkState, steps: Sequence[Step], changed: ChangedTables) -> bool:
-        """Return whether a packet with these steps matches the same flows in the other state.
-
-        An empty table is not a step, so each step also covers the tables since the previous one.
-        """
-        last_tables: dict[tuple[str, str], int] = {}
-        for step in steps:
-            pipeline = (step.datapath.uuid, step.pipeline)
-            previous = last_tables.get(pipeline, -1)
-            if previous >= step.table:  # the packet has entered the pipeline again
-                previous = -1
-            last_tables[pipeline] = step.table
-            for table in changed.get(pipeline, ()):
-                if previous < table <= step.table and not self._matches_same_flow(other, step, table):
-                    return False
-        return True
-
-    def _matches_same_flow(self, other: NetworkState, step: Step, table: int) -> bool:
-        other_datapath = other.simulator.southbound.datapaths.get(step.datapath.uuid)
-        if other_datapath is None:
-            return False
-        flow = self.simulator.index.stage(step.datapath, step.pipeline, table).lookup(step.state)
-        other_flow = other.simulator.index.stage(other_datapath, step.pipeline, table).lookup(step.state)
-        if flow is None or other_flow is None:
-            return flow is other_flow
-        return (flow.match, flow.actions_text) == (other_flow.match, other_flow.actions_text)
 
     def _send(
         self,
@@ -257,6 +305,8 @@ class NetworkState:
 
     def _destination_mac(self, sender: Endpoint, receiver: Endpoint, family: int) -> str:
         """Return the MAC address that the sender puts on the packet; "" if it cannot resolve one."""
+        if self._base is not None and self._has_neighbours_of_base:
+            return self._base._destination_mac(sender, receiver, family)
         key = (sender.switch, receiver.key, family)
         if key not in self._macs:
             request = TraceRequest(sender.key, receiver.key, family=family)
@@ -273,7 +323,6 @@ def _changed_nics(changed: ChangedObjects) -> dict[str, Endpoint]:
 
 
 def _packet(sender: Endpoint, receiver: Endpoint, mac: str, traffic: Traffic, *, is_reply: bool) -> Packet:
-    echo_reply = 0 if traffic.family == 4 else ICMPV6_ECHO_REPLY
     return Packet(
         inport=sender.lsp,
         datapath=sender.switch,
@@ -284,8 +333,8 @@ def _packet(sender: Endpoint, receiver: Endpoint, mac: str, traffic: Traffic, *,
         ip_dst=receiver.ip(traffic.family),
         src_port=traffic.port if is_reply else DEFAULT_SOURCE_PORT,
         dst_port=DEFAULT_SOURCE_PORT if is_reply else traffic.port,
-        tcp_flags=_TCP_SYN_ACK if is_reply else TCP_SYN,
-        icmp_type=echo_reply if is_reply else None,
+        tcp_flags=TCP_SYN_ACK if is_reply else TCP_SYN,
+        icmp_type=ECHO_TYPES[traffic.family][1] if is_reply else None,
     )
 
 

@@ -10,9 +10,11 @@ from msgspec.structs import replace
 
 from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.lookup import find_destination
+from ko_tui.backend.cluster.node_limit import MAX_NODES, NodeLimit
 from ko_tui.backend.cluster.options import SessionOptions
 from ko_tui.backend.cluster.selection import compile_pattern, endpoint_filter
 from ko_tui.backend.finding import Finding
+from ko_tui.backend.progress import step
 from ko_tui.backend.query import Frontend, Query, Result, all_ok, argument, option
 from ko_tui.backend.reach.grid import (
     GridColumn,
@@ -25,6 +27,7 @@ from ko_tui.backend.reach.grid import (
 from ko_tui.backend.reach.reachability import reach
 from ko_tui.backend.reach.result import Reach
 from ko_tui.backend.source import Cancel
+from ko_tui.backend.stale_copies import with_stale_findings
 from ko_tui.backend.trace.ping_note import note_ping
 from ko_tui.backend.trace.request import TraceRequest, check_request, parse_words
 from ko_tui.errors import UsageError
@@ -37,7 +40,7 @@ class ReachResult(Result, frozen=True):
     """The ``sources`` for one destination or, without a destination, the ``columns`` of the grid.
 
     For one destination, ``ok`` is whether all sources can connect, and there is a finding for each reason why some
-    cannot. For the grid, ``ok`` is True if every cell is known.
+    cannot. For the grid, ``ok`` is True if every cell is known, and the nodes of all endpoints were queried.
     """
 
     not_in_json = ("columns", "grouping", "cluster_label")
@@ -69,6 +72,7 @@ class ReachQuery(Query[ReachResult], frozen=True):
         str, option("only sources that match, such as '^prod/'", "--from", metavar="REGEX")
     ] = ""
     all: Annotated[bool, option("list every source")] = False
+    all_nodes: Annotated[bool, option("query Open vSwitch on every node, not only on 5")] = False
     to: Annotated[str, option("only Services that match", metavar="REGEX", group=_GRID)] = ""
     by: Annotated[
         Literal["", "namespace", "subnet", "node", "pod"],
@@ -85,28 +89,31 @@ class ReachQuery(Query[ReachResult], frozen=True):
             compile_pattern("--to", self.to)
 
     def execute(self, cluster: Cluster, cancel: Cancel, frontend: Frontend) -> ReachResult:
+        nodes = NodeLimit(cluster, None if self.all_nodes else MAX_NODES)
+        trace = self._to_destination if self.words else self._to_services
         with frontend.interruptible(tr("stopping; results so far:")):
-            if self.words:
-                return self._to_destination(cluster, cancel, frontend)
-            return self._to_services(cluster, cancel, frontend)
+            result = trace(cluster, nodes, cancel, frontend)
+        for note in nodes.notes:
+            frontend.note(note)
+        result = replace(result, findings=[*result.findings, *nodes.findings])
+        return with_stale_findings(cluster, result, frontend)
 
     def _request(self) -> TraceRequest:
         return check_request(parse_words(["everybody", *self.words]))
 
-    def _to_destination(self, cluster: Cluster, cancel: Cancel, frontend: Frontend) -> ReachResult:
+    def _to_destination(
+        self, cluster: Cluster, nodes: NodeLimit, cancel: Cancel, frontend: Frontend
+    ) -> ReachResult:
         request = replace(self._request(), namespace=cluster.default_namespace)
         note_ping(
             cluster, request, find_destination(cluster, request.destination, request.namespace), frontend
         )
-        total = 0
-
-        def on_progress(done: int, count: int) -> None:
-            nonlocal total
-            total = count
-            frontend.progress(tr("{done:,} of {count:,} traced", done=done, count=count))
-
         is_source = endpoint_filter(compile_pattern("--from", self.sources), "")
-        results = reach(cluster, request, is_source=is_source, cancel=cancel, on_progress=on_progress)
+        with step(N_("{done:,} of {count:,} traced")) as counter:
+            results = reach(
+                cluster, request, is_source=is_source, cancel=cancel, on_progress=counter.update, nodes=nodes
+            )
+        total = counter.count
         if len(results) < total:
             frontend.note(
                 tr("stopped after {count:,} of {total:,} sources.", count=len(results), total=total)
@@ -116,7 +123,9 @@ class ReachQuery(Query[ReachResult], frozen=True):
             answers.append(None)
         return ReachResult(sources=results, ok=all_ok(answers), findings=list(_findings(results)))
 
-    def _to_services(self, cluster: Cluster, cancel: Cancel, frontend: Frontend) -> ReachResult:
+    def _to_services(
+        self, cluster: Cluster, nodes: NodeLimit, cancel: Cancel, frontend: Frontend
+    ) -> ReachResult:
         # -n limits the sources if --from is given, and otherwise the Services.
         namespace = cluster.options.namespace
         is_source = endpoint_filter(
@@ -126,12 +135,7 @@ class ReachQuery(Query[ReachResult], frozen=True):
         targets = grid_targets(cluster, is_target=is_target, cancel=cancel)
         if not targets:
             raise UsageError(tr("No Service matches."), tr("Omit --to and -n for all Services."))
-        show_progress = frontend.counter(N_("{done:,} of {count:,} Services traced"))
-        show_progress(0, len(targets))
-        columns: list[GridColumn] = []
-        for column in reach_grid(cluster, targets, is_source=is_source, cancel=cancel):
-            columns.append(column)
-            show_progress(len(columns), len(targets))
+        columns = list(reach_grid(cluster, targets, is_source=is_source, cancel=cancel, nodes=nodes))
         if len(columns) < len(targets):
             frontend.note(
                 tr("stopped after {count:,} of {total:,} Services.", count=len(columns), total=len(targets))
@@ -141,7 +145,7 @@ class ReachQuery(Query[ReachResult], frozen=True):
             columns=columns,
             grouping=self._grouping,
             cluster_label=cluster.source.info.label,
-            ok=True if is_complete else None,
+            ok=True if is_complete and not nodes.misses_receivers else None,
         )
 
     @property

@@ -13,28 +13,26 @@ from msgspec.structs import replace
 from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.endpoints import Endpoint
 from ko_tui.backend.cluster.lookup import find_destination
+from ko_tui.backend.cluster.node_limit import NodeLimit
 from ko_tui.backend.cluster.node_state import prefetch_node_state, unresponsive_controllers
-from ko_tui.backend.cluster.service_proxy import proxy_class
+from ko_tui.backend.cluster.service_proxy import proxy_class, service_proxy
+from ko_tui.backend.cluster.services import backend_nodes
 from ko_tui.backend.diagnosis.cause import Blocker, find_cause
 from ko_tui.backend.diagnosis.network_policies import Peer
 from ko_tui.backend.finding import Finding, Severity
-from ko_tui.backend.reach.result import Reach, as_seen_from, is_same_result
-from ko_tui.backend.reach.tracer import DestinationTracer, SourceTrace, placement
-from ko_tui.backend.source import Cancel
+from ko_tui.backend.reach.blockers import Blockers, ProtocolPort
+from ko_tui.backend.reach.classes import EndpointClasses, has_own_port, node_condition
+from ko_tui.backend.reach.result import Reach, for_sources
+from ko_tui.backend.reach.tracer import DestinationTracer
+from ko_tui.backend.source import Cancel, RequestCancelledError
 from ko_tui.backend.trace.request import TraceRequest, check_request
-from ko_tui.backend.trace.simulator_cache import lock_simulator
+from ko_tui.backend.trace.simulator_cache import load_simulator
 from ko_tui.errors import UsageError
 from ko_tui.i18n import english, join, tr
 from ko_tui.ovn.object_ref import ObjectRef
-from ko_tui.ovn.simulate.equivalence import EquivalenceClasses
-from ko_tui.ovn.simulate.simulator import Simulator
+from ko_tui.ovn.simulate.port_masks import lowest_bit
 
 MIN_SOURCES_TO_GROUP = 30
-# A sample is a source that is traced although an equivalent one already was, to verify the grouping.
-INITIAL_SAMPLES = 20
-SAMPLES_PER_DESTINATION = 2
-_MAX_SAMPLES_PER_GROUP = 3
-_PROGRESS_STEP = 20  # sources of one group between two reports of progress
 _WORST_FIRST = {False: 0, None: 1, True: 2}
 
 OnProgress = Callable[[int, int], None]
@@ -57,9 +55,12 @@ def reach(
     is_source: EndpointFilter = any_endpoint,
     cancel: Cancel | None = None,
     on_progress: OnProgress = ignore_progress,
+    nodes: NodeLimit | None = None,
 ) -> list[Reach]:
-    """Return which sources reach one destination. See :meth:`Reachability.to`."""
-    return Reachability(cluster, cancel=cancel).to(request, is_source=is_source, on_progress=on_progress)
+    """Return which sources reach one destination. See :meth:`Reachability.to` and :meth:`Reachability.confirm`."""
+    reachability = Reachability(cluster, cancel=cancel, nodes=nodes)
+    results = reachability.to(request, is_source=is_source, on_progress=on_progress)
+    return [reachability.confirm(request, result) for result in results]
 
 
 def reach_from(cluster: Cluster, request: TraceRequest, source: Endpoint) -> tuple[Reach, Blocker]:
@@ -67,7 +68,7 @@ def reach_from(cluster: Cluster, request: TraceRequest, source: Endpoint) -> tup
     request = replace(check_request(request), engine="local")
     destination = find_destination(cluster, request.destination, request.namespace)
     endpoints = {endpoint.key: endpoint for endpoint in cluster.inventory().endpoints}
-    result, check = DestinationTracer(cluster, request, destination, endpoints).trace(source)
+    result, check, _ = DestinationTracer(cluster, request, destination, endpoints).trace(source)
     cause = check.cause
     if cause is None and check.last_lost is not None:
         cause = find_cause(check.last_lost.traced, check.last_lost.facts)
@@ -83,17 +84,26 @@ class Reachability:
     """Traces packets from many sources to many destinations of one cluster. Use it from one thread.
 
     Use one instance for all destinations: what they share takes longer than a destination does. Without ``reasons``,
-    the results name the policy that stops the packets, but not its rule.
+    the results name the policy that stops the packets, but not its rule. Only the ``nodes`` of a limit are queried.
     """
 
-    def __init__(self, cluster: Cluster, *, cancel: Cancel | None = None, reasons: bool = True) -> None:
+    def __init__(
+        self,
+        cluster: Cluster,
+        *,
+        cancel: Cancel | None = None,
+        reasons: bool = True,
+        nodes: NodeLimit | None = None,
+    ) -> None:
+        self.nodes = nodes or NodeLimit(cluster)
         self._cluster = cluster
         self._cancel = cancel
         self._names_rules = reasons
-        self._endpoints = {endpoint.key: endpoint for endpoint in cluster.inventory(cancel=cancel).endpoints}
-        self._classes: EquivalenceClasses | None = None
-        self._classified_simulator: Simulator | None = None
-        self._samples_left = INITIAL_SAMPLES
+        self.endpoints = {endpoint.key: endpoint for endpoint in cluster.inventory(cancel=cancel).endpoints}
+        self._classes: EndpointClasses | None = None
+        self._unread_receivers: dict[
+            str, int
+        ] = {}  # destination -> nodes of its endpoints that were left out
 
     def to(
         self,
@@ -109,13 +119,24 @@ class Reachability:
         """
         request = replace(check_request(request), engine="local")
         destination = find_destination(self._cluster, request.destination, request.namespace)
-        sources = list(filter(is_source, possible_sources(self._endpoints.values(), destination)))
+        sources = list(filter(is_source, possible_sources(self.endpoints.values(), destination)))
         if not sources:
             raise UsageError(tr("No source matches."), tr("Choose other sources, or omit them to use all."))
-        nodes = {endpoint.node for endpoint in (*sources, destination)}
-        prefetch_node_state(self._cluster, nodes)
-        warnings = self._controller_warnings(nodes)
-        results = self._trace_all(request, destination, sources, on_progress)
+        receivers = self._receivers(destination)
+        self.nodes.require([destination.node])
+        queried = self.nodes.admit(sorted({source.node for source in sources}), receivers=receivers)
+        self._unread_receivers[request.destination] = len(set(receivers).difference(queried))
+        # A node's own routes decide whether its packets enter OVN.
+        unchecked = [
+            source for source in sources if source.kind == "node" and not self.nodes.allows(source.node)
+        ]
+        sources = [source for source in sources if source.kind != "node" or self.nodes.allows(source.node)]
+        with self.nodes.applied():
+            prefetch_node_state(self._cluster, queried)
+            warnings = self._controller_warnings(queried)
+            results = self._trace_all(request, destination, sources, on_progress)
+        why = tr("Not checked: the routes of these nodes were not read.")
+        results += [Reach.undecided(source, "node_not_checked", why) for source in unchecked]
         if warnings:
             results = [_with_warnings(result, destination, warnings) for result in results]
         return sorted(
@@ -128,13 +149,33 @@ class Reachability:
             ),
         )
 
-    def port_classes(self) -> EquivalenceClasses:
-        """Return the equivalence classes of the cluster's ports, for its current flows."""
-        with lock_simulator(self._cluster, cancel=self._cancel) as simulator:
-            if self._classes is None or self._classified_simulator is not simulator:
-                self._classes = EquivalenceClasses(simulator.index, port_addresses(self._endpoints.values()))
-                self._classified_simulator = simulator
-            return self._classes
+    def confirm(self, request: TraceRequest, result: Reach) -> Reach:
+        """Return a result of :meth:`to`, as unknown if it connects to endpoints whose nodes were not queried."""
+        count = self._unread_receivers.get(request.destination)
+        if not count or not result.reached:
+            return result
+        why = tr(
+            "OVN delivers to the endpoints of {service}, but {count} of their nodes were not checked.",
+            service=request.destination,
+            count=count,
+        )
+        return replace(Reach.undecided(result.source, "nodes_not_checked", why), tried=result.tried)
+
+    def _receivers(self, destination: Endpoint) -> list[str]:
+        """Return the node of a destination, or those of its endpoints. Every source depends on them."""
+        backends = sorted(backend_nodes(self._cluster, destination)) if self._cluster.live else []
+        return [destination.node] if destination.node else backends
+
+    def blockers(self, port_of: Callable[[Endpoint], ProtocolPort]) -> Blockers:
+        """Return the search for the policies that block connections between any two endpoints."""
+        return Blockers(self._cluster, self.classes(), self.endpoints, port_of)
+
+    def classes(self) -> EndpointClasses:
+        """Return the classes of the cluster's endpoints, for its current flows."""
+        simulator = load_simulator(self._cluster, cancel=self._cancel).value
+        if self._classes is None or self._classes.simulator is not simulator:
+            self._classes = EndpointClasses(self._cluster, simulator, self.endpoints.values())
+        return self._classes
 
     def _trace_all(
         self,
@@ -143,76 +184,62 @@ class Reachability:
         sources: Sequence[Endpoint],
         on_progress: OnProgress,
     ) -> list[Reach]:
-        classes = self.port_classes() if len(sources) >= MIN_SOURCES_TO_GROUP else None
-        groups = (
-            [[source] for source in sources]
-            if classes is None
-            else self._group(sources, destination, classes)
-        )
+        results: list[Reach] = []
+        on_progress(0, len(sources))
+        try:
+            for alike in self._trace_classes(request, destination, sources):
+                results += alike
+                on_progress(len(results), len(sources))
+                if self._cancelled:
+                    break
+        except RequestCancelledError:
+            if not self._cancelled:
+                raise
+        return results
+
+    def _trace_classes(
+        self, request: TraceRequest, destination: Endpoint, sources: Sequence[Endpoint]
+    ) -> Iterator[Iterable[Reach]]:
+        """Trace one source after another, and yield the results of all that it stands for."""
+        classes = self.classes() if len(sources) >= MIN_SOURCES_TO_GROUP else None
         tracer = DestinationTracer(
             self._cluster,
             request,
             destination,
-            self._endpoints,
+            self.endpoints,
             cancel=self._cancel,
             classes=classes,
             names_rules=self._names_rules,
         )
-        self._samples_left += SAMPLES_PER_DESTINATION
-        results: list[Reach] = []
-        while groups and not self._cancelled:
-            on_progress(len(results), len(sources))
-            first, *others = groups.pop()
-            traced = tracer.trace(first)
-            results.append(traced.reach)
-            if not others:
-                continue
-            equivalent, rest = tracer.split_equivalent(traced, others)
-            if rest:
-                groups.append(rest)
-            for result in self._equivalent_results(tracer, traced, equivalent):
-                results.append(result)
-                if len(results) % _PROGRESS_STEP == 0:
-                    on_progress(len(results), len(sources))
-        return results
+        if classes is None:
+            yield from ([tracer.trace(source).reach] for source in sources)
+            return
+        for group, remaining in classes.partition(classes.mask(sources), self._grouping(destination)).items():
+            while remaining:
+                first = remaining & -remaining
+                source = classes.endpoints[lowest_bit(first)]
+                traced = tracer.trace(source, group)
+                alike = remaining & traced.alike
+                if alike & ~first:
+                    alike &= classes.sources(
+                        classes.footprint(source, None, traced.check, request, destination.ips)
+                    )
+                remaining &= ~(alike | first)
+                yield for_sources(traced.reach, classes.members(alike | first))
 
-    def _equivalent_results(
-        self, tracer: DestinationTracer, traced: SourceTrace, sources: Sequence[Endpoint]
-    ) -> Iterator[Reach]:
-        """Yield a copy of a traced result for each source if samples confirm it; otherwise trace each."""
-        can_copy = traced.was_simulated and self._samples_confirm(tracer, traced.reach, sources)
-        for source in sources:
-            if self._cancelled:
-                return
-            yield as_seen_from(traced.reach, source) if can_copy else tracer.trace(source).reach
+    def _grouping(self, destination: Endpoint) -> Callable[[Endpoint], Hashable]:
+        """Return a function for what sources must have in common, besides a footprint, to share a trace."""
+        condition = node_condition(self._cluster)
+        has_proxy = destination.kind == "service" and service_proxy(self._cluster)
 
-    def _samples_confirm(self, tracer: DestinationTracer, result: Reach, sources: Sequence[Endpoint]) -> bool:
-        samples = sources[::-1][: min(_MAX_SAMPLES_PER_GROUP, self._samples_left)]
-        self._samples_left -= len(samples)
-        return all(
-            is_same_result(as_seen_from(result, sample), tracer.trace(sample).reach) for sample in samples
-        )
-
-    def _group(
-        self, sources: Sequence[Endpoint], destination: Endpoint, classes: EquivalenceClasses
-    ) -> list[list[Endpoint]]:
-        """Return the sources in groups that the flows refer to in the same way, the largest last."""
-        nodes = classes.nodes_of(destination.ips)
-        groups: dict[Hashable, list[Endpoint]] = {}
-        for source in sources:
-            signature = classes.signature(source.lsp, nodes)
+        def group_of(source: Endpoint) -> Hashable:
             is_same_pod = source.uid and source.uid == destination.uid
-            uses_other_nic = source.nic_to(destination.ips) is not source
-            if signature is None or is_same_pod or uses_other_nic:
-                groups[source.key] = [source]
-            else:
-                key = (
-                    signature,
-                    placement(self._cluster, source),
-                    proxy_class(self._cluster, source, destination),
-                )
-                groups.setdefault(key, []).append(source)
-        return sorted(groups.values(), key=len)
+            # A node's own routes decide whether its packets enter OVN.
+            if source.kind == "node" or is_same_pod or source.nic_to(destination.ips) is not source:
+                return source.key
+            return condition(source), has_proxy and proxy_class(self._cluster, source, destination)
+
+        return group_of
 
     @property
     def _cancelled(self) -> bool:
@@ -220,16 +247,13 @@ class Reachability:
 
     def _controller_warnings(self, nodes: Iterable[str]) -> dict[str, str]:
         """Return a warning for each node that may not have the latest flows, by its name."""
-        map_nodes = self._cluster.pool.map if self._cluster.live else map
-        unresponsive = map_nodes(lambda node: unresponsive_controllers(self._cluster, (node,)), nodes)
         return {
             node: tr(
                 "ovn-controller on {node} does not respond or is not connected: the node may not have "
                 "the latest rules yet.",
                 node=node,
             )
-            for names in unresponsive
-            for node in names
+            for node in unresponsive_controllers(self._cluster, nodes)
         }
 
 
@@ -261,18 +285,8 @@ def possible_sources(endpoints: Iterable[Endpoint], destination: Endpoint) -> li
     kinds = {"pod", "vm", "attachment"}
     if destination.kind not in ("service", "address"):
         kinds.add("node")
-    with_port = (endpoint for endpoint in endpoints if endpoint.kind in kinds and endpoint.lsp)
     return [
         endpoint
-        for endpoint in with_port
-        if not endpoint.why_untraceable and not endpoint.host_network and endpoint.lsp != destination.lsp
-    ]
-
-
-def port_addresses(endpoints: Iterable[Endpoint]) -> dict[str, tuple[str, ...]]:
-    """Return the IP and MAC addresses of the endpoints by the names of their logical ports."""
-    return {
-        endpoint.lsp: (*endpoint.ips, endpoint.mac) if endpoint.mac else endpoint.ips
         for endpoint in endpoints
-        if endpoint.lsp
-    }
+        if endpoint.kind in kinds and has_own_port(endpoint) and endpoint.lsp != destination.lsp
+    ]

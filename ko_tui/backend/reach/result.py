@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterable, Iterator
 from typing import Any
 
 from msgspec import Struct
@@ -83,15 +84,17 @@ class Reach(Struct, frozen=True):
 
 
 class NameSwap:
-    """Exchanges the names and addresses of two endpoints in a text. Both ways, since a text can name both."""
+    """Puts the names and addresses of other endpoints into a text. Each pair is a traced endpoint and another."""
 
-    def __init__(self, first: Endpoint, second: Endpoint) -> None:
-        self._replacements: dict[str, str] = {}
-        for first_name, second_name in zip(_names(first), _names(second), strict=True):
-            self._replacements |= {first_name: second_name, second_name: first_name}
+    def __init__(self, *pairs: tuple[Endpoint, Endpoint]) -> None:
+        self._replacements = {
+            old: new
+            for traced, other in pairs
+            for old, new in zip(_names(traced), _names(other), strict=True)
+        }
 
     def apply(self, value: Any) -> Any:
-        """Return a string with the names exchanged. In a phrase, only the values of its placeholders change."""
+        """Return a string with the other names. In a phrase, only the values of its placeholders change."""
         if isinstance(value, Phrase):
             return value.with_values({name: self.apply(part) for name, part in value.values.items()})
         if isinstance(value, str):
@@ -103,17 +106,31 @@ def _names(endpoint: Endpoint) -> tuple[str, ...]:
     return endpoint.lsp, endpoint.key, endpoint.mac, *endpoint.ips
 
 
+def for_sources(traced: Reach, sources: Iterable[Endpoint]) -> Iterator[Reach]:
+    """Yield a traced result for each equivalent source. They share its finding, unless that names the source."""
+    texts = (
+        traced.why,
+        *traced.missed,
+        *traced.reasons,
+        *traced.unknown,
+        traced.cause.path if traced.cause else "",
+    )
+    is_named = any(name and name in text for name in _names(traced.source) for text in texts)
+    for source in sources:
+        yield as_seen_from(traced, source) if is_named else replace(traced, source=source)
+
+
 def as_seen_from(traced: Reach, source: Endpoint) -> Reach:
     """Return a traced result for an equivalent source, with the names and addresses of that source."""
     if traced.finding is None:
         return replace(traced, source=source)
-    swap = NameSwap(traced.source, source).apply
+    swap = NameSwap((traced.source, source)).apply
     missed = sorted(zip(map(swap, traced.missed), map(swap, traced.reasons), strict=True))
     reasons = tuple(reason for _, reason in missed)
     finding = replace(
         traced.finding,
         title=reasons[0] if reasons else swap(traced.why),
-        cause=traced.cause and _cause_for(traced.cause, traced.source, source),
+        cause=traced.cause and cause_for(traced.cause, traced.source, source),
     )
     return replace(
         traced,
@@ -125,19 +142,9 @@ def as_seen_from(traced: Reach, source: Endpoint) -> Reach:
     )
 
 
-def _cause_for(cause: ObjectRef, traced: Endpoint, source: Endpoint) -> ObjectRef:
+def cause_for(cause: ObjectRef, traced: Endpoint, source: Endpoint) -> ObjectRef:
     """If the cause is the traced source's own pod or port, return that of the other source."""
     if (cause.path, cause.name) not in ((traced.key, traced.name), (traced.lsp, traced.lsp)):
         return cause
     name = source.name if cause.name == traced.name else source.lsp
     return replace(cause, name=name, namespace=source.namespace if cause.namespace else "", uuid="")
-
-
-def is_same_result(first: Reach, second: Reach) -> bool:
-    """Return whether two results are equal. Their causes need only have the same kind and path."""
-    return _comparable(first) == _comparable(second)
-
-
-def _comparable(result: Reach) -> tuple[object, ...]:
-    cause = result.cause and (result.cause.kind, result.cause.path)
-    return replace(result, finding=None), result.key, result.why, cause

@@ -86,6 +86,10 @@ class SavedRun(msgspec.Struct, frozen=True):
     duration_ms: float = 0.0
 
 
+# The ``what`` of a SaveFailure whose reason is why a saved database may be stale.
+LATEST_CHANGES = {"nb": "latest changes of nb", "sb": "latest changes of sb"}
+
+
 class SaveFailure(msgspec.Struct, frozen=True):
     """Something that could not be saved, and why."""
 
@@ -271,25 +275,33 @@ class ArchiveWriter:
         self.runs: list[SavedRun] = []
         self.failed: list[SaveFailure] = []
 
+    def spool(self) -> IO[bytes]:
+        """Return a temporary file, which is in memory while it is small."""
+        import tempfile  # slow to import, and reading a snapshot does not need it
+
+        return tempfile.SpooledTemporaryFile(SPOOL_BYTES, dir=self._spool_directory)
+
     @contextmanager
     def member(self, name: str) -> Iterator[IO[bytes]]:
         """Yield a file for a member's content; it is added when the block ends without an error."""
-        import tempfile  # slow to import, and reading a snapshot does not need it
-
-        with tempfile.SpooledTemporaryFile(SPOOL_BYTES, dir=self._spool_directory) as spool:
+        with self.spool() as spool:
             yield spool
-            spool.seek(0)
-            chunks = self._rewrite(name, spool) if self._rewrite else iter(lambda: spool.read(CHUNK), b"")
-            digest = hashlib.sha256()
-            size = 0
-            info = zipfile.ZipInfo(name)
-            info.compress_type = zipfile.ZIP_DEFLATED
-            with self._lock, self._zip.open(info, "w", force_zip64=True) as target:
-                for chunk in chunks:
-                    digest.update(chunk)
-                    size += len(chunk)
-                    target.write(chunk)
-            self._members[name] = ArchiveMember(size, digest.hexdigest())
+            self.add_file(name, spool)
+
+    def add_file(self, name: str, content: IO[bytes]) -> None:
+        """Add a member with all that a file has."""
+        content.seek(0)
+        chunks = self._rewrite(name, content) if self._rewrite else iter(lambda: content.read(CHUNK), b"")
+        digest = hashlib.sha256()
+        size = 0
+        info = zipfile.ZipInfo(name)
+        info.compress_type = zipfile.ZIP_DEFLATED
+        with self._lock, self._zip.open(info, "w", force_zip64=True) as target:
+            for chunk in chunks:
+                digest.update(chunk)
+                size += len(chunk)
+                target.write(chunk)
+        self._members[name] = ArchiveMember(size, digest.hexdigest())
 
     def add(self, name: str, content: bytes) -> str:
         """Add a member from bytes and return its name; "" if the content is empty."""

@@ -51,6 +51,10 @@ class SnapshotQuery(Query[SnapshotResult], frozen=True):
     action: Annotated[Literal["save", "show"], argument("")]
     file: Annotated[str, argument("", metavar="FILE.kosnap")]
     redact: Annotated[bool, option("replace names and addresses consistently")] = False
+    nodes: Annotated[
+        str,
+        option("the nodes whose Open vSwitch must be saved; others are added up to 20", metavar="NODE,..."),
+    ] = ""
     force: Annotated[bool, option("overwrite an existing file")] = False
 
     json_help: ClassVar = None
@@ -63,11 +67,9 @@ class SnapshotQuery(Query[SnapshotResult], frozen=True):
         return self.action == "save"
 
     def execute(self, cluster: Cluster, cancel: Cancel, frontend: Frontend) -> SavedSnapshot:
-        def on_progress(part: str, done: int, total: int) -> None:
-            frontend.progress(f"{done}/{total} {part[:60]}")
-
         path = Path(self.file)
-        manifest = save_snapshot(cluster, path, redact=self.redact, on_progress=on_progress)
+        nodes = [node for node in self.nodes.split(",") if node]
+        manifest = save_snapshot(cluster, path, redact=self.redact, nodes=nodes)
         return SavedSnapshot(str(path), path.stat().st_size, manifest, ok=None if manifest.failed else True)
 
     def execute_offline(self, options: SessionOptions, cancel: Cancel, frontend: Frontend) -> SnapshotResult:

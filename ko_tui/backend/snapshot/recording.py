@@ -2,16 +2,18 @@
 
 from __future__ import annotations
 
+import io
 import threading
 from collections.abc import Sequence
-from typing import Any
+from typing import IO, Any
 
 from msgspec.structs import replace
 
 from ko_tui.backend.snapshot.archive import LOGS, ArchiveWriter, SavedRun
 from ko_tui.backend.source import ExecResult, OnBytes, PodRef, Source
 
-MAX_SAVED_OUTPUT = 256 << 20  # bytes; a command with more output is not saved
+MAX_SAVED_OUTPUT = 256 << 20  # bytes; a command with more output fails
+_SUCCESS = ExecResult(b"", b"", 0, 0.0)
 
 
 class RecordingSource:
@@ -36,58 +38,56 @@ class RecordingSource:
         **options: Any,
     ) -> ExecResult:
         argv = tuple(argv)
-        stdout = bytearray()
-        stderr = bytearray()
         options.setdefault("max_output", MAX_SAVED_OUTPUT)
-        result = self._source.exec(
-            pod, argv, on_stdout=_tee(stdout, on_stdout), on_stderr=_tee(stderr, on_stderr), **options
-        )
-        result = replace(result, stdout=bytes(stdout), stderr=bytes(stderr))
-        with self._lock:
-            is_first = (pod, argv) not in self._seen
-            self._seen.add((pod, argv))
-        if (
-            is_first
-            and not options.get("stdin")
-            and not _prints_rows(argv)
-            and len(stdout) <= MAX_SAVED_OUTPUT
-        ):
-            self._save(pod, argv, result)
-        return replace(
-            result, stdout=b"" if on_stdout else result.stdout, stderr=b"" if on_stderr else result.stderr
-        )
+        stderr = io.BytesIO()
+        with self._writer.spool() as stdout:
+            result = self._source.exec(
+                pod, argv, on_stdout=_tee(stdout, on_stdout), on_stderr=_tee(stderr, on_stderr), **options
+            )
+            result = replace(result, stderr=stderr.getvalue())
+            with self._lock:
+                is_first = (pod, argv) not in self._seen
+                self._seen.add((pod, argv))
+            if is_first and not options.get("stdin") and not _prints_rows(argv):
+                save_run(self._writer, pod, argv, stdout, result)
+            stdout.seek(0)
+            return replace(
+                result, stdout=b"" if on_stdout else stdout.read(), stderr=b"" if on_stderr else result.stderr
+            )
 
     def logs(self, pod: PodRef, **options: Any) -> bytes:
         log = self._source.logs(pod, **options)
-        self._save(pod, LOGS, ExecResult(log, b"", 0, 0.0))
+        save_run(self._writer, pod, LOGS, io.BytesIO(log))
         return log
 
-    def _save(self, pod: PodRef, argv: tuple[str, ...], result: ExecResult) -> None:
-        number = next(self._writer.numbers)
-        run = SavedRun(
-            pod.namespace,
-            pod.name,
-            pod.container,
-            argv,
-            result.exit_code,
-            out=self._writer.add(f"exec/{number}.out", result.stdout),
-            err=self._writer.add(f"exec/{number}.err", result.stderr),
-            duration_ms=round(result.duration_ms, 3),
-        )
-        self._writer.runs.append(run)
+
+def save_run(
+    writer: ArchiveWriter,
+    pod: PodRef,
+    argv: tuple[str, ...],
+    stdout: IO[bytes],
+    result: ExecResult = _SUCCESS,
+) -> None:
+    """Save a command with its output. Of ``result``, the standard output is not used."""
+    number = next(writer.numbers)
+    out = f"exec/{number}.out" if stdout.seek(0, io.SEEK_END) else ""
+    if out:
+        writer.add_file(out, stdout)
+    err = writer.add(f"exec/{number}.err", result.stderr)
+    duration_ms = round(result.duration_ms, 3)
+    writer.runs.append(
+        SavedRun(pod.namespace, pod.name, pod.container, argv, result.exit_code, out, err, duration_ms)
+    )
 
 
 def _prints_rows(argv: tuple[str, ...]) -> bool:
     """Return whether a command prints rows that are already in the saved databases."""
-    if argv[0] not in ("ovn-nbctl", "ovn-sbctl"):
-        return False
-    return any(argument in ("--format=json", "lflow-list", "count-flows", "dump-flows") for argument in argv)
+    return argv[0] == "ovsdb-client" and ("query" in argv or "backup" in argv)
 
 
-def _tee(copy: bytearray, callback: OnBytes | None) -> OnBytes:
+def _tee(copy: IO[bytes], callback: OnBytes | None) -> OnBytes:
     def on_output(chunk: bytes) -> None:
-        if len(copy) <= MAX_SAVED_OUTPUT:
-            copy.extend(chunk)
+        copy.write(chunk)
         if callback is not None:
             callback(chunk)
 

@@ -10,13 +10,13 @@ from __future__ import annotations
 import gzip
 import io
 import time
-from collections.abc import Callable, Iterator, Sequence
-from concurrent.futures import ThreadPoolExecutor
+from collections.abc import Callable, Collection, Iterator, Sequence
+from concurrent.futures import Future, ThreadPoolExecutor, wait
 from contextlib import suppress
 from functools import partial
 from math import inf
 from pathlib import Path
-from typing import Any, cast
+from typing import Any, BinaryIO, cast
 
 import msgspec
 from msgspec import Struct, field
@@ -26,21 +26,24 @@ from ko_tui import __version__
 from ko_tui.backend.cluster.all_nodes import UnresponsiveNodes
 from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.controller import controller_container
-from ko_tui.backend.cluster.databases import SCHEMA, DatabaseName
+from ko_tui.backend.cluster.databases import SCHEMA, DatabaseName, database_path
 from ko_tui.backend.cluster.kinds import CLUSTER_POLICY_KINDS, CUSTOM_GROUPS, LAST_APPLIED
+from ko_tui.backend.cluster.node_limit import NodeLimit
 from ko_tui.backend.cluster.pods import CONTROLLER, OVS_LABELS
-from ko_tui.backend.cluster.southbound import back_up
 from ko_tui.backend.cluster.switch_ports import LIST_INTERFACES
 from ko_tui.backend.cluster.tool_calls import prepare_call
+from ko_tui.backend.cluster.tool_errors import require_success
 from ko_tui.backend.cluster.tools import run_tool
 from ko_tui.backend.controller_flags import arguments_to_save
-from ko_tui.backend.database_log.files import database_path, fetch_log
-from ko_tui.backend.flows.openflow import dump_flows
+from ko_tui.backend.database_log.files import content_argv, fetch_log, prefer_longest_log, size_argv
+from ko_tui.backend.flows.openflow import DUMP_FLOWS, DUMP_SECONDS
 from ko_tui.backend.objects import KubeObject, Metadata
 from ko_tui.backend.operations.daemon_logs import read_daemon_logs
 from ko_tui.backend.operations.members import describe_unreached
+from ko_tui.backend.progress import TICK_SECONDS, ProgressStep, step
 from ko_tui.backend.snapshot.archive import (
     FORMAT,
+    LATEST_CHANGES,
     NO_SUCH_KIND,
     ArchiveWriter,
     SavedObjects,
@@ -48,7 +51,7 @@ from ko_tui.backend.snapshot.archive import (
     SnapshotManifest,
     write_archive,
 )
-from ko_tui.backend.snapshot.recording import RecordingSource
+from ko_tui.backend.snapshot.recording import RecordingSource, save_run
 from ko_tui.backend.snapshot.redaction import Redactor
 from ko_tui.backend.snapshot.row_names import live_names
 from ko_tui.backend.source import (
@@ -71,18 +74,19 @@ from ko_tui.backend.source import (
 from ko_tui.backend.status.collect import collect_health
 from ko_tui.backend.views import Pod
 from ko_tui.errors import ClusterError, KoError, UsageError
-from ko_tui.i18n import tr
+from ko_tui.i18n import N_, tr
+from ko_tui.ovn.ovsdb.writer import standalone_file
 from ko_tui.util.escaping import utc_time
 
 PARALLEL = 6  # requests to the cluster
+MAX_NODES = 20  # whose Open vSwitch is saved; each takes about ten execs, one of which prints all its flows
 SAVED_KINDS: tuple[Resource, ...] = (
     *KUBERNETES_KINDS,
     *(resource for _, resource in CLUSTER_POLICY_KINDS),
     *KUBE_OVN_KINDS.values(),
 )
 DATABASES: tuple[DatabaseName, ...] = ("sb", "nb")
-# The calls that people try first, as they are typed after "ko-tui". Those of _NODE_TOOLS run on every node.
-_TOOLS = (("nbctl", "show"), ("sbctl", "show"))
+# The calls that people try first on a node, as they are typed after "ko-tui".
 _NODE_TOOLS: tuple[tuple[str, tuple[str, ...]], ...] = (
     ("vsctl", ("show",)),
     ("vsctl", ("list", "Open_vSwitch")),
@@ -93,27 +97,33 @@ _NODE_TOOLS: tuple[tuple[str, tuple[str, ...]], ...] = (
 )
 _SECRET_KEYS = frozenset({"env", "envFrom", "args", "command", "userData", "userDataBase64"})
 
-OnSaved = Callable[[str, int, int], None]
-"""Gets the name of the last finished job, the number of finished jobs, and the number of all jobs."""
+_OnPage = Callable[[Sequence[KubeObject]], None]
 _Job = tuple[str, Callable[[], object]]  # its name in progress and failures, and its function
 
 
 def save_snapshot(
-    cluster: Cluster, path: Path, *, redact: bool = False, on_progress: OnSaved | None = None
+    cluster: Cluster, path: Path, *, redact: bool = False, nodes: Collection[str] = ()
 ) -> SnapshotManifest:
-    """Save a cluster to ``path``. Return the manifest, whose ``failed`` lists what could not be read.
+    """Save a cluster to ``path``. Return the manifest, whose ``failed`` lists what was not read.
+
+    Open vSwitch is saved for the ``nodes``, and for others up to MAX_NODES.
 
     Raises UsageError for a saved cluster, SnapshotError if the file cannot be written, and ClusterError if the pods
     cannot be listed.
     """
     if not cluster.live:
         raise UsageError(tr("This is already a snapshot."), tr("Copy its file."))
+    for node in nodes:
+        cluster.ovs(node)  # fails for a wrong name, before anything is saved
     started = time.time()
+    for database in DATABASES:
+        with suppress(KoError):  # the jobs of this database record the failure
+            prefer_longest_log(cluster, database)
     redactor, log_error = _prepare_redaction(cluster) if redact else (None, None)
     with write_archive(path, redactor.rewrite if redactor else None) as writer:
         recorded = _recording_cluster(cluster, writer)
         try:
-            _Saver(cluster, recorded, writer, with_pod_logs=not redact, log_error=log_error).run(on_progress)
+            _Saver(cluster, recorded, writer, with_pod_logs=not redact, log_error=log_error).run(nodes)
         finally:
             recorded.pool.shutdown(wait=False, cancel_futures=True)
         manifest = SnapshotManifest(
@@ -148,8 +158,9 @@ def _prepare_redaction(cluster: Cluster) -> tuple[Redactor, KoError | None]:
     log_error = None
     try:
         for database in ("nb", "sb"):  # the northbound log shows which parts of a name are objects
-            _, compressed = fetch_log(cluster, database, limit=inf)
-            redactor.learn_file(database_path(database), io.BytesIO(gzip.decompress(compressed)))
+            compressed = fetch_log(cluster, database, limit=inf).packed
+            with gzip.open(io.BytesIO(compressed)) as content:
+                redactor.learn_file(database_path(database), cast(BinaryIO, content))
     except KoError as error:
         log_error = error
     redactor.learn(live_names(cluster))
@@ -177,6 +188,13 @@ def _redact_entries(writer: ArchiveWriter, redactor: Redactor) -> None:
     writer.objects = [replace(kind, reason=redactor.text(kind.reason)) for kind in writer.objects]
 
 
+class _Nodes(Struct, frozen=True):
+    """The nodes whose Open vSwitch is saved, and whether they are all that are ready."""
+
+    chosen: Sequence[str]
+    are_all: bool
+
+
 class _Saver(Struct):
     """The jobs of one snapshot. Most only run commands on ``recorded``, which saves their output."""
 
@@ -188,46 +206,71 @@ class _Saver(Struct):
     cancel: Cancel = field(default_factory=Cancel)
     unresponsive: UnresponsiveNodes = field(default_factory=UnresponsiveNodes)
 
-    def run(self, on_progress: OnSaved | None) -> None:
-        """Run all jobs, and record those that fail."""
-        jobs = [*self._cluster_jobs(), *self._node_jobs()]
-        with ThreadPoolExecutor(PARALLEL, thread_name_prefix="ko-save") as pool:
+    def run(self, named_nodes: Collection[str]) -> None:
+        """Run all jobs, and record those that fail. Raises RequestCancelledError."""
+        databases = list(self._database_jobs())
+        nodes = self._choose_nodes(named_nodes)
+        others = [*self._cluster_jobs(nodes), *self._node_jobs(nodes.chosen)]
+        with step(N_("{done:,} of {count:,} parts saved"), len(databases) + len(others)) as progress:
+            self._run_jobs(databases, 1, progress)  # one at a time, since each takes much memory
+            self._run_jobs(others, PARALLEL, progress)
+
+    def _run_jobs(self, jobs: Sequence[_Job], threads: int, progress: ProgressStep) -> None:
+        with ThreadPoolExecutor(threads, thread_name_prefix="ko-save") as pool:
             futures = [(name, pool.submit(function)) for name, function in jobs]
             try:
-                for finished, (name, future) in enumerate(futures, 1):
-                    try:
-                        future.result()
-                    except KoError as error:
-                        self.writer.failed.append(SaveFailure(name, f"{error.title}: {error.what}"))
-                    if on_progress:
-                        on_progress(name, finished, len(futures))
+                for name, future in futures:
+                    self._finish(name, future, progress)
             except BaseException:  # such as a full disk or Ctrl-C
                 self.cancel.cancel()
                 pool.shutdown(wait=False, cancel_futures=True)
                 raise
 
-    def _cluster_jobs(self) -> Iterator[_Job]:
-        """Yield the jobs that concern no single node. The databases come first, since they take longest."""
-        yield from ((f"db/{name}.db", partial(self._save_database, name)) for name in DATABASES)
-        yield from ((f"log of {name}", partial(self._save_log, name)) for name in DATABASES)
+    def _finish(self, name: str, job: Future[object], progress: ProgressStep) -> None:
+        while not wait([job], TICK_SECONDS).done:
+            progress.advance(0)
+        try:
+            job.result()
+        except KoError as error:
+            self.writer.failed.append(SaveFailure(name, f"{error.title}: {error.what}"))
+        progress.advance()
+
+    def _database_jobs(self) -> Iterator[_Job]:
+        for name in DATABASES:
+            yield f"db/{name}.db", partial(self._save_database, name)
+            yield f"log of {name}", partial(self._save_log, name)
+            if not self.cluster.options.is_long_lived:
+                yield f"copy of {name}", partial(self.cluster.release_database, name)
+
+    def _cluster_jobs(self, nodes: _Nodes) -> Iterator[_Job]:
+        """Yield the other jobs that concern no single node."""
         yield from ((kind.plural, partial(self._save_objects, kind)) for kind in SAVED_KINDS)
         if self.with_pod_logs:  # redaction would rename their fields
             yield CRDS.plural, self._save_definitions
         yield from ((f"leader of {name}", partial(self.recorded.leader, name)) for name in DATABASES)
-        yield "health", self._save_health
-        yield from map(self._tool_job, _TOOLS)
+        yield "health", partial(self._save_health, nodes)
         yield "OVN version", self._save_ovn_version
 
-    def _node_jobs(self) -> Iterator[_Job]:
+    def _node_jobs(self, nodes: Sequence[str]) -> Iterator[_Job]:
         """Yield each job for all nodes before the next one, so that an unresponsive node is noticed early."""
         pods = [Pod(pod) for pod in self.recorded.app_pods(*OVS_LABELS)]
         ready_nodes = sorted({pod.node for pod in pods if pod.is_ready})
         for node in sorted({pod.node for pod in pods} - {"", *ready_nodes}):
             # This job fails with the reason, so that the snapshot does not appear complete.
             yield f"Open vSwitch of {node}", partial(self.recorded.ovs, node)
-        for jobs in zip(*map(self._jobs_of_node, ready_nodes), strict=True):
-            for node, (name, function) in zip(ready_nodes, jobs, strict=True):
+        for jobs in zip(*map(self._jobs_of_node, nodes), strict=True):
+            for node, (name, function) in zip(nodes, jobs, strict=True):
                 yield name, partial(self.unresponsive.call, node, function)
+
+    def _choose_nodes(self, named: Collection[str]) -> _Nodes:
+        """Return the nodes to read, and record the others as not saved."""
+        limit = NodeLimit(self.cluster, MAX_NODES)
+        limit.require(named)
+        pods = map(Pod, self.recorded.app_pods(*OVS_LABELS))
+        chosen = limit.admit(sorted({pod.node for pod in pods if pod.is_ready}))
+        reason = tr("Only {count:,} nodes are read. Choose them with --nodes.", count=len(chosen))
+        self.writer.failed += [SaveFailure(f"Open vSwitch of {node}", reason) for node in limit.left_out]
+        return _Nodes(chosen, are_all=not limit.left_out)
 
     def _jobs_of_node(self, node: str) -> Iterator[_Job]:
         yield f"version of {node}", partial(self._run_on_node, node, ("ovs-vsctl", "--version"))
@@ -236,7 +279,7 @@ class _Saver(Struct):
         yield f"interfaces of {node}", partial(self._run_on_node, node, LIST_INTERFACES)
         if self.with_pod_logs:
             yield f"logs of {node}", partial(read_daemon_logs, self.recorded, node)
-        yield f"OpenFlow of {node}", partial(dump_flows, self.recorded, node, cancel=self.cancel)
+        yield f"OpenFlow of {node}", partial(self._save_flows, node)
 
     def _tool_job(self, words: Sequence[str]) -> _Job:
         return " ".join(words), lambda: run_tool(
@@ -246,37 +289,58 @@ class _Saver(Struct):
     def _run_on_node(self, node: str, argv: Sequence[str]) -> None:
         self.recorded.run(self.recorded.ovs(node), argv, cancel=self.cancel)
 
+    def _save_flows(self, node: str) -> None:
+        """Save the OpenFlow tables of a node without holding them in memory."""
+        pod = self.recorded.ovs(node)
+        require_success(
+            self.recorded.run(
+                pod, DUMP_FLOWS, timeout=DUMP_SECONDS, cancel=self.cancel, on_stdout=lambda _: None
+            )
+        )
+
     def _save_ovn_version(self) -> None:
         self.recorded.run(self.recorded.leader("nb").pod, ("ovn-nbctl", "--version"), cancel=self.cancel)
 
-    def _save_health(self) -> None:
-        health = collect_health(self.recorded, logs=self.with_pod_logs, cancel=self.cancel)
+    def _save_health(self, nodes: _Nodes) -> None:
+        only = () if nodes.are_all else nodes.chosen
+        health = collect_health(
+            self.recorded, all_nodes=nodes.are_all, nodes=only, logs=self.with_pod_logs, cancel=self.cancel
+        )
         for database, members in health.members.items():
             if unreached := describe_unreached(members):
                 self.writer.failed.append(SaveFailure(f"status of {SCHEMA[database]}", unreached))
 
     def _save_database(self, name: DatabaseName) -> None:
+        replica = self.cluster.replica(name, cancel=self.cancel).value
         with self.writer.member(f"db/{name}.db") as stream:
-            back_up(self.cluster, name, stream, cancel=self.cancel)
+            stream.writelines(standalone_file(replica.database))
+        if replica.doubt:
+            self.writer.failed.append(SaveFailure(LATEST_CHANGES[name], replica.doubt))
 
     def _save_log(self, name: DatabaseName) -> None:
         if self.log_error is not None:
             raise self.log_error
-        fetch_log(self.recorded, name, limit=inf, cancel=self.cancel)
+        file = fetch_log(self.cluster, name, limit=inf, cancel=self.cancel)
+        save_run(self.writer, file.pod, size_argv(name), io.BytesIO(b"%d\n" % file.size))
+        save_run(self.writer, file.pod, content_argv(name), io.BytesIO(file.packed))
 
     def _save_objects(self, kind: Resource) -> None:
         entry = SavedObjects(kind.group, kind.version, kind.plural, kind.namespaced)
         try:
             # Only the leases of Kube-OVN matter, and the roles of "ko-tui rbac" allow no others.
             namespace = self.cluster.namespace if kind is LEASES else None
-            listing = self.cluster.source.list(kind, namespace=namespace, cancel=self.cancel)
+            self._write_objects(kind, partial(self._list_pages, kind, namespace))
         except NotFoundError:
             self.writer.objects.append(replace(entry, reason=NO_SUCH_KIND))
             return
         except KoError as error:
             self.writer.objects.append(replace(entry, complete=False, reason=error.what))
             raise
-        self._write_objects(kind, listing)
+
+    def _list_pages(self, kind: Resource, namespace: str | None, on_page: _OnPage) -> Listing:
+        return self.cluster.source.list(
+            kind, namespace=namespace, cancel=self.cancel, on_page=on_page, only_pages=True
+        )
 
     def _save_definitions(self) -> None:
         """Save the CRDs from which what-if takes the fields of objects. It also works without them."""
@@ -287,15 +351,26 @@ class _Saver(Struct):
                 for item in listing.items
                 if item.name.partition(".")[2] in CUSTOM_GROUPS
             ]
-            self._write_objects(CRDS, replace(listing, items=items))
+            self._write_objects(CRDS, lambda _: replace(listing, items=items))
 
-    def _write_objects(self, kind: Resource, listing: Listing) -> None:
+    def _write_objects(self, kind: Resource, read: Callable[[_OnPage], Listing]) -> None:
+        """Save a list page by page, since a large one would fill the memory."""
         entry = SavedObjects(kind.group, kind.version, kind.plural, kind.namespaced)
         member = f"objects/{next(self.writer.numbers)}.json"
         with self.writer.member(member) as stream:
+
+            def write_page(page: Sequence[KubeObject]) -> None:
+                if not page:  # the list restarts
+                    stream.truncate(stream.seek(1))
+                for item in page:
+                    stream.write(
+                        (b",\n" if stream.tell() > 1 else b"") + msgspec.json.encode(_to_save(kind, item))
+                    )
+
             stream.write(b"[")
-            for index, item in enumerate(listing.items):
-                stream.write((b",\n" if index else b"") + msgspec.json.encode(_to_save(kind, item)))
+            listing = read(write_page)
+            if stream.tell() == 1:  # a source need not deliver pages
+                write_page(listing.items)
             stream.write(b"]")
         self.writer.objects.append(
             replace(entry, member=member, complete=listing.complete, reason=listing.reason)
@@ -341,7 +416,10 @@ def _without_descriptions(value: Any) -> Any:
 def without_secrets(item: KubeObject) -> KubeObject:
     """Return an object without environments, arguments, its last applied configuration, data or event message."""
     annotations = {key: value for key, value in item.annotations.items() if key != LAST_APPLIED}
-    metadata = replace(item.metadata, annotations=annotations)
+    fields = {
+        name: getattr(item.metadata, name) for name in Metadata.__struct_fields__
+    }  # without its writers
+    metadata = replace(Metadata(**fields), annotations=annotations)
     return replace(item, metadata=metadata, spec=_without_secret_keys(item.spec), data=None, message="")
 
 

@@ -15,9 +15,19 @@ from msgspec.structs import replace
 
 from ko_tui.backend.cluster.databases import DatabaseName
 from ko_tui.backend.cluster.label_selectors import parse_field_selector, parse_label_selector
+from ko_tui.backend.kube.shared_fields import with_shared_fields
 from ko_tui.backend.objects import KubeObject
-from ko_tui.backend.snapshot.archive import LOGS, NO_SUCH_KIND, Archive, SavedObjects, SavedRun, SnapshotError
+from ko_tui.backend.snapshot.archive import (
+    LATEST_CHANGES,
+    LOGS,
+    NO_SUCH_KIND,
+    Archive,
+    SavedObjects,
+    SavedRun,
+    SnapshotError,
+)
 from ko_tui.backend.source import (
+    PODS,
     ExecOptions,
     ExecResult,
     Listing,
@@ -181,6 +191,16 @@ class SnapshotSource:
         with self.archive.open(member) as stream:
             return read(stream, f"{self.path.name}: {member}")
 
+    @property
+    def saved_doubts(self) -> Sequence[str]:
+        """Why the databases may have been stale when they were saved."""
+        failed = self.archive.manifest.failed if self.archive else ()
+        return [
+            tr("When it was saved: {reason}", reason=failure.reason)
+            for failure in failed
+            if failure.what in LATEST_CHANGES.values()
+        ]
+
     @staticmethod
     def _why_missing(archive: Archive, member: str) -> str:
         reasons = [failure.reason for failure in archive.manifest.failed if failure.what == member]
@@ -203,7 +223,7 @@ class SnapshotSource:
         matches_fields = parse_field_selector(field_selector)
         selected = [
             item
-            for item in items
+            for item in (with_shared_fields(items) if resource == PODS else items)
             if (namespace is None or item.namespace == namespace)
             and matches_labels(item)
             and matches_fields(item)

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
+from functools import partial
 
 from ko_tui.backend.cluster.all_nodes import map_parallel
 from ko_tui.backend.cluster.connection import Cluster
@@ -38,9 +39,10 @@ def add_pod_states(health: Health, central_pods: Sequence[KubeObject]) -> None:
     health.crashing = [pod.name for pod in pods if pod.restarts and why_not_running(pod.raw)]
 
 
-def add_members(cluster: Cluster, health: Health, database: DatabaseName) -> None:
+def add_members(cluster: Cluster, health: Health, database: DatabaseName, max_age: float) -> None:
     """Add the members of a database. Raises ForbiddenError if the user may query none of them."""
-    members = probe_members(cluster, database)
+    probe = partial(probe_members, cluster, database)
+    members = cluster.cache.get(("members", database), probe, max_age=max_age).value
     if members and all(member.forbidden for member in members):
         first, *others = members
         if not others:
@@ -55,8 +57,14 @@ def add_leader_endpoints(cluster: Cluster, health: Health) -> None:
         health.endpoints.append(LeaderEndpoint(service, addresses))
 
 
-def read_northd(cluster: Cluster, central_pods: Sequence[KubeObject]) -> list[NorthdHealth]:
-    """Return the state of ovn-northd in each pod, sorted by pod. Raises ForbiddenError if the user may query none."""
+def add_northd(cluster: Cluster, health: Health, central_pods: Sequence[KubeObject], max_age: float) -> None:
+    """Add the state of ovn-northd in each pod. Raises ForbiddenError if the user may query none."""
+    health.northd += cluster.cache.get(
+        "northd", partial(_read_northd, cluster, central_pods), max_age=max_age
+    ).value
+
+
+def _read_northd(cluster: Cluster, central_pods: Sequence[KubeObject]) -> list[NorthdHealth]:
     outcomes = list(map_parallel(map(Pod, central_pods), lambda pod: _query_northd(cluster, pod)))
     refusals = [outcome for _, outcome in outcomes if isinstance(outcome, ForbiddenError)]
     if refusals and len(refusals) == len(outcomes):
@@ -123,10 +131,10 @@ def add_mac_binding_count(cluster: Cluster, health: Health) -> None:
     health.mac_bindings = len(cluster.rows("sb", "MAC_Binding", ("_uuid",), max_age=60.0).value)
 
 
-def add_flow_count(cluster: Cluster, health: Health) -> None:
+def add_flow_count(cluster: Cluster, health: Health, max_age: float) -> None:
     """Add the number of logical flows. On a live cluster it is an estimate: counting can block the SB leader."""
     if cluster.live:
-        health.logical_flows = max_flows(cluster)
+        health.logical_flows = max_flows(cluster, max_age)
         health.flows_estimated = True
         return
     from ko_tui.backend.flows.logical import flow_counts  # slow to import, and only needed for a snapshot

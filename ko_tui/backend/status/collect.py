@@ -3,8 +3,9 @@
 from __future__ import annotations
 
 import math
+import threading
 import time
-from collections.abc import Callable, Collection
+from collections.abc import Callable, Collection, Sequence
 from functools import partial
 from typing import NamedTuple, cast
 
@@ -13,32 +14,41 @@ from msgspec.structs import replace
 from ko_tui.backend.cluster.all_nodes import map_parallel
 from ko_tui.backend.cluster.background import background_work
 from ko_tui.backend.cluster.connection import Cluster
+from ko_tui.backend.cluster.database_size import SIZE_AGE
 from ko_tui.backend.cluster.pods import CENTRAL
+from ko_tui.backend.cluster.question import question
+from ko_tui.backend.finding import RANK, Severity
+from ko_tui.backend.objects import KubeObject
 from ko_tui.backend.source import Cancel
 from ko_tui.backend.status import central
 from ko_tui.backend.status.command_recorder import CommandRecorder
 from ko_tui.backend.status.components import read_components, read_leases
 from ko_tui.backend.status.custom_resources import add_objects
+from ko_tui.backend.status.database_updates import raft_version, update_databases
 from ko_tui.backend.status.interfaces import add_interface_faults
 from ko_tui.backend.status.missing_rows import missing_rows
 from ko_tui.backend.status.model import CHASSIS, LOAD_BALANCERS, NODE_CONDITIONS, PORTS, Health
 from ko_tui.backend.status.node_logs import repeated_messages
 from ko_tui.backend.status.nodes import (
-    MAX_NODES,
     add_node_conditions,
+    list_nodes,
     read_chassis,
     stray_chassis,
     with_error,
 )
 from ko_tui.backend.status.ports import add_port_faults, bfd_faults, disabled_ports
+from ko_tui.backend.status.raft_rules import check_raft
 from ko_tui.backend.status.raft_state import is_unknown
 from ko_tui.backend.status.rules import evaluate_health
+from ko_tui.backend.status.schedule import MAX_NODES, THIS_STATUS, NodeChoice, Schedule, session_schedule
 from ko_tui.backend.status.services import service_faults
+from ko_tui.backend.status.suspects import faulty_nodes, node_versions, pod_versions, suspect_nodes
 from ko_tui.backend.status.timeline import record_timeline
 from ko_tui.backend.status.trends import HealthTrends
 from ko_tui.backend.status.waiting_pods import read_waiting_pods
+from ko_tui.backend.views import Pod
 from ko_tui.errors import KoError
-from ko_tui.i18n import N_, tr
+from ko_tui.i18n import N_
 
 
 class _Part(NamedTuple):
@@ -49,10 +59,13 @@ class _Part(NamedTuple):
 
 
 @background_work()
+@question()
 def collect_health(
     cluster: Cluster,
     *,
     deep: bool = True,
+    all_nodes: bool = False,
+    repeated: bool = False,
     nodes: Collection[str] = (),
     subnet: str = "",
     packets: bool = False,
@@ -61,45 +74,113 @@ def collect_health(
 ) -> Health:
     """Return the current state with its findings. Parts that could not be read are in ``Health.unread``.
 
-    ``deep`` also runs commands on each node, unless there are more than MAX_NODES. ``nodes`` limits the state to these
-    nodes, however many, and the control plane; ``subnet`` then also leaves out other subnets. ``packets`` reads only
-    what packets pass through. ``logs`` reads the logs of the nodes. Raises KoError if the cluster is unreachable.
+    ``deep`` also runs commands on ``all_nodes``, or on those that ``schedule.py`` chooses.
+    ``nodes`` limits the state to these nodes, however many, and the control plane; ``subnet`` then also leaves out
+    other subnets. ``packets`` reads only what packets pass through. ``logs`` reads the logs of the nodes. A status
+    that is ``repeated``, as each of an open screen is, follows the databases and keeps earlier results. Raises
+    KoError if the cluster is unreachable.
     """
     health = Health(time.time(), cluster.namespace, central_namespace=cluster.central_namespace)
-    recorder = CommandRecorder(cluster)
+    is_scheduled = deep and cluster.live and not (nodes or all_nodes)
+    is_repeated = cluster.live and not nodes and (repeated or cluster.options.is_long_lived)
+    schedule = session_schedule(cluster) if is_repeated and is_scheduled else Schedule()
+    if is_repeated:
+        health.doubt = update_databases(cluster)
+    recorder = CommandRecorder(cluster, schedule.commands)
     cluster = cast("Cluster", recorder)
     central_pods = cluster.app_pods(CENTRAL, max_age=2.0)
     central.add_pod_states(health, central_pods)
-
-    node_errors: dict[str, KoError] = {}
-
-    def add_interfaces() -> None:
-        if deep:
-            node_errors.update(add_interface_faults(cluster, health, nodes, cancel))
-
     parts = [
-        _Part(CHASSIS, lambda: health.chassis.extend(read_chassis(cluster, nodes, deep=deep, cancel=cancel))),
-        _Part("tunnels", add_interfaces),
+        *_central_parts(cluster, health, central_pods, schedule, packets=packets),
         *_logical_network_parts(cluster, health, subnet, cancel),
-        _Part("northd", lambda: health.northd.extend(central.read_northd(cluster, central_pods))),
+        *(() if packets else _control_plane_parts(cluster, health, cancel)),
     ]
-    if not packets:
-        parts += _control_plane_parts(cluster, health, cancel)
-        if deep and logs:
-            parts.append(
-                _Part("logs", lambda: health.faults.extend(repeated_messages(cluster, nodes, cancel)))
-            )
-    for part, outcome in map_parallel(parts, lambda part: part.read(), cancel=cancel):
+    others_read = threading.Event()
+
+    def choose() -> NodeChoice:
+        if not deep:
+            return NodeChoice()
+        names = list(nodes) or [node.name for node in list_nodes(cluster)]
+        # The other parts show which nodes look wrong, and must not queue behind the commands of many nodes.
+        must_choose = len(names) > MAX_NODES or schedule.node_count > 0
+        if must_choose:
+            others_read.wait()
+        if not is_scheduled:
+            return NodeChoice(names)
+        return schedule.choose_nodes(
+            node_versions(cluster), suspect_nodes(cluster, health) if must_choose else ()
+        )
+
+    def read_others() -> None:
+        try:
+            _read_parts(parts, health, cancel)
+        finally:
+            others_read.set()
+
+    def read_nodes() -> None:
+        _add_nodes(cluster, health, nodes, choose(), logs and not packets, cancel)
+
+    _read_parts([_Part("", read_others), _Part(CHASSIS, read_nodes)], health, None)
+    _mark_unknown(health)
+    health.not_queried = sum(not chassis.was_queried for chassis in health.chassis) if deep else 0
+    health.oldest_seconds = schedule.oldest_seconds
+    health.commands = recorder.commands()
+    health.sort()
+    schedule.record_trouble(_troubled_nodes(health), central=_central_is_troubled(health))
+    _add_findings(cluster, health, nodes, subnet)
+    return health
+
+
+def _read_parts(parts: Sequence[_Part], health: Health, cancel: Cancel | None) -> None:
+    for part, outcome in map_parallel(parts, lambda part: part.read(), parallel=len(parts), cancel=cancel):
         if isinstance(outcome, KoError):
             health.unread[part.name] = outcome.what
 
-    _mark_unknown(health, node_errors)
-    if deep and not nodes:
-        health.skipped = _skipped_nodes(cluster, health)
-    health.commands = recorder.commands()
-    health.sort()
-    _add_findings(cluster, health, nodes, subnet)
-    return health
+
+def _add_nodes(
+    cluster: Cluster,
+    health: Health,
+    nodes: Collection[str],
+    choice: NodeChoice,
+    logs: bool,
+    cancel: Cancel | None,
+) -> None:
+    """Add the state of ``nodes``, or of all, with what commands show on the chosen ones."""
+    errors: dict[str, KoError] = {}
+
+    def add_interfaces() -> None:
+        errors.update(add_interface_faults(cluster, health, choice, cancel))
+
+    parts = [_Part(CHASSIS, lambda: health.chassis.extend(read_chassis(cluster, nodes, choice, cancel)))]
+    if choice.nodes:
+        parts.append(_Part("tunnels", add_interfaces))
+    if logs:
+        parts.append(_Part("logs", lambda: health.faults.extend(repeated_messages(cluster, choice, cancel))))
+    _read_parts(parts, health, cancel)
+    for index, chassis in enumerate(health.chassis):
+        if chassis.node in errors and not chassis.problem:
+            health.chassis[index] = with_error(chassis, errors[chassis.node])
+
+
+def _central_parts(
+    cluster: Cluster, health: Health, pods: Sequence[KubeObject], schedule: Schedule, *, packets: bool
+) -> list[_Part]:
+    """Return the parts that run commands in ovn-central. Those whose turn has not come keep their last results."""
+    execs = {"nb": 2 * len(pods), "sb": 2 * len(pods), "northd": len(pods), "size": 1}
+    version = (pod_versions(map(Pod, pods)), raft_version(cluster, "nb"), raft_version(cluster, "sb"))
+    due = schedule.central_parts(execs, version)
+    ages = {name: THIS_STATUS if name in due else math.inf for name in execs}
+    northd = _Part("northd", partial(central.add_northd, cluster, health, pods, ages["northd"]))
+    if packets:
+        return [northd]
+    return [
+        northd,
+        _Part(N_("northbound members"), partial(central.add_members, cluster, health, "nb", ages["nb"])),
+        _Part(N_("southbound members"), partial(central.add_members, cluster, health, "sb", ages["sb"])),
+        _Part(
+            N_("logical flows"), partial(central.add_flow_count, cluster, health, max(ages["size"], SIZE_AGE))
+        ),
+    ]
 
 
 def _logical_network_parts(
@@ -116,8 +197,6 @@ def _logical_network_parts(
 
 def _control_plane_parts(cluster: Cluster, health: Health, cancel: Cancel | None) -> list[_Part]:
     return [
-        _Part(N_("northbound members"), partial(central.add_members, cluster, health, "nb")),
-        _Part(N_("southbound members"), partial(central.add_members, cluster, health, "sb")),
         _Part("components", lambda: health.components.extend(read_components(cluster))),
         _Part("leases", lambda: health.leases.extend(read_leases(cluster, cancel))),
         _Part(N_("leader endpoints"), partial(central.add_leader_endpoints, cluster, health)),
@@ -127,29 +206,33 @@ def _control_plane_parts(cluster: Cluster, health: Health, cancel: Cancel | None
         _Part(N_("waiting pods"), lambda: health.waiting.extend(read_waiting_pods(cluster))),
         _Part(LOAD_BALANCERS, lambda: health.faults.extend(service_faults(cluster, cancel))),
         _Part(N_("MAC bindings"), partial(central.add_mac_binding_count, cluster, health)),
-        _Part(N_("logical flows"), partial(central.add_flow_count, cluster, health)),
     ]
 
 
-def _mark_unknown(health: Health, node_errors: dict[str, KoError]) -> None:
-    """Mark the nodes whose interfaces could not be read, and the databases if their state is unknown."""
-    for index, chassis in enumerate(health.chassis):
-        if chassis.node in node_errors and not chassis.problem:
-            health.chassis[index] = with_error(chassis, node_errors[chassis.node])
+def _mark_unknown(health: Health) -> None:
+    """Mark the databases if their state is unknown."""
     databases = (health.members.get("nb"), health.members.get("sb"))
     health.databases_unknown = CHASSIS in health.unread or any(
         not members or is_unknown(members) for members in databases
     )
 
 
-def _skipped_nodes(cluster: Cluster, health: Health) -> str:
-    """Return a note if there are too many nodes to run commands on; otherwise ""."""
-    if not cluster.live or len(health.chassis) <= MAX_NODES:
-        return ""
-    return tr(
-        "the {count:,} nodes themselves (limit: {nodes_asked}); ko-tui env-check reads each",
-        count=len(health.chassis),
-        nodes_asked=MAX_NODES,
+def _troubled_nodes(health: Health) -> set[str]:
+    faulty = faulty_nodes(health)
+    return {
+        chassis.node
+        for chassis in health.chassis
+        if chassis.was_queried and (not chassis.is_healthy or chassis.flows == 0 or chassis.node in faulty)
+    }
+
+
+def _central_is_troubled(health: Health) -> bool:
+    """Return whether a database or ovn-northd has a problem, or could not be read."""
+    return (
+        health.databases_unknown
+        or any(RANK[finding.severity] < RANK[Severity.INFO] for finding in check_raft(health))
+        or any(northd.state not in ("active", "standby") for northd in health.northd)
+        or sum(northd.state == "active" for northd in health.northd) != 1
     )
 
 

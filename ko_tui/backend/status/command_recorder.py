@@ -3,12 +3,15 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
+from contextlib import suppress
+from math import inf
 from typing import Any, cast
 
 from ko_tui.backend.cluster.cache import Cached
 from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.databases import DatabaseName
-from ko_tui.backend.cluster.row_query import RowQuery
+from ko_tui.backend.cluster.followers import find_reader
+from ko_tui.backend.cluster.row_query import RowQuery, query_argv
 from ko_tui.backend.cluster.runner import CommandRun, kubectl_line
 from ko_tui.backend.source import PodRef
 from ko_tui.errors import KoError
@@ -16,11 +19,11 @@ from ko_tui.ovn.ovsdb.rows import Row
 
 
 class CommandRecorder:
-    """A proxy for a :class:`Cluster` that records each command, including those that fail."""
+    """A proxy for a :class:`Cluster` that records each command in ``lines``, including those that fail."""
 
-    def __init__(self, cluster: Cluster) -> None:
+    def __init__(self, cluster: Cluster, lines: set[str]) -> None:
         self._cluster = cluster
-        self._lines: set[str] = set()
+        self._lines = lines
 
     def __getattr__(self, name: str) -> Any:
         return getattr(self._cluster, name)
@@ -37,17 +40,21 @@ class CommandRecorder:
     def rows(
         self, database: DatabaseName, table: str, columns: Sequence[str] = (), **options: Any
     ) -> Cached[list[Row]]:
-        """Call ``Cluster.rows``, and then record its command: only then is the leader known."""
-        rows = self._cluster.rows(database, table, columns, **options)
-        if not self._cluster.live:
-            return rows
-        try:
-            leader = self._cluster.leader(database)
-        except KoError:  # the leader was lost after the read, so its pod is not known
-            return rows
-        query = RowQuery(database, table, tuple(columns))
-        argv = query.dump_argv() if leader.cut_off else query.argv(leader_only=leader.certain)
-        self._lines.add(kubectl_line(leader.pod, argv))
+        """Call ``Cluster.rows`` on this proxy, so that its query is recorded."""
+        return Cluster.rows(cast(Cluster, self), database, table, columns, **options)
+
+    def select(self, queries: Sequence[RowQuery], **options: Any) -> list[Cached[list[Row]]]:
+        """Call ``Cluster.select``, and then record a command for each query: only then is the pod known."""
+        rows = self._cluster.select(queries, **options)
+        if self._cluster.live:
+            with suppress(KoError):  # the members were lost after the read, so the pod is not known
+                pods = {
+                    name: find_reader(self._cluster, name, inf)
+                    for name in {query.database for query in queries}
+                }
+                self._lines.update(
+                    kubectl_line(pods[query.database], query_argv([query])) for query in queries
+                )
         return rows
 
     def commands(self) -> list[str]:
@@ -62,5 +69,5 @@ class CommandRecorder:
             "kubectl get nodes -o yaml",
             "kubectl get subnets.kubeovn.io,ovn-eips.kubeovn.io,iptables-eips.kubeovn.io -o yaml",
             "kubectl get pods -A --field-selector status.phase=Pending",
-            *sorted(self._lines),
+            *sorted(self._lines.copy()),
         ]

@@ -9,6 +9,7 @@ from typing import NamedTuple
 from ko_tui.backend.cluster.all_nodes import map_parallel
 from ko_tui.backend.cluster.clock import seconds_since
 from ko_tui.backend.cluster.connection import Cluster
+from ko_tui.backend.cluster.object_cache import whole_object
 from ko_tui.backend.cluster.pods import CENTRAL, CONTROLLER, OVS_LABELS, why_not_running
 from ko_tui.backend.objects import KubeObject
 from ko_tui.backend.operations.rollout import rollout_of
@@ -72,7 +73,7 @@ def _read_component(cluster: Cluster, workload: _Workload) -> ComponentHealth:
             raise
         return ComponentHealth(workload.name, kind="", wanted=1, available=0, updated=0, restarts=0)
     rollout = rollout_of(item, resource)
-    pods = [Pod(pod) for pod in cluster.app_pods(workload.app)]
+    pods = [Pod(pod) for pod in cluster.app_pods(workload.app, max_age=2.0)]
     return ComponentHealth(
         workload.name,
         kind=_KINDS[resource],
@@ -124,7 +125,7 @@ def _wait_for_renewal(cluster: Cluster, renew_time: str, cancel: Cancel) -> bool
     """Return whether the lease changes within RENEWAL_SECONDS after ``renew_time`` was first seen."""
     first_seen = cluster.cache.get(("lease", CONTROLLER, renew_time), time.monotonic, max_age=math.inf).value
     while time.monotonic() - first_seen < RENEWAL_SECONDS and not cancel.wait(POLL_SECONDS):
-        lease = cluster.source.get(LEASES, cluster.namespace, CONTROLLER)
+        lease = whole_object(cluster.source, LEASES, cluster.namespace, CONTROLLER)
         if str(lease.spec.get("renewTime") or "") != renew_time:
             return True
     return False

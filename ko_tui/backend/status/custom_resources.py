@@ -20,7 +20,6 @@ from ko_tui.backend.views import Subnet
 from ko_tui.errors import KoError
 from ko_tui.i18n import tr
 
-OBJECTS_MAX_AGE = 30.0  # seconds for which the objects are cached
 PARALLEL_LISTS = 4
 
 
@@ -74,7 +73,7 @@ def add_objects(cluster: Cluster, health: Health, cancel: Cancel | None = None) 
     errors: list[KoError] = []
 
     def read(kinds: Iterable[str]) -> None:
-        read_kind = partial(_cached_kind, cluster, cancel)
+        read_kind = partial(_read_kind, cluster, cancel)
         for kind, outcome in map_parallel(kinds, read_kind, parallel=PARALLEL_LISTS, cancel=cancel):
             if isinstance(outcome, _KindState):
                 states[kind] = outcome
@@ -94,12 +93,7 @@ def add_objects(cluster: Cluster, health: Health, cancel: Cancel | None = None) 
         raise errors[-1]
 
 
-def _cached_kind(cluster: Cluster, cancel: Cancel | None, kind: str) -> _KindState:
-    read = partial(_read_kind, cluster, kind, cancel)
-    return cluster.cache.get(("status of", kind), read, max_age=OBJECTS_MAX_AGE).value
-
-
-def _read_kind(cluster: Cluster, kind: str, cancel: Cancel | None) -> _KindState:
+def _read_kind(cluster: Cluster, cancel: Cancel | None, kind: str) -> _KindState:
     try:
         items = cluster.source.list(KUBE_OVN_KINDS[kind], cancel=cancel).items
     except NotFoundError:  # an older release lacks this kind

@@ -23,6 +23,7 @@ from ko_tui.backend.operations.members import RaftMember, probe_members
 from ko_tui.backend.operations.restore.journal import journal_path, load
 from ko_tui.backend.operations.restore.plan import plan_restore, result_text, resume_plan, run_restore
 from ko_tui.backend.operations.restore.progress import next_steps
+from ko_tui.backend.progress import step
 from ko_tui.backend.query import Frontend, Live, Need, Query, Result, Write, all_ok, argument, option
 from ko_tui.backend.source import Cancel
 from ko_tui.backend.status.model import Health
@@ -171,15 +172,11 @@ class DatabaseQuery(Query[DatabaseResult], frozen=True):
         return MembersResult(members, ok=all_ok(states) if states else None, findings=findings)
 
     def _backup(self, cluster: Cluster, cancel: Cancel, frontend: Frontend) -> BackupResult:
-        saved = backup(
-            cluster,
-            self.database,
-            output_path(self.target, default_path(self.database)),
-            on_progress=lambda size: frontend.progress(f"{size / 1e6:.1f} MB"),
-            cancel=cancel,
-            force=self.force,
-        )
-        frontend.progress()
+        path = output_path(self.target, default_path(self.database))
+        with step(N_("{megabytes:.1f} MB read")) as reading:
+            saved = backup(
+                cluster, self.database, path, on_progress=reading.update, cancel=cancel, force=self.force
+            )
         if not saved.certain:
             frontend.note(saved.why)
         return BackupResult(str(saved.path), saved.size, saved.sha256, saved.rows, ok=True)

@@ -8,7 +8,7 @@ from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.options import SessionOptions
 from ko_tui.backend.finding import Report
 from ko_tui.backend.operations.leftover_notes import offer_cleanup
-from ko_tui.backend.query import Frontend, Query, argument, option
+from ko_tui.backend.query import Frontend, Query, argument, counting_checks, option
 from ko_tui.backend.report_result import ReportResult, report_result
 from ko_tui.backend.source import Cancel
 from ko_tui.backend.status.diagnose import DiagnoseScope, diagnose
@@ -42,13 +42,13 @@ class Diagnose(Query[ReportResult], frozen=True):
         may_create = cluster.options.mode == "allow-write" and cluster.live
         if may_create and not self.no_probes and self.scope != "IPPorts":
             return report_result(self._run_with_objects(cluster, cancel, frontend))
-        with frontend.interruptible(tr("stopping; results so far:")):
+        with frontend.interruptible(tr("stopping; results so far:")), counting_checks() as on_checks:
             report = diagnose(
                 cluster,
                 self.scope,
                 self.target,
                 probes=not self.no_probes,
-                on_checks=frontend.check_progress(),
+                on_checks=on_checks,
                 cancel=cancel,
             )
         return report_result(report)

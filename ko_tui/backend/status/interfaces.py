@@ -2,12 +2,11 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
-from functools import partial
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 
 from msgspec import Struct
 
-from ko_tui.backend.cluster.all_nodes import map_parallel
+from ko_tui.backend.cluster.all_nodes import NODES_READ, map_parallel
 from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.node_state import interfaces_down, misplaced_tunnel_addresses
 from ko_tui.backend.cluster.routes import parse_links
@@ -19,14 +18,14 @@ from ko_tui.backend.source import Cancel, NotInSnapshotError
 from ko_tui.backend.status.faults import make_fault
 from ko_tui.backend.status.model import Health
 from ko_tui.backend.status.nodes import (
-    MAX_NODES,
     NODE_MAX_AGE,
     TIMEOUT,
     chassis_by_host,
-    chassis_table,
+    chassis_tables,
     list_nodes,
 )
 from ko_tui.backend.status.ports import interface_faults
+from ko_tui.backend.status.schedule import MAX_SUSPECTS, NodeChoice
 from ko_tui.backend.views import Node
 from ko_tui.catalog import text_for
 from ko_tui.errors import KoError
@@ -54,37 +53,51 @@ class _TunnelEndpoint(Struct, frozen=True):
 class _NodeInterfaces(Struct, frozen=True):
     """What was read on one node."""
 
-    ports: Sequence[SwitchPort]
-    down: Mapping[str, str]  # an interface that is down -> its logical port, or ""
-    address_faults: Sequence[Finding]
+    logical_ports: frozenset[str]  # those that have a working interface
+    down: Mapping[str, str]  # a logical port -> its interface that is down
+    faults: Sequence[Finding]  # of addresses, NICs and tunnels, compared with the chassis of that time
 
 
 def add_interface_faults(
-    cluster: Cluster, health: Health, nodes: Collection[str] = (), cancel: Cancel | None = None
+    cluster: Cluster,
+    health: Health,
+    choice: NodeChoice,
+    cancel: Cancel | None,
 ) -> dict[str, KoError]:
-    """Add the faults of the interfaces on ``nodes``, or on all nodes. Return the error of each node that failed.
+    """Add the faults of the interfaces on the chosen nodes. Return the error of each node that failed.
 
-    Nothing is checked in a cluster with more than MAX_NODES. Raises NotInSnapshotError.
+    Raises NotInSnapshotError.
     """
-    all_nodes = {node.name: node for node in list_nodes(cluster)}
-    by_host = chassis_by_host(chassis_table(cluster, "Chassis"))
-    if len(all_nodes) > MAX_NODES:
-        return {}
-    endpoints = _tunnel_endpoints(cluster, all_nodes, by_host)
-    registered = [all_nodes[name] for name in nodes or all_nodes if name in endpoints]
+    nodes = {node.name: node for node in list_nodes(cluster)}
+    endpoints = _tunnel_endpoints(cluster, nodes, chassis_by_host(chassis_tables(cluster)["Chassis"]))
     errors: dict[str, KoError] = {}
     interfaces: dict[str, _NodeInterfaces] = {}
-    for node, outcome in map_parallel(registered, partial(_cached_interfaces, cluster), cancel=cancel):
-        if isinstance(outcome, NotInSnapshotError):
-            raise outcome
-        if isinstance(outcome, KoError):
-            errors[node.name] = outcome
-            continue
-        interfaces[node.name] = outcome
-        health.faults += outcome.address_faults
-        health.faults += _physical_interfaces_down(node.name, outcome)
-        health.faults += _missing_tunnels(cluster, endpoints[node.name], endpoints.values(), outcome.ports)
-    health.faults += _pod_interface_faults(cluster, interfaces, cancel)
+
+    def read(choice: NodeChoice) -> None:
+        def read_node(name: str) -> _NodeInterfaces:
+            return cluster.cache.get(
+                ("interfaces", name),
+                lambda: _read_interfaces(cluster, nodes[name], endpoints),
+                max_age=choice.max_age(name, NODE_MAX_AGE),
+            ).value
+
+        registered = [name for name in choice.nodes if name in endpoints]
+        for name, outcome in map_parallel(registered, read_node, cancel=cancel, progress=NODES_READ):
+            if isinstance(outcome, NotInSnapshotError):
+                raise outcome
+            if isinstance(outcome, KoError):
+                errors[name] = outcome
+                interfaces.pop(name, None)
+            else:
+                interfaces[name] = outcome
+
+    read(choice)
+    port_faults, involved = _pod_interface_faults(cluster, interfaces, cancel)
+    if outdated := sorted(involved.intersection(choice.kept)):  # a pod may have moved since they were read
+        read(NodeChoice(outdated[:MAX_SUSPECTS]))
+        current = {name: interfaces[name] for name in interfaces.keys() - outdated[MAX_SUSPECTS:]}
+        port_faults, _ = _pod_interface_faults(cluster, current, cancel)
+    health.faults += [*(fault for node in interfaces.values() for fault in node.faults), *port_faults]
     return errors
 
 
@@ -92,7 +105,7 @@ def _tunnel_endpoints(
     cluster: Cluster, nodes: Iterable[str], by_host: Mapping[str, Row]
 ) -> dict[str, _TunnelEndpoint]:
     """Return the tunnel settings of each node that has a chassis."""
-    encaps = {str(row["_uuid"]): row for row in chassis_table(cluster, "Encap")}
+    encaps = {str(row["_uuid"]): row for row in chassis_tables(cluster)["Encap"]}
     endpoints = {}
     for node in nodes:
         if chassis := by_host.get(node):
@@ -106,30 +119,34 @@ def _tunnel_endpoints(
     return endpoints
 
 
-def _cached_interfaces(cluster: Cluster, node: Node) -> _NodeInterfaces:
-    def read() -> _NodeInterfaces:
-        down = cluster.pool.submit(interfaces_down, cluster, node.name)
-        listing = switch_ports(cluster, node.name, seconds=5)
-        faults = _address_faults(cluster, node, dict(_ENCAP_SETTING.findall(listing.run.stdout)))
-        return _NodeInterfaces(listing.ports, down.result(), faults)
-
-    return cluster.cache.get(("interfaces", node.name), read, max_age=NODE_MAX_AGE).value
-
-
-def _physical_interfaces_down(node: str, interfaces: _NodeInterfaces) -> list[Finding]:
-    return [make_fault("node.interface", node, name) for name, port in interfaces.down.items() if not port]
+def _read_interfaces(
+    cluster: Cluster, node: Node, endpoints: Mapping[str, _TunnelEndpoint]
+) -> _NodeInterfaces:
+    reading_down = cluster.pool.submit(interfaces_down, cluster, node.name)
+    listing = switch_ports(cluster, node.name, seconds=5)
+    faults = _address_faults(cluster, node, dict(_ENCAP_SETTING.findall(listing.run.stdout)))
+    down = reading_down.result()
+    faults += [make_fault("node.interface", node.name, name) for name, port in down.items() if not port]
+    faults += _missing_tunnels(cluster, endpoints[node.name], endpoints.values(), listing.ports)
+    return _NodeInterfaces(
+        frozenset(port.lsp for port in listing.ports if port.lsp and port.number > 0),
+        {port: name for name, port in down.items() if port},
+        faults,
+    )
 
 
 def _pod_interface_faults(
     cluster: Cluster, by_node: Mapping[str, _NodeInterfaces], cancel: Cancel | None
-) -> Iterator[Finding]:
+) -> tuple[list[Finding], set[str]]:
+    """Return the faults of the interfaces of pods, and the nodes that have these interfaces."""
     claims: dict[str, list[str]] = {}
     down: dict[str, str] = {}
     for node, interfaces in by_node.items():
-        down |= {port: name for name, port in interfaces.down.items() if port}
-        for lsp in {port.lsp for port in interfaces.ports if port.lsp and port.number > 0}:
-            claims.setdefault(lsp, []).append(node)
-    return interface_faults(cluster, claims, down, cancel)
+        down |= interfaces.down
+        for port in interfaces.logical_ports:
+            claims.setdefault(port, []).append(node)
+    faults = list(interface_faults(cluster, claims, down, cancel))
+    return [fault for _, fault in faults], {node for port, _ in faults for node in claims.get(port, ())}
 
 
 def _missing_tunnels(

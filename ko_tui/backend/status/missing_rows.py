@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from collections.abc import Collection, Iterator, Mapping, Sequence
-from functools import partial
 
 from ko_tui.backend.cluster.addresses import in_networks, parse_networks
 from ko_tui.backend.cluster.all_nodes import map_parallel
@@ -11,14 +10,16 @@ from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.controller import controller_flags
 from ko_tui.backend.cluster.endpoints import has_port
 from ko_tui.backend.cluster.northd import vlan_setting
+from ko_tui.backend.cluster.row_query import RowQuery
 from ko_tui.backend.cluster.static_routes import unused_routes
 from ko_tui.backend.finding import Finding
 from ko_tui.backend.objects import KubeObject
 from ko_tui.backend.source import KUBE_OVN_KINDS, NETWORK_POLICIES, NODES, Cancel, NotFoundError
 from ko_tui.backend.status.address_requests import missing_parents
 from ko_tui.backend.status.clock import is_recent
-from ko_tui.backend.status.custom_resources import OBJECTS_MAX_AGE, PARALLEL_LISTS
+from ko_tui.backend.status.custom_resources import PARALLEL_LISTS
 from ko_tui.backend.status.faults import make_fault
+from ko_tui.backend.status.ports import ROWS_MAX_AGE
 from ko_tui.backend.views import Node, Subnet
 from ko_tui.catalog import text_for
 from ko_tui.errors import KoError
@@ -39,20 +40,25 @@ _UNUSED_ROUTE_TEXTS = {
     "transit": N_("{prefix} → {hop}: learned by ovn-ic, and its transit switch is gone"),
 }
 
+_QUERIES = (
+    RowQuery("nb", "Logical_Switch", ("name",)),
+    RowQuery("nb", "Logical_Router_Port", ("name",)),
+    RowQuery("nb", "Logical_Switch_Port", ("name", "tag"), ('type!=""',)),
+    RowQuery("nb", "Logical_Switch_Port", ("addresses", "port_security"), ("port_security!=[]",)),
+    RowQuery("nb", "Logical_Router", ("name", "policies", "static_routes")),
+    RowQuery("nb", "Port_Group", ("external_ids", "acls")),
+    RowQuery("nb", "NAT", ("external_ip", "logical_ip")),
+)
+
 _RowName = tuple[str, str]
 """A table and the name of a row. A port group is named by its owner, and a NAT rule by its two addresses."""
 
 
 def missing_rows(cluster: Cluster, cancel: Cancel | None = None) -> list[Finding]:
     """Return a fault for each object that OVN lacks a row for, or that cannot work as it is. Raises KoError."""
-    read = partial(_compare, cluster, cancel)
-    return cluster.cache.get("missing rows", read, max_age=OBJECTS_MAX_AGE).value
-
-
-def _compare(cluster: Cluster, cancel: Cancel | None) -> list[Finding]:
     northbound = _Northbound(cluster)
     faults = [*_route_faults(cluster), *_default_router_faults(cluster, northbound.routers)]
-    vips = _vips_without_policy(cluster)
+    vips = _vips_without_policy(cluster, northbound.secured_ports)
     nodes = map(Node, cluster.source.list(NODES, cancel=cancel).items)
     ready_nodes = {node.name for node in nodes if node.is_ready}
     enforces_policies = northbound.enforces_policies and controller_flags(cluster).enable_np is not False
@@ -72,21 +78,22 @@ class _Northbound:
     """The rows that the objects are compared with."""
 
     def __init__(self, cluster: Cluster) -> None:
+        switches, router_ports, ports, self.secured_ports, self.routers, groups, nat_rules = (
+            rows.value for rows in cluster.select(_QUERIES, max_age=ROWS_MAX_AGE)
+        )
         self.names: set[_RowName] = set()
-        for table in ("Logical_Switch", "Logical_Router_Port"):
-            self._add_names(table, cluster.rows("nb", table, ("name",)).value)
-        ports = cluster.rows("nb", "Logical_Switch_Port", ("name", "tag"), where=('type!=""',)).value
+        self._add_names("Logical_Switch", switches)
+        self._add_names("Logical_Router_Port", router_ports)
         self._add_names("Logical_Switch_Port", ports)
         self.tags = {str(port["name"]): next(iter(many(port["tag"])), 0) for port in ports}
-        self.routers = cluster.rows("nb", "Logical_Router", ("name", "policies", "static_routes")).value
         self._add_names("Logical_Router", self.routers)
         # Without NetworkPolicies, or if kube-ovn-controller ignores them, the port groups of nodes have no ACLs.
         self.enforces_policies = False
-        for group in cluster.rows("nb", "Port_Group", ("external_ids", "acls")).value:
+        for group in groups:
             owners = group["external_ids"] or {}
             self.names.update(("Port_Group", f"{kind}/{name}") for kind, name in owners.items())
             self.enforces_policies |= bool(group["acls"]) and "node" in owners
-        for rule in cluster.rows("nb", "NAT", ("external_ip", "logical_ip")).value:
+        for rule in nat_rules:
             self.names.add(("NAT", f"{rule['external_ip']} {rule['logical_ip']}"))
 
     def _add_names(self, table: str, rows: Sequence[Row]) -> None:
@@ -138,15 +145,14 @@ def _default_router_faults(cluster: Cluster, routers: Sequence[Row]) -> Iterator
             )
 
 
-def _vips_without_policy(cluster: Cluster) -> list[str]:
+def _vips_without_policy(cluster: Cluster, ports: Sequence[Row]) -> list[str]:
     """Return the extra addresses that port security allows, and that are in no address set of a routing policy."""
-    columns = ("addresses", "port_security")
     vips: set[str] = set()
-    for port in cluster.rows("nb", "Logical_Switch_Port", columns, where=("port_security!=[]",)).value:
+    for port in ports:
         extra = _addresses(port, "port_security") - _addresses(port, "addresses")
         vips.update(address for address in extra if "/" not in address and parse_networks(address))
     if vips:
-        for address_set in cluster.rows("sb", "Address_Set", ("addresses",)).value:
+        for address_set in cluster.rows("sb", "Address_Set", ("addresses",), max_age=ROWS_MAX_AGE).value:
             vips.difference_update(many(address_set["addresses"]))
     return sorted(vips)
 

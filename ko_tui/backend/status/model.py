@@ -95,6 +95,11 @@ class ChassisHealth(Struct, frozen=True):
     failure: NodeFailure = ""
 
     @property
+    def was_queried(self) -> bool:
+        """Whether a command ran on the node, or failed to."""
+        return bool(self.controller or self.problem)
+
+    @property
     def is_disconnected(self) -> bool:
         """Whether ovn-controller was queried, and is not connected to the southbound database."""
         return self.controller not in ("", CONNECTED)
@@ -214,7 +219,11 @@ class Health(Struct):
     flows_estimated: bool = False  # logical_flows is an upper bound
     findings: list[Finding] = field(default_factory=list)
     unread: dict[str, str] = field(default_factory=dict)  # the English name of a part -> why it was not read
-    skipped: str = ""  # what was left out because the cluster is large
+    not_queried: int = 0  # nodes on which no command ran, because the cluster is large
+    doubt: str = ""  # why the copy of a database, which an open screen reads, may be stale
+    oldest_seconds: float = (
+        0.0  # the age of the oldest result of a command; an open screen renews them in turns
+    )
     databases_unknown: bool = False
     timeline: Timeline | None = None  # only for a live cluster
     series: dict[str, tuple[float, ...]] = field(default_factory=dict)  # see HealthTrends
@@ -245,6 +254,18 @@ class Health(Struct):
         return sorted(pairs, key=lambda pair: english(pair[0]))
 
     @property
+    def skipped(self) -> str:
+        """What was left out because the cluster is large, or ""."""
+        if not self.not_queried:
+            return ""
+        return tr(
+            "{count:,} of {total:,} nodes; only their objects and database rows were checked. "
+            "To query all: ko-tui status --all-nodes",
+            count=self.not_queried,
+            total=len(self.chassis),
+        )
+
+    @property
     def partial(self) -> list[str]:
         """A sentence for everything that could not be read or was skipped."""
         sentences = [join(": ", pair) for pair in self.not_read]
@@ -259,9 +280,18 @@ class Health(Struct):
     def headline(self) -> str:
         """The state in one line: why it is unknown, the first finding, or "healthy"."""
         if self.is_unknown:
-            reasons = [*map(describe_unreached, self.members.values()), *self.partial]
+            reasons = [
+                *map(describe_unreached, self.members.values()),
+                *(join(": ", pair) for pair in self.not_read),
+            ]
             why = next(filter(None, reasons), tr("the databases could not be read"))
             return tr("unknown: {why}", why=why)
+        if not self.findings and self.not_queried:
+            return tr(
+                "no problem found; {count:,} of {total:,} nodes not queried",
+                count=self.not_queried,
+                total=len(self.chassis),
+            )
         if not self.findings:
             return tr("healthy")
         worst, *others = self.findings

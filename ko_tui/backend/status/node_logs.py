@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterator
+from collections.abc import Iterator
 from contextlib import suppress
 from functools import partial
 
@@ -11,45 +11,50 @@ from ko_tui.backend.cluster.clock import cluster_now
 from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.finding import Finding
 from ko_tui.backend.operations.daemon_logs import TAIL, LogLine, read_daemon_logs
-from ko_tui.backend.source import Cancel, NotInSnapshotError
+from ko_tui.backend.source import Cancel, ForbiddenError, NotInSnapshotError
 from ko_tui.backend.status.faults import make_fault
-from ko_tui.backend.status.nodes import MAX_NODES, NODE_MAX_AGE, TIMEOUT, list_nodes
+from ko_tui.backend.status.nodes import NODE_MAX_AGE, TIMEOUT
+from ko_tui.backend.status.schedule import NodeChoice
 from ko_tui.errors import KoError, PolicyRefusal
 from ko_tui.i18n import tr
 from ko_tui.ovn.explain.logs import MAX_QUOTED, LogMessage, group_messages
 from ko_tui.util.escaping import utc_time
 
-LOG_SECONDS = 3600.0  # older lines are ignored
 RECENT_SECONDS = 600.0  # a message that was last logged before that is only a note
 MIN_REPEATS = 3
 _VSWITCHD_LOG = "/var/log/openvswitch/ovs-vswitchd.log"  # it is not in the log of any container
 
 
-def node_messages(cluster: Cluster, node: str) -> list[LogMessage]:
-    """Return the kinds of messages that a node logged within LOG_SECONDS, the most serious first. Raises KoError."""
+def node_messages(cluster: Cluster, node: str, max_age: float = NODE_MAX_AGE) -> list[LogMessage]:
+    """Return the kinds of messages a node logged within ``log_seconds``, the most serious first. Raises KoError."""
     read = partial(_read_messages, cluster, node)
-    return cluster.cache.get(("messages", node), read, max_age=NODE_MAX_AGE).value
+    return cluster.cache.get(("messages", node), read, max_age=max_age).value
 
 
 def _read_messages(cluster: Cluster, node: str) -> list[LogMessage]:
-    since = utc_time(cluster_now(cluster) - LOG_SECONDS)
+    seconds = cluster.options.log_seconds
+    since = utc_time(cluster_now(cluster) - seconds)
     lines: list[LogLine] = []
     # This comes first because its time limit ends the wait for a node that does not respond.
     with suppress(NotInSnapshotError, PolicyRefusal):
         run = cluster.run(cluster.ovs(node), ("tail", "-n", str(TAIL), _VSWITCHD_LOG), timeout=TIMEOUT)
         lines += [LogLine(text, "ovs-vswitchd", text) for text in run.stdout.splitlines()]
-    for log in read_daemon_logs(cluster, node).values():
-        lines += log
-    return group_messages(filter(None, (line.message() for line in lines if line.time >= since)))
+    with suppress(
+        ForbiddenError
+    ):  # otherwise an open screen would repeat the command above with every status
+        for log in read_daemon_logs(cluster, node).values():
+            lines += log
+    return group_messages(filter(None, (line.message() for line in lines if seconds and line.time >= since)))
 
 
-def repeated_messages(cluster: Cluster, nodes: Collection[str], cancel: Cancel | None) -> Iterator[Finding]:
-    """Yield a fault for each critical message that one of ``nodes``, or any node, logged repeatedly."""
-    names = nodes or [node.name for node in list_nodes(cluster)]
-    if len(names) > MAX_NODES:
-        return
+def repeated_messages(cluster: Cluster, choice: NodeChoice, cancel: Cancel | None) -> Iterator[Finding]:
+    """Yield a fault for each critical message that one of the chosen nodes logged repeatedly."""
+
+    def read(node: str) -> list[LogMessage]:
+        return node_messages(cluster, node, choice.max_age(node, NODE_MAX_AGE))
+
     recent = utc_time(cluster_now(cluster) - RECENT_SECONDS)
-    for node, messages in map_parallel(names, partial(node_messages, cluster), cancel=cancel):
+    for node, messages in map_parallel(choice.nodes, read, cancel=cancel):
         # Logs are optional: a snapshot may lack them, and a node that does not respond has its own finding.
         if isinstance(messages, KoError):
             continue

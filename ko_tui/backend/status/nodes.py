@@ -5,6 +5,7 @@ from __future__ import annotations
 import re
 from collections import Counter
 from collections.abc import Collection, Iterator, Mapping, Sequence
+from functools import partial
 
 from msgspec.structs import replace
 
@@ -12,10 +13,13 @@ from ko_tui.backend.cluster.all_nodes import map_parallel
 from ko_tui.backend.cluster.clock import cluster_now
 from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.pods import OvsNotReadyError
+from ko_tui.backend.cluster.row_query import RowQuery
 from ko_tui.backend.finding import Finding
 from ko_tui.backend.source import NODES, Cancel, advice_for_inconclusive
+from ko_tui.backend.status.database_updates import CURRENT_AGE
 from ko_tui.backend.status.faults import make_fault
 from ko_tui.backend.status.model import ChassisHealth, Health
+from ko_tui.backend.status.schedule import THIS_STATUS, NodeChoice
 from ko_tui.backend.views import Node
 from ko_tui.errors import KoError
 from ko_tui.i18n import tr
@@ -23,7 +27,6 @@ from ko_tui.ovn.output.daemon_errors import silence_kind, why_silent
 from ko_tui.ovn.ovsdb.rows import Row, many
 
 TIMEOUT = 8.0  # seconds for one command
-MAX_NODES = 200  # with more nodes, only their rows in the databases are read
 NODE_MAX_AGE = 60.0  # seconds for which the interfaces and logs of a node are cached
 
 _COLUMNS = {  # of the southbound database
@@ -36,14 +39,17 @@ _Tables = Mapping[str, Sequence[Row]]
 
 
 def list_nodes(cluster: Cluster) -> list[Node]:
-    """Return the Kubernetes nodes. All parts of one status share a single request."""
-    items = cluster.cache.get("nodes", lambda: cluster.source.list(NODES).items, max_age=2.0).value
-    return [Node(item) for item in items]
+    """Return the Kubernetes nodes."""
+    return [Node(item) for item in cluster.objects(NODES)]
 
 
-def chassis_table(cluster: Cluster, table: str) -> list[Row]:
-    """Return the rows of Chassis, Encap, Chassis_Private or SB_Global."""
-    return cluster.rows("sb", table, _COLUMNS[table], max_age=3.0).value
+def chassis_tables(cluster: Cluster) -> _Tables:
+    """Return the rows of Chassis, Encap, Chassis_Private and SB_Global, by table."""
+    queries = [RowQuery("sb", table, columns) for table, columns in _COLUMNS.items()]
+    return {
+        table: rows.value
+        for table, rows in zip(_COLUMNS, cluster.select(queries, max_age=CURRENT_AGE), strict=True)
+    }
 
 
 def chassis_by_host(rows: Sequence[Row]) -> dict[str, Row]:
@@ -58,41 +64,22 @@ def _is_remote(chassis: Row) -> bool:
 
 
 def read_chassis(
-    cluster: Cluster, nodes: Collection[str] = (), *, deep: bool, cancel: Cancel | None = None
+    cluster: Cluster, nodes: Collection[str], choice: NodeChoice, cancel: Cancel | None = None
 ) -> list[ChassisHealth]:
-    """Return the state of ``nodes``, or of every node. ``deep`` also queries ovn-controller and ovs-vswitchd."""
+    """Return the state of ``nodes``, or of every node. Those of ``choice`` have that of their daemons too."""
     names = list(nodes) or [node.name for node in list_nodes(cluster)]
-    queried = names if deep and (nodes or len(names) <= MAX_NODES) else []
-    tables, states = _read_tables_and_nodes(cluster, queried, cancel)
-    if len(tables) < len(_COLUMNS):
-        return []  # cancelled
-    return _with_rows(
-        [states.get(name, ChassisHealth(name, True)) for name in names], tables, cluster_now(cluster)
-    )
+    now = cluster_now(cluster)  # the rows are read first, and the nodes can take minutes
+    tables = cluster.pool.submit(chassis_tables, cluster)
 
+    def query(node: str) -> ChassisHealth:
+        fetch = partial(_query_node, cluster, node)
+        return cluster.cache.get(("daemons", node), fetch, max_age=choice.max_age(node, THIS_STATUS)).value
 
-def _read_tables_and_nodes(
-    cluster: Cluster, nodes: Sequence[str], cancel: Cancel | None
-) -> tuple[_Tables, dict[str, ChassisHealth]]:
-    """Return the rows by table and the states by node. Both are read at once, which matters on a slow cluster."""
-
-    def read(target: tuple[str, str]) -> list[Row] | ChassisHealth:
-        kind, name = target
-        return chassis_table(cluster, name) if kind == "table" else _query_node(cluster, name)
-
-    targets = [("table", table) for table in _COLUMNS] + [("node", node) for node in nodes]
-    tables: dict[str, list[Row]] = {}
-    states: dict[str, ChassisHealth] = {}
-    for (kind, name), outcome in map_parallel(targets, read, cancel=cancel):
-        if isinstance(outcome, list):
-            tables[name] = outcome
-        elif isinstance(outcome, ChassisHealth):
-            states[name] = outcome
-        elif kind == "table":
-            raise outcome
-        else:
-            states[name] = with_error(ChassisHealth(name, True), outcome)
-    return tables, states
+    states = {
+        node: with_error(ChassisHealth(node, True), outcome) if isinstance(outcome, KoError) else outcome
+        for node, outcome in map_parallel(choice.nodes, query, cancel=cancel)
+    }
+    return _with_rows([states.get(name, ChassisHealth(name, True)) for name in names], tables.result(), now)
 
 
 def with_error(chassis: ChassisHealth, error: KoError) -> ChassisHealth:
@@ -171,7 +158,7 @@ def add_node_conditions(cluster: Cluster, health: Health) -> None:
 def stray_chassis(cluster: Cluster) -> Iterator[Finding]:
     """Yield a fault for each host name of a chassis that matches no Kubernetes node, or occurs more than once."""
     nodes = {node.name for node in list_nodes(cluster)}
-    hosts = Counter(str(row["hostname"]) for row in chassis_table(cluster, "Chassis") if not _is_remote(row))
+    hosts = Counter(str(row["hostname"]) for row in chassis_tables(cluster)["Chassis"] if not _is_remote(row))
     for host, count in hosts.items():
         if count > 1:
             yield make_fault("chassis.stray", host, tr("{count} times", count=count), about="")

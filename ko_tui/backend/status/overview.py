@@ -8,7 +8,7 @@ from msgspec import Struct
 
 from ko_tui.backend.cluster.cache import Cached
 from ko_tui.backend.cluster.connection import Cluster
-from ko_tui.backend.cluster.southbound import AHEAD_MB
+from ko_tui.backend.cluster.database_size import SMALL_MB
 from ko_tui.backend.database_log.changes import changes_since
 from ko_tui.backend.database_log.times import cluster_time
 from ko_tui.backend.source import Cancel
@@ -16,6 +16,8 @@ from ko_tui.backend.status.collect import collect_health
 from ko_tui.backend.status.dns_check import DnsCheck, last_dns_check
 from ko_tui.backend.status.model import Health
 from ko_tui.ovn.explain.changes import ObjectChange
+
+_CHANGES_KEY = "recent changes"
 
 Period = tuple[float, float]
 """A start and an end, as Unix times."""
@@ -44,10 +46,18 @@ def read_overview(cluster: Cluster, cancel: Cancel | None = None) -> Overview:
 
 def read_changes(cluster: Cluster, cancel: Cancel | None = None) -> RecentChanges:
     """Return the changes up to the time of the cluster. Raises KoError, also if the log is too large."""
-    changes, log = changes_since(cluster, limit=AHEAD_MB, cancel=cancel)
+    replica = cluster.cache.peek(("replica", "nb")) if cluster.live else None
+    last = cluster.cache.peek(_CHANGES_KEY)
     end = cluster_time(cluster)
-    if cluster.live and (cached := cluster.cache.peek(("history", "nb"))) is not None:
-        end -= cached.age  # later changes have not been read
+    if replica and last and last.value[0] is replica.value.database:  # the status has seen no write since
+        _, changes, log = last.value
+        end -= replica.age
+    else:
+        changes, log = changes_since(cluster, limit=SMALL_MB, cancel=cancel)
+        cluster.cache.put(_CHANGES_KEY, (replica.value.database if replica else None, changes, log))
+        end = cluster_time(cluster)
+        if cluster.live and (cached := cluster.cache.peek(("history", "nb"))) is not None:
+            end -= cached.age  # later changes have not been read
     # The log covers the time from its start to its end, except for its gaps.
     edges = [log.history.since, *(edge for gap in log.history.gaps for edge in gap), end]
     covered = list(zip(edges[::2], edges[1::2], strict=True))

@@ -14,7 +14,7 @@ from ko_tui.backend.finding import Finding, OnFindings, Severity, make_finding, 
 from ko_tui.backend.source import Cancel, ProgramStartError
 from ko_tui.backend.views import Pod
 from ko_tui.errors import KoError, UsageError
-from ko_tui.i18n import tr
+from ko_tui.i18n import N_, tr
 from ko_tui.util.regex import regex
 
 PINGER = "kube-ovn-pinger"
@@ -55,7 +55,12 @@ def run_pingers(
         )
         return parse_pinger_output(run.stdout + run.stderr, run.exit_code, pod.node)
 
-    for pod, outcome in map_parallel([pod for pod in pods if pod.is_ready], ping, cancel=cancel):
+    for pod, outcome in map_parallel(
+        [pod for pod in pods if pod.is_ready],
+        ping,
+        cancel=cancel,
+        progress=N_("{done:,} of {count:,} pingers finished"),
+    ):
         on_checks([_error_check(pod, outcome)] if isinstance(outcome, KoError) else outcome)
 
 

@@ -7,7 +7,8 @@ pkg/daemon/handler.go (the interface); ovn-sb(5), Port_Binding.
 from __future__ import annotations
 
 import re
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Callable, Iterable, Iterator, Sequence
+from functools import partial
 
 from msgspec.structs import replace
 
@@ -18,10 +19,10 @@ from ko_tui.backend.cluster.pods import CNI, CONTROLLER, OvsNotReadyError, why_n
 from ko_tui.backend.cluster.switch_ports import interface_of
 from ko_tui.backend.finding import Finding, Report, Severity, make_finding
 from ko_tui.backend.source import KUBE_OVN_KINDS, NAMESPACES, NODES, PODS, SUBNETS
-from ko_tui.backend.status.faults import fault_name
+from ko_tui.backend.status.faults import make_fault
 from ko_tui.backend.status.pod_messages import ComponentMessages, log_tail
 from ko_tui.backend.status.pod_requests import find_refusal, unusable_addresses
-from ko_tui.backend.status.ports import ENDED_PHASES, disabled_ports
+from ko_tui.backend.status.ports import ENDED_PHASES
 from ko_tui.backend.views import DEFAULT_PROVIDER, Node, Pod, Subnet
 from ko_tui.errors import KoError
 from ko_tui.i18n import tr
@@ -31,13 +32,15 @@ from ko_tui.ovn.ovsdb.rows import Row, many
 IPS = KUBE_OVN_KINDS["IP"]
 _REFUSABLE_STEPS = ("port.missing", "pod.written")
 _BLAMED_SUBNET_FACTS = {"pod.parent": "subnet", "subnet.full": "name"}  # by the key of a cause
+_StepReader = Callable[[], list[Finding]]
 
 
-def pod_network(cluster: Cluster, nic: Endpoint, *other_nics: Endpoint) -> Report:
+def pod_network(cluster: Cluster, nic: Endpoint, *other_nics: Endpoint, ahead: bool = False) -> Report:
     """Return the steps to a pod's network that are done, and the first that is not. Raises ClusterError.
 
     If the controller refuses the pod, its reason replaces the missing step. Either is followed by the last line about
-    the pod in the log of the component that is responsible.
+    the pod in the log of the component that is responsible. With ``ahead``, all steps are read at once: that is
+    faster, but also reads those after a missing one.
     """
     pod = Pod(cluster.source.get(PODS, nic.namespace, nic.name))
     if why := _why_not_in_ovn(nic):
@@ -45,7 +48,7 @@ def pod_network(cluster: Cluster, nic: Endpoint, *other_nics: Endpoint) -> Repor
     done: dict[Finding, Finding] = {}  # by the step without its facts: some are the same for every NIC
     messages = {component: ComponentMessages(cluster, component, pod) for component in (CONTROLLER, CNI)}
     try:
-        for component, step in _steps(cluster, pod, (_with_port(pod, nic), *other_nics)):
+        for component, step in _steps(cluster, pod, (_with_port(pod, nic), *other_nics), ahead=ahead):
             if step.severity is not Severity.OK:
                 failed = (
                     _explained(cluster, pod, component, step, messages[component]) if component else [step]
@@ -107,20 +110,44 @@ def _unreadable_step(pod: Pod, error: KoError) -> Finding:
     return make_finding("pod.part", "" if is_cause else "unknown", why=error.what, advice=error.next_step)
 
 
-def _steps(cluster: Cluster, pod: Pod, nics: Sequence[Endpoint]) -> Iterator[tuple[str, Finding]]:
-    """Yield each step with the component that is responsible for it. A step is read only when it is needed."""
-    yield "", _scheduling_step(cluster, pod, nics[0])
-    subnets = [Subnet(item) for item in cluster.source.list(SUBNETS).items]
+def _steps(
+    cluster: Cluster, pod: Pod, nics: Sequence[Endpoint], *, ahead: bool
+) -> Iterator[tuple[str, Finding]]:
+    """Yield each step with the component that is responsible for it. Unless ``ahead``, it is read when it is needed."""
+    readers = list(_step_readers(cluster, pod, nics))
+    if ahead and cluster.live and nics[0].node:
+        cluster.pool.submit(node_names, cluster)
+        readers = [(component, cluster.pool.submit(read).result) for component, read in readers]
+    for component, read in readers:
+        yield from ((component, step) for step in read())
+
+
+def _step_readers(cluster: Cluster, pod: Pod, nics: Sequence[Endpoint]) -> Iterator[tuple[str, _StepReader]]:
+    yield "", lambda: [_scheduling_step(cluster, pod, nics[0])]
     for nic in nics:
-        yield CONTROLLER, _subnet_step(cluster, nic, subnets)
-        for step in _controller_steps(cluster, pod, nic):
-            yield CONTROLLER, step
-        for step in unusable_addresses(cluster, pod, nic.provider, subnets):
-            yield "", step
+        yield CONTROLLER, partial(_as_list, _subnet_step, cluster, nic)
+        yield CONTROLLER, partial(_port_steps, cluster, pod, nic)
+        yield CONTROLLER, partial(_written_steps, cluster, pod, nic)
+        yield "", partial(_address_steps, cluster, pod, nic)
     for nic in nics:
-        yield CNI, _interface_step(cluster, nic)
-        yield CNI, _binding_step(cluster, nic)
-    yield CNI, make_finding("pod.started", "ok" if pod.ip else "", node=nics[0].node, address=pod.ip)
+        yield CNI, partial(_as_list, _interface_step, cluster, nic)
+        yield CNI, partial(_as_list, _binding_step, cluster, nic)
+    yield (
+        CNI,
+        lambda: [make_finding("pod.started", "ok" if pod.ip else "", node=nics[0].node, address=pod.ip)],
+    )
+
+
+def _as_list(read: Callable[[Cluster, Endpoint], Finding], cluster: Cluster, nic: Endpoint) -> list[Finding]:
+    return [read(cluster, nic)]
+
+
+def _subnets(cluster: Cluster) -> list[Subnet]:
+    return [Subnet(item) for item in cluster.objects(SUBNETS)]
+
+
+def _address_steps(cluster: Cluster, pod: Pod, nic: Endpoint) -> list[Finding]:
+    return list(unusable_addresses(cluster, pod, nic.provider, _subnets(cluster)))
 
 
 def _scheduling_step(cluster: Cluster, pod: Pod, nic: Endpoint) -> Finding:
@@ -136,19 +163,27 @@ def _scheduling_step(cluster: Cluster, pod: Pod, nic: Endpoint) -> Finding:
     return make_finding("pod.node", "lost", node=nic.node, why=ready.message if ready else "")
 
 
-def _controller_steps(cluster: Cluster, pod: Pod, nic: Endpoint) -> Iterator[Finding]:
-    ports = cluster.rows("nb", "Logical_Switch_Port", ("name",), where=(f'name="{nic.lsp}"',)).value
-    annotations = {
+def _annotations(pod: Pod, nic: Endpoint) -> dict[str, str]:
+    """Return the annotations with which the controller marks a NIC as done."""
+    return {
         f"{nic.provider}.kubernetes.io/{name}": pod.ovn_annotation(name, nic.provider)
         for name in ("allocated", "routed")
     }
-    missing = "" if any(annotations.values()) else "unhandled"
-    yield make_finding("port.missing", "ok" if ports else missing, name=nic.key, seen=nic.lsp)
-    yield from (fault for fault in disabled_ports(cluster) if fault_name(fault) == nic.lsp)
+
+
+def _port_steps(cluster: Cluster, pod: Pod, nic: Endpoint) -> list[Finding]:
+    ports = cluster.rows("nb", "Logical_Switch_Port", ("name", "enabled"), where=(f'name="{nic.lsp}"',)).value
+    missing = "" if any(_annotations(pod, nic).values()) else "unhandled"
+    steps = [make_finding("port.missing", "ok" if ports else missing, name=nic.key, seen=nic.lsp)]
+    if any(False in many(port["enabled"]) for port in ports):
+        steps.append(make_fault("port.disabled", nic.lsp, "enabled=false", command="lsp-set-enabled"))
+    return steps
+
+
+def _written_steps(cluster: Cluster, pod: Pod, nic: Endpoint) -> list[Finding]:
     ip_objects = cluster.source.list(IPS, field_selector=f"metadata.name={nic.lsp}").items
-    yield _written_step(cluster, nic, f"ips.kubeovn.io/{nic.lsp}", exists=bool(ip_objects))
-    for name, value in annotations.items():
-        yield _written_step(cluster, nic, name, exists=bool(value))
+    written = {f"ips.kubeovn.io/{nic.lsp}": ip_objects, **_annotations(pod, nic)}
+    return [_written_step(cluster, nic, name, exists=bool(value)) for name, value in written.items()]
 
 
 def _written_step(cluster: Cluster, nic: Endpoint, name: str, *, exists: bool) -> Finding:
@@ -157,11 +192,11 @@ def _written_step(cluster: Cluster, nic: Endpoint, name: str, *, exists: bool) -
     )
 
 
-def _subnet_step(cluster: Cluster, nic: Endpoint, subnets: Sequence[Subnet]) -> Finding:
+def _subnet_step(cluster: Cluster, nic: Endpoint) -> Finding:
     """Return the step that checks that a NIC has a subnet to get its address from."""
-    namespace = cluster.source.get(NAMESPACES, "", nic.namespace)
+    subnets = _subnets(cluster)
     annotation = f"{nic.provider}.kubernetes.io/logical_switch"
-    names = nic.switch or namespace.annotations.get(annotation, "")
+    names = nic.switch or cluster.source.get(NAMESPACES, "", nic.namespace).annotations.get(annotation, "")
     if names:
         exists = any(subnet.name in names.split(",") for subnet in subnets)
         return make_finding("pod.subnet", "ok" if exists else "missing", name=names, annotation=annotation)

@@ -10,6 +10,7 @@ from ko_tui.backend.cluster.chassis import bridge_mappings, node_names
 from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.endpoints import Endpoint
 from ko_tui.backend.cluster.port_bindings import PortBinding, PortBindings, port_bindings
+from ko_tui.backend.cluster.question import fresh_facts
 from ko_tui.backend.cluster.trace_names import trace_names
 from ko_tui.backend.finding import Finding
 from ko_tui.backend.source import VMIS, Cancel
@@ -23,7 +24,7 @@ from ko_tui.i18n import tr
 if TYPE_CHECKING:
     from ko_tui.ovn.explain.objects import ObjectNames
 
-BINDINGS_MAX_AGE = 60.0  # seconds for which the bindings are cached: every port is read
+ROWS_MAX_AGE = 60.0  # seconds for which rows are cached, unless database_updates.py sees a change
 SETTLE_SECONDS = 3.0  # the time that kube-ovn-controller may take to write a change to OVN
 ENDED_PHASES = frozenset({"Terminating", "Succeeded", "Failed"})  # the ports of such pods are being removed
 _GATEWAY_TYPES = ("chassisredirect", "l3gateway")
@@ -37,7 +38,7 @@ def disabled_ports(cluster: Cluster) -> list[Finding]:
         ("lsp-set-enabled", "Logical_Switch_Port"),
         ("lrp-set-enabled", "Logical_Router_Port"),
     ):
-        rows = cluster.rows("nb", table, ("name",), where=("enabled=false",), max_age=BINDINGS_MAX_AGE).value
+        rows = cluster.rows("nb", table, ("name",), where=("enabled=false",), max_age=ROWS_MAX_AGE).value
         faults += [
             make_fault("port.disabled", str(row["name"]), "enabled=false", command=command) for row in rows
         ]
@@ -47,7 +48,7 @@ def disabled_ports(cluster: Cluster) -> list[Finding]:
 def bfd_faults(cluster: Cluster) -> Iterator[Finding]:
     """Yield a fault for each BFD session that is down, or that no route uses. The fact ``port`` is its router port."""
     columns = ("logical_port", "dst_ip", "status")
-    for session in cluster.rows("sb", "BFD", columns, max_age=BINDINGS_MAX_AGE).value:
+    for session in cluster.rows("sb", "BFD", columns, max_age=ROWS_MAX_AGE).value:
         if key := _BFD_KEYS.get(str(session["status"])):
             port = str(session["logical_port"])
             yield make_fault(key, str(session["dst_ip"]), port, about="", port=port)
@@ -55,7 +56,7 @@ def bfd_faults(cluster: Cluster) -> Iterator[Finding]:
 
 def add_port_faults(cluster: Cluster, health: Health, subnet: str = "", cancel: Cancel | None = None) -> None:
     """Add the faults of the port bindings of ``subnet``, or of all. Pods are listed only if a binding is suspect."""
-    bindings = port_bindings(cluster, max_age=BINDINGS_MAX_AGE)
+    bindings = port_bindings(cluster, max_age=ROWS_MAX_AGE)
     health.faults += _missing_bridge_mappings(cluster, bindings)
     unbound = bindings.unbound()
     shared = bindings.shared()
@@ -173,8 +174,8 @@ def interface_faults(
     claims: Mapping[str, Sequence[str]],
     down: Mapping[str, str],
     cancel: Cancel | None = None,
-) -> Iterator[Finding]:
-    """Yield the pods and nodes whose interface has no logical port in OVN, exists on two nodes, or is down.
+) -> Iterator[tuple[str, Finding]]:
+    """Yield the port and the fault of each interface that has no logical port in OVN, exists on two nodes, or is down.
 
     ``claims`` has the nodes with an interface for each logical port, and ``down`` the interface that is down.
     """
@@ -187,13 +188,16 @@ def interface_faults(
         port = endpoint.lsp
         nodes = ", ".join(sorted(claims.get(port, ())))
         if port in missing:
-            yield make_fault("port.missing", endpoint.key, tr("its interface is on node {node}", node=nodes))
+            yield (
+                port,
+                make_fault("port.missing", endpoint.key, tr("its interface is on node {node}", node=nodes)),
+            )
         elif port in contested:
             other = next(node for node in claims[port] if node != endpoint.node)
-            yield make_fault("port.claimed", endpoint.key, nodes, port=port, other=other)
+            yield port, make_fault("port.claimed", endpoint.key, nodes, port=port, other=other)
         elif port in down:
             seen = tr("{interface} on {there}", interface=down[port], there=nodes)
-            yield make_fault("port.down", endpoint.key, seen, interface=down[port], there=nodes)
+            yield port, make_fault("port.down", endpoint.key, seen, interface=down[port], there=nodes)
 
 
 def _missing_and_contested(
@@ -202,8 +206,9 @@ def _missing_and_contested(
     """Return the claimed ports that OVN lacks, and those that two nodes claim although no VM is migrating."""
     if not claims:
         return set(), set()
-    ports = port_bindings(cluster, max_age=BINDINGS_MAX_AGE).ports
+    ports = port_bindings(cluster, max_age=ROWS_MAX_AGE).ports
     if claims.keys() - ports.keys():  # the port of a new pod may be newer than the cached rows
-        ports = {**ports, **port_bindings(cluster, max_age=SETTLE_SECONDS).ports}
+        with fresh_facts():
+            ports = {**ports, **port_bindings(cluster, max_age=SETTLE_SECONDS).ports}
     claimed_twice = {port for port, nodes in claims.items() if len(nodes) > 1 and port in ports}
     return claims.keys() - ports.keys(), {port for port in claimed_twice if len(ports[port].hosts) <= 1}

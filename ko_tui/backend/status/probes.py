@@ -201,16 +201,22 @@ def _add_servers(targets: ProbeTargets, plan: ProbePlan, pods: Sequence[Pod]) ->
         targets.checks.append(
             make_finding("probe.server", "no_pod", about=plan.argument, namespace=plan.namespace)
         )
+    tried = 0
     for pod in pods:
         if not pod.is_ready or not pod.ips:
             targets.checks.append(make_finding("probe.server", about=pod.node))
             continue
+        tried += 1
+        if tried > MAX_TARGET_NODES:
+            targets.checks.append(
+                make_finding("probe.server", "skipped", about=pod.node, most=MAX_TARGET_NODES)
+            )
+            continue
         targets.checks.append(
             make_finding("probe.server", "ok", about=pod.node, addresses=", ".join(pod.ips))
         )
-        if len(pods) <= MAX_TARGET_NODES:
-            for ip in pod.ips[:2]:
-                targets.addresses += [f"tcp-{ip}-{TCP_PORT}", f"udp-{ip}-{UDP_PORT}"]
+        for ip in pod.ips[:2]:
+            targets.addresses += [f"tcp-{ip}-{TCP_PORT}", f"udp-{ip}-{UDP_PORT}"]
 
 
 def probe_manifests(objects: TemporaryObjects, plan: ProbePlan) -> list[JsonObject]:

@@ -68,6 +68,7 @@ class StatusResult(Result, frozen=True, kw_only=True):
     components: Sequence[ComponentHealth]
     leases: Sequence[LeaseHealth]
     chassis: Sequence[ChassisHealth]
+    nodes_not_queried: int
     faults: Sequence[Finding]
     endpoints: Sequence[LeaderEndpoint]
     waiting: Sequence[WaitingPod]
@@ -92,11 +93,12 @@ class StatusResult(Result, frozen=True, kw_only=True):
 class Status(Query[StatusResult], frozen=True):
     """Show the health of the control plane: findings first, then databases, northd, components and nodes.
     Exit status as for monitoring plugins: 0 healthy, 1 warning, 2 critical, 3 unknown (not everything could be
-    read)."""
+    read). Of more than 16 nodes, those that look wrong and a sample of the others are queried."""
 
     watch: Annotated[bool, option("refresh every --interval seconds until Ctrl-C")] = False
     interval: Annotated[float, option("seconds between refreshes (default 15)", metavar="INTERVAL")] = 15.0
     shallow: Annotated[bool, option("do not query the nodes")] = False
+    all_nodes: Annotated[bool, option("query every node")] = False
 
     json_indent: ClassVar = None
     error_status: ClassVar = 3  # a monitor would take 2 for critical
@@ -111,23 +113,27 @@ class Status(Query[StatusResult], frozen=True):
         return self._read(cluster, cancel)
 
     def _read(self, cluster: Cluster, cancel: Cancel) -> StatusResult:
-        health = collect_health(cluster, deep=not self.shallow, cancel=cancel)
+        health = collect_health(
+            cluster, deep=not self.shallow, all_nodes=self.all_nodes, repeated=self.watch, cancel=cancel
+        )
         if cancel.cancelled:  # parts are missing, and the rest must not pass as healthy
             raise RequestCancelledError(tr("Stopped."))
         return status_result(health, saved_at=cluster.info.taken_at, cluster_label=cluster.info.label)
 
     def _watch(self, cluster: Cluster, cancel: Cancel, frontend: Frontend) -> NoReturn:
         """Show the status repeatedly, also after errors. Ends with RequestCancelledError."""
+        cluster.source.keep_current()
         while not cancel.cancelled:
             try:
-                frontend.update(self._read(cluster, cancel))
+                with cluster.question():
+                    frontend.update(self._read(cluster, cancel))
             except KoError as error:
                 message = tr(
                     "{name}: {text}", name=tr(error.title), text=f"{error.what} {error.next_step}".rstrip()
                 )
                 frontend.clear()
                 frontend.detail(f"{time.strftime('%H:%M:%S')}  {message}")
-            cancel.wait(max(1.0, self.interval))
+            cancel.wait(max(1.0, self.interval, cluster.busy_for))
         raise RequestCancelledError(tr("Stopped."))
 
 
@@ -151,6 +157,7 @@ def status_result(health: Health, *, saved_at: str = "", cluster_label: str = ""
         components=health.components,
         leases=health.leases,
         chassis=health.chassis,
+        nodes_not_queried=sum(not chassis.was_queried for chassis in health.chassis),
         faults=health.faults,
         endpoints=health.endpoints,
         waiting=health.waiting,

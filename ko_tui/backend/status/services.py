@@ -3,25 +3,24 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Mapping, Sequence
-from itertools import islice
 
 from ko_tui.backend.cluster.addresses import in_networks
 from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.lookup import service_ports
 from ko_tui.backend.cluster.port_bindings import PortBindings, port_bindings
+from ko_tui.backend.cluster.question import fresh_facts, question
 from ko_tui.backend.cluster.services import current_endpoints, host_of, lacks_ready_endpoint, stale_endpoints
 from ko_tui.backend.finding import Finding
-from ko_tui.backend.source import SERVICES, Cancel
+from ko_tui.backend.source import ENDPOINT_SLICES, SERVICES, Cancel
 from ko_tui.backend.status.faults import make_fault
-from ko_tui.backend.status.ports import BINDINGS_MAX_AGE, SETTLE_SECONDS
+from ko_tui.backend.status.ports import ROWS_MAX_AGE, SETTLE_SECONDS
 from ko_tui.backend.views import Service
 from ko_tui.ovn.ovsdb.rows import Row
 
+FAULTS_KEY = "stale services"  # in the cache
 EMPTY_SERVICE = "service.empty"
 """The key for a Service without endpoints in both Kubernetes and OVN. That is normal if it is scaled to zero."""
-_MAX_REMOVED = (
-    20  # Services outside of the load balancers whose EndpointSlices are read, with one request each
-)
+_MAX_SINGLE_LISTS = 5  # for more Services, all EndpointSlices are listed at once
 
 
 def service_faults(cluster: Cluster, cancel: Cancel | None = None) -> list[Finding]:
@@ -31,13 +30,14 @@ def service_faults(cluster: Cluster, cancel: Cancel | None = None) -> list[Findi
     """
 
     def read() -> list[Finding]:
-        faults = _compare(cluster, port_bindings(cluster, max_age=BINDINGS_MAX_AGE), BINDINGS_MAX_AGE)
+        faults = _compare(cluster, port_bindings(cluster, max_age=ROWS_MAX_AGE), ROWS_MAX_AGE)
         agree = all(fault.key == EMPTY_SERVICE for fault in faults)
         if agree or not cluster.live or (cancel or Cancel()).wait(SETTLE_SECONDS):
             return faults
-        return _compare(cluster, port_bindings(cluster, max_age=SETTLE_SECONDS), 0.0)
+        with fresh_facts(), question():
+            return _compare(cluster, port_bindings(cluster, max_age=SETTLE_SECONDS), 0.0)
 
-    return cluster.cache.get("stale services", read, max_age=BINDINGS_MAX_AGE / 2).value
+    return cluster.cache.get(FAULTS_KEY, read, max_age=ROWS_MAX_AGE / 2).value
 
 
 def _compare(cluster: Cluster, bindings: PortBindings, max_age: float) -> list[Finding]:
@@ -59,7 +59,10 @@ def _removed_services(cluster: Cluster, load_balancers: Iterable[Row]) -> Iterat
         return
     inventory = cached.value if (cached := cluster.cache.peek("inventory")) else cluster.inventory()
     services = (end for end in inventory.endpoints if end.kind == "service" and end.ips and end.ports)
-    for service in islice((end for end in services if balanced.isdisjoint(end.ips)), _MAX_REMOVED):
+    removed = [service for service in services if balanced.isdisjoint(service.ips)]
+    if len(removed) > _MAX_SINGLE_LISTS:
+        cluster.objects(ENDPOINT_SLICES)  # the question then takes those of each Service from this list
+    for service in removed:
         if all(lacks_ready_endpoint(cluster, service, port.name) for port in service_ports(service)):
             yield make_fault(EMPTY_SERVICE, f"{service.namespace}/{service.name}", ", ".join(service.ips))
 

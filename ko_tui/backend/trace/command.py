@@ -8,16 +8,16 @@ import time
 from msgspec.structs import replace
 
 from ko_tui.backend.cluster.connection import Cluster
+from ko_tui.backend.cluster.followers import find_reader
 from ko_tui.backend.cluster.packet_findings import packet_finding, verdict_finding
 from ko_tui.backend.cluster.runner import kubectl_line
-from ko_tui.backend.diagnosis.facts import unread_finding
 from ko_tui.backend.flows.owners import flow_objects
 from ko_tui.backend.query import Frontend
 from ko_tui.backend.source import Cancel
 from ko_tui.backend.trace.model import TracePlan, TraceResult
 from ko_tui.backend.trace.options import TraceOptions
 from ko_tui.backend.trace.ping_note import note_ping
-from ko_tui.backend.trace.plan import make_plan
+from ko_tui.backend.trace.plan import make_plan, prepare_trace
 from ko_tui.backend.trace.reporting import trace_report
 from ko_tui.backend.trace.reports import (
     AnyTraceReport,
@@ -27,8 +27,9 @@ from ko_tui.backend.trace.reports import (
     UnsentReport,
 )
 from ko_tui.backend.trace.request import parse_other
+from ko_tui.backend.trace.simulator_cache import COPY_NOTE
 from ko_tui.backend.trace.single_packet import NO_QUORUM
-from ko_tui.backend.trace.whole import check_return_path, cluster_of, trace_whole_path, trace_whole_reply
+from ko_tui.backend.trace.whole import cluster_of, trace_whole_path, trace_whole_reply, with_return_path
 from ko_tui.errors import ClusterError, KoError
 from ko_tui.i18n import tr
 from ko_tui.ovn.verdict import Verdict
@@ -37,8 +38,9 @@ from ko_tui.ovn.verdict import Verdict
 def run_command(query: TraceOptions, cluster: Cluster, cancel: Cancel, frontend: Frontend) -> AnyTraceReport:
     """Plan and trace the packet of a query, with all that its options add."""
     cluster.explains_stages = any((query.verbose, query.objects, query.json, query.compare, query.format))
+    request = query.request(cluster.options.namespace or cluster.default_namespace)
     try:
-        plan = make_plan(cluster, query.request(cluster.options.namespace or cluster.default_namespace))
+        plan = make_plan(cluster, request) if query.plan else prepare_trace(cluster, request, cancel)
     except KoError as error:
         if not error.reason or not query.json:
             raise
@@ -48,6 +50,8 @@ def run_command(query: TraceOptions, cluster: Cluster, cancel: Cancel, frontend:
         return _plan_report(cluster, plan)
     note_ping(cluster, plan.request, plan.destination, frontend)
     result = trace_whole_path(cluster, cluster.other, plan, cancel=cancel)
+    if query.prints_raw and plan.request.engine == "auto" and (note := result.diagnosis.find({COPY_NOTE})):
+        frontend.note(note.title)  # the output looks like that of ovn-trace
     if query.compare:
         return _compare(cluster, result, query.compare, cancel)
     return _report(query, cluster, _with_options(query, cluster, result, cancel), cancel)
@@ -62,8 +66,9 @@ def _unsent(error: KoError) -> UnsentReport:
 
 
 def _plan_report(cluster: Cluster, plan: TracePlan) -> PlanReport:
-    argv = plan.ovn_trace
-    command = kubectl_line(cluster.leader("sb").pod, argv) if cluster.live else shlex.join(argv)
+    command = shlex.join(plan.ovn_trace)
+    if cluster.live:
+        command = kubectl_line(find_reader(cluster, "sb"), plan.ovn_trace_on_any_member)
     return PlanReport(plan.request.line(), command, plan, ok=True)
 
 
@@ -125,15 +130,10 @@ def _with_openflow(cluster: Cluster, result: TraceResult, cancel: Cancel) -> Tra
 
 
 def _report(query: TraceOptions, cluster: Cluster, result: TraceResult, cancel: Cancel) -> TraceReport:
-    """Return the report of a trace, with its return path if that is quick to check, and with ``--why-not``."""
-    unread = []
-    if result.is_cheap and not (query.reply or query.one_way or query.prints_raw):
-        try:
-            result = replace(result, return_path=check_return_path(cluster, result, cancel=cancel))
-        except KoError as error:
-            unread.append(unread_finding(tr("Return path"), error))
+    """Return the report of a trace, with its return path and with ``--why-not``."""
+    if not (query.reply or query.one_way or query.prints_raw):
+        result = with_return_path(cluster, result, cancel=cancel)
     report = trace_report(result, cluster.info, time.time())
-    report = replace(report, findings=[*report.findings, *unread])
     if not query.why_not or query.prints_raw:
         return report
     from ko_tui.backend.trace.replay import replay_trace  # only --why-not needs the comparison of flows

@@ -53,16 +53,24 @@ class ConnectionCheck:
         cancel: Cancel | None = None,
         *,
         names_rules: bool = True,
+        traces_reply: bool = True,
     ) -> None:
         self._cluster = cluster
         self._known = known
         self._cancel = cancel
-        self._names_rules = names_rules
+        self.names_rules = names_rules
+        self._traces_reply = traces_reply
         self.steps: list[Sequence[Step]] = []  # the tables visited, for each simulation
         self.gateways: list[GatewayPass] = []  # that the packets reached
-        self.cause: Finding | None = None  # the first that names an object
+        self.verdicts: list[Finding] = []  # the deciding finding of each packet
+        self.causes: list[Finding] = []  # those that name an object
         self.last_lost: TraceResult | None = None
         self.partial: Finding | None = None  # why only some connections work
+
+    @property
+    def cause(self) -> Finding | None:
+        """The first cause that names an object."""
+        return next(iter(self.causes), None)
 
     def simulate(self, plan: TracePlan, connections: Tracker | None = None) -> TraceResult:
         """Return the verdict on one packet, by the worst next hop of an ECMP route."""
@@ -70,6 +78,7 @@ class ConnectionCheck:
         self.steps += result.steps
         if connections is None:
             result = trace_past_proxy(trace_worst_next_hop(result, self.simulate), self.simulate)
+        self.verdicts.append(result.diagnosis.deciding)
         if result.diagnosis.verdict is Verdict.PARTLY:
             self.partial = result.diagnosis.deciding
         return result
@@ -82,8 +91,8 @@ class ConnectionCheck:
             self.gateways.append(gateway)
         if problem := self._why_not_delivered(result) or self._problem_behind_gateway(result):
             return problem
-        if gateway is not None:
-            return None  # the reply comes through the gateway, and is not traced
+        if gateway is not None or not self._traces_reply:
+            return None  # a reply through the gateway is not traced
         path = trace_return_path(self._cluster, result, known=self._known, run=self._simulate_reply)
         if path is None or not path.why:
             return None
@@ -137,7 +146,7 @@ class ConnectionCheck:
         return verdict_finding(diagnosis.reason_key, diagnosis.verdict, title)
 
     def _find_cause(self, result: TraceResult) -> Finding | None:
-        if not self._names_rules:
+        if not self.names_rules:
             detail = CauseDetail.OBJECT
         elif split_port(result.plan.lb_dst)[0] in result.plan.source.ips:
             detail = (
@@ -146,8 +155,8 @@ class ConnectionCheck:
         else:
             detail = CauseDetail.RULE
         cause = find_cause(result.traced, result.facts, detail)
-        if self.cause is None and cause is not None and cause.cause is not None:
-            self.cause = cause
+        if cause is not None and cause.cause is not None:
+            self.causes.append(cause)
         return cause if cause is not None and cause.title else None
 
     def _simulate_reply(

@@ -31,8 +31,6 @@ from ko_tui.ovn.simulate.conntrack import Tracker
 from ko_tui.ovn.simulate.flow_index import Step as SimulatedStep
 from ko_tui.ovn.verdict import Verdict
 
-QUICK_MS = 3000.0  # after a longer run of ovn-trace, related packets are traced only on request
-
 
 class TraceFailedError(ClusterError):
     """Neither ovn-trace nor the simulator gave a trace."""
@@ -86,6 +84,12 @@ class TracePlan(Struct, frozen=True):
         if self.request.select_id:
             options.append(f"--select-id={self.request.select_id}")
         return ("ovn-trace", *options, *filter(None, [self.packet.datapath]), self.packet.microflow())
+
+    @property
+    def ovn_trace_on_any_member(self) -> tuple[str, ...]:
+        """The same for a pod whose server need not be the leader."""
+        tool, *args = self.ovn_trace
+        return (tool, "--no-leader-only", *args)
 
     def _output_forms(self) -> list[str]:
         """Return the forms to name. The detailed one is always needed, and is the default of ovn-trace."""
@@ -174,6 +178,14 @@ class TraceResult(Struct, frozen=True, dict=True):
         """Return the result with further notes before and after its own. Use it before the detailed diagnosis."""
         return self.with_observations(notes=(*first, *self.observed.notes, *last)) if first or last else self
 
+    def with_verdict(self, finding: Finding) -> TraceResult:
+        """Return the result with a finding that decides about the whole path."""
+        if self.continued is not None:
+            return replace(
+                self, continued=Continuation(finding.title, self.continued.result.with_verdict(finding))
+            )
+        return replace(self, packet_diagnosis=self.packet_diagnosis.preceded_by(finding))
+
     def with_closest_miss(self, sentence: str) -> TraceResult:
         """Return the result with a sentence on the flows that came closest to passing the packet."""
         return replace(self, flows=replace(self.flows, why=sentence))
@@ -208,14 +220,6 @@ class TraceResult(Struct, frozen=True, dict=True):
         """Return the one of the ``choices`` that the traced packet goes to; None if it is lost before."""
         address = split_port(self.plan.lb_dst)[0] or self.traced.last_address()
         return next((choice for choice in choices if split_port(choice.address)[0] == address), None)
-
-    @property
-    def is_cheap(self) -> bool:
-        """Whether related packets, such as the reply, may be traced without a request.
-
-        Each run of ovn-trace costs the database leader as much as this one did. The simulator does not load it.
-        """
-        return self.engine == "local" or self.duration_ms < QUICK_MS
 
     @property
     def parts(self) -> tuple[TraceResult, ...]:

@@ -30,8 +30,7 @@ def with_path_after_reply(
 ) -> TraceResult:
     """Return a trace that waits for a next hop outside of OVN with the rest of its path, in ``resumed``.
 
-    The verdict stays unknown, since the next hop may not reply. Other traces are returned as they are, and so are all
-    unless the southbound database is cached.
+    The verdict stays unknown, since the next hop may not reply. Other traces are returned as they are.
     """
     waiting = result.traced
     if waiting.reason != "resolve" or result.works is not None or not southbound_is_cached(cluster):

@@ -13,7 +13,6 @@ from msgspec import UNSET, Struct, UnsetType
 from msgspec.structs import replace
 
 from ko_tui.backend.cluster.connection import Cluster
-from ko_tui.backend.cluster.southbound import fetch_southbound
 from ko_tui.backend.diagnosis.model import note_text
 from ko_tui.backend.flows.owners import NorthboundRows
 from ko_tui.backend.query import Frontend
@@ -51,7 +50,7 @@ def trace_offline(
 ) -> FlowsReport | SimulatorOutput:
     """Trace the ``--microflow`` or the ``--batch`` of a query. The database of a live cluster is fetched whole."""
     options = SimulationOptions(query.ct, query.backend, _select_id(query.select_id or None))
-    simulator = Simulator(fetch_southbound(cluster, cancel=cancel))
+    simulator = Simulator(cluster.database("sb", cancel=cancel))
     if query.microflow is None or query.batch:
         return _run_batch(simulator, query.batch, cancel, frontend)
     if query.prints_raw:

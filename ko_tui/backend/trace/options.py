@@ -77,7 +77,8 @@ class TraceOptions(Query[AnyTraceReport], frozen=True):
     )
     select_id: Annotated[str, option("ECMP next hop to use", metavar="VALUE", group=_PACKET)] = ""
     engine: Annotated[
-        Literal["", "ovn-trace", "local", "both"], option("default: ovn-trace", group=_PACKET)
+        Literal["", "ovn-trace", "local", "both"],
+        option("default: ovn-trace; local on a large cluster", group=_PACKET),
     ] = ""
 
     verbose: Annotated[

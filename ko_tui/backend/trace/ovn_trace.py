@@ -1,4 +1,4 @@
-"""Run ovn-trace(8) in the pod of the southbound leader, and check its output."""
+"""Run ovn-trace(8) in the pod of a southbound follower, and check its output."""
 
 from __future__ import annotations
 
@@ -9,6 +9,7 @@ from msgspec import Struct
 from msgspec.structs import replace
 
 from ko_tui.backend.cluster.connection import Cluster
+from ko_tui.backend.cluster.followers import run_on_follower
 from ko_tui.backend.cluster.leader import DatabaseLeader
 from ko_tui.backend.cluster.lookup import check_port
 from ko_tui.backend.cluster.runner import CommandRun
@@ -45,17 +46,11 @@ class OvnTraceRun(Struct, frozen=True):
 
 def run_ovn_trace(cluster: Cluster, plan: TracePlan, cancel: Cancel | None) -> OvnTraceRun:
     """Run ovn-trace for a plan. Raises ClusterError if it cannot be started."""
-
-    def argv_for(leader: DatabaseLeader) -> tuple[str, ...]:
-        tool, *args = plan.ovn_trace
-        if not leader.certain:
-            args.insert(0, "--no-leader-only")
-        return ("timeout", "-k", "2", str(TRACE_SECONDS), tool, *args)
-
-    run, leader = cluster.run_on_leader("sb", argv_for, timeout=TRACE_SECONDS + MARGIN, cancel=cancel)
+    argv = ("timeout", "-k", "2", str(TRACE_SECONDS), *plan.ovn_trace_on_any_member)
+    run = run_on_follower(cluster, "sb", argv, timeout=TRACE_SECONDS + MARGIN, cancel=cancel)
     if plan.packet.datapath and _OTHER_DATAPATH in run.stdout + run.stderr:
         return run_ovn_trace(cluster, replace(plan, packet=replace(plan.packet, datapath="")), cancel)
-    return OvnTraceRun(plan, run, leader, *_split_forms(run.stdout, plan.request.views))
+    return OvnTraceRun(plan, run, cluster.leader("sb"), *_split_forms(run.stdout, plan.request.views))
 
 
 def _split_forms(output: str, forms: Sequence[OutputForm]) -> tuple[str, str]:

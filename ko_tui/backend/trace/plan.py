@@ -11,6 +11,7 @@ from ko_tui.backend.cluster.addresses import in_networks
 from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.controller import controller_flags
 from ko_tui.backend.cluster.endpoints import Endpoint
+from ko_tui.backend.cluster.followers import find_reader
 from ko_tui.backend.cluster.lookup import (
     NotTraceableError,
     find_destination,
@@ -20,11 +21,14 @@ from ko_tui.backend.cluster.lookup import (
     service_ports,
 )
 from ko_tui.backend.cluster.node_state import prefetch_node_state, unresponsive_controllers
+from ko_tui.backend.cluster.pods import OVS_LABELS
 from ko_tui.backend.cluster.port_bindings import port_bindings
 from ko_tui.backend.cluster.service_proxy import ProxiedService, chosen_receiver, proxied_service
 from ko_tui.backend.cluster.services import backend_nodes, host_of, not_an_endpoint
+from ko_tui.backend.cluster.static_routes import unused_routes
 from ko_tui.backend.diagnosis.facts import NoFacts
 from ko_tui.backend.diagnosis.rules import endpoints_decide
+from ko_tui.backend.source import Cancel
 from ko_tui.backend.trace.entrance import find_entrance
 from ko_tui.backend.trace.model import FieldReason, TracePlan
 from ko_tui.backend.trace.next_hop import ChosenMac, NoDestinationMacError, choose_mac
@@ -56,37 +60,44 @@ _DHCP_CLIENT_PORT = {67: 68, 547: 546}  # by the server's UDP port (RFC 2131 4.1
 _ALL_DHCP_SERVERS = {67: "255.255.255.255", 547: "ff02::1:2"}
 
 
+def prepare_trace(cluster: Cluster, request: TraceRequest, cancel: Cancel | None = None) -> TracePlan:
+    """Return :func:`make_plan`, and begin to read what its trace needs: the databases and the nodes."""
+    request = check_request(request)
+    if cluster.live:
+        cluster.prefetch_database("sb", cancel=cancel)
+        cluster.pool.submit(find_reader, cluster, "sb")
+        cluster.pool.submit(unused_routes, cluster)
+        cluster.pool.submit(cluster.app_pods, *OVS_LABELS)
+    source, destination = _find_endpoints(cluster, request)
+    prefetch_path(cluster, source, destination)
+    return plan_between(cluster, request, source, destination)
+
+
 def make_plan(cluster: Cluster, request: TraceRequest) -> TracePlan:
     """Return the plan for a request. Raises UsageError and kinds of ClusterError."""
     request = check_request(request)
+    return plan_between(cluster, request, *_find_endpoints(cluster, request))
+
+
+def _find_endpoints(cluster: Cluster, request: TraceRequest) -> tuple[Endpoint, Endpoint]:
     if cluster.live:
-        cluster.pool.submit(
-            port_bindings, cluster
-        )  # also finds the leader, while the endpoints are looked up
+        cluster.pool.submit(port_bindings, cluster)  # also finds the leader
         cluster.pool.submit(controller_flags, cluster)
     destination = cluster.pool.submit(find_destination, cluster, request.destination, request.namespace)
-    source = find_source(cluster, request.source, request.namespace)
-    if cluster.read_ahead:  # a trace follows
-        cluster.pool.submit(prefetch_nodes, cluster, source, destination.result())
-    return plan_between(cluster, request, source, destination.result())
+    return find_source(cluster, request.source, request.namespace), destination.result()
 
 
-def prefetch_nodes(cluster: Cluster, source: Endpoint, destination: Endpoint) -> None:
-    """Read the state of the nodes of both endpoints in parallel; for a Service, also those of its pods."""
+def prefetch_path(cluster: Cluster, source: Endpoint, destination: Endpoint) -> None:
+    """Begin to read the state of the nodes of both endpoints; for a Service, also its endpoints and their pods."""
+    if not cluster.live:
+        return
     nodes = {source.node, destination.node} - {""}
+    cluster.pool.submit(prefetch_node_state, cluster, nodes)
     for node in nodes:
         cluster.pool.submit(unresponsive_controllers, cluster, (node,))
-    if cluster.read_ahead and destination.kind == "service":
-        cluster.pool.submit(_prefetch_pods, cluster, destination.namespace)
-        nodes |= backend_nodes(cluster, destination)
-    prefetch_node_state(cluster, nodes)
-
-
-def _prefetch_pods(cluster: Cluster, namespace: str) -> None:
-    """List the pods of a Service's namespace if its endpoints will be simulated."""
-    read_ahead = cluster.read_ahead
-    if read_ahead is not None and read_ahead.result() is not None:
-        pods_of(cluster, namespace)
+    if destination.kind == "service":
+        cluster.pool.submit(backend_nodes, cluster, destination)
+        cluster.pool.submit(pods_of, cluster, destination.namespace)
 
 
 def plan_between(

@@ -23,17 +23,15 @@ class TraceQuery(TraceOptions, frozen=True):
 
             return trace_offline(self, cluster, cancel, frontend)
         if cluster.live and not self.plan:
-            _start_reading(cluster)
+            _start_reading(cluster, cancel)
         from ko_tui.backend.trace.command import run_command  # loads while the cluster responds
 
         return run_command(self, cluster, cancel, frontend)
 
 
-def _start_reading(cluster: Cluster) -> None:
+def _start_reading(cluster: Cluster, cancel: Cancel) -> None:
     """Begin to fetch the southbound database."""
-    from ko_tui.backend.cluster.southbound import read_ahead  # loads the readers of databases
-
     import_module(
         "ko_tui.backend.kube.lists"
     )  # the first request would otherwise wait behind the other imports
-    cluster.read_ahead = cluster.pool.submit(read_ahead, cluster)
+    cluster.prefetch_database("sb", cancel=cancel)

@@ -3,12 +3,14 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator, Mapping
+from contextlib import suppress
 
 from msgspec.structs import replace
 
 from ko_tui.backend.cluster.connection import Cluster
-from ko_tui.backend.cluster.endpoints import Endpoint
+from ko_tui.backend.cluster.endpoints import NODE_PORT, Endpoint
 from ko_tui.backend.cluster.lookup import (
+    endpoint_of_port,
     find_endpoint,
     find_source,
     known_port,
@@ -18,7 +20,7 @@ from ko_tui.backend.cluster.lookup import (
 from ko_tui.backend.diagnosis.details import with_cluster_options
 from ko_tui.backend.diagnosis.model import NextStep
 from ko_tui.backend.diagnosis.next_steps import delivered_step
-from ko_tui.backend.source import Cancel
+from ko_tui.backend.source import Cancel, NotFoundError
 from ko_tui.backend.trace.model import ReturnPath, TracePlan, TraceResult
 from ko_tui.backend.trace.next_hop import WrongGatewayError
 from ko_tui.backend.trace.plan import plan_between
@@ -196,7 +198,11 @@ def _possible_responders(
     yield from known.values()
     if address:
         yield owner_of_address(cluster, address)
-    yield from cluster.inventory().endpoints
+    yield endpoint_of_port(cluster, port)
+    if port.startswith(NODE_PORT):
+        with suppress(NotFoundError):
+            yield find_endpoint(cluster, f"node//{port.removeprefix(NODE_PORT)}", "")
+    yield from cluster.inventory().endpoints  # only for a port whose name does not show its owner
 
 
 def _responder_port(plan: TracePlan, delivered_to: str) -> int:

@@ -17,7 +17,7 @@ from ko_tui.backend.trace.gateway import pass_gateway, requests_sent_back
 from ko_tui.backend.trace.local import simulate_verdict
 from ko_tui.backend.trace.model import Continuation, FieldReason, TracePlan, TraceResult
 from ko_tui.backend.trace.next_hop import NoDestinationMacError
-from ko_tui.backend.trace.plan import plan_between, prefetch_nodes
+from ko_tui.backend.trace.plan import plan_between, prefetch_path
 from ko_tui.backend.trace.request import TraceRequest
 from ko_tui.backend.trace.single_packet import trace_packet
 from ko_tui.i18n import N_
@@ -42,9 +42,9 @@ def run_trace(
                 return quick
         return trace_packet(cluster, plan, cancel, connections)
 
-    cluster.pool.submit(prefetch_nodes, cluster, plan.source, plan.destination)  # while ovn-trace runs
+    prefetch_path(cluster, plan.source, plan.destination)
     result = trace_packet(cluster, plan, cancel, connections)
-    if connections is None and result.is_cheap:
+    if connections is None:
         result = trace_worst_next_hop(result, lambda by_hop: trace_packet(cluster, by_hop, cancel))
     result = trace_deciding_packet(result, trace_later_packet)
     result, plan_behind_gateway = _plan_behind_gateway(cluster, pass_gateway(cluster, result, cancel=cancel))
@@ -79,7 +79,7 @@ def _with_details(cluster: Cluster, result: TraceResult) -> TraceResult:
     """Return the result with the nodes on its path, the age of the dropping flow, and its detailed diagnosis."""
     flows = place_on_nodes(result.traced, result.facts)
     age = None
-    if uuid := _flow_to_date(cluster, result):
+    if uuid := _flow_to_date(result):
         from ko_tui.backend.database_log.flow_age import flow_since  # slow to import, and only drops need it
 
         age = cluster.pool.submit(flow_since, cluster, uuid)
@@ -91,12 +91,12 @@ def _with_details(cluster: Cluster, result: TraceResult) -> TraceResult:
     return replace(result, flows=flows, packet_diagnosis=diagnosis)
 
 
-def _flow_to_date(cluster: Cluster, result: TraceResult) -> str:
-    """Return the UUID of the flow that drops the packet; "" if there is none, or the leader's pod is to be spared."""
+def _flow_to_date(result: TraceResult) -> str:
+    """Return the UUID of the flow that drops the packet, or ""."""
     outcome = result.traced.outcome
     if not result.explained.decided or outcome is None or outcome.decided is None:
         return ""
-    return "" if cluster.live and result.plan.request.engine == "local" else outcome.decided.uuid
+    return outcome.decided.uuid
 
 
 def _fix_args(request: TraceRequest) -> list[str]:

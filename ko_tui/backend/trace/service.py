@@ -3,38 +3,38 @@
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
-from concurrent.futures import ThreadPoolExecutor
+from concurrent.futures import wait
 
 from msgspec.structs import replace
 
 from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.endpoints import Endpoint, by_address
-from ko_tui.backend.cluster.lookup import owner_of_address, pods_of
+from ko_tui.backend.cluster.lookup import nics_by_port_binding, owner_of_address, pods_of
+from ko_tui.backend.cluster.node_limit import NodeLimit
 from ko_tui.backend.cluster.node_state import prefetch_node_state
-from ko_tui.backend.cluster.packet_findings import info_note, verdict_finding
+from ko_tui.backend.cluster.packet_findings import info_note, verdict_finding, warning_note
 from ko_tui.backend.cluster.services import backend_pods, host_of, not_an_endpoint
-from ko_tui.backend.diagnosis.endpoint_rules import check_node_ready
 from ko_tui.backend.diagnosis.install_rules import PAST_PROXY, PROXY_NOTE
-from ko_tui.backend.diagnosis.model import ENDPOINT_NOTES, SERVICE_SUMMARY, Diagnosis
+from ko_tui.backend.diagnosis.model import ENDPOINT_NOTES, SERVICE_SUMMARY, Diagnosis, NextStep
 from ko_tui.backend.diagnosis.next_steps import next_step
 from ko_tui.backend.finding import Finding, Severity
-from ko_tui.backend.source import Cancel
+from ko_tui.backend.progress import counted
+from ko_tui.backend.source import Cancel, ExecCancelledError, RequestCancelledError
 from ko_tui.backend.trace.connection_check import ConnectionCheck
 from ko_tui.backend.trace.deciding_packet import SECOND_PACKET
 from ko_tui.backend.trace.local import simulate_verdict
 from ko_tui.backend.trace.model import ServiceEndpoint, TracePlan, TraceResult
 from ko_tui.backend.trace.plan import make_plan
 from ko_tui.backend.trace.request import TraceRequest
-from ko_tui.backend.trace.return_path import trace_return_path
 from ko_tui.backend.trace.run import run_trace
-from ko_tui.backend.trace.simulator_cache import southbound_is_cached
+from ko_tui.backend.trace.simulator_cache import COPY_NOTE, STALE_NOTE, update_simulator
 from ko_tui.catalog import text_for
 from ko_tui.errors import KoError
-from ko_tui.i18n import tr
+from ko_tui.i18n import N_, tr
 from ko_tui.ovn.verdict import Verdict
 
 MAX_NAMED = 3  # endpoints in one sentence
-MAX_TRACED = 5  # endpoints that ovn-trace runs for; the simulator checks all
+MAX_NODES = 30  # of the endpoints, whose state is read; each takes two execs
 
 Problems = Mapping[str, str]
 """Why each endpoint does not respond; "" if it does. An endpoint for which that is not known is left out."""
@@ -52,7 +52,13 @@ def with_endpoints(cluster: Cluster, result: TraceResult, *, cancel: Cancel | No
     _check_requested_endpoint(plan, endpoints)
     if plan.lb_dst or (plan.proxied and plan.request.backend) or plan.request.ct or len(endpoints) < 2:
         return result
-    problems = _check_endpoints(cluster, result, cancel)
+    nodes = NodeLimit(cluster, MAX_NODES)
+    try:
+        problems = _check_endpoints(cluster, result, nodes, cancel)
+    except (ExecCancelledError, RequestCancelledError):
+        raise
+    except KoError as error:
+        return _with_unchecked_endpoints(cluster, result, error)
     choices = _choices(cluster, plan, endpoints, problems)
     service = plan.request.destination if result.balanced else plan.service.key
     needs_summary = _needs_summary(result.diagnosis, problems)
@@ -61,6 +67,7 @@ def with_endpoints(cluster: Cluster, result: TraceResult, *, cancel: Cancel | No
     diagnosis = result.packet_diagnosis
     if needs_summary:
         diagnosis = _with_summary(cluster, result, problems, _headline(service, problems, len(endpoints)))
+        diagnosis = _with_unread_nodes(diagnosis, service, nodes)
     flows = replace(result.flows, endpoints=dict(problems))
     return replace(result, flows=flows, packet_diagnosis=diagnosis, choices=choices)
 
@@ -95,16 +102,14 @@ def _trace_to(cluster: Cluster, request: TraceRequest, endpoint: str, cancel: Ca
     return replace(result, plan=replace(result.plan, request=request), packet_diagnosis=diagnosis)
 
 
-def _check_endpoints(cluster: Cluster, result: TraceResult, cancel: Cancel | None) -> Problems:
-    """Check the endpoints of a Service, unless that would load the database leader too much."""
-    if southbound_is_cached(cluster):
-        return _simulate_endpoints(cluster, result, cancel)
-    return _trace_endpoints(cluster, result, cancel) if result.is_cheap else {}
-
-
-def _simulate_endpoints(cluster: Cluster, result: TraceResult, cancel: Cancel | None) -> Problems:
+def _check_endpoints(
+    cluster: Cluster, result: TraceResult, nodes: NodeLimit, cancel: Cancel | None
+) -> Problems:
+    """Simulate a connection to each endpoint. Only the ``nodes`` within the limit are read. Raises KoError."""
+    if error := update_simulator(cluster, cancel):
+        raise error
     endpoints = sorted(result.service_endpoints)
-    known = _known_pods(cluster, result.plan.service, endpoints, cancel)
+    known = _known_pods(cluster, result.plan.service, endpoints)
     owners = by_address(known)
     pods = {
         backend: owners[host_of(backend)][0]
@@ -112,56 +117,69 @@ def _simulate_endpoints(cluster: Cluster, result: TraceResult, cancel: Cancel | 
         if len(owners.get(host_of(backend), ())) == 1
     }
     check = ConnectionCheck(cluster, {pod.key: pod for pod in known}, cancel)
-    try:
-        if result.balanced:  # its packet went to the endpoint itself
-            result = simulate_verdict(cluster, make_plan(cluster, result.plan.request), cancel=cancel)
-        prefetch_node_state(cluster, (pod.node for pod in pods.values()))
-        checks = {backend: check.check_backend(result, backend, pods.get(backend)) for backend in endpoints}
-    except KoError:
-        return {}  # the endpoints are then shown as not traced
+    if result.balanced:  # its packet went to the endpoint itself
+        result = simulate_verdict(cluster, make_plan(cluster, result.plan.request), cancel=cancel)
+    nodes.require((*result.flows.nodes, result.plan.source.node))
+    admitted = nodes.admit(pod.node for pod in pods.values())
+    readiness = [
+        cluster.pool.submit(result.facts.is_node_ready, node) for node in {pod.node for pod in pods.values()}
+    ]
+    prefetch_node_state(cluster, admitted)
+    wait(readiness)
+    with nodes.applied():
+        checks = {
+            backend: check.check_backend(result, backend, pods.get(backend))
+            for backend in counted(endpoints, N_("{done:,} of {count:,} endpoints traced"))
+        }
     return {backend: _title(check.problem) for backend, check in checks.items() if not check.is_open}
+
+
+def _with_unchecked_endpoints(cluster: Cluster, result: TraceResult, error: KoError) -> TraceResult:
+    """Return the trace to one endpoint. Its arrival does not decide the verdict for the Service."""
+    endpoints = result.service_endpoints
+    result = replace(result, choices=_choices(cluster, result.plan, endpoints, {}))
+    if not result.diagnosis.arrives:
+        return result
+    title = tr(
+        "Delivered to one of {count} endpoints. The others could not be traced: {why}",
+        count=len(endpoints),
+        why=error.what,
+    )
+    return result.with_verdict(
+        verdict_finding("endpoints_not_traced", Verdict.UNKNOWN, title, error.next_step)
+    )
+
+
+def _with_unread_nodes(diagnosis: Diagnosis, service: str, nodes: NodeLimit) -> Diagnosis:
+    """Return a diagnosis that names the nodes beyond the limit. Without their state, a delivery is not certain."""
+    if not nodes.left_out:
+        return diagnosis
+    if diagnosis.verdict is not Verdict.DELIVERED:
+        text = tr("{count} nodes of the endpoints were not checked.", count=len(nodes.left_out))
+        return diagnosis.followed_by(warning_note("nodes_not_checked", text, nodes=nodes.left_out))
+    title = tr(
+        "OVN delivers to the endpoints of {service}, but {count} of their nodes were not checked.",
+        service=service,
+        count=len(nodes.left_out),
+    )
+    summary = verdict_finding(
+        SERVICE_SUMMARY, Verdict.UNKNOWN, title, **diagnosis.deciding.facts, nodes=nodes.left_out
+    )
+    step = NextStep("check_endpoint", tr("--backend POD checks one endpoint with its node."))
+    return Diagnosis((summary, *diagnosis.findings[1:]), diagnosis.causes, (step, *diagnosis.next_steps))
 
 
 def _title(problem: Finding | None) -> str:
     return problem.title if problem is not None else ""
 
 
-def _known_pods(
-    cluster: Cluster, service: Endpoint, backends: Sequence[str], cancel: Cancel | None
-) -> list[Endpoint]:
-    """Return endpoints that include the pods behind a Service. A single command reads only its namespace."""
-    if cluster.read_ahead is not None:
+def _known_pods(cluster: Cluster, service: Endpoint, backends: Sequence[str]) -> list[Endpoint]:
+    """Return endpoints that include the pods behind a Service. Of other namespaces, only those pods are read."""
+    if (cluster.live or cluster.is_past) and cluster.cache.peek("inventory") is None:
         pods = pods_of(cluster, service.namespace)
-        if {ip for pod in pods for ip in pod.ips}.issuperset(map(host_of, backends)):
-            return pods
-    return list(cluster.inventory(cancel=cancel).endpoints)
-
-
-def _trace_endpoints(cluster: Cluster, result: TraceResult, cancel: Cancel | None) -> Problems:
-    def find_problem(endpoint: str) -> str | None:
-        try:
-            return _trace_endpoint(cluster, result.plan.request, endpoint, cancel)
-        except KoError:
-            return None  # it is then shown as not traced
-
-    endpoints = result.service_endpoints[:MAX_TRACED]
-    with ThreadPoolExecutor(MAX_TRACED) as pool:
-        problems = zip(endpoints, pool.map(find_problem, endpoints), strict=True)
-        return {endpoint: problem for endpoint, problem in problems if problem is not None}
-
-
-def _trace_endpoint(
-    cluster: Cluster, request: TraceRequest, endpoint: str, cancel: Cancel | None
-) -> str | None:
-    """Return why an endpoint does not respond; "" if it does, and None if that is not known."""
-    result = _trace_to(cluster, request, endpoint, cancel)
-    if not result.diagnosis.arrives:
-        return result.explained.cause or result.diagnosis.headline
-    pod = owner_of_address(cluster, host_of(endpoint))
-    if pod is not None and (lost_node := check_node_ready(pod, result.facts)):
-        return lost_node.title
-    path = trace_return_path(cluster, result, cancel=cancel)
-    return path.why if path is not None else None
+        elsewhere = set(map(host_of, backends)).difference(ip for pod in pods for ip in pod.ips)
+        return [*pods, *nics_by_port_binding(cluster, elsewhere)]
+    return list(cluster.inventory().endpoints)
 
 
 def _choices(
@@ -195,7 +213,7 @@ def _better_endpoint(result: TraceResult, choices: Sequence[ServiceEndpoint], *,
         return first.address
     shown = result.shown_endpoint(choices)
     is_needless_hairpin = shown is not None and shown.is_sender and not first.is_sender
-    return first.address if (shown is None or is_needless_hairpin) and result.is_cheap else ""
+    return first.address if shown is None or is_needless_hairpin else ""
 
 
 def _headline(service: str, problems: Problems, count: int) -> str:
@@ -256,6 +274,8 @@ def _with_failures(
         PROXY_NOTE,
         PAST_PROXY,
         "unread",
+        COPY_NOTE,
+        STALE_NOTE,
         *ENDPOINT_NOTES,
     }
     # If the shown packet arrives, its reply is what is lost.

@@ -3,24 +3,33 @@
 from __future__ import annotations
 
 import time
+from contextlib import suppress
 
 from msgspec.structs import replace
 
-from ko_tui.backend.cluster.chassis import node_names
 from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.lookup import missing_port
 from ko_tui.backend.cluster.northd import northd_options
 from ko_tui.backend.cluster.packet_findings import warning_note
-from ko_tui.backend.cluster.port_bindings import current_bindings
+from ko_tui.backend.cluster.port_bindings import port_bindings
 from ko_tui.backend.cluster.services import load_balancer_backends
 from ko_tui.backend.cluster.tool_errors import refused_by_follower
 from ko_tui.backend.diagnosis.facts import ClusterFacts
 from ko_tui.backend.source import Cancel
+from ko_tui.backend.trace.engine import EngineProposal, propose_engine
 from ko_tui.backend.trace.engine_comparison import compare_with_local
 from ko_tui.backend.trace.local import explain_flows, run_local, simulate_like_ovn_trace
 from ko_tui.backend.trace.model import TracePlan, TraceResult
 from ko_tui.backend.trace.ovn_trace import OvnTraceRun, check_trace, may_be_wrong, run_ovn_trace
-from ko_tui.backend.trace.simulator_cache import copy_notes, southbound_is_cached
+from ko_tui.backend.trace.request import TraceRequest
+from ko_tui.backend.trace.simulator_cache import (
+    STALE_NOTE,
+    TRACE_AGE,
+    copy_notes,
+    load_simulator,
+    update_simulator,
+)
+from ko_tui.errors import KoError
 from ko_tui.i18n import tr
 from ko_tui.ovn.output.ovn_trace import parse
 from ko_tui.ovn.output.trace_model import Trace
@@ -33,41 +42,56 @@ def trace_packet(
     cluster: Cluster, plan: TracePlan, cancel: Cancel | None, connections: Tracker | None = None
 ) -> TraceResult:
     """Trace the packet of a plan. Only the simulator can trace one that meets earlier ``connections``."""
-    if not cluster.live or plan.request.engine == "local" or connections is not None:
-        result = run_local(cluster, plan, cancel=cancel, connections=connections)
-        return result.with_notes(last=copy_notes(cluster))
-    return _trace_in_cluster(cluster, plan, cancel)
+    if not cluster.live or connections is not None:
+        return _simulate(cluster, plan, cancel, connections)
+    copy_error = update_simulator(cluster, cancel)
+    with suppress(KoError):  # the diagnosis reports it
+        port_bindings(cluster, max_age=TRACE_AGE)
+    engine, why = _choose_engine(cluster, plan.request)
+    if engine != "local":
+        return _trace_in_cluster(cluster, plan, cancel, copy_error)
+    if copy_error is not None:
+        raise copy_error
+    return _simulate(cluster, plan, cancel, why=why)
 
 
-def _trace_in_cluster(cluster: Cluster, plan: TracePlan, cancel: Cancel | None) -> TraceResult:
-    """Run ovn-trace. If a copy of the database is cached, simulate meanwhile to correct what ovn-trace gets wrong."""
+def _choose_engine(cluster: Cluster, request: TraceRequest) -> EngineProposal:
+    """Return the engine of a request, with a reason if ko-tui chose it. Only ovn-trace prints other forms."""
+    if request.engine != "auto":
+        return EngineProposal(request.engine, "")
+    return EngineProposal("ovn-trace", "") if request.views else propose_engine(cluster)
+
+
+def _simulate(
+    cluster: Cluster,
+    plan: TracePlan,
+    cancel: Cancel | None,
+    connections: Tracker | None = None,
+    why: str = "",
+) -> TraceResult:
+    result = run_local(cluster, plan, cancel=cancel, connections=connections)
+    return result.with_notes(last=copy_notes(cluster, why))
+
+
+def _trace_in_cluster(
+    cluster: Cluster, plan: TracePlan, cancel: Cancel | None, copy_error: KoError | None
+) -> TraceResult:
+    """Run ovn-trace. Unless there is a ``copy_error``, simulate meanwhile to correct what ovn-trace gets wrong."""
     started = time.monotonic()
-    is_cached = southbound_is_cached(cluster)  # waits for a read-ahead, which also finds the leader
     if cluster.leader("sb").cut_off:
         return _simulate_without_quorum(cluster, plan, cancel)
-    ports = (plan.packet.inport, plan.destination.lsp)
-    facts = ClusterFacts(cluster, cluster.pool.submit(current_bindings, cluster, ports))
-    cluster.pool.submit(node_names, cluster)  # for the diagnosis, while ovn-trace runs
+    facts = ClusterFacts(cluster)
     running = cluster.pool.submit(run_ovn_trace, cluster, plan, cancel)
     simulated = None
-    if is_cached:
+    if copy_error is None:
         simulated = simulate_like_ovn_trace(cluster, plan, lambda: running.result().detailed, facts, cancel)
     real = running.result()
-    if simulated is None:
-        _discard_read_ahead(cluster)
     if refused_by_follower(real.run) and not real.leader.certain:
         return _simulate_without_quorum(cluster, real.plan, cancel)
     if facts.bindings.ports and plan.packet.inport not in facts.bindings.ports:
         raise missing_port(plan.packet.inport)
-    result = _with_run(simulated or _explain_output(cluster, real, facts, cancel), real, started)
+    result = _with_run(simulated or _explain_output(real, facts, cancel, copy_error), real, started)
     return compare_with_local(cluster, result, cancel=cancel) if plan.request.engine == "both" else result
-
-
-def _discard_read_ahead(cluster: Cluster) -> None:
-    """Forget a copy that disagrees with ovn-trace: it is out of date, or not the leader's."""
-    if cluster.read_ahead is not None and cluster.read_ahead.result() is not None:
-        cluster.read_ahead = None
-        cluster.cache.forget()
 
 
 def _simulate_without_quorum(cluster: Cluster, plan: TracePlan, cancel: Cancel | None) -> TraceResult:
@@ -77,24 +101,23 @@ def _simulate_without_quorum(cluster: Cluster, plan: TracePlan, cancel: Cancel |
 
 
 def _explain_output(
-    cluster: Cluster, real: OvnTraceRun, facts: ClusterFacts, cancel: Cancel | None
+    real: OvnTraceRun, facts: ClusterFacts, cancel: Cancel | None, copy_error: KoError | None
 ) -> TraceResult:
-    """Explain the output of ovn-trace. If it may be wrong, fetch the database and check it with the simulator."""
+    """Explain an output of ovn-trace that the simulator has not reproduced. The database may just have changed."""
+    cluster = facts.cluster
     plan = real.plan
     trace = parse(real.detailed)
     check_trace(trace, real.run)
-    notes = []
-    if not southbound_is_cached(cluster) and (
-        may_be_wrong(trace, plan.packet.ip_src) or _compares_connections(trace, facts)
-    ):
-        if cluster.read_ahead is not None:  # it has already declined to fetch the database
-            text = tr(
-                "ovn-trace can be wrong for this packet. It was not checked: the SB database is too "
-                "large, or strict read-only mode is on."
-            )
-            notes.append(warning_note("not_checked", text))
-        elif simulated := simulate_like_ovn_trace(cluster, plan, lambda: real.detailed, facts, cancel):
+    if copy_error is None:
+        with suppress(KoError):  # the trace is then shown as not checked
+            load_simulator(cluster, cancel=cancel, max_age=0.0)
+        if simulated := simulate_like_ovn_trace(cluster, plan, lambda: real.detailed, facts, cancel):
             return simulated
+    notes = []
+    if may_be_wrong(trace, plan.packet.ip_src) or _compares_connections(trace, facts):
+        why = copy_error.what if copy_error else tr("The copy of the SB database gives another trace.")
+        text = tr("ovn-trace can be wrong for this packet, and was not checked. {why}", why=why)
+        notes.append(warning_note("not_checked", text))
     return TraceResult.diagnosed(plan, explain_flows(plan, trace, facts, backend=plan.lb_dst), facts, notes)
 
 
@@ -119,4 +142,4 @@ def _with_run(result: TraceResult, real: OvnTraceRun, started: float) -> TraceRe
     )
     if real.leader.certain:
         return result
-    return result.with_notes(last=[warning_note("uncertain_leader", real.leader.why)])
+    return result.with_notes(last=[warning_note(STALE_NOTE, real.leader.why)])

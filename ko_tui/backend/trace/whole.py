@@ -5,7 +5,8 @@ from __future__ import annotations
 from msgspec.structs import replace
 
 from ko_tui.backend.cluster.connection import Cluster
-from ko_tui.backend.source import Cancel
+from ko_tui.backend.cluster.packet_findings import verdict_finding
+from ko_tui.backend.source import Cancel, ExecCancelledError, RequestCancelledError
 from ko_tui.backend.trace.model import ReturnPath, TracePlan, TraceResult
 from ko_tui.backend.trace.neighbour import with_path_after_reply
 from ko_tui.backend.trace.other_cluster import continue_trace, trace_reply_between, trace_return_path_between
@@ -14,7 +15,10 @@ from ko_tui.backend.trace.request import OutputForm
 from ko_tui.backend.trace.return_path import reply_request, trace_return_path
 from ko_tui.backend.trace.run import run_trace
 from ko_tui.backend.trace.service import with_endpoints
+from ko_tui.errors import KoError
+from ko_tui.i18n import tr
 from ko_tui.ovn.simulate.conntrack import Tracker
+from ko_tui.ovn.verdict import Verdict
 
 
 def trace_whole_path(
@@ -54,6 +58,19 @@ def check_return_path(
     if cluster.other is not None and _changes_cluster(result):
         return trace_return_path_between(cluster, cluster.other, result, cancel=cancel)
     return trace_return_path(cluster, result, cancel=cancel)
+
+
+def with_return_path(cluster: Cluster, result: TraceResult, *, cancel: Cancel | None = None) -> TraceResult:
+    """Return a trace with :func:`check_return_path`. If that fails, the verdict is unknown."""
+    try:
+        return replace(result, return_path=check_return_path(cluster, result, cancel=cancel))
+    except (ExecCancelledError, RequestCancelledError):
+        raise
+    except KoError as error:
+        title = tr("Delivered, but the reply could not be traced: {why}", why=error.what)
+        return result.with_verdict(
+            verdict_finding("reply_not_traced", Verdict.UNKNOWN, title, error.next_step)
+        )
 
 
 def cluster_of(cluster: Cluster, part: TraceResult) -> Cluster:

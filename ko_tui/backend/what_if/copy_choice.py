@@ -9,9 +9,8 @@ from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.operations.leftover_notes import note_left, offer_cleanup
 from ko_tui.backend.operations.temporary.run import require_write_access
 from ko_tui.backend.query import Frontend, Write
-from ko_tui.backend.reach.reachability import OnProgress
 from ko_tui.backend.source import Cancel
-from ko_tui.backend.what_if.database_copy import DatabaseCopy, raise_if_cancelled
+from ko_tui.backend.what_if.database_copy import DatabaseCopy
 from ko_tui.backend.what_if.ovn_copy import OvnCopy
 from ko_tui.backend.what_if.pod_copy import PodCopy, ovn_image
 from ko_tui.i18n import tr
@@ -31,7 +30,6 @@ def choose_copy(
     try:
         yield copy
     finally:
-        frontend.progress()
         note_left(copy.leftovers, frontend)
 
 
@@ -46,13 +44,3 @@ def _confirmed_pod_copy(cluster: Cluster, cancel: Cancel, frontend: Frontend) ->
     )
     frontend.confirm(effect, target="what-if")
     return PodCopy(cluster, image=image, on_text=frontend.note, cancel=cancel)
-
-
-def comparison_progress(cancel: Cancel, frontend: Frontend) -> OnProgress:
-    """Return a callback that shows the progress of a comparison, and raises ExecCancelledError to stop it."""
-
-    def on_progress(done: int, count: int) -> None:
-        raise_if_cancelled(cancel)
-        frontend.progress(tr("{done:,} of {count:,} pairs compared", done=done, count=count))
-
-    return on_progress

@@ -14,16 +14,18 @@ from typing import IO, Any, Self
 
 from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.databases import SCHEMA, DatabaseName
-from ko_tui.backend.cluster.southbound import back_up
+from ko_tui.backend.progress import step
 from ko_tui.backend.source import Cancel, ExecCancelledError
 from ko_tui.backend.what_if.northbound import NorthboundTransaction
 from ko_tui.backend.what_if.route_ranking import has_stock_ranking, with_kube_ovn_ranking
 from ko_tui.errors import KoError, UsageError
 from ko_tui.i18n import N_, tr
 from ko_tui.ovn.ovsdb.database import Database
+from ko_tui.ovn.ovsdb.writer import standalone_file
 
 DATABASES: tuple[DatabaseName, ...] = ("nb", "sb")
 NORTHD_SECONDS = 120
+_COMPUTING = N_("Computing the flows in the copy")
 _STANDALONE_HEADER = b"OVSDB JSON "  # the file of a cluster member starts with "OVSDB CLUSTER "; see ovsdb(5)
 
 
@@ -47,7 +49,8 @@ class DatabaseCopy(ABC):
     def __enter__(self) -> Self:
         """Raises MissingProgramsError, CopyFailedError and ClusterError kinds."""
         try:
-            self._start()
+            with step(N_("Starting a copy of the databases")):
+                self._start()
             self.settle()
         except BaseException:
             self._stop()
@@ -88,14 +91,16 @@ class DatabaseCopy(ABC):
     def nbctl(self, args: Sequence[str]) -> None:
         """Run commands of ovn-nbctl(8), and wait for the flows. Raises UsageError if they fail."""
         # Only commands can follow "--", so no option can select another database.
-        status, stderr = self._nbctl(("--wait=sb", "--", *args))
+        with step(_COMPUTING):
+            status, stderr = self._nbctl(("--wait=sb", "--", *args))
         if status:
             message = stderr.strip().removeprefix("ovn-nbctl: ")
             raise UsageError(tr("ovn-nbctl: {message}", message=message), tr("See ovn-nbctl(8)."))
 
     def settle(self) -> None:
         """Wait until ovn-northd has written the flows. Raises CopyFailedError."""
-        status, stderr = self._nbctl(("--wait=sb", "sync"))
+        with step(_COMPUTING):
+            status, stderr = self._nbctl(("--wait=sb", "sync"))
         if status:
             raise CopyFailedError(
                 tr("ovn-northd did not finish: {message}", message=stderr.strip() or tr("no message"))
@@ -140,14 +145,15 @@ def raise_if_cancelled(cancel: Cancel) -> None:
 
 def copy_database(
     cluster: Cluster, name: DatabaseName, target: IO[bytes], *, cancel: Cancel | None = None
-) -> None:
-    """Write a database of a live or saved cluster as a standalone file.
+) -> Database:
+    """Write a database of a live or saved cluster as a standalone file, and return it.
 
     Raises ClusterError kinds, and CopyFailedError for the file of a cluster member: its server would listen on the
     address in that file, and connect to the other members.
     """
+    database = cluster.database(name, cancel=cancel)
     if cluster.live:
-        back_up(cluster, name, target, cancel=cancel)
+        target.writelines(standalone_file(database))
     else:
         cluster.source.copy_database(name, target)  # type: ignore[attr-defined]  # only saved clusters have it
     target.seek(0)
@@ -158,3 +164,4 @@ def copy_database(
             exit_code=2,
         )
     target.seek(0, os.SEEK_END)
+    return database

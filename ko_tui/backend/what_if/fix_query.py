@@ -13,7 +13,7 @@ from ko_tui.backend.query import Frontend, Need, Query, argument, option
 from ko_tui.backend.source import Cancel
 from ko_tui.backend.trace.ping_note import note_ping
 from ko_tui.backend.trace.request import check_request, parse_line
-from ko_tui.backend.what_if.copy_choice import choose_copy, comparison_progress, pod_need
+from ko_tui.backend.what_if.copy_choice import choose_copy, pod_need
 from ko_tui.backend.what_if.repairs import FixResult, find_repairs
 from ko_tui.errors import UsageError
 from ko_tui.i18n import N_, tr
@@ -54,7 +54,7 @@ class Fix(Query[FixResult], frozen=True):
             cluster, request, find_destination(cluster, request.destination, request.namespace), frontend
         )
         with choose_copy(cluster, cancel, frontend, in_pod=self.pod) as copy:
-            result = find_repairs(cluster, copy, request, comparison_progress(cancel, frontend))
+            result = find_repairs(cluster, copy, request)
         if not self.manifest or self.json:
             return result
         if not 1 <= self.manifest <= len(result.repairs):

@@ -11,7 +11,7 @@ import tempfile
 import time
 from collections.abc import Sequence
 from pathlib import Path
-from typing import Any
+from typing import Any, NamedTuple
 
 from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.databases import DatabaseName
@@ -27,11 +27,12 @@ from ko_tui.backend.what_if.database_copy import (
 from ko_tui.errors import KoError
 from ko_tui.i18n import N_, tr
 from ko_tui.ovn.ovsdb.database import Database
-from ko_tui.ovn.ovsdb.file import read_log
+from ko_tui.ovn.ovsdb.growing_log import LogPosition, read_more
 
 SCHEMAS = Path("/usr/share/ovn")
 _PROGRAMS = ("ovsdb-server", "ovn-northd", "ovn-nbctl")
 _START_SECONDS = 20.0
+_START_BYTES_PER_SECOND = 500_000  # that ovsdb-server reads on a busy machine
 _SUPERVISOR_SCRIPT = """
 read -r _ && {
   ovsdb-server nb.db sb.db --remote=punix:db.sock --unixctl="$PWD/db.ctl" --no-chdir -vconsole:off -vsyslog:off &
@@ -55,6 +56,15 @@ class MissingProgramsError(KoError):
     exit_code = 2
 
 
+class _ReadFile(NamedTuple):
+    """The content of the first ``size`` bytes of a file. A compaction or conversion gives the file another inode."""
+
+    inode: int
+    size: int
+    database: Database
+    position: LogPosition
+
+
 class OvnCopy(DatabaseCopy):
     """A copy in a temporary directory, served by the OVN that is installed on this machine."""
 
@@ -62,7 +72,7 @@ class OvnCopy(DatabaseCopy):
         super().__init__(cluster, cancel=cancel)
         self._directory = Path()
         self._supervisor: subprocess.Popen[bytes] | None = None
-        self._last_read: dict[tuple[str, int], tuple[Database, int]] = {}  # with its number of transactions
+        self._files: dict[DatabaseName, _ReadFile] = {}
         self._environment = {
             name: value for name, value in os.environ.items() if not name.startswith(("OVN_", "OVS_"))
         }
@@ -71,16 +81,18 @@ class OvnCopy(DatabaseCopy):
     def database(self, name: DatabaseName) -> Database:
         """Return the current content of a database. It shares its unchanged rows with the previous result."""
         with (self._directory / f"{name}.db").open("rb") as stream:
-            empty, entries = read_log(stream, name)
-        key = name, len(entries[0].data) if entries else 0  # changes when the server compacts the file
-        previous, count = self._last_read.get(key, (empty, 0))
-        database = previous.after(entry.data for entry in entries[count:])
-        self._last_read[key] = database, len(entries)
+            inode = os.fstat(stream.fileno()).st_ino
+            known = self._files[name]
+            if known.inode != inode:
+                known = _ReadFile(inode, 0, Database(name, "", {}), LogPosition())
+            stream.seek(known.size)
+            appended = stream.read()
+        database, position = read_more(known.database, known.position, appended, name)
+        self._files[name] = _ReadFile(inode, known.size + len(appended), database, position)
         return database
 
     def _start(self) -> None:
         self._check_programs()
-        self._last_read.clear()
         self._directory = Path(tempfile.mkdtemp(prefix="ko-tui-what-if-"))
         self._environment |= {"OVN_RUNDIR": str(self._directory), "OVS_RUNDIR": str(self._directory)}
         self._supervisor = subprocess.Popen(
@@ -95,14 +107,24 @@ class OvnCopy(DatabaseCopy):
         for name in DATABASES:
             path = self._directory / f"{name}.db"
             with path.open("w+b") as target:
-                copy_database(self._cluster, name, target, cancel=self._cancel)
-            if name == "sb":
-                self.own_southbound = self.database(name)
+                database = copy_database(self._cluster, name, target, cancel=self._cancel)
+                self._files[name] = _ReadFile(
+                    path.stat().st_ino, target.tell(), database, LogPosition(index=2)
+                )
             self._upgrade(path, SCHEMAS / f"ovn-{name}.ovsschema")
-        self._last_read.clear()  # a conversion may have rewritten the file
+        self.own_southbound = self._files["sb"].database
         _start_next_server(self._supervisor)
-        _wait_for_socket(self._directory / "db.sock", self._supervisor)
+        self._wait_for_server(self._supervisor)
         _start_next_server(self._supervisor)
+
+    def _wait_for_server(self, supervisor: subprocess.Popen[bytes]) -> None:
+        size = sum(file.size for file in self._files.values())
+        deadline = time.monotonic() + _START_SECONDS + size / _START_BYTES_PER_SECOND
+        while not _listens(self._directory / "db.sock"):
+            raise_if_cancelled(self._cancel)
+            if supervisor.poll() is not None or time.monotonic() > deadline:
+                raise CopyFailedError(tr("ovsdb-server cannot serve the copied databases."))
+            time.sleep(0.02)
 
     def _check_programs(self) -> None:
         if missing := [name for name in _PROGRAMS if not shutil.which(name, path=self._environment["PATH"])]:
@@ -178,14 +200,6 @@ def _start_next_server(supervisor: subprocess.Popen[bytes]) -> None:
     assert supervisor.stdin is not None
     supervisor.stdin.write(b"\n")
     supervisor.stdin.flush()
-
-
-def _wait_for_socket(path: Path, supervisor: subprocess.Popen[bytes]) -> None:
-    deadline = time.monotonic() + _START_SECONDS
-    while not _listens(path):
-        if supervisor.poll() is not None or time.monotonic() > deadline:
-            raise CopyFailedError(tr("ovsdb-server cannot serve the copied databases."))
-        time.sleep(0.02)
 
 
 def _listens(path: Path) -> bool:

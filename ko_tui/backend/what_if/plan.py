@@ -13,6 +13,7 @@ from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.controller import controller_flags
 from ko_tui.backend.cluster.copied_source import ChangedObjects, CopiedSource
 from ko_tui.backend.cluster.kinds import KINDS
+from ko_tui.backend.cluster.object_cache import whole_object
 from ko_tui.backend.finding import Finding, unread
 from ko_tui.backend.json_fields import Fields
 from ko_tui.backend.objects import KubeObject
@@ -254,7 +255,7 @@ def as_applied(cluster: Cluster, manifest: ObjectManifest) -> ObjectManifest:
     if manifest.kind not in KINDS:
         raise cannot_apply(manifest.title)
     try:
-        old = cluster.source.get(KINDS[manifest.kind], manifest.namespace, manifest.name)
+        old = whole_object(cluster.source, KINDS[manifest.kind], manifest.namespace, manifest.name)
     except NotFoundError:
         return manifest
     except (ForbiddenError, NotInSnapshotError):

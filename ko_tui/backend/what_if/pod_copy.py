@@ -10,9 +10,9 @@ from typing import Any, Unpack
 
 from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.databases import SCHEMA, DatabaseName
+from ko_tui.backend.cluster.member_file import MAX_BYTES
 from ko_tui.backend.cluster.pods import CENTRAL
 from ko_tui.backend.cluster.runner import CommandRun, RunOptions
-from ko_tui.backend.cluster.southbound import MAX_BYTES
 from ko_tui.backend.cluster.tool_errors import require_success
 from ko_tui.backend.finding import OnText, quiet
 from ko_tui.backend.operations.rollout import Waiter
@@ -34,6 +34,8 @@ from ko_tui.ovn.ovsdb.database import Database
 from ko_tui.ovn.ovsdb.file import loads
 
 _LIFETIME_SECONDS = 1800  # the pod exits after this time, even if it is not removed
+_BASE_MEBIBYTES = 256
+_MEMORY_PER_FILE_BYTE = 30  # ovsdb-server and ovn-northd 23.03 took about 20 at 20,000 pods
 _READY_SECONDS = 180.0
 _EXEC_SECONDS = 300.0
 _MAX_TRANSACTION_BYTES = 120_000  # slightly below the limit for one argument of a program (MAX_ARG_STRLEN)
@@ -70,10 +72,16 @@ class PodCopy(DatabaseCopy):
         return loads(bytes(content), tr("the copy of {database}", database=SCHEMA[name]))
 
     def _start(self) -> None:
+        resources = _resources(
+            sum(self._cluster.replica(name, cancel=self._cancel).value.size for name in DATABASES)
+        )
         self._objects.__enter__()
         name = self._objects.name("what-if")
         command = ("sleep", str(_LIFETIME_SECONDS))
-        self._objects.create(PODS, pod_manifest(name, self._image, command, _LIFETIME_SECONDS))
+        manifest = pod_manifest(
+            name, self._image, command, _LIFETIME_SECONDS, container={"resources": resources}
+        )
+        self._objects.create(PODS, manifest)
         wait_for_pods(Waiter(self._cluster, _READY_SECONDS, self._cancel), [name])
         self._pod = PodRef(self._cluster.namespace, name, CONTAINER)
         require_success(self._run("mkdir", "-m", "700", self._directory))
@@ -117,6 +125,12 @@ class PodCopy(DatabaseCopy):
         assert self._pod is not None
         defaults = RunOptions(timeout=_EXEC_SECONDS, cancel=self._cancel, writes=True)
         return self._cluster.runner.run(self._pod, argv, **(defaults | options))
+
+
+def _resources(file_bytes: int) -> dict[str, dict[str, str]]:
+    """Return requests and limits with which the pod gets a node that has room, and cannot starve it."""
+    memory = f"{_BASE_MEBIBYTES + (_MEMORY_PER_FILE_BYTE * file_bytes >> 20)}Mi"
+    return {"requests": {"cpu": "100m", "memory": memory}, "limits": {"cpu": "2", "memory": memory}}
 
 
 def ovn_image(cluster: Cluster) -> str:

@@ -8,6 +8,7 @@ from itertools import combinations
 from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.kinds import KINDS
 from ko_tui.backend.cluster.lookup import owner_of_address
+from ko_tui.backend.cluster.object_cache import whole_object
 from ko_tui.backend.diagnosis.cause import Blocker
 from ko_tui.backend.diagnosis.network_policies import SIDES, matches_peer
 from ko_tui.backend.objects import KubeObject, Metadata
@@ -61,7 +62,7 @@ def _edits_of_cause(connection: FailedConnection) -> Iterator[Edit]:
     if culprit.kind in _PARENT_COLUMNS:
         yield from _row_removals(cluster, culprit)
     elif culprit.kind in SPEC_REPAIRS:
-        item = cluster.source.get(KINDS[culprit.kind], culprit.namespace, culprit.name)
+        item = whole_object(cluster.source, KINDS[culprit.kind], culprit.namespace, culprit.name)
         for fields in SPEC_REPAIRS[culprit.kind](cluster, item, cause):
             yield edit_spec(culprit.kind, item, fields)
         if culprit.kind == "NetworkPolicy":
@@ -92,7 +93,7 @@ def _peer_labels(cluster: Cluster, policy: KubeObject, cause: Blocker) -> Iterat
             required = (entry.get("podSelector") or {}).get("matchLabels")
             if required and matches_peer({**entry, "podSelector": {}}, peer, policy.namespace):
                 name = peer.name.partition("/")[2].partition("@")[0]
-                pod = cluster.source.get(PODS, peer.namespace, name)
+                pod = whole_object(cluster.source, PODS, peer.namespace, name)
                 yield edit_pod_metadata(pod, labels={**pod.labels, **required})
 
 
@@ -104,7 +105,7 @@ def _security_group_memberships(connection: FailedConnection) -> Iterator[Edit]:
     if nic is None or cause.object is None or cause.object.name not in nic.security_groups:
         return
     current = nic.security_groups
-    pod = cluster.source.get(PODS, nic.namespace, nic.name)
+    pod = whole_object(cluster.source, PODS, nic.namespace, nic.name)
     extended = [(*current, name) for name in connection.objects("SecurityGroup") if name not in current]
     for groups in (*extended[:_MAX_ADDED_GROUPS], *combinations(current, len(current) - 1)):
         annotation = {f"{nic.provider}.kubernetes.io/security_groups": ",".join(groups)}

@@ -5,7 +5,6 @@ from __future__ import annotations
 from collections import deque
 from collections.abc import Iterable, Iterator, Sequence
 from contextlib import closing
-from itertools import product
 from typing import Any
 
 from msgspec import Struct
@@ -17,12 +16,13 @@ from ko_tui.backend.cluster.inventory import Inventory
 from ko_tui.backend.cluster.lookup import find_destination, find_source
 from ko_tui.backend.cluster.manifests import manifest_of
 from ko_tui.backend.diagnosis.cause import Blocker
-from ko_tui.backend.finding import Finding
+from ko_tui.backend.finding import Finding, Severity
+from ko_tui.backend.progress import counted
 from ko_tui.backend.query import Result
 from ko_tui.backend.reach.comparison import Effect, NetworkComparison, comparable_endpoints, compare
 from ko_tui.backend.reach.connectivity import backend_addresses
 from ko_tui.backend.reach.network_state import NetworkState
-from ko_tui.backend.reach.reachability import OnProgress, reach_from
+from ko_tui.backend.reach.reachability import reach_from
 from ko_tui.backend.reach.result import Reach
 from ko_tui.backend.trace.plan import make_plan
 from ko_tui.backend.trace.request import TraceRequest
@@ -38,7 +38,7 @@ from ko_tui.backend.what_if.selections import wide_selections
 from ko_tui.backend.what_if.trial import AppliedChange, prepare_change
 from ko_tui.backend.what_if.validation import ObjectRefusedError
 from ko_tui.errors import KoError
-from ko_tui.i18n import tr
+from ko_tui.i18n import N_, tr
 from ko_tui.ovn.packet import Protocol
 
 MAX_REPAIRS = 3
@@ -147,9 +147,7 @@ class FixResult(Result, frozen=True):
         return super().exit_status
 
 
-def find_repairs(
-    cluster: Cluster, copy: DatabaseCopy, request: TraceRequest, on_progress: OnProgress
-) -> FixResult:
+def find_repairs(cluster: Cluster, copy: DatabaseCopy, request: TraceRequest) -> FixResult:
     """Return whether a connection works and, if not, its repairs, those with the fewest side effects first.
 
     Raises the errors of ``try_change``, and UsageError for an invalid request.
@@ -161,7 +159,7 @@ def find_repairs(
         copy,
         closing(_RepairSearch(cluster, copy, inventory.result(), request, source, destination)) as search,
     ):
-        reach, repairs = search.run(on_progress)
+        reach, repairs = search.run()
     if reach.reached is not False:  # the copy has neither the state of the nodes nor the cluster's own flows
         reach, _ = reach_from(cluster, request, source)
     return FixResult(
@@ -203,23 +201,28 @@ class _RepairSearch:
     def close(self) -> None:
         self._before.close()
 
-    def run(self, on_progress: OnProgress) -> tuple[Reach, list[Repair]]:
+    def run(self) -> tuple[Reach, list[Repair]]:
         """Return the result of the connection without any change, and the repairs."""
         reach, candidates = self._trace(self._before, {})
         self._queue += candidates
         repairs: dict[tuple[object, ...], Repair] = {}
-        for _ in range(_MAX_CANDIDATES):
+        for _ in counted(range(_MAX_CANDIDATES), N_("{done:,} candidates tried")):
             if not self._queue or len(repairs) == MAX_REPAIRS:
                 break
             candidate = self._queue.popleft()
             if any(repair.is_part_of(candidate.values()) for repair in repairs.values()):
                 continue  # fewer of these edits are enough
-            if repair := self._test(candidate, on_progress):
+            if repair := self._test(candidate):
                 # Of the repairs with the same objects and the same effects, keep the first.
                 repairs.setdefault((*candidate, *repair.effects, *repair.selects, *repair.overrides), repair)
+        if self._queue and not repairs:
+            title = tr(
+                "The search stopped after {count} candidates; others were not tried.", count=_MAX_CANDIDATES
+            )
+            self.findings.append(Finding(Severity.UNKNOWN, "what_if.search_stopped", title))
         return reach, list(repairs.values())
 
-    def _test(self, candidate: _Candidate, on_progress: OnProgress) -> Repair | None:
+    def _test(self, candidate: _Candidate) -> Repair | None:
         """Return the repair if a candidate makes the connection work. Otherwise queue its extensions."""
         edits = list(candidate.values())
         applied = self._apply(edits)
@@ -233,7 +236,7 @@ class _RepairSearch:
             if len(candidate) < _MAX_EDITS:
                 self._queue += extensions
             has_left = self._leaves_cluster and reach.key in _LEAVING_KEYS and not extensions
-            return self._evaluate(edits, after, on_progress) if reach.reached or has_left else None
+            return self._evaluate(edits, after) if reach.reached or has_left else None
 
     def _apply(self, edits: Sequence[Edit]) -> AppliedChange | None:
         """Reset the copy, and make the edits. Return None if this release cannot apply them all."""
@@ -261,17 +264,15 @@ class _RepairSearch:
         )
         return reach, [_extend(candidate, edits, cause) for edits in candidate_repairs(failed) if edits]
 
-    def _evaluate(self, edits: Sequence[Edit], after: NetworkState, on_progress: OnProgress) -> Repair:
+    def _evaluate(self, edits: Sequence[Edit], after: NetworkState) -> Repair:
         """Return a repair with its side effects."""
-        comparison = compare(
-            self._before, after, comparable_endpoints(self._inventory.endpoints), on_progress
-        )
-        gains = self._other_pairs(after.cluster, comparison.effects)
+        comparison = compare(self._before, after, comparable_endpoints(self._inventory.endpoints))
+        other_pairs, opened_pairs = self._count_other_pairs(after.cluster, comparison.effects)
         return Repair(
             edits,
             replace(comparison, notes=list(self._notes(edits)), findings=()),
-            other_pairs=len(gains),
-            opened_pairs=sum(gains.values()),
+            other_pairs=other_pairs,
+            opened_pairs=opened_pairs,
             selects=wide_selections(edits),
             overrides=overridden_objects(after, edits, self._source, self._destination),
         )
@@ -290,25 +291,26 @@ class _RepairSearch:
                     name=endpoint.key,
                 )
 
-    def _other_pairs(self, cluster: Cluster, effects: Sequence[Effect]) -> dict[tuple[str, str], bool]:
-        """Return the other pairs that change, each with whether it gains connections.
+    def _count_other_pairs(self, cluster: Cluster, effects: Sequence[Effect]) -> tuple[int, int]:
+        """Return the number of other pairs that change, and of those that gain connections.
 
         The requested pair counts too, if more than one port changes for it.
         """
         addresses = self._destination_addresses(cluster)
-        gains: dict[tuple[str, str], bool] = {}
+        gains = [effect for effect in effects if effect.kind == "gained"]
+        return self._count_pairs(effects, addresses), self._count_pairs(gains, addresses)
+
+    def _count_pairs(self, effects: Sequence[Effect], addresses: set[str]) -> int:
+        """Return the number of pairs in the effects, without those that are only the requested connection."""
+        counts: dict[tuple[str, str], int] = {}  # by one pair, which effects with the same pairs share
         for effect in effects:
-            is_requested_port = _is_single_port(effect, self._request.protocol)
-            for source, destination in product(effect.sources, effect.destinations):
-                if (
-                    is_requested_port
-                    and source.key == self._source.key
-                    and addresses.intersection(destination.ips)
-                ):
-                    continue
-                pair = (source.key, destination.key)
-                gains[pair] = gains.get(pair, False) or effect.kind == "gained"
-        return gains
+            count = effect.pair_count
+            if _is_single_port(effect, self._request.protocol) and self._source.key in effect.source_keys:
+                others = (end for end in effect.destinations if end.key != self._source.key)
+                count -= sum(not addresses.isdisjoint(end.ips) for end in others)
+            pair = (effect.sources[0].key, effect.destinations[-1].key)
+            counts[pair] = max(count, counts.get(pair, 0))
+        return sum(counts.values())
 
     def _destination_addresses(self, cluster: Cluster) -> set[str]:
         """Return the addresses of the destination, including the backends of a Service."""

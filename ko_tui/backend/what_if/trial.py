@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable, Sequence
 from contextlib import closing
 from functools import partial
+from math import inf
 from typing import NamedTuple
 
 from msgspec.structs import replace
@@ -15,13 +16,12 @@ from ko_tui.backend.cluster.copied_source import ChangedObjects
 from ko_tui.backend.finding import Finding
 from ko_tui.backend.reach.comparison import NetworkComparison, comparable_endpoints, compare
 from ko_tui.backend.reach.network_state import NetworkState
-from ko_tui.backend.reach.reachability import OnProgress
 from ko_tui.backend.what_if.application import Application
 from ko_tui.backend.what_if.database_copy import DATABASES, DatabaseCopy
 from ko_tui.backend.what_if.manifests import ObjectManifest
 from ko_tui.backend.what_if.new_pods import Precedent, replaced_pod
 from ko_tui.backend.what_if.notes import install_notes
-from ko_tui.backend.what_if.own_flows import OwnFlowsCheck, stock_ranking_findings
+from ko_tui.backend.what_if.own_flows import disputed_findings, own_flows_state, stock_ranking_findings
 from ko_tui.backend.what_if.plan import ChangePlan, plan_change
 from ko_tui.backend.what_if.switch_lb_rules import rule_services
 from ko_tui.i18n import tr
@@ -77,7 +77,6 @@ def try_change(
     cluster: Cluster,
     copy: DatabaseCopy,
     change: Callable[[], AppliedChange | None],
-    on_progress: OnProgress,
     on_changed: Callable[[Cluster], None] | None = None,
 ) -> NetworkComparison:
     """Start ``copy``, call ``change``, and return the effects on connections. The cluster is not changed.
@@ -93,19 +92,19 @@ def try_change(
     with (
         closing(NetworkState(cluster, inventory, old_databases)) as before,
         closing(NetworkState(cluster, inventory, new_databases, applied.objects, before)) as after,
-        closing(OwnFlowsCheck(cluster, inventory, old_databases, copy.own_southbound)) as own_flows,
+        own_flows_state(cluster, inventory, old_databases, copy.own_southbound) as witness,
     ):
         existing = {endpoint.key for endpoint in inventory.endpoints}
         new_nics = [nic for key, nic in after.changed_nics.items() if key not in existing]
         endpoints = comparable_endpoints([*inventory.endpoints, *new_nics])
-        comparison = compare(before, after, endpoints, on_progress, own_flows.check)
-        notes = [*_leader_notes(cluster), *_release_notes(cluster, release_of(old_databases["sb"]))]
+        comparison = compare(before, after, endpoints, witness)
+        notes = [*_stale_notes(cluster), *_release_notes(cluster, release_of(old_databases["sb"]))]
         if on_changed is not None:
             on_changed(after.cluster)
-    doubts = own_flows.findings
+    doubts = disputed_findings(comparison)
     if copy.cluster_has_stock_ranking:
         states = old_databases, new_databases
-        doubts += stock_ranking_findings(cluster, states, applied.objects, comparison, on_progress)
+        doubts += stock_ranking_findings(cluster, states, applied.objects, comparison)
     findings = {
         (finding.key, finding.object, finding.title): finding
         for finding in (*applied.findings, *comparison.findings, *doubts)
@@ -119,10 +118,10 @@ def try_change(
     )
 
 
-def _leader_notes(cluster: Cluster) -> list[str]:
-    """Return a note for each database that may have been copied from another member than its leader."""
-    leaders = [cluster.leader(name) for name in DATABASES] if cluster.live else []
-    return [leader.why for leader in leaders if not leader.certain]
+def _stale_notes(cluster: Cluster) -> list[str]:
+    """Return why the copied databases may be stale."""
+    doubts = (cluster.replica(name, max_age=inf).value.doubt for name in DATABASES)
+    return list(dict.fromkeys(filter(None, doubts)))
 
 
 def _release_notes(cluster: Cluster, used: str) -> list[str]:

@@ -15,7 +15,7 @@ from ko_tui.backend.reach.comparison import Effect, NetworkComparison
 from ko_tui.backend.reach.connectivity import ConnectivityResult, check_connectivity
 from ko_tui.backend.reach.connectivity_file import ConnectivityTest, parse_tests, read_tests
 from ko_tui.backend.source import Cancel
-from ko_tui.backend.what_if.copy_choice import choose_copy, comparison_progress, pod_need
+from ko_tui.backend.what_if.copy_choice import choose_copy, pod_need
 from ko_tui.backend.what_if.database_copy import DatabaseCopy
 from ko_tui.backend.what_if.manifests import read_manifests, read_text
 from ko_tui.backend.what_if.trial import AppliedChange, prepare_change, try_change
@@ -131,8 +131,7 @@ class WhatIf(Query[WhatIfResult], frozen=True):
         with choose_copy(cluster, cancel, frontend, in_pod=self.pod) as copy:
             try:
                 change = self._change(cluster, copy, text)
-                on_progress = comparison_progress(cancel, frontend)
-                comparison = try_change(cluster, copy, change, on_progress, run_tests if tests else None)
+                comparison = try_change(cluster, copy, change, run_tests if tests else None)
             except ObjectRefusedError as error:
                 if not self.json:
                     raise

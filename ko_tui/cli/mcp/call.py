@@ -1,21 +1,17 @@
-"""Run one call of an MCP tool on a read-only cluster of its own."""
+"""Run one call of an MCP tool."""
 
 from __future__ import annotations
 
 import tempfile
-import threading
 from collections.abc import Mapping
 from pathlib import Path
 from typing import Any, NamedTuple
 
-from msgspec.structs import replace
-
-from ko_tui.backend.cluster.connection import Cluster
-from ko_tui.backend.cluster.options import SessionOptions
 from ko_tui.backend.query import Frontend, Query, Result, check_query, to_json
 from ko_tui.backend.source import Cancel
-from ko_tui.cli.cluster import open_cluster
+from ko_tui.cli.cluster import noting_gaps
 from ko_tui.cli.crash import report_crash
+from ko_tui.cli.mcp.shared_session import SharedSession
 from ko_tui.cli.mcp.shorten import MAX_TEXT, shorten
 from ko_tui.cli.mcp.tools import DEFAULT_ANSWER, MAX_ANSWER, McpTool, find_tool
 from ko_tui.errors import KoError
@@ -25,7 +21,6 @@ from ko_tui.render.page import Page
 
 ENVELOPE = 30  # characters around the data
 MAX_MESSAGES = 5
-GRACE_SECONDS = 5.0  # for a cancelled query to end its commands in pods, before its connections are closed
 
 
 class ToolAnswer(NamedTuple):
@@ -58,16 +53,14 @@ class _Recorder(Frontend):
         self.result = result
 
 
-def call_tool(name: str, arguments: Mapping[str, Any], options: SessionOptions, cancel: Cancel) -> ToolAnswer:
+def call_tool(name: str, arguments: Mapping[str, Any], session: SharedSession, cancel: Cancel) -> ToolAnswer:
     """Run a tool and return its shortened answer. Raises UsageError for an unknown tool or a wrong parameter."""
     tool = find_tool(name)
-    if options.mode == "allow-write":
-        options = replace(options, mode="read-only")
     recorder = _Recorder()
     with tempfile.TemporaryDirectory(prefix="ko-tui-") as folder:
         query = tool.make_query(arguments, Path(folder))
-        status = _run(query, options, cancel, recorder)
-        data = _data(tool, query, Page(options=options), recorder)
+        status = _run(query, session, cancel, recorder)
+        data = _data(tool, query, Page(options=session.options), recorder)
 
     size = min(max(int(arguments.get("most", DEFAULT_ANSWER)), 2 * MAX_TEXT), MAX_ANSWER)
     keep = [*tool.spec.keep, "ok", "messages"] if tool.spec.keep else []
@@ -77,14 +70,14 @@ def call_tool(name: str, arguments: Mapping[str, Any], options: SessionOptions, 
     return ToolAnswer({"partial": True, **content} if is_partial else content, is_error=not data)
 
 
-def _run(query: Query[Result], options: SessionOptions, cancel: Cancel, recorder: _Recorder) -> int:
+def _run(query: Query[Result], session: SharedSession, cancel: Cancel, recorder: _Recorder) -> int:
     """Run a query, and return its exit status. Its result or its error goes to the recorder."""
+    options = session.options
     try:
         check_query(query, options)
         if query.uses_cluster(options):
-            with open_cluster(options, recorder) as cluster:
-                cancel.on_cancel(lambda: _close_later(cluster))
-                result = query.execute(cluster, cancel, recorder)
+            with session.for_call(cancel) as cluster, noting_gaps(cluster, recorder):
+                result = query.run(cluster, cancel, recorder)
         else:
             result = query.execute_offline(options, cancel, recorder)
     except KoError as error:
@@ -96,13 +89,6 @@ def _run(query: Query[Result], options: SessionOptions, cancel: Cancel, recorder
     if not query.streams:
         recorder.result = result
     return result.exit_status
-
-
-def _close_later(cluster: Cluster) -> None:
-    """End the requests of a cancelled query that do not take its ``cancel``."""
-    timer = threading.Timer(GRACE_SECONDS, cluster.source.close)
-    timer.daemon = True
-    timer.start()
 
 
 def _data(tool: McpTool, query: Query[Result], page: Page, recorder: _Recorder) -> dict[str, Any]:

@@ -17,6 +17,7 @@ from ko_tui import __version__
 from ko_tui.backend.cluster.options import SessionOptions
 from ko_tui.backend.source import Cancel
 from ko_tui.cli.mcp.call import ToolAnswer, call_tool
+from ko_tui.cli.mcp.shared_session import SharedSession
 from ko_tui.cli.mcp.tools import TOOLS
 from ko_tui.errors import UsageError
 from ko_tui.util.escaping import json_text
@@ -34,17 +35,19 @@ INSTRUCTIONS = (
 def serve(options: SessionOptions) -> None:
     """Answer calls until the client closes standard input."""
     threads = ThreadPoolExecutor(MAX_CALLS, thread_name_prefix="ko-mcp")
+    session = SharedSession(options)
     try:
-        anyio.run(_ToolServer(options, threads).run)
+        anyio.run(_ToolServer(session, threads).run)
     except* BrokenPipeError:
         pass  # the client has exited
     finally:
         threads.shutdown(wait=False, cancel_futures=True)
+        session.close()
 
 
 class _ToolServer:
-    def __init__(self, options: SessionOptions, threads: ThreadPoolExecutor) -> None:
-        self._options = options
+    def __init__(self, session: SharedSession, threads: ThreadPoolExecutor) -> None:
+        self._session = session
         self._threads = threads
 
     async def run(self) -> None:
@@ -84,7 +87,7 @@ class _ToolServer:
     async def _call_in_thread(self, name: str, arguments: Mapping[str, Any]) -> ToolAnswer:
         """Run a call. A time-out, a cancelled request and the end of the server all cancel its query."""
         cancel = Cancel()
-        future = self._threads.submit(call_tool, name, arguments, self._options, cancel)
+        future = self._threads.submit(call_tool, name, arguments, self._session, cancel)
         try:
             return await asyncio.wrap_future(future)
         finally:

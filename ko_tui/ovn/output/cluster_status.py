@@ -61,6 +61,11 @@ class RaftStatus(Struct, frozen=True):
         return self.role == "leader"
 
     @property
+    def commit_index(self) -> int:
+        """The index of the last entry that this member has seen committed."""
+        return self.log_next - self.not_committed - 1
+
+    @property
     def leader_nick(self) -> str:
         """The nickname of this member's leader, which may be itself; "" if it has none."""
         return {"self": self.nick, "unknown": ""}.get(self.leader, self.leader)

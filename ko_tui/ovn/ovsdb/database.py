@@ -14,18 +14,21 @@ import msgspec
 
 from ko_tui.errors import reason_of
 from ko_tui.i18n import tr
-from ko_tui.ovn.ovsdb.query import find_rows
+from ko_tui.ovn.ovsdb.query import UUID, find_rows
 from ko_tui.ovn.ovsdb.records import DatabaseFileError
 from ko_tui.ovn.ovsdb.rows import Row
 from ko_tui.ovn.ovsdb.schema import ColumnType, columns_of
+from ko_tui.util.regex import regex
 
 T = TypeVar("T")
 RAW_OBJECT = msgspec.json.Decoder(dict[str, msgspec.Raw])
-NULL = b"null"
+NULL = msgspec.Raw(b"null")
 CONVERSION = "_schema"
 """The key of a transaction that converts the database: its value is the new schema."""
 DECODE_ERRORS = (ValueError, TypeError, LookupError, AttributeError, RecursionError)
 """The exceptions that decoding or using JSON of an unexpected shape can raise."""
+# A condition that only a row with this text in its JSON can meet.
+_EQUALS_TEXT = regex(r'(?:name|logical_port|ip|external_ids:[\w-]+)="([A-Za-z0-9_.:-]+)"')
 
 
 class Table:
@@ -71,6 +74,10 @@ class Table:
         stored = self._rows.get(uuid, b"")
         return msgspec.json.encode(stored) if isinstance(stored, dict) else bytes(stored)
 
+    def json(self) -> bytes:
+        """Return all rows by their UUIDs, in file notation."""
+        return msgspec.json.encode(self._rows)
+
     def without(self, other: Table) -> Table:
         """Return a table of the rows that ``other`` lacks or stores differently."""
         difference = Table(self.name, self.columns)
@@ -93,8 +100,9 @@ class Table:
 
     def struct(self, uuid: str, decoder: msgspec.json.Decoder[T]) -> T:
         """Return one row as ``structs`` gives it; the row must exist."""
+        stored = self._rows.get(uuid, b"")
         try:
-            return decoder.decode(self.raw(uuid))
+            return decoder.decode(msgspec.json.encode(stored) if isinstance(stored, dict) else stored)
         except DECODE_ERRORS as error:
             raise self._row_error(uuid, error) from None
 
@@ -127,7 +135,7 @@ class Table:
         With ``is_diff``, sets and maps hold differences. With ``is_whole``, each row replaces the existing one.
         """
         for uuid, change in RAW_OBJECT.decode(raw).items():
-            if bytes(change) == NULL:
+            if change == NULL:
                 self._rows.pop(uuid, None)
             elif is_whole or uuid not in self._rows:
                 self._rows[uuid] = change
@@ -229,5 +237,10 @@ class Database:
         needed = {*columns, *(re.split(r"\W", condition, maxsplit=1)[0] for condition in where)} - {"_uuid"}
         # Decode only the needed columns, unless one is abbreviated or a record must be looked up by name.
         is_partial = columns and not record and contents.columns.keys() >= needed
-        rows = contents.rows([*needed] if is_partial else ())
+        if not record and (texts := [match[1] for text in where if (match := _EQUALS_TEXT.fullmatch(text))]):
+            rows = contents.containing(texts[0])
+        elif UUID.fullmatch(record):
+            rows = filter(None, [contents.get(record.lower())])
+        else:
+            rows = contents.rows([*needed] if is_partial else ())
         return find_rows(rows, contents.columns, contents.name, columns, where, record)

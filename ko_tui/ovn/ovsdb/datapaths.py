@@ -2,10 +2,8 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping
-
 from ko_tui.ovn.ovsdb.database import Database
-from ko_tui.ovn.ovsdb.rows import Row, many
+from ko_tui.ovn.ovsdb.rows import many
 
 
 def datapath_groups(database: Database) -> dict[str, tuple[str, ...]]:
@@ -14,10 +12,3 @@ def datapath_groups(database: Database) -> dict[str, tuple[str, ...]]:
         return {}
     rows = database.table("Logical_DP_Group").rows()
     return {str(row["_uuid"]): tuple(map(str, many(row["datapaths"]))) for row in rows}
-
-
-def datapaths_of(flow: Row, groups: Mapping[str, tuple[str, ...]]) -> Iterator[str]:
-    """Yield the UUIDs of the datapaths that a row of Logical_Flow belongs to."""
-    yield from map(str, many(flow["logical_datapath"]))
-    for group in many(flow.get("logical_dp_group")):
-        yield from groups.get(str(group), ())

@@ -76,7 +76,7 @@ def read_log(stream: BinaryIO, name: str) -> tuple[Database, list[LogEntry]]:
                 tr("Take the file of a server that has joined."),
             )
         empty = Database(name, "", {}).converted(schema)
-        return empty, [entry for entry in entries[start:] if bytes(entry.data) != NULL]
+        return empty, [entry for entry in entries[start:] if entry.data != NULL]
 
 
 def _read_entries(stream: BinaryIO, name: str) -> tuple[Any, list[LogEntry]]:
@@ -125,14 +125,14 @@ def _add_raft_record(body: bytes, entries: list[LogEntry], *, is_first: bool) ->
     while entries and entries[-1].number >= index:
         entries.pop()
     data = record.get("prev_data" if is_first else "data")
-    if data is not None and bytes(data) != NULL:
+    if data is not None and data != NULL:
         entries.append(_raft_entry(index, data, has_predecessor=bool(entries)))
 
 
 def _raft_entry(index: int, data: msgspec.Raw, *, has_predecessor: bool) -> LogEntry:
     """Return the entry for the schema and rows of a Raft record."""
     schema, contents = msgspec.json.decode(data, type=tuple[Any, msgspec.Raw])
-    if schema and has_predecessor and bytes(contents) == NULL:  # a conversion: the rows are kept
+    if schema and has_predecessor and contents == NULL:  # a conversion: the rows are kept
         Database("", "", {}).converted(schema)  # refuses an invalid schema while the file is read
         return LogEntry(index, None, msgspec.Raw(msgspec.json.encode({CONVERSION: schema})))
     return LogEntry(index, schema, contents)

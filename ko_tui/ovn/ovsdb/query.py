@@ -65,19 +65,6 @@ def find_rows(
     ]
 
 
-def guess_types(rows: Sequence[Row], names: Iterable[str]) -> dict[str, ColumnType]:
-    """Return the types of the named columns, inferred from rows that have no schema."""
-    atomic_types = {bool: "boolean", int: "integer", float: "real"}
-    types = {}
-    for name in names:
-        sample = next((row[name] for row in rows if row.get(name) is not None), "")
-        if isinstance(sample, dict):
-            types[name] = ColumnType(name, "map", "string", "string")
-        else:
-            types[name] = ColumnType(name, "set", atomic_types.get(type(many(sample)[0]), "string"))
-    return types
-
-
 def _as_printed(value: Any) -> Any:
     return collapse_set(value) if isinstance(value, tuple) else value
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 import hashlib
 from collections.abc import Iterator
 from pathlib import Path
-from typing import BinaryIO, Literal
+from typing import BinaryIO, Literal, NamedTuple
 
 from ko_tui.errors import KoError
 from ko_tui.i18n import N_, tr
@@ -59,14 +59,51 @@ def records(stream: BinaryIO, name: str) -> Iterator[tuple[Magic, bytes]]:
                     tr("Copy the file again."),
                 )
             break
-        if hashlib.sha1(body, usedforsecurity=False).hexdigest().encode() != fields[3]:
-            problem = tr("the checksum of the record at byte {position} is wrong", position=position)
-            raise damaged_file_error(name, problem)
+        _check_sum(body, fields[3], name, position)
         position += len(header) + length
         count += 1
         yield ("JSON" if fields[1] == b"JSON" else "CLUSTER"), body
     if count == 0:
         raise DatabaseFileError(tr("{name} is empty.", name=name), tr("Copy the file again."))
+
+
+class FileRecord(NamedTuple):
+    """A record in a buffer. ``start`` is the offset of its header, and ``end`` that of the next one."""
+
+    magic: Magic
+    body: memoryview
+    start: int
+    end: int
+
+
+def complete_records(content: bytes | bytearray, name: str) -> Iterator[FileRecord]:
+    """Yield the records in a part of a file that starts with one, without copying them.
+
+    The part may end within a record. Raises DatabaseFileError if it is damaged.
+    """
+    view = memoryview(content)
+    start = 0
+    while header_end := content.find(b"\n", start) + 1:
+        fields = _HEADER.fullmatch(content, start, header_end)
+        if fields is None:
+            raise _missing_header_error(name, start)
+        end = header_end + int(fields[2])
+        if end > len(content):
+            return
+        body = view[header_end:end]
+        _check_sum(body, fields[3], name, start)
+        yield FileRecord("JSON" if fields[1] == b"JSON" else "CLUSTER", body, start, end)
+        start = end
+
+
+def _check_sum(body: bytes | memoryview, expected: bytes, name: str, position: int) -> None:
+    if hashlib.sha1(body, usedforsecurity=False).hexdigest().encode() != expected:
+        problem = tr("the checksum of the record at byte {position} is wrong", position=position)
+        raise damaged_file_error(name, problem)
+
+
+def _missing_header_error(name: str, position: int) -> DatabaseFileError:
+    return damaged_file_error(name, tr("the record header at byte {position} is missing", position=position))
 
 
 def _check_header_is_truncated(header: bytes, name: str, position: int) -> None:
@@ -77,9 +114,7 @@ def _check_header_is_truncated(header: bytes, name: str, position: int) -> None:
             tr("Give a backup of the northbound or southbound database, or a .kosnap file."),
         )
     if header.endswith(b"\n") or len(header) >= HEADER_LIMIT:
-        raise damaged_file_error(
-            name, tr("the record header at byte {position} is missing", position=position)
-        )
+        raise _missing_header_error(name, position)
 
 
 def truncation_warning(path: Path) -> str:

@@ -49,8 +49,9 @@ def value(cell: Any) -> Any:
         if kind in ("uuid", "named-uuid"):
             return content
         if kind == "set":
-            members = tuple(value(member) for member in content)
-            return collapse_set(members)
+            return collapse_set(
+                tuple([value(member) if type(member) is list else member for member in content])
+            )
         if kind == "map":
             return {value(key): value(item) for key, item in content}
     return cell

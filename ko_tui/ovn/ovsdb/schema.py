@@ -20,6 +20,7 @@ _DEFAULTS: Mapping[str, Any] = {
     "boolean": False,
     "uuid": "00000000-0000-0000-0000-000000000000",
 }
+_ATOMS = frozenset({str, int, float, bool})
 
 
 class ColumnType(Struct, frozen=True):
@@ -42,6 +43,8 @@ class ColumnType(Struct, frozen=True):
 
     def decode(self, json: Any) -> Any:
         """Return a value in file notation as a Python value. Raises ValueError if it has the wrong shape."""
+        if type(json) in _ATOMS and self.shape != "map":  # most values
+            return (json,) if self.shape == "set" else json
         decoded = value(json)
         if self.shape == "set":
             return many(decoded)
@@ -50,7 +53,10 @@ class ColumnType(Struct, frozen=True):
         return decoded
 
     def apply_diff(self, old: Any, diff: Any) -> Any:
-        """Return ``old`` with a difference applied, all in file notation (ovsdb/file.c, ``_is_diff``)."""
+        """Return ``old`` with a difference applied, all in file notation (ovsdb/file.c, ``_is_diff``).
+
+        The result is sorted, as the server has it.
+        """
         if self.shape == "map":
             return _apply_map_diff(old, diff)
         if self.shape == "set":
@@ -67,7 +73,7 @@ def _apply_map_diff(old: Any, diff: Any) -> list[Any]:
             del pairs[name]
         else:
             pairs[name] = [key, item]
-    return ["map", list(pairs.values())]
+    return ["map", [pairs[key] for key in sorted(pairs)]]
 
 
 def _apply_set_diff(old: Any, diff: Any) -> list[Any]:
@@ -76,7 +82,7 @@ def _apply_set_diff(old: Any, diff: Any) -> list[Any]:
     for member in _members(diff):
         if members.pop(_hashable(member), None) is None:
             members[_hashable(member)] = member
-    return ["set", list(members.values())]
+    return ["set", [members[key] for key in sorted(members)]]
 
 
 def columns_of(table: Mapping[str, Any]) -> dict[str, ColumnType]:

@@ -7,7 +7,7 @@ from typing import Generic, Protocol, TypeVar
 
 from ko_tui.ovn.simulate.matching import Scope
 from ko_tui.ovn.simulate.packet_state import State
-from ko_tui.ovn.simulate.signature import Dimension, Key, signature
+from ko_tui.ovn.simulate.signature import Dimension, Key, required_address, signature
 
 PortGroups = Mapping[int, tuple[str, ...]]
 """The names of the port groups that each port is in, by port key."""
@@ -37,7 +37,7 @@ class Subtable(Generic[FlowT]):
             (key for key, mask in dimensions if not mask), ""
         )  # compared with a port group
         self.buckets: dict[Key, list[FlowT]] = {}
-        self.priority = 0  # the highest of its flows
+        self.priority = 0  # none of its flows has a higher one
 
     def candidates(self, state: State, port_groups: PortGroups) -> Sequence[FlowT]:
         """Return the flows that may match, by priority within each bucket."""
@@ -52,23 +52,49 @@ class Subtable(Generic[FlowT]):
         for key in keys:
             if bucket := self.buckets[key]:
                 bucket.sort(key=lambda flow: -flow.priority)
+                self.priority = max(self.priority, bucket[0].priority)
             else:
                 del self.buckets[key]
-        self.priority = max((bucket[0].priority for bucket in self.buckets.values()), default=0)
 
 
 class Classifier(Generic[FlowT]):
-    """The flows of one table, indexed for lookups."""
+    """The flows of one table, indexed for lookups.
+
+    A flow for one address is indexed when the first packet has that address: a trace meets few of them.
+    """
 
     def __init__(self, scope: Scope, port_groups: PortGroups) -> None:
         self._scope = scope
         self._port_groups = port_groups
         self._subtables: dict[tuple[Dimension, ...], Subtable[FlowT]] = {}
         self._by_priority: list[Subtable[FlowT]] = []
+        self._waiting: dict[Dimension, dict[int, list[FlowT]]] = {}  # by field and address
         self._only_flow: FlowT | None = None  # a shortcut: most tables have just one flow, "next;"
 
     def change(self, removed: Iterable[FlowT], added: Iterable[FlowT]) -> None:
         """Remove some flows and add others."""
+        self._index(
+            [flow for flow in removed if not self._cancel(flow)],
+            [flow for flow in added if not self._postpone(flow)],
+        )
+
+    def _postpone(self, flow: FlowT) -> bool:
+        """Let a flow wait for its address, and return whether it has one."""
+        required = required_address(flow.match, self._scope.version)
+        if required is not None:
+            self._waiting.setdefault(required[0], {}).setdefault(required[1], []).append(flow)
+        return required is not None
+
+    def _cancel(self, flow: FlowT) -> bool:
+        """Remove a flow from those that wait, and return whether it was among them."""
+        required = required_address(flow.match, self._scope.version)
+        waiting = self._waiting.get(required[0], {}).get(required[1], []) if required else []
+        if flow not in waiting:
+            return False
+        waiting.remove(flow)
+        return True
+
+    def _index(self, removed: Iterable[FlowT], added: Iterable[FlowT]) -> None:
         touched: dict[Subtable[FlowT], set[Key]] = {}
         for flows, apply in ((removed, list.remove), (added, list.append)):
             for flow in flows:
@@ -96,6 +122,9 @@ class Classifier(Generic[FlowT]):
 
     def matching(self, state: State, only: Callable[[FlowT], bool] | None = None) -> Sequence[FlowT]:
         """Return the matching flows of the highest priority, in no particular order. ``only`` limits the flows."""
+        for (key, mask), waiting in self._waiting.items():
+            if state[key] & mask in waiting:
+                self._index((), waiting.pop(state[key] & mask))
         if self._only_flow is not None and only is None:
             return (self._only_flow,) if self._only_flow.matches(state) else ()
         best: list[FlowT] = []

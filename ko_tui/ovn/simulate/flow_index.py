@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Container, Iterable, Iterator, Mapping, Sequence
+from collections.abc import Container, Iterable, Mapping, Sequence
 from functools import cache
 from typing import Any
 
@@ -15,10 +15,16 @@ from ko_tui.ovn.language.lexer import LanguageError, quote
 from ko_tui.ovn.language.match_parser import parse as parse_match
 from ko_tui.ovn.language.match_parser import parse_or_none
 from ko_tui.ovn.output.trace_model import Stage as Visited
-from ko_tui.ovn.ovsdb.database import Table
 from ko_tui.ovn.ovsdb.order import RowPlaces, bucket, chain, mask_for
 from ko_tui.ovn.simulate.classifier import Classifier
 from ko_tui.ovn.simulate.conntrack import connection_view
+from ko_tui.ovn.simulate.flow_locations import (
+    POSITION_DECODER,
+    FlowsByOwner,
+    StageKey,
+    locate_flows,
+    locations_of_flow,
+)
 from ko_tui.ovn.simulate.matching import (
     Scope,
     Test,
@@ -47,15 +53,6 @@ _STRING = regex(r'"((?:[^"\\]|\\.)*)"')
 _intern_int = cache(int)  # one object for the priority of thousands of flows
 
 
-class _Position(msgspec.Struct, gc=False):
-    """The columns of a Logical_Flow that determine its datapaths and table."""
-
-    pipeline: str = ""
-    table_id: int = 0
-    logical_datapath: list[Any] = []
-    logical_dp_group: list[Any] = []
-
-
 class _Body(msgspec.Struct, gc=False):
     """The columns of a Logical_Flow that apply to packets."""
 
@@ -75,16 +72,8 @@ class _Origin(msgspec.Struct, gc=False):
     external_ids: tuple[Any, ...] = ()
 
 
-_decode_position = msgspec.json.Decoder(_Position)
 _decode_body = msgspec.json.Decoder(_Body)
 _decode_origin = msgspec.json.Decoder(_Origin)
-
-
-def _locations_of(position: _Position) -> Iterator[tuple[str, tuple[str, int]]]:
-    """Yield the datapath or datapath group of a flow, with its pipeline and table."""
-    for reference in (position.logical_datapath, position.logical_dp_group):
-        if reference and reference[0] == "uuid":
-            yield reference[1], (position.pipeline, position.table_id)
 
 
 class CompiledFlow(msgspec.Struct, eq=False):
@@ -287,12 +276,6 @@ def _fill_in(text: str, variables: Mapping[str, str]) -> str:
     return _VARIABLE.sub(lambda name: variables.get(name[1], name[0]), text)
 
 
-StageKey = tuple[str, int]
-"""Pipeline and table."""
-FlowsByOwner = dict[str, dict[StageKey, list[str]]]
-"""Datapath or datapath group -> the UUIDs of its flows, by pipeline and table."""
-
-
 StepsByTable = Mapping[StageKey, Sequence["Step"]]
 
 
@@ -322,17 +305,13 @@ class FlowIndex:
         self.rows = southbound.database.table("Logical_Flow")
         self.mask = mask_for(len(self.rows))
         self._row_places: RowPlaces | None = None
-        self._flows_by_owner: FlowsByOwner = {} if flows_by_owner is None else flows_by_owner
+        self._flows_by_owner = locate_flows(self.rows) if flows_by_owner is None else flows_by_owner
         self._groups: dict[str, list[str]] = {}  # datapath -> datapath groups
         self._stages: dict[tuple[str, str, int], FlowTable] = {}
         self._scopes: dict[str, Scope] = {}
         self._members: dict[str, dict[int, tuple[str, ...]]] = {}
         self._actions: dict[tuple[str, str, int], list[Action]] = {}
         self._texts: dict[str, str] = {}
-        if flows_by_owner is None:
-            for uuid, position in self.rows.structs(_Position):
-                for owner, key in _locations_of(position):
-                    self._flows_by_owner.setdefault(owner, {}).setdefault(key, []).append(uuid)
         for row in southbound.database.table("Logical_DP_Group").rows():
             for datapath in row["datapaths"]:
                 self._groups.setdefault(datapath, []).append(row["_uuid"])
@@ -348,8 +327,8 @@ class FlowIndex:
         rows = southbound.database.table("Logical_Flow")
         touched: dict[tuple[str, StageKey], set[str]] = {}
         for uuid in flows:
-            before = self._locations(self.rows, uuid)
-            after = self._locations(rows, uuid)
+            before = locations_of_flow(self.rows, uuid)
+            after = locations_of_flow(rows, uuid)
             for location in before | after:
                 touched.setdefault(location, set()).add(uuid)
             for owner, key in before ^ after:
@@ -384,10 +363,6 @@ class FlowIndex:
             if changed:
                 stage.change(changed, sorted(changed & present))
 
-    @staticmethod
-    def _locations(rows: Table, uuid: str) -> set[tuple[str, StageKey]]:
-        return set(_locations_of(rows.struct(uuid, _decode_position))) if uuid in rows else set()
-
     def stage(self, datapath: Datapath, pipeline: Pipeline, table: int) -> FlowTable:
         """Return a stage of a datapath, without flows when the datapath has none there."""
         key = (datapath.uuid, pipeline, table)
@@ -403,7 +378,7 @@ class FlowIndex:
 
     def may_hit(self, passed: StepsByTable, row: bytes) -> bool:
         """Return whether a packet in ``passed`` may hit a new or changed Logical_Flow row, judging by its signature."""
-        position = _decode_position.decode(row)
+        position = POSITION_DECODER.decode(row)
         if not position.pipeline:
             return b'"logical_d' in row  # an existing flow has moved to other datapaths
         steps = passed.get((position.pipeline, position.table_id))

@@ -3,8 +3,9 @@
 from __future__ import annotations
 
 import re
+import socket
 from collections.abc import Iterator
-from functools import cache
+from functools import cache, lru_cache
 
 from ko_tui.ovn.language.lexer import parse_number
 from ko_tui.ovn.language.match import ChassisResident, Compare, Expression, Range, terms, walk
@@ -27,6 +28,42 @@ _CONSTANT = regex(
 )
 """The right-hand side of a comparison. It matches at most once in each comparison."""
 _SEVERAL = regex(r'[, \\]|""')
+_ADDRESS_TERM = regex(
+    r" == (?:([0-9.]{7,15})|((?:[0-9a-f]{2}:){5}[0-9a-f]{2})|([0-9a-f:]*:[0-9a-f:]+))(?: &&|\Z)"
+)
+_NOT_A_PLAIN_CONJUNCTION = regex(r"[|(\\]|/[/*]")  # alternatives, nesting, escapes or comments
+
+
+def required_address(match: str, version: OvnVersion) -> tuple[Dimension, int] | None:
+    """Return a field and the address that a packet must have in it, if that is plain from the text of a match.
+
+    This takes a fraction of the time of :func:`signature`. Most flows of a large cluster are for one address.
+    """
+    term = _ADDRESS_TERM.search(match)
+    if term is None or _NOT_A_PLAIN_CONJUNCTION.search(match):
+        return None
+    before, _, field = match[: term.start()].rpartition("&& ")
+    location = None if before.count('"') % 2 else _locate_compared(field, version)
+    if location is None:
+        return None
+    ipv4, mac, ipv6 = term.groups()
+    try:
+        if mac:
+            address = int(mac.replace(":", ""), 16)
+        else:
+            address = int.from_bytes(
+                socket.inet_pton(socket.AF_INET if ipv4 else socket.AF_INET6, ipv4 or ipv6)
+            )
+    except OSError:
+        return None
+    return (location.key, location.mask), address << location.shift & location.mask
+
+
+@lru_cache(256)
+def _locate_compared(field: str, version: OvnVersion) -> FieldLocation | None:
+    """Return where a packet has a field that nodes compare with numbers; None for any other name."""
+    equalities = _equalities(f"{field} == 0", version) if re.fullmatch(r"[\w.]+", field) else ()
+    return next((location for location, _ in equalities), None)
 
 
 def signature(match: str, scope: Scope) -> tuple[tuple[Dimension, ...], Key] | None:

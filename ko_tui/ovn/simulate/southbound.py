@@ -15,6 +15,16 @@ import msgspec
 from msgspec import Struct, field
 
 from ko_tui.ovn.ovsdb.database import Database, Table
+from ko_tui.ovn.ovsdb.notation import (
+    NO_PAIRS,
+    NO_REFERENCE,
+    NO_STRINGS,
+    Reference,
+    StringMap,
+    Strings,
+    members,
+    referenced,
+)
 from ko_tui.ovn.ovsdb.order import row_order, string_order
 from ko_tui.ovn.ovsdb.rows import Row
 from ko_tui.ovn.simulate.packet_state import NO_NODE
@@ -96,6 +106,7 @@ class Port(Struct, eq=False):
     peer: Port | None = None
     distributed: Port | None = None
     allowed: tuple[str, ...] = ()  # port security, as it is written
+    chassis: str = ""  # the UUID of the Chassis row that has claimed it
 
     @property
     def security(self) -> tuple[AllowedAddresses, ...]:
@@ -110,25 +121,29 @@ class MulticastGroup(Struct, eq=False):
 
 
 class _PortRow(msgspec.Struct, gc=False):
-    """The needed columns of a Port_Binding, in OVSDB's JSON notation. Large clusters have many rows."""
+    """The needed columns of a Port_Binding, in file notation. Large clusters have many rows."""
 
     logical_port: str = ""
     type: str = ""
     tunnel_key: int = 0
-    datapath: list[Any] = []
-    options: list[Any] = []
-    external_ids: list[Any] = []
-    port_security: Any = None
+    datapath: Reference = NO_REFERENCE
+    chassis: Reference = NO_REFERENCE
+    options: StringMap = NO_PAIRS
+    external_ids: StringMap = NO_PAIRS
+    port_security: Strings = NO_STRINGS
 
 
-def _decode_map(json: list[Any]) -> dict[str, str]:
-    return dict(json[1]) if len(json) == 2 else {}
+class _AddressedPortRow(msgspec.Struct, gc=False):
+    logical_port: str = ""
+    mac: Strings = NO_STRINGS
 
 
-def _decode_set(json: Any) -> list[str]:
-    if isinstance(json, list) and len(json) == 2 and json[0] == "set":
-        return list(json[1])
-    return [json] if isinstance(json, str) else []
+class _NamedSetRow(msgspec.Struct, gc=False):
+    """A row of Address_Set or Port_Group."""
+
+    name: str = ""
+    addresses: Strings = NO_STRINGS
+    ports: Strings = NO_STRINGS
 
 
 class Southbound:
@@ -145,10 +160,10 @@ class Southbound:
         self._read_ports()
         self._read_groups()
         self._read_bindings()
-        self.address_sets = {
-            row["name"]: tuple(row["addresses"]) for row in database.table("Address_Set").rows()
-        }
-        self.port_groups = {row["name"]: tuple(row["ports"]) for row in database.table("Port_Group").rows()}
+        address_sets = database.table("Address_Set").structs(_NamedSetRow)
+        self.address_sets = {row.name: members(row.addresses) for _, row in address_sets}
+        port_groups = database.table("Port_Group").structs(_NamedSetRow)
+        self.port_groups = {row.name: members(row.ports) for _, row in port_groups}
         self._derived: dict[str, tuple[Table, Any]] = {}
         self._vips: list[Vip] | None = None
         self._chassis: dict[str, int] | None = None
@@ -188,34 +203,33 @@ class Southbound:
             )
 
     def _read_ports(self) -> None:
-        redirects: list[tuple[Port, str]] = []
+        redirects: list[tuple[Port, dict[str, str]]] = []
         self._port_of: dict[str, Port] = {}  # by the row's UUID
         for uuid, row in self.database.table("Port_Binding").structs(_PortRow):
             name = row.logical_port
-            datapath = self.datapaths.get(row.datapath[1]) if len(row.datapath) == 2 else None
+            datapath = self.datapaths.get(referenced(row.datapath))
             if datapath is None or name in self.ports:
                 self.warnings.append(f"port {name} has no datapath, or there are two of that name")
                 continue
-            ids = _decode_map(row.external_ids)
-            options = _decode_map(row.options)
+            ids = dict(row.external_ids[1])
             # An empty name is a name too: ovn-trace then shows none.
             friendly = self._friendly(ids.get("name", name))
             port = Port(
                 uuid, name, ids.get("name", ""), friendly, row.type, row.tunnel_key & 0xFFFF, datapath
             )
+            port.allowed = members(row.port_security)
+            port.chassis = referenced(row.chassis)
             self.ports[name] = self._port_of[uuid] = port
             datapath.ports.setdefault(port.tunnel_key, port)
             if port.type in ("patch", "l3gateway"):
                 datapath.has_l3gateway |= port.type == "l3gateway"
-                peer = self.ports.get(options.get("peer", ""))
-                if peer is not None:
+                if (peer := self.ports.get(dict(row.options[1]).get("peer", ""))) is not None:
                     port.peer = peer
                     peer.peer = port
             elif port.type == "chassisredirect":
-                redirects.append((port, options.get("distributed-port", "")))
-            port.allowed = tuple(_decode_set(row.port_security))
-        for port, target in redirects:
-            distributed = self.ports.get(target)
+                redirects.append((port, dict(row.options[1])))
+        for port, options in redirects:
+            distributed = self.ports.get(options.get("distributed-port", ""))
             if distributed is not None and distributed.datapath is port.datapath:
                 port.distributed = distributed
 
@@ -295,18 +309,17 @@ class Southbound:
     def chassis_of(self, name: str) -> int:
         """Return the number of the node that has claimed a port; 0 when none has."""
         if self._chassis is None:
-            numbers = {row["_uuid"]: n for n, row in enumerate(self.database.table("Chassis").rows(), 1)}
-            rows = self.database.table("Port_Binding").rows(("logical_port", "chassis"))
-            self._chassis = {row["logical_port"]: numbers.get(row["chassis"], 0) for row in rows}
-        return self._chassis.get(name, 0)
+            self._chassis = {uuid: number for number, uuid in enumerate(self.database.table("Chassis"), 1)}
+        port = self.ports.get(name)
+        return 0 if port is None else self._chassis.get(port.chassis, 0)
 
     def ports_with_mac(self, mac: int) -> Sequence[str]:
         """Return the names of the ports that have a MAC address."""
         if self._ports_by_mac is None:
             ports: dict[str, list[str]] = {}
-            for row in self.database.table("Port_Binding").rows(("logical_port", "mac")):
-                for addresses in row["mac"]:
-                    ports.setdefault(addresses.partition(" ")[0].lower(), []).append(row["logical_port"])
+            for _, row in self.database.table("Port_Binding").structs(_AddressedPortRow):
+                for addresses in members(row.mac):
+                    ports.setdefault(addresses.partition(" ")[0].lower(), []).append(row.logical_port)
             self._ports_by_mac = ports
         return self._ports_by_mac.get(mac.to_bytes(6).hex(":"), ())
 

@@ -23,7 +23,6 @@ def openflow_lines(
     logical: tuple[str, str] | None,
     per_second: float | None,
     *,
-    is_looked_up: bool = True,
     row: str = "",
     names: Mapping[str, str] | None = None,
 ) -> list[Line]:
@@ -31,8 +30,7 @@ def openflow_lines(
 
     ``decoded`` is the result of ``dump_flows.decode``, or None if that failed. ``table`` is the purpose of its table.
     ``logical`` is the stage and match of the logical flow that it implements; if it has none, ``row`` is the
-    southbound row that it was made from. ``is_looked_up`` is whether its cookie has been looked up.
-    ``names`` has the names behind the values of its fields.
+    southbound row that it was made from. ``names`` has the names behind the values of its fields.
     """
     return [
         [
@@ -40,15 +38,13 @@ def openflow_lines(
             (tr("  priority {priority}", priority=flow.priority), "dim"),
         ],
         [(visible(table), "")],
-        *_origin_lines(flow.cookie, logical, row, is_looked_up=is_looked_up),
+        *_origin_lines(flow.cookie, logical, row),
         *section(tr("Counters"), [[(f" {_counters(flow, per_second)}", "")]]),
         *_rule_lines(flow, decoded, names or {}),
     ]
 
 
-def _origin_lines(
-    cookie: str, logical: tuple[str, str] | None, row: str, *, is_looked_up: bool
-) -> list[Line]:
+def _origin_lines(cookie: str, logical: tuple[str, str] | None, row: str) -> list[Line]:
     cookie_piece: Piece = (f"  {cookie}", "dim")
     if logical is not None:
         stage, match = logical
@@ -58,10 +54,7 @@ def _origin_lines(
         return section(tr("Created by ovn-controller from"), [[(f" {one_line(row)}", "name")]], cookie_piece)
     if not cookie.strip("0"):
         return []
-    if is_looked_up:
-        text = tr("Its cookie {cookie} names no logical flow: it is ovn-controller's own.", cookie=cookie)
-    else:
-        text = tr("Its cookie {cookie} is not looked up yet: L does it.", cookie=cookie)
+    text = tr("Its cookie {cookie} names no logical flow: it is ovn-controller's own.", cookie=cookie)
     return [BLANK, [(text, "dim")]]
 
 

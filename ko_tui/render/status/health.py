@@ -12,10 +12,10 @@ from ko_tui.i18n import N_, tr
 from ko_tui.render.finding import finding_lines
 from ko_tui.render.folding import wrapped
 from ko_tui.render.glyphs import glyphs
-from ko_tui.render.lines import Line, Piece, cut, padded, section
+from ko_tui.render.lines import Line, Piece, Tone, cut, padded, section
 from ko_tui.render.sparkline import sparkline
 from ko_tui.render.status.databases import database_table, leader_table
-from ko_tui.render.status.summary import headline_line, summary_line
+from ko_tui.render.status.summary import age_lines, headline_line, summary_line
 from ko_tui.render.status.table import FixedColumn, headings, problem_lines, row_cells
 from ko_tui.render.status.timeline import timeline_lines
 from ko_tui.util.escaping import one_line
@@ -64,7 +64,11 @@ def health_sections(
         [(f" {padded(tr(column), 12)}", ""), (tr(meaning), "dim")] for column, meaning in _LEGEND
     ]
     return {
-        "summary": [headline_line(health, cluster=cluster, current=current), summary_line(health, width)],
+        "summary": [
+            headline_line(health, cluster=cluster, current=current),
+            summary_line(health, width),
+            *age_lines(health),
+        ],
         "timeline": timeline_lines(health.timeline, health.taken_at, width),
         "findings": [line for finding in health.findings for line in finding_lines(finding, width)],
         "unread": [line for text in health.partial for line in _unread_lines(text, width)],
@@ -85,6 +89,12 @@ def _unread_lines(text: str, width: int) -> list[Line]:
 
 def _health_sign(is_healthy: bool) -> Piece:
     return (f" {glyphs().ok} ", "good") if is_healthy else (f" {glyphs().bad} ", "bad")
+
+
+def _node_sign(chassis: ChassisHealth) -> Piece:
+    if chassis.is_healthy and not chassis.was_queried:
+        return f" {glyphs().dot} ", "dim"
+    return _health_sign(chassis.is_healthy)
 
 
 def _signed_headings(first: FixedColumn, *others: FixedColumn) -> str:
@@ -125,7 +135,7 @@ def _node_table(health: Health, width: int) -> list[Line]:
         flows = "" if chassis.flows is None else f"{chassis.flows:>9,}"
         trend = sparkline(health.series.get(f"openflow/{chassis.node}", ()), width - name_width - 52)
         cells = row_cells(columns, *_node_cells(chassis, name_width))
-        lines.append([_health_sign(chassis.is_healthy), *cells, (flows, "dim"), (f"  {trend}", "accent")])
+        lines.append([_node_sign(chassis), *cells, (flows, "dim"), (f"  {trend}", "accent")])
         if chassis.problem:
             lines += problem_lines(chassis.problem, 5, width)
     flows_heading = " " * (9 - cell_len(tr("FLOWS"))) + tr("FLOWS")
@@ -133,12 +143,13 @@ def _node_table(health: Health, width: int) -> list[Line]:
 
 
 def _node_cells(chassis: ChassisHealth, name_width: int) -> list[Piece]:
-    controller = chassis.controller_state or ("" if chassis.is_healthy else "?")
+    controller = chassis.controller_state or ("?" if chassis.was_queried else tr("not queried"))
+    tone: Tone = "" if chassis.was_queried else "dim"
     return [
         (cut(one_line(chassis.node), name_width - 1, middle=True), ""),
         (one_line(chassis.tunnel_ip) or tr("no chassis"), "" if chassis.registered else "bad"),
         ("" if chassis.lag is None else str(chassis.lag), "warn" if (chassis.lag or 0) > 1 else "dim"),
-        (cut(one_line(controller), 12), "bad" if chassis.is_disconnected else ""),
+        (cut(one_line(controller), 12), "bad" if chassis.is_disconnected else tone),
     ]
 
 

@@ -100,8 +100,10 @@ def _status_problems(health: Health) -> Iterator[ListedProblem]:
         yield ListedProblem(
             Finding(Severity.UNKNOWN, "unread", tr("Could not read: {names}", names=names), why)
         )
+    if health.doubt and health.severity is None:
+        yield ListedProblem(Finding(Severity.INFO, "database.stale", health.doubt))
     if health.skipped:
-        title = tr("The nodes of a large cluster are not queried")
+        title = tr("Some nodes were not queried")
         yield ListedProblem(Finding(Severity.INFO, "node.not_asked", title, health.skipped))
 
 
@@ -162,6 +164,8 @@ def network_tests_finding(results: Sequence[ConnectivityResult]) -> Finding:
     """Return the results of the network tests as one finding."""
     severities = {False: Severity.WARNING, None: Severity.UNKNOWN, True: Severity.OK}
     severity = Severity(worst(severities[result.passed] for result in results))
+    if severity is Severity.OK and any(result.unqueried_nodes for result in results):
+        severity = Severity.INFO
     failures = [
         tr("{name}: {text}", name=tr(result.test.name), text=failure_sentences(result)[0])
         for result in results

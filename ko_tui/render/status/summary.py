@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 from typing import TYPE_CHECKING, NamedTuple
 
-from ko_tui.i18n import plural, tr
+from ko_tui.i18n import join, plural, tr
 from ko_tui.render.lines import Line, Piece
 from ko_tui.render.status.databases import NARROW
 from ko_tui.render.status.signs import sign
@@ -14,6 +14,8 @@ from ko_tui.util.escaping import visible
 if TYPE_CHECKING:
     from ko_tui.backend.cluster.databases import DatabaseName
     from ko_tui.backend.status.model import Health
+
+OLD_SECONDS = 60.0
 
 
 class _Figure(NamedTuple):
@@ -28,6 +30,8 @@ def headline_line(health: Health, *, cluster: str = "", current: bool = True) ->
     A state that is not ``current`` is marked as unknown.
     """
     state = health.severity if health.severity in ("critical", "warning") else "ok"
+    if state == "ok" and health.not_queried:
+        state = "info"
     glyph, tone = sign("unknown" if health.is_unknown or not current else str(state))
     text = visible(health.headline)
     if not current:
@@ -46,6 +50,25 @@ def summary_line(health: Health, width: int) -> Line:
     return pieces
 
 
+def age_lines(health: Health) -> list[Line]:
+    """Return a line for each reason why a repeated status has results that are not current."""
+    return [[(f" {visible(text)}", "dim")] for text in age_notes(health)]
+
+
+def age_notes(health: Health) -> list[str]:
+    """Return why a database may be stale, and the age of the oldest result if that is more than a minute."""
+    notes = [health.doubt] if health.doubt else []
+    if health.oldest_seconds > OLD_SECONDS:
+        minutes = health.oldest_seconds / 60
+        notes.append(
+            tr(
+                "Members and nodes are queried in turns; the oldest result is {minutes:.0f} min old.",
+                minutes=minutes,
+            )
+        )
+    return notes
+
+
 def _figures(health: Health) -> Iterator[_Figure]:
     for database in health.members:
         yield _database_figure(health, database)
@@ -54,7 +77,19 @@ def _figures(health: Health) -> Iterator[_Figure]:
     if health.components:
         yield _ratio(tr("components"), [not component.lacks_pods for component in health.components])
     if health.chassis:
-        yield _ratio(tr("nodes"), [chassis.is_healthy for chassis in health.chassis])
+        yield _node_figure(health)
+
+
+def _node_figure(health: Health) -> _Figure:
+    """Return how many of the nodes that were queried, or have a fault, are healthy, and the number of the others."""
+    known = [
+        chassis.is_healthy for chassis in health.chassis if chassis.was_queried or not chassis.is_healthy
+    ]
+    figure = _ratio(tr("nodes"), known)
+    if others := len(health.chassis) - len(known):
+        note = tr("{count:,} not queried", count=others)
+        return figure._replace(value=join(", ", (figure.value, note)) if known else note)
+    return figure
 
 
 def _ratio(label: str, healthy: list[bool]) -> _Figure:

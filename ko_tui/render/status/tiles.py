@@ -195,7 +195,7 @@ def _nodes_tile(health: Health, width: int, height: int) -> list[Line]:
     ordered = sorted(nodes, key=lambda node: RANKS[node.state])
     room = height - SUMMARY_ROWS - 1
     if len(nodes) > room:  # the healthy ones are only in the map
-        ordered = [node for node in ordered if node.state != "ok"][: room // 2]
+        ordered = [node for node in ordered if is_problem(node.state)][: room // 2]
         lines[1:] = [_lag_line(health), *node_map(states, width, room + 1 - len(ordered))]
     return [*lines, BLANK, *(_row(node.state, _host(node.name), node.label, width) for node in ordered)]
 
@@ -227,17 +227,17 @@ def _node_state(node: ChassisHealth, health: Health, *, faulty: bool) -> tuple[s
         return "warning", tr("lag {count:,}", count=node.lag)
     if faulty:
         return "warning", tr("fault")
-    return "ok", tr("connected" if node.controller else "ready")
+    return ("ok", tr("connected")) if node.was_queried else ("info", tr("not queried"))
 
 
 def _node_count(health: Health, states: Sequence[str]) -> Line:
-    """Return how many nodes are connected; if they were not queried, how many are ready and have a chassis."""
+    """Return how many nodes are connected; if some were not queried, how many are ready and have a chassis."""
     tally = Counter(states)
     if tally["unknown"] == len(states) or NODE_CONDITIONS in health.unread:
         return signed("unknown", tr("{name} unknown", name=f"{len(states):,}"))
-    up = tally["ok"] + tally["warning"]
+    up = tally["ok"] + tally["warning"] + tally["info"]
     count = f"{up:,}" if up == len(states) > 9 else f"{up:,}/{len(states):,}"
-    is_queried = any(node.controller for node in health.chassis)
+    is_queried = all(node.was_queried for node in health.chassis)
     state = "warning" if tally["critical"] else worst(states)
     return signed(state, tr("{count} connected" if is_queried else "{count} ready", count=count))
 

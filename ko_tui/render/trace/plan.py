@@ -19,16 +19,16 @@ if TYPE_CHECKING:
 
 LABEL_CELLS = 12
 _ENGINES = {
-    "ovn-trace": N_("ovn-trace, in the leader pod"),
+    "ovn-trace": N_("ovn-trace, in a pod of ovn-central"),
     "local": N_("ko-tui, on a copy of the SB database"),
     "both": N_("ovn-trace and ko-tui, compared"),
 }
 
 
-def plan_lines(plan: TracePlan, engine: Sequence[Line] = ()) -> list[Line]:
+def plan_lines(plan: TracePlan, engine: Sequence[Line] = (), *, with_command: bool = True) -> list[Line]:
     """Return a packet that is ready to be traced, the lines about its ``engine``, and the command that would run."""
     lines: list[Line] = [[(tr("Enter traces this packet"), "head")], *packet_lines(plan), *engine]
-    if plan.request.engine == "local":
+    if not with_command:
         return lines
     command, _, microflow = shlex.join(plan.ovn_trace).partition(" '")
     return [

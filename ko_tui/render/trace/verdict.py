@@ -25,7 +25,7 @@ _OPTION_COMMANDS = {  # the command of the trace screen that does the same as an
     "--reply": "trace.reply",
     "--why-not": "trace.why-not",
 }
-_OPTION = regex(rf"(?:{'|'.join(_OPTION_COMMANDS)}|--ct)(?![\w-])")
+_OPTION = regex(rf"(?:{'|'.join(_OPTION_COMMANDS)}|--ct)(?![\w-])|--engine ")
 
 
 def verdict_line(explained: ExplainedTrace, return_path: ReturnPath | None = None) -> Line:
@@ -105,4 +105,5 @@ def replace_options_with_keys(text: str, keys: Mapping[str, str]) -> str:
     """
     replacements = {option: keys.get(command, option) for option, command in _OPTION_COMMANDS.items()}
     replacements["--ct"] = "ct="  # it is typed into the form
+    replacements["--engine "] = "engine="
     return _OPTION.sub(lambda option: replacements[option[0]], text)

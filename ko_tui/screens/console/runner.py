@@ -22,6 +22,7 @@ from ko_tui.screens.confirmation import confirm_change
 from ko_tui.screens.console.completion import WATCH, output_language
 from ko_tui.screens.console.differences import differences
 from ko_tui.screens.flows.output_explainer import explain_output
+from ko_tui.screens.pacing import busy_seconds
 from ko_tui.screens.text import line_count_text
 from ko_tui.util.escaping import visible
 
@@ -75,7 +76,11 @@ class ToolRunner:
         return "\n".join(printed) if printed else self._screen.view.as_text()
 
     def _repeat(self, command: str) -> None:
-        if not self._screen.tasks and self._screen.app.screen is self._screen:
+        if (
+            not self._screen.tasks
+            and self._screen.app.screen is self._screen
+            and not busy_seconds(self._screen)
+        ):
             self._run(command, watch=True, repeated=True)
 
     def _run(

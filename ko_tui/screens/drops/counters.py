@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING, ClassVar
 
 from textual.widget import Widget
 
+from ko_tui.backend.cluster.background import background_work
 from ko_tui.backend.drops.counters import DropReport, RuleDrops, read_drop_counters
 from ko_tui.backend.drops.details import DropDetails, trace_form_line
 from ko_tui.backend.drops.query import DropsResult
@@ -16,7 +17,9 @@ from ko_tui.backend.query import to_json
 from ko_tui.i18n import N_, plural, tr
 from ko_tui.render.columns import Column, node_column
 from ko_tui.render.drops import age_text, drop_lines, drop_tone, rate_text, top_rule
+from ko_tui.render.lines import Piece
 from ko_tui.render.sparkline import sparkline
+from ko_tui.screens.age import age_piece, is_old
 from ko_tui.screens.command_words import read_words
 from ko_tui.screens.confirmation import check_write_mode, confirm_change
 from ko_tui.screens.drops.packets import PacketsScreen
@@ -25,6 +28,7 @@ from ko_tui.screens.jumps import open_logical_flow
 from ko_tui.screens.links import flow_object
 from ko_tui.screens.table import filter_command, pane_command
 from ko_tui.util.escaping import json_text
+from ko_tui.widgets import bars
 from ko_tui.widgets.commands import Command, logs_command, object_command
 from ko_tui.widgets.line_table import LineTable
 from ko_tui.widgets.side_pane import SidePane
@@ -38,7 +42,8 @@ if TYPE_CHECKING:
 
 FIRST_SECONDS = 2.0  # until the second reading, which is the first with rates
 MIN_SECONDS = 2  # between two readings
-NODES_PER_SECOND = 20  # that are read at most, on average
+NODES_PER_TURN = 16
+IDLE_SECONDS = 20.0  # between two readings while no key is pressed
 TREND_SECONDS = 60
 TREND_CELLS = 12
 
@@ -116,16 +121,35 @@ class DropsScreen(RuleScreen[RuleDrops]):
         super().apply_args(given.rest)
 
     def fetch(self, session: Session, cancel: Cancel, *, fresh: bool) -> DropReport:
-        return read_drop_counters(session, self.drops, cancel=cancel)
+        if fresh or self.drops is None:
+            return read_drop_counters(session, self.drops, cancel=cancel)
+        with background_work():
+            return read_drop_counters(session, self.drops, most=NODES_PER_TURN, cancel=cancel)
 
     def refresh_interval(self) -> float:
-        """Return an interval that grows with the number of nodes. A snapshot is not refreshed."""
+        """Return the configured interval, once there are rates. A snapshot is not refreshed."""
         if self.session is not None and not self.session.live:
             return 0
         if self.drops is not None and self.drops.seconds is None:
             return FIRST_SECONDS
-        nodes = self.drops.nodes if self.drops is not None else 0
-        return max(MIN_SECONDS, self.ko.settings.drops_seconds, nodes / NODES_PER_SECOND)
+        return max(MIN_SECONDS, self.ko.settings.drops_seconds)
+
+    def idle_interval(self) -> float:
+        return IDLE_SECONDS
+
+    def facts(self) -> list[Piece]:
+        """Add how many nodes were not read yet, else the age of the oldest counters, if nodes were left out."""
+        drops = self.drops
+        if drops is None or not drops.left_out:
+            return super().facts()
+        if unread := sum(node not in drops.tried_at for node in drops.left_out):
+            return [
+                (plural(unread, "{count} node not read yet", "{count} nodes not read yet"), "warn"),
+                *super().facts(),
+            ]
+        read_at = min(drops.tried_at[node] for node in drops.left_out)
+        text = tr("oldest node: {age}", age=bars.age_text(read_at))
+        return [*super().facts(), age_piece(text, old=is_old(self.session, read_at))]
 
     def show_result(self, result: DropReport) -> None:
         is_first = self.drops is None
@@ -145,7 +169,7 @@ class DropsScreen(RuleScreen[RuleDrops]):
         """Keep the rates of the last minute, for the rows that dropped anything in it."""
         if drops.seconds is None:
             return
-        length = max(2, round(TREND_SECONDS / max(1.0, self.refresh_interval())))
+        length = max(2, round(TREND_SECONDS / max(1.0, self.refresh_interval(), drops.seconds)))
         recent: dict[object, deque[float]] = {}
         for drop in drops.rows:
             rates = self._recent_rates.get(drop.key) or deque(maxlen=length)
@@ -160,6 +184,8 @@ class DropsScreen(RuleScreen[RuleDrops]):
         rows = [drop for drop in self.drops.rows if self.shows_routine or not drop.routine]
         if not rows:
             self.table.empty = tr("No packets were dropped.")
+            if self.drops.left_out:
+                self.table.empty = tr("No packets were dropped on the nodes that were read.")
         self.table.show(rows, follow=not self.pane.display)
         count = plural(len(rows), "{count} counter", "{count} counters by node", none="no drops")
         if hidden := len(self.drops.rows) - len(rows):

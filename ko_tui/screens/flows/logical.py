@@ -19,7 +19,7 @@ from ko_tui.render.lines import Piece, named
 from ko_tui.screens.base import BaseScreen
 from ko_tui.screens.completion_names import request_names
 from ko_tui.screens.flows.datapath_links import datapath_object, sbctl_command
-from ko_tui.screens.flows.logical_filter import FlowFilter
+from ko_tui.screens.flows.logical_filter import MAX_DESCRIBED_FLOWS, FlowFilter
 from ko_tui.widgets.bars import KeyBar
 from ko_tui.widgets.commands import Command, object_command
 from ko_tui.widgets.rule_browser import RuleBrowser
@@ -35,7 +35,6 @@ if TYPE_CHECKING:
 NO_FLOW = N_("Select a flow first.")
 NODE_SIGN = "node: "
 MAX_OWNER_LOOKUPS = 500  # flows of a table whose objects are looked up automatically
-MAX_DESCRIBED_FLOWS = 2000  # of a datapath; with more, the filter searches only the raw flows
 
 
 class LoadedFlows(NamedTuple):
@@ -104,13 +103,11 @@ class FlowsScreen(BaseScreen):
         if not self.flow_filter.text:
             return [(plural(total, "{count:,} flow", "{count:,} flows"), "")]
         shown = sum(table.count for table in self.flow_filter.shown)
-        return [(tr("{shown:,} of {total:,} flows", shown=shown, total=total), "")]
+        facts: list[Piece] = [(tr("{shown:,} of {total:,} flows", shown=shown, total=total), "")]
+        return [*facts, (tr("descriptions not searched"), "dim")] if total > MAX_DESCRIBED_FLOWS else facts
 
     def fetch(self, session: Session, cancel: Cancel, *, fresh: bool) -> LoadedFlows:
-        def report(size: int) -> None:
-            self.report_progress(cancel, tr("{size:.1f} MB so far", size=size / 1e6), latest=True)
-
-        flows = session.flows(self.datapath.name, refresh=fresh, cancel=cancel, on_progress=report)
+        flows = session.flows(self.datapath.name, refresh=fresh, cancel=cancel)
         stages = flows.value.stages(self.datapath.uuid) or flows.value.stages(self.datapath.name)
         acls = "".join(str(stage.lines) for stage in stages if "_acl" in stage.stage)
         pipelines = build_pipelines(stages, cached_endpoints(session), policy_port_groups(session, acls))

@@ -24,6 +24,7 @@ if TYPE_CHECKING:
     from ko_tui.backend.source import Cancel
     from ko_tui.ovn.output.lflow_list import Flow
 
+MAX_DESCRIBED_FLOWS = 2000  # of a datapath; with more, the filter searches only the raw flows
 MAX_FLOWS_AT_ONCE = 5000  # that are filtered between two keys; more are filtered in a thread
 _COMPARISON = regex(r"^(?P<not>!?)(?P<field>[a-z][\w.]*(?:\[[\d.]+\])?)\s*==?\s*(?P<value>[^=\s]+)$")
 

@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING, ClassVar
 
 from textual.widget import Widget
 
-from ko_tui.backend.flows.openflow import NodeFlows, dump_flows, logical_flow, southbound_rows
+from ko_tui.backend.flows.openflow import NodeFlows, dump_flows, southbound_rows
 from ko_tui.errors import KoError
 from ko_tui.i18n import N_, tr
 from ko_tui.ovn.explain.openflow_tables import openflow_table
@@ -173,7 +173,7 @@ class NodeFlowsScreen(DetailsScreen[Rate]):
         except ValueError:
             decoded = None
         logical = dump.by_cookie.get(flow.cookie)
-        if logical is None and dump.complete and flow.cookie.strip("0"):
+        if logical is None and flow.cookie.strip("0"):
             self._load_source_rows()
         lines = openflow_lines(
             flow,
@@ -181,7 +181,6 @@ class NodeFlowsScreen(DetailsScreen[Rate]):
             self._table_title(dump, rate),
             logical,
             rate.per_second,
-            is_looked_up=dump.complete,
             row=(self.source_rows or {}).get(flow.cookie, ""),
             names=_key_names(dump, flow.match),
         )
@@ -225,16 +224,8 @@ class NodeFlowsScreen(DetailsScreen[Rate]):
         if dump is None:
             return
 
-        def look_up(session: Session, _cancel: Cancel) -> tuple[tuple[str, str] | None, str]:
-            logical = None if dump.complete else logical_flow(session, cookie)
-            return logical, "" if logical is not None else southbound_rows(session).get(cookie, "")
-
-        def proceed(logical: tuple[str, str] | None, row: str) -> None:
-            if logical is not None:
-                dump.by_cookie[cookie] = logical
-                self.show_details()
-                then(logical[0])
-            elif row:
+        def show_origin(row: str) -> None:
+            if row:
                 self.notices.warn(
                     tr("No logical flow: ovn-controller created this flow from {row}.", row=row)
                 )
@@ -246,13 +237,13 @@ class NodeFlowsScreen(DetailsScreen[Rate]):
         elif cookie.strip("0"):
             self.run_task(
                 "logical",
-                look_up,
-                lambda result: proceed(*result),
+                lambda session, _: southbound_rows(session).get(cookie, ""),
+                show_origin,
                 label=tr("asking for its logical flow"),
                 on_error=self.error_banner.show,
             )
         else:
-            proceed(None, "")
+            show_origin("")
 
     def object_of(self, row: Rate) -> ObjectLookup:
         return partial(flow_object, uuid=row.flow.cookie)

@@ -29,6 +29,7 @@ class PodGroupsScreen(TableScreen[PodGroup]):
 
     mode = "pods"
     enter_hint = N_("pods")
+    shows_screen_below = True
     commands: ClassVar[tuple[Command, ...]] = (
         Command("groups.by", "B", N_("Group by namespace, then return to the pods"), N_("group by")),
         filter_command("groups"),

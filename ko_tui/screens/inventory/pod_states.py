@@ -2,13 +2,14 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from functools import partial
 from typing import TYPE_CHECKING
 
 from ko_tui.i18n import tr
 from ko_tui.render.lines import Piece
 from ko_tui.screens.age import age_piece, is_old
+from ko_tui.screens.pacing import busy_seconds, is_shown
 from ko_tui.screens.tasks import short_switch_interval
 from ko_tui.screens.worker import WorkerScreen
 from ko_tui.widgets.bars import age_text
@@ -33,11 +34,14 @@ class StateReader:
         self.network_facts: NetworkFacts | None = None
         self.parts_read: set[str] = set()
         self._states: dict[str, Finding] = {}
+        self._visible: Sequence[str] = ()
+        self._waiting: set[str] = set()  # the parts that a timer will read
         self._age = ""  # of the states; "" while they are current
 
     def read(self, part: str) -> None:
         """Read a part of INTERVALS. Its first reading starts the next part; on a live cluster each one repeats."""
-        if not self._screen.is_current:
+        self._waiting.discard(part)
+        if not is_shown(self._screen) or (part in self.parts_read and busy_seconds(self._screen)):
             self._read_later(part, 1)
             return
         self._screen.run_task(
@@ -48,10 +52,25 @@ class StateReader:
             on_progress=self._update,
         )
 
+    def resume(self) -> None:
+        """Read the parts that the user has stopped."""
+        for part in INTERVALS:
+            if part not in self._screen.tasks and part not in self._waiting:
+                self.read(part)
+            if part not in self.parts_read:
+                return  # it starts the next part
+
+    def prefer(self, keys: Sequence[str]) -> None:
+        """Trace the connections of these endpoints before those of the others."""
+        self._visible = keys
+        if self.network_facts is not None:
+            self.network_facts.visible = keys
+
     def _read_in_thread(self, part: str, session: Session, cancel: Cancel) -> None:
         from ko_tui.backend.inventory import port_states  # the first paint must not wait for the backend
 
         facts = self.network_facts = self.network_facts or port_states.NetworkFacts()
+        facts.visible = self._visible
         with short_switch_interval():
             if part == "ports":
                 updates = port_states.read_ports(session, facts, cancel)
@@ -63,6 +82,7 @@ class StateReader:
                 self._screen.report_progress(cancel, states)
 
     def _read_later(self, part: str, seconds: float) -> None:
+        self._waiting.add(part)
         self._screen.set_timer(seconds, partial(self.read, part))
 
     def _finished(self, part: str) -> None:

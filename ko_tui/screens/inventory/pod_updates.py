@@ -53,7 +53,7 @@ class InventoryUpdates:
 
     def follow(self, inventory: Inventory) -> None:
         """Watch this inventory instead of the previous one, unless the cluster is a snapshot."""
-        if self._cancel is not None and not getattr(inventory, "versions", None):
+        if self._cancel is not None and not inventory.listings:
             return  # the running watch produced it
         self.stop()
         session = self._screen.session

@@ -25,7 +25,7 @@ from ko_tui.screens.registry import make_screen
 from ko_tui.screens.table import DetailsScreen, filter_command, pane_command
 from ko_tui.util.clock import now
 from ko_tui.widgets.commands import Command, logs_command, object_command
-from ko_tui.widgets.line_table import haystack_of
+from ko_tui.widgets.line_table import SAMPLE_ROWS, haystack_of
 from ko_tui.widgets.live_table import LiveTable
 from ko_tui.widgets.panel import ListPanel
 
@@ -41,6 +41,7 @@ HEADING = N_("Pods, nodes and Services")
 COMPLETION_DELAY = 10.0  # seconds until new endpoints are offered for completion
 FIRST_ROWS = 100  # of a long list are shown while the rest is loading
 GROWTH_FACTOR = 8  # and again whenever it is this many times longer, since showing takes time for every row
+_PASSED = ("ok", "skipped")
 _KIND_ORDER = {"node": 1, "service": 2}  # pods come first
 
 
@@ -182,8 +183,7 @@ class PodsScreen(DetailsScreen["Endpoint"]):
             self._select_initial_rows()
         self._update_completions()
         self.updates.follow(inventory)
-        if is_first:
-            self.state_reader.read("ports")
+        self.state_reader.resume()
         self.mark_loaded(tr("{count:,} items", count=self.table.count), inventory.taken_at)
         if result.warning:
             self.notices.warn(result.warning)
@@ -232,6 +232,9 @@ class PodsScreen(DetailsScreen["Endpoint"]):
             return
         self.states.clear()
         self.states.update(states)
+        if len(self.table.rows) > SAMPLE_ROWS:
+            longest = max(states, key=lambda key: len(states[key].title), default="")
+            self.table.wide_rows = [row for row in self.table.rows if row.key == longest]
         self.table.read_again()
         self.query_one(ListPanel).set_titles(HEADING, _problem_count(states))
         self._update_pane()
@@ -263,7 +266,7 @@ class PodsScreen(DetailsScreen["Endpoint"]):
 
     def action_problems(self) -> None:
         """Sort by the state of the network, and clear a filter that hides every problem."""
-        problems = {key for key, state in self.states.items() if state.severity != "ok"}
+        problems = {key for key, state in self.states.items() if state.severity not in _PASSED}
         if problems and problems.isdisjoint(row.key for row in self.table.shown()):
             self.filter_changed("")
         self._columns.take_sort_by("NETWORK")
@@ -293,7 +296,7 @@ class PodsScreen(DetailsScreen["Endpoint"]):
         """Update the pane, and show a problem in full at the foot, because its column may be too narrow."""
         row = self.table.current
         state = self._update_pane()
-        if row is not None and state is not None and state.severity != "ok":
+        if row is not None and state is not None and state.severity not in _PASSED:
             self._notice_is_on_row = True
             self.notices.show_line([(f"{row.short_key}: ", "name"), state_piece(state)])
         elif self._notice_is_on_row:
@@ -305,6 +308,7 @@ class PodsScreen(DetailsScreen["Endpoint"]):
         """Show the current row in the pane, and return the state of its network."""
         row = self.table.current
         state = self.states.get(row.key) if row is not None else None
+        self.state_reader.prefer([near.key for near in self.table.rows_near_cursor()])
         self.query_one(EndpointDetails).show_endpoint(row, state)
         return state
 

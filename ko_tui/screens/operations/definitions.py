@@ -30,6 +30,7 @@ from ko_tui.errors import UsageError
 from ko_tui.i18n import N_, join, tr
 from ko_tui.render.lines import plain
 from ko_tui.render.perf import result_lines
+from ko_tui.render.snapshot import failure_texts
 from ko_tui.util.files import check_free
 
 if TYPE_CHECKING:
@@ -108,10 +109,8 @@ def _logs(run: OperationRun) -> str:
 
 def _snapshot(run: OperationRun) -> str:
     path = _new_file(run.argument)
-    manifest = save_snapshot(
-        run.session, path, on_progress=lambda what, done, total: run.on_text(f"{done}/{total} {what}")
-    )
-    missing = "".join(f"Missing: {failure.what}: {failure.reason}\n" for failure in manifest.failed)
+    manifest = save_snapshot(run.session, path)
+    missing = "".join(f"{text.lstrip()}\n" for text in failure_texts(manifest))
     return f"{missing}{path.stat().st_size / 1e6:.1f} MB. To open it: ko-tui --snapshot {path.absolute()}"
 
 

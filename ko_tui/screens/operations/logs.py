@@ -3,16 +3,20 @@
 from __future__ import annotations
 
 import shlex
+from collections import Counter
 from collections.abc import Iterable, Sequence
+from math import inf
 from typing import TYPE_CHECKING, ClassVar
 
 from textual.widget import Widget
 
-from ko_tui.backend.operations.daemon_logs import LogLine, daemon_pods, new_lines, read_daemon_logs
+from ko_tui.backend.cluster.background import background_work
+from ko_tui.backend.operations.daemon_logs import TAIL, LogLine, daemon_pods, new_lines, read_daemon_logs
 from ko_tui.i18n import N_, tr
 from ko_tui.render.glyphs import glyphs
 from ko_tui.render.lines import Line, Tone, text_lines
 from ko_tui.screens.text import TextScreen, line_count_text
+from ko_tui.util.clock import now
 from ko_tui.util.regex import regex
 from ko_tui.widgets.commands import Command
 from ko_tui.widgets.side_pane import SidePane
@@ -23,6 +27,7 @@ if TYPE_CHECKING:
     from ko_tui.ovn.explain.logs import LogMessage
 
 POLL_SECONDS = 2.0
+IDLE_SECONDS_PER_POD = 7.0
 MAX_LINES = 2000
 _TONES: dict[str, Tone] = {"bad": "bad", "warn": "warn"}  # by the weight of a message
 _NAME = regex(r"[\w./-]*\w")
@@ -50,6 +55,7 @@ class NodeLogsScreen(TextScreen):
         self._pod_names = _names_of_port(port)
         self._shown: list[Line] = []
         self._messages: dict[str, LogMessage | None] = {}  # by the text of a line
+        self._half_tail_seconds = inf  # in which the busiest log grows by half of what one request reads
         self._pods: dict[str, PodRef] = {}
 
     def body(self) -> Iterable[Widget]:
@@ -62,13 +68,21 @@ class NodeLogsScreen(TextScreen):
     def refresh_interval(self) -> float:
         return POLL_SECONDS
 
+    def idle_interval(self) -> float:
+        """Return an interval for one request to each pod, or a shorter one if lines would be missed."""
+        return min(IDLE_SECONDS_PER_POD * len(self._pods), self._half_tail_seconds)
+
     def fetch(self, session: Session, cancel: Cancel, *, fresh: bool) -> dict[str, list[LogLine]]:
-        self._pods = daemon_pods(session, self.node)
-        return read_daemon_logs(session, self.node)
+        with background_work():
+            self._pods = daemon_pods(session, self.node)
+            return read_daemon_logs(session, self.node)
 
     def show_result(self, result: dict[str, list[LogLine]]) -> None:
         if added := new_lines(self.logs, result):
             self._append(added)
+        if self.logs:
+            most = max(Counter(line.daemon for line in added).values(), default=1)
+            self._half_tail_seconds = max(now() - self.taken_at, POLL_SECONDS) * TAIL / 2 / most
         self.logs = result
         self.show_details()
         self.mark_loaded(line_count_text(len(self._shown)))

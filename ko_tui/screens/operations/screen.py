@@ -10,6 +10,7 @@ from textual import events
 from textual.containers import Container
 from textual.widget import Widget
 
+from ko_tui.backend.cluster.question import fresh_facts
 from ko_tui.backend.operations.members import describe_servers
 from ko_tui.backend.source import ExecCancelledError
 from ko_tui.errors import KoError
@@ -204,7 +205,7 @@ class OperationsScreen(TableScreen[Operation]):
             propose = operation.propose
             self.run_task(
                 "operation",
-                lambda session, _cancel: propose(session, argument),
+                lambda session, _cancel: fresh_facts()(propose)(session, argument),
                 partial(self._confirm, operation, argument),
                 label=tr("checking {name}", name=operation.name),
             )

@@ -2,12 +2,14 @@
 
 from __future__ import annotations
 
+import time
 from collections.abc import Iterable, Sequence
 from pathlib import Path
 from typing import TYPE_CHECKING, ClassVar, cast
 
 from textual.widget import Widget
 
+from ko_tui.backend.cluster.node_limit import NodeLimit
 from ko_tui.backend.query import to_json
 from ko_tui.backend.reach.grid import (
     GROUPINGS,
@@ -30,6 +32,7 @@ from ko_tui.render.grid import (
     grid_lines,
 )
 from ko_tui.render.lines import Line, plain, text_lines
+from ko_tui.render.reach import with_left_out
 from ko_tui.screens.base import BaseScreen
 from ko_tui.screens.command_words import GivenWords, read_words
 from ko_tui.screens.jumps import open_trace
@@ -54,6 +57,8 @@ TITLES: dict[str, str] = {
     "node": N_("Pods that can connect to each Service, by node"),
     "pod": N_("Pods that can connect to each Service"),
 }
+_ALWAYS_SHOWN = 50  # Services that appear one by one; later ones appear in batches, since showing takes time
+_SHOW_SECONDS = 1.0
 
 
 class ReasonsView(TextView, can_focus=False):
@@ -88,9 +93,11 @@ class GridScreen(BaseScreen):
         self.sources = self.given.value("--from")
         self.columns: list[GridColumn] = []
         self.grouping = cast("Grouping", self.given.value("--by") or ("pod" if self.sources else "namespace"))
+        self._node_limit: NodeLimit | None = None
         self._service_count = 0
         self._groups: Sequence[str] = ()  # of sources
         self._services_are_rows = True
+        self._shown_at = 0.0
 
     def crumbs(self) -> Sequence[str]:
         return (
@@ -120,8 +127,9 @@ class GridScreen(BaseScreen):
         is_target = endpoint_test(self.given.value("--to"), "" if self.sources else namespace)
         targets = grid_targets(session, is_target=is_target, cancel=cancel)
         self.report_progress(cancel, targets)
+        self._node_limit = nodes = NodeLimit(session)
         with short_switch_interval():
-            for column in reach_grid(session, targets, is_source=is_source, cancel=cancel):
+            for column in reach_grid(session, targets, is_source=is_source, cancel=cancel, nodes=nodes):
                 self.report_progress(cancel, column)
 
     def show_result(self, result: None) -> None:
@@ -134,9 +142,12 @@ class GridScreen(BaseScreen):
             self._service_count = len(progress)
         else:
             self.columns.append(progress)
-        self._show()
+        is_behind = len(self.columns) > _ALWAYS_SHOWN and time.monotonic() < self._shown_at + _SHOW_SECONDS
+        if not is_behind:
+            self._show()
 
     def _show(self) -> None:
+        self._shown_at = time.monotonic()
         groups = group_names(self.columns, self.grouping)
         titles = [column.target.title for column in self.columns]
         self._services_are_rows = len(groups) <= self._service_count
@@ -146,7 +157,10 @@ class GridScreen(BaseScreen):
             line = cell_line(service.cells(self.grouping).get(group))
             if len(groups) > 1:
                 return line
-            return [*line, (f"  {service.problem or cell_reasons_text(service, self.grouping, group)}", "")]
+            return [
+                *line,
+                (f"  {service.problem or cell_reasons_text(service.of(self.grouping, group))}", ""),
+            ]
 
         self._groups = groups
         if self._services_are_rows:
@@ -158,12 +172,14 @@ class GridScreen(BaseScreen):
         rows = max(self._service_count, len(groups), 1)
         self.query_one("#grid-panel").styles.max_height = rows + self.grid.header_rows + BORDER_LINES
         count = tr("{done:,} of {count:,} Services", done=len(self.columns), count=self._service_count)
-        self.mark_loaded(count, self.taken_at or None)  # another grouping is not a new result
+        # Another grouping is not a new result.
+        self.mark_loaded(with_left_out(count, self._node_limit), self.taken_at or None)
         self.show_details()
 
     async def action_back(self) -> None:
         """Stop tracing. If that has ended, go back as usual."""
         if self.cancel_task("grid"):
+            self._show()
             self.notices.warn(tr("Stopped. Press r to start again."))
         else:
             await super().action_back()

@@ -8,11 +8,13 @@ from typing import TYPE_CHECKING, ClassVar
 from msgspec.structs import replace
 from textual.widget import Widget
 
+from ko_tui.backend.cluster.node_limit import NodeLimit
+from ko_tui.backend.progress import step
 from ko_tui.backend.reach.reachability import reach
 from ko_tui.backend.reach.result import Reach
 from ko_tui.i18n import N_, tr
 from ko_tui.render.columns import Column, node_column
-from ko_tui.render.reach import reach_groups, reach_reason, reach_state, reach_summary
+from ko_tui.render.reach import reach_groups, reach_reason, reach_state, reach_summary, with_left_out
 from ko_tui.screens.age import taken_below
 from ko_tui.screens.command_words import NO_WORDS, GivenWords
 from ko_tui.screens.jumps import open_trace
@@ -57,6 +59,7 @@ class ReachScreen(TableScreen[list[Reach]]):
         super().__init__()
         self.given = given
         self.request = request
+        self._node_limit: NodeLimit | None = None
         self._results = results
         self._origin = origin
 
@@ -94,20 +97,24 @@ class ReachScreen(TableScreen[list[Reach]]):
             super().load(fresh=fresh)
 
     def fetch(self, session: Session, cancel: Cancel, *, fresh: bool) -> list[Reach]:
-        def report(done: int, count: int) -> None:
-            self.report_progress(
-                cancel, tr("{done:,} of {count:,} traced", done=done, count=count), latest=True
-            )
-
         is_source = endpoint_test(self.given.value("--from"))
-        return reach(session, self.request, is_source=is_source, cancel=cancel, on_progress=report)
+        self._node_limit = nodes = NodeLimit(session)
+        with step(N_("{done:,} of {count:,} traced")) as counter:
+            return reach(
+                session,
+                self.request,
+                is_source=is_source,
+                cancel=cancel,
+                on_progress=counter.update,
+                nodes=nodes,
+            )
 
     def show_result(self, result: list[Reach]) -> None:
         groups = reach_groups(result)
         lists_all = len(groups) == 1 or "--all" in self.given.options
         self.table.show([[source_reach] for source_reach in result] if lists_all else groups)
         self.show_details()
-        self.mark_loaded(reach_summary(result, brief=True))
+        self.mark_loaded(with_left_out(reach_summary(result, brief=True), self._node_limit))
 
     def show_details(self) -> None:
         """Show the full reason at the foot if the table has no room to wrap it."""

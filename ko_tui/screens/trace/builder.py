@@ -79,7 +79,7 @@ class BuilderScreen(FormScreen):
         self.edited = edited
         self.crumb = tr("new trace") if edited is None else tr("edit trace")
         self.form = PacketForm(self, edited)
-        self.engine = EngineChoice(self, edited, self._update_preview)
+        self.engine = EngineChoice(self, self._update_preview)
         self.previewer = Previewer(self, self.engine)
         self.add_commands(self.form, self.engine)
         self._focus_before_trace: FieldInput | None = None
@@ -101,7 +101,7 @@ class BuilderScreen(FormScreen):
         if self.edited is None:
             show_guide(self, "builder")
         else:
-            self.form.fill(self.edited, self.engine.auto)
+            self.form.fill(self.edited)
             self._update_preview()
             self.set_focus(self.field(self.form.field_to_edit()).input)
         self.offer_choices()
@@ -130,15 +130,12 @@ class BuilderScreen(FormScreen):
 
     def load(self, *, fresh: bool = False) -> None:
         super().load(fresh=fresh)
-        threshold = self.ko.settings.local_trace_flows
-        self.run_task("engine", lambda session, _: propose_engine(session, threshold), self._use_proposal)
+        self.run_task("engine", lambda session, _: propose_engine(session), self._use_proposal)
         self.run_task("ports", lambda session, _: allowed_ports(session), self.form.set_allowed_ports)
 
     def _use_proposal(self, proposal: EngineProposal) -> None:
-        if self.engine.set_proposal(proposal):
-            self._update_preview()
-        else:
-            self.previewer.draw()
+        self.engine.proposal = proposal
+        self.previewer.draw()
 
     def show_result(self, result: tuple[Inventory, EndpointMatcher]) -> None:
         inventory, _ = result
@@ -188,14 +185,16 @@ class BuilderScreen(FormScreen):
         try:
             request = parse_line(line, namespace=self.form.namespace)
         except KoError as error:
+            self.form.action_clear()  # the packet that it holds is not the one that was asked for
+            self._update_preview()
             self.notices.show_error(error)
             return False
-        self.form.fill(request, self.engine.auto)
+        self.form.fill(request)
         self._update_preview()
         return True
 
     def _request(self) -> TraceRequest:
-        return request_of(self.form.values(), namespace=self.form.namespace, engine=self.engine.auto)
+        return request_of(self.form.values(), namespace=self.form.namespace)
 
     def on_input_changed(self, event: Input.Changed) -> None:
         event.stop()
@@ -329,7 +328,7 @@ class BuilderScreen(FormScreen):
         self.notices.clear()
 
         def trace(session: Session, cancel: Cancel) -> TraceResult:
-            return session.trace(plan or session.plan(request), cancel=cancel)
+            return session.trace(plan or session.plan(request, cancel=cancel), cancel=cancel)
 
         def open_result(result: TraceResult) -> None:
             remember_trace(self, request, str(result.whole.verdict))

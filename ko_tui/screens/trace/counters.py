@@ -7,6 +7,7 @@ from typing import TYPE_CHECKING
 
 from ko_tui.backend.trace.ofproto_counts import LiveCounts, live_counts
 from ko_tui.i18n import tr
+from ko_tui.screens.pacing import busy_seconds, is_shown
 from ko_tui.screens.worker import WorkerScreen
 
 if TYPE_CHECKING:
@@ -38,7 +39,12 @@ class PacketCounters:
         screen = self._screen
 
         def count_if_shown() -> None:
-            if screen.is_current and self.current is not None and not screen.tasks:
+            if (
+                is_shown(screen)
+                and self.current is not None
+                and not screen.tasks
+                and not busy_seconds(screen)
+            ):
                 count()
 
         if seconds := screen.ko.settings.openflow_seconds:

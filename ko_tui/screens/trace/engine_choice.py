@@ -18,38 +18,26 @@ if TYPE_CHECKING:
 
 
 class EngineChoice:
-    """Decides what "auto" stands for, and runs the commands that choose an engine, which call ``on_change``."""
+    """Shows what "auto" stands for, and runs the commands that choose an engine, which call ``on_change``."""
 
-    def __init__(
-        self, screen: FormScreen, edited: TraceRequest | None, on_change: Callable[[], None]
-    ) -> None:
+    def __init__(self, screen: FormScreen, on_change: Callable[[], None]) -> None:
         self._screen = screen
-        self._edited_was_local = edited is not None and edited.engine == "local"
-        self._is_editing = edited is not None
         self._on_change = on_change
         self.proposal: EngineProposal | None = None  # set once the size of the cluster is known
 
     @property
     def auto(self) -> Engine:
         """The engine that "auto" stands for."""
-        if self.proposal is not None:
-            return self.proposal.engine
-        return "local" if self._edited_was_local else "ovn-trace"
+        return self.proposal.engine if self.proposal is not None else "ovn-trace"
 
-    def set_proposal(self, proposal: EngineProposal) -> bool:
-        """Use the engine that suits the cluster for "auto", and return whether that is a change."""
-        previous = self.auto
-        self.proposal = proposal
-        changed = previous != proposal.engine
-        if changed and previous == "local" and self._is_editing:
-            self._screen.field("engine").value = previous  # it was chosen for the edited trace
-        return changed
+    def engine_of(self, request: TraceRequest) -> Engine:
+        """Return the engine that would trace a request."""
+        return self.auto if request.engine == "auto" else request.engine
 
-    def describe(self, engine: Engine) -> list[Line]:
-        """Return the lines of the preview about ``engine``, and how to choose another."""
-        chosen = self._screen.field("engine").value not in ("", "auto")
+    def describe(self, request: TraceRequest) -> list[Line]:
+        """Return the lines of the preview about the engine of a request, and how to choose another."""
         key = keys_of(self._screen).get("builder.engine", [":engine"])[-1]
-        return engine_lines(engine, self.proposal, key, chosen=chosen)
+        return engine_lines(self.engine_of(request), self.proposal, key, chosen=request.engine != "auto")
 
     def action_engine(self) -> None:
         """Choose the next engine."""

@@ -6,7 +6,7 @@ from collections.abc import Mapping, Sequence
 
 from msgspec import Struct
 
-from ko_tui.backend.trace.request import SETTINGS, Engine, TraceRequest, check_request, with_settings
+from ko_tui.backend.trace.request import SETTINGS, TraceRequest, check_request, with_settings
 from ko_tui.errors import KoError, UsageError
 from ko_tui.i18n import N_, tr
 from ko_tui.ovn.packet import TRANSPORTS, Protocol
@@ -72,10 +72,8 @@ class FieldError(UsageError):
         self.field = field
 
 
-def request_of(
-    values: Mapping[str, str], *, namespace: str = "default", engine: Engine = "ovn-trace"
-) -> TraceRequest:
-    """Return the request for the values of the fields. ``engine`` is what "auto" stands for.
+def request_of(values: Mapping[str, str], *, namespace: str = "default") -> TraceRequest:
+    """Return the request for the values of the fields.
 
     Raises FieldError for a single field, and UsageError for values that contradict each other.
     """
@@ -93,7 +91,6 @@ def request_of(
         dst_port=port,
         port_name=port_name,
         namespace=namespace,
-        engine=engine,
     )
     for setting in SETTINGS:
         if texts[setting.name] != "auto":
@@ -104,15 +101,14 @@ def request_of(
     return check_request(request)
 
 
-def values_of(request: TraceRequest, *, engine: Engine = "ovn-trace") -> dict[str, str]:
-    """Return the values of the fields for a request. Defaults stay empty, and ``engine`` becomes "auto"."""
+def values_of(request: TraceRequest) -> dict[str, str]:
+    """Return the values of the fields for a request. Defaults stay empty."""
     return {
         "source": request.source,
         "destination": request.destination,
         "protocol": str(request.protocol),
         "port": request.port_name or str(request.dst_port or ""),
         **{setting.name: setting.text(request) or BY_NAME[setting.name].default for setting in SETTINGS},
-        "engine": "auto" if request.engine in ("ovn-trace", engine) else request.engine,
     }
 
 

@@ -15,7 +15,7 @@ from ko_tui.widgets.form import Field
 
 if TYPE_CHECKING:
     from ko_tui.backend.cluster.endpoints import Endpoint
-    from ko_tui.backend.trace.request import Engine, TraceRequest
+    from ko_tui.backend.trace.request import TraceRequest
 
 
 class PacketForm:
@@ -44,9 +44,9 @@ class PacketForm:
         """Return the text of each field, by name."""
         return {spec.name: self._field(spec.name).value for spec in FIELDS}
 
-    def fill(self, request: TraceRequest, auto_engine: Engine) -> None:
+    def fill(self, request: TraceRequest) -> None:
         """Put a request into the fields, and show the hidden ones if it sets any of them."""
-        values = values_of(request, engine=auto_engine)
+        values = values_of(request)
         for spec in FIELDS:
             self._field(spec.name).value = values[spec.name]
         self._port_is_for = request.destination

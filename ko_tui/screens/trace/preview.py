@@ -87,8 +87,13 @@ class Previewer:
         screen.field("backend").choices = ("", *preview.backends)
         live = screen.session is not None and screen.session.live
         verdict = preview_lines(preview.result, screen.pane.size.width - 1, flows_alone=live)
-        engine = self._engine.describe(preview.plan.request.engine)
-        self.show_lines([*verdict, BLANK, *plan_lines(preview.plan, engine)])
+        request = preview.plan.request
+        lines = plan_lines(
+            preview.plan,
+            self._engine.describe(request),
+            with_command=self._engine.engine_of(request) != "local",
+        )
+        self.show_lines([*verdict, BLANK, *lines])
 
     def show_waiting(self, text: str) -> None:
         """Show a hint in place of a preview."""

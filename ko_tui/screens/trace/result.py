@@ -163,7 +163,9 @@ class TraceScreen(VerdictScreen):
 
         def find(session: Session, _cancel: Cancel) -> list[dict[str, ObjectRef]]:
             return [
-                cluster.objects([stage.stage.uuid for stage in part.explained.stages if stage.stage.uuid])
+                cluster.flow_objects(
+                    [stage.stage.uuid for stage in part.explained.stages if stage.stage.uuid]
+                )
                 for cluster, part in session.places(result)
             ]
 

@@ -29,7 +29,7 @@ from ko_tui.widgets.content import FoldedText
 if TYPE_CHECKING:
     from ko_tui.backend.session import Session
     from ko_tui.backend.source import Cancel
-    from ko_tui.backend.trace.model import ReturnPath, TraceResult
+    from ko_tui.backend.trace.model import TraceResult
     from ko_tui.backend.trace.ofproto_model import DatapathTrace
 
 TALL_TERMINAL_ROWS = 30
@@ -72,18 +72,21 @@ class VerdictScreen(BaseScreen):
         return not cluster
 
     def add_return_path(self) -> None:
-        """Trace the reply in the background, if that is quick."""
+        """Trace the reply in the background."""
         result = self.result
-        if not result.is_cheap:
-            return
 
-        def add(return_path: ReturnPath | None) -> None:
-            self.result = replace(self.result, return_path=return_path)
-            if return_path is not None and return_path.why:
+        def add(checked: TraceResult) -> None:
+            self.result = replace(checked, datapath=self.result.datapath)
+            if checked.return_path is not None and checked.return_path.why:
                 remember_trace(self, result.plan.request, N_("reply lost"))
             self.show_verdict()
 
-        self.run_task("way-back", lambda session, cancel: session.return_path(result, cancel=cancel), add)
+        self.run_task(
+            "way-back",
+            lambda session, cancel: session.with_return_path(result, cancel=cancel),
+            add,
+            label=tr("tracing the reply"),
+        )
 
     def add_drop_reason(self) -> None:
         """Find out in the background which flow nearly allowed a dropped packet."""

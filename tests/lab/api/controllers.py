@@ -46,6 +46,7 @@ class Controllers:
         self._threads = ThreadPoolExecutor(8, thread_name_prefix="kubelet")
         self._addresses = 0
         self.services = Services(self)
+        self.is_paused = False  # then pods, workloads and Services stay as they were written
 
     # -- what others ask ----------------------------------------------------------------------------------
 
@@ -158,7 +159,7 @@ class Controllers:
             while True:
                 await self._wake.wait()
                 self._wake.clear()
-                if not self._has_few(self.pods):
+                if self.is_paused or not self._has_few(self.pods):
                     continue
                 self._kubelet()
                 workloads.reconcile(self)

@@ -7,6 +7,7 @@ from dataclasses import dataclass
 
 VERBS = ("create", "delete", "deletecollection", "get", "list", "patch", "update", "watch")
 NAME_FIELDS = ("metadata.name", "metadata.namespace")
+SERVICE_FIELDS = (*NAME_FIELDS, "spec.clusterIP", "spec.type")  # since Kubernetes 1.31
 POD_FIELDS = (
     *NAME_FIELDS,
     "spec.nodeName",
@@ -76,7 +77,7 @@ BUILT_IN = (
     Kind(
         "", "v1", "Pod", "pods", True, ("po",), ("status", "log", "exec"), POD_FIELDS, categories=("all",)
     ),
-    Kind("", "v1", "Service", "services", True, ("svc",), ("status",), categories=("all",)),
+    Kind("", "v1", "Service", "services", True, ("svc",), ("status",), SERVICE_FIELDS, categories=("all",)),
     Kind("", "v1", "Endpoints", "endpoints", True, ("ep",)),
     Kind("", "v1", "ConfigMap", "configmaps", True, ("cm",)),
     Kind("", "v1", "Secret", "secrets", True, (), (), (*NAME_FIELDS, "type")),

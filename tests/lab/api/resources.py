@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import base64
+import gzip
 import json
 from dataclasses import dataclass
 from typing import Any
@@ -21,6 +22,7 @@ from tests.lab.api.store import Entry, Key, Object, Store
 
 _CHUNKED_FROM = 2 * 1024  # Go's net/http: a response that outgrows its buffer has no Content-Length
 _COMPRESSED_FROM = 128 * 1024
+_GZIP_LEVEL = 1  # as kube-apiserver
 CHUNK = 4093  # no multiple of anything: chunks end inside UTF-8 characters too
 
 
@@ -280,9 +282,9 @@ def send(request: web.Request, body: bytes, media: str, code: int = 200) -> web.
     """Return the response as kube-apiserver encodes it: chunked, and from 128 KiB on compressed as well."""
     headers = {"Content-Type": media}
     if len(body) > _COMPRESSED_FROM and "gzip" in request.headers.get("Accept-Encoding", ""):
-        response = web.Response(body=body, status=code, headers={**headers, "Vary": "Accept-Encoding"})
+        headers |= {"Vary": "Accept-Encoding", "Content-Encoding": "gzip"}
+        response = web.Response(body=gzip.compress(body, _GZIP_LEVEL), status=code, headers=headers)
         response.enable_chunked_encoding()
-        response.enable_compression(web.ContentCoding.gzip)
     elif len(body) > _CHUNKED_FROM:
         response = _Chunked(body=body, status=code, headers=headers)
         response.enable_chunked_encoding()

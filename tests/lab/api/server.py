@@ -214,7 +214,8 @@ class ApiServer:
             return await logs.answer(request, pod, container, file)
         response = await self.resources.handle(request, where, where.kind)
         if self.faults.take("cut_gzip", **about) and isinstance(response, web.Response):
-            half = gzip.compress(bytes(response.body or b""))[:-64]
+            body = bytes(response.body or b"")
+            half = (body if "Content-Encoding" in response.headers else gzip.compress(body))[:-64]
             response = web.Response(
                 body=half, headers={"Content-Encoding": "gzip"}, content_type="application/json"
             )

@@ -152,9 +152,12 @@ class Store:
 
     def load(self, kind: Kind, items: Iterable[Object]) -> None:
         """Store many new objects at once, before anybody watches."""
+        self.load_kinds((kind, item) for item in items)
+
+    def load_kinds(self, items: Iterable[tuple[Kind, Object]]) -> None:
+        """Store objects of several kinds as ``load`` does."""
         with self._lock:
-            shelf = self._shelf(kind)
-            for item in items:
+            for kind, item in items:
                 meta = item["metadata"]
                 meta.setdefault("uid", str(uuid.uuid4()))
                 meta.setdefault("creationTimestamp", now())
@@ -162,8 +165,9 @@ class Store:
                     meta.setdefault("generation", 1)
                 self._version += 1
                 entry = self._entry(kind, item)
-                shelf.entries[entry.namespace, entry.name] = entry
-            shelf.keys = sorted(shelf.entries)
+                self._shelf(kind).entries[entry.namespace, entry.name] = entry
+            for shelf in self._shelves.values():
+                shelf.keys = sorted(shelf.entries)
             self._oldest = self._version
 
     def update(

@@ -3,14 +3,11 @@
 from __future__ import annotations
 
 import contextlib
-import json
-import socket
 from collections.abc import Sequence
-from typing import Any
 
 from tests.lab import central
 from tests.lab.cluster import Database, Lab
-from tests.lab.places import NETNS, LabFailed, Place, run, script
+from tests.lab.places import NETNS, Place, run, script
 from tests.lab.topology import CONTROL, NODES
 from tests.recordings import Object, Tables
 
@@ -34,7 +31,7 @@ class EmptyOvn(Lab):
         return 0
 
     def northbound_schema(self) -> Object:
-        return self._call("get_schema", central.NAME["nb"])
+        return central.call(self, self.leader("nb"), "nb", "get_schema", central.NAME["nb"])
 
     def northbound_rows(self) -> Tables:
         """Return all rows, without empty columns."""
@@ -48,23 +45,7 @@ class EmptyOvn(Lab):
 
     def transact(self, operations: Sequence[Object]) -> list[Object]:
         """Run a transaction on the northbound database. Raises LabFailed."""
-        results = self._call("transact", central.NAME["nb"], *operations)
-        if errors := [result for result in results if result and "error" in result]:
-            raise LabFailed(f"the northbound database refused a transaction: {errors}")
-        return results
-
-    def _call(self, method: str, *parameters: Any) -> Any:
-        path = self.central_place(self.leader("nb")).path("/var/run/ovn/ovnnb_db.sock")
-        with socket.socket(socket.AF_UNIX) as connection:
-            connection.settimeout(60)
-            connection.connect(str(path))
-            connection.sendall(json.dumps({"id": 0, "method": method, "params": parameters}).encode())
-            reply = b""
-            while piece := connection.recv(1 << 20):
-                reply += piece
-                with contextlib.suppress(ValueError):
-                    return json.loads(reply)["result"]
-        raise LabFailed(f"the northbound database did not reply to {method}")
+        return central.transact(self, self.leader("nb"), "nb", operations)
 
 
 class DatabasesOnly(EmptyOvn):

@@ -51,14 +51,14 @@ def add(made: Made) -> None:
     for vpc in sorted({s.vpc for s in SUBNETS}):
         _vpc(made, vpc)
     for s in SUBNETS:
-        made.add(_subnet(s))
+        made.add(subnet_object(s))
     for p in PODS:
         if p.ips and p.kind != "completed":
             made.add(_ip(p))
             for nic in p.nics:
                 made.add(_ip(p, nic))
     for n in NODES:
-        made.add(_address(n.lsp, "join", (n.join4, n.join6), n.mac, n.name, "", n.name))
+        made.add(ip_object(n.lsp, "join", (n.join4, n.join6), n.mac, n.name, "", n.name))
     _underlay(made)
     _security(made)
     _external(made)
@@ -85,7 +85,7 @@ def _vpc(made: Made, name: str) -> None:
     made.add(new(VERSION, "Vpc", name, spec=spec, status=status))
 
 
-def _subnet(s: Subnet) -> Object:
+def subnet_object(s: Subnet) -> Object:
     both = len(s.cidrs) > 1
     spec: Object = {
         "cidrBlock": ",".join(s.cidrs), "gateway": ",".join(s.gateways), "excludeIps": list(s.gateways),
@@ -126,11 +126,11 @@ def _subnet(s: Subnet) -> Object:
 
 def _ip(p: Pod, nic: Nic | None = None) -> Object:
     if nic:
-        return _address(p.nic_lsp(nic), nic.subnet, nic.ips, p.nic_mac(nic), p.node, p.namespace, p.name)
-    return _address(p.lsp, p.subnet, p.ips, p.mac, p.node, p.namespace, p.vm or p.name)
+        return ip_object(p.nic_lsp(nic), nic.subnet, nic.ips, p.nic_mac(nic), p.node, p.namespace, p.name)
+    return ip_object(p.lsp, p.subnet, p.ips, p.mac, p.node, p.namespace, p.vm or p.name)
 
 
-def _address(
+def ip_object(
     name: str, subnet: str, ips: tuple[str, ...], address: str, node: str, namespace: str, owner: str
 ) -> Object:
     six = next((ip for ip in ips if ":" in ip), "")

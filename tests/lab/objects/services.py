@@ -20,7 +20,7 @@ def add(made: Made) -> None:
             {"name": p.name, "protocol": p.protocol, "port": p.port, "targetPort": p.target}
             for p in service.ports
         ]
-        item = _service(service.name, service.namespace, service.ips, ports, service.selector)
+        item = service_object(service.name, service.namespace, service.ips, ports, service.selector)
         if service.session:
             item["spec"] |= {
                 "sessionAffinity": "ClientIP",
@@ -40,10 +40,10 @@ def add(made: Made) -> None:
             slice_ports = [{"name": p.name, "protocol": p.protocol, "port": p.target} for p in service.ports]
             made.add(endpoint_slice(service.name, service.namespace, family, slice_ports, endpoints))
     api = [{"name": "https", "protocol": "TCP", "port": 443, "targetPort": 6443}]
-    made.add(_service("kubernetes", "default", ("10.96.0.1",), api, {}))
+    made.add(service_object("kubernetes", "default", ("10.96.0.1",), api, {}))
     for name, (address, port, label) in LEADER_SERVICES.items():
         ports = [{"name": name, "protocol": "TCP", "port": port, "targetPort": port}]
-        made.add(_service(name, NAMESPACE, (address,), ports, {"app": "ovn-central", label: "true"}))
+        made.add(service_object(name, NAMESPACE, (address,), ports, {"app": "ovn-central", label: "true"}))
         made.add(
             endpoint_slice(name, NAMESPACE, "IPv4", [{"name": name, "protocol": "TCP", "port": port}], [])
         )
@@ -75,7 +75,7 @@ def endpoint_slice(
     )  # fmt: skip
 
 
-def _service(
+def service_object(
     name: str, namespace: str, addresses: Sequence[str], ports: list[Object], selector: dict[str, str]
 ) -> Object:
     spec: Object = {

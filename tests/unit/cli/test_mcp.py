@@ -11,6 +11,7 @@ from ko_tui.backend.cluster.options import SessionOptions
 from ko_tui.backend.query import Write
 from ko_tui.backend.source import Cancel
 from ko_tui.cli.mcp.call import call_tool
+from ko_tui.cli.mcp.shared_session import SharedSession
 from ko_tui.cli.mcp.shorten import MAX_TEXT, shorten
 from ko_tui.cli.mcp.tools import TOOLS
 from ko_tui.errors import UsageError
@@ -94,7 +95,10 @@ def test_the_cluster_is_never_writable(given: Any, used: str, monkeypatch: pytes
 
     monkeypatch.setattr(whois, "execute", record)
     answer = call_tool(
-        "whois", {"text": "10.16.0.12"}, SessionOptions(snapshot=MODEL_FILE, mode=given), Cancel()
+        "whois",
+        {"text": "10.16.0.12"},
+        SharedSession(SessionOptions(snapshot=MODEL_FILE, mode=given)),
+        Cancel(),
     )
     assert modes == [used]
     assert (

@@ -10,12 +10,15 @@ import pytest
 from ko_tui.backend.cluster.lookup import find_endpoint
 from ko_tui.backend.cluster.options import SessionOptions
 from ko_tui.backend.cluster.pods import ComponentNotFoundError, OvsNotReadyError
-from ko_tui.backend.finding import Severity
+from ko_tui.backend.finding import Severity, make_finding
 from ko_tui.backend.flows.owners import flow_objects
 from ko_tui.backend.inventory import port_states
+from ko_tui.backend.progress import tracking
+from ko_tui.backend.source import Cancel
 from ko_tui.backend.status.pod_network import pod_network
 from ko_tui.cli.entry import main
 from ko_tui.errors import ClusterError
+from ko_tui.render.endpoint import state_piece, state_rank
 from tests.changed_model import changed_model
 from tests.saved import ON_MODEL
 
@@ -103,10 +106,23 @@ def test_pods_whose_connections_cannot_be_traced_are_unknown(monkeypatch: pytest
     assert states["prod/api-6b9f7"].key == "network.unread"
 
 
-def test_pods_of_a_cluster_too_large_to_trace_get_no_tick(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(port_states, "MAX_TRACED_PORTS", 5)
-    states = port_states.read_states(changed_model())
-    assert states["prod/api-6b9f7"].key == "network.untraced"
+def test_visible_pods_are_traced_first_and_the_others_get_no_tick() -> None:
+    session = changed_model()
+    facts = port_states.NetworkFacts(visible=["vpc2/tenant-a"])
+    for read in (port_states.read_ports, port_states.read_findings):
+        list(read(session, facts))
+    cancel = Cancel()
+    with tracking(cancel, lambda _: None):
+        updates = port_states.read_connections(session, facts, cancel)
+        states = next(states for states in updates if states["vpc2/tenant-a"].key == "network.well")
+        assert states["prod/api-6b9f7"].key == "network.checking"
+        cancel.cancel()
+        *_, states = updates
+    assert states["vpc2/tenant-a"].key == "network.well"
+    assert (states["prod/api-6b9f7"].key, states["prod/api-6b9f7"].severity) == (
+        "network.untraced",
+        "unknown",
+    )
 
 
 def test_an_acl_that_cannot_be_read_is_not_called_removed(monkeypatch: pytest.MonkeyPatch) -> None:
@@ -124,3 +140,10 @@ def test_an_acl_that_cannot_be_read_is_not_called_removed(monkeypatch: pytest.Mo
     monkeypatch.setattr(session, "rows", without_northbound)
     with pytest.raises(ClusterError):
         flow_objects(session, [uuid], required="ACL")
+
+
+@pytest.mark.parametrize("key", ["checking", "untraced", "unrecorded", "node_unqueried"])
+def test_a_state_that_left_something_out_has_no_tick(key: str) -> None:
+    state = make_finding(f"network.{key}")
+    assert state_piece(state)[1] != "good"
+    assert state_rank(state) < state_rank(None)

@@ -16,7 +16,7 @@ from ko_tui.backend.inventory import port_states
 from ko_tui.backend.session import Session
 from ko_tui.backend.source import ExecInterruptedError, ExecResult, ExecTimeoutError
 from ko_tui.backend.status.collect import collect_health
-from ko_tui.errors import ClusterError, KoError
+from ko_tui.errors import KoError
 from tests.screens.recorded import NODES
 from tests.unit.scripted_cluster import Scripted, scripted
 
@@ -46,22 +46,23 @@ def test_status_estimates_the_flows() -> None:
     assert health.flows_estimated
 
 
-def test_flows_of_a_large_cluster_are_not_counted() -> None:
+def test_no_server_counts_flows() -> None:
     session, source = with_cells(LARGE)
     dump_flows(session, NODES[0])
-    with pytest.raises(ClusterError):
-        flow_counts(session)
+    assert flow_counts(session).value
     assert source.count("count-flows") == 0
 
 
-@pytest.mark.parametrize(("cells", "copies"), [(LARGE, 0), (SMALL, 1)])
-def test_pods_copies_only_a_small_database_and_pauses_after_an_error(cells: int, copies: int) -> None:
-    session, source = with_cells(cells)  # the copy is empty, which is an error
+@pytest.mark.parametrize("cells", [LARGE, SMALL])
+def test_pods_pauses_after_a_copy_has_failed(cells: int, monkeypatch: pytest.MonkeyPatch) -> None:
+    session, source = with_cells(cells)
     known = port_states.NetworkFacts()
     list(port_states.read_ports(session, known))
+    session.cache.forget(("replica", "sb"))
+    monkeypatch.setattr(session, "has_saved_databases", False)  # the copy is then empty, which is an error
     list(port_states.read_connections(session, known))
     list(port_states.read_connections(session, known))
-    assert source.count("backup") == copies
+    assert source.count("gzip") == 1
 
 
 @pytest.mark.parametrize(("seconds", "runs"), [(0.1, 3), (5.0, 1)])

@@ -109,8 +109,7 @@ def test_reach_is_the_same_with_grouped_sources(
 
     singly = results()
     assert reached.items() <= singly.items()
-    for name in ("MIN_SOURCES_TO_GROUP", "INITIAL_SAMPLES", "SAMPLES_PER_DESTINATION"):
-        monkeypatch.setattr(reachability, name, 0)
+    monkeypatch.setattr(reachability, "MIN_SOURCES_TO_GROUP", 0)
     assert results() == singly
 
 

@@ -6,6 +6,7 @@ import threading
 from collections.abc import Sequence
 from concurrent import futures
 from concurrent.futures import ThreadPoolExecutor
+from types import SimpleNamespace
 from typing import Any
 
 import pytest
@@ -47,6 +48,26 @@ def test_a_hung_daemon_is_given_up_after_the_others(begun: bool, monkeypatch: py
     assert list(answers)[2] == PODS[0], "the others are there at once"
     hung = answers[PODS[0]]  # the daemon, its node or the stream: that is not known
     assert isinstance(hung, ExecTimeoutError) and hung.begun == begun and is_inconclusive(hung)
+    assert isinstance(hung, all_nodes.NotStartedError) != begun
+
+
+def test_waiting_for_a_turn_does_not_use_up_the_time_of_a_node(monkeypatch: pytest.MonkeyPatch) -> None:
+    clock = [0.0]
+    monkeypatch.setattr(all_nodes, "time", SimpleNamespace(monotonic=lambda: clock[0]))
+    limits = []
+
+    def run(pod: PodRef, argv: Any, *, timeout: float, cancel: None) -> CommandRun:
+        clock[0] += 100  # in the queue
+        limits.append(timeout)
+        return CommandRun(tuple(argv), pod, "", "", 0, 14_000.0)
+
+    cluster: Any = SimpleNamespace(run=run)
+    on_node = all_nodes.node_runner(cluster, "worker")
+    for _ in range(3):
+        on_node(PODS[0], ("status",))
+    assert limits == [15, 15, 12]
+    with pytest.raises(ExecTimeoutError):
+        on_node(PODS[0], ("status",))
 
 
 def test_a_leader_that_is_slower_than_the_followers_is_found(monkeypatch: pytest.MonkeyPatch) -> None:

@@ -23,7 +23,7 @@ from ko_tui.backend.diagnosis.facts import ClusterFacts
 from ko_tui.backend.finding import Severity
 from ko_tui.backend.flows.logical import datapaths
 from ko_tui.backend.query import to_json
-from ko_tui.backend.reach import tracer
+from ko_tui.backend.reach import classes
 from ko_tui.backend.reach.reachability import reach
 from ko_tui.backend.session import Session
 from ko_tui.backend.snapshot.source import SnapshotSource
@@ -44,7 +44,7 @@ from ko_tui.render.lines import plain
 from ko_tui.render.status.health import health_lines
 from ko_tui.render.trace.stages import trace_lines
 from tests.changed_model import NO_NODE, Change, changed_model, model_in_kernel
-from tests.saved import MODEL_COMMAND, MODEL_FILE
+from tests.saved import MODEL_COMMAND, MODEL_FILE, uncached
 
 GATEWAY = "cr-ovn-cluster-ovn-external"
 
@@ -314,7 +314,7 @@ def test_interfaces_of_one_port_on_two_nodes_and_those_that_are_down() -> None:
         "web-0.default": ["kube-ovn-worker2"],
     }
     faults = interface_faults(changed_model(), claims, {"client.default": "a1_h"})
-    assert {(fault.key, fault.object, fault.evidence) for fault in faults} == {
+    assert {(fault.key, fault.object, fault.evidence) for _, fault in faults} == {
         ("port.claimed", "default/server", "kube-ovn-worker, kube-ovn-worker2"),
         ("port.down", "default/client", "a1_h on kube-ovn-worker"),
     }
@@ -524,7 +524,7 @@ def test_a_port_whose_interface_is_down_gets_no_packets(monkeypatch: pytest.Monk
 
     live: Any = SimpleNamespace(cache=TtlCache(), live=True, ovs=str, run=run)
     interfaces_down = node_state.interfaces_down
-    for module in (node_state, tracer):
+    for module in (node_state, classes):
         monkeypatch.setattr(module, "interfaces_down", lambda _, node: interfaces_down(live, node))
     session = changed_model()
     explained = traced(session, "default/server default/web-1 tcp 8080").explained
@@ -542,9 +542,8 @@ def test_endpoints_that_the_health_check_of_ovn_has_taken_out_are_named(port: in
     where = ('match="ct.new && ip4.dst == 10.96.0.101 && tcp.dst == 80"',)
     (row,) = changed_model().rows("sb", "Logical_Flow", ("_uuid",), where=where).value
     session = changed_model(("sb", "Logical_Flow", str(row["_uuid"]), {"actions": "drop;"}))
-    assert isinstance(session.source, SnapshotSource)
     monitor = {"ip": "10.16.0.10", "port": port, "protocol": "tcp", "status": "offline"}
-    databases = session.source._databases
+    databases = uncached(session)._databases
     databases["sb"] = databases["sb"].changed([("Service_Monitor", str(row["_uuid"]), monitor)])
     explained = traced(session, "default/server svc/default/hairpin tcp 80").explained
     told = "OVN's health check has taken out the endpoints of svc/default/hairpin: 10.16.0.10."
@@ -557,9 +556,8 @@ def test_endpoints_that_the_health_check_of_ovn_has_taken_out_are_named(port: in
 def test_a_load_balancer_of_a_router_serves_no_pods() -> None:
     """As OvnDnatRule makes it; real connections: tests/release/test_told_alike.py."""
     session = changed_model()
-    assert isinstance(session.source, SnapshotSource)
     session.rows("nb", "Load_Balancer", ("name",))  # it is read now
-    databases, uuid = session.source._databases, "6f1d5b0e-1111-4222-8333-44445555666"
+    databases, uuid = uncached(session)._databases, "6f1d5b0e-1111-4222-8333-44445555666"
     row = {"name": "rlb", "vips": {"203.0.113.50:80": "10.17.0.5:8080"}}
     databases["nb"] = databases["nb"].changed([("Load_Balancer", f"{uuid}0", row)])
     (router,) = (one.uuid for one in datapaths(session).value if one.name == "ovn-cluster")
@@ -575,6 +573,7 @@ def test_a_load_balancer_of_a_router_serves_no_pods() -> None:
         flow |= {"logical_datapath": ["uuid", router], "external_ids": ["map", [["stage-name", name]]]}
         rows.append(("Logical_Flow", f"{uuid}{number}", flow | {"pipeline": "ingress"}))
     databases["sb"] = databases["sb"].changed(rows)
+    session.cache.forget()
     found = {one.source.key: one for one in reach(session, parse_words(["all", "203.0.113.50", "tcp", "80"]))}
     told = "Load balancer rlb on the VPC's router serves 203.0.113.50 only for clients outside the VPC."
     # One is on the gateway node; for default/client the routes of its node decide, which a snapshot lacks.
@@ -626,7 +625,6 @@ def test_what_leaves_without_an_snat_rule_has_the_address_of_the_pod() -> None:
     def model(*changes: Change) -> Session:
         """Return the saved model where OVN has learned the MAC address of the next hop."""
         session = changed_model(*changes)
-        assert isinstance(session.source, SnapshotSource)
         (router,) = (one.uuid for one in datapaths(session).value if one.name == "ovn-cluster")
         learned = {
             "logical_port": "ovn-cluster-ovn-external",
@@ -638,8 +636,9 @@ def test_what_leaves_without_an_snat_rule_has_the_address_of_the_pod() -> None:
             "6f1d5b0e-1111-4222-8333-444455556666",
             learned | {"datapath": ["uuid", router]},
         )
-        databases = session.source._databases
+        databases = uncached(session)._databases
         databases["sb"] = databases["sb"].changed([row])
+        session.cache.forget()
         return session
 
     session = model()

@@ -20,6 +20,7 @@ from ko_tui.backend.session import Session
 from ko_tui.backend.source import Cancel
 from ko_tui.errors import ClusterError, UsageError
 from ko_tui.ovn.explain.objects import owner_label
+from tests.saved import uncached
 from tests.screens.recorded import kube, open_recorded, recording
 
 RECORDED = (Path(__file__).parents[2] / "fixtures/ipfix/ovs-3.1.bin").read_bytes()
@@ -133,7 +134,7 @@ def test_the_table_behind_tunnels(
 ) -> None:
     """A flow is added there: in any other table it would stop packets."""
     session = open_recorded()
-    monkeypatch.setattr(session.source, "answer", lambda _: OWN.format(last, action, action, action))
+    monkeypatch.setattr(uncached(session), "answer", lambda _: OWN.format(last, action, action, action))
     assert table_behind_tunnels(session, "kube-ovn-worker") == found
 
 
@@ -210,14 +211,14 @@ def cni(session: Session, *args: str) -> None:
         spec={"nodeName": "kube-ovn-worker"},
         status={"phase": "Running", "conditions": [{"type": "Ready", "status": "True"}]},
     )
-    source: Any = session.source
+    source: Any = uncached(session)
     source.objects = {"daemonsets": [daemons], "pods": [pod, *session.app_pods("ovs")]}
 
 
 def test_listening_gives_each_cookie(sampling: Session, monkeypatch: pytest.MonkeyPatch) -> None:
     cni(sampling, "--enable-acl-sampling=true", "--acl-sampling-local-group-id=142")
     monkeypatch.setattr(
-        sampling.source, "answer", lambda words: "0x1\n0x2\n" if "--group-id=142" in words else ""
+        uncached(sampling), "answer", lambda words: "0x1\n0x2\n" if "--group-id=142" in words else ""
     )
     cookies: list[str] = []
     listen_to_acls(sampling, "kube-ovn-worker", cancel=Cancel(), on_cookie=cookies.append)

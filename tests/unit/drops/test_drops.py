@@ -29,7 +29,6 @@ from ko_tui.backend.drops.rules import CookieRows, RuleResolver
 from ko_tui.backend.flows.logical import datapaths
 from ko_tui.backend.guard.tables import ALL_FLOWS
 from ko_tui.backend.session import Session
-from ko_tui.backend.snapshot.source import SnapshotSource
 from ko_tui.backend.source import Cancel, PodRef
 from ko_tui.backend.trace.request import parse_words
 from ko_tui.cli.entry import main
@@ -42,7 +41,7 @@ from ko_tui.render.drops import PacketColumns, drop_lines, drops_lines
 from ko_tui.render.lines import plain
 from ko_tui.util.clock import now
 from tests.changed_model import changed_model
-from tests.saved import ON_MODEL, open_model
+from tests.saved import ON_MODEL, open_model, uncached
 
 TABLES = """OFPST_TABLE reply (xid=0x2):
   table 0:
@@ -151,9 +150,8 @@ def test_a_flow_of_several_subnets_belongs_to_the_one_that_dropped() -> None:
 )
 def test_a_default_route_whose_bfd_session_is_down_is_named_as_a_trace_does(prefix: str, status: str) -> None:
     session = changed_model()
-    assert isinstance(session.source, SnapshotSource)
     bfd, route = "6f1d5b0e-1111-4222-8333-444455556660", "6f1d5b0e-1111-4222-8333-444455556661"
-    database = session.source.database("nb")
+    database = uncached(session).database("nb")
     (router,) = database.find("Logical_Router", ("_uuid",), record="vpc2")
     of_route = {"ip_prefix": prefix, "nexthop": "10.16.0.200", "bfd": ["uuid", bfd]}
     changes = [
@@ -161,7 +159,7 @@ def test_a_default_route_whose_bfd_session_is_down_is_named_as_a_trace_does(pref
         ("Logical_Router_Static_Route", route, of_route),
         ("Logical_Router", str(router["_uuid"]), {"name": "vpc2", "static_routes": ["uuid", route]}),
     ]
-    session.source._databases["nb"] = database.changed(changes)
+    uncached(session)._databases["nb"] = database.changed(changes)
     result = session.trace(session.plan(parse_words(["vpc2/tenant-a", "8.8.4.4", "icmp"])))
     traced = result.explained
     outcome = main_outcome(traced.trace)
@@ -182,7 +180,7 @@ def test_a_shared_flow_has_no_object_of_one_subnet() -> None:
     session = open_model()
     rows = session.rows("sb", "Logical_Flow", ("_uuid", "external_ids", "logical_datapath")).value
     shared = {str(row["_uuid"])[:8]: row for row in rows if not row["logical_datapath"]}
-    found = session.objects(list(shared))
+    found = session.flow_objects(list(shared))
     session.close()
     stages = {shared[uuid]["external_ids"]["stage-name"] for uuid in found}
     assert {"ls_in_lb", "ls_out_acl"} <= stages  # a load balancer and a port group are shared too

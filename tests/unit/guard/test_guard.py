@@ -262,9 +262,8 @@ def test_what_the_operations_run_by_themselves_passes_the_guard() -> None:
     from ko_tui.backend.capture.tcpdump import tcpdump_argv
     from ko_tui.backend.cluster.leader import role_command
     from ko_tui.backend.cluster.long_running import long_command
-    from ko_tui.backend.cluster.row_query import RowQuery
-    from ko_tui.backend.cluster.southbound import backup_argv
-    from ko_tui.backend.cluster.southbound_monitor import MONITOR
+    from ko_tui.backend.cluster.replicator import backup_argv
+    from ko_tui.backend.cluster.row_query import RowQuery, query_argv
     from ko_tui.backend.operations import backup
     from ko_tui.backend.operations import log_archive as logs
 
@@ -275,9 +274,8 @@ def test_what_the_operations_run_by_themselves_passes_the_guard() -> None:
         *(role_command(database) for database in ("nb", "sb")),
         *(backup.backup_argv("nb", leader_only=leading) for leading in (True, False)),
         *(backup_argv(database) for database in ("nb", "sb")),
-        long_command(MONITOR, 60).argv,
-        RowQuery("nb", "Logical_Switch", ("name", "_uuid"), where).argv(),
-        RowQuery("sb", "Port_Binding", record="x").argv(leader_only=False),
+        query_argv([RowQuery("nb", "Logical_Switch", ("name", "_uuid"), where)]),
+        query_argv([RowQuery("sb", "Chassis", record="x")]),
         capture.argv,
         capture.kill_argv,
     ]

@@ -8,9 +8,8 @@ import pytest
 
 import ko_tui
 from ko_tui.backend.cluster.runner import CommandRunner
-from ko_tui.backend.cluster.southbound import read_ahead
 from ko_tui.backend.guard.modes import Mode
-from ko_tui.backend.source import ExecResult, PodRef
+from ko_tui.backend.source import PodRef
 from ko_tui.errors import PolicyRefusal
 from tests import exec_check
 from tests.unit.scripted_cluster import scripted
@@ -39,16 +38,6 @@ def test_only_the_runner_and_sources_call_exec() -> None:
     root = Path(ko_tui.__file__).parent
     callers = {file.name for file in root.rglob("*.py") if b".exec(" in file.read_bytes()}
     assert callers == {"runner.py", "remote_central.py", "recording.py"}
-
-
-@pytest.mark.parametrize(
-    ("mode", "size", "reads"), [("read-only", 1000, 1), ("read-only", 57_000_000, 0), ("strict", 1000, 0)]
-)
-def test_a_trace_reads_only_a_small_database_ahead(mode: Mode, size: int, reads: int) -> None:
-    stat = ExecResult(f"{size}\n".encode(), b"", 0, 1.0)
-    session, source = scripted(lambda argv: stat if argv[0] == "stat" else None, mode)
-    read_ahead(session)
-    assert source.count("backup") == reads
 
 
 def test_the_check_notices_a_command_that_passed_a_broken_guard() -> None:

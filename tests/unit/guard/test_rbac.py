@@ -5,6 +5,7 @@ The policy's CEL is evaluated by an implementation of CEL (with RE2), not by our
 
 from __future__ import annotations
 
+import json
 import shlex
 from pathlib import Path
 
@@ -15,6 +16,7 @@ import yaml
 from hypothesis import given
 from hypothesis import strategies as st
 
+from ko_tui.backend.cluster.row_query import RowQuery, query_argv
 from ko_tui.backend.guard.check import check_argv
 from ko_tui.backend.guard.expressions import SEPARATOR, capture_pattern, read_only_patterns
 from ko_tui.backend.guard.rbac import PROFILES, Profile, cel_string, rbac_objects, rbac_yaml
@@ -32,7 +34,7 @@ def corpus(name: str) -> list[tuple[str, ...]]:
 
 
 ALLOWED, REFUSED = corpus("allowed.txt"), corpus("refused.txt")
-# Transactions are checked by the client alone.
+# The policy admits only the transactions that ko-tui itself sends.
 QUERY = [words for words in ALLOWED if "query" in words]
 
 
@@ -48,6 +50,27 @@ def test_the_expressions_say_the_same_as_the_client_on_the_corpora() -> None:
     assert [w for w in ALLOWED if w not in QUERY and not matched(w)] == []
     assert [w for w in REFUSED if matched(w)] == []
     assert not any(matched(w, capture=False) for w in ALLOWED if w[0] == "tcpdump")
+
+
+@given(st.text(), st.sampled_from(["=", "!=", "{>=}", ":key="]))
+def test_a_query_of_ko_tui_is_admitted_with_any_value(text: str, operator: str) -> None:
+    where = (f"name{operator}{json.dumps(text)}", "up=true", "tag=-1", "ports!=[]")
+    argv = query_argv([RowQuery("nb", "ACL", ("name",), where), RowQuery("nb", "ACL", record=text)])
+    assert matched(argv) and check_argv(argv, mode="strict").allowed
+
+
+@pytest.mark.parametrize(
+    "operations",
+    [
+        '{"op":"delete","table":"ACL","where":[]}',
+        '{"op":"select","table":"ACL","where":[]},{"op":"delete","table":"ACL","where":[]}',
+        '{"op":"select","table":"ACL","where":[],"op":"delete","where":[]}',
+        '{"op":"select","table":"ACL","where":["\\\\"]},{"op":"delete","table":"ACL","where":["\\""]}',
+    ],
+)
+def test_no_other_operation_is_admitted(operations: str) -> None:
+    *command, _ = query_argv([RowQuery("nb", "ACL")])
+    assert not matched((*command, f'["OVN_Northbound",{operations}]'))
 
 
 VOCABULARY = sorted({w for words in (*ALLOWED, *REFUSED) for w in words})

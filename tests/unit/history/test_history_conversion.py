@@ -16,9 +16,10 @@ import pytest
 from msgspec.structs import replace
 
 from ko_tui.backend.database_log.consistency import differing_rows
-from ko_tui.backend.database_log.files import NoHistory
+from ko_tui.backend.database_log.files import LogFile, NoHistory
 from ko_tui.backend.database_log.log import read_database_log
 from ko_tui.backend.session import Session
+from ko_tui.backend.source import PodRef
 from ko_tui.errors import ClusterError
 from ko_tui.ovn.explain.changes import find_changes
 from ko_tui.ovn.ovsdb.database import Database
@@ -100,7 +101,9 @@ def test_a_history_that_ends_with_the_saved_database_is_verified(session: Sessio
 
 def test_the_log_of_another_database_is_refused(session: Session, monkeypatch: pytest.MonkeyPatch) -> None:
     log = gzip.compress(recorded("converted"))
-    monkeypatch.setattr("ko_tui.backend.database_log.log.fetch_log", lambda *_, **__: ("ovn-central-0", log))
+    monkeypatch.setattr(
+        "ko_tui.backend.database_log.log.fetch_log", lambda *_, **__: LogFile(PodRef("a", "b", "c"), 0, log)
+    )
     with pytest.raises(NoHistory, match="does not match"):
         read_database_log(session, "nb")
 
@@ -111,7 +114,7 @@ def test_a_history_that_cannot_be_compared_has_a_note(
     def unreachable(*_: object, **__: object) -> None:
         raise ClusterError("No leader.")
 
-    monkeypatch.setattr(session, "rows", unreachable)
+    monkeypatch.setattr(session, "database", unreachable)
     assert "could not be compared" in origin_notes(read_database_log(session, "nb"), 0.0)[-1]
 
 

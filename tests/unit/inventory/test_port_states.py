@@ -21,6 +21,12 @@ def model() -> Session:
     return open_model()
 
 
+def all_traced(model: Session, health: Health) -> NetworkFacts:
+    """Return the facts after the connections of every endpoint were traced without a finding."""
+    traced = {endpoint.key: endpoint.uid for endpoint in model.inventory().endpoints}
+    return NetworkFacts(port_bindings(model), health, traced=traced, tracing_done=True, traced_on=[model])
+
+
 @pytest.mark.parametrize(
     ("fault", "end", "severity", "reason"),
     [
@@ -54,9 +60,7 @@ def model() -> Session:
 def test_a_finding_concerns_the_endpoints_of_its_object(
     model: Session, fault: Finding, end: str, severity: str, reason: str
 ) -> None:
-    known = NetworkFacts(
-        port_bindings(model), Health(0.0, faults=[fault]), tracing_done=True, traced_on=[model]
-    )
+    known = all_traced(model, Health(0.0, faults=[fault]))
     state = port_states(model.inventory().endpoints, known)[end]
     assert state.severity == severity and state.title.startswith(reason)
 
@@ -86,7 +90,7 @@ def test_no_tick_until_the_connections_are_judged(model: Session) -> None:
 
 
 def test_an_old_state_has_its_age_in_place_of_the_tick(model: Session) -> None:
-    known = NetworkFacts(port_bindings(model), Health(0.0), tracing_done=True, traced_on=[model])
+    known = all_traced(model, Health(0.0))
     states = with_age(port_states(model.inventory().endpoints, known), "3 min ago")
     assert state_piece(states["default/client"]) == ("· OK 3 min ago", "dim")
     assert states["vpc2/tenant-b"].key == "network.port.unbound"

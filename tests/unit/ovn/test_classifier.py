@@ -12,7 +12,7 @@ from hypothesis import strategies as st
 from ko_tui.ovn.simulate.flow_index import CompiledFlow, Step
 from ko_tui.ovn.simulate.options import SimulationOptions
 from ko_tui.ovn.simulate.packet_state import State
-from ko_tui.ovn.simulate.signature import signature
+from ko_tui.ovn.simulate.signature import required_address, signature
 from tests.unit.ovn.test_simulate_recorded import VERSIONS, asked, member, simulator
 
 
@@ -107,3 +107,25 @@ def test_a_match_that_names_no_port_of_the_datapath() -> None:
     index = simulator("25.03.3").index
     scope = index.scope(next(iter(index.southbound.datapaths.values())))
     assert signature('inport == "nobody" && ip4', scope) is None
+
+
+@pytest.mark.parametrize(
+    ("match", "address"),
+    [
+        ("ct.new && ip4.dst == 10.0.0.1 && tcp.dst == 80", 0x0A000001),
+        ('outport == "a" && reg0 == 10.0.0.1', 0x0A000001 << 96),
+        ("eth.dst == 0a:00:00:00:00:ff", 0x0A00000000FF),
+        ("ip6.dst == fd00::0:1", 0xFD00 << 112 | 1),
+        ("ip4.dst == 10.0.0.0/8", None),
+        ("ip4.dst == 10.0.0.1 && tcp || udp", None),
+        ("!(tcp && ip4.dst == 10.0.0.1 && ip4)", None),
+        ('inport == "x && ip4.dst == 10.0.0.1 && y"', None),
+        ("ip4 /* && ip4.dst == 10.0.0.1 && */", None),
+        ("nonsense == 10.0.0.1", None),
+    ],
+)
+def test_a_flow_waits_only_for_an_address_that_every_matching_packet_has(
+    match: str, address: int | None
+) -> None:
+    required = required_address(match, simulator("25.03.3").southbound.version)
+    assert (required and required[1]) == address

@@ -12,13 +12,13 @@ from ko_tui.backend.cluster.lookup import find_destination
 from ko_tui.backend.cluster.northd import vlan_setting
 from ko_tui.backend.drops.node_counters import has_dropped
 from ko_tui.backend.session import Session
-from ko_tui.backend.snapshot.source import SnapshotSource
 from ko_tui.ovn.output.dump_flows import parse_line
 from ko_tui.ovn.ovsdb.file import loads
 from ko_tui.ovn.simulate.options import SimulationOptions
 from ko_tui.ovn.simulate.simulator import Simulator, simulate_in_network
 from ko_tui.ovn.verdict import Verdict
 from tests.changed_model import Change, changed_model
+from tests.saved import uncached
 
 CT_TRANSLATION = Path(__file__).parents[2] / "fixtures" / "southbound" / "acl-ct-translation-26.09.db.gz"
 
@@ -76,7 +76,6 @@ def test_a_new_endpoint_waits_for_its_health_checks(
 ) -> None:
     monkeypatch.setattr(health_checks, "seconds_since", lambda _cluster, _time: age)
     cluster = on_release(release)
-    assert isinstance(cluster.source, SnapshotSource)
     options = ["map", [["interval", "5"], ["success_count", "3"], ["timeout", "20"]]]
     monitor = {
         "ip": "10.16.0.10",
@@ -85,7 +84,7 @@ def test_a_new_endpoint_waits_for_its_health_checks(
         "status": "offline",
         "options": options,
     }
-    databases = cluster.source._databases
+    databases = uncached(cluster)._databases
     databases["sb"] = databases["sb"].changed(
         [("Service_Monitor", "6f1d5b0e-1111-4222-8333-444455556666", monitor)]
     )

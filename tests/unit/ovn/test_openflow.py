@@ -12,7 +12,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from ko_tui.backend.flows.openflow import sample_cookies, table_stages
+from ko_tui.backend.flows.openflow import table_stages
 from ko_tui.ovn.explain.openflow import explain_openflow
 from ko_tui.ovn.explain.openflow_release import (
     guess_release,
@@ -111,9 +111,6 @@ def test_tables_are_named_by_their_cookies() -> None:
     assert set(named) == {flow.table for flow in flows} and all(named.values())
     assert named[45] == "ls_out_lookup_fdb" and named[8] == "lr_in_admission / ls_in_check_port_sec"
     assert (named[0], named[42], named[65]) == ("phy_to_log", "remote_output", "log_to_phy")
-    few = sample_cookies(flows)
-    assert len(few) < len({flow.cookie for flow in flows}) / 2 and "00000000" not in few
-    assert {flow.table for flow in flows if flow.cookie in few} >= {t for t in named if 8 <= t < 40}
 
 
 def test_the_hot_come_first() -> None:
@@ -172,7 +169,7 @@ def passed_through(*datapath_actions: str, after: str = "") -> str:
         (("ct(zone=1),recirc(0x1)", "drop"), OfVerdict.DROPPED, []),
         (("7,ct(zone=1),recirc(0x1)", "drop"), OfVerdict.OUTPUT, ["7"]),
         (("set(tunnel(tun_id=0x3,dst=172.18.0.3)),2",), OfVerdict.TUNNEL, ["2"]),
-        (("sample_cookies(sample=1%,actions(7)),drop",), OfVerdict.DROPPED, []),
+        (("sample(sample=1%,actions(7)),drop",), OfVerdict.DROPPED, []),
         (("userspace(pid=0,controller(reason=1))",), OfVerdict.CONTROLLER, []),
         (("ct(zone=1),recirc(0x1)",), OfVerdict.UNFINISHED, []),
     ],

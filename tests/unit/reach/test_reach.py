@@ -10,7 +10,7 @@ import pytest
 from ko_tui.backend.cluster.endpoints import Endpoint
 from ko_tui.backend.diagnosis import nat_gateway
 from ko_tui.backend.reach import reachability as tracing
-from ko_tui.backend.reach.reachability import Reachability, reach
+from ko_tui.backend.reach.reachability import reach
 from ko_tui.backend.reach.result import Reach, as_seen_from
 from ko_tui.backend.session import Session
 from ko_tui.backend.source import PODS, Cancel
@@ -21,8 +21,6 @@ from ko_tui.errors import UsageError
 from ko_tui.i18n import tr
 from ko_tui.ovn.object_ref import ObjectRef
 from ko_tui.ovn.output.nat_rules import NatRule
-from ko_tui.ovn.simulate.equivalence import EquivalenceClasses
-from ko_tui.ovn.simulate.simulator import Simulator
 from tests.changed_model import Change, changed_model
 from tests.saved import ON_MODEL, open_model
 
@@ -155,8 +153,6 @@ def test_sources_that_are_alike_are_told_as_if_traced(
 ) -> None:
     each = reached(model, packet)
     monkeypatch.setattr(tracing, "MIN_SOURCES_TO_GROUP", 0)
-    monkeypatch.setattr(tracing, "INITIAL_SAMPLES", 0)
-    monkeypatch.setattr(tracing, "SAMPLES_PER_DESTINATION", 0)
     assert reached(model, packet) == each
 
 
@@ -169,8 +165,7 @@ def test_a_gateway_may_translate_only_some(model: Session, monkeypatch: pytest.M
     assert (
         each["default/server"].key == "leaves" and "no SNAT rule for 10.16.0.20" in each["prod/api-6b9f7"].why
     )
-    for name in ("MIN_SOURCES_TO_GROUP", "INITIAL_SAMPLES", "SAMPLES_PER_DESTINATION"):
-        monkeypatch.setattr(tracing, name, 0)
+    monkeypatch.setattr(tracing, "MIN_SOURCES_TO_GROUP", 0)
     assert reached(model, "8.8.8.8 icmp") == each
 
 
@@ -182,20 +177,6 @@ def test_the_name_in_a_reason_is_the_source_s_own() -> None:
     seen = as_seen_from(known, other)
     assert seen.why == "Port b.ns may not send from 10.0.0.10."
     assert seen.cause is not None and seen.cause.path == "ns/b"
-
-
-def test_pods_behind_one_service_are_alike(model: Session) -> None:
-    ends = {end.lsp: (*end.ips, end.mac) for end in model.inventory().endpoints if end.lsp}
-    database = model.source.database("sb")  # type: ignore[attr-defined]
-    flows = [
-        row for row in database.table("Logical_Flow").rows() if "10.16.0.10:8080,10.16" in row["actions"]
-    ]
-    likeness = EquivalenceClasses(Simulator(database).index, ends)
-    client, web, server = (
-        likeness.membership(f"{name}.default", [row["_uuid"] for row in flows])
-        for name in ("client", "web-0", "server")
-    )
-    assert client == web != server
 
 
 def test_what_is_outside_is_not_judged_by_what_answers_there(model: Session) -> None:
@@ -288,9 +269,3 @@ def test_one_reason_is_one_sentence_for_all(model: Session, capsys: pytest.Captu
     )
     main([ON_MODEL, "reach", "8.8.8.8", "tcp", "443"])
     assert "  No route.\n" in capsys.readouterr().out
-
-
-def test_sources_in_the_group_of_a_policy_differ_from_others() -> None:
-    likeness = Reachability(open_model()).port_classes()
-    stances = {likeness.membership(port, {"@np1.prod"}) for port in ("api-6b9f7.prod", "client.default")}
-    assert len(stances) == 2

@@ -134,7 +134,7 @@ def test_one_node_of_a_thousand_is_in_the_map(place: int) -> None:
 
 def test_nodes_that_were_not_queried_are_not_called_connected() -> None:
     nodes = [ChassisHealth(f"n{number}", True, lag=0) for number in range(1000)]
-    assert plain(model_of(overview(chassis=nodes)).tile("nodes", 17, 3).lines[0]) == "✔ 1,000 ready"
+    assert plain(model_of(overview(chassis=nodes)).tile("nodes", 17, 3).lines[0]) == "· 1,000 ready"
 
 
 def test_only_observed_time_has_a_line() -> None:

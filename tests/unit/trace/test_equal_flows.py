@@ -11,6 +11,7 @@ from ko_tui.backend.snapshot.source import SnapshotSource
 from ko_tui.backend.trace.local import simulate_like_ovn_trace
 from ko_tui.backend.trace.request import parse_line
 from tests.changed_model import changed_model
+from tests.saved import uncached
 
 ROUTE = 'ip.ttl--; reg0 = {hop}; reg1 = 10.16.0.1; outport = "vpc2-vpc2-net"; next;'
 BY_DESTINATION = ("reg7 == 0 && ip4.dst == 0.0.0.0/0", ROUTE.format(hop="10.16.0.254"))
@@ -25,7 +26,7 @@ def notes(*flows: tuple[str, str]) -> list[str]:
     Both the saved cluster's own trace and one that ovn-trace itself made must tell the same.
     """
     session = changed_model()
-    source = session.source
+    source = uncached(session)
     assert isinstance(source, SnapshotSource)
     database = source.database("sb")
     (router,) = [

@@ -9,7 +9,7 @@ import pytest
 from ko_tui.backend.session import Session
 from ko_tui.backend.trace.preview import adapt_plan, can_adapt, trace_by_flows
 from ko_tui.backend.trace.request import parse_line
-from tests.saved import open_model
+from tests.saved import open_model, uncached
 
 
 @pytest.fixture
@@ -25,7 +25,7 @@ def go_live(session: Session, monkeypatch: pytest.MonkeyPatch) -> None:
 
     monkeypatch.setattr(Session, "live", True)
     for name in ("get", "list", "exec"):
-        monkeypatch.setattr(type(session.source), name, refuse)
+        monkeypatch.setattr(type(uncached(session)), name, refuse)
 
 
 @pytest.mark.parametrize(

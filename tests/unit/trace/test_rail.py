@@ -5,7 +5,6 @@ from __future__ import annotations
 from functools import cache
 
 import pytest
-from msgspec.structs import replace
 from rich.cells import cell_len
 
 from ko_tui.backend.session import Session
@@ -206,12 +205,6 @@ def test_a_picked_endpoint_is_reached_through_the_load_balancer(model: Session) 
     rail = make_rail(result.whole)
     assert rail.stages[rail.deciding_stage()].stage.name == "ls_in_lb"
     assert result.explained.trace.outputs == ["web-1.default"]
-
-
-def test_a_busy_machine_does_not_change_what_the_simulator_traces(model: Session) -> None:
-    slow = replace(traced(model, "default/client default/server tcp 80"), duration_ms=60_000)
-    assert slow.is_cheap
-    assert not replace(slow, engine="ovn-trace").is_cheap
 
 
 def test_good_news_is_not_a_warning(model: Session) -> None:

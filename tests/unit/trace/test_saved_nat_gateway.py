@@ -13,7 +13,7 @@ from ko_tui.backend.objects import KubeObject, Metadata
 from ko_tui.backend.session import Session
 from ko_tui.backend.source import Resource
 from ko_tui.backend.trace.request import parse_line
-from tests.saved import open_model
+from tests.saved import open_model, uncached
 
 EIP = "198.51.100.5"
 LABELS = {"ovn.kubernetes.io/vpc-nat-gw": "true", "app": "vpc-nat-gw-gw1"}
@@ -35,7 +35,7 @@ def dnat(name: str, address: str, port: int = 80, *, ready: bool = True) -> Kube
 def model(monkeypatch: pytest.MonkeyPatch) -> Iterator[Session]:
     """The saved model, in which the pod default/server is a NAT gateway with two backends for port 80."""
     session = open_model()
-    saved: Any = session.source._saved  # type: ignore[attr-defined]
+    saved: Any = uncached(session)._saved
     more = {
         "iptables-eips": [KubeObject(Metadata(name="eip5"), spec={"natGwDp": "gw1"}, status={"ip": EIP})],
         "iptables-dnat-rules": [
@@ -55,7 +55,7 @@ def model(monkeypatch: pytest.MonkeyPatch) -> Iterator[Session]:
         ]
         return kind, [*items, *more.get(resource.plural, ())]
 
-    monkeypatch.setattr(session.source, "_saved", changed)
+    monkeypatch.setattr(uncached(session), "_saved", changed)
     yield session
     session.close()
 

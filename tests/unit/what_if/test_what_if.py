@@ -48,7 +48,7 @@ def compared(model: Session, changed: Database, keys: Sequence[str]) -> NetworkC
 
 
 def test_a_policy_that_no_longer_drops(model: Session) -> None:
-    database = model.saved_southbound()
+    database = model.database("sb")
     drops = [
         ("Logical_Flow", str(row["_uuid"]), None)
         for row in database.table("Logical_Flow").rows()
@@ -70,7 +70,7 @@ def test_a_policy_that_no_longer_drops(model: Session) -> None:
 
 
 def test_the_same_flows_change_nothing(model: Session) -> None:
-    result = compared(model, model.saved_southbound(), ["default/client", "default/server"])
+    result = compared(model, model.database("sb"), ["default/client", "default/server"])
     assert (result.effects, result.compared) == ([], 0)
     assert [plain(line) for line in comparison_lines(result)] == ["No connection changes."]
 
@@ -230,7 +230,7 @@ def test_a_file_with_nothing_to_predict_is_an_error(model: Session, text: str, t
 
 def test_what_leaves_the_cluster_and_what_a_service_gets(model: Session) -> None:
     """A route that drops packets to one prefix, and an endpoint that a Service loses."""
-    database = model.saved_southbound()
+    database = model.database("sb")
     changes = []
     for row in database.table("Logical_Flow").rows():
         whole = {name: row[name] for name in ("match", "actions", "pipeline", "table_id", "priority")}

@@ -1,0 +1,11 @@
+"""The lines that benchmarks print."""
+
+from __future__ import annotations
+
+
+def line(name: str, value: float, goal: str, good: bool) -> None:
+    print(f"{name} {value:.4g} {goal} {'ok' if good else 'short'}", flush=True)
+
+
+def at_most(name: str, value: float, goal: float) -> None:
+    line(name, value, f"<={goal:g}", value <= goal)

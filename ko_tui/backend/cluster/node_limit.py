@@ -1,0 +1,111 @@
+"""Limit the nodes that one question queries, so that its cost does not grow with the cluster."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Iterator
+from contextlib import contextmanager, suppress
+from contextvars import ContextVar
+
+from ko_tui.backend.cluster.chassis import lagging_nodes
+from ko_tui.backend.cluster.connection import Cluster
+from ko_tui.backend.cluster.pods import OVS_LABELS
+from ko_tui.backend.finding import Finding, make_finding
+from ko_tui.backend.views import Pod
+from ko_tui.errors import KoError
+from ko_tui.i18n import join
+
+MAX_NODES = 5  # each takes three execs
+
+_applied: ContextVar[NodeLimit | None] = ContextVar("node limit", default=None)
+
+
+class NodeLimit:
+    """The nodes that a question may query: at most ``most``, or all if that is None. Use it from one thread.
+
+    With ``all_receivers``, the limit does not apply to the nodes of a Service's endpoints. A saved cluster has no
+    limit, since nothing runs on its nodes.
+    """
+
+    def __init__(
+        self, cluster: Cluster, most: int | None = MAX_NODES, *, all_receivers: bool = False
+    ) -> None:
+        self._cluster = cluster
+        self._most = most if cluster.live else None
+        self._admitted: set[str] = set()
+        self._offered: set[str] = set()
+        self._all_receivers = all_receivers
+        self._receivers: set[str] = set()
+
+    def admit(self, nodes: Iterable[str], *, receivers: Iterable[str] = ()) -> list[str]:
+        """Admit nodes while there is room, and return those of them that may be queried.
+
+        The order is: ``receivers``, then those of ``nodes`` that look wrong, then the others as they are given.
+        """
+        preferred = list(filter(None, receivers))
+        self._receivers.update(preferred)
+        if self._all_receivers:
+            self.require(preferred)
+        offered = list(dict.fromkeys(filter(None, (*preferred, *nodes))))
+        new = [node for node in offered if node not in self._offered]
+        self._offered.update(new)
+        room = len(new) if self._most is None else max(0, self._most - len(self._admitted))
+        if 0 < room < len(new):
+            suspects = _suspect_nodes(self._cluster)
+            new.sort(key=lambda node: (node not in preferred, node not in suspects))
+        self._admitted.update(new[:room])
+        return [node for node in offered if node in self._admitted]
+
+    def require(self, nodes: Iterable[str]) -> None:
+        """Admit nodes even beyond the limit, because the user has named them."""
+        self._admitted.update(filter(None, nodes))
+        self._offered |= self._admitted
+
+    def allows(self, node: str) -> bool:
+        """Return whether a node may be queried."""
+        return self._most is None or node in self._admitted
+
+    @property
+    def left_out(self) -> list[str]:
+        """The nodes that were offered and not admitted, sorted."""
+        return sorted(self._offered - self._admitted)
+
+    @property
+    def misses_receivers(self) -> bool:
+        """Whether a node that receives packets was left out."""
+        return not self._receivers <= self._admitted
+
+    @property
+    def findings(self) -> list[Finding]:
+        """The finding that some nodes were not queried, if that is so."""
+        if nodes := self.left_out:
+            return [make_finding("nodes.left_out", left=len(nodes), total=len(self._offered), nodes=nodes)]
+        return []
+
+    @property
+    def notes(self) -> list[str]:
+        """:attr:`findings` as sentences for a person."""
+        return [join(" ", (finding.title, finding.effect, finding.next_step)) for finding in self.findings]
+
+    @contextmanager
+    def applied(self) -> Iterator[None]:
+        """Within the block and its ``map_parallel`` threads, ``node_state`` has no data for the other nodes."""
+        token = _applied.set(self)
+        try:
+            yield
+        finally:
+            _applied.reset(token)
+
+
+def may_query(node: str) -> bool:
+    """Return whether the limit that applies to the caller, if there is one, allows a node."""
+    limit = _applied.get()
+    return limit is None or limit.allows(node)
+
+
+def _suspect_nodes(cluster: Cluster) -> set[str]:
+    """Return the nodes whose Open vSwitch pod is not ready, or that are behind the southbound database."""
+    suspects: set[str] = set()
+    with suppress(KoError):  # this only decides the order
+        suspects.update(pod.node for pod in map(Pod, cluster.app_pods(*OVS_LABELS)) if not pod.is_ready)
+        suspects.update(lagging_nodes(cluster))
+    return suspects

@@ -1,0 +1,44 @@
+"""Let similar pods share their equal parts in memory. Their fields must then never be changed in place."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Iterator
+from sys import intern
+from typing import Any, TypeVar
+
+from msgspec.json import encode
+from msgspec.structs import force_setattr
+
+from ko_tui.backend.objects import KubeObject
+
+T = TypeVar("T")
+
+_MAX_PARTS = 5000  # the replicas of a workload are neighbours in a list, so older parts are seldom needed
+
+
+def with_shared_fields(pods: Iterable[KubeObject]) -> Iterator[KubeObject]:
+    """Yield newly decoded pods, each after replacing its parts with the equal ones of earlier pods."""
+    parts: dict[bytes, Any] = {}
+
+    def share(part: T) -> T:
+        shared: T = parts.setdefault(encode(part), part)
+        return shared
+
+    for pod in pods:
+        if len(parts) > _MAX_PARTS:
+            parts.clear()
+        metadata = pod.metadata
+        force_setattr(metadata, "namespace", intern(metadata.namespace))
+        force_setattr(metadata, "labels", share(metadata.labels))
+        force_setattr(metadata, "owner_references", share(metadata.owner_references))
+        annotations = {intern(key): intern(value) for key, value in metadata.annotations.items()}
+        force_setattr(metadata, "annotations", annotations)
+        for fields in (pod.spec, pod.status):
+            for name, value in fields.items():
+                if isinstance(value, str):
+                    fields[name] = intern(value)
+                elif name == "conditions" and isinstance(value, list):
+                    fields[name] = list(map(share, value))
+                else:
+                    fields[name] = share(value)
+        yield pod

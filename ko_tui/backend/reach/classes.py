@@ -1,0 +1,199 @@
+"""Decide which endpoints can share a traced connection: by the flows, and by all else that a diagnosis reads."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Collection, Hashable, Iterable, Iterator, Sequence
+from functools import cache, partial
+
+from msgspec.structs import replace
+
+from ko_tui.backend.cluster.connection import Cluster
+from ko_tui.backend.cluster.endpoints import Endpoint, by_address
+from ko_tui.backend.cluster.node_state import interfaces_down
+from ko_tui.backend.cluster.unchecked_policies import unchecked_policies
+from ko_tui.backend.diagnosis.cause import rules_selecting
+from ko_tui.backend.diagnosis.facts import ClusterFacts
+from ko_tui.backend.diagnosis.nat_gateway import treats_alike
+from ko_tui.backend.finding import Finding
+from ko_tui.backend.progress import check_cancelled, step
+from ko_tui.backend.trace.connection_check import ConnectionCheck
+from ko_tui.backend.trace.request import TraceRequest
+from ko_tui.backend.trace.simulator_cache import SIMULATOR_LOCK
+from ko_tui.i18n import N_
+from ko_tui.ovn.simulate.equivalence import EquivalenceClasses
+from ko_tui.ovn.simulate.footprint import Footprints, TraceFootprint
+from ko_tui.ovn.simulate.port_masks import Member, mask_of, set_bits
+from ko_tui.ovn.simulate.simulator import Simulator
+
+_ABOUT_MEMBERSHIP = frozenset({"no_node_policy", "not_in_group"})
+"""The keys of findings that read an address set which no flow names."""
+
+
+class EndpointClasses:
+    """Numbers the ``endpoints`` that have their own port, and generalizes their traced connections.
+
+    A set of endpoints is a bit mask. Use it from one thread. Building it raises RequestCancelledError when cancelled.
+    """
+
+    def __init__(self, cluster: Cluster, simulator: Simulator, inventory: Collection[Endpoint]) -> None:
+        endpoints = [endpoint for endpoint in inventory if has_own_port(endpoint)]
+        self.owners = by_address(inventory)
+        self.simulator = simulator
+        self.endpoints = endpoints
+        self._cluster = cluster
+        self.numbers = {endpoint.key: number for number, endpoint in enumerate(endpoints)}
+        with step(N_("comparing ports")) as reading:
+            members = _members(cluster, endpoints)
+            classes = EquivalenceClasses(simulator.index, port_addresses(endpoints), on_flow=reading.advance)
+            self._footprints = Footprints(simulator.index, members, classes, reading.advance)
+        self.all = self._footprints.masks.all
+        self._on_node = self.partition(self.all, lambda endpoint: endpoint.node)
+        self._by_rules: dict[Hashable, dict[Hashable, int]] = {}
+
+    def mask(self, endpoints: Iterable[Endpoint]) -> int:
+        """Return the mask of some endpoints."""
+        return mask_of(self.numbers[endpoint.key] for endpoint in endpoints)
+
+    def members(self, mask: int) -> Iterator[Endpoint]:
+        """Yield the endpoints of a mask, in their order."""
+        return map(self.endpoints.__getitem__, set_bits(mask))
+
+    def partition(self, mask: int, key: Callable[[Endpoint], Hashable]) -> dict[Hashable, int]:
+        """Return the endpoints of a mask by a key."""
+        numbers: dict[Hashable, list[int]] = {}
+        for number in set_bits(mask):
+            numbers.setdefault(key(self.endpoints[number]), []).append(number)
+        return {value: mask_of(members) for value, members in numbers.items()}
+
+    def footprint(
+        self,
+        source: Endpoint,
+        destination: Endpoint | None,
+        check: ConnectionCheck,
+        request: TraceRequest,
+        addresses: Sequence[str] = (),
+    ) -> TraceFootprint:
+        """Return the pairs for which a checked connection stands.
+
+        ``destination`` is None if other destinations are of no interest; its ``addresses`` are then needed.
+        """
+        constants = (*addresses, request.src_ip, request.src_mac, request.dst_mac)
+        with SIMULATOR_LOCK:
+            footprint = self._footprints.of(
+                self.numbers[source.key],
+                None if destination is None else self.numbers[destination.key],
+                check.steps,
+                filter(None, constants),
+            )
+        sources = footprint.sources & self._named_alike(source, check)
+        destinations = footprint.destinations
+        if destination is not None:
+            destinations &= (
+                1 << self.numbers[destination.key]
+                if check.gateways
+                else self._named_alike(destination, check)
+            )
+        if check.gateways:
+            sources = self.mask(
+                other for other in self.members(sources) if self._nat_agrees(check, source, other)
+            )
+        return replace(footprint, sources=sources, destinations=destinations)
+
+    def sources(self, footprint: TraceFootprint, destination: int | None = None) -> int:
+        """Return the sources whose connections to a destination, given by its number, are in a footprint."""
+        return self._footprints.sources(footprint, destination)
+
+    def _named_alike(self, end: Endpoint, check: ConnectionCheck) -> int:
+        """Return the endpoints for which the texts of a check hold, once they have their names in place of ``end``."""
+        members = (
+            self.all if check.steps else self._on_node[end.node]
+        )  # the node may have failed to find a MAC
+        for finding in check.verdicts:
+            if finding.key in _ABOUT_MEMBERSHIP:
+                return 1 << self.numbers[end.key]
+            if end.node == finding.facts.get("node") or "nodes" in finding.facts:
+                members &= self._on_node[end.node]
+        if check.names_rules:
+            for cause in check.causes:
+                if cause.facts.get("peer", {}).get("name") == end.key:
+                    members &= self._selected_alike(cause, end)
+        return members
+
+    def _selected_alike(self, cause: Finding, peer: Endpoint) -> int:
+        """Return the endpoints that the same rules of a policy select as a peer. Its explanation depends on that."""
+        family = 6 if ":" in cause.facts["peer"]["address"] else 4
+        key = (cause.cause and (cause.cause.kind, cause.cause.path), cause.facts["direction"], family)
+        facts = ClusterFacts(self._cluster)
+        selecting = facts.read("rules", partial(rules_selecting, self._cluster, cause))
+        if selecting is None:
+            return 1 << self.numbers[peer.key] if facts.unread else self.all
+        if key not in self._by_rules:
+            self._by_rules[key] = self.partition(self.all, selecting)
+        return self._by_rules[key].get(selecting(peer), 0)
+
+    def _nat_agrees(self, check: ConnectionCheck, traced: Endpoint, source: Endpoint) -> bool:
+        """Return whether the NAT gateways on the traced path treat another source's address in the same way."""
+        addresses = dict(zip(traced.ips, source.ips, strict=True))
+        return all(
+            treats_alike(self._cluster, gateway, addresses.get(gateway.flow.source, gateway.flow.source))
+            for gateway in check.gateways
+        )
+
+
+def _members(cluster: Cluster, endpoints: Sequence[Endpoint]) -> list[Member]:
+    """Return the endpoints with what, besides the flows, the rules of a diagnosis read about them."""
+    facts = ClusterFacts(cluster)
+    ports = facts.bindings.ports
+    shared = {name for groups in facts.bindings.shared().values() for group in groups for name in group}
+    settings = cache(partial(_node_settings, facts))
+    members = []
+    for endpoint in endpoints:
+        check_cancelled()
+        chassis = ports[endpoint.lsp].chassis if endpoint.lsp in ports else ""
+        claimant = (facts.node_names or {}).get(chassis)
+        kind = (
+            (endpoint.kind, endpoint.vpc, endpoint.switch, endpoint.gateway, endpoint.cidr, endpoint.vlan),
+            (endpoint.security_groups, tuple(nic.cidr for nic in endpoint.attached)),
+            settings(endpoint.node) if claimant == endpoint.node else (endpoint.node, claimant),
+            endpoint.lsp in shared and endpoint.lsp,
+            facts.read("NetworkPolicy", partial(unchecked_policies, cluster, endpoint)),
+        )
+        members.append(Member(endpoint.lsp, _addresses(endpoint), kind, endpoint.uid))
+    return members
+
+
+def _node_settings(facts: ClusterFacts, node: str) -> Hashable:
+    mappings = facts.bridge_mappings(node)
+    networks = None if mappings is None else frozenset(mappings)
+    return frozenset(facts.tunnel_types(node) or ()), networks, facts.in_userspace(node)
+
+
+def node_condition(cluster: Cluster) -> Callable[[Endpoint], Hashable]:
+    """Return a function with equal values for endpoints whose nodes, as they are now, pass packets alike."""
+    facts = ClusterFacts(cluster)
+
+    @cache
+    def of_node(node: str) -> tuple[str, frozenset[str]] | None:
+        down = frozenset(interfaces_down(cluster, node).values())
+        is_special = down or facts.node_fault(node, by_tunnel=True)
+        return (node, down) if is_special else None
+
+    def of_endpoint(endpoint: Endpoint) -> Hashable:
+        condition = of_node(endpoint.node)
+        return condition and (condition[0], endpoint.lsp in condition[1] and endpoint.lsp)
+
+    return of_endpoint
+
+
+def has_own_port(endpoint: Endpoint) -> bool:
+    """Return whether a trace can start at an endpoint. A pod on the host network is its node."""
+    return bool(endpoint.lsp) and not endpoint.why_untraceable and not endpoint.host_network
+
+
+def port_addresses(endpoints: Iterable[Endpoint]) -> dict[str, tuple[str, ...]]:
+    """Return the IP and MAC addresses of the endpoints by the names of their logical ports."""
+    return {endpoint.lsp: _addresses(endpoint) for endpoint in endpoints if endpoint.lsp}
+
+
+def _addresses(endpoint: Endpoint) -> tuple[str, ...]:
+    return (*endpoint.ips, endpoint.mac) if endpoint.mac else endpoint.ips

@@ -1,0 +1,24 @@
+"""Keep the C library from holding on to memory that was freed."""
+
+from __future__ import annotations
+
+import sys
+from contextlib import suppress
+
+_M_MMAP_THRESHOLD = -3
+_M_ARENA_MAX = -8
+_LARGE_BYTES = 256 * 1024
+
+
+def limit_heap() -> None:
+    """Have glibc use one heap for all threads, and return large blocks at once (mallopt(3)). Elsewhere do nothing.
+
+    By default it has up to eight heaps for each core, and each keeps the most that its threads have ever used.
+    """
+    if sys.platform == "linux":
+        with suppress(ImportError, OSError, AttributeError):
+            import ctypes  # not every build of Python has it
+
+            libc = ctypes.CDLL(None)
+            libc.mallopt(_M_ARENA_MAX, 1)
+            libc.mallopt(_M_MMAP_THRESHOLD, _LARGE_BYTES)

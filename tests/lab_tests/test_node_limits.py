@@ -1,0 +1,140 @@
+"""Which nodes a question queries, and what it says about the others."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from contextlib import closing
+from typing import Any
+
+import pytest
+
+from ko_tui.backend.cluster import node_limit
+from ko_tui.backend.cluster.node_limit import NodeLimit
+from ko_tui.backend.cluster.options import SessionOptions
+from ko_tui.backend.cluster.runner import CommandRun
+from ko_tui.backend.drops.counters import read_drop_counters
+from ko_tui.backend.drops.query import DropsResult
+from ko_tui.backend.inventory import why
+from ko_tui.backend.kube.client import open_live
+from ko_tui.backend.reach.reachability import reach
+from ko_tui.backend.session import Session
+from ko_tui.backend.status import collect, schedule
+from ko_tui.backend.trace.request import TraceRequest
+from ko_tui.backend.views import Pod
+from ko_tui.render.glyphs import glyphs
+from ko_tui.render.lines import plain
+from ko_tui.render.status.health import health_sections
+from tests.lab.round_trips import DelayedSource
+from tests.lab.running import RunningLab
+from tests.lab.topology import NODES, WORKER2
+
+pytestmark = pytest.mark.lab
+
+
+class CountingSession(Session):
+    """A session that keeps every command that it has run."""
+
+    def __init__(self, lab: RunningLab) -> None:
+        self.runs: list[CommandRun] = []
+        source = open_live(str(lab.kubeconfig), "admin")
+        super().__init__(source, SessionOptions(), audit=lambda run, *_: self.runs.append(run))
+
+    def nodes_that_ran(self, word: str) -> list[str]:
+        """Return the node of each command in an Open vSwitch pod that has this word, sorted."""
+        nodes = {pod.name: Pod(pod).node for pod in self.app_pods("ovs")}
+        return sorted(nodes[run.pod.name] for run in self.runs if run.pod.name in nodes and word in run.argv)
+
+
+@pytest.fixture
+def session(running_lab: RunningLab) -> Iterator[CountingSession]:
+    session = CountingSession(running_lab)
+    yield session
+    session.close()
+
+
+def test_reach_queries_the_receiving_node_and_marks_the_other_nodes(session: CountingSession) -> None:
+    request = TraceRequest("everybody", "default/server")
+    home = next(end.node for end in session.inventory().endpoints if end.key == "default/server")
+    limit = NodeLimit(session, 1)
+    limited = {result.source.key: result for result in reach(session, request, nodes=limit)}
+    for word in ("ovs/route/show", "connection-status", "link_state=down"):
+        assert session.nodes_that_ran(word) == [home]
+    assert len(session.runs) + (node_limit.MAX_NODES - 1) * 3 <= 25
+    others = sorted({result.node for result in limited.values()} - {home})
+    assert len(others) == len(NODES) - 1 and limit.findings[0].facts["nodes"] == others
+
+    for full in reach(session, request):
+        result = limited[full.source.key]
+        if full.source.kind == "node" and full.node != home:
+            assert (result.reached, result.key) == (None, "node_not_checked")
+        else:
+            assert (result.reached, result.key) == (full.reached, full.key)
+
+
+@pytest.fixture
+def one_node(monkeypatch: pytest.MonkeyPatch) -> None:
+    """The lab counts as a large cluster, of which a status queries one node."""
+    for module in (collect, schedule):
+        monkeypatch.setattr(module, "MAX_NODES", 1)
+
+
+@pytest.mark.usefixtures("one_node")
+def test_status_gives_no_tick_to_a_node_that_it_did_not_query(session: CountingSession) -> None:
+    health = collect.collect_health(session)
+    (queried,) = session.nodes_that_ran("dump-aggregate")
+    assert len(session.runs) <= 40 + schedule.NODE_EXECS
+    assert not any(run.tool in ("ovn-nbctl", "ovn-sbctl") for run in session.runs)
+    assert (health.not_queried, health.exit_code, len(health.partial)) == (len(NODES) - 1, 0, 1)
+    sections = health_sections(health, 120)
+    ticked = [
+        plain(line) for line in (*sections["summary"], *sections["nodes"]) if glyphs().ok in plain(line)
+    ]
+    assert [line.split()[1] for line in ticked] == [queried]
+
+
+@pytest.mark.usefixtures("one_node")
+def test_status_queries_the_node_that_looks_wrong(session: CountingSession, running_lab: RunningLab) -> None:
+    cni = next(pod.name for pod in session.app_pods("kube-ovn-cni") if Pod(pod).node == WORKER2)
+    before = running_lab.get("Pod", cni, "kube-system")["status"]
+
+    def set_status(status: dict[str, Any]) -> None:
+        running_lab.patch("Pod", cni, "kube-system", lambda pod: pod.update(status=status))
+
+    set_status(before | {"conditions": [{"type": "Ready", "status": "False"}]})
+    try:
+        session.cache.forget()
+        collect.collect_health(session)
+    finally:
+        set_status(before)
+    assert session.nodes_that_ran("dump-aggregate") == [WORKER2]
+
+
+def test_why_makes_only_small_queries_in_a_large_cluster(
+    running_lab: RunningLab, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(why, "MAX_NODES", 1)
+    delayed = DelayedSource(open_live(str(running_lab.kubeconfig), "admin"))
+    with closing(Session(delayed, SessionOptions())) as session:
+        result = delayed.run(lambda: why.Why("default/server").run(session))
+        assert not any(replicator.replica for replicator in session.replicators.values())
+    assert result.ok is None
+    assert [check.key for check in result.checks[-2:]] == ["pod.started", "pod.unchecked"]
+    assert delayed.round_trips <= 12, delayed.timeline()
+    execs = [arguments for _, method, arguments, _ in delayed.calls if method == "exec"]
+    assert len(execs) <= 11 and len(delayed.calls) - len(execs) <= 6, delayed.timeline()
+    assert len({pod for pod, _ in execs if pod.container == "openvswitch"}) == 1
+    queries = [argv[-1] for _, argv in execs if "query" in argv]
+    assert queries and not any('"where":[]' in query for query in queries if "Port" in query)
+
+
+def test_drops_reads_the_nodes_in_turns_and_names_the_others(session: CountingSession) -> None:
+    first = read_drop_counters(session, most=1)
+    assert len(first.node_counters) == first.nodes_read == 1
+    result = DropsResult.of(first)
+    assert result.ok is not True
+    assert sorted({*result.not_read, *first.node_counters}) == sorted(node.name for node in NODES)
+    assert read_drop_counters(session, first, same_nodes=True).left_out == first.left_out
+    second = read_drop_counters(session, first, most=1)
+    third = read_drop_counters(session, second, most=1)
+    assert len(third.node_counters) == len(NODES)
+    assert all(row.new is None for row in third.rows if row.node in third.left_out)

@@ -1,0 +1,137 @@
+"""Nodes that were not queried and copies that may be stale are reported, and do not count as a yes."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from pathlib import Path
+from typing import Any
+
+import pytest
+
+from ko_tui.backend.cluster.node_limit import NodeLimit
+from ko_tui.backend.cluster.options import SessionOptions
+from ko_tui.backend.cluster.replica import Replica
+from ko_tui.backend.finding import Severity
+from ko_tui.backend.inventory.pods import Pods
+from ko_tui.backend.query import Query, Result
+from ko_tui.backend.reach import baseline, reachability
+from ko_tui.backend.reach.check_query import Check
+from ko_tui.backend.reach.reach_query import ReachQuery
+from ko_tui.backend.session import Session, open_session
+from ko_tui.backend.snapshot.archive import FORMAT, SnapshotManifest, write_archive
+from ko_tui.backend.snapshot.save import _Saver
+from ko_tui.backend.stale_copies import stale_findings
+from ko_tui.render.status.problems import network_tests_finding
+from tests.changed_model import changed_model
+
+TO_SERVER = "[[test]]\nto = 'default/server icmp'\nallow = 'default/client'\n"
+TO_WEB = "[[test]]\nto = 'default/web-0 icmp'\nallow = 'default/client'\n"
+TO_SERVICE = "[[test]]\nto = 'svc/default/web:80'\nallow = 'default/client'\n"
+DOUBT = "OVN_Southbound has lost quorum."
+
+
+@pytest.fixture
+def model() -> Iterator[Session]:
+    session = changed_model()
+    yield session
+    session.close()
+
+
+@pytest.fixture
+def queried(monkeypatch: pytest.MonkeyPatch) -> set[str]:
+    """The nodes that are queried, if the model counts as a live cluster with a limit of one node."""
+    create = NodeLimit.__init__
+    nodes: set[str] = set()
+
+    def create_limited(limit: NodeLimit, *args: Any, **options: Any) -> None:
+        create(limit, *args, **options)
+        limit._most = 1
+
+    def receivers(_: object, destination: Any) -> list[str]:
+        return [destination.node] if destination.node else ["first", "second"]
+
+    monkeypatch.setattr(NodeLimit, "__init__", create_limited)
+    monkeypatch.setattr(reachability.Reachability, "_receivers", receivers)
+    monkeypatch.setattr(reachability, "prefetch_node_state", lambda _, names: nodes.update(names))
+    return nodes
+
+
+def keys(result: Result) -> set[str]:
+    return {finding.key for finding in result.findings}
+
+
+def test_check_queries_every_receiving_node(model: Session, queried: set[str]) -> None:
+    homes = {
+        end.node for end in model.inventory().endpoints if end.key in ("default/server", "default/web-0")
+    }
+    assert Check(tests=TO_SERVER + TO_WEB + TO_SERVICE).run(model).ok
+    assert len(homes) == 2 and queried >= {*homes, "first", "second"}
+
+
+@pytest.mark.usefixtures("queried")
+def test_reach_is_unknown_without_the_nodes_of_the_endpoints(model: Session) -> None:
+    result = ReachQuery(("svc/default/web", "tcp", "80"), sources="^default/client$").run(model)
+    assert result.ok is None and keys(result) == {"nodes_not_checked", "nodes.left_out"}
+    assert ReachQuery(to="default/web$", sources="^default/client$").run(model).ok is None
+
+
+@pytest.mark.usefixtures("queried")
+@pytest.mark.parametrize(
+    ("text", "severity"),
+    [
+        (TO_WEB, Severity.INFO),
+        (TO_SERVICE, Severity.UNKNOWN),
+        (TO_SERVICE.replace("allow", "deny"), Severity.WARNING),
+    ],
+)
+def test_the_dashboard_counts_the_nodes_that_were_left_out(
+    model: Session, tmp_path: Path, text: str, severity: Severity
+) -> None:
+    file = tmp_path / "network.toml"
+    file.write_text(text)
+    finding = network_tests_finding(model.network_tests(str(file)))
+    assert finding.severity is severity and finding.title.endswith("nodes not queried")
+
+
+def put_in_doubt(model: Session) -> None:
+    model.cache.put(("replica", "sb"), Replica(model.database("sb"), doubt=DOUBT))
+
+
+@pytest.mark.usefixtures("queried")
+def test_write_reports_what_was_left_out_or_may_be_stale(
+    model: Session, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    destinations = baseline._destinations
+    monkeypatch.setattr(baseline, "_destinations", lambda *args: list(destinations(*args))[:1])
+    put_in_doubt(model)
+    result = Check(str(tmp_path / "network.toml"), write=True).run(model)
+    assert result.ok is None and keys(result) >= {"nodes.left_out", "database.stale"}
+
+
+@pytest.mark.parametrize(
+    ("query", "ok"),
+    [
+        (Check(tests=TO_SERVER), True),
+        (Check(tests=TO_SERVER.replace("allow", "deny")), False),
+        (ReachQuery(("default/server",), sources="^default/client$"), True),
+        (Pods("^default/client$"), True),
+    ],
+)
+def test_a_stale_copy_turns_a_yes_into_unknown(model: Session, query: Query[Result], ok: bool) -> None:
+    assert query.run(model).ok is ok
+    put_in_doubt(model)
+    result = query.run(model)
+    assert result.ok is (None if ok else False) and "database.stale" in keys(result)
+
+
+def test_a_snapshot_keeps_the_doubt(model: Session, tmp_path: Path) -> None:
+    put_in_doubt(model)
+    path = tmp_path / "stale.kosnap"
+    with write_archive(path, None) as writer:
+        _Saver(model, model, writer, with_pod_logs=False, log_error=None)._save_database("sb")
+        manifest = writer.finish(SnapshotManifest(FORMAT, "2026-01-01T00:00:00Z"))
+    assert [failure.reason for failure in manifest.failed] == [DOUBT]
+    saved = open_session(SessionOptions(snapshot=str(path)))
+    (finding,) = stale_findings(saved)
+    saved.close()
+    assert finding.title.endswith(DOUBT)

@@ -1,0 +1,76 @@
+"""Which nodes a repeated status queries, and how many commands that takes each minute."""
+
+from __future__ import annotations
+
+from collections.abc import Hashable
+
+import pytest
+
+from ko_tui.backend.status import schedule
+from ko_tui.backend.status.schedule import MAX_NODES, MAX_SUSPECTS, NODE_EXECS, Schedule
+
+CENTRAL = {"nb": 6, "sb": 6, "northd": 3, "size": 1}
+TICK = 10.0
+
+
+@pytest.fixture
+def clock(monkeypatch: pytest.MonkeyPatch) -> list[float]:
+    seconds = [1e9]
+    monkeypatch.setattr(schedule, "now", lambda: seconds[0])
+    return seconds
+
+
+def nodes(count: int) -> dict[str, Hashable]:
+    return {f"node-{number:04d}": 0 for number in range(count)}
+
+
+@pytest.mark.parametrize(("count", "per_minute"), [(3, 8), (100, 40), (1000, 40)])
+def test_an_idle_screen_comes_to_every_node_within_its_budget(
+    clock: list[float], count: int, per_minute: int
+) -> None:
+    plan = Schedule()
+    versions = nodes(count)
+    assert set(plan.central_parts(CENTRAL, 0)) == set(CENTRAL)
+    queried = list(plan.choose_nodes(versions, ()).due)
+    assert len(queried) == min(count, MAX_NODES)
+    first = len(queried)
+    parts: list[str] = []
+    minutes = 25
+    for _ in range(int(minutes * 60 / TICK)):
+        clock[0] += TICK
+        parts += plan.central_parts(CENTRAL, 0)
+        queried += plan.choose_nodes(versions, ()).due
+    assert (len(queried) - first) * NODE_EXECS + sum(CENTRAL[part] for part in parts) <= per_minute * minutes
+    assert set(parts) == set(CENTRAL)
+    assert len(set(queried)) == min(count, len(queried)) >= min(count, 100)
+
+
+def test_many_suspects_leave_room_for_a_sample() -> None:
+    suspects = list(nodes(100))
+    due = Schedule().choose_nodes(nodes(400), suspects).due
+    assert len(set(due)) == MAX_NODES and due[:MAX_SUSPECTS] == suspects[:MAX_SUSPECTS]
+
+
+@pytest.mark.usefixtures("clock")
+def test_a_change_or_a_problem_does_not_wait_for_its_turn() -> None:
+    plan = Schedule()
+    plan.choose_nodes(nodes(3), ())
+    plan.central_parts(CENTRAL, "term 1")
+    assert not plan.choose_nodes(nodes(3), ()).due and not plan.central_parts(CENTRAL, "term 1")
+    restarted = nodes(3) | {"node-0001": 1}
+    assert plan.choose_nodes(restarted, ()).due == ["node-0001"]
+    assert len(plan.central_parts(CENTRAL, "term 2")) == len(CENTRAL)
+    plan.record_trouble({"node-0002"}, central=True)
+    assert plan.choose_nodes(restarted, ["node-0000"]).due == ["node-0002", "node-0000"]
+    assert len(plan.central_parts(CENTRAL, "term 2")) == len(CENTRAL)
+
+
+def test_an_outdated_result_is_not_kept(clock: list[float]) -> None:
+    plan = Schedule()
+    first = plan.choose_nodes(nodes(400), ()).due
+    assert set(plan.choose_nodes(nodes(400), ()).kept) == set(first)
+    all_restarted = dict.fromkeys(nodes(400), 1)
+    choice = plan.choose_nodes(all_restarted, ())
+    assert len(choice.due) == MAX_SUSPECTS and not choice.kept
+    clock[0] += schedule.KEPT_SECONDS + 1
+    assert not plan.choose_nodes(all_restarted, ()).kept
