@@ -31,7 +31,7 @@ JOBS: dict[str, tuple[str, Mapping[str, Any], str]] = {
     "Why does one request in three hang?": ("trace", {"source": "default/dhcp-pod", **WEB}, '"reply_lost"'),
     "Why has tenant-b no network?": ("why", {"pod": "vpc2/tenant-b"}, "No interface"),
     "Since when is this Service down?": ("when", EMPTY, "T14:03"),
-    "Is the cluster healthy, and what do I do?": ("status", {}, "ko-tui why vpc2/tenant-b"),
+    "Is the cluster healthy, and what do I do?": ("status", {}, "why vpc2/tenant-b"),
     "Who has this address?": ("whois", {"text": "10.16.0.12"}, "web-0"),
     "Who cannot reach this Service?": ("reach", WEB, "of 18 can connect"),
     "Which rule nearly allows it?": ("why_not", API, "is not in $np1.prod.ingress.allow"),

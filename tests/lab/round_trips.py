@@ -11,7 +11,9 @@ from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor, wait
 from pathlib import Path
 from typing import Any, TypeVar
+from unittest.mock import patch
 
+from ko_tui.backend.cluster import followers, leader
 from ko_tui.backend.source import Source
 
 T = TypeVar("T")
@@ -20,6 +22,7 @@ CONNECT = 2  # TCP and TLS 1.3; one more where the server rejects the first key 
 REQUEST = 1  # also for an exec, whose output follows the response to its upgrade
 _QUIET_CHECKS = 3
 _CHECK_SECONDS = 0.003
+_NEVER = 600.0  # seconds
 
 
 class DelayedSource:
@@ -42,7 +45,12 @@ class DelayedSource:
 
     def run(self, work: Callable[[], T]) -> T:
         """Return the result of work that uses this source. ``round_trips`` is then its longest chain."""
-        with ThreadPoolExecutor(1) as pool:
+        # A held response must not count as a slow server, or the other members would be queried too.
+        with (
+            patch.object(leader, "HEAD_START", _NEVER),
+            patch.object(followers, "PROBE_SECONDS", _NEVER),
+            ThreadPoolExecutor(1) as pool,
+        ):
             future = pool.submit(work)
             quiet = 0
             while not wait([future], _CHECK_SECONDS).done:

@@ -173,12 +173,16 @@ def _read_objects(cluster: Cluster, kind: str, changes: Sequence[ObjectChange]) 
     return items
 
 
-def _writer_of(item: KubeObject, change: ObjectChange) -> str:
-    """Return the field manager that wrote an object just before its change; "" if it is not known."""
-    writes = [
+def last_writes(item: KubeObject) -> list[tuple[float, str]]:
+    """Return when each field manager last wrote an object, with its name. Status and Kube-OVN are left out."""
+    return [
         (datetime.fromisoformat(entry.time).timestamp(), entry.manager)
         for entry in item.metadata.managed_fields
         if entry.time and not entry.subresource and not entry.manager.startswith("kube-ovn")
     ]
-    time, manager = max(writes, default=(0.0, ""))
+
+
+def _writer_of(item: KubeObject, change: ObjectChange) -> str:
+    """Return the field manager that wrote an object just before its change; "" if it is not known."""
+    time, manager = max(last_writes(item), default=(0.0, ""))
     return manager if abs(change.time - time) < PROPAGATION_SECONDS else ""

@@ -15,11 +15,12 @@ from msgspec.structs import replace
 from ko_tui.backend.history.past_state import CLOCK_TOLERANCE, TICK
 from ko_tui.backend.history.replay import PastTrace
 from ko_tui.ovn.explain.changes import ObjectChange, PossibleCause
-from ko_tui.ovn.explain.deltas import MERGE_SECONDS
+from ko_tui.ovn.explain.deltas import MERGE_SECONDS, UNFINISHED_SECONDS
 from ko_tui.ovn.explain.northbound import HINT_LENGTH
 from ko_tui.ovn.explain.objects import describe_object
 from ko_tui.ovn.ovsdb.database import Database
 from ko_tui.ovn.ovsdb.history import Transaction
+from ko_tui.ovn.row_names import match_name
 from ko_tui.ovn.simulate.flow_index import CompiledFlow
 from ko_tui.util.regex import regex
 
@@ -71,8 +72,10 @@ def find_cause(changes: Sequence[PossibleCause], update: FlowUpdate) -> Possible
     return None
 
 
-def with_pods_first(cause: PossibleCause, changes: Sequence[ObjectChange]) -> list[ObjectChange]:
-    """Return what to name for a cause: the pod that a policy gained or lost, or first the deleted pods of a Service."""
+def with_pods_first(cause: PossibleCause, changes: Sequence[PossibleCause]) -> list[ObjectChange]:
+    """Return what to name for a cause: the pod that a policy or group gained or lost; a Service's deleted pods."""
+    if annotated := _annotated_pod(cause, changes):
+        return [replace(annotated, time=min(annotated.time, cause.time))]
     if cause.selection:
         return [replace(cause, object=cause.selection.pod, parts=cause.selection.parts)]
     deletions = [
@@ -84,6 +87,20 @@ def with_pods_first(cause: PossibleCause, changes: Sequence[ObjectChange]) -> li
         and abs(change.time - cause.time) <= TERMINATION_SECONDS
     ]
     return [*deletions, cause]
+
+
+def _annotated_pod(cause: PossibleCause, changes: Sequence[PossibleCause]) -> PossibleCause | None:
+    """Return the change of the pod that made a SecurityGroup gain or lose it. A group does not select its pods."""
+    if cause.object.kind != "SecurityGroup" or cause.commands:
+        return None
+    pods = (
+        change
+        for change in changes
+        if change.object.path in cause.members
+        and match_name(cause.object.name) in map(match_name, change.security_groups)
+        and abs(change.time - cause.time) <= UNFINISHED_SECONDS
+    )
+    return min(pods, key=lambda change: abs(change.time - cause.time), default=None)
 
 
 def _read_written(transaction: Transaction, south: tuple[Database, Database]) -> _Written:

@@ -18,7 +18,8 @@ from ko_tui.backend.cluster.service_proxy import service_proxy
 from ko_tui.backend.cluster.services import host_of
 from ko_tui.backend.database_log.changes import rule_lookup, service_refs
 from ko_tui.backend.database_log.log import DatabaseLog, read_database_logs
-from ko_tui.backend.history.cause import TERMINATION_SECONDS, FlowUpdate, find_cause, with_pods_first
+from ko_tui.backend.history.cause import TERMINATION_SECONDS, FlowUpdate, find_cause
+from ko_tui.backend.history.edited_objects import EditedObjects
 from ko_tui.backend.history.past_state import CLOCK_TOLERANCE, NORTHD, NORTHD_SECONDS, TICK, stop_if_cancelled
 from ko_tui.backend.history.replay import MATCH_TABLES, PastTrace, trace_on_state
 from ko_tui.backend.history.target_ports import container_ports, target_ports
@@ -80,12 +81,13 @@ def connection_history(
     north_log, south_log = read_database_logs(cluster, cancel=cancel)
     replay = _Replay(cluster, plan, north_log.history, south_log.history)
     find_changes = partial(find_possible_causes, services=service_refs(cluster), rules=rule_lookup(cluster))
+    edits = EditedObjects(cluster)
     first = replay.trace
     states = [StateChange(south_log.history.since, first.works, first.text, first.result)]
     for retrace in replay.run(cancel):
         if _is_same_state(states[-1], retrace.after):
             continue
-        state = _state_change(retrace, find_changes)
+        state = _state_change(retrace, find_changes, edits)
         if len(states) == 1 and not retrace.ports_existed:
             states.clear()  # the connection was not broken before: its pod did not exist yet
         elif _ends_startup(states[-1], state):
@@ -96,7 +98,7 @@ def connection_history(
         states[-1] = replace(states[-1], works=present.works, text=present.text, result=present.result)
     if any(_backends(state.result) for state in states) or _is_unused_cluster_ip(cluster, plan):
         states = list(_judge_target_ports(cluster, _judge_missing_vip(cluster, plan, states)))
-    return ConnectionHistory(_mark_brief_states(states)[::-1], south_log)
+    return ConnectionHistory(_mark_brief_states(_join_steps(states))[::-1], south_log)
 
 
 class _Replay:
@@ -177,7 +179,7 @@ def _is_same_state(state: StateChange, trace: PastTrace) -> bool:
     return (trace.works, trace.text) == (state.works, state.text) and not is_retargeted
 
 
-def _state_change(retrace: _Retrace, find_changes: _ChangeFinder) -> StateChange:
+def _state_change(retrace: _Retrace, find_changes: _ChangeFinder, edits: EditedObjects) -> StateChange:
     transaction = retrace.transaction
     trace = retrace.after
     state = StateChange(transaction.time, trace.works, trace.text, trace.result, transaction.comment)
@@ -189,7 +191,7 @@ def _state_change(retrace: _Retrace, find_changes: _ChangeFinder) -> StateChange
         if cause := find_cause(changes, retrace):
             removed_vips = frozenset() if cause.commands else cause.removed_vips
             # The controller may finish a change after the step that decided.
-            causes = with_pods_first(replace(cause, time=min(cause.time, transaction.time)), changes)
+            causes = edits.name(replace(cause, time=min(cause.time, transaction.time)), changes)
             return replace(state, causes=causes, removed_vips=removed_vips, starts_change=not cause.is_undone)
     return state
 
@@ -251,6 +253,26 @@ def _judge_target_ports(cluster: Cluster, states: Iterable[StateChange]) -> Iter
         else:
             yield state
         earlier |= ports
+
+
+def _join_steps(states: Sequence[StateChange]) -> list[StateChange]:
+    """Return the states, oldest first. Steps of one change with the same outcome become one, with the last verdict."""
+    joined = [states[0]]
+    for state in states[1:]:
+        previous = joined[-1]
+        if state.works is previous.works and _has_same_change(state, previous):
+            joined[-1] = replace(state, time=previous.time, starts_change=previous.starts_change)
+        else:
+            joined.append(state)
+    return joined
+
+
+def _has_same_change(state: StateChange, previous: StateChange) -> bool:
+    if not (state.causes and previous.causes):
+        return False
+    cause = state.causes[-1]
+    earlier = previous.causes[-1]
+    return (cause.object, cause.first) == (earlier.object, earlier.first)
 
 
 def _mark_brief_states(states: Sequence[StateChange]) -> list[StateChange]:

@@ -18,7 +18,7 @@ from ko_tui.backend.cluster.endpoints import Endpoint, logical_port
 from ko_tui.backend.cluster.pods import CNI, CONTROLLER, OvsNotReadyError, why_not_running
 from ko_tui.backend.cluster.switch_ports import interface_of
 from ko_tui.backend.finding import Finding, Report, Severity, make_finding
-from ko_tui.backend.source import KUBE_OVN_KINDS, NAMESPACES, NODES, PODS, SUBNETS
+from ko_tui.backend.source import KUBE_OVN_KINDS, NAMESPACES, NODES, PODS, SUBNETS, NotFoundError
 from ko_tui.backend.status.faults import make_fault
 from ko_tui.backend.status.pod_messages import ComponentMessages, log_tail
 from ko_tui.backend.status.pod_requests import find_refusal, unusable_addresses
@@ -156,7 +156,10 @@ def _scheduling_step(cluster: Cluster, pod: Pod, nic: Endpoint) -> Finding:
         return make_finding(
             "pod.node", name=nic.name, namespace=nic.namespace, why=scheduled.message if scheduled else ""
         )
-    node = Node(cluster.source.get(NODES, "", nic.node))
+    try:
+        node = Node(cluster.source.get(NODES, "", nic.node))
+    except NotFoundError:
+        return make_finding("pod.missing_node", node=nic.node)
     if node.is_ready:
         return make_finding("pod.node", "ok", node=nic.node)
     ready = node.condition("Ready")

@@ -7,7 +7,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Mapping
 
-from ko_tui.backend.json_fields import number_field, text_field
+from ko_tui.backend.json_fields import number_field, text_field, texts_field
 from ko_tui.backend.objects import KubeObject
 from ko_tui.backend.views import Subnet
 from ko_tui.backend.what_if.northbound import VENDOR_IDS, ip_field
@@ -45,7 +45,11 @@ def vlan_tag(vlan: KubeObject) -> int | None:
 
 
 def put_localnet_port(work: Reconciliation, subnet: Subnet) -> None:
-    """Write the port that leads to the physical network. An existing one keeps its tag."""
+    """Write the port that leads to the physical network.
+
+    An existing one gets its tag from the update of the Vlan, which only follows if ``status.subnets`` lacks the Subnet.
+    A Vlan keeps listing a Subnet that left it, so a Subnet that returns keeps the tag of the other Vlan.
+    """
     vlan = work.object("Vlan", subnet.vlan)
     if vlan is None:
         return
@@ -57,6 +61,8 @@ def put_localnet_port(work: Reconciliation, subnet: Subnet) -> None:
         port["external_ids"] = {**VENDOR_IDS, "ls": subnet.name, **networks}
         if work.release >= (1, 15):
             port["options"] = options
+        if subnet.name not in texts_field(vlan.status, "subnets"):
+            port["tag"] = vlan_tag(vlan)
 
 
 def put_overlay_sets(work: Reconciliation, vpc: str) -> None:

@@ -70,6 +70,9 @@ class PossibleCause(ObjectChange):
     is_undone: bool = False  # see Delta
     removed_vips: frozenset[str] = frozenset()  # each with its port
     removed_backends: frozenset[str] = frozenset()  # the pods, as ``namespace/name``
+    adds_backends: bool = False
+    members: frozenset[str] = frozenset()  # the pods that a group gained or lost, if that is all that changed
+    security_groups: frozenset[str] = frozenset()  # that a pod joined or left
 
 
 class ChangeSet(Struct):
@@ -135,6 +138,9 @@ class _Log:
                 fact.about.partition(" ")[0] for fact in removed if fact.form == "service"
             ),
             removed_backends=frozenset(pod.path for pod in backends if pod),
+            adds_backends=any(fact.form == "endpoint" and count > 0 for fact, count in delta.balance.items()),
+            members=_changed_members(delta),
+            security_groups=frozenset(fact.value for fact in delta.balance if fact.form == "security_group"),
         )
 
     def _is_routine(self, fact: RowFact, count: int, transaction: Transaction) -> bool:
@@ -205,6 +211,12 @@ def _to_change(delta: Delta) -> ObjectChange:
         started=first.time,
         existence=existence(delta.balance),
     )
+
+
+def _changed_members(delta: Delta) -> frozenset[str]:
+    facts = [fact for fact in delta.balance if not fact.is_implied]
+    has_only_members = all(fact.form == "member" for fact in facts)
+    return frozenset(fact.value for fact in facts if has_only_members)
 
 
 def _deletion_note(delta: Delta) -> Iterator[str]:

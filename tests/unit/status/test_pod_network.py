@@ -122,3 +122,14 @@ def test_the_same_as_json(capsys: pytest.CaptureFixture[str]) -> None:
     assert main([ON_MODEL, "why", "default/pending", "--json"]) == 1
     report = json.loads(capsys.readouterr().out)
     assert [step["key"] for step in report["checks"]] == ["pod.node"]
+
+
+def test_a_node_that_does_not_exist_is_the_cause() -> None:
+    session = changed_model()
+    nic = replace(find_endpoint(session, "default/client", "default"), node="gone")
+    (step,) = pod_network(session, nic).checks
+    assert (step.key, step.severity, step.title) == (
+        "pod.missing_node",
+        "critical",
+        "Node gone does not exist",
+    )

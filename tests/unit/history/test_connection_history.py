@@ -1,0 +1,28 @@
+"""The states that ``when`` lists."""
+
+from __future__ import annotations
+
+from ko_tui.backend.history.connection_history import StateChange, _join_steps
+from ko_tui.ovn.explain.changes import ObjectChange
+from ko_tui.ovn.object_ref import ObjectRef
+
+
+def state(time: float, works: bool, transaction: int) -> StateChange:
+    cause = ObjectChange(transaction, transaction, time, ObjectRef("SecurityGroup", "db"), [])
+    return StateChange(time, works, f"verdict {time}", None, causes=[cause])
+
+
+def test_the_steps_of_one_change_with_the_same_outcome_are_one_state() -> None:
+    states = [
+        state(1, True, 5),
+        state(2, False, 7),
+        state(3, False, 7),
+        state(4, False, 9),
+        state(5, True, 9),
+    ]
+    assert [(joined.time, joined.text) for joined in _join_steps(states)] == [
+        (1, "verdict 1"),
+        (2, "verdict 3"),
+        (4, "verdict 4"),
+        (5, "verdict 5"),
+    ]

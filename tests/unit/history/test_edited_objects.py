@@ -1,0 +1,89 @@
+"""``when`` names the object that was edited, as far as the objects show it."""
+
+from __future__ import annotations
+
+import json
+from typing import Any
+from unittest.mock import Mock
+
+import pytest
+
+from ko_tui.backend.history.edited_objects import EditedObjects
+from ko_tui.backend.kube.decoding import read_object
+from ko_tui.backend.objects import KubeObject
+from ko_tui.backend.source import NotFoundError, Resource
+from ko_tui.ovn.explain.changes import ObjectChange, PossibleCause
+from ko_tui.ovn.explain.pod_selection import PodSelection
+from ko_tui.ovn.object_ref import ObjectRef
+from ko_tui.util.escaping import utc_time
+
+THEN = 1_798_000_000.0
+EARLIER, LATER = THEN - 600, THEN + 600
+POD = ObjectRef("Pod", "api", namespace="shop")
+
+
+def change(kind: str, name: str, **fields: Any) -> PossibleCause:
+    reference = ObjectRef(kind, name, namespace="shop")
+    return PossibleCause(1, 1, THEN, reference, [], parts=["rows"], started=THEN, **fields)
+
+
+def written(time: float, **metadata: Any) -> dict[str, Any]:
+    return {"metadata": {"managedFields": [{"manager": "kubectl-edit", "time": utc_time(time)}], **metadata}}
+
+
+def named(cause: PossibleCause, **objects: dict[str, Any]) -> list[ObjectChange]:
+    def get(resource: Resource, namespace: str, name: str) -> KubeObject:
+        if resource.plural not in objects:
+            raise NotFoundError(name)
+        return read_object(json.dumps({"kind": "Object", **objects[resource.plural]}).encode(), "get")
+
+    return EditedObjects(Mock(source=Mock(get=get))).name(cause, [cause])
+
+
+@pytest.mark.parametrize(
+    ("policy", "pod", "namespace", "kind"),
+    [
+        (written(THEN - 1, generation=2), EARLIER, EARLIER, "NetworkPolicy"),
+        (written(THEN - 1, generation=1), EARLIER, EARLIER, "Pod"),
+        (written(EARLIER, generation=2), EARLIER, EARLIER, "Pod"),
+        (written(LATER, generation=2), EARLIER, EARLIER, "Pod"),
+        (written(THEN - 1, generation=2), THEN, EARLIER, "Pod"),
+        (written(THEN - 1, generation=2), EARLIER, THEN, "Pod"),
+    ],
+)
+def test_a_policy_is_named_if_only_it_was_edited_then(
+    policy: dict[str, Any], pod: float, namespace: float, kind: str
+) -> None:
+    cause = change("NetworkPolicy", "in", selection=PodSelection(POD, ["no longer a peer"]))
+    (edit,) = named(cause, networkpolicies=policy, pods=written(pod), namespaces=written(namespace))
+    assert edit.object.kind == kind
+
+
+@pytest.mark.parametrize(
+    ("ready", "since", "app", "service", "kind", "text"),
+    [
+        ("False", THEN - 1, "api", EARLIER, "Pod", "no longer ready"),
+        (
+            "True",
+            EARLIER,
+            "debug",
+            EARLIER,
+            "Pod",
+            "its labels no longer match the selector of Service shop/api",
+        ),
+        ("False", LATER, "api", EARLIER, "Service", "its endpoints were shop/api"),
+        ("True", LATER, "debug", EARLIER, "Service", "its endpoints were shop/api"),
+        ("True", EARLIER, "debug", THEN - 1, "Service", "its endpoints were shop/api"),
+        ("True", EARLIER, "debug", LATER, "Service", "its endpoints were shop/api"),
+    ],
+)
+def test_a_pod_that_left_a_service_is_first_if_it_shows_why(
+    ready: str, since: float, app: str, service: float, kind: str, text: str
+) -> None:
+    cause = change(
+        "Service", "api", removed_vips=frozenset({"10.96.0.1:80"}), removed_backends=frozenset({POD.path})
+    )
+    condition = {"type": "Ready", "status": ready, "lastTransitionTime": utc_time(since)}
+    pod = written(EARLIER, labels={"app": app}) | {"status": {"conditions": [condition]}}
+    first, *_ = named(cause, pods=pod, services=written(service) | {"spec": {"selector": {"app": "api"}}})
+    assert (first.object.kind, first.parts[-1]) == (kind, text)
