@@ -49,7 +49,10 @@ class DropsResult(Result, frozen=True):
             taken_at=utc_time(to_record(report.taken_at)),
             seconds=None if report.seconds is None else round(report.seconds, 1),
             nodes=report.nodes,
-            not_read={**dict.fromkeys(report.left_out, tr("not its turn")), **report.failed},
+            not_read={
+                **dict.fromkeys(report.left_out, tr("skipped because of the node limit")),
+                **report.failed,
+            },
             without_rules=report.rules_error or None,
             drops=report.rows,
             report=report,
@@ -78,7 +81,7 @@ class Drops(Query[Result], frozen=True):
     interval: Annotated[float, option("seconds between two readings (default 5)")] = 5.0
     all: Annotated[bool, option("list routine drops too")] = False
     packets: Annotated[bool, option("list each dropped packet (OVN 22.12 or later, --allow-write)")] = False
-    node: Annotated[tuple[str, ...], option("only this node; repeatable", metavar="NAME")] = ()
+    node: Annotated[tuple[str, ...], option("read only this node; can be repeated", metavar="NAME")] = ()
     all_nodes: Annotated[bool, option("read every node each time")] = False
 
     @property

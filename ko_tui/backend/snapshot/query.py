@@ -53,7 +53,7 @@ class SnapshotQuery(Query[SnapshotResult], frozen=True):
     redact: Annotated[bool, option("replace names and addresses consistently")] = False
     nodes: Annotated[
         str,
-        option("the nodes whose Open vSwitch must be saved; others are added up to 20", metavar="NODE,..."),
+        option("always save these nodes; others are added until there are 20", metavar="NODE,..."),
     ] = ""
     force: Annotated[bool, option("overwrite an existing file")] = False
 

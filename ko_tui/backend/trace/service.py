@@ -165,7 +165,7 @@ def _with_unread_nodes(diagnosis: Diagnosis, service: str, nodes: NodeLimit) -> 
     summary = verdict_finding(
         SERVICE_SUMMARY, Verdict.UNKNOWN, title, **diagnosis.deciding.facts, nodes=nodes.left_out
     )
-    step = NextStep("check_endpoint", tr("--backend POD checks one endpoint with its node."))
+    step = NextStep("check_endpoint", tr("To check one endpoint and its node, add --backend POD."))
     return Diagnosis((summary, *diagnosis.findings[1:]), diagnosis.causes, (step, *diagnosis.next_steps))
 
 

@@ -115,8 +115,8 @@ def _explain_output(
             return simulated
     notes = []
     if may_be_wrong(trace, plan.packet.ip_src) or _compares_connections(trace, facts):
-        why = copy_error.what if copy_error else tr("The copy of the SB database gives another trace.")
-        text = tr("ovn-trace can be wrong for this packet, and was not checked. {why}", why=why)
+        why = copy_error.what if copy_error else tr("A trace on the SB copy gave a different result.")
+        text = tr("The result of ovn-trace may be wrong for this packet. {why}", why=why)
         notes.append(warning_note("not_checked", text))
     return TraceResult.diagnosed(plan, explain_flows(plan, trace, facts, backend=plan.lb_dst), facts, notes)
 
