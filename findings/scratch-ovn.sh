@@ -73,6 +73,25 @@ service_behind_gateway() {
     ovn-nbctl lb-add web 10.96.0.1:80 10.5.0.10:8080 -- lr-lb-add gw web
 }
 
+# A gateway router gets the port ROUTER-SWITCH: router_on SWITCH ROUTER MAC NETWORK ...
+router_on() {
+    ovn-nbctl --may-exist lr-add "$2" -- set Logical_Router "$2" options:chassis=node -- lrp-add "$2" "$2-$1" "${@:3}" \
+        -- lsp-add "$1" "$1-$2" -- lsp-set-type "$1-$2" router -- lsp-set-addresses "$1-$2" router \
+        -- lsp-set-options "$1-$2" router-port="$2-$1"
+}
+
+# A next hop that runs the BFD of Open vSwitch, on another bridge: bfd_peer SWITCH PORT MAC ADDRESS ROUTER-MAC ROUTER-ADDRESS
+bfd_peer() {
+    ovn-nbctl lsp-add "$1" "$2" -- lsp-set-addresses "$2" "$3 $4"
+    plug "$2"
+    ovs-vsctl set interface "$2" options:pstream="punix:$there/$2.wire"
+    ovs-vsctl --may-exist add-br peers -- set bridge peers datapath_type=dummy fail-mode=secure \
+        -- add-port peers "$2-peer" -- set interface "$2-peer" type=dummy options:stream="unix:$there/$2.wire" \
+        bfd:enable=true bfd:bfd_local_src_mac="$3" bfd:bfd_src_ip="$4" bfd:bfd_local_dst_mac="$5" bfd:bfd_dst_ip="$6"
+}
+
+bfd_status() { ovn-sbctl --bare --columns=status find BFD dst_ip="$1"; } # NEXT-HOP
+
 # Ports get a wire whose outgoing frames are kept: plug PORT ...
 plug() {
     for port; do

@@ -219,7 +219,7 @@ QUERIES: dict[str, CommandEntry] = {
     ),
     "status": CommandEntry(
         N_("show control plane health; the exit status suits monitoring"),
-        "ko_tui.backend.status.query:Status",
+        "ko_tui.backend.health.query:Status",
         "ko_tui.render.status.health:render_status",
         tools=(
             ToolSpec(
@@ -277,7 +277,7 @@ QUERIES: dict[str, CommandEntry] = {
     ),
     "diagnose": CommandEntry(
         N_("check the health of Kube-OVN"),
-        "ko_tui.backend.status.diagnose_query:Diagnose",
+        "ko_tui.backend.health.diagnose_query:Diagnose",
         "ko_tui.render.report:render_report",
     ),
     "env-check": CommandEntry(

@@ -26,7 +26,7 @@ class ContainerStatus(Struct, frozen=True):
     """The state of a container.
 
     ``state`` is "running", "waiting", "terminated" or "", and ``reason`` and ``message`` belong to it.
-    ``last_exit`` is how the previous run ended, or None if there was none.
+    ``exit`` is how it ended if it is terminated, and ``last_exit`` how the previous run ended, if there was one.
     """
 
     name: str
@@ -36,11 +36,23 @@ class ContainerStatus(Struct, frozen=True):
     reason: str
     message: str
     last_exit: ContainerExit | None
+    exit: ContainerExit | None = None
+    started_at: str = ""
+
+    @property
+    def has_succeeded(self) -> bool:
+        """Whether it has ended with status 0, as an init container must."""
+        return self.exit is not None and self.exit.exit_code == 0
 
 
 class ContainerExit(Struct, frozen=True):
+    """How a run of a container ended. The times are RFC 3339, or ""."""
+
     reason: str
     exit_code: int | None
+    message: str = ""
+    started_at: str = ""
+    finished_at: str = ""
 
 
 def parse_container(entry: Fields) -> Container:
@@ -65,8 +77,15 @@ def parse_container_status(entry: Fields) -> ContainerStatus:
         state=state,
         reason=text_field(details, "reason"),
         message=text_field(details, "message"),
-        last_exit=ContainerExit(text_field(last, "reason"), last.get("exitCode")) if last else None,
+        last_exit=_parse_exit(last) if last else None,
+        exit=_parse_exit(details) if state == "terminated" else None,
+        started_at=text_field(details, "startedAt"),
     )
+
+
+def _parse_exit(state: Fields) -> ContainerExit:
+    texts = (text_field(state, name) for name in ("message", "startedAt", "finishedAt"))
+    return ContainerExit(text_field(state, "reason"), state.get("exitCode"), *texts)
 
 
 def image_tag(image: str) -> str:

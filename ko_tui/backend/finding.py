@@ -3,12 +3,13 @@
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Callable, Iterable, Mapping
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from enum import StrEnum
 from functools import cache
 from typing import Any
 
 from msgspec import Struct, field
+from msgspec.structs import replace
 
 from ko_tui.catalog import has_text, text_for, texts_by_key
 from ko_tui.i18n import Phrase, join, tr
@@ -77,6 +78,35 @@ def make_finding(key: str, /, *cases: str, about: str = "", **facts: object) -> 
 def unread(name: str, why: str, advice: str = "", *, about: str = "") -> Finding:
     """Return the finding, of severity UNKNOWN, that ``name`` could not be read."""
     return make_finding("unread", about=about, name=name, why=why, advice=advice)
+
+
+def caused_by(finding: Finding, root: Finding) -> Finding:
+    """Return a finding as a consequence of another. Its facts then have the key and the object of that root."""
+    return replace(finding, facts={**finding.facts, "caused_by": root.key, "caused_by_object": root.object})
+
+
+def is_consequence(finding: Finding) -> bool:
+    """Return whether a finding follows from another; see :func:`caused_by`."""
+    return "caused_by" in finding.facts
+
+
+def causes_first(findings: Sequence[Finding], order: Callable[[Finding], Any] | None = None) -> list[Finding]:
+    """Return the findings, the most serious first and then by ``order``, each followed by its consequences.
+
+    A root is as serious as the worst of them.
+    """
+    families = [[finding] for finding in findings if not is_consequence(finding)]
+    by_root = {(family[0].key, family[0].object): family for family in reversed(families)}
+    for finding in sorted(filter(is_consequence, findings), key=lambda finding: RANK[finding.severity]):
+        family = by_root.get((finding.facts["caused_by"], finding.facts["caused_by_object"]))
+        if family is None:
+            families.append([finding])
+            continue
+        family.append(finding)
+        if RANK[finding.severity] < RANK[family[0].severity]:
+            family[0] = replace(family[0], severity=finding.severity)
+    families.sort(key=lambda family: (RANK[family[0].severity], order(family[0]) if order else 0))
+    return [finding for family in families for finding in family]
 
 
 def definition_of(key: str, cases: Iterable[str]) -> dict[str, str]:

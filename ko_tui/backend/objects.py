@@ -29,6 +29,7 @@ class Metadata(msgspec.Struct, frozen=True, rename="camel"):
     labels: dict[str, str] = {}
     annotations: dict[str, str] = {}
     owner_references: list[OwnerReference] = []
+    finalizers: tuple[str, ...] = ()
 
     @property
     def managed_fields(self) -> list[ManagedFields]:
@@ -58,6 +59,11 @@ class KubeObject(msgspec.Struct, frozen=True, rename="camel"):
     data: dict[str, Any] | None = None
     reason: str = ""
     message: str = ""
+    type: str | None = None
+    count: int | None = None
+    last_timestamp: str | None = None
+    involved_object: dict[str, Any] | None = None
+    source: dict[str, Any] | None = None
 
     @property
     def name(self) -> str:

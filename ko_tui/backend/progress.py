@@ -76,8 +76,10 @@ class _Work:
 
     def end(self) -> None:
         self._ended.set()
-        if self._thread is not None:
-            self._thread.join()
+        with self._lock:  # a step in another thread may be starting it
+            thread = self._thread
+        if thread is not None:
+            thread.join()
 
     def _show_until_end(self) -> None:
         shown = ""
@@ -145,8 +147,13 @@ def counted(items: Collection[T], template: str, **values: object) -> Iterator[T
 
 def check_cancelled() -> None:
     """Raise RequestCancelledError if the work was cancelled. Call it in long loops that have no step."""
+    _raise_if_cancelled(current_cancel())
+
+
+def current_cancel() -> Cancel | None:
+    """Return what cancels the work, for a request that is made far from the command or task."""
     work = _work.get()
-    _raise_if_cancelled(work.cancel if work else None)
+    return work.cancel if work else None
 
 
 def _raise_if_cancelled(cancel: Cancel | None) -> None:

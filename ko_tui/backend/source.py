@@ -317,6 +317,7 @@ class SourceInfo(Struct, frozen=True):
     namespace: str = ""  # that of the context, or "default"
     taken_at: str = ""  # ISO time of a snapshot
     warning: str = ""  # why a saved cluster is incomplete
+    is_redacted: bool = False
 
 
 class Source(Protocol):
@@ -358,8 +359,13 @@ class Source(Protocol):
         """Run ``argv`` (never a shell) in a container. A non-zero exit status is a result, not an error."""
         ...
 
-    def logs(self, pod: PodRef, *, tail: int = 200, timestamps: bool = False) -> bytes:
-        """Return the last ``tail`` lines of a container's log. ``timestamps`` prefixes each with its RFC 3339 time."""
+    def logs(
+        self, pod: PodRef, *, tail: int = 200, timestamps: bool = False, previous: bool = False
+    ) -> bytes:
+        """Return the last ``tail`` lines of a container's log, or that of its ``previous`` run.
+
+        ``timestamps`` prefixes each line with its RFC 3339 time.
+        """
         ...
 
     def create(self, resource: Resource, namespace: str, body: JsonObject) -> KubeObject: ...

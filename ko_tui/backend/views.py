@@ -219,6 +219,10 @@ class Pod(ObjectView):
         ]
 
     @property
+    def init_container_statuses(self) -> list[ContainerStatus]:
+        return list(map(parse_container_status, entries_field(self.raw.status, "initContainerStatuses")))
+
+    @property
     def restarts(self) -> int:
         """The restarts of all its containers together."""
         return sum(

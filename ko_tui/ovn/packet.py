@@ -34,6 +34,7 @@ PORT_PROTOCOLS = frozenset(map(Protocol, TRANSPORTS))
 IP_PROTOCOLS = PORT_PROTOCOLS | {Protocol.ICMP}
 BROADCAST = "ff:ff:ff:ff:ff:ff"
 DEFAULT_TTL = 64
+MAX_PORT = 65535
 DEFAULT_SOURCE_PORT = 40000  # in the ephemeral range of Linux, 32768 to 60999 (ip_local_port_range)
 TCP_SYN = 2
 TCP_FLAGS = ("fin", "syn", "rst", "psh", "ack", "urg", "ece", "cwr")  # in bit order, lowest first

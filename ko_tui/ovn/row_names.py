@@ -48,6 +48,11 @@ def match_name(name: str) -> str:
     return name.replace("-", ".")
 
 
+def gateway_group(subnet: str, node: str) -> str:
+    """Return the port group with the pods of a subnet that leave the cluster through their node."""
+    return match_name(f"{subnet}.{node}")
+
+
 def security_group_port_group(group: str) -> str:
     """Return the name of the port group of a SecurityGroup."""
     return match_name(f"{SECURITY_GROUP_PREFIX}{group}")

@@ -2,9 +2,10 @@
 
 from __future__ import annotations
 
-from ko_tui.backend.finding import Finding, Severity
+from ko_tui.backend.finding import Finding, Severity, is_consequence
 from ko_tui.i18n import N_, tr
 from ko_tui.render.folding import wrapped
+from ko_tui.render.glyphs import glyphs
 from ko_tui.render.lines import BLANK, Line, Tone, padded, section
 from ko_tui.util.escaping import one_line
 
@@ -27,10 +28,15 @@ def finding_parts(finding: Finding) -> list[tuple[str, str]]:
 
 
 def finding_lines(finding: Finding, width: int, location: str = "") -> list[Line]:
-    """Return an empty line and the finding, wrapped to ``width``. ``location`` is appended to the title."""
+    """Return an empty line and the finding, wrapped to ``width``. ``location`` is appended to the title.
+
+    A consequence has a branch in place of the empty line and its severity.
+    """
     severity = padded(_severity_label(finding), 9)
     title = one_line(finding.title + location)
     lines: list[Line] = [BLANK, [(f" {severity}", _tone(finding)), (title, "strong")]]
+    if is_consequence(finding):
+        lines = [[(f" {padded(glyphs().corner, 9)}", "dim"), (title, _tone(finding))]]
     parts = finding_parts(finding)
     for number, (label, text) in enumerate(parts, 1):
         is_next_step = bool(finding.next_step) and number == len(parts)

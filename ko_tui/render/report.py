@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING
 
 from msgspec.structs import replace
 
-from ko_tui.backend.finding import PASSED, RANK, Finding, Severity
+from ko_tui.backend.finding import PASSED, Finding, Severity, causes_first, is_consequence
 from ko_tui.i18n import tr
 from ko_tui.render.finding import finding_lines
 from ko_tui.render.glyphs import glyphs
@@ -16,11 +16,11 @@ from ko_tui.render.page import Block, Page, Unfolded
 from ko_tui.util.escaping import visible
 
 if TYPE_CHECKING:
+    from ko_tui.backend.health.diagnose_query import Diagnose
     from ko_tui.backend.inventory.why import Why
     from ko_tui.backend.operations.env_check import EnvCheck
     from ko_tui.backend.operations.tuning import Tuning
     from ko_tui.backend.report_result import ReportResult
-    from ko_tui.backend.status.diagnose_query import Diagnose
 
 MAX_LISTED = 5  # if more objects have the same result, it is shown only once
 
@@ -54,7 +54,7 @@ def report_lines(
     """
     shown = [check for check in checks if show_passed or check.severity is not Severity.OK]
     if not in_order:
-        shown.sort(key=lambda check: (RANK[check.severity], check.key, check.object))
+        shown = causes_first(shown, lambda check: (check.key, check.object))
     lines: list[Line] = []
     if hidden := len(checks) - len(shown):
         lines.append(_hidden_line(hidden, keys=keys))
@@ -76,7 +76,8 @@ def _objects_by_result(checks: Iterable[Finding]) -> dict[Finding, list[str]]:
     """Return each distinct result with the objects that have it."""
     objects: dict[Finding, list[str]] = {}
     for check in checks:
-        objects.setdefault(replace(check, object="", facts={}), []).append(check.object)
+        facts = check.facts if is_consequence(check) else {}
+        objects.setdefault(replace(check, object="", facts=facts), []).append(check.object)
     return objects
 
 

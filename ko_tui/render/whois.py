@@ -39,7 +39,7 @@ def whois_lines(result: WhoisResult) -> list[Line]:
 
 def owner_details(owner: Owner) -> str:
     """Return where packets for an owner's addresses go, and where it is."""
-    details = []
+    details = [tr("no running pod has this port")] if owner.role == "port" else []
     if owner.inner:
         behind = tr("{key} ({inner})", key=owner.key, inner=owner.inner) if owner.key else owner.inner
         details.append(tr("for {behind}", behind=behind))

@@ -8,10 +8,10 @@ from functools import partial
 from typing import TYPE_CHECKING
 
 from ko_tui.backend.source import Cancel
-from ko_tui.backend.what_if.manifests import read_manifests, read_text
 from ko_tui.backend.what_if.ovn_copy import OvnCopy
 from ko_tui.backend.what_if.repairs import find_repairs
 from ko_tui.backend.what_if.trial import AppliedChange, prepare_change, try_change
+from ko_tui.backend.writers.manifests import read_manifests, read_text
 from ko_tui.errors import UsageError
 from ko_tui.i18n import N_, tr
 from ko_tui.render.lines import BLANK, Line

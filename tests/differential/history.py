@@ -19,10 +19,10 @@ from ko_tui.backend.history.connection_history import connection_history
 from ko_tui.backend.history.past_state import cluster_with_databases
 from ko_tui.backend.session import Session
 from ko_tui.backend.trace.request import TraceRequest, parse_words
-from ko_tui.backend.what_if.manifests import ObjectManifest
-from ko_tui.backend.what_if.northbound import NorthboundTransaction
 from ko_tui.backend.what_if.ovn_copy import OvnCopy
 from ko_tui.backend.what_if.writers import WRITERS
+from ko_tui.backend.writers.manifests import ObjectManifest
+from ko_tui.backend.writers.northbound import NorthboundTransaction
 from ko_tui.errors import KoError
 from ko_tui.ovn.ovsdb.history import read_history
 from tests.differential.what_if import Change, Changes

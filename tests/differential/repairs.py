@@ -29,11 +29,11 @@ from ko_tui.backend.reach.network_state import LOST
 from ko_tui.backend.session import Session, open_session
 from ko_tui.backend.trace.request import parse_line
 from ko_tui.backend.what_if.database_copy import copy_database
-from ko_tui.backend.what_if.manifests import ObjectManifest, read_manifests
-from ko_tui.backend.what_if.nat_rules import OVN_NAT_KINDS
 from ko_tui.backend.what_if.ovn_copy import OvnCopy
 from ko_tui.backend.what_if.repairs import Repair, find_repairs
 from ko_tui.backend.what_if.trial import prepare_change
+from ko_tui.backend.writers.manifests import ObjectManifest, read_manifests
+from ko_tui.backend.writers.nat_rules import OVN_NAT_KINDS
 from ko_tui.ovn.ovsdb.database import Database
 from ko_tui.ovn.ovsdb.file import loads
 from tests.lab.places import LabFailed

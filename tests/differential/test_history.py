@@ -12,16 +12,20 @@ from functools import partial
 from typing import Any
 
 import pytest
+from msgspec.structs import replace
 
+from ko_tui.backend.cluster.copied_source import CopiedSource
 from ko_tui.backend.database_log.changes import changes_since
 from ko_tui.backend.database_log.log import DatabaseLog, read_database_log
 from ko_tui.backend.history.connection_history import connection_history
 from ko_tui.backend.history.effect import change_effect
 from ko_tui.backend.session import Session
+from ko_tui.backend.source import PODS
 from ko_tui.backend.trace.request import parse_words
 from ko_tui.backend.what_if.ovn_copy import OvnCopy
 from ko_tui.render.history.connection import connection_history_lines
 from ko_tui.render.lines import plain
+from ko_tui.util.escaping import utc_time
 from tests.differential.history import one_history
 from tests.lab.topology import NODES, mac
 from tests.saved import open_model
@@ -158,3 +162,31 @@ def test_the_history_of_a_new_pod_begins_with_its_port() -> None:
         begin_later(session, 90)
         text = when(session, PAIR)
     assert "Pod default/server was created" in text and "until" not in text and "before" not in text
+
+
+def with_pod_created_at(session: Session, name: str, created: float) -> Session:
+    """Return the session with another creation time for one of its pods."""
+    pod = session.source.get(PODS, "default", name)
+    metadata = replace(pod.metadata, creation_timestamp=utc_time(created) or "")
+    changed = {(PODS, pod.key): replace(pod, metadata=metadata)}
+    databases = {name: session.database(name) for name in ("nb", "sb")}
+    copy = Session(CopiedSource(session.source, databases, changed), session.options)
+    for database in ("nb", "sb"):
+        copy.cache.get(("history", database), partial(read_database_log, session, database))
+    return copy
+
+
+@pytest.mark.parametrize("words", [PAIR, "default/server default/client tcp 80"])
+def test_the_past_of_a_recreated_pod_is_traced_with_the_addresses_of_that_time(words: str) -> None:
+    port = 'lsp-set-addresses server.default "{0}" -- lsp-set-port-security server.default "{0}"'
+    earlier = port.format("00:00:00:00:00:99 10.16.0.99")
+    with lived(
+        earlier, BLOCK.replace("0.11", "0.77"), port.format(f"{mac('server.default')} 10.16.0.11")
+    ) as session:
+        begin_later(session, 90)
+        request = parse_words(words.split())
+        with closing(with_pod_created_at(session, "server", START + 179)) as recreated:
+            assert {state.works for state in connection_history(recreated, request).states} == {True}
+        # For a pod that is older, the same rows are a port with wrong addresses.
+        with closing(with_pod_created_at(session, "server", START)) as same:
+            assert [state.works for state in connection_history(same, request).states] == [True, False]

@@ -23,12 +23,12 @@ from ko_tui.backend.reach.comparison import NetworkComparison, comparable_endpoi
 from ko_tui.backend.reach.network_state import NetworkState
 from ko_tui.backend.session import Session, open_session
 from ko_tui.backend.source import NETWORK_POLICIES, SECURITY_GROUPS
-from ko_tui.backend.what_if.manifests import ObjectManifest
-from ko_tui.backend.what_if.northbound import NorthboundTransaction
 from ko_tui.backend.what_if.ovn_copy import OvnCopy
 from ko_tui.backend.what_if.plan import as_applied
 from ko_tui.backend.what_if.trial import kube_ovn_release
 from ko_tui.backend.what_if.writers import WRITERS
+from ko_tui.backend.writers.manifests import ObjectManifest
+from ko_tui.backend.writers.northbound import NorthboundTransaction
 from ko_tui.ovn.ovsdb.file import loads
 from tests.lab import sockets
 from tests.lab.cluster import Lab

@@ -229,3 +229,14 @@ def test_writes_that_leave_the_hit_flows_alone_cause_no_trace(
     monkeypatch.setattr(Footprint, "hits", lambda *_: [])
     all_states, all_traces = states_and_traces()
     assert states == all_states and traces < all_traces
+
+
+def test_a_connection_that_has_lost_its_source_nat_is_not_taken_to_work(
+    logs: tuple[DatabaseLog, DatabaseLog],
+) -> None:
+    """Transaction 1093 removes the row of the OvnSnatRule."""
+    removed = next(step.time for step in logs[0].history.transactions if step.number == 1093)
+    lost, before = states_in(logs, "tenant-a/a2 198.51.100.1 tcp 80", removed - 1, removed + 1)
+    assert lost.works is None and lost.text.startswith("No longer translated")
+    assert "203.0.113.11" in before.text
+    assert [cause.object.kind for cause in lost.causes] == ["OvnSnatRule"]

@@ -113,6 +113,27 @@ async def test_a_screen_pauses_after_429(
 
 
 @pytest.mark.slow
+async def test_an_acl_that_drops_all_dns_is_critical_within_a_refresh(
+    screen_on_lab: Opener, running_lab: RunningLab, clock: ScreenClock
+) -> None:
+    acl = ("ovn-default", "from-lport", "3100", "udp.dst == 53")
+    async with screen_on_lab("status") as driven:
+
+        def is_critical() -> bool:
+            return bool(driven.app.screen.board.model.headline().state == "critical")
+
+        assert not await clock.pass_time(driven, 45, is_critical)
+        writes = driven.app.screen.session.writes["sb"]
+        before = writes.state
+        running_lab.cluster.nbctl("--wait=sb", "acl-add", *acl, "drop")
+        try:
+            await driven.until(lambda: writes.state != before, "the write is announced")
+            assert await clock.pass_time(driven, 12.5, is_critical)
+        finally:
+            running_lab.cluster.nbctl("--wait=hv", "acl-del", *acl)
+
+
+@pytest.mark.slow
 async def test_an_idle_status_screen_shows_a_break_within_15_seconds(
     screen_on_lab: Opener, running_lab: RunningLab, clock: ScreenClock
 ) -> None:

@@ -137,8 +137,10 @@ def test_cluster_is_healthy_and_its_policies_apply() -> None:
         policy = lab.shape.late_policy
         assert policy.peer is not None
         destination = (policy.app.pods[0].key, "tcp", "8080")
+        findings = json.loads(ko_tui("status", "--json").stdout)["findings"]
+        # A source route of the model misroutes this pod.
+        assert [(f["key"], f["object"]) for f in findings] == [("unreachable.dns", "default/web-0")]
         for words, exit_code in (
-            (("status",), 0),
             (("why", policy.peer.pods[0].key), 0),
             (("trace", policy.peer.pods[0].key, *destination), 0),
             (("trace", "default/client", *destination), 1),

@@ -65,6 +65,7 @@ NODE = (
     "netstat -tunlp",
     "ipset list",
     "ipsec statusall",
+    "gobgp neighbor",
     "ethtool -k ovn0",
     "pkill -TERM -f ^timeout\x20-k\x202\x2099[.]123456\x20",
     "arping -c 1 -C 1 -i ovn0 100.64.0.1",
@@ -77,7 +78,7 @@ DROPS = (*DROPPING, "table=8 reg0=0x8000/0x8000")
 WRITES = ("tail", "-c", "1", "-F", "/etc/ovn/ovnsb_db.db")  # never ends; test_replica.py runs it
 MAY_BE_ABSENT = {
     "/usr/sbin/ip6tables-legacy", "/usr/sbin/ip6tables-nft", "/usr/sbin/iptables-legacy",
-    "/usr/sbin/iptables-nft", "/kube-ovn/kube-ovn-acl-sample",
+    "/usr/sbin/iptables-nft", "/kube-ovn/kube-ovn-acl-sample", "gobgp",
     "iptables-save", "ip6tables-save", "nft", "arping", "ethtool", "ipset", "ipsec", "ndisc6", "netstat",
 }  # fmt: skip
 

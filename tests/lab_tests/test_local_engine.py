@@ -65,8 +65,9 @@ def test_a_session_that_stays_gets_what_is_written_and_nothing_else(running_lab:
         assert load_simulator(session).value is not first
         nbctl("--wait=sb", "acl-del", *acl, "--", "set", "Logical_Switch", "ovn-default", vlan)
         until(lambda: verdict() is Verdict.DELIVERED, "the ACL to be gone")
-        fetched = [r for r in running_lab.audit[asked:] if "command=gzip" in r.query]
-        assert not fetched, "what is followed is not fetched again"
+        fetched = [r.query for r in running_lab.audit[asked:] if "command=gzip" in r.query]
+        # No object explains the ACL, so the northbound database is fetched to compare it.
+        assert ["ovnnb_db" in query for query in fetched] == [True], "what is followed is not fetched again"
     finally:
         nbctl("acl-del", *acl)
         nbctl("--wait=sb", "remove", "Logical_Switch", "ovn-default", "other_config", "vlan-passthru")

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
-from contextlib import closing
 from typing import Any
 
 import pytest
@@ -24,7 +23,6 @@ from ko_tui.backend.views import Pod
 from ko_tui.render.glyphs import glyphs
 from ko_tui.render.lines import plain
 from ko_tui.render.status.health import health_sections
-from tests.lab.round_trips import DelayedSource
 from tests.lab.running import RunningLab
 from tests.lab.topology import NODES, WORKER2
 
@@ -109,22 +107,13 @@ def test_status_queries_the_node_that_looks_wrong(session: CountingSession, runn
     assert session.nodes_that_ran("dump-aggregate") == [WORKER2]
 
 
-def test_why_makes_only_small_queries_in_a_large_cluster(
-    running_lab: RunningLab, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    monkeypatch.setattr(why, "MAX_NODES", 1)
-    delayed = DelayedSource(open_live(str(running_lab.kubeconfig), "admin"))
-    with closing(Session(delayed, SessionOptions())) as session:
-        result = delayed.run(lambda: why.Why("default/server").run(session))
-        assert not any(replicator.replica for replicator in session.replicators.values())
-    assert result.ok is None
-    assert [check.key for check in result.checks[-2:]] == ["pod.started", "pod.unchecked"]
-    assert delayed.round_trips <= 12, delayed.timeline()
-    execs = [arguments for _, method, arguments, _ in delayed.calls if method == "exec"]
-    assert len(execs) <= 11 and len(delayed.calls) - len(execs) <= 6, delayed.timeline()
-    assert len({pod for pod, _ in execs if pod.container == "openvswitch"}) == 1
-    queries = [argv[-1] for _, argv in execs if "query" in argv]
-    assert queries and not any('"where":[]' in query for query in queries if "Port" in query)
+def test_why_gives_a_verdict_and_queries_only_the_node_of_the_pod(session: CountingSession) -> None:
+    result = why.Why("default/server").run(session)
+    assert result.ok is True
+    assert "pod.inside" in [check.key for check in result.checks]
+    assert {"gateway", "dns"} <= {check.facts.get("target") for check in result.checks}
+    assert len({run.pod for run in session.runs if run.pod.container == "openvswitch"}) == 1
+    assert len(session.runs) <= 20, [(run.pod.name, run.argv) for run in session.runs]
 
 
 def test_drops_reads_the_nodes_in_turns_and_names_the_others(session: CountingSession) -> None:

@@ -20,6 +20,7 @@ from tests.lab_tests.command_line import CommandLine
 
 pytestmark = pytest.mark.lab
 NAMES = {n.name for n in NODES}
+MISROUTED = ("default/web-0", "unreachable.dns")  # by a source route of the model
 Object = dict[str, Any]
 
 
@@ -125,19 +126,19 @@ def test_a_node_without_its_pod(words: tuple[str, ...], running_lab: RunningLab,
 
 
 def test_a_well_cluster(running_lab: RunningLab, line: CommandLine) -> None:
-    for words in (("all",), ("node", WORKER), ("subnet", "ovn-default")):
+    scopes = {("all",): [MISROUTED], ("node", WORKER): [], ("subnet", "ovn-default"): [MISROUTED]}
+    for words, expected in scopes.items():
         status, bad = checks(line, running_lab, "diagnose", *words, "--no-probes")
         wrong = [c for c in bad if c["severity"] in ("critical", "warning", "unknown")]
-        assert status == 0 and not wrong, json.dumps(wrong)  # a text is not shortened
+        assert [(c["object"], c["key"]) for c in wrong] == expected, json.dumps(wrong)  # not shortened
+        assert status == (1 if expected else 0)
         assert [c["evidence"] for c in bad if group(c) == "pinger"] == ["no packets are sent in this mode"]
 
 
-def test_a_service_without_endpoints_is_not_waited_for(
-    running_lab: RunningLab, line: CommandLine, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    """Only where OVN differs from Kubernetes may kube-ovn-controller still be at work."""
-    monkeypatch.setattr("ko_tui.backend.status.services.SETTLE_SECONDS", None)  # a wait for it has no end
-    assert "service.empty" in line(running_lab, "status", "--json").out
+def test_a_service_without_endpoints_is_no_difference(running_lab: RunningLab, line: CommandLine) -> None:
+    """Only where OVN differs from Kubernetes may kube-ovn-controller still be at work, and be waited for."""
+    status = line(running_lab, "status", "--json").out
+    assert "service.empty" in status and "drift.service" not in status
 
 
 @pytest.mark.slow
@@ -212,8 +213,8 @@ def test_a_dead_controller_of_a_node(running_lab: RunningLab, line: CommandLine)
     running_lab.cluster.stop_controller(WORKER)
     try:
         status, bad = checks(line, running_lab, "diagnose", "all", "--no-probes")
-        (dead,) = [c for c in bad if c["severity"] == "warning"]
-        assert status == 1 and (dead["object"], dead["key"]) == (WORKER, "chassis.disconnected")
+        warnings = [(c["object"], c["key"]) for c in bad if c["severity"] == "warning"]
+        assert status == 1 and warnings == [(WORKER, "chassis.disconnected"), MISROUTED]
     finally:
         running_lab.cluster.start_controller(WORKER)
 

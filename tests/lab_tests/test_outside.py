@@ -18,10 +18,10 @@ from ko_tui.backend.session import Session, open_session
 from ko_tui.backend.source import PODS, kube_ovn
 from ko_tui.backend.trace.model import TraceResult
 from ko_tui.backend.trace.request import parse_line, parse_words
-from ko_tui.backend.what_if.manifests import read_manifests
 from ko_tui.backend.what_if.ovn_copy import OvnCopy
 from ko_tui.backend.what_if.repairs import Repair, find_repairs
 from ko_tui.backend.what_if.trial import prepare_change, try_change
+from ko_tui.backend.writers.manifests import read_manifests
 from ko_tui.ovn.verdict import Verdict
 from tests.lab.cluster import Lab
 from tests.lab.places import NETNS, run, script, until

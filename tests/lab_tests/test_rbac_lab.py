@@ -14,6 +14,7 @@ import yaml
 from ko_tui.backend.cluster.options import SessionOptions
 from ko_tui.backend.guard.expressions import SEPARATOR, read_only_patterns
 from ko_tui.backend.guard.rbac import rbac_objects
+from ko_tui.backend.health.diagnose import diagnose
 from ko_tui.backend.kube.client import open_live
 from ko_tui.backend.operations.env_check import env_check
 from ko_tui.backend.operations.log_archive import collect_logs as collect_logs
@@ -22,7 +23,6 @@ from ko_tui.backend.session import Session, open_session
 from ko_tui.backend.snapshot.save import save_snapshot
 from ko_tui.backend.source import PODS, ForbiddenError, PodRef, Resource, program_name
 from ko_tui.backend.status.collect import collect_health
-from ko_tui.backend.status.diagnose import diagnose
 from ko_tui.backend.trace.request import parse_line
 from ko_tui.errors import PolicyRefusal
 from tests.integration.test_preflight import RBAC

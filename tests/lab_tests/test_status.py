@@ -18,15 +18,17 @@ import pytest
 from ko_tui.backend.cluster import clock as cluster_clock
 from ko_tui.backend.cluster.options import SessionOptions
 from ko_tui.backend.finding import Severity
+from ko_tui.backend.health.diagnose import diagnose
 from ko_tui.backend.kube import api_client
 from ko_tui.backend.session import Session, open_session
 from ko_tui.backend.snapshot.save import save_snapshot
 from ko_tui.backend.snapshot.source import open_snapshot
+from ko_tui.backend.source import PodRef
 from ko_tui.backend.status import components as leases
-from ko_tui.backend.status import node_rules
+from ko_tui.backend.status import node_rules, southbound
 from ko_tui.backend.status.collect import collect_health
-from ko_tui.backend.status.diagnose import diagnose
 from ko_tui.backend.status.model import Health
+from ko_tui.backend.status.southbound import add_untranslated_rows
 from ko_tui.cli.entry import main
 from ko_tui.util.clock import now
 from tests.lab.api import controllers
@@ -34,6 +36,7 @@ from tests.lab.places import until
 from tests.lab.running import RunningLab
 from tests.lab.topology import NODES
 from tests.moved_clock import MovedClock
+from tests.startup_records import RECORDS
 
 pytestmark = pytest.mark.lab
 
@@ -119,11 +122,11 @@ def test_the_commands_that_were_run_can_be_run_by_hand(running_lab: RunningLab) 
 @pytest.mark.slow
 def test_the_command_line(running_lab: RunningLab, capsys: pytest.CaptureFixture[str]) -> None:
     base = ["status", "--kubeconfig", str(running_lab.kubeconfig), "--context", "admin"]
-    assert main([*base, "--json"]) == 0
+    assert main([*base, "--json"]) == 1
     said = json.loads(capsys.readouterr().out)
-    assert said["severity"] == "ok" and len(said["members"]["sb"]) == 3 and len(said["chassis"]) == 3
-    assert main(base) == 0
-    assert "healthy" in capsys.readouterr().out
+    # A source route of the model misroutes this pod.
+    assert [(f["key"], f["object"]) for f in said["findings"]] == [("unreachable.dns", "default/web-0")]
+    assert said["severity"] == "warning" and len(said["members"]["sb"]) == 3 and len(said["chassis"]) == 3
     with running_lab.faults.active("http_status", code=500):
         assert main(base) == 3
 
@@ -260,6 +263,39 @@ def test_northd_paused_and_gone(broken: RunningLab, tmp_path: Path) -> None:
     broken.cluster.sbctl("chassis-del", "11111111-2222-3333-4444-555555555555")
     for index in range(3):
         broken.cluster.pause_northd(index, resume=True)
+    health_when(broken, lambda h: not keys(h))
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("mode", ["read-only", "strict"])
+def test_a_change_that_a_paused_northd_leaves(
+    broken: RunningLab, mode: str, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    """Strict mode cannot read the log, so only a session that stays open can tell that it lasts."""
+    for index in range(3):
+        broken.cluster.pause_northd(index)
+    health_when(broken, lambda h: "northd.paused" in keys(h))
+    broken.cluster.nbctl("create", "Address_Set", "name=late")
+    session = open_session(SessionOptions(kubeconfig=str(broken.kubeconfig), context="admin", mode=mode))
+    try:
+        first, second = Health(0.0), Health(0.0)
+        add_untranslated_rows(session, first)
+        monkeypatch.setattr(southbound, "NORTHD_DELAY", 1.0)
+
+        def has_fault() -> bool:
+            add_untranslated_rows(session, second)
+            return bool(second.faults)
+
+        until(has_fault, "the mismatch to last", step=0.1)
+    finally:
+        session.close()
+        broken.cluster.nbctl("destroy", "Address_Set", "late")
+        for index in range(3):
+            broken.cluster.pause_northd(index, resume=True)
+    assert not first.faults and (first.in_progress == ["Address_Set late"] or first.not_checked)
+    assert [(fault.key, fault.facts["name"]) for fault in second.faults] == [
+        ("northd.untranslated", "Address_Set late")
+    ]
     health_when(broken, lambda h: not keys(h))
 
 
@@ -522,7 +558,7 @@ def test_what_was_counted_is_kept(running_lab: RunningLab) -> None:
 def test_an_ovn_central_that_crashes_over_and_over(
     running_lab: RunningLab, capsys: pytest.CaptureFixture[str]
 ) -> None:
-    """One finding, with the kubelet's word for it and the log to read; a trace says the same."""
+    """One cause, with the kubelet's word for it and the log to read; a trace says the same."""
     pods = [
         p for p in running_lab.server.store.all(running_lab.server.controllers.pods)[0] if "app" in p.labels
     ]
@@ -545,8 +581,9 @@ def test_an_ovn_central_that_crashes_over_and_over(
         health = health_when(
             running_lab, lambda h: all(c.available == 0 for c in h.components if "central" in c.name)
         )
-        (finding,) = health.findings
-        assert finding.severity is Severity.CRITICAL and "--previous" in finding.next_step
+        cause, finding = health.findings
+        assert cause.severity is Severity.CRITICAL and "memory limit" in cause.next_step
+        assert finding.facts["caused_by"] == cause.key and "--previous" in finding.next_step
         why = "CrashLoopBackOff after 7 restarts, the last ended with OOMKilled (137)"
         assert finding.evidence.endswith(why)
         base = ["--kubeconfig", str(running_lab.kubeconfig), "--context", "admin"]
@@ -559,6 +596,46 @@ def test_an_ovn_central_that_crashes_over_and_over(
                 "Pod", name, "kube-system", lambda pod, status=status: pod.update(status=status)
             )
     health_when(running_lab, lambda h: not keys(h))
+
+
+@pytest.mark.slow
+def test_the_previous_log_is_read_once_and_saved(broken: RunningLab, tmp_path: Path) -> None:
+    controllers = broken.server.controllers
+    pods = broken.server.store.all(controllers.pods)[0]
+    pod = next(pod for pod in pods if pod.labels.get("app") == "kube-ovn-controller")
+    status = pod.object["status"]
+    log = controllers.previous_logs[pod.name] = tmp_path / "previous.log"
+    log.write_text("I1226 23:00:54.000000 7 pod.go:1] deleted payroll/ledger-0\n" + RECORDS["cidr-overlap"])
+    container = status["containerStatuses"][0] | {
+        "ready": False,
+        "restartCount": 7,
+        "state": {"waiting": {"reason": "CrashLoopBackOff"}},
+        "lastState": {"terminated": {"reason": "Error", "exitCode": 1}},
+    }
+    crashing = status | {"containerStatuses": [container]}
+    broken.patch("Pod", pod.name, "kube-system", lambda item: item.update(status=crashing))
+    session = opened(broken)
+    try:
+        assert [pod.message_key for pod in collect_health(session).failed_pods] == ["networks_overlap"]
+        for redact in (False, True):
+            file = tmp_path / f"{redact}.kosnap"
+            save_snapshot(session, file, redact=redact)
+            saved = Session(open_snapshot(file))
+            health = collect_health(saved)
+            (failed,) = health.failed_pods
+            text = saved.source.logs(PodRef(failed.namespace, failed.name, failed.container), previous=True)
+            saved.close()
+            assert failed.message_key == "networks_overlap"
+            own = [
+                finding.key for finding in health.findings if finding.key.startswith(("component.", "raft."))
+            ]
+            assert own == ["component.kube-ovn-controller"]
+            assert (b"payroll" in text, b"10.16.0.0/24" in text) == (not redact, not redact)
+        del controllers.previous_logs[pod.name]
+        assert [pod.message_key for pod in collect_health(session).failed_pods] == ["networks_overlap"]
+    finally:
+        session.close()
+        broken.patch("Pod", pod.name, "kube-system", lambda item: item.update(status=status))
 
 
 @pytest.mark.slow

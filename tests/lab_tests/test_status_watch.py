@@ -30,11 +30,12 @@ def test_a_failed_look_is_told_and_the_next_one_comes(own_api: ApiOnlyLab, tmp_p
         try:
             where, line = said.get()
             assert where == "out" and json.loads(line)["severity"] == "critical", line
-            fault = own_api.faults.add("http_status", code=503)
+            own_api.faults.add("http_status", code=503)
+            own_api.faults.add("drop_watch")  # while its watches deliver, a status needs no request
             while where == "out":
                 where, line = said.get()
             assert "API server cannot serve this now" in line
-            own_api.faults.remove(fault)
+            own_api.faults.clear()
             while where == "error":
                 where, line = said.get()
             assert json.loads(line)["findings"]

@@ -50,6 +50,7 @@ class BrokenPod:
             self.lab.patch(kind, name, namespace, partial(_restore, before))
         for file in self._logs:
             file.unlink()
+        self._delete("Event", "default", self.name)
         self._delete("IP", "", self.port)
         self._delete("Pod", "default", self.name)
 
@@ -84,6 +85,14 @@ class BrokenPod:
             pod["status"] = {"phase": "Pending", "conditions": pod["status"]["conditions"]}
 
         self.lab.patch("Pod", self.name, "default", change)
+
+    def event(self, reason: str, message: str) -> None:
+        """Let the kubelet report a warning about the pod."""
+        meta = {"name": self.name, "namespace": "default"}
+        about = {"kind": "Pod", **meta}
+        self._create(
+            "Event", "v1", meta, involvedObject=about, type="Warning", reason=reason, message=message
+        )  # type: ignore[arg-type]
 
     def no_port(self) -> None:
         self.lab.cluster.nbctl("--wait=sb", "lsp-del", self.port)
@@ -216,6 +225,12 @@ def failing_sandbox(pod: BrokenPod) -> None:
     pod.log("kube-ovn-cni", f"handler.go:320] failed to add egress configuration of {pod.key}")
 
 
+def missing_volume(pod: BrokenPod) -> None:
+    pod.waits("none")
+    pod.node.run("ovs-vsctl", "del-port", pod.interface)
+    pod.event("FailedMount", 'MountVolume.SetUp failed for volume "config" : configmap "app" not found')
+
+
 def lost_node(pod: BrokenPod) -> None:
     pod.waits("none")
     status = {"type": "Ready", "status": "Unknown", "message": "Kubelet stopped posting node status."}
@@ -224,6 +239,7 @@ def lost_node(pod: BrokenPod) -> None:
 
 STATES: dict[Callable[[BrokenPod], None], tuple[str, str]] = {
     lost_node: ("pod.node", f"Node {WORKER} is not ready"),
+    missing_volume: ("pod.kubelet", "FailedMount"),
     no_subnet_in_namespace: ("pod.subnet", "Namespace default has no subnet"),
     unknown_subnet: ("pod.subnet", "Subnet ovn-defualt does not exist"),
     full_subnet: ("subnet.full", "Subnet ovn-default has no free addresses"),
@@ -269,6 +285,24 @@ def test_the_first_missing_step_is_named(
         assert steps[-1]["title"] == f"{component} is not ready"
     if pod.logged:
         assert steps[-1]["key"] == "pod.log" and pod.logged in steps[-1]["evidence"]
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    ("undo", "state"),
+    [(missing_volume, "pod.kubelet"), (lost_node, "network.node.not_ready"), (no_route, "pod.written")],
+)
+def test_pods_shows_the_cause_that_why_has(
+    pod: BrokenPod,
+    line: CommandLine,
+    monkeypatch: pytest.MonkeyPatch,
+    undo: Callable[[BrokenPod], None],
+    state: str,
+) -> None:
+    monkeypatch.setattr("ko_tui.backend.inventory.port_states.GRACE_SECONDS", 0)
+    undo(pod)
+    (row,) = json.loads(line(pod.lab, "pods", f"^{pod.key}$", "--json").out)["pods"]
+    assert row["check"] == state
 
 
 def test_a_policy_is_shown_as_in_pods(running_lab: RunningLab, line: CommandLine) -> None:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import shutil
 from collections.abc import Iterator
+from pathlib import Path
 
 import pytest
 
@@ -70,9 +71,18 @@ def test_status_and_the_map_name_each(cluster: Session) -> None:
         ("ovn-cluster", "policy ip4.dst == 198.51.100.16/28 → 100.10.0.2: no network"),
         ("ovn-cluster", "10.70.0.0/16 → 169.254.101.2: learned by ovn-ic"),
         ("ovn-cluster", "No route uses the BFD session to 100.64.0.77"),
-        ("dhcp-net", "no port to its router"),
+        ("dhcp-net", "switch port dhcp-net-ovn-cluster is missing"),
         ("ovn-default", "VIP 10.16.0.99 is in no node's routing policy"),
         ("vpc2-net", "0a:00:00:00:02:02 is assigned to several ports"),
     ):
         assert cause in status
         assert any(cause in one.title for entry in entries if entry.name == place for one in entry.problems)
+
+
+def test_a_route_behind_a_missing_port_is_no_second_finding(tmp_path: Path) -> None:
+    commands = "lr-route-add ovn-cluster 198.51.100.0/28 10.17.0.9 -- lsp-del dhcp-net-ovn-cluster"
+    with model_with(Fault(commands=commands), tmp_path) as session:
+        health = collect_health(session)
+    assert "route.unused" in {fault.key for fault in health.faults}
+    keys = {finding.key for finding in health.findings}
+    assert "drift.subnet" in keys and "route.unused" not in keys

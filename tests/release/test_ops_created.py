@@ -17,6 +17,7 @@ import yaml
 from ko_tui.backend.cluster.options import SessionOptions
 from ko_tui.backend.finding import Severity
 from ko_tui.backend.guard.rbac import rbac_objects
+from ko_tui.backend.health.probes import TCP_PORT, UDP_PORT, diagnose_with_probes, plan_probe
 from ko_tui.backend.kube.client import open_live
 from ko_tui.backend.operations.perf.failover import UnsafeFailoverError, check_members_healthy
 from ko_tui.backend.operations.perf.plan import plan_perf
@@ -24,7 +25,6 @@ from ko_tui.backend.operations.temporary.journal import ObjectKey, RunJournal, d
 from ko_tui.backend.operations.temporary.manifests import MANAGED_BY_LABEL, MANAGER
 from ko_tui.backend.session import Session, open_session
 from ko_tui.backend.source import Cancel
-from ko_tui.backend.status.probes import TCP_PORT, UDP_PORT, diagnose_with_probes, plan_probe
 from ko_tui.cli.entry import main
 from tests.e2e.terminal import PROGRAM, Terminal, why_unavailable
 from tests.integration.test_preflight import RBAC

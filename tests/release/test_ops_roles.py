@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import json
 from collections.abc import Iterator
 from pathlib import Path
 
@@ -58,12 +59,14 @@ def test_reading(role: str, lab: RunningLab, line: CommandLine, tmp_path: Path) 
         ("vsctl", "kube-ovn-worker", "list-br"),
         ("nb", "backup", str(tmp_path / "nb.db")),
         ("log", "ovn", "-o", str(tmp_path / "logs.tar.gz")),
-        ("diagnose", "all", "--no-probes"),
         ("env-check",),
         ("tuning", "check"),
     ):
         done = line(lab, *words, context=role)
         assert done.status == 0, (words, done)
+    checks = json.loads(line(lab, "diagnose", "all", "--no-probes", "--json", context=role).out)["checks"]
+    wrong = [(check["key"], check["object"]) for check in checks if check["severity"] not in ("ok", "info")]
+    assert wrong == [("unreachable.dns", "default/web-0")]  # a source route of the model misroutes it
 
 
 def test_a_capture(lab: RunningLab, line: CommandLine) -> None:

@@ -20,6 +20,7 @@ import pytest
 from ko_tui.backend.cluster import all_nodes
 from ko_tui.backend.cluster.options import SessionOptions
 from ko_tui.backend.finding import Finding, Severity
+from ko_tui.backend.health.diagnose import diagnose
 from ko_tui.backend.kube.exec_stream import ExecTiming
 from ko_tui.backend.operations import env_check
 from ko_tui.backend.operations import log_archive as logs
@@ -27,7 +28,6 @@ from ko_tui.backend.session import Session
 from ko_tui.backend.snapshot import save
 from ko_tui.backend.source import Cancel, ExecTimeoutError, PodRef
 from ko_tui.backend.status import collect
-from ko_tui.backend.status.diagnose import diagnose
 from ko_tui.backend.status.schedule import MAX_NODES
 from tests.integration.source_lab import opened
 from tests.lab.api.runtime import Runtime, Sandbox

@@ -12,11 +12,11 @@ from ko_tui.backend.cluster.label_selectors import parse_field_selector, parse_l
 from ko_tui.backend.objects import KubeObject
 from ko_tui.backend.source import Listing, NotFoundError, Resource, SourceInfo
 from ko_tui.backend.views import Pod
-from ko_tui.backend.what_if.manifests import UnsupportedChangeError, read_manifests
 from ko_tui.backend.what_if.new_pods import PodRequest, Precedent
 from ko_tui.backend.what_if.pod_owners import owner_of
 from ko_tui.backend.what_if.trial import AppliedChange, prepare_change
 from ko_tui.backend.what_if.validation import ObjectRefusedError
+from ko_tui.backend.writers.manifests import UnsupportedChangeError, read_manifests
 from ko_tui.ovn.ovsdb.database import Database
 from tests.replay.chosen_values import without_chosen_values
 from tests.replay.memory_copy import MemoryCopy

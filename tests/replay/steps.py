@@ -12,7 +12,7 @@ from ko_tui.backend.kube.decoding import read_object
 from ko_tui.backend.objects import KubeObject
 from ko_tui.backend.source import CRDS
 from ko_tui.ovn.ovsdb.database import Database
-from tests.recordings import Base, Object, Recording, Tables, load_crds
+from tests.recordings import Base, Object, Recording, State, Tables, load_crds
 from tests.replay.replay import Step
 
 _decoded: dict[int, KubeObject] = {}  # by id(): recordings stay loaded, and share most objects
@@ -21,10 +21,6 @@ _base_databases: dict[int, Database] = {}
 
 def step_of(recording: Recording) -> Step:
     """Return the step of a recording."""
-    before = recording.before.objects
-    objects = {CRDS.plural: [_object(crd) for crd in load_crds(recording.base.release)]}
-    for item in sorted(before.values(), key=lambda item: _object(item).key):
-        objects.setdefault(_plural(item["kind"]), []).append(_object(item))
     old_database = _base_database(recording.base).changed(_changes(recording.record["before"]["rows"]))
     status, output = recording.kubectl
     is_missing = recording.verb == "delete" and "(NotFound)" in output
@@ -34,13 +30,30 @@ def step_of(recording: Recording) -> Step:
         repr(recording),
         recording.manifests,
         recording.verb == "delete",
-        objects,
+        _objects(recording, recording.before),
         old_database,
         old_database.changed(_changes(recording.record["after"]["rows"])),
         list(_new_pods(recording)),
         api_error=output if status and not is_missing else "",
         complaints=[*recording.log_errors, *warnings, *([output] if status else [])],
     )
+
+
+def settled_states(recording: Recording) -> tuple[Step, Step]:
+    """Return the states before and after a step. Each is the ``objects`` and the database ``before`` of a Step."""
+    step = step_of(recording)
+    setup_errors = [line for line in recording.setup_log if line[:1] in "WEF"]
+    return (
+        step._replace(name=f"{step.name} (before)", complaints=setup_errors),
+        step._replace(objects=_objects(recording, recording.after), before=step.after),
+    )
+
+
+def _objects(recording: Recording, state: State) -> dict[str, list[KubeObject]]:
+    objects = {CRDS.plural: [_object(crd) for crd in load_crds(recording.base.release)]}
+    for item in sorted(state.objects.values(), key=lambda item: _object(item).key):
+        objects.setdefault(_plural(item["kind"]), []).append(_object(item))
+    return objects
 
 
 def _object(item: Object) -> KubeObject:

@@ -7,8 +7,8 @@ from functools import partial
 import pytest
 
 from ko_tui.backend.database_log.log import DatabaseLog
+from ko_tui.backend.health.overview import RecentChanges
 from ko_tui.backend.session import Session
-from ko_tui.backend.status.overview import RecentChanges
 from tests.saved import open_model
 from tests.screens.conftest import Running
 from tests.screens.driving import drives
@@ -116,7 +116,7 @@ async def test_status_reads_the_last_change_again(running: Running, monkeypatch:
     async with running((80, 24), open_session=open_with_history) as driven:
         await driven.press("1")
         await driven.sees("Last hour", "Vpc ovn-cluster: route")
-        monkeypatch.setattr("ko_tui.backend.status.overview.read_changes", lambda *_: RecentChanges())
+        monkeypatch.setattr("ko_tui.backend.health.overview.read_changes", lambda *_: RecentChanges())
         monkeypatch.setattr("ko_tui.screens.status.dashboard.CHANGE_SECONDS", 0.0)
         driven.app.screen.load()  # as its timer does
         await driven.sees("No changes in the log.")

@@ -212,8 +212,11 @@ async def test_a_result_leads_on(running: Running) -> None:
 @drives("status.next-finding", "status.object", "status.filter", "app.raw", "app.exact")
 async def test_the_dashboard_by_its_keys(running: Running) -> None:
     async with running(open_session=open_model, settings=Settings(start="status")) as driven:
-        await driven.press("u", "u")  # from the last back to the first
-        assert driven.app.screen.board.selected.check.key == "port.unbound"
+        board = driven.app.screen.board
+        await driven.press(*["u"] * (len(board.entries) - 1))
+        assert board.selected is board.entries[-1] is not board.entries[0]
+        await driven.press("u")  # from the last back to the first
+        assert board.selected.check.key == "port.unbound"
         await driven.press("o")
         await driven.sees("kind: Pod", "name: tenant-b")
         await driven.press("escape", "d")

@@ -30,6 +30,8 @@ from tests.screens.conftest import ALL_POD_STATES, Driven, Running, open_demo
 from tests.screens.driving import drives
 from tests.screens.recorded import Recorded, kube
 
+ROOM_FOR_KIND = (160, 30)  # long problems in NETWORK take its place on a narrower screen
+
 
 def screen_of(driven: Driven) -> PodsScreen:
     assert isinstance(driven.app.screen, PodsScreen)
@@ -244,7 +246,7 @@ async def test_one_kind_alone(running: Running) -> None:
 
 @drives("pods.columns")
 async def test_columns_are_chosen_moved_sorted_by_and_kept(running: Running) -> None:
-    async with running((100, 30)) as driven:
+    async with running(ROOM_FOR_KIND) as driven:
         await driven.press("C")
         await driven.until(lambda: isinstance(driven.app.screen, ColumnChoice))
         columns = driven.app.screen.query_one(ColumnList)
@@ -319,7 +321,7 @@ async def test_workloads_and_namespaces_have_the_worst_state_of_their_pods(runni
 
 
 async def test_sorting_in_the_window(running: Running) -> None:
-    async with running((100, 30)) as driven:
+    async with running(ROOM_FOR_KIND) as driven:
         await driven.press("C", "j", "j", "s")
         await driven.until(lambda: isinstance(driven.app.screen, PodsScreen))
         table = screen_of(driven).table

@@ -167,7 +167,7 @@ def _looked(monkeypatch: pytest.MonkeyPatch) -> None:
     def ask(session: Any, *, cancel: Any) -> Health:
         return session.told() if hasattr(session, "told") else collect_health(session, cancel=cancel)
 
-    monkeypatch.setattr("ko_tui.backend.status.overview.collect_health", ask)
+    monkeypatch.setattr("ko_tui.backend.health.overview.collect_health", ask)
 
 
 async def at_status(driven: Driven) -> StatusScreen:

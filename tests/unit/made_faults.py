@@ -19,9 +19,9 @@ from ko_tui.backend.cluster.lookup import list_or_empty
 from ko_tui.backend.objects import KubeObject
 from ko_tui.backend.session import Session
 from ko_tui.backend.source import ENDPOINT_SLICES, Resource
-from ko_tui.backend.what_if.manifests import read_manifests
 from ko_tui.backend.what_if.ovn_copy import OvnCopy
 from ko_tui.backend.what_if.trial import prepare_change
+from ko_tui.backend.writers.manifests import read_manifests
 from tests.lab.topology import mac
 from tests.saved import open_model
 

@@ -25,7 +25,6 @@ from ko_tui.backend.cluster.pods import (
     CNI,
     CONTROLLER,
     OVS_LABELS,
-    ComponentNotFoundError,
     find_central_namespace,
     find_namespace,
     list_app,
@@ -53,7 +52,6 @@ from ko_tui.backend.source import (
     Source,
     SourceInfo,
 )
-from ko_tui.backend.views import Pod
 from ko_tui.errors import KoError
 from ko_tui.i18n import tr
 from ko_tui.ovn.ovsdb.database import Database
@@ -101,10 +99,15 @@ class Cluster:
         self.other: Cluster | None = None
         # Snapshots that extend the history of this cluster (--history).
         self.earlier_snapshots: Sequence[Cluster] = ()
-        # Whether OVN's databases are from an earlier time, of which nothing else is recorded.
-        self.is_past = False
+        # The Unix time of OVN's databases, if they are from the past.
+        self.past_time: float | None = None
         self._watcher: InventoryWatcher | None = None
         self._closed = Cancel()
+
+    @property
+    def is_past(self) -> bool:
+        """Whether OVN's databases are from an earlier time, of which nothing else is recorded."""
+        return self.past_time is not None
 
     @cached_property
     def pool(self) -> ThreadPoolExecutor:
@@ -199,17 +202,6 @@ class Cluster:
     def ovs(self, node: str, *, max_age: float = PODS_AGE) -> PodRef:
         """Return the Open vSwitch container of a node, with or without DPDK. Raises ComponentNotFoundError."""
         return tool_container(ovs_pod(self.app_pods(*OVS_LABELS, max_age=max_age), node))
-
-    def central(self, node: str) -> PodRef:
-        """Return the ovn-central container of a node. Raises ComponentNotFoundError."""
-        ready = [pod for pod in map(Pod, self.app_pods(CENTRAL)) if pod.is_ready]
-        if on_node := [pod for pod in ready if pod.node == node]:
-            return tool_container(on_node[-1].raw)
-        others = ", ".join(sorted(pod.node for pod in ready)) or tr("no node")
-        raise ComponentNotFoundError(
-            tr("No ovn-central pod is ready on node {node}.", node=node),
-            tr("ovn-northd runs on {others}.", others=others),
-        )
 
     def cni(self, node: str) -> PodRef:
         """Return the kube-ovn-cni container of a node. Raises ComponentNotFoundError."""

@@ -33,7 +33,11 @@ class CopiedSource:
         self._changed = changed
         self._lists = TtlCache()
         self._info = SourceInfo(
-            "snapshot", objects.info.label, taken_at=taken_at, namespace=objects.info.namespace
+            "snapshot",
+            objects.info.label,
+            taken_at=taken_at,
+            namespace=objects.info.namespace,
+            is_redacted=objects.info.is_redacted,
         )
 
     def list(self, resource: Resource, **options: Any) -> Listing:

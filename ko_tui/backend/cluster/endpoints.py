@@ -121,6 +121,15 @@ def logical_port(pod: str, namespace: str, provider: str) -> str:
     return primary if provider == DEFAULT_PROVIDER else f"{primary}.{provider}"
 
 
+def logical_ports(item: KubeObject) -> list[str]:
+    """Return the names of the logical switch ports that a pod has or requests."""
+    pod = Pod(item)
+    return [
+        logical_port(pod.ovn_annotation("virtualmachine", provider) or pod.name, pod.namespace, provider)
+        for provider in _providers(pod.annotations)
+    ]
+
+
 def pod_endpoints(item: KubeObject) -> list[Endpoint]:
     """Return the endpoints of a pod: its primary NIC or the network of its node, then each attached NIC."""
     pod = Pod(item)

@@ -14,6 +14,7 @@ from ko_tui.backend.cluster.addresses import in_networks
 from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.controller import controller_flags
 from ko_tui.backend.cluster.endpoints import Endpoint, node_endpoint, pod_endpoints, service_endpoint
+from ko_tui.backend.cluster.past_pods import nics_at_the_time
 from ko_tui.backend.cluster.port_bindings import port_bindings
 from ko_tui.backend.cluster.trace_names import object_of, trace_names, with_lookups
 from ko_tui.backend.objects import KubeObject
@@ -288,7 +289,7 @@ def _pod(cluster: Cluster, text: str, namespace: str) -> Endpoint:
     given, _, name = path.rpartition("/")
     namespace = given or namespace
     try:
-        nics = pod_endpoints(cluster.source.get(PODS, namespace, name))
+        nics = nics_at_the_time(cluster, cluster.source.get(PODS, namespace, name))
     except NotFoundError as error:
         nics = _pod_of_vm(cluster, namespace, name) or _pod_of_owner(cluster, namespace, name)
         if not nics:
@@ -332,7 +333,8 @@ def _pod_of_owner(cluster: Cluster, namespace: str, name: str) -> list[Endpoint]
     pods = (
         pod for pod in list_or_empty(cluster, PODS, namespace=namespace) if pod.name.startswith(f"{name}-")
     )
-    running = [nic for nic in map(_main_nic, map(pod_endpoints, pods)) if not nic.why_untraceable]
+    nics = (_main_nic(nics_at_the_time(cluster, pod)) for pod in pods)
+    running = [nic for nic in nics if not nic.why_untraceable]
     if len(running) < 2:
         return running
     keys = [nic.key for nic in running]
@@ -384,7 +386,7 @@ def _pod_of_vm(cluster: Cluster, namespace: str, name: str) -> list[Endpoint]:
     """Return the NICs of a KubeVirt VM: those of its virt-launcher pod that runs, or else of one that starts."""
     pods = list_or_empty(cluster, PODS, namespace=namespace, label_selector=f"vm.kubevirt.io/name={name}")
     launchers = (pod for phase in ("Running", "Pending") for pod in pods if Pod(pod).phase == phase)
-    return next(map(pod_endpoints, launchers), [])
+    return next((nics_at_the_time(cluster, pod) for pod in launchers), [])
 
 
 def receiver(cluster: Cluster, destination: Endpoint, address: str) -> Endpoint:
@@ -408,7 +410,7 @@ def owner_of_address(cluster: Cluster, address: str) -> Endpoint | None:
     The field selector ``status.podIP`` finds pods by their first address only, which is an IPv4 address as a rule.
     """
     pods = list_or_empty(cluster, PODS, field_selector=f"status.podIP={address}")
-    nics = [nic for pod in pods for nic in pod_endpoints(pod)]
+    nics = [nic for pod in pods for nic in nics_at_the_time(cluster, pod)]
     if not nics and ":" in address:
         nics = nics_by_port_binding(cluster, {address})
     return next((nic for nic in nics if address in nic.ips and not nic.why_untraceable), None)

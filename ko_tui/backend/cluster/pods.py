@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 
 from ko_tui.backend.containers import ContainerStatus
+from ko_tui.backend.json_fields import entries_field
 from ko_tui.backend.objects import KubeObject
 from ko_tui.backend.source import (
     DEPLOYMENTS,
@@ -26,6 +27,7 @@ OVS_LABELS = ("ovs", "ovs-dpdk")
 CNI = "kube-ovn-cni"
 CONTROLLER = "kube-ovn-controller"
 
+LEADER_SERVICES = ("ovn-nb", "ovn-sb", "ovn-northd")
 CONTAINERS = {
     "ovn-central": "ovn-central",
     "ovs": "openvswitch",
@@ -59,12 +61,17 @@ def why_not_running(pod: KubeObject) -> str:
     """
     for container in Pod(pod).container_statuses:
         if container.state != "running":
-            return _describe_stopped(container)
+            return describe_container(container)
     return ""
 
 
-def _describe_stopped(container: ContainerStatus) -> str:
+def describe_container(container: ContainerStatus) -> str:
+    """Return the state of a container, with its restarts and how its last run ended."""
     description = container.reason or tr("not running")
+    if container.state == "running":
+        description = tr("running") if container.ready else tr("not ready")
+    elif container.exit and container.exit.exit_code:
+        description += f" ({container.exit.exit_code})"
     if container.restarts:
         description += plural(container.restarts, " after {count} restart", " after {count} restarts")
     if last := container.last_exit:
@@ -74,6 +81,18 @@ def _describe_stopped(container: ContainerStatus) -> str:
             status="?" if last.exit_code is None else last.exit_code,
         )
     return description
+
+
+def node_ips(workload: KubeObject) -> list[str]:
+    """Return the addresses in the environment variable NODE_IPS of ovn-central's Deployment or StatefulSet."""
+    pod_spec = (workload.spec.get("template") or {}).get("spec") or {}
+    environment = {
+        variable.get("name"): variable.get("value")
+        for container in entries_field(pod_spec, "containers")
+        for variable in entries_field(container, "env")
+    }
+    addresses = (address.strip() for address in str(environment.get("NODE_IPS") or "").split(","))
+    return list(filter(None, addresses))
 
 
 def tool_container(pod: KubeObject, app: str = "") -> PodRef:

@@ -13,7 +13,7 @@ from typing import Any
 from msgspec.structs import replace
 
 from ko_tui.backend.cluster.object_cache import with_object_cache
-from ko_tui.backend.cluster.pods import CENTRAL
+from ko_tui.backend.cluster.pods import CENTRAL, LEADER_SERVICES
 from ko_tui.backend.objects import KubeObject
 from ko_tui.backend.source import (
     DEPLOYMENTS,
@@ -30,6 +30,7 @@ from ko_tui.errors import ClusterError, UsageError
 from ko_tui.i18n import tr
 
 _CENTRAL_SELECTOR = f"app={CENTRAL}"
+_SERVICE_LABEL = "kubernetes.io/service-name"
 
 
 class RemoteCentralSource:
@@ -59,9 +60,13 @@ class RemoteCentralSource:
         if namespace is None or resource != ENDPOINT_SLICES:
             return listing
         slices = self._management.list(
-            resource, namespace=self._central_namespace, cancel=options.get("cancel")
-        )
-        return replace(listing, items=[*listing.items, *slices.items])
+            resource,
+            namespace=self._central_namespace,
+            label_selector=options.get("label_selector", ""),
+            cancel=options.get("cancel"),
+        ).items
+        of_leaders = (item for item in slices if item.labels.get(_SERVICE_LABEL) in LEADER_SERVICES)
+        return replace(listing, items=[*listing.items, *of_leaders])
 
     def get(self, resource: Resource, namespace: str, name: str) -> KubeObject:
         if name == CENTRAL and resource in (DEPLOYMENTS, STATEFULSETS):

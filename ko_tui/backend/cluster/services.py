@@ -24,7 +24,9 @@ from ko_tui.util.regex import regex
 
 SLICES_AGE = 10.0  # seconds
 _MAX_LISTED = 5
-_SERVICE_LABEL = "kubernetes.io/service-name"
+SERVICE_NAME_LABEL = "kubernetes.io/service-name"
+# When a pod or the Service last changed in a way that changed a slice (Kubernetes API reference); optional.
+TRIGGERED_AT = "endpoints.kubernetes.io/last-change-trigger-time"
 _BACKENDS = regex(r"\bbackends=([^;)]+)")
 
 
@@ -41,7 +43,7 @@ def slice_addresses(slices: Sequence[KubeObject], service: str) -> list[tuple[st
     return [
         (str(address), (backend.get("conditions") or {}).get("ready") is not False)
         for endpoint_slice in slices
-        if endpoint_slice.labels.get(_SERVICE_LABEL) == service
+        if endpoint_slice.labels.get(SERVICE_NAME_LABEL) == service
         for backend in endpoint_slice.endpoints or ()
         for address in backend.get("addresses") or ()
     ]
@@ -168,7 +170,7 @@ def stale_endpoints(cluster: Cluster, namespace: str, name: str, endpoints: Iter
 
 def _slices(cluster: Cluster, namespace: str, name: str, max_age: float) -> Sequence[KubeObject]:
     def fetch() -> Sequence[KubeObject]:
-        selector = f"{_SERVICE_LABEL}={name}"
+        selector = f"{SERVICE_NAME_LABEL}={name}"
         return cluster.source.list(ENDPOINT_SLICES, namespace=namespace, label_selector=selector).items
 
     return cluster.cache.get(("endpoint slices", namespace, name), fetch, max_age=max_age).value

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterable, Iterator, Mapping
 from ipaddress import ip_interface
 from typing import NamedTuple
 
@@ -26,20 +26,27 @@ class _Gateway(NamedTuple):
 def southbound_inventory(database: Database) -> Inventory:
     """Return the pods and nodes that have a port in a southbound database."""
     endpoints = sorted(
-        _endpoints(database), key=lambda port: (port.kind == "node", port.namespace, port.name)
+        _endpoints(database, database.table("Port_Binding").rows()),
+        key=lambda port: (port.kind == "node", port.namespace, port.name),
     )
     problem = tr("The file holds no Kubernetes objects; these are the ports in its Port_Bindings.")
     return Inventory(tuple(endpoints), now(), complete=False, problems=(problem,))
 
 
-def _endpoints(database: Database) -> Iterator[Endpoint]:
+def port_endpoint(database: Database, port: str) -> Endpoint | None:
+    """Return the pod or node of one port of a southbound database; None if it has no such port."""
+    rows = [row for row in database.table("Port_Binding").containing(port) if row["logical_port"] == port]
+    return next(_endpoints(database, rows), None)
+
+
+def _endpoints(database: Database, bindings: Iterable[Row]) -> Iterator[Endpoint]:
     datapaths = {
         row["_uuid"]: str(row["external_ids"].get("name", row["_uuid"]))
         for row in database.table("Datapath_Binding").rows()
     }
     gateways = _gateways(database, datapaths)
     nodes = {row["_uuid"]: str(row["hostname"] or row["name"]) for row in database.table("Chassis").rows()}
-    for row in database.table("Port_Binding").rows():
+    for row in bindings:
         if row["type"] == "":
             switch = datapaths.get(row["datapath"], "")
             node = nodes.get(next(iter(many(row["chassis"])), ""), "")
@@ -48,7 +55,7 @@ def _endpoints(database: Database) -> Iterator[Endpoint]:
 
 def _gateways(database: Database, datapaths: Mapping[str, str]) -> dict[str, _Gateway]:
     """Return the gateway of each switch that has one."""
-    bindings = database.table("Port_Binding").rows()
+    bindings = database.table("Port_Binding").containing('"peer"')
     patches = {row["logical_port"]: row for row in bindings if row["type"] in ("patch", "l3gateway")}
     gateways: dict[str, _Gateway] = {}
     for row in patches.values():

@@ -16,6 +16,7 @@ from ko_tui.ovn.ovsdb.rows import Row, parse_table
 BRIDGE = "br-int"
 TUNNELS = frozenset({"geneve", "vxlan", "stt"})
 PORTS_AGE = 20.0  # seconds
+_THIS_QUESTION = 0.001  # as a maximum age in the cache
 _COLUMNS = "name,type,ofport,link_state,admin_state,error,mac_in_use,mtu,ingress_policing_rate,external_ids,statistics"
 LIST_INTERFACES = ("ovs-vsctl", "--timeout=10", "--format=json", f"--columns={_COLUMNS}", "list", "Interface")
 _LIST_PORTS = (
@@ -114,7 +115,11 @@ def _switch_port(interface: Row) -> SwitchPort:
 
 def interface_of(cluster: Cluster, endpoint: Endpoint) -> list[Row]:
     """Return the Interface rows on an endpoint's node that have its logical port. Raises ClusterError."""
-    run = require_success(cluster.run(cluster.ovs(endpoint.node), LIST_INTERFACES, timeout=15))
-    return [
-        row for row in parse_table(run.stdout) if (row["external_ids"] or {}).get("iface-id") == endpoint.lsp
-    ]
+
+    def fetch() -> list[Row]:
+        return parse_table(
+            require_success(cluster.run(cluster.ovs(endpoint.node), LIST_INTERFACES, timeout=15)).stdout
+        )
+
+    rows = cluster.cache.get(("interface rows", endpoint.node), fetch, max_age=_THIS_QUESTION).value
+    return [row for row in rows if (row["external_ids"] or {}).get("iface-id") == endpoint.lsp]

@@ -6,7 +6,7 @@ from typing import Unpack
 
 from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.databases import DatabaseName
-from ko_tui.backend.cluster.pods import ComponentNotFoundError, tool_container
+from ko_tui.backend.cluster.pods import CENTRAL, ComponentNotFoundError, tool_container
 from ko_tui.backend.cluster.runner import CommandRun
 from ko_tui.backend.cluster.tool_calls import ToolCall, appctl_target
 from ko_tui.backend.guard.arguments import RefusedError
@@ -46,7 +46,7 @@ def container_of(cluster: Cluster, call: ToolCall) -> PodRef:
     if place != "node":
         return _interconnection_leader(cluster, place)
     if call.tool.word == "appctl" and _CENTRAL_TARGET.search(appctl_target(call.argv)):
-        return cluster.central(call.node)
+        return _central_container(cluster, call.node)
     return cluster.ovs(call.node)
 
 
@@ -91,4 +91,16 @@ def _run_on_saved(cluster: Cluster, database: DatabaseName, call: ToolCall) -> C
         return None
     return (
         None if stdout is None else CommandRun(call.argv, PodRef("", cluster.info.label), stdout, exit_code=0)
+    )
+
+
+def _central_container(cluster: Cluster, node: str) -> PodRef:
+    """Return the ovn-central container of a node. Raises ComponentNotFoundError."""
+    ready = [pod for pod in map(Pod, cluster.app_pods(CENTRAL)) if pod.is_ready]
+    if on_node := [pod for pod in ready if pod.node == node]:
+        return tool_container(on_node[-1].raw)
+    others = ", ".join(sorted(pod.node for pod in ready)) or tr("no node")
+    raise ComponentNotFoundError(
+        tr("No ovn-central pod is ready on node {node}.", node=node),
+        tr("ovn-northd runs on {others}.", others=others),
     )

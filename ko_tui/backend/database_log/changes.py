@@ -22,8 +22,13 @@ from ko_tui.backend.objects import KubeObject
 from ko_tui.backend.source import PODS, SERVICES, Cancel
 from ko_tui.backend.views import Service
 from ko_tui.errors import KoError
-from ko_tui.ovn.explain.changes import ChangeSet, ObjectChange, find_changes, find_learned_macs, find_moves
+from ko_tui.ovn.explain.changes import ChangeSet, ObjectChange, find_changes
 from ko_tui.ovn.explain.row_owners import RuleLookup
+from ko_tui.ovn.explain.southbound_changes import (
+    find_binding_changes,
+    find_chassis_changes,
+    find_learned_macs,
+)
 from ko_tui.ovn.object_ref import ObjectRef
 from ko_tui.ovn.packet import is_address
 
@@ -128,7 +133,7 @@ def _with_name(changes: Sequence[ObjectChange], text: str) -> list[ObjectChange]
 def _with_southbound_changes(
     cluster: Cluster, changes: ChangeSet, since: float, port: str, everything: bool, cancel: Cancel | None
 ) -> ChangeSet:
-    """Add the ports that moved to another node, and count the learned MAC addresses.
+    """Add the changes of bindings and chassis, and count the learned MAC addresses.
 
     A large southbound log is read only with ``everything``. If it is not read, ``without_moves`` stays set.
     """
@@ -136,10 +141,13 @@ def _with_southbound_changes(
         log = read_database_log(cluster, "sb", limit=0 if everything else SMALL_MB, cancel=cancel)
         history = log.history.after(since)
         macs = [] if port else find_learned_macs(history)
-        moves = find_moves(history, port)
+        bindings = find_binding_changes(history, port)
+        chassis = [] if port else find_chassis_changes(history)
     except KoError:
         return changes
-    listed = heapq.merge(changes.listed, moves, macs if everything else [], key=lambda change: -change.time)
+    listed = heapq.merge(
+        changes.listed, bindings, chassis, macs if everything else [], key=lambda change: -change.time
+    )
     return replace(changes, listed=list(listed), learned=len(macs), without_moves=False)
 
 

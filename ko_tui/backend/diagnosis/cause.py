@@ -27,6 +27,7 @@ from ko_tui.backend.diagnosis.kube_ovn_policies import (
     explain_private_subnet,
     explain_security_groups,
     explain_subnet_acl,
+    subnet_acl_number,
 )
 from ko_tui.backend.diagnosis.network_policies import (
     Peer,
@@ -53,7 +54,6 @@ from ko_tui.util.regex import regex
 UNNAMED_CAUSES = frozenset({"network_policy", "cluster_policy", "unused_route", "acl_removed"})
 """The keys of causes whose title does not name their object."""
 MAX_AGE = 60.0  # seconds for which objects and labels are cached
-_TIER = "reg8[30..31]"  # in the match of an ACL with a tier of its own: that of a cluster-wide policy
 _RULE_NUMBER = regex(r"\.ingress\.allow\.IPv[46]\.(\d+)")  # in the name of an address set
 _NEXT_HOP = regex(r"reg0 = ([0-9a-fA-F.:]+);")
 _ROUTE = regex(r"ip[46]\.(src|dst) == ([0-9a-fA-F.:/]+)")
@@ -198,7 +198,7 @@ class _CauseSearch(Struct, frozen=True):
             policy = names.known_port_group(group[1])
             if policy is not None and policy.kind == "NetworkPolicy":
                 return self._network_policy(policy, refused)
-        return self._other_acl(stage, refused, is_of_switch=group is None and _TIER not in stage.match)
+        return self._other_acl(stage, refused, is_of_switch=group is None)
 
     def _security_groups(self, refused: Blocker) -> Finding | None:
         pod = self.trace.destination if refused.direction == "ingress" else self.trace.source
@@ -253,10 +253,11 @@ class _CauseSearch(Struct, frozen=True):
                 ),
                 reference,
             )
-        if not is_of_switch:
-            return self._cluster_policy(row, refused) if row is not None else None
+        policy = self._cluster_policy(row, refused) if row is not None else None
+        if policy is not None or not is_of_switch:
+            return policy
         subnet = Subnet(_get(self.cluster, reference))
-        if row is not None and not subnet.acls:  # it was added by hand
+        if row is not None and not subnet_acl_number(subnet, stage):  # it was added by hand
             reference = replace(row, owner=None)
         return _cause("subnet_acl", explain_subnet_acl(subnet, stage), reference)
 

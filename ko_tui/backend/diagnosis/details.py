@@ -14,7 +14,9 @@ from ko_tui.backend.cluster.static_routes import ignored_routes
 from ko_tui.backend.diagnosis.cause import find_cause
 from ko_tui.backend.diagnosis.facts import ClusterFacts
 from ko_tui.backend.diagnosis.model import Diagnosis, NextStep
+from ko_tui.backend.diagnosis.network_drift import find_network_drift
 from ko_tui.backend.diagnosis.next_steps import next_step, steps_by_flows
+from ko_tui.backend.diagnosis.policy_drift import find_policy_drift
 from ko_tui.backend.diagnosis.rules import RULES, apply_rules
 from ko_tui.backend.diagnosis.traced_packet import TracedPacket
 from ko_tui.backend.finding import Finding
@@ -33,11 +35,22 @@ def diagnose_in_detail(trace: TracedPacket, facts: ClusterFacts, fix_args: Seque
     decision = Diagnosis(tuple(apply_rules(RULES, trace, facts)))
     cause = find_cause(trace, facts) if decision.is_by_flows else None
     steps = _next_steps(trace, facts, decision)
-    if cause is not None and cause.cause is not None:
+    drift = find_policy_drift(trace, facts)
+    if drift is not None:
+        steps = [NextStep(drift.key, drift.next_step), *steps]
+    if drift is not None and decision.is_by_flows and not decision.arrives:
+        cause = drift
+        drift = None
+    elif cause is not None and cause.cause is not None:
         steps = _with_object_step(steps, trace, cause.cause, fix_args)
+    difference = find_network_drift(trace, facts, decision)
+    if difference is not None:
+        steps = [NextStep(difference.key, difference.next_step), *steps]
     findings = (
+        *filter(None, [difference]),
         *_unused_route_notes(trace, facts, cause),
         *decision.findings,
+        *filter(None, [drift]),
         *_silent_controller_notes(trace, facts),
         *_engine_notes(trace),
         *facts.unread.values(),

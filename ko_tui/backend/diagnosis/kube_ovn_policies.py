@@ -116,16 +116,23 @@ def explain_private_subnet(subnet: Subnet, peer: Peer, target: str = "", *, ment
     return text + tr(" {address} is not among them.", address=peer.address) if mention_peer else text
 
 
-def explain_subnet_acl(subnet: Subnet, stage: Stage) -> str:
-    """Return which ACL refused the packet: an entry of the Subnet's ``acls``, or one that only OVN has."""
+def subnet_acl_number(subnet: Subnet, stage: Stage) -> int:
+    """Return which entry of a Subnet's ``acls`` a flow is made from, counted from 1; 0 if only OVN has that ACL."""
     for number, acl in enumerate(subnet.acls, 1):
         if stage.priority == acl.priority + ACL_OFFSET and acl.match and acl.match in stage.match:
-            return tr(
-                "ACL {number} of Subnet {name} drops it: {match}.",
-                number=number,
-                name=subnet.name,
-                match=acl.match,
-            )
+            return number
+    return 0
+
+
+def explain_subnet_acl(subnet: Subnet, stage: Stage) -> str:
+    """Return which ACL refused the packet: an entry of the Subnet's ``acls``, or one that only OVN has."""
+    if number := subnet_acl_number(subnet, stage):
+        return tr(
+            "ACL {number} of Subnet {name} drops it: {match}.",
+            number=number,
+            name=subnet.name,
+            match=subnet.acls[number - 1].match,
+        )
     priority = (stage.priority or ACL_OFFSET) - ACL_OFFSET
     return tr(
         "An ACL of subnet {name} with priority {priority} denies it: {match}.",

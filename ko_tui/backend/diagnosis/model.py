@@ -87,6 +87,11 @@ class Diagnosis(Struct, frozen=True):
         return [finding for finding in self.findings if finding.verdict is None]
 
     @property
+    def has_difference(self) -> bool:
+        """Whether the packet's way depends on a row that does not match its Kubernetes object."""
+        return any(finding.key.startswith("drift.") for finding in self.findings)
+
+    @property
     def cause_object(self) -> ObjectRef | None:
         """The object that a person would change."""
         return self.causes[0].cause if self.causes else None

@@ -33,6 +33,19 @@ def other_mac(trace: TracedPacket, facts: ClusterFacts) -> Finding | None:
     return packet_finding("other_mac", Verdict.DROPPED, end=pod.key, own=pod.mac, port=pod.lsp, mac=port.mac)
 
 
+def other_sender_mac(trace: TracedPacket, facts: ClusterFacts) -> Finding | None:
+    """Report a sending pod whose logical port has another MAC address, to which OVN sends all replies."""
+    pod = trace.source
+    if pod.kind not in ("pod", "attachment") or not (pod.mac and trace.flows.arrives):
+        return None
+    port = facts.bindings.ports.get(pod.lsp)
+    if port is None or port.mac in ("", pod.mac):
+        return None
+    return packet_finding(
+        "other_sender_mac", Verdict.DROPPED, end=pod.key, own=pod.mac, port=pod.lsp, mac=port.mac
+    )
+
+
 def _receiving_pod(trace: TracedPacket, facts: ClusterFacts) -> Endpoint | None:
     """Return the destination pod, or the endpoint of a Service that the packet did not reach."""
     pod = trace.destination

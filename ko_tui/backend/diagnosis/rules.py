@@ -47,6 +47,7 @@ RULES: tuple[DiagnosisRule, ...] = (
     service_rules.offline_endpoints,
     port_rules.missing_port,
     port_rules.other_mac,
+    port_rules.other_sender_mac,
     # A port on the path does not work.
     port_rules.not_activated,
     port_rules.no_chassis,

@@ -19,7 +19,7 @@ from ko_tui.ovn.explain.model import ExplainedFlow, ExplainedTrace
 from ko_tui.ovn.explain.objects import ObjectNames
 from ko_tui.ovn.explain.openflow_release import guess_release
 from ko_tui.ovn.explain.state.contradictions import find_contradictions
-from ko_tui.ovn.explain.state.outputs import explain_state, kind_of_free_text
+from ko_tui.ovn.explain.state.outputs import explain_state, kind_of_free_text, quotes_message
 from ko_tui.ovn.explain.trace import explain_trace
 from ko_tui.ovn.object_ref import ObjectRef
 from ko_tui.ovn.output import ofproto_trace, ovn_trace
@@ -90,7 +90,26 @@ def split_outputs(text: str) -> list[tuple[OutputKind | None, Section]]:
     if is_long_log(text):
         return [("state", Section("log", text))]
     parts = diff_sides(text) or (text,)
-    return [(kind_of(section), section) for part in parts for section in sections(as_printed(part))]
+    outputs = (section for part in parts for section in _with_whole_logs(sections(as_printed(part))))
+    return [(kind_of(section), section) for section in outputs]
+
+
+def _with_whole_logs(outputs: Sequence[Section]) -> list[Section]:
+    """Return the outputs, with the lines that a start script printed before a log as part of that log."""
+    joined: list[Section] = []
+    for section in outputs:
+        before = joined[-1] if joined else None
+        if before and (before.kind, section.kind) == ("", "log") and _is_script_output(before, section):
+            joined[-1] = replace(section, text=before.text + section.text)
+        else:
+            joined.append(section)
+    return joined
+
+
+def _is_script_output(before: Section, log: Section) -> bool:
+    return (
+        before.command == log.command and not kind_of_free_text(before.text) and quotes_message(before.text)
+    )
 
 
 def kind_of(section: Section) -> OutputKind | None:
@@ -102,7 +121,9 @@ def kind_of(section: Section) -> OutputKind | None:
         return "flows"
     if section.kind == "records" or kind_of_free_text(text):
         return "state"
-    return "trace" if ovn_trace.is_trace(text) else _kind_of_switch_output(section)
+    if ovn_trace.is_trace(text):
+        return "trace"
+    return _kind_of_switch_output(section) or ("state" if quotes_message(text) else None)
 
 
 def _kind_of_switch_output(section: Section) -> OutputKind | None:

@@ -18,7 +18,7 @@ from ko_tui.i18n import join
 _CACHE_KEY = "health for follow"
 # Prefixes of the keys of findings that lose packets: on a node, and at a pod or its subnet.
 _NODE_CHECKS = ("chassis.", "bfd.", "mtu.", "node.address", "node.interface")
-_ENDPOINT_CHECKS = ("port.", "object.", "subnet.tag", "subnet.gateway")
+_ENDPOINT_CHECKS = ("port.", "object.", "drift.subnet", "subnet.gateway")
 
 
 def prefetch_health(cluster: Cluster, nodes: Collection[str]) -> None:

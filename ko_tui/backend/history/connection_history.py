@@ -98,6 +98,7 @@ def connection_history(
         states[-1] = replace(states[-1], works=present.works, text=present.text, result=present.result)
     if any(_backends(state.result) for state in states) or _is_unused_cluster_ip(cluster, plan):
         states = list(_judge_target_ports(cluster, _judge_missing_vip(cluster, plan, states)))
+    states = list(_judge_lost_snat(states))
     return ConnectionHistory(_mark_brief_states(_join_steps(states))[::-1], south_log)
 
 
@@ -112,7 +113,7 @@ class _Replay:
         self._database = south.begin
         self._previous_run = 0.0
         self._simulator = Simulator(south.begin)
-        self.trace = trace_on_state(cluster, plan, self._simulator, south.begin, north.begin)
+        self.trace = trace_on_state(cluster, plan, self._simulator, south.begin, north.begin, south.since)
 
     def run(self, cancel: Cancel | None) -> Iterator[_Retrace]:
         """Trace again after each transaction that changes the trace's footprint. Others are applied in batches."""
@@ -137,9 +138,7 @@ class _Replay:
     def trace_present(self, north: History) -> PastTrace:
         """Return the last trace again, compared with the endpoints that its Service has now."""
         latest = north.at()
-        return trace_on_state(
-            self._cluster, self._plan, self._simulator, self._database, latest, is_past=False
-        )
+        return trace_on_state(self._cluster, self._plan, self._simulator, self._database, latest, None)
 
     def _has_ports(self) -> bool:
         ports = self._simulator.southbound.ports
@@ -159,7 +158,7 @@ class _Replay:
         self._north = self._north.after(time - NORTHD_SECONDS)
         north = self._north.at(self._north.count_until(time + CLOCK_TOLERANCE))
         before = self.trace
-        self.trace = trace_on_state(self._cluster, self._plan, self._simulator, self._database, north)
+        self.trace = trace_on_state(self._cluster, self._plan, self._simulator, self._database, north, time)
         # The change that led to it may still be unfinished, or a pod that left the Service may still terminate.
         lost_backend = _backends(before.result) - _backends(self.trace.result)
         end = time + (TERMINATION_SECONDS if lost_backend else UNFINISHED_SECONDS)
@@ -172,19 +171,28 @@ class _Replay:
 
 
 def _is_same_state(state: StateChange, trace: PastTrace) -> bool:
-    """Return whether a trace would be shown like a state, and its Service, if any, has kept a target port."""
+    """Return whether a trace would be shown like a state, and has kept its source NAT and a target port."""
     old = target_ports(state.result)
     new = target_ports(trace.result)
     is_retargeted = bool(old and new) and old.isdisjoint(new)
-    return (trace.works, trace.text) == (state.works, state.text) and not is_retargeted
+    has_lost_snat = _leaves_translated(state.result) and _leaves_translated(trace.result) is False
+    return (trace.works, trace.text) == (state.works, state.text) and not (is_retargeted or has_lost_snat)
+
+
+def _leaves_translated(result: TraceResult | None) -> bool | None:
+    """Return whether a packet leaves OVN with another source address than its own; None if it does not leave."""
+    if result is None or result.whole.verdict not in (Verdict.LEFT, Verdict.CONTROLLER):
+        return None
+    return result.traced.last_address("src") not in ("", result.plan.packet.ip_src)
 
 
 def _state_change(retrace: _Retrace, find_changes: _ChangeFinder, edits: EditedObjects) -> StateChange:
     transaction = retrace.transaction
     trace = retrace.after
     state = StateChange(transaction.time, trace.works, trace.text, trace.result, transaction.comment)
-    # Other writers, such as a node that claims a port, do not act on a northbound change.
-    if transaction.comment == NORTHD:
+    # A node that claims or releases a port does not act on a northbound change, unless that reserves the port.
+    is_reserved = trace.result is not None and trace.result.diagnosis.find({"requested_chassis"}) is not None
+    if transaction.comment == NORTHD or is_reserved:
         ports = {name.decode() for name in retrace.before.footprint.names | trace.footprint.names}
         ports |= set(map(host_of, _backends(retrace.before.result) | _backends(trace.result)))
         changes = find_changes(retrace.recent_north, ports=ports)
@@ -253,6 +261,23 @@ def _judge_target_ports(cluster: Cluster, states: Iterable[StateChange]) -> Iter
         else:
             yield state
         earlier |= ports
+
+
+def _judge_lost_snat(states: Iterable[StateChange]) -> Iterator[StateChange]:
+    """Yield the states, oldest first. One is unknown if it leaves OVN without the source NAT of an earlier one."""
+    was_translated = False
+    for state in states:
+        is_translated = _leaves_translated(state.result)
+        was_translated = was_translated or bool(is_translated)
+        if state.result and was_translated and is_translated is False and state.works is not False:
+            text = tr(
+                "No longer translated: it leaves with the source {address}. No reply arrives unless the "
+                "network has a route to that address.",
+                address=state.result.plan.packet.ip_src,
+            )
+            yield replace(state, works=None, text=text)
+        else:
+            yield state
 
 
 def _join_steps(states: Sequence[StateChange]) -> list[StateChange]:

@@ -53,7 +53,7 @@ def cluster_at(cluster: ClusterT, at: str, *, cancel: Cancel | None = None) -> C
         )
     databases = {"nb": north.at(north_count), "sb": south.at(south_count)}
     past = cluster_with_databases(cluster, databases, datetime.fromtimestamp(time, UTC).isoformat())
-    past.is_past = True
+    past.past_time = time
     if not cluster.live or cluster.cache.peek("inventory") is not None:  # traces take names from it
         past.cache.get("inventory", cluster.inventory)
     past.cache.get(log_cache_key("nb"), lambda: north_log)

@@ -101,16 +101,16 @@ def trace_on_state(
     simulator: Simulator,
     south: Database,
     north: Database,
-    *,
-    is_past: bool = True,
+    time: float | None,
 ) -> PastTrace:
     """Trace a packet and its reply on these databases. ``simulator`` must hold ``south``.
 
-    Only if it is not past are the backends of a load balancer compared with the endpoints of its Service.
+    ``time`` is that of the databases, or None for the present. Only then are the backends of a load balancer
+    compared with the endpoints of its Service.
     """
-    names = {name for end in (plan.source, plan.destination) for name in (end.lsp, end.mac, *end.ips)}
+    names = _names_of_ends(plan)
     with closing(cluster_with_databases(cluster, {"sb": south, "nb": north})) as past, past.cache.temporary():
-        past.is_past = is_past
+        past.past_time = time
         use_simulator(past, simulator, south)
         try:
             result = trace_whole_path(past, None, make_plan(past, plan.request))
@@ -126,7 +126,11 @@ def trace_on_state(
     works = replace(result, return_path=return_path).works
     if works and result.diagnosis.find({"not_balanced"}):
         works = None  # it depends on whether the Service had endpoints then
-    return PastTrace(works, text, _detached(result), _footprint(traces, names))
+    return PastTrace(works, text, _detached(result), _footprint(traces, names | _names_of_ends(result.plan)))
+
+
+def _names_of_ends(plan: TracePlan) -> set[str]:
+    return {name for end in (plan.source, plan.destination) for name in (end.lsp, end.mac, *end.ips)}
 
 
 def _detached(result: TraceResult) -> TraceResult:

@@ -10,16 +10,21 @@ from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.endpoints import Endpoint
 from ko_tui.backend.cluster.kinds import KINDS
 from ko_tui.backend.cluster.port_bindings import port_bindings
+from ko_tui.backend.drift.compare import drift_of
+from ko_tui.backend.drift.difference import Difference
+from ko_tui.backend.drift.findings import difference_findings
+from ko_tui.backend.drift.network.expected import NETWORK_KINDS
 from ko_tui.backend.finding import Finding, Severity
 from ko_tui.backend.flows.logical import datapaths
 from ko_tui.backend.objects import KubeObject
 from ko_tui.backend.source import Cancel, NotFoundError, NotInSnapshotError
+from ko_tui.backend.status.bfd import bfd_faults
 from ko_tui.backend.status.custom_resources import add_objects
-from ko_tui.backend.status.missing_rows import missing_rows
 from ko_tui.backend.status.model import Health, UnreadyObject
-from ko_tui.backend.status.ports import bfd_faults
+from ko_tui.backend.status.routing import routing_faults
 from ko_tui.errors import KoError
 from ko_tui.i18n import tr
+from ko_tui.ovn.object_ref import ObjectRef
 
 NAT_RULE_KINDS = {
     "OvnEip": ("OvnFip", "OvnSnatRule", "OvnDnatRule"),
@@ -30,7 +35,7 @@ _KINDS = (
     *("Vpc", "Subnet", "Vlan", "ProviderNetwork", "VpcNatGateway", *NAT_RULE_KINDS),
     *(kind for kinds in NAT_RULE_KINDS.values() for kind in kinds),
 )
-_KIND_BY_FAULT = {"subnet.tag": "Subnet", "subnet.vip": "Subnet", "route.unused": "Vpc"}
+_KIND_BY_FAULT = {"subnet.vip": "Subnet", "route.unused": "Vpc"}
 
 
 def map_problem(key: str, name: str, text: str, severity: Severity = Severity.WARNING) -> Finding:
@@ -56,7 +61,8 @@ class MapFacts:
         self._add_endpoints(cluster.inventory(cancel=cancel).endpoints)
         self._add_object_states(cluster, cancel)
         try:
-            self._add_missing_rows(missing_rows(cluster, cancel))
+            self._add_routing_faults(routing_faults(cluster, cancel))
+            self._add_differences(cluster)
         except KoError as error:
             self._add_unread(tr("Kube-OVN objects"), error)
         try:
@@ -86,12 +92,25 @@ class MapFacts:
             fault.object: fault.facts["family"] for fault in health.faults if fault.key == "subnet.full"
         }
 
-    def _add_missing_rows(self, faults: Sequence[Finding]) -> None:
+    def _add_routing_faults(self, faults: Sequence[Finding]) -> None:
         for fault in faults:
-            kind = fault.facts["kind"] if fault.key == "object.missing" else _KIND_BY_FAULT.get(fault.key)
-            if kind:  # the entry already names the object, so the evidence is shown in place of the title
+            # The entry already names the object, so the evidence is shown in place of the title.
+            if kind := _KIND_BY_FAULT.get(fault.key):
                 self.problems[kind, fault.object].append(
                     map_problem(fault.key, fault.object, fault.evidence, fault.severity)
+                )
+
+    def _add_differences(self, cluster: Cluster) -> None:
+        """Add the rows that OVN lacks for each object, or has with other values."""
+        kinds = self.objects.keys() & NETWORK_KINDS
+        subjects = [ObjectRef(kind, name) for kind in sorted(kinds) for name in self.objects[kind]]
+        by_owner: dict[tuple[str, str], list[Difference]] = defaultdict(list)
+        for difference in drift_of(cluster, subjects).differences:
+            by_owner[difference.owner.kind, difference.owner.path].append(difference)
+        for (kind, name), differences in by_owner.items():
+            for finding in difference_findings(differences, cluster.namespace):
+                self.problems[kind, name].append(
+                    map_problem(finding.key, name, finding.evidence, finding.severity)
                 )
 
     def _add_unread(self, part: str, error: KoError) -> None:

@@ -2,7 +2,6 @@
 
 The facts are read in three parts, from the cheapest to the most expensive: :func:`read_ports`, :func:`read_findings`
 and :func:`read_connections`. Each adds to a :class:`NetworkFacts`, and yields the states whenever they have changed.
-A fault of a port, node or subnet applies to each endpoint there if texts/checks.toml has the key ``network.KEY``.
 """
 
 from __future__ import annotations
@@ -15,6 +14,7 @@ from itertools import count
 from operator import is_
 
 from msgspec import Struct
+from msgspec.structs import replace
 
 from ko_tui.backend import progress
 from ko_tui.backend.cluster.background import background_work
@@ -23,15 +23,19 @@ from ko_tui.backend.cluster.database_size import is_large
 from ko_tui.backend.cluster.endpoints import NODE_PORT, Endpoint
 from ko_tui.backend.cluster.port_bindings import MAX_AGE, PortBindings, port_bindings
 from ko_tui.backend.finding import PASSED, RANK, Finding, make_finding
-from ko_tui.backend.inventory.connection_checks import PolicyCheck, check_dns
+from ko_tui.backend.health.connections import PAUSE_FACTOR, limit_to_faulty_nodes
+from ko_tui.backend.health.consequences import Roots, pod_state, without_false_intent
+from ko_tui.backend.health.tracing import deciding_tables, trace_connections
+from ko_tui.backend.inventory.endpoint_faults import FaultsByObject, differences_by_name, faults_by_object
+from ko_tui.backend.inventory.policy_check import PolicyCheck
 from ko_tui.backend.reach.classes import has_own_port
 from ko_tui.backend.reach.reachability import Reachability
 from ko_tui.backend.source import PODS, Cancel, ExecCancelledError, RequestCancelledError
 from ko_tui.backend.status.clock import scheduled_seconds
 from ko_tui.backend.status.collect import collect_health
-from ko_tui.backend.status.dns_check import DnsCheck, keep_dns_check, last_dns_check
-from ko_tui.backend.status.faults import fault_name
-from ko_tui.backend.status.model import PORTS, Health
+from ko_tui.backend.status.connections import PodConnections
+from ko_tui.backend.status.drift import add_drift, check_drift
+from ko_tui.backend.status.model import DRIFT, PORTS, Health
 from ko_tui.backend.status.pod_network import pod_network
 from ko_tui.backend.status.ports import ENDED_PHASES
 from ko_tui.backend.trace.simulator_cache import is_followed, load_simulator
@@ -49,7 +53,6 @@ GRACE_SECONDS = 10.0  # the time that a pod may be on its node without a network
 RETRY_SECONDS = 60.0  # until connections are traced again after an error
 MAX_EXPLAINED = 20  # endpoints without a network whose missing step is looked up
 UPDATE_SECONDS = 2.0  # between the states that a long trace yields
-PAUSE_FACTOR = 9  # after tracing, wait this many times its CPU time, so that it takes a tenth of a core
 
 _NO_NETWORK = frozenset({"network.starting", "network.port.missing", "network.port.unbound"})
 """The states that a missing step can explain."""
@@ -58,8 +61,6 @@ _AFTER_TRACING = frozenset({"network.well", "network.node_unqueried"})
 
 NetworkStates = dict[str, Finding]
 """By the key of the endpoint."""
-_FaultsByObject = Mapping[tuple[str, str], Finding]
-"""By the family of the fault, such as ``port`` or ``node``, and the name of the object."""
 
 
 class NetworkFacts(Struct):
@@ -68,7 +69,9 @@ class NetworkFacts(Struct):
     bindings: PortBindings | None = None
     health: Health | None = None
     missing_steps: Mapping[str, Finding] = {}  # endpoint -> the first missing step to its network
-    dns: DnsCheck = DnsCheck()
+    differences: Mapping[str, Sequence[Finding]] = {}  # endpoint or port -> its rows that differ
+    connections: PodConnections = PodConnections()
+    unreached: Mapping[str, Sequence[Finding]] = {}  # endpoint -> its failed connections
     blocked: dict[str, Finding] = {}  # endpoint -> the policy that blocks connections to it
     traced: dict[str, str] = {}  # endpoint whose connections were traced -> the UID that it had
     visible: Sequence[str] = ()  # the endpoints to trace first; another thread may replace them
@@ -79,6 +82,7 @@ class NetworkFacts(Struct):
     pause_until: float = 0.0  # time.monotonic() before which they are not traced again
     endpoints: Sequence[Endpoint] = ()
     only: Collection[str] | None = None  # the keys of the endpoints whose states are needed; None for all
+    node: str = ""  # the only node on which commands run, if all needed endpoints are there
     without_network: Sequence[Endpoint] = ()
     bindings_table: Table | None = None  # the source of the bindings, if the database is followed
     started: frozenset[str] | None = (
@@ -99,17 +103,35 @@ def read_states(
     cluster: Cluster, cancel: Cancel | None = None, *, only: Collection[str] | None = None
 ) -> NetworkStates:
     """Read all facts, and return the states. With ``only``, work for other endpoints is skipped."""
-    facts = NetworkFacts(only=only)
-    states: NetworkStates = {}
+    facts = read_facts(cluster, cancel, only=only)
+    return port_states(facts.endpoints, facts)
+
+
+def read_facts(
+    cluster: Cluster, cancel: Cancel | None = None, *, only: Collection[str] | None = None, node: str = ""
+) -> NetworkFacts:
+    """Read all three parts; see :class:`NetworkFacts` for ``only`` and ``node``."""
+    facts = NetworkFacts(only=only, node=node)
     for read in (read_ports, read_findings, read_connections):
-        for update in read(cluster, facts, cancel):
-            states = update
-    return states
+        deque(read(cluster, facts, cancel), maxlen=0)
+    return facts
+
+
+def endpoint_problems(endpoint: Endpoint, facts: NetworkFacts) -> list[Finding]:
+    """Return all problems of an endpoint, causes first; or its state, if that is unknown."""
+    problems = [] if endpoint.phase in ENDED_PHASES else _problems(endpoint, facts, _faults(facts))
+    return problems or [
+        state for state in port_states([endpoint], facts).values() if state.severity not in PASSED
+    ]
+
+
+def _faults(facts: NetworkFacts) -> FaultsByObject:
+    return faults_by_object(facts.bindings, facts.health, _unrecorded_nodes(facts))
 
 
 def port_states(endpoints: Iterable[Endpoint], facts: NetworkFacts) -> NetworkStates:
     """Return the state of each endpoint that has a network, or should have one, unless it is not known yet."""
-    faults = _faults_by_object(facts)
+    faults = _faults(facts)
     default = _state_without_faults(facts)
     defaults_by_node = dict.fromkeys(_unrecorded_nodes(facts), make_finding("network.unrecorded"))
     if default is not None and default.key == "network.well":
@@ -117,13 +139,15 @@ def port_states(endpoints: Iterable[Endpoint], facts: NetworkFacts) -> NetworkSt
     is_given_up = facts.tracing_done and not facts.traced_on
     untraced = make_finding("network.untraced" if is_given_up else "network.checking")
     states: NetworkStates = {}
+    if facts.only is not None:
+        endpoints = [endpoint for endpoint in endpoints if endpoint.key in facts.only]
     for endpoint in endpoints:
         if endpoint.kind == "service":
-            state = faults.get(("service", f"{endpoint.namespace}/{endpoint.name}"))
+            state = _worst(facts.differences.get(endpoint.key, ())) or faults.get(("service", endpoint.title))
         elif endpoint.kind == "address" or endpoint.phase in ENDED_PHASES:
             continue
         else:
-            state = _worst_problem(endpoint, facts, faults) or defaults_by_node.get(endpoint.node, default)
+            state = _worst(_problems(endpoint, facts, faults)) or defaults_by_node.get(endpoint.node, default)
         if state is not None:
             is_premature = state.key in _AFTER_TRACING and not _is_traced(endpoint, facts)
             states[endpoint.key] = untraced if is_premature else state
@@ -139,15 +163,22 @@ def with_age(states: Mapping[str, Finding], age: str) -> NetworkStates:
     }
 
 
-def _worst_problem(endpoint: Endpoint, facts: NetworkFacts, faults: _FaultsByObject) -> Finding | None:
+def _worst(problems: Sequence[Finding]) -> Finding | None:
+    return min(problems, key=lambda problem: RANK[problem.severity]) if problems else None
+
+
+def _problems(endpoint: Endpoint, facts: NetworkFacts, faults: FaultsByObject) -> list[Finding]:
+    """Return the problems of an endpoint, causes first. Without a port, that is the only one."""
+    key = endpoint.key
     problems = _port_problems(endpoint, facts, faults)
-    if problems and problems[0].key in _NO_NETWORK and endpoint.key in facts.missing_steps:
-        problems = [facts.missing_steps[endpoint.key]]
-    problems += filter(None, (facts.dns.failures.get(endpoint.key), facts.blocked.get(endpoint.key)))
-    return min(problems, key=lambda problem: RANK[problem.severity], default=None)
+    if problems and problems[0].key in _NO_NETWORK:
+        return [facts.missing_steps.get(key, problems[0])]
+    problems += facts.differences.get(key) or facts.differences.get(endpoint.lsp, ())
+    problems += facts.unreached.get(key, ())
+    return [*problems, facts.blocked[key]] if key in facts.blocked else problems
 
 
-def _port_problems(endpoint: Endpoint, facts: NetworkFacts, faults: _FaultsByObject) -> list[Finding]:
+def _port_problems(endpoint: Endpoint, facts: NetworkFacts, faults: FaultsByObject) -> list[Finding]:
     """Return what is wrong with an endpoint's port, its node and its subnet."""
     if endpoint.phase == "Pending" and not facts.is_past:
         return [make_finding("network.starting")]
@@ -178,7 +209,12 @@ def _state_without_faults(facts: NetworkFacts) -> Finding | None:
     """Return the state of an endpoint for which no fault was found; None while the first reads are under way."""
     if facts.is_past and facts.bindings is not None:
         return make_finding("network.unrecorded")
-    is_read = facts.bindings is not None and facts.health is not None and PORTS not in facts.health.unread
+    is_read = (
+        facts.bindings is not None
+        and facts.health is not None
+        and facts.health.unread.keys().isdisjoint((PORTS, DRIFT))
+        and not any(item.is_error for item in facts.health.drift.unchecked)
+    )
     if not is_read or facts.trace_failed:
         return make_finding("network.unread") if facts.complete else None
     return make_finding("network.well")
@@ -200,40 +236,6 @@ def _unqueried_nodes(facts: NetworkFacts) -> list[str]:
     return (
         [chassis.node for chassis in facts.health.chassis if not chassis.was_queried] if facts.health else []
     )
-
-
-def _faults_by_object(facts: NetworkFacts) -> _FaultsByObject:
-    return {
-        (key.partition(".")[0], name): make_finding(f"network.{key}")
-        for key, name in (*_binding_faults(facts), *_status_faults(facts))
-        if has_text(f"checks.network.{key}.title")
-    }
-
-
-def _binding_faults(facts: NetworkFacts) -> Iterator[tuple[str, str]]:
-    """Yield the key of each fault that the bindings show, and the name of the port."""
-    if facts.bindings is None:
-        return
-    for port in facts.bindings.unbound():
-        yield "port.unbound", port.name
-    for groups in facts.bindings.shared().values():
-        for group in groups:
-            yield from (("port.shared_address", name) for name in group)
-
-
-def _status_faults(facts: NetworkFacts) -> Iterator[tuple[str, str]]:
-    """Yield the key of each fault that the status shows, and the name of the object."""
-    if facts.health is None:
-        return
-    for fault in facts.health.faults:
-        if f"network.{fault.key}" not in _NO_NETWORK:  # for these, the bindings are more recent
-            yield fault.key, fault_name(fault)
-    for node in facts.health.not_ready:
-        yield "node.not_ready", node
-    unrecorded = _unrecorded_nodes(facts)
-    for chassis in facts.health.chassis:
-        if not chassis.is_healthy and chassis.node not in unrecorded:
-            yield "chassis.silent", chassis.node
 
 
 def read_ports(
@@ -320,7 +322,14 @@ def _first_missing_step(cluster: Cluster, endpoint: Endpoint) -> Finding | None:
     pod = Pod(cluster.source.get(PODS, endpoint.namespace, endpoint.name))
     if endpoint.node and cluster.live and scheduled_seconds(cluster, pod) < GRACE_SECONDS:
         return None
-    step = next((step for step in pod_network(cluster, endpoint).checks if step.severity not in PASSED), None)
+    steps = pod_network(cluster, endpoint, *endpoint.attached).checks
+    step = next((step for step in steps if step.severity not in PASSED), None)
+    if step is None and endpoint.phase == "Pending":
+        return make_finding("network.containers")
+    if step is not None and step.key == "pod.kubelet":
+        return make_finding("pod.kubelet", "short", **step.facts)
+    if step is not None and step.key == "pod.node" and endpoint.node:
+        return make_finding("network.node.not_ready")
     if step is not None and has_text(f"checks.network.{step.key}.title"):
         return make_finding(f"network.{step.key}")
     return step
@@ -331,22 +340,35 @@ def read_findings(
 ) -> Iterator[NetworkStates]:
     """Read the findings of the status. An earlier time has none."""
     if not cluster.is_past:
-        read = partial(collect_health, cluster, cancel=cancel)
+        read = partial(_read_health, cluster, facts.node, cancel)
         try:
-            health = cluster.cache.get("health", read, max_age=HEALTH_MAX_AGE)
+            health = cluster.cache.get(
+                ("health", facts.node) if facts.node else "health", read, max_age=HEALTH_MAX_AGE
+            )
         except KoError:
             pass  # the states become "could not be read", or show their age
         else:
+            if health.value is not facts.health:
+                facts.differences = differences_by_name(health.value)
             facts.health = health.value
             facts.read_at["findings"] = health.taken_at
     facts.complete = True
     yield port_states(facts.endpoints, facts)
 
 
+def _read_health(cluster: Cluster, node: str, cancel: Cancel | None) -> Health:
+    """Return the status; with a ``node``, only what the packets of its pods pass through."""
+    if not node:
+        return collect_health(cluster, cancel=cancel)
+    health = collect_health(cluster, nodes=[node], packets=True, cancel=cancel)
+    add_drift(cluster, health)
+    return replace(health, findings=[*check_drift(health), *health.findings])
+
+
 def read_connections(
     cluster: Cluster, facts: NetworkFacts, cancel: Cancel | None = None
 ) -> Iterator[NetworkStates]:
-    """Trace which endpoints reach DNS, then which are blocked by a policy, unless nothing has changed.
+    """Trace the connections that each endpoint needs, then which are blocked by a policy, unless nothing has changed.
 
     If cancelled, the endpoints that are left count as not traced. No ARP request is sent.
     """
@@ -370,16 +392,15 @@ def _trace_connections(
 ) -> Iterator[NetworkStates]:
     with background_work():
         flows = load_simulator(cluster, cancel=cancel)
-    tables = map(flows.value.southbound.database.table, ("Logical_Flow", "Port_Group", "Address_Set"))
-    inputs = (facts.endpoints, *tables)
+    inputs = (facts.endpoints, *deciding_tables(flows.value.southbound.database))
     if facts.traced_on and all(map(is_, inputs, facts.traced_on)):
         facts.read_at["connections"] = flows.taken_at
-        keep_dns_check(cluster, facts.dns, flows.taken_at)
         return
     cpu_before = time.thread_time()
-    tracer = Reachability(cluster, cancel=cancel, reasons=False)
-    facts.dns = check_dns(cluster, tracer, facts.endpoints)
-    keep_dns_check(cluster, facts.dns, flows.taken_at)
+    tracer = Reachability(
+        cluster, cancel=cancel, reasons=False, nodes=limit_to_faulty_nodes(cluster, facts.health)
+    )
+    _trace_targets(cluster, tracer, facts)
     yield port_states(facts.endpoints, facts)
     yield from _check_policies(PolicyCheck(cluster, tracer), facts)
     facts.traced_on = inputs
@@ -387,6 +408,21 @@ def _trace_connections(
     facts.tracing_done = True
     facts.pause_until = time.monotonic() + PAUSE_FACTOR * (time.thread_time() - cpu_before)
     yield port_states(facts.endpoints, facts)
+
+
+def _trace_targets(cluster: Cluster, tracer: Reachability, facts: NetworkFacts) -> None:
+    """Trace each endpoint's connections to its gateway, DNS and the API server."""
+    connections = trace_connections(cluster, tracer, lambda endpoint: facts.needs(endpoint.key))
+    facts.connections = without_false_intent(
+        connections, Roots(facts.health.findings if facts.health else ())
+    )
+    states: dict[str, list[Finding]] = {}
+    for failure in facts.connections.failures():
+        earlier = states.setdefault(failure.pod, [])
+        is_explained = bool(earlier) and earlier[0].key == "connection.gateway"
+        if not is_explained and (state := pod_state(failure)) is not None:
+            earlier.append(state)
+    facts.unreached = states
 
 
 def _check_policies(check: PolicyCheck, facts: NetworkFacts) -> Iterator[NetworkStates]:
@@ -414,12 +450,3 @@ def _check_policy(check: PolicyCheck, endpoint: Endpoint, facts: NetworkFacts) -
     else:
         facts.blocked.pop(endpoint.key, None)
     facts.traced[endpoint.key] = endpoint.uid
-
-
-@background_work()
-def trace_dns(cluster: Cluster, cancel: Cancel | None = None) -> None:
-    """Trace once which endpoints of a snapshot reach DNS, for :func:`last_dns_check`. Raises KoError."""
-    endpoints = cluster.inventory(cancel=cancel).endpoints
-    if last_dns_check(cluster) is None:
-        tracer = Reachability(cluster, cancel=cancel, reasons=False)
-        keep_dns_check(cluster, check_dns(cluster, tracer, endpoints), now())

@@ -15,6 +15,7 @@ from ko_tui.backend.cluster.endpoints import node_endpoint
 from ko_tui.backend.cluster.inventory import list_inventory
 from ko_tui.backend.cluster.kinds import KINDS
 from ko_tui.backend.cluster.lookup import list_or_empty
+from ko_tui.backend.cluster.port_bindings import port_bindings
 from ko_tui.backend.finding import Finding, Severity
 from ko_tui.backend.inventory.candidates import inventory_near
 from ko_tui.backend.inventory.owners import (
@@ -29,7 +30,7 @@ from ko_tui.backend.inventory.owners import (
 from ko_tui.backend.query import Frontend, Query, Result, argument
 from ko_tui.backend.source import NODES, Cancel, NotFoundError, NotInSnapshotError
 from ko_tui.backend.views import Subnet
-from ko_tui.errors import UsageError
+from ko_tui.errors import KoError, UsageError
 from ko_tui.i18n import tr
 from ko_tui.ovn.ovsdb.rows import Row, many
 from ko_tui.ovn.packet import MAC
@@ -108,11 +109,12 @@ def whois(cluster: Cluster, text: str, *, cancel: Cancel | None = None) -> Whois
         if not owners:
             _reject_malformed_address(text)
         return _result(text, owners, index.problems)
-    owners = owners or _reservations(cluster, address, cancel)
+    problems = list(index.problems)
+    owners = owners or [*_reservations(cluster, address, cancel), *_ports(cluster, address, problems)]
     if owners or MAC.fullmatch(address):
-        return _result(address, owners, index.problems)
+        return _result(address, owners, problems)
     subnets = _containing_subnets(cluster, address, cancel)
-    return _result(address, (), index.problems, subnets, () if subnets else list(_exits(cluster, address)))
+    return _result(address, (), problems, subnets, () if subnets else list(_exits(cluster, address)))
 
 
 def _small_index(cluster: Cluster, text: str, cancel: Cancel | None) -> OwnerIndex | None:
@@ -173,6 +175,22 @@ def _reservations(cluster: Cluster, address: str, cancel: Cancel | None) -> list
         return []
     owners = (object_owner("IP", item, {}) for item in items)
     return [owner for owner in owners if owner.has(address)]
+
+
+def _ports(cluster: Cluster, address: str, problems: list[str]) -> list[Owner]:
+    """Return the regular logical ports with an address that no pod or node has. A failure goes to ``problems``."""
+    try:
+        ports = port_bindings(cluster).ports.values()
+    except NotInSnapshotError:
+        return []
+    except KoError as error:
+        problems.append(f"Port_Binding: {error.what}")
+        return []
+    return [
+        Owner("port", "Logical_Switch_Port", "", port.name, tuple(port.addresses), port.mac.lower())
+        for port in ports
+        if not port.type and address in (port.mac.lower(), *port.addresses)
+    ]
 
 
 def _containing_subnets(cluster: Cluster, address: str, cancel: Cancel | None) -> list[ContainingSubnet]:

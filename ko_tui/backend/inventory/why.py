@@ -2,32 +2,35 @@
 
 from __future__ import annotations
 
-from contextlib import suppress
+from collections.abc import Sequence
 from typing import Annotated, ClassVar
 
 from msgspec.structs import replace
 
-from ko_tui.backend.cluster import node_state
-from ko_tui.backend.cluster.chassis import tunnel_addresses
 from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.endpoints import Endpoint
 from ko_tui.backend.cluster.lookup import find_destination
-from ko_tui.backend.cluster.node_limit import MAX_NODES
 from ko_tui.backend.cluster.pods import OVS_LABELS
-from ko_tui.backend.finding import PASSED, RANK, Finding, Report, Severity, make_finding, unread
-from ko_tui.backend.inventory.port_states import read_states
+from ko_tui.backend.finding import PASSED, RANK, Finding, Report, Severity, make_finding
+from ko_tui.backend.inventory.port_states import NetworkFacts, endpoint_problems, read_facts
 from ko_tui.backend.query import Frontend, Query, argument
 from ko_tui.backend.report_result import ReportResult, report_result
 from ko_tui.backend.source import Cancel
+from ko_tui.backend.status.connections import TARGET_PHRASES
+from ko_tui.backend.status.pod_interface import check_inside_pod
 from ko_tui.backend.status.pod_network import pod_network
-from ko_tui.errors import KoError, UsageError
+from ko_tui.errors import UsageError
 from ko_tui.i18n import tr
+
+_WITH_NETWORK = ("connection.blocked", "connection.dns", "connection.api", "connection.unchecked")
+"""The problems of a pod whose port works."""
+_WITHOUT_NETWORK = ("connection.gateway", "pod.inside")
 
 
 class Why(Query[ReportResult], frozen=True):
     """Show why a pod has no network: the steps of Kubernetes, Kube-OVN and OVN from the pod to its interface, the
-    first that is missing, and what its component last logged about the pod. If all are done, it shows the pod's problem
-    as ko-tui pods does; with more than 5 nodes, only a problem of its node.
+    first that is missing, and what its component last logged about the pod. If all are done, it checks the addresses
+    inside the pod and its rows in OVN, and traces it to its gateway, DNS and the API server.
     Exit status 0: no problem; 1: a problem; 3: not everything could be read."""
 
     pod: Annotated[str, argument("NAMESPACE/POD, or NAMESPACE/POD@NETWORK for another NIC")]
@@ -43,7 +46,7 @@ class Why(Query[ReportResult], frozen=True):
 
 
 def explain_network(cluster: Cluster, nic: Endpoint, cancel: Cancel | None = None) -> Report:
-    """Return the steps to a pod's network and, if all are done, the problem that ``pods`` shows. Raises UsageError."""
+    """Return the steps to a pod's network and, if all are done, the problems behind ``pods``. Raises UsageError."""
     if nic.kind in ("service", "node", "address"):
         raise UsageError(
             tr("{name} is not a pod.", name=nic.key),
@@ -52,21 +55,10 @@ def explain_network(cluster: Cluster, nic: Endpoint, cancel: Cancel | None = Non
                 name=nic.key,
             ),
         )
-    is_small = _is_small(cluster)
-    if not is_small and nic.node:
-        _read_node_ahead(cluster, nic.node)
     report = pod_network(cluster, nic, *nic.attached, ahead=True)
     if RANK[report.worst] >= RANK[Severity.INFO]:
-        state = (
-            read_states(cluster, cancel, only={nic.key}).get(nic.key)
-            if is_small
-            else _node_problem(cluster, nic)
-        )
-        if state is not None and state.severity not in PASSED and state.key != "network.other_cni":
-            title = tr("{pod} has a network. Problem: {cause}", pod=nic.key, cause=state.title)
-            report = Report(title, [*report.checks, state])
-        if not is_small:
-            report.checks.append(make_finding("pod.unchecked", namespace=nic.namespace, name=nic.name))
+        later = _check_running(cluster, (nic, *nic.attached), cancel)
+        report = Report(_title(nic, later) or report.title, [*report.checks, *later])
     checks = [
         replace(check, next_step=cluster.options.add_cluster_flags_to_advice(check.next_step))
         for check in report.checks
@@ -74,29 +66,43 @@ def explain_network(cluster: Cluster, nic: Endpoint, cancel: Cancel | None = Non
     return Report(report.title, checks)
 
 
-def _is_small(cluster: Cluster) -> bool:
-    """Return whether the checks of ``pods`` are affordable for one pod. They read every pod and every flow."""
-    with suppress(KoError):  # the steps report this
-        return not cluster.live or len(cluster.app_pods(*OVS_LABELS)) <= MAX_NODES
-    return True
+def _check_running(cluster: Cluster, nics: Sequence[Endpoint], cancel: Cancel | None) -> list[Finding]:
+    """Return what works for a pod that has been set up, and then its problems, causes first."""
+    inside = cluster.pool.submit(check_inside_pod, cluster, nics)
+    if cluster.live:
+        cluster.prefetch_database("nb", cancel=cancel)
+        cluster.prefetch_database("sb", cancel=cancel)
+    facts = read_facts(cluster, cancel, only={nic.key for nic in nics}, node=nics[0].node)
+    problems = (problem for nic in nics for problem in endpoint_problems(nic, facts))
+    checks = [
+        *inside.result(),
+        *dict.fromkeys(problem for problem in problems if problem.key != "network.other_cni"),
+    ]
+    if not any(check.key == "pod.inside" and check.severity not in PASSED for check in checks):
+        checks += _reached(facts)  # the traces take the addresses for granted
+    return sorted(checks, key=lambda check: check.severity not in PASSED)
 
 
-def _read_node_ahead(cluster: Cluster, node: str) -> None:
-    """Start the reads of :func:`_node_problem`."""
-    cluster.pool.submit(node_state.node_error, cluster, node)
-    cluster.pool.submit(node_state.unresponsive_controllers, cluster, [node])
-    cluster.pool.submit(tunnel_addresses, cluster, node)
+def _reached(facts: NetworkFacts) -> list[Finding]:
+    """Return a step for each target that all NICs reach."""
+    return [
+        make_finding("pod.traced", name=tr(TARGET_PHRASES[check.target]), target=check.target)
+        for check in facts.connections.checks
+        if check.reached == check.traced
+    ]
 
 
-def _node_problem(cluster: Cluster, nic: Endpoint) -> Finding | None:
-    """Return the state that ``pods`` shows if the daemons or the tunnel address of a pod's node do not work."""
-    node = nic.node
-    if not node:
-        return None
-    is_silent = node_state.node_error(cluster, node) or node_state.vswitchd_problem(cluster, node)
-    if is_silent or node_state.unresponsive_controllers(cluster, [node]):
-        return make_finding("network.chassis.silent")
-    try:
-        return make_finding("network.chassis.address") if node_state.node_fault(cluster, node) else None
-    except KoError as error:
-        return unread("Encap", error.what, error.next_step)
+def _title(nic: Endpoint, checks: Sequence[Finding]) -> str:
+    """Return the verdict on a pod that has been set up; "" if it has no problem."""
+    problems = [check for check in checks if check.severity in (Severity.CRITICAL, Severity.WARNING)]
+    if not problems:
+        unknown = next((check for check in checks if check.severity is Severity.UNKNOWN), None)
+        if unknown is None:
+            return ""
+        return tr("The network of {pod} could not be checked: {cause}", pod=nic.key, cause=unknown.title)
+    cause = problems[0]
+    if not nic.attached and any(problem.key in _WITHOUT_NETWORK for problem in problems):
+        return tr("{pod} has no network: {cause}", pod=nic.key, cause=cause.title)
+    if all(problem.key in _WITH_NETWORK for problem in problems):
+        return tr("{pod} has a network. Problem: {cause}", pod=nic.key, cause=cause.title)
+    return tr("{pod} has a network problem: {cause}", pod=nic.key, cause=cause.title)

@@ -189,10 +189,14 @@ class LiveSource:
                     self._start_timeouts[key] = (time.monotonic(), error.what)
                 raise
 
-    def logs(self, pod: PodRef, *, tail: int = 200, timestamps: bool = False) -> bytes:
+    def logs(
+        self, pod: PodRef, *, tail: int = 200, timestamps: bool = False, previous: bool = False
+    ) -> bytes:
         query = {"tailLines": str(tail), "timestamps": str(timestamps).lower()}
         if pod.container:
             query["container"] = pod.container
+        if previous:
+            query["previous"] = "true"
         path = object_path(PODS, pod.namespace, pod.name) + "/log"
         return self._client.call("GET", path, query, accept="*/*", action=f"log of {pod}")
 

@@ -7,10 +7,6 @@ Commands, arguments and environments are left out, since they may be secret.
 
 from __future__ import annotations
 
-import gc
-import threading
-from collections.abc import Iterator
-from contextlib import contextmanager
 from typing import Any, Generic, TypedDict, TypeVar
 
 import msgspec
@@ -20,6 +16,7 @@ from ko_tui.backend.kube.shared_fields import with_shared_fields
 from ko_tui.backend.objects import KubeObject, ManagedFields, Metadata
 from ko_tui.backend.source import Resource
 from ko_tui.i18n import tr
+from ko_tui.util.garbage import gc_paused
 
 T = TypeVar("T")
 
@@ -79,8 +76,10 @@ class _PodStatus(TypedDict, total=False):
     hostIP: str
     podIP: str
     podIPs: list[_Address]
+    startTime: str
     conditions: list[_Condition]
     containerStatuses: list[_ContainerStatus]
+    initContainerStatuses: list[_ContainerStatus]
 
 
 class _Pod(KubeObject, frozen=True, rename="camel", gc=False):
@@ -114,9 +113,6 @@ _PAGE_WITH_WRITERS = msgspec.json.Decoder(ListPage[_Object])
 _POD_PAGE = msgspec.json.Decoder(ListPage[_Pod])
 _POD = msgspec.json.Decoder(_Pod)
 _OBJECT = msgspec.json.Decoder(_Object)
-
-_gc_lock = threading.Lock()
-_gc_pauses = 0
 
 
 def decode(decoder: msgspec.json.Decoder[T], body: bytes, action: str) -> T:
@@ -152,7 +148,7 @@ def read_page(resource: Resource, body: bytes, action: str) -> ListPage[KubeObje
     decoder: msgspec.json.Decoder[Any] = _PAGE if resource.plural in _WITHOUT_WRITERS else _PAGE_WITH_WRITERS
     if _is_pods(resource):
         decoder = _POD_PAGE
-    with _gc_paused():
+    with gc_paused():  # decoded objects have no cycles, and scanning them costs as much as decoding
         page: ListPage[KubeObject] = decode(decoder, body, action)
         if _is_pods(resource) and page.items:
             page.items[:] = with_shared_fields(page.items)
@@ -173,19 +169,3 @@ def object_decoder(resource: Resource) -> msgspec.json.Decoder[Any]:
 
 def _is_pods(resource: Resource) -> bool:
     return (resource.group, resource.plural) == ("", "pods")
-
-
-@contextmanager
-def _gc_paused() -> Iterator[None]:
-    """Suspend garbage collection. Decoded objects have no cycles, and scanning them costs as much as decoding."""
-    global _gc_pauses
-    with _gc_lock:
-        _gc_pauses += 1
-        gc.disable()
-    try:
-        yield
-    finally:
-        with _gc_lock:
-            _gc_pauses -= 1
-            if not _gc_pauses:
-                gc.enable()

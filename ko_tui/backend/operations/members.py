@@ -16,7 +16,7 @@ from ko_tui.backend.cluster.all_nodes import map_parallel
 from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.databases import SCHEMA, DatabaseName
 from ko_tui.backend.cluster.leader import role_command
-from ko_tui.backend.cluster.pods import CENTRAL, tool_container, why_not_running
+from ko_tui.backend.cluster.pods import CENTRAL, LEADER_SERVICES, tool_container, why_not_running
 from ko_tui.backend.objects import KubeObject
 from ko_tui.backend.source import (
     ENDPOINT_SLICES,
@@ -31,7 +31,6 @@ from ko_tui.ovn.output.cluster_status import RaftStatus, parse_status
 
 SECONDS = 8.0
 SLOW_MS = 2000  # A member that takes this long to respond is shown as slow.
-LEADER_SERVICES = ("ovn-nb", "ovn-sb", "ovn-northd")
 
 
 class RaftMember(Struct, frozen=True):

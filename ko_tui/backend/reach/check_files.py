@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Mapping, Sequence
 
+from ko_tui.backend.finding import Finding
 from ko_tui.backend.reach.baseline import Baseline
 from ko_tui.backend.reach.connectivity import ConnectivityResult
 from ko_tui.backend.reach.connectivity_file import ConnectivityTest
@@ -65,8 +66,10 @@ def _toml_value(texts: Sequence[str]) -> str:
     return "[\n" + "".join(f"    {text},\n" for text in quoted) + "]"
 
 
-def junit_xml(results: Sequence[ConnectivityResult], suite_name: str, seconds: float) -> str:
-    """Return the results as JUnit XML, with a test case for each test."""
+def junit_xml(
+    results: Sequence[ConnectivityResult], doubts: Sequence[Finding], suite_name: str, seconds: float
+) -> str:
+    """Return the results as JUnit XML, with a test case for each test, and an error for each of ``doubts``."""
     # Imported here because it loads an XML library, which only --junit needs.
     from junitparser import Error, Failure, JUnitXml, TestCase, TestSuite
 
@@ -79,6 +82,10 @@ def junit_xml(results: Sequence[ConnectivityResult], suite_name: str, seconds: f
             outcome = outcome_type(sentences[0], "connectivity")
             outcome.text = "\n".join(sentences)
             case.result = [outcome]
+        suite.add_testcase(case)
+    for doubt in doubts:
+        case = TestCase(doubt.key, classname=suite_name)
+        case.result = [Error(visible(doubt.title), "unknown")]
         suite.add_testcase(case)
     suite.update_statistics()
     suite.time = round(seconds, 3)

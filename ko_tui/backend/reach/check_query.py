@@ -8,6 +8,7 @@ from pathlib import Path
 from typing import Annotated
 
 from ko_tui.backend.cluster.connection import Cluster
+from ko_tui.backend.cluster.listing import inventory_findings
 from ko_tui.backend.cluster.node_limit import NodeLimit
 from ko_tui.backend.finding import Finding, Severity
 from ko_tui.backend.progress import step
@@ -17,9 +18,8 @@ from ko_tui.backend.reach.check_files import format_baseline, junit_xml
 from ko_tui.backend.reach.connectivity import ConnectivityResult, check_connectivity
 from ko_tui.backend.reach.connectivity_file import parse_tests, read_tests
 from ko_tui.backend.reach.failures import describe_failures
-from ko_tui.backend.reach.listing import inventory_findings
 from ko_tui.backend.source import Cancel
-from ko_tui.backend.stale_copies import with_stale_findings
+from ko_tui.backend.stale_copies import stale_findings, with_stale_findings
 from ko_tui.i18n import N_, tr
 from ko_tui.util.files import check_free, writable, write_file
 
@@ -62,15 +62,16 @@ class Check(Query[CheckResult], frozen=True):
             )
         for note in nodes.notes:
             frontend.note(note)
-        if self.junit:
-            _save(Path(self.junit), junit_xml(results, path.stem, time.monotonic() - started))
-            frontend.note(tr("wrote {path}", path=self.junit))
         findings = [_finding(result) for result in results if not result.passed]
         unlisted = inventory_findings(cluster.inventory(cancel=cancel))
         ok = all_ok(result.passed for result in results)
         checked = CheckResult(
             results, ok=None if ok and unlisted else ok, findings=[*findings, *unlisted, *nodes.findings]
         )
+        if self.junit:
+            doubts = [*unlisted, *stale_findings(cluster)]
+            _save(Path(self.junit), junit_xml(results, doubts, path.stem, time.monotonic() - started))
+            frontend.note(tr("wrote {path}", path=self.junit))
         return with_stale_findings(cluster, checked, frontend)
 
     def _write_baseline(self, cluster: Cluster, cancel: Cancel, frontend: Frontend) -> CheckResult:

@@ -156,6 +156,7 @@ def _members(cluster: Cluster, endpoints: Sequence[Endpoint]) -> list[Member]:
             (endpoint.security_groups, tuple(nic.cidr for nic in endpoint.attached)),
             settings(endpoint.node) if claimant == endpoint.node else (endpoint.node, claimant),
             endpoint.lsp in shared and endpoint.lsp,
+            endpoint.lsp in ports and ports[endpoint.lsp].mac not in ("", endpoint.mac) and endpoint.lsp,
             facts.read("NetworkPolicy", partial(unchecked_policies, cluster, endpoint)),
         )
         members.append(Member(endpoint.lsp, _addresses(endpoint), kind, endpoint.uid))

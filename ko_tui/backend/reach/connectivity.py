@@ -21,6 +21,7 @@ from ko_tui.backend.cluster.node_limit import NodeLimit
 from ko_tui.backend.cluster.service_proxy import service_proxy
 from ko_tui.backend.cluster.services import host_of, ready_endpoints
 from ko_tui.backend.diagnosis.cause import allowing_rule
+from ko_tui.backend.drift.policies.connections import POLICY_DRIFT
 from ko_tui.backend.reach.connectivity_file import (
     ConnectivityTest,
     InvalidTestsError,
@@ -234,7 +235,7 @@ class _Checker:
             backend = reach.missed[0] if reach.missed and allowed else ""
             path_request = replace(request, source=reach.source.key, backend=backend)
             why = reach.why
-            if not allowed and reach.reached is not None:
+            if not allowed and reach.reached is not None and reach.key != POLICY_DRIFT:
                 explained += 1
                 why = self._allowing_rule(path_request, reach.source) if explained <= _MAX_EXPLAINED else ""
             yield CheckedPath(path_request, allowed, reach, why)

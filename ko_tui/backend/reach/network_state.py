@@ -14,11 +14,11 @@ from ko_tui.backend.cluster.copied_source import ChangedObjects, CopiedSource
 from ko_tui.backend.cluster.databases import DatabaseName
 from ko_tui.backend.cluster.endpoints import Endpoint, by_address, pod_endpoints
 from ko_tui.backend.cluster.inventory import Inventory
+from ko_tui.backend.cluster.listing import inventory_findings, list_objects
 from ko_tui.backend.finding import Finding
 from ko_tui.backend.reach.affected_pairs import NEXT_HOP_ACTION
 from ko_tui.backend.reach.block_traffic import ECHO_TYPES, TCP_SYN_ACK
 from ko_tui.backend.reach.classes import port_addresses
-from ko_tui.backend.reach.listing import inventory_findings, list_objects
 from ko_tui.backend.reach.pair_blocks import names_sets
 from ko_tui.backend.source import NETWORK_POLICIES, PODS
 from ko_tui.backend.trace.next_hop import choose_mac

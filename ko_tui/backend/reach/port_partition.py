@@ -9,10 +9,9 @@ from msgspec import Struct, field
 from msgspec.structs import replace
 
 from ko_tui.ovn.language.match import Compare, Constant, Expression, comparisons
-from ko_tui.ovn.packet import PORT_PROTOCOLS, Protocol
+from ko_tui.ovn.packet import MAX_PORT, PORT_PROTOCOLS, Protocol
 from ko_tui.util.regex import regex
 
-MAX_PORT = 65535
 COMPARED_PROTOCOLS = (Protocol.TCP, Protocol.UDP, Protocol.ICMP)
 PORT_FIELD = regex(r"\b(?:tcp|udp|sctp)\.(?:src|dst)\b")
 

@@ -22,6 +22,7 @@ from ko_tui.backend.diagnosis.network_policies import Peer
 from ko_tui.backend.finding import Finding, Severity
 from ko_tui.backend.reach.blockers import Blockers, ProtocolPort
 from ko_tui.backend.reach.classes import EndpointClasses, has_own_port, node_condition
+from ko_tui.backend.reach.policy_drift import with_policy_drift
 from ko_tui.backend.reach.result import Reach, for_sources
 from ko_tui.backend.reach.tracer import DestinationTracer
 from ko_tui.backend.source import Cancel, RequestCancelledError
@@ -117,11 +118,23 @@ class Reachability:
         Sources that cannot connect come first. If cancelled, return the results so far. Raises UsageError if there is
         no source, and ClusterError kinds.
         """
-        request = replace(check_request(request), engine="local")
+        request = check_request(request)
         destination = find_destination(self._cluster, request.destination, request.namespace)
         sources = list(filter(is_source, possible_sources(self.endpoints.values(), destination)))
         if not sources:
             raise UsageError(tr("No source matches."), tr("Choose other sources, or omit them to use all."))
+        return self.between(request, sources, destination, on_progress=on_progress)
+
+    def between(
+        self,
+        request: TraceRequest,
+        sources: Sequence[Endpoint],
+        destination: Endpoint,
+        *,
+        on_progress: OnProgress = ignore_progress,
+    ) -> list[Reach]:
+        """Trace a request as :meth:`to` does, for sources that have their own port and a known destination."""
+        request = replace(check_request(request), engine="local")
         receivers = self._receivers(destination)
         self.nodes.require([destination.node])
         queried = self.nodes.admit(sorted({source.node for source in sources}), receivers=receivers)
@@ -137,6 +150,8 @@ class Reachability:
             results = self._trace_all(request, destination, sources, on_progress)
         why = tr("Not checked: the routes of these nodes were not read.")
         results += [Reach.undecided(source, "node_not_checked", why) for source in unchecked]
+        if self._names_rules:
+            results = with_policy_drift(self._cluster, results, request, destination, self.endpoints)
         if warnings:
             results = [_with_warnings(result, destination, warnings) for result in results]
         return sorted(

@@ -29,6 +29,7 @@ FORMAT = "kosnap/1"
 MANIFEST = "manifest.json"
 LOGS = ("kubectl", "logs")
 """The command under which the log of a container is saved."""
+PREVIOUS_LOGS = (*LOGS, "--previous")
 NO_SUCH_KIND = "this cluster has no such kind"
 """``SavedObjects.reason`` for a kind that the cluster lacks. It is part of the file format, so not translated."""
 

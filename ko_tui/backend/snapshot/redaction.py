@@ -37,11 +37,15 @@ _PUBLIC_WORDS = frozenset(_LISTS["words"].split())
 _PUBLIC_NAMES = frozenset(_LISTS["names"].split())
 _PUBLIC_SETTINGS = frozenset(_LISTS["settings"].split())
 _SEPARATORS = regex(r"[^A-Za-z0-9]+")
-_IPV4 = regex(r"(?<![\w.:])(\d{1,3}(?:\.\d{1,3}){3})(/\d{1,2})?(?![\w.]*\d?\.\d)")
-_MAC = regex(
+_IPV4 = regex(r"(?<![\w.])(\d{1,3}(?:\.\d{1,3}){3})(/\d{1,2})?(?![\w.]*\d?\.\d)")
+_MAC_PATTERN = (
     r"(?<![0-9a-fA-F:])((?:[0-9a-fA-F]{2}:){3})((?:[0-9a-fA-F]{2}:){2}[0-9a-fA-F]{2})(?![0-9a-fA-F:])"
 )
-_IPV6 = regex(r"(?<![\w:.])((?:[0-9a-fA-F]{0,4}:){2,7}[0-9a-fA-F]{0,4})(/\d{1,3})?(?![\w:])")
+_IPV6_PATTERN = r"(?<![\w:.])((?:[0-9a-fA-F]{0,4}:){2,7}[0-9a-fA-F]{0,4})(/\d{1,3})?(?![\w:])"
+ADDRESSES = f"{_MAC_PATTERN}|{_IPV6_PATTERN}"
+"""The pattern of the addresses that can have letters."""
+_MAC = regex(_MAC_PATTERN)
+_IPV6 = regex(_IPV6_PATTERN)
 _KEPT_FIRST_OCTETS = frozenset({0, 127, 169, 255, *range(224, 240)})
 _PUBLIC_PREFIXES = ("kube-ovn-", "kube-proxy", "ovn-central-", "ovn-nb", "ovn-northd", "ovn-sb", "ovs-ovn-")
 _PUBLIC_NAME = regex(r"kube\.ovn|kube-ovn|ovn-cluster|ovn-default|^[a-z]+-(?:tcp|udp|sctp)(?:-|$)")

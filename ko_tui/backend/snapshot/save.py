@@ -1,6 +1,7 @@
 """Save a live cluster: its databases, Kubernetes objects and the state of the nodes' Open vSwitch.
 
-Secrets, ConfigMap contents and container environments are never saved. Of an object's last applied configuration,
+Secrets, ConfigMap contents and container environments, except NODE_IPS of ovn-central, are never saved.
+Of an object's last applied configuration,
 only Services, policies and Kube-OVN's kinds keep their spec and labels. Of all command lines, only the feature flags of
 kube-ovn-controller are.
 """
@@ -29,7 +30,7 @@ from ko_tui.backend.cluster.controller import controller_container
 from ko_tui.backend.cluster.databases import SCHEMA, DatabaseName, database_path
 from ko_tui.backend.cluster.kinds import CLUSTER_POLICY_KINDS, CUSTOM_GROUPS, LAST_APPLIED
 from ko_tui.backend.cluster.node_limit import NodeLimit
-from ko_tui.backend.cluster.pods import CONTROLLER, OVS_LABELS
+from ko_tui.backend.cluster.pods import CENTRAL, CONTROLLER, OVS_LABELS, node_ips
 from ko_tui.backend.cluster.switch_ports import LIST_INTERFACES
 from ko_tui.backend.cluster.tool_calls import prepare_call
 from ko_tui.backend.cluster.tool_errors import require_success
@@ -51,6 +52,7 @@ from ko_tui.backend.snapshot.archive import (
     SnapshotManifest,
     write_archive,
 )
+from ko_tui.backend.snapshot.log_redaction import with_known_words
 from ko_tui.backend.snapshot.recording import RecordingSource, save_run
 from ko_tui.backend.snapshot.redaction import Redactor
 from ko_tui.backend.snapshot.row_names import live_names
@@ -72,6 +74,8 @@ from ko_tui.backend.source import (
     Source,
 )
 from ko_tui.backend.status.collect import collect_health
+from ko_tui.backend.status.components import COMPONENT_NAMES
+from ko_tui.backend.status.failed_pods import POD_EVENT_REASONS
 from ko_tui.backend.views import Pod
 from ko_tui.errors import ClusterError, KoError, UsageError
 from ko_tui.i18n import N_, tr
@@ -95,7 +99,10 @@ _NODE_TOOLS: tuple[tuple[str, tuple[str, ...]], ...] = (
     ("appctl", ("-t", "ovn-controller", "connection-status")),
     ("appctl", ("dpif/show",)),
 )
-_SECRET_KEYS = frozenset({"env", "envFrom", "args", "command", "userData", "userDataBase64"})
+_SECRET_KEYS = frozenset(
+    {"env", "envFrom", "args", "command", "userData", "userDataBase64", "password", "extraArgs"}
+)
+_CONTAINER_STATUSES = ("containerStatuses", "initContainerStatuses", "ephemeralContainerStatuses")
 
 _OnPage = Callable[[Sequence[KubeObject]], None]
 _Job = tuple[str, Callable[[], object]]  # its name in progress and failures, and its function
@@ -121,7 +128,7 @@ def save_snapshot(
             prefer_longest_log(cluster, database)
     redactor, log_error = _prepare_redaction(cluster) if redact else (None, None)
     with write_archive(path, redactor.rewrite if redactor else None) as writer:
-        recorded = _recording_cluster(cluster, writer)
+        recorded = _recording_cluster(cluster, writer, redact=redact)
         try:
             _Saver(cluster, recorded, writer, with_pod_logs=not redact, log_error=log_error).run(nodes)
         finally:
@@ -141,9 +148,9 @@ def save_snapshot(
         return writer.finish(manifest)
 
 
-def _recording_cluster(cluster: Cluster, writer: ArchiveWriter) -> Cluster:
+def _recording_cluster(cluster: Cluster, writer: ArchiveWriter, *, redact: bool) -> Cluster:
     """Return a view of a cluster with its own cache, whose commands are also written to the archive."""
-    source = cast(Source, RecordingSource(cluster.source, writer))
+    source = cast(Source, RecordingSource(cluster.source, writer, redact=redact))
     recorded = Cluster(source, cluster.options)
     recorded.runner = cluster.runner.with_source(source)
     return recorded
@@ -353,19 +360,39 @@ class _Saver(Struct):
             ]
             self._write_objects(CRDS, lambda _: replace(listing, items=items))
 
+    def _event_to_save(self, event: KubeObject) -> KubeObject:
+        """Return an event without its message, unless that may show why a pod of Kube-OVN does not start."""
+        saved = without_secrets(event)
+        if event.reason not in POD_EVENT_REASONS:
+            return saved
+        return replace(saved, message=self._message_to_save(event, event.message))
+
+    def _pod_to_save(self, pod: KubeObject) -> KubeObject:
+        """Return a pod without its containers' messages, which can be the end of a log, unless it is Kube-OVN's."""
+        containers = {
+            key: _with_messages(value, partial(self._message_to_save, pod))
+            for key, value in pod.status.items()
+            if key in _CONTAINER_STATUSES
+        }
+        return replace(_to_save(PODS, pod), status={**pod.status, **containers})
+
+    def _message_to_save(self, item: KubeObject, message: str) -> str:
+        if item.namespace != self.cluster.namespace or not item.name.startswith(COMPONENT_NAMES):
+            return ""
+        return message if self.with_pod_logs else with_known_words(message)
+
     def _write_objects(self, kind: Resource, read: Callable[[_OnPage], Listing]) -> None:
         """Save a list page by page, since a large one would fill the memory."""
         entry = SavedObjects(kind.group, kind.version, kind.plural, kind.namespaced)
         member = f"objects/{next(self.writer.numbers)}.json"
+        to_save = {EVENTS: self._event_to_save, PODS: self._pod_to_save}.get(kind) or partial(_to_save, kind)
         with self.writer.member(member) as stream:
 
             def write_page(page: Sequence[KubeObject]) -> None:
                 if not page:  # the list restarts
                     stream.truncate(stream.seek(1))
                 for item in page:
-                    stream.write(
-                        (b",\n" if stream.tell() > 1 else b"") + msgspec.json.encode(_to_save(kind, item))
-                    )
+                    stream.write((b",\n" if stream.tell() > 1 else b"") + msgspec.json.encode(to_save(item)))
 
             stream.write(b"[")
             listing = read(write_page)
@@ -388,6 +415,10 @@ def _to_save(kind: Resource, item: KubeObject) -> KubeObject:
         arguments = arguments_to_save(controller_container(item.spec))
         if arguments is not None:
             cast(JsonObject, controller_container(saved.spec))["args"] = arguments
+    if item.name == CENTRAL and (addresses := node_ips(item)):
+        cast(JsonObject, controller_container(saved.spec))["env"] = [
+            {"name": "NODE_IPS", "value": ",".join(addresses)}
+        ]
     return saved
 
 
@@ -401,6 +432,15 @@ def _with_applied_fields(item: KubeObject, last_applied: str) -> KubeObject:
     record = msgspec.json.encode({"metadata": metadata, "spec": _without_secret_keys(applied.spec)}).decode()
     annotations = {**item.annotations, LAST_APPLIED: record}
     return replace(item, metadata=replace(item.metadata, annotations=annotations))
+
+
+def _with_messages(value: Any, rewrite: Callable[[str], str]) -> Any:
+    if isinstance(value, dict):
+        return {
+            key: rewrite(str(child)) if key == "message" else _with_messages(child, rewrite)
+            for key, child in value.items()
+        }
+    return [_with_messages(child, rewrite) for child in value] if isinstance(value, list) else value
 
 
 def _without_descriptions(value: Any) -> Any:
@@ -420,7 +460,9 @@ def without_secrets(item: KubeObject) -> KubeObject:
         name: getattr(item.metadata, name) for name in Metadata.__struct_fields__
     }  # without its writers
     metadata = replace(Metadata(**fields), annotations=annotations)
-    return replace(item, metadata=metadata, spec=_without_secret_keys(item.spec), data=None, message="")
+    source = item.source and {"component": item.source.get("component")}  # of an event, without its host
+    spec = _without_secret_keys(item.spec)
+    return replace(item, metadata=metadata, spec=spec, data=None, message="", source=source)
 
 
 def _without_secret_keys(value: Any) -> Any:

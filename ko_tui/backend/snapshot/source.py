@@ -21,6 +21,7 @@ from ko_tui.backend.snapshot.archive import (
     LATEST_CHANGES,
     LOGS,
     NO_SUCH_KIND,
+    PREVIOUS_LOGS,
     Archive,
     SavedObjects,
     SavedRun,
@@ -122,7 +123,12 @@ class SnapshotSource:
             return replace(info, warning=self._missing_end)
         saved = self.archive.manifest
         return replace(
-            info, cluster=saved.cluster, server=saved.server, user=saved.user, taken_at=saved.taken_at
+            info,
+            cluster=saved.cluster,
+            server=saved.server,
+            user=saved.user,
+            taken_at=saved.taken_at,
+            is_redacted=saved.redacted,
         )
 
     def database(self, name: DatabaseName) -> Database:
@@ -313,9 +319,9 @@ class SnapshotSource:
         )
         return None if records is None else ExecResult(records.encode(), b"", 0, 0.0)
 
-    def logs(self, pod: PodRef, *, tail: int = 200, **_: Any) -> bytes:
+    def logs(self, pod: PodRef, *, tail: int = 200, previous: bool = False, **_: Any) -> bytes:
         """Return the last lines of a saved log. Raises NotInSnapshotError for any other."""
-        saved = self._runs.get((pod, LOGS))
+        saved = self._runs.get((pod, PREVIOUS_LOGS if previous else LOGS))
         if saved is None or self.archive is None:
             raise NotInSnapshotError(
                 tr("Logs of {pod} are not in this snapshot.", pod=pod), tr("Read them on the live cluster.")

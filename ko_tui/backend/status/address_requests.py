@@ -17,16 +17,10 @@ from ko_tui.backend.source import KUBE_OVN_KINDS, PODS
 from ko_tui.backend.status.custom_resources import full_subnet, unready_object
 from ko_tui.backend.status.model import Health
 from ko_tui.backend.status.object_rules import check_faults
+from ko_tui.backend.status.object_states.addresses import ADDRESS_FIELDS, pod_of
 from ko_tui.backend.views import Pod, Subnet
 from ko_tui.i18n import join, tr
 
-# The kinds that take addresses from a subnet: the field with the subnet, and those with the addresses.
-_HOLDER_FIELDS = {
-    "Vip": ("subnet", "v4ip v6ip macAddress mac"),
-    "OvnEip": ("externalSubnet", "v4Ip v6Ip macAddress"),
-    "IptablesEIP": ("externalSubnet", "ip v4ip v6ip macAddress"),
-    "IP": ("subnet", "ipAddress macAddress"),
-}
 _UNUSABLE_SUBNET = ("not found logical switch", "NoSubnet", "NoAvailableAddress")
 _POINT_TO_POINT = 2  # a network with at most this many addresses has no network and broadcast address
 
@@ -45,8 +39,7 @@ class _Holder(NamedTuple):
     @property
     def pod(self) -> str:
         """The pod of an IP object; "" for other kinds, and for the address of a node or router."""
-        namespace = self.item.spec.get("namespace")
-        return f"{namespace}/{self.item.spec.get('podName')}" if self.kind == "IP" and namespace else ""
+        return pod_of(self.item) if self.kind == "IP" else ""
 
     @property
     def name(self) -> str:
@@ -188,11 +181,12 @@ def _holders(cluster: Cluster, pod: Pod, subnets: Sequence[Subnet]) -> dict[str,
         ),
     }
     holders: dict[str, _Holder] = {}
-    for kind, (subnet_field, address_fields) in _HOLDER_FIELDS.items():
+    for kind, fields in ADDRESS_FIELDS.items():
         for item in list_optional(cluster, KUBE_OVN_KINDS[kind], None):
             holder = _Holder(kind, item)
-            if item.spec.get(subnet_field) in names and holder.pod not in own:
-                holders |= {address.lower(): holder for address in item.values(address_fields)}
+            if item.spec.get(fields.subnet) in names and holder.pod not in own:
+                addresses = item.values(f"{fields.addresses} {fields.mac}")
+                holders |= {address.lower(): holder for address in addresses}
     return holders
 
 

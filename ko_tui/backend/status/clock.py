@@ -23,5 +23,9 @@ def scheduled_seconds(cluster: Cluster, pod: Pod) -> float:
 
 
 def format_duration(seconds: float) -> str:
-    """Return a duration as ``90 s``, or from two minutes on as ``5 min``."""
+    """Return a duration as ``90 s``, ``5 min``, ``3 h`` or ``2 days``: in the largest unit that it has two of."""
+    if seconds >= 2 * 86400:
+        return tr("{days:.0f} days", days=seconds / 86400)
+    if seconds >= 2 * 3600:
+        return tr("{hours:.0f} h", hours=seconds / 3600)
     return f"{seconds:.0f} s" if seconds < 120 else tr("{seconds:.0f} min", seconds=seconds / 60)

@@ -21,13 +21,18 @@ from ko_tui.backend.finding import RANK, Severity
 from ko_tui.backend.objects import KubeObject
 from ko_tui.backend.source import Cancel
 from ko_tui.backend.status import central
+from ko_tui.backend.status.bfd import bfd_faults, stale_sessions
+from ko_tui.backend.status.bgp_speakers import add_speaker_faults
 from ko_tui.backend.status.command_recorder import CommandRecorder
 from ko_tui.backend.status.components import read_components, read_leases
 from ko_tui.backend.status.custom_resources import add_objects
 from ko_tui.backend.status.database_updates import raft_version, update_databases
+from ko_tui.backend.status.drift import add_drift
+from ko_tui.backend.status.failed_pods import read_failed_pods
+from ko_tui.backend.status.health_check_sources import health_check_faults
 from ko_tui.backend.status.interfaces import add_interface_faults
-from ko_tui.backend.status.missing_rows import missing_rows
-from ko_tui.backend.status.model import CHASSIS, LOAD_BALANCERS, NODE_CONDITIONS, PORTS, Health
+from ko_tui.backend.status.lost_endpoints import add_lost_endpoints
+from ko_tui.backend.status.model import CHASSIS, DRIFT, LOAD_BALANCERS, NODE_CONDITIONS, PORTS, Health
 from ko_tui.backend.status.node_logs import repeated_messages
 from ko_tui.backend.status.nodes import (
     add_node_conditions,
@@ -36,12 +41,15 @@ from ko_tui.backend.status.nodes import (
     stray_chassis,
     with_error,
 )
-from ko_tui.backend.status.ports import add_port_faults, bfd_faults, disabled_ports
+from ko_tui.backend.status.object_states.collect import add_object_states
+from ko_tui.backend.status.ports import add_port_faults, disabled_ports
 from ko_tui.backend.status.raft_rules import check_raft
 from ko_tui.backend.status.raft_state import is_unknown
+from ko_tui.backend.status.routing import routing_faults
 from ko_tui.backend.status.rules import evaluate_health
 from ko_tui.backend.status.schedule import MAX_NODES, THIS_STATUS, NodeChoice, Schedule, session_schedule
-from ko_tui.backend.status.services import service_faults
+from ko_tui.backend.status.services import empty_services
+from ko_tui.backend.status.southbound import add_untranslated_rows, misplaced_ports
 from ko_tui.backend.status.suspects import faulty_nodes, node_versions, pod_versions, suspect_nodes
 from ko_tui.backend.status.timeline import record_timeline
 from ko_tui.backend.status.trends import HealthTrends
@@ -93,8 +101,12 @@ def collect_health(
     parts = [
         *_central_parts(cluster, health, central_pods, schedule, packets=packets),
         *_logical_network_parts(cluster, health, subnet, cancel),
-        *(() if packets else _control_plane_parts(cluster, health, cancel)),
+        *(() if packets else _control_plane_parts(cluster, health, nodes, cancel)),
     ]
+    if not packets:
+        parts.append(
+            _Part(DRIFT, partial(add_drift, cluster, health, nodes, is_repeated, cancel, subnet=subnet))
+        )
     others_read = threading.Event()
 
     def choose() -> NodeChoice:
@@ -118,9 +130,17 @@ def collect_health(
             others_read.set()
 
     def read_nodes() -> None:
-        _add_nodes(cluster, health, nodes, choose(), logs and not packets, cancel)
+        choice = choose()
+        _add_nodes(cluster, health, nodes, choice, logs and not packets, cancel)
+        if choice.nodes and not packets:
+            speakers = _Part(N_("BGP speakers"), partial(add_speaker_faults, cluster, health, choice, cancel))
+            _read_parts([speakers], health, cancel)
 
     _read_parts([_Part("", read_others), _Part(CHASSIS, read_nodes)], health, None)
+    if not packets:  # last, since it depends on the faults of pods
+        _read_parts(
+            [_Part("EndpointSlices", partial(add_lost_endpoints, cluster, health, cancel))], health, cancel
+        )
     _mark_unknown(health)
     health.not_queried = sum(not chassis.was_queried for chassis in health.chassis) if deep else 0
     health.oldest_seconds = schedule.oldest_seconds
@@ -154,6 +174,9 @@ def _add_nodes(
     parts = [_Part(CHASSIS, lambda: health.chassis.extend(read_chassis(cluster, nodes, choice, cancel)))]
     if choice.nodes:
         parts.append(_Part("tunnels", add_interfaces))
+        parts.append(
+            _Part(N_("BFD sessions"), lambda: health.faults.extend(stale_sessions(cluster, choice, cancel)))
+        )
     if logs:
         parts.append(_Part("logs", lambda: health.faults.extend(repeated_messages(cluster, choice, cancel))))
     _read_parts(parts, health, cancel)
@@ -188,23 +211,33 @@ def _logical_network_parts(
 ) -> list[_Part]:
     return [
         _Part(PORTS, lambda: health.faults.extend(disabled_ports(cluster))),
+        _Part(PORTS, lambda: health.faults.extend(misplaced_ports(cluster, cancel))),
         _Part(PORTS, partial(add_port_faults, cluster, health, subnet, cancel)),
         _Part(N_("Kube-OVN objects"), partial(add_objects, cluster, health, cancel)),
-        _Part(N_("Kube-OVN objects"), lambda: health.faults.extend(missing_rows(cluster, cancel))),
+        _Part(N_("Kube-OVN objects"), lambda: health.faults.extend(routing_faults(cluster, cancel))),
         _Part(N_("BFD sessions"), lambda: health.faults.extend(bfd_faults(cluster))),
+        _Part(LOAD_BALANCERS, lambda: health.faults.extend(health_check_faults(cluster))),
     ]
 
 
-def _control_plane_parts(cluster: Cluster, health: Health, cancel: Cancel | None) -> list[_Part]:
+def _control_plane_parts(
+    cluster: Cluster, health: Health, nodes: Collection[str], cancel: Cancel | None
+) -> list[_Part]:
+    def add_components() -> None:
+        health.components += read_components(cluster)
+        health.failed_pods += read_failed_pods(cluster, health.components, nodes, cancel)
+
     return [
-        _Part("components", lambda: health.components.extend(read_components(cluster))),
+        _Part("components", add_components),
         _Part("leases", lambda: health.leases.extend(read_leases(cluster, cancel))),
         _Part(N_("leader endpoints"), partial(central.add_leader_endpoints, cluster, health)),
         _Part(N_("stray chassis"), lambda: health.faults.extend(stray_chassis(cluster))),
         _Part(NODE_CONDITIONS, partial(add_node_conditions, cluster, health)),
         _Part("restore", partial(central.add_restore, cluster, health)),
+        _Part(N_("states of objects"), partial(add_object_states, cluster, health, cancel)),
         _Part(N_("waiting pods"), lambda: health.waiting.extend(read_waiting_pods(cluster))),
-        _Part(LOAD_BALANCERS, lambda: health.faults.extend(service_faults(cluster, cancel))),
+        _Part(N_("southbound rows"), partial(add_untranslated_rows, cluster, health, cancel)),
+        _Part(LOAD_BALANCERS, lambda: health.faults.extend(empty_services(cluster))),
         _Part(N_("MAC bindings"), partial(central.add_mac_binding_count, cluster, health)),
     ]
 

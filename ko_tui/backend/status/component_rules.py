@@ -93,6 +93,8 @@ def check_components(health: Health) -> Iterator[Finding]:
 
 
 def _is_explained(health: Health, component: ComponentHealth) -> bool:
+    if any(pod.component == component.name for pod in health.failed_pods):
+        return True
     if component.name == CENTRAL and (not component.wanted or health.all_databases_down):
         return True
     missing = component.wanted - component.available

@@ -10,13 +10,14 @@ from ko_tui.backend.cluster.all_nodes import map_parallel
 from ko_tui.backend.cluster.clock import seconds_since
 from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.object_cache import whole_object
-from ko_tui.backend.cluster.pods import CENTRAL, CONTROLLER, OVS_LABELS, why_not_running
+from ko_tui.backend.cluster.pods import CENTRAL, CONTROLLER, OVS_LABELS, node_ips, why_not_running
 from ko_tui.backend.objects import KubeObject
 from ko_tui.backend.operations.rollout import rollout_of
 from ko_tui.backend.source import (
     DAEMONSETS,
     DEPLOYMENTS,
     LEASES,
+    PODS,
     STATEFULSETS,
     Cancel,
     NotFoundError,
@@ -38,6 +39,7 @@ class _Workload(NamedTuple):
     is_required: bool = False
 
 
+_SPEAKER = "kube-ovn-speaker"
 _KINDS = {DEPLOYMENTS: "Deployment", DAEMONSETS: "DaemonSet", STATEFULSETS: "StatefulSet"}
 _WORKLOADS = (
     _Workload(DEPLOYMENTS, "ovn-central", CENTRAL, is_required=True),
@@ -47,7 +49,9 @@ _WORKLOADS = (
     _Workload(DAEMONSETS, "ovs-ovn-dpdk", "ovs-dpdk"),
     _Workload(DAEMONSETS, "kube-ovn-cni", "kube-ovn-cni", is_required=True),
     _Workload(DAEMONSETS, "kube-ovn-pinger", "kube-ovn-pinger"),
+    _Workload(DAEMONSETS, _SPEAKER, _SPEAKER),
 )
+COMPONENT_NAMES = tuple(workload.name for workload in _WORKLOADS)
 
 
 def read_components(cluster: Cluster) -> list[ComponentHealth]:
@@ -73,7 +77,7 @@ def _read_component(cluster: Cluster, workload: _Workload) -> ComponentHealth:
             raise
         return ComponentHealth(workload.name, kind="", wanted=1, available=0, updated=0, restarts=0)
     rollout = rollout_of(item, resource)
-    pods = [Pod(pod) for pod in cluster.app_pods(workload.app, max_age=2.0)]
+    pods = component_pods(cluster, workload.name)
     return ComponentHealth(
         workload.name,
         kind=_KINDS[resource],
@@ -83,7 +87,18 @@ def _read_component(cluster: Cluster, workload: _Workload) -> ComponentHealth:
         restarts=sum(pod.restarts for pod in pods),
         images=tuple(sorted({image for pod in pods for image in pod.images})),
         down=_first_down(pods),
+        node_ips=tuple(node_ips(item)) if workload.name == CENTRAL else (),
     )
+
+
+def component_pods(cluster: Cluster, name: str) -> list[Pod]:
+    """Return the pods of a component. Raises KoError."""
+    app = next(workload.app for workload in _WORKLOADS if workload.name == name)
+    pods = cluster.app_pods(app, max_age=2.0)
+    if not pods and name == _SPEAKER:  # the chart kube-ovn-v2 gives it no label "app"
+        selector = f"app.kubernetes.io/name={name}"
+        pods = cluster.source.list(PODS, namespace=cluster.namespace, label_selector=selector).items
+    return list(map(Pod, pods))
 
 
 def _get_workload(cluster: Cluster, workload: _Workload) -> tuple[Resource, KubeObject]:

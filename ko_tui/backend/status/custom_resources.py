@@ -2,107 +2,60 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Mapping
-from functools import partial
-from typing import Any, NamedTuple
+from collections.abc import Collection, Iterator, Mapping
+from typing import Any
 
 from msgspec.structs import replace
 
-from ko_tui.backend.cluster.all_nodes import map_parallel
 from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.finding import Finding
 from ko_tui.backend.objects import KubeObject
-from ko_tui.backend.source import KUBE_OVN_KINDS, Cancel, ForbiddenError, NotFoundError, NotInSnapshotError
+from ko_tui.backend.source import KUBE_OVN_KINDS, Cancel
 from ko_tui.backend.status.clock import is_recent
 from ko_tui.backend.status.faults import make_fault
 from ko_tui.backend.status.model import Health, UnreadyObject
+from ko_tui.backend.status.object_states.addresses import why_unassignable
+from ko_tui.backend.status.object_states.lists import ObjectLists
+from ko_tui.backend.status.object_states.references import REFERENCES, missing_target, targets
 from ko_tui.backend.views import Subnet
-from ko_tui.errors import KoError
 from ko_tui.i18n import tr
 
-PARALLEL_LISTS = 4
+_FIRST_KINDS = "Vpc VpcNatGateway IptablesEIP OvnEip VpcEgressGateway ProviderNetwork Subnet SecurityGroup"
+CHECKED_KINDS = tuple(
+    kind for kind in dict.fromkeys((*_FIRST_KINDS.split(), *KUBE_OVN_KINDS)) if kind != "IP"
+)
+"""The kinds that have a status, with gateways and EIPs before their rules."""
 
-
-class SpecReference(NamedTuple):
-    """The ``field`` of a spec that names an object of the kind ``target``."""
-
-    field: str = ""
-    target: str = ""
-
-
-CHECKED_KINDS = {
-    "Vpc": SpecReference(),
-    "VpcNatGateway": SpecReference(),
-    "IptablesEIP": SpecReference("natGwDp", "VpcNatGateway"),
-    "IptablesSnatRule": SpecReference("eip", "IptablesEIP"),
-    "IptablesFIPRule": SpecReference("eip", "IptablesEIP"),
-    "IptablesDnatRule": SpecReference("eip", "IptablesEIP"),
-    "OvnEip": SpecReference(),
-    "OvnSnatRule": SpecReference("ovnEip", "OvnEip"),
-    "OvnFip": SpecReference("ovnEip", "OvnEip"),
-    "OvnDnatRule": SpecReference("ovnEip", "OvnEip"),
-    "VpcEgressGateway": SpecReference(),
-    "ProviderNetwork": SpecReference(),
-    "Subnet": SpecReference(),
-    "SecurityGroup": SpecReference(),
-    "Vlan": SpecReference(),
-    "IPPool": SpecReference(),
-}
-"""The kinds whose status shows whether they work, with what they depend on. Even a large cluster has few of each."""
-
-_NAT_RULES = [
-    kind for kind, reference in CHECKED_KINDS.items() if reference.target in ("IptablesEIP", "OvnEip")
-]
+NAT_KIND_PREFIXES = ("VpcNatGateway", "Iptables", "Ovn")
+_READY_FIELDS = {"Vpc": "standby", "VpcDns": "active"}  # other kinds have "ready", or only conditions
+# These have no status until the controller has accepted them.
+_KINDS_WITH_READY = ("Iptables", "Ovn", "VpcEgressGateway", "ProviderNetwork")
 _INTERNAL_FIELDS = ("v4Ip", "internalIP", "internalIp", "internalCIDR", "v4IpCidr", "vpcSubnet", "ipName")
-
-
-class _KindState(NamedTuple):
-    """The names of all objects of one kind, those that are not ready, and the faults of full subnets."""
-
-    names: frozenset[str] = frozenset()
-    unready: tuple[UnreadyObject, ...] = ()
-    full: tuple[Finding, ...] = ()
 
 
 def add_objects(cluster: Cluster, health: Health, cancel: Cancel | None = None) -> None:
     """Add the objects that are not ready, and the full subnets.
 
-    If a kind cannot be listed, the others are added before ForbiddenError or NotInSnapshotError is raised.
+    If a kind cannot be listed, the others are added before KoError is raised.
     """
-    states: dict[str, _KindState] = {}
-    errors: list[KoError] = []
+    objects = ObjectLists(cluster, cancel)
+    objects.load(CHECKED_KINDS)
+    health.unready += unready_objects(objects)
+    health.faults += filter(None, (full_subnet(Subnet(item)) for item in objects.of_kind("Subnet")))
+    if objects.errors:
+        raise objects.errors[-1]
 
-    def read(kinds: Iterable[str]) -> None:
-        read_kind = partial(_read_kind, cluster, cancel)
-        for kind, outcome in map_parallel(kinds, read_kind, parallel=PARALLEL_LISTS, cancel=cancel):
-            if isinstance(outcome, _KindState):
-                states[kind] = outcome
-            elif isinstance(outcome, (ForbiddenError, NotInSnapshotError)):
-                errors.append(outcome)
-            else:
-                raise outcome
 
-    read([kind for kind in CHECKED_KINDS if kind not in _NAT_RULES])
-    # Most clusters have no EIP, and then no NAT rules need to be listed.
-    read([kind for kind in _NAT_RULES if states.get(CHECKED_KINDS[kind].target, _KindState()).names])
+def unready_objects(objects: ObjectLists) -> Iterator[UnreadyObject]:
+    """Yield the objects that are not ready, each with the best reason that the other objects show."""
+    earlier: set[tuple[str, str]] = set()
     for kind in CHECKED_KINDS:
-        state = states.get(kind, _KindState())
-        health.unready += [_with_dependency(item, states) for item in state.unready]
-        health.faults += state.full
-    if errors:
-        raise errors[-1]
-
-
-def _read_kind(cluster: Cluster, cancel: Cancel | None, kind: str) -> _KindState:
-    try:
-        items = cluster.source.list(KUBE_OVN_KINDS[kind], cancel=cancel).items
-    except NotFoundError:  # an older release lacks this kind
-        return _KindState()
-    unready = (unready_object(cluster, kind, item) for item in items if not item.metadata.deletion_timestamp)
-    full = [full_subnet(Subnet(item)) for item in items] if kind == "Subnet" else []
-    return _KindState(
-        frozenset(item.name for item in items), tuple(filter(None, unready)), tuple(filter(None, full))
-    )
+        for item in objects.of_kind(kind):
+            if not item.metadata.deletion_timestamp and (
+                unready := unready_object(objects.cluster, kind, item)
+            ):
+                yield _with_cause(objects, unready, item, earlier)
+                earlier.add((kind, item.key))
 
 
 def unready_object(cluster: Cluster, kind: str, item: KubeObject) -> UnreadyObject | None:
@@ -110,17 +63,16 @@ def unready_object(cluster: Cluster, kind: str, item: KubeObject) -> UnreadyObje
     failed = _failed_condition(item)
     if kind in ("Subnet", "IPPool"):  # their conditions are false only after an error
         return UnreadyObject(kind, item.key, _reason(kind, item, failed)) if failed else None
-    if kind == "Vlan":
+    if kind == "Vlan" and not failed:
         conflict = tr("another Vlan of its provider network has the same ID")
         return UnreadyObject(kind, item.key, conflict) if item.status.get("conflict") else None
     since = str(failed.get("lastTransitionTime") or item.metadata.creation_timestamp)
-    if _is_ready(kind, item) or is_recent(cluster, since):
+    if (not failed and _is_ready(kind, item)) or is_recent(cluster, since):
         return None
     return UnreadyObject(
         kind,
         item.key,
         _reason(kind, item, failed),
-        refers_to=str(item.spec.get(CHECKED_KINDS[kind].field) or ""),
         nodes=tuple(map(str, item.status.get("notReadyNodes") or ())),
         serves=_internal_side(item),
     )
@@ -141,10 +93,9 @@ def _is_ready(kind: str, item: KubeObject) -> bool:
         kind == "OvnEip" and item.spec.get("type") == "lsp"
     ):  # it is for a node, and ready only once that uses it
         return True
-    if kind == "Vpc":
-        return bool(item.status.get("standby", True))
-    # Older releases do not report the readiness of a gateway.
-    return bool(item.status.get("ready", kind == "VpcNatGateway"))
+    if kind == "Vip":
+        return any(map(item.status.get, ("v4ip", "v6ip", "mac")))
+    return bool(item.status.get(_READY_FIELDS.get(kind, "ready"), not kind.startswith(_KINDS_WITH_READY)))
 
 
 def _unsynced_directions(group: KubeObject) -> list[str]:
@@ -166,17 +117,28 @@ def _internal_side(rule: KubeObject) -> str:
     return next((str(rule.spec[field]) for field in _INTERNAL_FIELDS if rule.spec.get(field)), "")
 
 
-def _with_dependency(item: UnreadyObject, states: Mapping[str, _KindState]) -> UnreadyObject:
-    """Return an object that gives no reason itself with that of its EIP or gateway, if that is missing or unready."""
-    target = CHECKED_KINDS[item.kind].target
-    if item.reason or not item.refers_to or target not in states:
-        return item
-    if item.refers_to not in states[target].names:
-        reason = tr("{kind} {name} does not exist", kind=target, name=item.refers_to)
-        return replace(item, reason=reason, missing=True)
-    if any(other.name == item.refers_to for other in states[target].unready):
-        return replace(item, reason=tr("{kind} {name} is not ready", kind=target, name=item.refers_to))
-    return item
+def _with_cause(
+    objects: ObjectLists, unready: UnreadyObject, item: KubeObject, others: Collection[tuple[str, str]]
+) -> UnreadyObject:
+    """Return an object with what is missing; else, if it gives no reason, with its address or an unready parent."""
+    if missing := missing_target(objects, unready.kind, item):
+        target = missing.reference.target
+        return replace(
+            unready,
+            reason=missing.reason,
+            missing=True,
+            refers_to=missing.name,
+            target=target,
+            field=missing.field,
+        )
+    if unready.reason:
+        return unready
+    for reference in REFERENCES.get(unready.kind, ()):
+        for field, name in targets(reference, item):
+            if (reference.target, name) in others:
+                reason = tr("{kind} {name} is not ready", kind=reference.target, name=name)
+                return replace(unready, reason=reason, refers_to=name, target=reference.target, field=field)
+    return replace(unready, reason=why_unassignable(objects, unready.kind, item))
 
 
 def full_subnet(subnet: Subnet) -> Finding | None:

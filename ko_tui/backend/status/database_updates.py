@@ -31,7 +31,7 @@ def update_databases(cluster: Cluster) -> str:
     south = _update(cluster, "sb")
     north = updating_north.result()
     if _has_changed(old_south, south, "Port_Binding"):
-        cluster.cache.forget(BINDINGS_KEY, FAULTS_KEY)
+        cluster.cache.forget(BINDINGS_KEY)
     if _has_changed(old_north, north, "Load_Balancer"):
         cluster.cache.forget(FAULTS_KEY)
     cluster.cache.put(_SEEN_KEY, (south, north))

@@ -8,7 +8,9 @@ from typing import Any
 from msgspec.structs import replace
 
 from ko_tui.backend.finding import Finding, make_finding
+from ko_tui.backend.objects import KubeObject
 from ko_tui.i18n import join, tr
+from ko_tui.ovn.object_ref import ObjectRef
 
 MAX_NAMES = 10  # objects that one finding lists
 
@@ -27,6 +29,14 @@ def make_fault(
     return replace(finding, facts=facts)
 
 
+def make_object_fault(
+    key: str, kind: str, item: KubeObject, seen: str, *, case: str = "", **facts: Any
+) -> Finding:
+    """Return a fault whose cause is a Kubernetes object; see :func:`make_fault`."""
+    fault = make_fault(key, item.key, seen, case=case, kind=kind, **facts)
+    return replace(fault, cause=ObjectRef(kind, item.name, namespace=item.namespace))
+
+
 def merge_faults(faults: Sequence[Finding]) -> Finding:
     """Return one finding for faults with the same key and case. Its fact ``objects`` names all that are affected."""
     first = faults[0]
@@ -38,7 +48,7 @@ def merge_faults(faults: Sequence[Finding]) -> Finding:
     }
     if len(faults) > 1:
         facts["where"] = tr("{count} nodes", count=len(faults))
-    return _describe(first.key, first.object, facts)
+    return replace(_describe(first.key, first.object, facts), cause=first.cause)
 
 
 def fault_name(fault: Finding) -> str:

@@ -22,6 +22,7 @@ from ko_tui.backend.source import (
 )
 from ko_tui.backend.views import Pod
 from ko_tui.i18n import tr
+from ko_tui.ovn.explain.logs import LogMessage, group_messages, parse_messages
 from ko_tui.ovn.ovsdb.rows import many
 from ko_tui.util.regex import regex
 
@@ -132,14 +133,30 @@ def check_default_vpc(cluster: Cluster) -> list[Finding]:
 
 
 def check_controller_log(cluster: Cluster) -> list[Finding]:
-    """Count the errors in the last 200 log lines of each ready kube-ovn-controller."""
+    """Count the errors in the last 200 log lines of each ready kube-ovn-controller, or explain those that last."""
     checks = []
     for pod in map(Pod, cluster.app_pods(CONTROLLER)):
         if not pod.is_ready:
             continue
         log = cluster.source.logs(tool_container(pod.raw), tail=200).decode("utf-8", "replace")
-        if errors := [line for line in log.splitlines() if _ERROR_LINE.match(line)]:
+        errors = [line for line in log.splitlines() if _ERROR_LINE.match(line)]
+        if lasting := [
+            message for message in group_messages(parse_messages([log])) if message.lasting_minutes
+        ]:
+            checks += [_lasting_message(pod, message) for message in lasting]
+        elif errors:
             checks.append(make_finding("controller.log", about=pod.name, errors=len(errors), line=errors[-1]))
         else:
             checks.append(make_finding("controller.log", "ok", about=pod.name))
     return checks
+
+
+def _lasting_message(pod: Pod, message: LogMessage) -> Finding:
+    return make_finding(
+        "controller.lasting",
+        about=pod.name,
+        message=message.key,
+        minutes=message.lasting_minutes,
+        means=message.meaning,
+        step=message.next_step,
+    )

@@ -3,16 +3,21 @@
 from __future__ import annotations
 
 from collections.abc import Collection, Mapping, Sequence
-from typing import ClassVar, Literal
+from typing import TYPE_CHECKING, ClassVar, Literal
 
 from msgspec import Struct, field
 
 from ko_tui.backend.cluster.databases import DatabaseName
 from ko_tui.backend.containers import image_tag
-from ko_tui.backend.finding import RANK, Finding, Severity
+from ko_tui.backend.drift.difference import Drift
+from ko_tui.backend.finding import RANK, Finding, Severity, is_consequence
 from ko_tui.backend.operations.members import RaftMember, describe_unreached
+from ko_tui.backend.status.connections import PodConnections
 from ko_tui.backend.status.raft_state import accepts_writes, is_down
 from ko_tui.i18n import N_, english, join, tr
+
+if TYPE_CHECKING:
+    from ko_tui.ovn.explain.log_ending import LogEnding
 
 CONNECTED = "connected"  # ovn-controller's connection-status while it has the southbound database
 
@@ -20,6 +25,8 @@ CONNECTED = "connected"  # ovn-controller's connection-status while it has the s
 CHASSIS = "chassis"
 NODE_CONDITIONS = "nodes"
 PORTS = "ports"
+CONNECTIONS = N_("connections")
+DRIFT = N_("northbound rows")
 LOAD_BALANCERS = N_("load balancers")
 
 _EXIT_CODES = {Severity.CRITICAL: 2, Severity.WARNING: 1, Severity.UNKNOWN: 3}  # as Nagios plugins have them
@@ -53,6 +60,9 @@ class ComponentHealth(Struct, frozen=True):
     restarts: int
     images: tuple[str, ...] = ()
     down: tuple[str, str] | None = None  # a pod whose container is not running, and why
+    node_ips: tuple[str, ...] = ()  # of ovn-central: the addresses that should have a member
+
+    not_in_json: ClassVar = ("node_ips",)
 
     @property
     def lacks_pods(self) -> bool:
@@ -63,6 +73,49 @@ class ComponentHealth(Struct, frozen=True):
     def versions(self) -> list[str]:
         """The distinct tags of its images. An image that is pinned only by its digest has none."""
         return list(dict.fromkeys(filter(None, map(image_tag, self.images))))
+
+
+PodFailure = Literal["unscheduled", "image", "refused", "not_created", "ended", "restarted", "not_ready"]
+"""How far a pod gets. The kubelet has ``refused`` to start a container, or has ``not_created`` it yet."""
+
+
+class FailedPod(Struct, frozen=True):
+    """A pod of Kube-OVN that does not start or keeps restarting, with the first container that fails."""
+
+    component: str
+    namespace: str
+    name: str
+    node: str
+    created_at: str
+    failure: PodFailure = "ended"
+    container: str = ""
+    state: str = ""
+    restarts: int = 0
+    is_previous: bool = False  # the failure is in the log of the previous run
+    is_out_of_memory: bool = False
+    event: str = ""  # what the kubelet or the scheduler reported
+    ending: LogEnding | None = None
+    unread: str = ""  # why its log could not be read
+
+    @property
+    def is_down(self) -> bool:
+        """Whether its container is not running."""
+        return self.failure not in ("restarted", "not_ready")
+
+    @property
+    def message_key(self) -> str:
+        """The key of the log message that is its cause, or ""."""
+        message = self.ending.message if self.ending and not self.is_out_of_memory else None
+        return message.key if message else ""
+
+    @property
+    def has_cause(self) -> bool:
+        return self.is_out_of_memory or bool(self.message_key)
+
+    @property
+    def needs(self) -> tuple[str, ...]:
+        """The components whose failure would explain its own."""
+        return self.ending.needs if self.ending and self.message_key else ()
 
 
 class LeaseHealth(Struct, frozen=True):
@@ -141,10 +194,12 @@ class UnreadyObject(Struct, frozen=True):
     kind: str
     name: str
     reason: str = ""
-    refers_to: str = ""  # the EIP or gateway that it uses
+    refers_to: str = ""  # the EIP or gateway that it uses, or the object that is missing
     nodes: tuple[str, ...] = ()  # where it is not ready
     missing: bool = False  # the object that it refers to does not exist
     serves: str = ""  # what a NAT rule translates: an address, a network or a subnet's name
+    target: str = ""  # the kind of refers_to
+    field: str = ""  # of its spec, which names refers_to
 
 
 class RestoreHealth(Struct, frozen=True):
@@ -203,9 +258,14 @@ class Health(Struct):
     crashing: list[str] = field(default_factory=list)  # ovn-central pods that are down after a restart
     northd: list[NorthdHealth] = field(default_factory=list)
     components: list[ComponentHealth] = field(default_factory=list)
+    failed_pods: list[FailedPod] = field(default_factory=list)
     leases: list[LeaseHealth] = field(default_factory=list)
     chassis: list[ChassisHealth] = field(default_factory=list)
     faults: list[Finding] = field(default_factory=list)
+    drift: Drift = Drift()
+    drift_findings: list[Finding] = field(default_factory=list)
+    being_translated: list[str] = field(default_factory=list)  # northbound rows, each with its table
+    southbound_unchecked: str = ""  # why the southbound rows were not compared
     endpoints: list[LeaderEndpoint] = field(default_factory=list)
     waiting: list[WaitingPod] = field(default_factory=list)
     unready: list[UnreadyObject] = field(default_factory=list)
@@ -225,6 +285,7 @@ class Health(Struct):
         0.0  # the age of the oldest result of a command; an open screen renews them in turns
     )
     databases_unknown: bool = False
+    connections: PodConnections | None = None  # added by backend/health/, once they are traced
     timeline: Timeline | None = None  # only for a live cluster
     series: dict[str, tuple[float, ...]] = field(default_factory=dict)  # see HealthTrends
     commands: list[str] = field(default_factory=list)  # shell commands that read the same state
@@ -252,6 +313,23 @@ class Health(Struct):
             parts_by_reason.setdefault(reason, []).append(tr(part))
         pairs = [(join(", ", parts), reason) for reason, parts in parts_by_reason.items()]
         return sorted(pairs, key=lambda pair: english(pair[0]))
+
+    @property
+    def not_checked(self) -> list[tuple[str, str]]:
+        """The kinds that were not compared with their rows, joined for each distinct reason, with that reason."""
+        kinds_by_reason: dict[str, list[str]] = {}
+        for item in self.drift.unchecked:
+            if not item.is_error:  # those are in ``unread``
+                kinds_by_reason.setdefault(item.reason, []).append(item.kind)
+        if self.southbound_unchecked:
+            kinds_by_reason.setdefault(self.southbound_unchecked, []).append("OVN_Southbound")
+        return [(join(", ", dict.fromkeys(kinds)), reason) for reason, kinds in kinds_by_reason.items()]
+
+    @property
+    def in_progress(self) -> list[str]:
+        """The objects whose rows kube-ovn-controller or ovn-northd may still be writing, each with its kind."""
+        owners = (difference.owner for difference in self.drift.in_progress)
+        return [*dict.fromkeys(f"{owner.kind} {owner.path}" for owner in owners), *self.being_translated]
 
     @property
     def skipped(self) -> str:
@@ -293,8 +371,9 @@ class Health(Struct):
                 total=len(self.chassis),
             )
         if not self.findings:
-            return tr("healthy")
-        worst, *others = self.findings
+            return tr("no problem found; some objects not checked") if self.not_checked else tr("healthy")
+        worst, *rest = self.findings
+        others = [finding for finding in rest if not is_consequence(finding)]
         first = tr("{severity}: {finding}", severity=tr(worst.severity), finding=worst.title)
         return tr("{first} (and {count} more)", first=first, count=len(others)) if others else first
 
@@ -326,8 +405,9 @@ class Health(Struct):
                 del self.node_pressure[condition]
 
     def keep_subnet(self, subnet: str) -> None:
-        """Remove other subnets that are full or not ready."""
+        """Remove what concerns only other subnets."""
         self.faults = [fault for fault in self.faults if fault.key != "subnet.full" or fault.object == subnet]
+        self.faults = [fault for fault in self.faults if fault.facts.get("subnet", subnet) == subnet]
         self.unready = [item for item in self.unready if item.kind != "Subnet" or item.name == subnet]
 
     def sort(self) -> None:

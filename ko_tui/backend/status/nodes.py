@@ -144,13 +144,16 @@ def _newest_config_age(tables: _Tables, now: float) -> float:
 
 
 def add_node_conditions(cluster: Cluster, health: Health) -> None:
-    """Add the nodes that are not ready, are under disk, memory or PID pressure, or have no port in the join subnet."""
+    """Add the nodes that are not ready, are under pressure, report no network, or have no port in the join subnet."""
     for node in list_nodes(cluster):
         if not node.ovn_annotation("port_name"):
             health.faults.append(make_fault("node.no_port", node.name, node=node.name))
         for condition in node.conditions:
             if condition.type.endswith("Pressure") and condition.is_true:
                 health.node_pressure.setdefault(condition.type, []).append(node.name)
+            elif condition.type == "NetworkUnavailable" and condition.is_true:
+                seen = ": ".join(filter(None, (condition.reason, condition.message)))
+                health.faults.append(make_fault("node.network", node.name, seen, node=node.name))
             elif condition.type == "Ready" and not condition.is_true:
                 health.not_ready[node.name] = (condition.message or condition.reason).rstrip(".")
 

@@ -2,19 +2,19 @@
 
 from __future__ import annotations
 
-import shlex
-from collections.abc import Iterator, Sequence
+from collections.abc import Collection, Iterator, Sequence
 
-from ko_tui.backend.finding import Finding, make_finding
-from ko_tui.backend.source import KUBE_OVN_KINDS
-from ko_tui.backend.status.custom_resources import CHECKED_KINDS
+from msgspec.structs import replace
+
+from ko_tui.backend.finding import Finding, caused_by, make_finding
+from ko_tui.backend.status.custom_resources import CHECKED_KINDS, NAT_KIND_PREFIXES
 from ko_tui.backend.status.faults import affected_objects, fault_name, join_first, merge_faults
 from ko_tui.backend.status.model import Health, UnreadyObject
 from ko_tui.backend.status.node_rules import is_stuck
+from ko_tui.backend.status.object_states.lists import kubectl_command
+from ko_tui.backend.status.routing import is_named_by_difference
 from ko_tui.backend.status.services import EMPTY_SERVICE
 from ko_tui.i18n import tr
-
-_NAT_KIND_PREFIXES = ("VpcNatGateway", "Iptables", "Ovn")
 
 
 def check_faults(health: Health) -> Iterator[Finding]:
@@ -22,28 +22,54 @@ def check_faults(health: Health) -> Iterator[Finding]:
     unready = health.not_ready.keys() | {item.name for item in health.unready}
     # A stuck ovn-controller creates no tunnels.
     without_tunnels = unready | {chassis.node for chassis in health.chassis if is_stuck(health, chassis)}
+    without_ports = {item.owner.path for item in health.drift.differences if item.key == "drift.port_missing"}
+    explained_objects = {"chassis.tunnel": without_tunnels, "port.missing": unready | without_ports}
     groups: dict[tuple[str, str], list[Finding]] = {}
     for fault in health.faults:
-        explained = without_tunnels if fault.key == "chassis.tunnel" else unready
-        if fault.key != EMPTY_SERVICE and affected_objects(fault).isdisjoint(explained):
+        if is_named_by_difference(fault, health.drift):
+            continue
+        explained = explained_objects.get(fault.key, unready)
+        if fault.key != EMPTY_SERVICE and not _is_explained(health, fault, explained):
             groups.setdefault((fault.key, fault.facts["case"]), []).append(fault)
     for key in sorted(groups):
-        yield merge_faults(sorted(groups[key], key=fault_name))
+        faults = sorted(groups[key], key=fault_name)
+        root = _wrong_port(health, faults) if key[0] == "port.shared_address" else None
+        finding = merge_faults(faults)
+        yield finding if root is None else caused_by(replace(finding, next_step=""), root)
+
+
+def _wrong_port(health: Health, shared: Sequence[Finding]) -> Finding | None:
+    """Return the finding of ports with wrong addresses, if one of them has each of the ``shared`` addresses."""
+    for finding in health.drift_findings:
+        if finding.key == "drift.port_addresses":
+            pods = set(finding.facts["affected"])
+            return finding if all(pods.intersection(fault.facts["owners"]) for fault in shared) else None
+    return None
+
+
+def _is_explained(health: Health, fault: Finding, unready: Collection[str]) -> bool:
+    """Return whether a fault concerns an object that is not ready, or repeats what the ports show."""
+    if fault.key == "address.duplicate":
+        return any(
+            other.key == "port.shared_address" and fault_name(other) == fault_name(fault)
+            for other in health.faults
+        )
+    if fault.cause is None or fault.cause.kind == "Node":
+        return not affected_objects(fault).isdisjoint(unready)
+    return any((item.kind, item.name) == (fault.cause.kind, fault.cause.path) for item in health.unready)
 
 
 def check_unready_nat(health: Health) -> Iterator[Finding]:
     """Yield one finding for all gateways, EIPs and NAT rules that are not ready: one cause stops several."""
-    if objects := [item for item in health.unready if item.kind.startswith(_NAT_KIND_PREFIXES)]:
+    if objects := [item for item in health.unready if item.kind.startswith(NAT_KIND_PREFIXES)]:
         culprit = next((item for item in objects if item.missing), objects[0])
-        yield _unready_finding(
-            health, "nat.not_ready", "missing" if culprit.missing else "", objects, culprit
-        )
+        yield _unready_finding(health, "nat.not_ready", "", objects, culprit)
 
 
 def check_unready_objects(health: Health) -> Iterator[Finding]:
     """Yield a finding for each other kind with objects that are not ready, unless nodes that are down explain it."""
     for kind in CHECKED_KINDS:
-        if kind.startswith(_NAT_KIND_PREFIXES):
+        if kind.startswith(NAT_KIND_PREFIXES):
             continue
         objects = [
             item for item in health.unready if item.kind == kind and not _fails_with_nodes(health, item)
@@ -60,30 +86,22 @@ def _unready_finding(
     health: Health, key: str, case: str, objects: Sequence[UnreadyObject], culprit: UnreadyObject
 ) -> Finding:
     """Return the finding about ``objects``, with a next step for ``culprit``."""
-    reference = CHECKED_KINDS[culprit.kind]
     return make_finding(
         key,
         case,
+        "missing" if culprit.missing else "",
         count=len(objects),
         kind=objects[0].kind,
         name=objects[0].name,
         objects=[item.name for item in objects],
         reasons=_reasons(objects),
         namespace=health.namespace,
-        target=reference.target,
+        target=culprit.target,
         refers_to=culprit.refers_to,
-        field=reference.field,
+        field=culprit.field,
         first=culprit.name,
         first_kind=culprit.kind,
-        command=_describe_command(culprit),
-    )
-
-
-def _describe_command(item: UnreadyObject) -> str:
-    namespace, _, name = item.name.rpartition("/")
-    options = ["-n", namespace] if namespace else []
-    return shlex.join(
-        ["kubectl", "describe", *options, f"{KUBE_OVN_KINDS[item.kind].plural}.kubeovn.io", name]
+        command=kubectl_command("describe", culprit.kind, culprit.name),
     )
 
 

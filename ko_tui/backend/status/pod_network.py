@@ -23,6 +23,7 @@ from ko_tui.backend.status.faults import make_fault
 from ko_tui.backend.status.pod_messages import ComponentMessages, log_tail
 from ko_tui.backend.status.pod_requests import find_refusal, unusable_addresses
 from ko_tui.backend.status.ports import ENDED_PHASES
+from ko_tui.backend.status.waiting_pods import last_kubelet_event, waits_for_kubelet
 from ko_tui.backend.views import DEFAULT_PROVIDER, Node, Pod, Subnet
 from ko_tui.errors import KoError
 from ko_tui.i18n import tr
@@ -261,6 +262,14 @@ def _explained(
     cluster: Cluster, pod: Pod, component: str, step: Finding, messages: ComponentMessages
 ) -> list[Finding]:
     """Return a missing step or its cause, then whether its component runs, and what that last reported."""
+    if component == CNI and (event := waits_for_kubelet(cluster, pod)) is not None:
+        facts = {
+            "reason": event.reason,
+            "message": event.message,
+            "namespace": pod.namespace,
+            "name": pod.name,
+        }
+        return [make_finding("pod.kubelet", **facts)]
     if step.key in _REFUSABLE_STEPS and not _is_set_up(pod, step):
         step = find_refusal(cluster, pod, messages.failure, messages.subnet_failure) or step
     elif component == CNI and not pod.ip:
@@ -269,11 +278,18 @@ def _explained(
         notes = list(_component_down(cluster, component, messages.replicas))
     except KoError as error:
         return [step, _unreadable_step(pod, error)]
+    return [step, *notes, *_last_message(cluster, pod, component, messages)]
+
+
+def _last_message(
+    cluster: Cluster, pod: Pod, component: str, messages: ComponentMessages
+) -> Iterator[Finding]:
     if messages.last_line:
-        notes.append(make_finding("pod.log", name=component, line=messages.last_line))
+        yield make_finding("pod.log", name=component, line=messages.last_line)
     elif messages.event:
-        notes.append(make_finding("pod.log", "event", line=messages.event))
-    return [step, *notes]
+        yield make_finding("pod.log", "event", line=messages.event)
+    elif not pod.ip and (event := last_kubelet_event(cluster, pod)) is not None:
+        yield make_finding("pod.log", "kubelet", line=f"{event.reason}: {event.message}")
 
 
 def _is_set_up(pod: Pod, step: Finding) -> bool:

@@ -10,11 +10,16 @@ import json
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import suppress
 from functools import partial
-from typing import NamedTuple
 
 from ko_tui.backend.cluster.addresses import in_networks, split_addresses
 from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.kinds import list_optional
+from ko_tui.backend.cluster.pod_annotations import (
+    NETWORK_ANNOTATIONS,
+    OBJECT_NAME,
+    Attachment,
+    parse_attachments,
+)
 from ko_tui.backend.finding import Finding, make_finding
 from ko_tui.backend.objects import KubeObject
 from ko_tui.backend.source import (
@@ -38,9 +43,6 @@ from ko_tui.errors import KoError
 from ko_tui.i18n import tr
 from ko_tui.util.regex import regex
 
-_NETWORK_ANNOTATIONS = ("v1.multus-cni.io/default-network", "k8s.v1.cni.cncf.io/networks")
-_NAME = r"[a-z0-9](?:[a-z0-9.-]*[a-z0-9])?"
-_NETWORK = regex(rf"(?:({_NAME})/)?({_NAME})(?:@{_NAME})?")
 _MAC = regex(r"(?i)[\da-f]{2}([:-])[\da-f]{2}(?:\1[\da-f]{2}){4}|[\da-f]{4}(?:\.[\da-f]{4}){2}|[\da-f]{12}")
 _NOT_FOUND = regex(r'(\w+)\.kubeovn\.io "([^"]+)" not found')
 _NO_SWITCH = regex(r'not found logical switch "([^"]+)"')
@@ -50,11 +52,6 @@ _PLAIN_ERRORS = {  # the case of the finding, if the objects do not show more
     "NoAvailableAddress": "exhausted",
     "NodeSwitch subnet": "join",
 }
-
-
-class _Attachment(NamedTuple):
-    namespace: str
-    name: str
 
 
 def find_refusal(
@@ -122,7 +119,7 @@ def _missing_in_error(cluster: Cluster, resource: str, name: str, error: str) ->
 
 def _obstacles(cluster: Cluster, pod: Pod) -> Iterator[Obstacle]:
     """Yield the obstacles. A check ends where it cannot read an object: the controller's error is then all there is."""
-    attachments = [item for key in _NETWORK_ANNOTATIONS for item in _attachments(pod, key) or ()]
+    attachments = [item for key in NETWORK_ANNOTATIONS for item in parse_attachments(pod, key) or ()]
     providers = [f"{item.name}.{item.namespace}{end}" for item in attachments for end in (".ovn", "")]
     checks: list[Callable[[], Iterator[Obstacle]]] = [
         partial(_invalid_annotations, pod, [DEFAULT_PROVIDER, *providers]),
@@ -135,22 +132,6 @@ def _obstacles(cluster: Cluster, pod: Pod) -> Iterator[Obstacle]:
             yield from check()
 
 
-def _attachments(pod: Pod, annotation: str) -> list[_Attachment] | None:
-    """Return the networks that an annotation of Multus lists, as JSON or by name; None if it is malformed."""
-    text = pod.annotations.get(annotation, "").strip()
-    if not any(character in text for character in '[{"'):
-        names = [_NETWORK.fullmatch(item.strip()) for item in text.split(",")] if text else []
-        valid = [_Attachment(name[1] or pod.namespace, name[2]) for name in names if name]
-        return valid if len(valid) == len(names) else None
-    try:
-        return [
-            _Attachment(str(item.get("namespace") or pod.namespace), str(item["name"]))
-            for item in json.loads(text)
-        ]
-    except (ValueError, TypeError, KeyError, AttributeError, RecursionError):
-        return None
-
-
 def _invalid_annotations(pod: Pod, providers: Sequence[str]) -> Iterator[Obstacle]:
     for provider in providers:
         for name, (case, is_valid) in _FORMATS.items():
@@ -160,8 +141,8 @@ def _invalid_annotations(pod: Pod, providers: Sequence[str]) -> Iterator[Obstacl
                     "pod.annotation", case, name=f"{provider}.kubernetes.io/{name}", value=value
                 )
                 yield Obstacle(finding, ("is not a valid", "invalid MAC", "failed to parse IP"))
-    for key in _NETWORK_ANNOTATIONS:
-        if _attachments(pod, key) is None:
+    for key in NETWORK_ANNOTATIONS:
+        if parse_attachments(pod, key) is None:
             finding = make_finding("pod.annotation", "networks", name=key, value=pod.annotations[key])
             yield Obstacle(finding, ("parsePodNetwork", "ParseNetworkAnnotation"))
 
@@ -188,7 +169,7 @@ _FORMATS: dict[str, tuple[str, Callable[[str], object]]] = {
 }
 
 
-def _attachment_obstacles(cluster: Cluster, attachments: Sequence[_Attachment]) -> Iterator[Obstacle]:
+def _attachment_obstacles(cluster: Cluster, attachments: Sequence[Attachment]) -> Iterator[Obstacle]:
     for namespace, name in attachments:
         path = f"{namespace}/{name}"
         definition = _find(cluster, NET_ATTACH_DEFS, namespace, name)
@@ -311,7 +292,7 @@ def _missing(kind: str, name: str, annotation: str) -> Obstacle:
 
 def _find(cluster: Cluster, resource: Resource, namespace: str, name: str) -> KubeObject | None:
     """Return an object; None if it does not exist, which includes names that no object can have. Raises KoError."""
-    if not all(regex(_NAME).fullmatch(part) for part in (name, namespace or name)):
+    if not all(regex(OBJECT_NAME).fullmatch(part) for part in (name, namespace or name)):
         return None
     try:
         return cluster.source.get(resource, namespace, name)

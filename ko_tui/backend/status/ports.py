@@ -1,10 +1,13 @@
-"""Find logical ports that are disabled, unbound, claimed twice or down, shared addresses, and failed BFD sessions."""
+"""Find logical ports that are disabled, unbound, claimed twice or down, and shared addresses."""
 
 from __future__ import annotations
 
 from collections.abc import Collection, Iterator, Mapping, Sequence
-from functools import cache
+from functools import cache, partial
+from itertools import count
 from typing import TYPE_CHECKING
+
+from msgspec.structs import replace
 
 from ko_tui.backend.cluster.chassis import bridge_mappings, node_names
 from ko_tui.backend.cluster.connection import Cluster
@@ -17,9 +20,11 @@ from ko_tui.backend.source import VMIS, Cancel
 from ko_tui.backend.status.clock import STARTUP_SECONDS, is_recent, scheduled_seconds
 from ko_tui.backend.status.faults import make_fault
 from ko_tui.backend.status.model import Health
-from ko_tui.backend.status.waiting_pods import pending_pods
+from ko_tui.backend.status.waiting_pods import pending_pods, waits_for_kubelet
+from ko_tui.backend.views import Pod
 from ko_tui.errors import KoError
 from ko_tui.i18n import tr
+from ko_tui.ovn.object_ref import ObjectRef
 
 if TYPE_CHECKING:
     from ko_tui.ovn.explain.objects import ObjectNames
@@ -27,8 +32,9 @@ if TYPE_CHECKING:
 ROWS_MAX_AGE = 60.0  # seconds for which rows are cached, unless database_updates.py sees a change
 SETTLE_SECONDS = 3.0  # the time that kube-ovn-controller may take to write a change to OVN
 ENDED_PHASES = frozenset({"Terminating", "Succeeded", "Failed"})  # the ports of such pods are being removed
+MAX_EVENT_LOOKUPS = 5  # pending pods whose events are read
+EVENT_MAX_AGE = 120.0  # seconds
 _GATEWAY_TYPES = ("chassisredirect", "l3gateway")
-_BFD_KEYS = {"down": "bfd.down", "admin_down": "bfd.unused"}
 
 
 def disabled_ports(cluster: Cluster) -> list[Finding]:
@@ -42,16 +48,22 @@ def disabled_ports(cluster: Cluster) -> list[Finding]:
         faults += [
             make_fault("port.disabled", str(row["name"]), "enabled=false", command=command) for row in rows
         ]
-    return faults
+    try:
+        endpoints = _endpoints_by_port(cluster.inventory().endpoints, "") if faults else {}
+    except KoError:  # the port's name has to do
+        return faults
+    return [_with_owner(fault, endpoints.get(fault.object)) for fault in faults]
 
 
-def bfd_faults(cluster: Cluster) -> Iterator[Finding]:
-    """Yield a fault for each BFD session that is down, or that no route uses. The fact ``port`` is its router port."""
-    columns = ("logical_port", "dst_ip", "status")
-    for session in cluster.rows("sb", "BFD", columns, max_age=ROWS_MAX_AGE).value:
-        if key := _BFD_KEYS.get(str(session["status"])):
-            port = str(session["logical_port"])
-            yield make_fault(key, str(session["dst_ip"]), port, about="", port=port)
+def _with_owner(fault: Finding, endpoint: Endpoint | None) -> Finding:
+    """Return the fault of a disabled port, with its Pod or Node as the cause."""
+    if endpoint is None or endpoint.kind == "address":
+        return fault
+    owner = ObjectRef(
+        "Node" if endpoint.kind == "node" else "Pod", endpoint.name, namespace=endpoint.namespace
+    )
+    seen = f"enabled=false ({owner.kind} {owner.path})"
+    return replace(make_fault(fault.key, fault.object, seen, command=fault.facts["command"]), cause=owner)
 
 
 def add_port_faults(cluster: Cluster, health: Health, subnet: str = "", cancel: Cancel | None = None) -> None:
@@ -99,21 +111,30 @@ def _unbound_ports(
     """
 
     @cache
-    def pending_seconds() -> dict[str, float]:
-        return {pod.key: scheduled_seconds(cluster, pod) for pod in pending_pods(cluster)}
+    def pending() -> dict[str, Pod]:
+        return {pod.key: pod for pod in pending_pods(cluster)}
 
     def is_starting(endpoint: Endpoint) -> bool:
         if endpoint.phase != "Pending":
             return False
-        seconds = pending_seconds().get(f"{endpoint.namespace}/{endpoint.name}", 0.0)
-        return not endpoint.node or seconds <= STARTUP_SECONDS
+        pod = pending().get(f"{endpoint.namespace}/{endpoint.name}")
+        return not endpoint.node or pod is None or scheduled_seconds(cluster, pod) <= STARTUP_SECONDS
+
+    lookups = count()
+
+    def kubelet_fault(endpoint: Endpoint) -> Finding | None:
+        if endpoint.phase != "Pending" or next(lookups) >= MAX_EVENT_LOOKUPS:
+            return None
+        read = partial(waits_for_kubelet, cluster, pending()[f"{endpoint.namespace}/{endpoint.name}"])
+        event = cluster.cache.get(("kubelet event", endpoint.uid), read, max_age=EVENT_MAX_AGE).value
+        return make_fault("pod.not_started", endpoint.key, event.reason) if event else None
 
     for port in ports:
         endpoint = endpoints.get(port.name)
         if port.type in _GATEWAY_TYPES:
             yield make_fault("port.gateway", port.name, about="", router_port=port.name.removeprefix("cr-"))
         elif endpoint is not None and endpoint.phase not in ENDED_PHASES and not is_starting(endpoint):
-            yield _unbound_fault(port, endpoint)
+            yield kubelet_fault(endpoint) or _unbound_fault(port, endpoint)
 
 
 def _unbound_fault(port: PortBinding, endpoint: Endpoint) -> Finding:

@@ -8,6 +8,7 @@ from ko_tui.backend.cluster.databases import SCHEMA, DatabaseName
 from ko_tui.backend.finding import Finding, make_finding
 from ko_tui.backend.operations.members import RaftMember
 from ko_tui.backend.status.model import Health
+from ko_tui.backend.status.raft_membership import check_joining
 from ko_tui.backend.status.raft_state import (
     DISCONNECTED,
     FAILED,
@@ -15,6 +16,7 @@ from ko_tui.backend.status.raft_state import (
     LostServer,
     clustered,
     is_down,
+    joined,
     leads,
     lost_servers,
     may_be_restored,
@@ -35,6 +37,7 @@ def check_raft(health: Health) -> Iterator[Finding]:
     """Yield everything that is wrong with the databases in ``health.members``."""
     yield from _databases_down(health)
     yield from _no_leader(health)
+    yield from check_joining(health)
     yield from _stale_members(health)
     for database, members in health.members.items():
         for rule in (
@@ -96,8 +99,8 @@ def _no_leader(health: Health) -> Iterator[Finding]:
     for database, members in health.members.items():
         responding = clustered(members)
         if responding and not health.has_leader(database):
-            size = max(len(member.status.servers) for member in responding)
-            databases_by_counts.setdefault((len(responding), size), []).append(database)
+            size = max(len(member.status.servers) for member in responding) or len(members)
+            databases_by_counts.setdefault((len(joined(members)), size), []).append(database)
     for (responding_count, size), databases in databases_by_counts.items():
         yield _no_leader_finding(health, databases, responding_count, size)
 
@@ -197,7 +200,7 @@ def _pod_with_problem(member: RaftMember) -> str:
 
 
 def _two_clusters(database: DatabaseName, members: Sequence[RaftMember]) -> Iterator[Finding]:
-    cluster_ids = {member.pod: member.status.cluster_id for member in clustered(members)}
+    cluster_ids = {member.pod: member.status.cluster_id for member in joined(members)}
     count = len(set(cluster_ids.values()) - {""})
     if count > 1:
         seen = ", ".join(
@@ -242,9 +245,9 @@ def _removed(database: DatabaseName, members: Sequence[RaftMember]) -> Iterator[
         return
     name = SCHEMA[database]
     listed = {server.nick for server in leader.status.servers}
-    for member in clustered(members):
+    for member in joined(members):
         nick = member.status.nick
-        # A server that is joining has no cluster ID yet, and a different one is a finding of its own.
+        # A different cluster ID is a finding of its own.
         if nick not in listed and member.status.cluster_id == leader.status.cluster_id:
             yield make_finding("raft.not_a_member", name=name, pod=member.pod, nick=nick, leader=leader.pod)
     for member in members:
@@ -257,7 +260,7 @@ def _log_lag(database: DatabaseName, members: Sequence[RaftMember]) -> Iterator[
     if leader is None:
         return
     newest = leader.status.log_next
-    for member in clustered(members):
+    for member in joined(members):
         index = member.status.log_next
         if newest - index > MAX_LOG_LAG:
             yield make_finding(
@@ -271,7 +274,7 @@ def _log_lag(database: DatabaseName, members: Sequence[RaftMember]) -> Iterator[
 
 
 def _bad_status(database: DatabaseName, members: Sequence[RaftMember]) -> Iterator[Finding]:
-    for member in clustered(members):
+    for member in joined(members):
         status = member.status.status
         if status not in ("", MEMBER, DISCONNECTED):
             case = "failed" if status == FAILED else ""

@@ -33,6 +33,11 @@ def clustered(members: Iterable[RaftMember]) -> list[RaftMember]:
     return [member for member in members if member.status.kind == "clustered"]
 
 
+def joined(members: Iterable[RaftMember]) -> list[RaftMember]:
+    """Return the members that responded as part of a cluster, without those that are still joining it."""
+    return [member for member in clustered(members) if not member.status.is_joining]
+
+
 def responds(member: RaftMember) -> bool:
     """Return whether a member's server responded with a database, clustered or standalone."""
     return member.status.kind in ("clustered", "standalone")

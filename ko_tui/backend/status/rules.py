@@ -5,14 +5,17 @@ from __future__ import annotations
 from collections.abc import Callable, Iterator
 
 from ko_tui.backend.cluster.databases import SCHEMA
-from ko_tui.backend.finding import RANK, Finding, make_finding
+from ko_tui.backend.finding import Finding, causes_first, make_finding
 from ko_tui.backend.status import (
     central_rules,
     component_rules,
+    drift,
     growth_rules,
     node_rules,
     object_rules,
+    raft_membership,
     raft_rules,
+    startup_rules,
 )
 from ko_tui.backend.status.model import PORTS, Health
 from ko_tui.backend.status.trends import HealthTrends
@@ -21,12 +24,14 @@ RULES: tuple[Callable[[Health], Iterator[Finding]], ...] = (
     central_rules.check_restore,
     central_rules.check_central_replicas,
     raft_rules.check_raft,
+    raft_membership.check_node_ips,
     node_rules.check_unreached_nodes,
     node_rules.check_node_pressure,
     node_rules.check_node_readiness,
     central_rules.check_leader_labels,
     central_rules.check_northd_standbys,
     central_rules.check_active_northd,
+    startup_rules.check_failed_pods,
     component_rules.check_leases,
     component_rules.check_waiting_pods,
     component_rules.check_components,
@@ -35,6 +40,7 @@ RULES: tuple[Callable[[Health], Iterator[Finding]], ...] = (
     node_rules.check_controller_connections,
     node_rules.check_flow_counts,
     node_rules.check_config_lag,
+    drift.check_drift,
     object_rules.check_faults,
     central_rules.check_leader_services,
     component_rules.check_versions,
@@ -48,26 +54,34 @@ RULES: tuple[Callable[[Health], Iterator[Finding]], ...] = (
 def evaluate_health(health: Health, trends: HealthTrends | None = None) -> list[Finding]:
     """Return the findings of all rules, the most serious first. ``trends`` must include ``health``."""
     findings = [finding for rule in RULES for finding in rule(health)]
+    findings = startup_rules.with_failed_causes(health, findings)
     if trends is not None:
         findings += growth_rules.check_growth(health, trends)
         findings += growth_rules.check_elections(health, trends)
-    return sorted(findings, key=lambda finding: RANK[finding.severity])
+    return causes_first(findings)
 
 
 def passed_checks(health: Health) -> Iterator[Finding]:
     """Yield a finding of severity OK for each part that is healthy, for a list of all checks."""
     for component in health.components:
-        if not component.lacks_pods:
+        if not component.lacks_pods and all(pod.component != component.name for pod in health.failed_pods):
             name = component.name
             yield make_finding(
                 f"component.{name}", "ok", name=name, available=component.available, wanted=component.wanted
             )
     yield from _passed_database_checks(health)
+    yield from drift.drift_checks(health)
     for chassis in health.chassis:
         if chassis.is_healthy and chassis.node not in health.not_ready:
             yield make_finding(
                 "node.not_ready", "ok", about=chassis.node, node=chassis.node, address=chassis.tunnel_ip
             )
+    if health.connections:
+        for check in health.connections.checks:
+            if check.reached and not (check.failed or check.partly):
+                yield make_finding(
+                    f"unreachable.{check.target}", "ok", reached=check.reached, total=check.traced
+                )
     if PORTS not in health.unread and not any(finding.key.startswith("port.") for finding in health.findings):
         yield make_finding("port.unbound", "ok")
 

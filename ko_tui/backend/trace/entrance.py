@@ -13,6 +13,7 @@ from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.endpoints import Endpoint, node_endpoint, pod_endpoints, service_endpoint
 from ko_tui.backend.cluster.lookup import NotTraceableError
 from ko_tui.backend.cluster.port_bindings import port_bindings
+from ko_tui.backend.cluster.services import SERVICE_NAME_LABEL
 from ko_tui.backend.diagnosis.facts import ClusterFacts
 from ko_tui.backend.diagnosis.gateway_rules import missing_dnat_advice
 from ko_tui.backend.diagnosis.nat_gateway import read_nat_rules
@@ -288,7 +289,7 @@ def _node_with_local_endpoint(
 
 
 def _ready_endpoints(cluster: Cluster, service: Service, port_name: str) -> Iterator[_ReadyEndpoint]:
-    selector = f"kubernetes.io/service-name={service.name}"
+    selector = f"{SERVICE_NAME_LABEL}={service.name}"
     for item in cluster.source.list(
         ENDPOINT_SLICES, namespace=service.namespace, label_selector=selector
     ).items:

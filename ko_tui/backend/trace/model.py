@@ -230,6 +230,8 @@ class TraceResult(Struct, frozen=True, dict=True):
     def works(self) -> bool | None:
         """Whether the packet arrives, and its reply if that was traced; None if that is unknown."""
         whole = self.whole
+        if whole.verdict is Verdict.LEFT and self.diagnosis.has_difference:
+            return None  # it lacks a translation or a route, which something outside of OVN may make up for
         if whole.verdict in (Verdict.DELIVERED, Verdict.LEFT, Verdict.REPLIED):
             return not (self.return_path and self.return_path.why)
         if whole.verdict is Verdict.CONTROLLER:

@@ -22,11 +22,14 @@ from ko_tui.backend.cluster.runner import CommandRun
 from ko_tui.backend.cluster.switch_ports import switch_ports
 from ko_tui.backend.diagnosis.facts import ClusterFacts
 from ko_tui.backend.diagnosis.node_rules import check_physical_network
+from ko_tui.backend.drift.compare import drift_of
+from ko_tui.backend.drift.findings import difference_findings
 from ko_tui.backend.source import SUBNETS, NotInSnapshotError
 from ko_tui.backend.trace.request import TraceRequest
 from ko_tui.backend.views import Subnet
 from ko_tui.errors import ClusterError, KoError
 from ko_tui.i18n import N_, tr
+from ko_tui.ovn.object_ref import ObjectRef
 from ko_tui.ovn.packet import BROADCAST, Protocol, link_local_mac, multicast_mac, solicited_mac
 from ko_tui.util.regex import regex
 
@@ -227,6 +230,7 @@ def _check_gateway(cluster: Cluster, pod: Endpoint, gateway: str, router_port: s
     addresses = [address.partition("/")[0] for address in router.addresses] if router is not None else []
     current = _of_same_family(addresses, gateway)
     if current and gateway not in addresses and not _is_underlay(cluster, pod):
+        _check_router_port(cluster, pod.switch, router_port)
         raise WrongGatewayError(
             tr(
                 "{source} uses gateway {gateway}, but the gateway of subnet {switch} is {current}.",
@@ -236,6 +240,16 @@ def _check_gateway(cluster: Cluster, pod: Endpoint, gateway: str, router_port: s
                 current=current,
             ),
             tr("Recreate the pod: it gets the gateway when it starts."),
+        )
+
+
+def _check_router_port(cluster: Cluster, subnet: str, router_port: str) -> None:
+    """Raise WrongGatewayError if a router port has other addresses than its Subnet."""
+    differences = () if cluster.is_past else drift_of(cluster, [ObjectRef("Subnet", subnet)]).differences
+    wrong = (item for item in differences if (item.row, item.column) == (router_port, "networks"))
+    for finding in difference_findings(wrong, cluster.namespace):
+        raise WrongGatewayError(
+            tr("{name}: {text}.", name=finding.title, text=finding.evidence), finding.next_step
         )
 
 

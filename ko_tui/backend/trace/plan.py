@@ -26,8 +26,10 @@ from ko_tui.backend.cluster.port_bindings import port_bindings
 from ko_tui.backend.cluster.service_proxy import ProxiedService, chosen_receiver, proxied_service
 from ko_tui.backend.cluster.services import backend_nodes, host_of, not_an_endpoint
 from ko_tui.backend.cluster.static_routes import unused_routes
+from ko_tui.backend.diagnosis.expected_acls import PortFilter
 from ko_tui.backend.diagnosis.facts import NoFacts
 from ko_tui.backend.diagnosis.rules import endpoints_decide
+from ko_tui.backend.diagnosis.traced_packet import WORKLOAD_KINDS
 from ko_tui.backend.source import Cancel
 from ko_tui.backend.trace.entrance import find_entrance
 from ko_tui.backend.trace.model import FieldReason, TracePlan
@@ -88,13 +90,16 @@ def _find_endpoints(cluster: Cluster, request: TraceRequest) -> tuple[Endpoint, 
 
 
 def prefetch_path(cluster: Cluster, source: Endpoint, destination: Endpoint) -> None:
-    """Begin to read the state of the nodes of both endpoints; for a Service, also its endpoints and their pods."""
+    """Begin to read the nodes and policies of both endpoints; for a Service, also its endpoints and their pods."""
     if not cluster.live:
         return
     nodes = {source.node, destination.node} - {""}
     cluster.pool.submit(prefetch_node_state, cluster, nodes)
     for node in nodes:
         cluster.pool.submit(unresponsive_controllers, cluster, (node,))
+    for end in (source, destination):
+        if end.lsp and end.kind in WORKLOAD_KINDS:
+            cluster.pool.submit(PortFilter, cluster, end)
     if destination.kind == "service":
         cluster.pool.submit(backend_nodes, cluster, destination)
         cluster.pool.submit(pods_of, cluster, destination.namespace)

@@ -9,11 +9,11 @@ import ipaddress
 from collections.abc import Callable, Sequence
 
 from ko_tui.backend.cluster.kinds import WORKLOAD_KINDS
-from ko_tui.backend.reach.port_partition import MAX_PORT
-from ko_tui.backend.what_if.manifest_fields import InvalidFieldError, ManifestField
-from ko_tui.backend.what_if.validation_context import ValidationContext
 from ko_tui.backend.what_if.workload_rules import check_pod_spec, check_workload_spec
+from ko_tui.backend.writers.manifest_fields import InvalidFieldError, ManifestField
+from ko_tui.backend.writers.validation_context import ValidationContext
 from ko_tui.i18n import tr
+from ko_tui.ovn.packet import MAX_PORT
 
 _DNS_SUBDOMAIN = r"(?=.{1,253}$)[a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*"
 _DNS_LABEL = r"[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?"

@@ -8,12 +8,13 @@ from __future__ import annotations
 
 from collections.abc import Callable
 
-from ko_tui.backend.reach.listing import list_objects
+from ko_tui.backend.cluster.controller import controller_flags
+from ko_tui.backend.cluster.listing import list_objects
 from ko_tui.backend.what_if.api_rules import check_service_ports
-from ko_tui.backend.what_if.manifest_fields import InvalidFieldError, ManifestField
-from ko_tui.backend.what_if.manifests import UnsupportedChangeError
-from ko_tui.backend.what_if.policies import why_ignored
-from ko_tui.backend.what_if.validation_context import ValidationContext
+from ko_tui.backend.writers.manifest_fields import InvalidFieldError, ManifestField
+from ko_tui.backend.writers.manifests import UnsupportedChangeError
+from ko_tui.backend.writers.policies.rows import why_ignored
+from ko_tui.backend.writers.validation_context import ValidationContext
 from ko_tui.i18n import tr
 
 _MAX_OVN_PRIORITY = 32767
@@ -21,7 +22,7 @@ _PORT_AS_TEXT = r"[1-9][0-9]{0,3}|[1-5][0-9]{4}|6[0-4][0-9]{3}|65[0-4][0-9]{2}|6
 
 
 def _check_admin_policy(context: ValidationContext) -> None:
-    if why_ignored(context.cluster, context.manifest.kind, context.release):
+    if why_ignored(controller_flags(context.cluster), context.manifest.kind, context.release):
         return
     spec = context.spec
     spec["priority"].required().check_range(0, 99)
@@ -32,7 +33,7 @@ def _check_admin_policy(context: ValidationContext) -> None:
 
 
 def _check_cluster_policy(context: ValidationContext) -> None:
-    if why_ignored(context.cluster, context.manifest.kind, context.release):
+    if why_ignored(controller_flags(context.cluster), context.manifest.kind, context.release):
         return
     spec = context.spec
     spec["priority"].required().check_range(0, 399)
@@ -45,7 +46,7 @@ def _check_cluster_policy(context: ValidationContext) -> None:
 
 def _check_priority_of_other_kind(context: ValidationContext, kind: str) -> None:
     """Check a priority against the other kind: AdminNetworkPolicies share theirs with the tier Admin."""
-    if why_ignored(context.cluster, kind, context.release):
+    if why_ignored(controller_flags(context.cluster), kind, context.release):
         return
     priority = context.spec["priority"]
     for other in list_objects(context.cluster, kind, []) or ():

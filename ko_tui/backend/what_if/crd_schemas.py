@@ -12,7 +12,7 @@ from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.kinds import CUSTOM_GROUPS, KINDS
 from ko_tui.backend.json_fields import Fields, entries_field
 from ko_tui.backend.source import CRDS
-from ko_tui.backend.what_if.manifest_fields import InvalidFieldError, ManifestField
+from ko_tui.backend.writers.manifest_fields import InvalidFieldError, ManifestField
 from ko_tui.errors import ClusterError
 from ko_tui.i18n import tr
 

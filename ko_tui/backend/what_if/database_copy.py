@@ -16,8 +16,8 @@ from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.databases import SCHEMA, DatabaseName
 from ko_tui.backend.progress import step
 from ko_tui.backend.source import Cancel, ExecCancelledError
-from ko_tui.backend.what_if.northbound import NorthboundTransaction
 from ko_tui.backend.what_if.route_ranking import has_stock_ranking, with_kube_ovn_ranking
+from ko_tui.backend.writers.northbound import NorthboundTransaction
 from ko_tui.errors import KoError, UsageError
 from ko_tui.i18n import N_, tr
 from ko_tui.ovn.ovsdb.database import Database

@@ -11,17 +11,17 @@ from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.controller import controller_flags
 from ko_tui.backend.cluster.endpoints import service_endpoint
 from ko_tui.backend.cluster.label_selectors import selector_matches
+from ko_tui.backend.cluster.listing import list_objects
 from ko_tui.backend.cluster.policies import namespace_labels
 from ko_tui.backend.finding import Finding
 from ko_tui.backend.objects import KubeObject
-from ko_tui.backend.reach.listing import list_objects
 from ko_tui.backend.source import NotFoundError
 from ko_tui.backend.views import Service
-from ko_tui.backend.what_if.admin_policies import selectors_of
-from ko_tui.backend.what_if.manifests import ObjectManifest
-from ko_tui.backend.what_if.network_policies import FIRST_RELEASE_WITHOUT_CLUSTER_IPS
-from ko_tui.backend.what_if.northbound import DIRECTIONS
-from ko_tui.backend.what_if.workloads import Workloads
+from ko_tui.backend.writers.manifests import ObjectManifest
+from ko_tui.backend.writers.northbound import DIRECTIONS
+from ko_tui.backend.writers.policies.admin_policies import selectors_of
+from ko_tui.backend.writers.policies.network_policies import FIRST_RELEASE_WITHOUT_CLUSTER_IPS
+from ko_tui.backend.writers.policies.workloads import Workloads
 from ko_tui.ovn.row_names import POLICY_ID_KEYS
 
 _Selector = Mapping[str, Any] | None
@@ -93,7 +93,7 @@ def _pods_of_services(cluster: Cluster, changes: Sequence[ObjectVersions]) -> It
     for kind, old, new in changes:
         service = old or new
         if kind == "Service" and service is not None and None in (old, new):
-            pods = Workloads(cluster).select(
+            pods = Workloads.of(cluster).select(
                 {"matchLabels": Service(service).selector}, None, service.namespace
             )
             yield from (ObjectVersions("Pod", None, pod.raw) for pod in pods)

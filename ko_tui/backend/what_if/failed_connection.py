@@ -6,10 +6,10 @@ from msgspec import Struct
 
 from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.endpoints import Endpoint
+from ko_tui.backend.cluster.listing import list_objects
 from ko_tui.backend.diagnosis.cause import Blocker
 from ko_tui.backend.finding import Finding
 from ko_tui.backend.objects import KubeObject
-from ko_tui.backend.reach.listing import list_objects
 from ko_tui.backend.reach.network_state import NetworkState
 from ko_tui.backend.reach.result import Reach
 from ko_tui.backend.trace.request import TraceRequest

@@ -17,7 +17,7 @@ from msgspec.structs import replace
 from ko_tui.backend.cluster.kinds import LAST_APPLIED
 from ko_tui.backend.json_fields import Fields, entries_field
 from ko_tui.backend.objects import KubeObject
-from ko_tui.backend.what_if.manifests import ObjectManifest
+from ko_tui.backend.writers.manifests import ObjectManifest
 from ko_tui.i18n import tr
 
 _POD_MERGE_KEYS = {

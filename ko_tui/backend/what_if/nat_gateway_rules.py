@@ -11,17 +11,17 @@ from msgspec.structs import replace
 
 from ko_tui.backend.cluster.addresses import in_networks
 from ko_tui.backend.cluster.connection import Cluster
+from ko_tui.backend.cluster.listing import list_objects
 from ko_tui.backend.objects import KubeObject
-from ko_tui.backend.reach.listing import list_objects
 from ko_tui.backend.reach.network_state import GATEWAY_NAT_KINDS
 from ko_tui.backend.views import Subnet
-from ko_tui.backend.what_if.ipam import allocate, chosen_address_note, objects_of
-from ko_tui.backend.what_if.manifest_fields import ManifestField
-from ko_tui.backend.what_if.manifests import ObjectManifest
-from ko_tui.backend.what_if.nat_rules import check_unchanged_while_ready, referenced
-from ko_tui.backend.what_if.northbound import NorthboundTransaction
-from ko_tui.backend.what_if.notes import selection_note
-from ko_tui.backend.what_if.validation_context import ValidationContext
+from ko_tui.backend.writers.ipam import allocate, chosen_address_note, objects_of
+from ko_tui.backend.writers.manifest_fields import ManifestField
+from ko_tui.backend.writers.manifests import ObjectManifest
+from ko_tui.backend.writers.nat_rules import check_unchanged_while_ready, referenced
+from ko_tui.backend.writers.northbound import NorthboundTransaction
+from ko_tui.backend.writers.notes import selection_note
+from ko_tui.backend.writers.validation_context import ValidationContext
 from ko_tui.i18n import tr
 
 _DEFAULT_EXTERNAL_SUBNET = "ovn-vpc-external-network"

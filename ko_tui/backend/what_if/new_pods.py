@@ -17,13 +17,14 @@ from ko_tui.backend.cluster.controller import controller_flags
 from ko_tui.backend.cluster.endpoints import Endpoint
 from ko_tui.backend.cluster.kinds import KINDS, PORT_SETTINGS, list_optional
 from ko_tui.backend.cluster.label_selectors import selector_matches
+from ko_tui.backend.cluster.pod_annotations import DEFAULT_NETWORK_ANNOTATION
 from ko_tui.backend.objects import KubeObject
 from ko_tui.backend.source import NAMESPACES, SUBNETS, VPCS
 from ko_tui.backend.views import DEFAULT_PROVIDER, Pod, Subnet
-from ko_tui.backend.what_if.ipam import lowest_free_address
-from ko_tui.backend.what_if.manifests import ObjectManifest, UnsupportedChangeError, cannot_apply
-from ko_tui.backend.what_if.northbound import ip_field
 from ko_tui.backend.what_if.pods import NETWORKS_ANNOTATION, NODE_SETTINGS
+from ko_tui.backend.writers.ipam import lowest_free_address
+from ko_tui.backend.writers.manifests import ObjectManifest, UnsupportedChangeError, cannot_apply
+from ko_tui.backend.writers.northbound import ip_field
 from ko_tui.i18n import tr
 from ko_tui.ovn.packet import MAC
 from ko_tui.util.regex import regex
@@ -36,7 +37,6 @@ _KNOWN_SETTINGS = (
     "/mac_address",
     "/layer2_forward",
 )
-_DEFAULT_NETWORK_ANNOTATION = "v1.multus-cni.io/default-network"
 _ADDRESS_LIST = regex(r"[0-9a-f]*[.:][0-9a-f.:,; ]+")
 
 
@@ -212,7 +212,7 @@ def _check_annotations(pod: ObjectManifest) -> None:
             pod.annotations[name]
         ):  # not the name of an IPPool
             continue
-        if name == _DEFAULT_NETWORK_ANNOTATION or (is_of_kube_ovn and not name.endswith(_KNOWN_SETTINGS)):
+        if name == DEFAULT_NETWORK_ANNOTATION or (is_of_kube_ovn and not name.endswith(_KNOWN_SETTINGS)):
             raise cannot_apply(f"{pod.title}: metadata.annotations.{name}")
 
 

@@ -20,8 +20,6 @@ from ko_tui.backend.objects import KubeObject
 from ko_tui.backend.source import ForbiddenError, NotFoundError, NotInSnapshotError
 from ko_tui.backend.status.faults import join_first
 from ko_tui.backend.what_if.kubectl_apply import last_applied, merge_with_existing
-from ko_tui.backend.what_if.manifest_fields import InvalidFieldError
-from ko_tui.backend.what_if.manifests import ObjectManifest, UnsupportedChangeError, cannot_apply, left_out
 from ko_tui.backend.what_if.validation import (
     ObjectRefusedError,
     check_against_crd,
@@ -29,8 +27,10 @@ from ko_tui.backend.what_if.validation import (
     unknown_fields,
     validate,
 )
-from ko_tui.backend.what_if.validation_context import ValidationContext
 from ko_tui.backend.what_if.writers import WRITERS
+from ko_tui.backend.writers.manifest_fields import InvalidFieldError
+from ko_tui.backend.writers.manifests import ObjectManifest, UnsupportedChangeError, cannot_apply, left_out
+from ko_tui.backend.writers.validation_context import ValidationContext
 from ko_tui.i18n import join, tr
 from ko_tui.ovn.ovsdb.database import DECODE_ERRORS
 

@@ -14,8 +14,8 @@ from ko_tui.backend.cluster.kinds import WORKLOAD_KINDS
 from ko_tui.backend.objects import KubeObject
 from ko_tui.backend.source import NODES, PODS, NotFoundError
 from ko_tui.backend.views import Pod
-from ko_tui.backend.what_if.manifests import ObjectManifest, cannot_apply
 from ko_tui.backend.what_if.new_pods import PodRequest
+from ko_tui.backend.writers.manifests import ObjectManifest, cannot_apply
 
 _Fields = Mapping[str, Any]
 

@@ -5,7 +5,7 @@ Source: Kube-OVN 1.12 to 1.17, pkg/controller/pod.go and pkg/ovs/ovn-nb-logical_
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Mapping, Sequence
 from typing import Any
 
 from ko_tui.backend.cluster.addresses import split_addresses
@@ -15,13 +15,14 @@ from ko_tui.backend.cluster.endpoints import Endpoint
 from ko_tui.backend.cluster.kinds import PORT_SETTINGS
 from ko_tui.backend.source import NODES, SUBNETS
 from ko_tui.backend.views import Node, Pod, Subnet
-from ko_tui.backend.what_if.manifests import ObjectManifest, cannot_apply
-from ko_tui.backend.what_if.node_acls import node_port_group
-from ko_tui.backend.what_if.northbound import VENDOR_IDS, NorthboundTransaction, RowReference
-from ko_tui.backend.what_if.notes import missing_object_notes
-from ko_tui.backend.what_if.security_groups import DEFAULT_GROUP, MEMBER_PREFIX
-from ko_tui.backend.what_if.workloads import ovn_nics
-from ko_tui.ovn.row_names import match_name
+from ko_tui.backend.writers.manifests import ObjectManifest, cannot_apply
+from ko_tui.backend.writers.northbound import VENDOR_IDS, NorthboundTransaction
+from ko_tui.backend.writers.notes import missing_object_notes
+from ko_tui.backend.writers.policies.node_acls import node_port_group
+from ko_tui.backend.writers.policies.security_groups import DEFAULT_GROUP, MEMBER_PREFIX
+from ko_tui.backend.writers.policies.workloads import ovn_nics
+from ko_tui.backend.writers.ports import port_addresses, port_security, subnet_ports, virtual_ips
+from ko_tui.ovn.row_names import gateway_group
 
 NETWORKS_ANNOTATION = "k8s.v1.cni.cncf.io/networks"
 NODE_SETTINGS = ("/ingress_rate", "/egress_rate", "/mirror")
@@ -111,56 +112,31 @@ def _change_port(pod: Pod, nic: Endpoint, transaction: NorthboundTransaction) ->
 
 def _settings(pod: Pod, nic: Endpoint, external_ids: Mapping[str, str]) -> dict[str, Any]:
     """Return the port security of a NIC's port, and ``external_ids`` with its security groups and virtual addresses."""
-    virtual_ips = split_addresses(pod.ovn_annotation("port_vips", nic.provider))
-    is_secured = pod.ovn_annotation("port_security", nic.provider) == "true"
     all_ids = {**external_ids, **{f"{MEMBER_PREFIX}{group}": "true" for group in nic.security_groups}}
     if nic.security_groups:
         all_ids["security_groups"] = "/".join(nic.security_groups)
-    if virtual_ips:
-        all_ids |= {"vips": ",".join(virtual_ips), "attach-vips": "true"}
-    port_security = [" ".join((nic.mac, *nic.ips, *virtual_ips))] if is_secured else []
-    return {"port_security": port_security, "external_ids": all_ids}
+    if vips := virtual_ips(pod, nic):
+        all_ids |= {"vips": ",".join(vips), "attach-vips": "true"}
+    return {"port_security": port_security(pod, nic), "external_ids": all_ids}
 
 
 def _create_port(cluster: Cluster, pod: Pod, nic: Endpoint, transaction: NorthboundTransaction) -> None:
     subnet = Subnet(cluster.source.get(SUBNETS, "", nic.switch))
-    in_default_vpc = subnet.vpc == controller_flags(cluster).cluster_router
+    flags = controller_flags(cluster)
+    settings = subnet_ports(subnet, flags)
     external_ids = {**VENDOR_IDS, "pod": pod.key, "ls": nic.switch}
-    if not in_default_vpc:
+    if subnet.vpc != flags.cluster_router:
         external_ids[f"{MEMBER_PREFIX}{DEFAULT_GROUP}"] = "false"
-    addresses = [" ".join((nic.mac, *nic.ips))]
-    if pod.ovn_annotation("layer2_forward", nic.provider) == "true":
-        addresses.append("unknown")
     row = {
         "name": nic.lsp,
-        "addresses": addresses,
+        "addresses": port_addresses(pod, nic),
         **_settings(pod, nic, external_ids),
-        **_dhcp_options(subnet),
+        **{column: ("uuid", uuid) for column, uuid in settings.dhcp_options},
     }
     port = transaction.insert("Logical_Switch_Port", row)
     transaction.add_references("Logical_Switch", nic.switch, "ports", [port])
-    if in_default_vpc:
-        for group in _routing_groups(cluster, subnet, nic.node):
-            transaction.add_references("Port_Group", group, "ports", [port])
-
-
-def _dhcp_options(subnet: Subnet) -> dict[str, RowReference]:
-    uuids = {
-        f"dhcpv{family}_options": subnet.raw.status.get(f"dhcpV{family}OptionsUUID") for family in (4, 6)
-    }
-    is_enabled = subnet.raw.spec.get("enableDHCP")
-    return {column: ("uuid", uuid) for column, uuid in uuids.items() if uuid and is_enabled}
-
-
-def _routing_groups(cluster: Cluster, subnet: Subnet, node: str) -> Iterator[str]:
-    """Yield the port groups of a pod in the default VPC: that of its node, and that of its distributed gateway."""
-    if not subnet.vlan or subnet.logical_gateway:
-        yield node_port_group(Node(cluster.source.get(NODES, "", node)))
-        uses_own_node = subnet.gateway_type != "centralized"
-    else:
-        has_load_balancers = controller_flags(cluster).enable_lb is not False and subnet.raw.spec.get(
-            "enableLb"
-        )
-        uses_own_node = subnet.u2o_interconnection and not has_load_balancers
-    if uses_own_node:
-        yield match_name(f"{subnet.name}.{node}")
+    if settings.in_node_group:
+        group = node_port_group(Node(cluster.source.get(NODES, "", nic.node)))
+        transaction.add_references("Port_Group", group, "ports", [port])
+    if settings.in_gateway_group:
+        transaction.add_references("Port_Group", gateway_group(subnet.name, nic.node), "ports", [port])

@@ -30,13 +30,13 @@ from ko_tui.backend.trace.whole import trace_whole_path
 from ko_tui.backend.what_if.database_copy import DatabaseCopy
 from ko_tui.backend.what_if.edits import Edit, ObjectPatch
 from ko_tui.backend.what_if.failed_connection import FailedConnection
-from ko_tui.backend.what_if.manifests import LEFT_OUT, ObjectManifest, UnsupportedChangeError
-from ko_tui.backend.what_if.notes import install_notes
 from ko_tui.backend.what_if.overrides import overridden_objects
 from ko_tui.backend.what_if.repair_candidates import candidate_repairs
 from ko_tui.backend.what_if.selections import wide_selections
 from ko_tui.backend.what_if.trial import AppliedChange, prepare_change
 from ko_tui.backend.what_if.validation import ObjectRefusedError
+from ko_tui.backend.writers.manifests import LEFT_OUT, ObjectManifest, UnsupportedChangeError
+from ko_tui.backend.writers.notes import install_notes
 from ko_tui.errors import KoError
 from ko_tui.i18n import N_, tr
 from ko_tui.ovn.packet import Protocol

@@ -13,16 +13,15 @@ from ko_tui.backend.finding import Finding, Severity
 from ko_tui.backend.json_fields import text_field, texts_field
 from ko_tui.backend.objects import KubeObject
 from ko_tui.backend.views import Subnet
-from ko_tui.backend.what_if.ipam import allocate, chosen_address_note
-from ko_tui.backend.what_if.manifest_fields import InvalidFieldError
-from ko_tui.backend.what_if.manifests import ObjectManifest
-from ko_tui.backend.what_if.nat_rules import referenced
-from ko_tui.backend.what_if.northbound import VENDOR_IDS, NorthboundTransaction
-from ko_tui.backend.what_if.reconciliation import Reconciliation, dotted, reconciling, stand_in_mac
-from ko_tui.backend.what_if.service_backends import namespace_pods
-from ko_tui.backend.what_if.subnet_options import set_virtual_parents
 from ko_tui.backend.what_if.switch_lb_rules import selector_labels
-from ko_tui.backend.what_if.topology_rows import (
+from ko_tui.backend.writers.ipam import allocate, chosen_address_note
+from ko_tui.backend.writers.manifest_fields import InvalidFieldError
+from ko_tui.backend.writers.manifests import ObjectManifest
+from ko_tui.backend.writers.nat_rules import referenced
+from ko_tui.backend.writers.northbound import VENDOR_IDS, NorthboundTransaction
+from ko_tui.backend.writers.reconciliation import Reconciliation, dotted, reconciling, stand_in_mac
+from ko_tui.backend.writers.subnet_options import set_virtual_parents
+from ko_tui.backend.writers.topology_rows import (
     ROUTER_PORT,
     SWITCH_PORT,
     add_address_port,
@@ -30,7 +29,7 @@ from ko_tui.backend.what_if.topology_rows import (
     of_family,
     remove_port,
 )
-from ko_tui.backend.what_if.validation_context import ValidationContext
+from ko_tui.backend.writers.validation_context import ValidationContext
 from ko_tui.i18n import tr
 
 _FOR_LOAD_BALANCER = "switch_lb_vip"
@@ -118,7 +117,7 @@ def _put_virtual_port(work: Reconciliation, vip: KubeObject, subnet: Subnet) -> 
         return
     parents = [
         nic.lsp
-        for pod in namespace_pods(work, vip.spec["namespace"])
+        for pod in work.pods(vip.spec["namespace"])
         if selector_labels(vip).items() <= pod.labels.items()
         and vip.name in pod.ovn_annotation("aaps").split(",")
         for nic in pod_endpoints(pod.raw)

@@ -16,9 +16,9 @@ from ko_tui.backend.reach.network_state import GATEWAY_NAT_KINDS, Traffic
 from ko_tui.backend.views import Subnet, Vpc
 from ko_tui.backend.what_if.edits import Edit, create_object, edit_spec
 from ko_tui.backend.what_if.failed_connection import FailedConnection, host_cidr
-from ko_tui.backend.what_if.nat_rules import OVN_NAT_KINDS
-from ko_tui.backend.what_if.northbound import ip_field
-from ko_tui.backend.what_if.subnet_gateways import ready_gateway_nodes
+from ko_tui.backend.writers.nat_rules import OVN_NAT_KINDS
+from ko_tui.backend.writers.northbound import ip_field
+from ko_tui.backend.writers.subnet_gateways import ready_gateway_nodes
 from ko_tui.ovn.packet import Protocol
 
 _REFERENCE_FIELDS = {

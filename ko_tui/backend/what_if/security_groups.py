@@ -1,7 +1,4 @@
-"""Write a SecurityGroup as a port group, address sets and ACLs.
-
-Names, priorities and matches are those of Kube-OVN 1.12 to 1.17 (pkg/controller, pkg/ovs).
-"""
+"""Write a SecurityGroup as a port group, address sets and ACLs."""
 
 from __future__ import annotations
 
@@ -9,35 +6,34 @@ from collections.abc import Iterable, Iterator, Mapping
 from typing import Any
 
 from ko_tui.backend.cluster.connection import Cluster
-from ko_tui.backend.what_if.manifests import ObjectManifest
-from ko_tui.backend.what_if.northbound import (
+from ko_tui.backend.writers.manifests import ObjectManifest
+from ko_tui.backend.writers.northbound import (
     DENY_ALL_GROUP,
     DIRECTIONS,
-    INGRESS,
     AclSpec,
     NorthboundTransaction,
     TrafficDirection,
-    dhcp_matches,
-    ip_field,
 )
-from ko_tui.backend.what_if.notes import MAX_NAMED_PODS
+from ko_tui.backend.writers.notes import MAX_NAMED_PODS
+from ko_tui.backend.writers.policies.security_groups import (
+    DEFAULT_GROUP,
+    FIRST_RELEASE_WITH_TWO_TIERS,
+    FIRST_TIER,
+    IP_FIELDS,
+    MEMBER_PREFIX,
+    current_tier,
+    deny_all_acls,
+    group_acls,
+    highest_priority,
+    member_set,
+    member_sets,
+    port_addresses,
+    port_group_ids,
+    wanted_tier,
+)
 from ko_tui.i18n import tr
-from ko_tui.ovn.ovsdb.rows import Row, many
+from ko_tui.ovn.ovsdb.rows import Row
 from ko_tui.ovn.row_names import security_group_port_group
-
-MEMBER_PREFIX = "associated_sg_"
-"""With the name of a group, the external ID of a port that is "true" for its members."""
-
-DEFAULT_GROUP = "default-securitygroup"
-_DENY_PRIORITY = 2003
-_SAME_GROUP_PRIORITY = 2004
-_BASE_PRIORITY = 2005
-_HIGHEST_PRIORITY = 18484
-_HIGHEST_PRIORITY_BEFORE_1_16 = 2300
-_FIRST_TIER = 2
-_FIRST_RELEASE_WITH_TWO_TIERS = (1, 16)
-_ACL_ACTIONS = {"allow": "allow-related", "pass": "pass"}
-_IP_FIELDS = ("ip4", "ip6")
 
 
 def put_security_group(_: Cluster, group: ObjectManifest, transaction: NorthboundTransaction) -> None:
@@ -47,7 +43,7 @@ def put_security_group(_: Cluster, group: ObjectManifest, transaction: Northboun
     ports = _put_address_sets(group.name, transaction)
     if not ports:
         transaction.notes.append(tr("No pod has SecurityGroup {name}.", name=group.name))
-    transaction.put_port_group(port_group, ports, acls, {"type": "security_group", "sg": group.name})
+    transaction.put_port_group(port_group, ports, acls, port_group_ids(group.name))
     _put_deny_all(transaction, _existing_port_groups(transaction) | {port_group})
 
 
@@ -65,8 +61,8 @@ def put_members(groups: Iterable[str], transaction: NorthboundTransaction) -> No
 def delete_security_group(_: Cluster, group: ObjectManifest, transaction: NorthboundTransaction) -> None:
     """Delete the port group and address sets of a SecurityGroup. Its pods stay in the group that drops all."""
     transaction.delete("Port_Group", {"name": security_group_port_group(group.name)})
-    for ip in _IP_FIELDS:
-        transaction.delete("Address_Set", {"name": _address_set(group.name, ip)})
+    for ip in IP_FIELDS:
+        transaction.delete("Address_Set", {"name": member_set(group.name, ip)})
     ports = _member_ports(group.name, transaction)
     if ports:
         pods = [port["external_ids"].get("pod", port["name"]) for port in ports[:MAX_NAMED_PODS]]
@@ -104,78 +100,47 @@ def _member_ports(group: str, transaction: NorthboundTransaction) -> list[Row]:
 def _put_address_sets(group: str, transaction: NorthboundTransaction) -> list[str]:
     """Write the addresses of a group's members, and return the names of their ports."""
     ports = _member_ports(group, transaction)
-    addresses = [address for port in ports for address in _port_addresses(port)]
-    for ip in _IP_FIELDS:
-        members = [address for address in addresses if ip_field(address) == ip]
-        transaction.put_address_set(_address_set(group, ip), members, {"sg": group})
+    addresses = [address for port in ports for address in port_addresses(port)]
+    for address_set in member_sets(group, addresses):
+        transaction.put_address_set(address_set.name, address_set.addresses, address_set.external_ids)
     return [port["name"] for port in ports]
-
-
-def _address_set(group: str, ip: str) -> str:
-    """Return the name of the set with the "ip4" or "ip6" addresses of a group's members."""
-    return f"{security_group_port_group(group)}.associated.v{ip[-1]}"
 
 
 def _existing_port_groups(transaction: NorthboundTransaction) -> set[str]:
     return {row["name"] for row in transaction.database.table("Port_Group").rows(("name",))}
 
 
-def _port_addresses(port: Row) -> Iterator[str]:
-    for mac_and_ips in many(port["port_security"]) or many(port["addresses"]):
-        yield from mac_and_ips.split()[1:]
-
-
-def _tiers(release: tuple[int, int]) -> tuple[int, ...]:
-    return (_FIRST_TIER, _FIRST_TIER + 1) if release >= _FIRST_RELEASE_WITH_TWO_TIERS else (_FIRST_TIER,)
-
-
 def _acls(
     group: ObjectManifest, direction: TrafficDirection, transaction: NorthboundTransaction
 ) -> Iterator[AclSpec]:
     """Yield the ACLs of a group for one direction."""
-    at_member = f"{direction.port_field} == @{security_group_port_group(group.name)}"
-    for match in _base_matches(direction):
-        for tier in _tiers(transaction.release):
-            yield AclSpec(direction.acl_direction, _BASE_PRIORITY, f"{at_member} && {match}", tier=tier)
     tier = _rule_tier(group, direction, transaction)
-    if group.spec.get("allowSameGroupTraffic"):
-        for ip in _IP_FIELDS:
-            match = f"{at_member} && {ip} && {ip}.{direction.remote} == ${_address_set(group.name, ip)}"
-            yield AclSpec(direction.acl_direction, _SAME_GROUP_PRIORITY, match, tier=tier)
-    highest_priority = _highest_priority(transaction)
     field = f"{direction.name}Rules"
     for index, rule in enumerate(group.spec.get(field) or []):
         transaction.notes += _unknown_protocol_notes(f"spec.{field}[{index}]", rule)
-        priority = highest_priority - int(rule.get("priority") or 0)
-        match = f"{at_member} && {_rule_match(rule, direction)}"
-        action = _ACL_ACTIONS.get(rule.get("policy"), "drop")
-        if action == "pass" and highest_priority != _HIGHEST_PRIORITY:  # it came with the tiers
-            action = "drop"
-        yield AclSpec(direction.acl_direction, priority, match, action, tier=tier)
+    highest = highest_priority(transaction.release, transaction.rows("ACL"))
+    yield from group_acls(group.as_object(), direction, transaction.release, tier, highest)
 
 
 def _rule_tier(group: ObjectManifest, direction: TrafficDirection, transaction: NorthboundTransaction) -> int:
     """Return the ACL tier of a direction's rules. Kube-OVN 1.16 writes them again only if the rules have changed."""
-    wanted = _FIRST_TIER + int(group.spec.get("tier") or 0)
+    wanted = wanted_tier(group.as_object())
     is_unchanged = _rules(group.old.spec, direction) == _rules(group.spec, direction)
-    if not is_unchanged or transaction.release < _FIRST_RELEASE_WITH_TWO_TIERS:
+    if not is_unchanged or transaction.release < FIRST_RELEASE_WITH_TWO_TIERS:
         return wanted
     parent = security_group_port_group(group.name)
-    tiers = (
-        int(acl.get("tier", wanted))
-        for acl in transaction.database.table("ACL").containing(parent)
-        if acl["external_ids"].get("parent") == parent
-        and acl["direction"] == direction.acl_direction
-        and acl["priority"] != _BASE_PRIORITY
+    acls = transaction.database.table("ACL").containing(parent)
+    current = (
+        current_tier((acl for acl in acls if acl["external_ids"].get("parent") == parent), direction)
+        or wanted
     )
-    current = next(tiers, wanted)
     if current != wanted:
         transaction.notes.append(
             tr(
                 "The {direction} rules of {name} stay in tier {tier} until one of them changes.",
                 direction=direction.name,
                 name=group.title,
-                tier=current - _FIRST_TIER,
+                tier=current - FIRST_TIER,
             )
         )
     return current
@@ -199,47 +164,6 @@ def _unknown_protocol_notes(path: str, rule: Mapping[str, Any]) -> Iterator[str]
         )
 
 
-def _highest_priority(transaction: NorthboundTransaction) -> int:
-    """Return the ACL priority from which a rule's priority is subtracted. Existing ACLs can show the newer one."""
-    if transaction.release >= _FIRST_RELEASE_WITH_TWO_TIERS:
-        return _HIGHEST_PRIORITY
-    for acl in transaction.rows("ACL"):
-        is_of_group = acl["external_ids"].get("parent", "").startswith("ovn.sg.")
-        if is_of_group and acl["priority"] > _HIGHEST_PRIORITY_BEFORE_1_16:
-            return _HIGHEST_PRIORITY
-    return _HIGHEST_PRIORITY_BEFORE_1_16
-
-
-def _base_matches(direction: TrafficDirection) -> Iterator[str]:
-    """Yield the matches that every security group allows: ARP, neighbor discovery, DHCP and VRRP."""
-    router_message = 134 if direction is INGRESS else 133  # advertisement or solicitation
-    yield "arp"
-    yield f"icmp6.type == {{130, {router_message}, 135, 136}} && icmp6.code == 0 && ip.ttl == 255"
-    yield from dhcp_matches(direction)
-    yield "ip.proto == 112"
-
-
-def _rule_match(rule: Mapping[str, Any], direction: TrafficDirection) -> str:
-    ip = "ip6" if rule.get("ipVersion") == "ipv6" else "ip4"
-    peer = rule.get("remoteAddress")
-    if rule.get("remoteType") == "securityGroup":
-        peer = f"${_address_set(str(rule.get('remoteSecurityGroup')), ip)}"
-    terms = [ip, f"{ip}.{direction.remote} == {peer}"]
-    local_address = rule.get("localAddress")
-    if local_address:
-        terms.append(f"{ip}.{direction.local} == {local_address}")
-    protocol = rule.get("protocol")
-    if protocol == "icmp":
-        terms.append(f"icmp{ip[-1]}")
-    elif protocol in ("tcp", "udp"):
-        terms.append(f"{rule.get('portRangeMin')} <= {protocol}.dst <= {rule.get('portRangeMax')}")
-        if local_address:
-            terms.append(
-                f"{rule.get('sourcePortRangeMin')} <= {protocol}.src <= {rule.get('sourcePortRangeMax')}"
-            )
-    return " && ".join(terms)
-
-
 def _put_deny_all(transaction: NorthboundTransaction, port_groups: set[str]) -> None:
     """Write the port group that drops what no rule allows, for the ports with one of these ``port_groups``."""
     ports = []
@@ -247,11 +171,5 @@ def _put_deny_all(transaction: NorthboundTransaction, port_groups: set[str]) -> 
         groups = port["external_ids"].get("security_groups", "").split("/")
         if any(security_group_port_group(group) in port_groups for group in groups if group):
             ports.append(port["name"])
-    acls = []
-    for direction in DIRECTIONS:
-        match = f"{direction.port_field} == @{DENY_ALL_GROUP} && ip"
-        for tier in _tiers(transaction.release):
-            acls.append(AclSpec(direction.acl_direction, _DENY_PRIORITY, match, "drop", tier=tier))
-    transaction.put_port_group(
-        DENY_ALL_GROUP, ports, acls, {"type": "security_group", "sg": "kubeovn_deny_all"}
-    )
+    acls = deny_all_acls(transaction.release)
+    transaction.put_port_group(DENY_ALL_GROUP, ports, acls, port_group_ids("kubeovn_deny_all"))

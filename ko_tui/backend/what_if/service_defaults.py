@@ -15,18 +15,14 @@ from ko_tui.backend.cluster.addresses import in_networks
 from ko_tui.backend.cluster.controller import controller_flags
 from ko_tui.backend.json_fields import Fields, entries_field, texts_field
 from ko_tui.backend.views import Service
-from ko_tui.backend.what_if.ipam import chosen_address_note, lowest_free_address, objects_of
-from ko_tui.backend.what_if.manifest_fields import InvalidFieldError, ManifestField
-from ko_tui.backend.what_if.manifests import ObjectManifest
-from ko_tui.backend.what_if.validation_context import ValidationContext
+from ko_tui.backend.writers.ipam import chosen_address_note, lowest_free_address, objects_of
+from ko_tui.backend.writers.manifest_fields import InvalidFieldError, ManifestField
+from ko_tui.backend.writers.manifests import ObjectManifest
+from ko_tui.backend.writers.topology_rows import family_of
+from ko_tui.backend.writers.validation_context import ValidationContext
 from ko_tui.i18n import tr
 
 _ADDRESS_FIELDS = ("clusterIP", "clusterIPs", "ipFamilies", "ipFamilyPolicy")
-
-
-def family_of(address: str) -> str:
-    """Return "IPv4" or "IPv6"."""
-    return "IPv6" if ":" in address else "IPv4"
 
 
 def default_port(port: Fields) -> dict[str, Any]:

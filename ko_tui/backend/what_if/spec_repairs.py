@@ -23,8 +23,8 @@ from ko_tui.backend.objects import KubeObject
 from ko_tui.backend.source import ENDPOINT_SLICES, PODS, NotInSnapshotError
 from ko_tui.backend.views import Service, Subnet
 from ko_tui.backend.what_if.failed_connection import host_cidr
-from ko_tui.backend.what_if.northbound import ip_field
-from ko_tui.backend.what_if.workloads import Workloads
+from ko_tui.backend.writers.northbound import ip_field
+from ko_tui.backend.writers.policies.workloads import Workloads
 from ko_tui.errors import KoError
 from ko_tui.ovn.packet import DEFAULT_SOURCE_PORT
 
@@ -202,7 +202,7 @@ def _repair_service(cluster: Cluster, item: KubeObject, cause: Blocker) -> Itera
     for selector in selectors:
         yield {"selector": selector}
     ports = item.spec.get("ports") or []
-    port_names = list(Workloads(cluster).named_ports(service.namespace))
+    port_names = list(Workloads.of(cluster).named_ports(service.namespace))
     yield from _corrected_target_ports(ports, cause.peer, port_names)
     yield from _added_port(ports, cause.peer)
 

@@ -16,7 +16,7 @@ from ko_tui.backend.cluster.controller import controller_flags
 from ko_tui.backend.controller_flags import ControllerFlags
 from ko_tui.backend.json_fields import texts_field
 from ko_tui.backend.views import Node, Subnet
-from ko_tui.backend.what_if.ipam import (
+from ko_tui.backend.writers.ipam import (
     allocate,
     check_in_subnet,
     chosen_address_note,
@@ -24,21 +24,17 @@ from ko_tui.backend.what_if.ipam import (
     lowest_free_address,
     objects_of,
 )
-from ko_tui.backend.what_if.manifest_fields import InvalidFieldError, ManifestField
-from ko_tui.backend.what_if.manifests import ObjectManifest
-from ko_tui.backend.what_if.reconciliation import stand_in_mac
-from ko_tui.backend.what_if.topology_rows import of_family
-from ko_tui.backend.what_if.validation_context import ValidationContext
+from ko_tui.backend.writers.manifest_fields import InvalidFieldError, ManifestField
+from ko_tui.backend.writers.manifests import ObjectManifest
+from ko_tui.backend.writers.reconciliation import stand_in_mac
+from ko_tui.backend.writers.topology_rows import is_ovn_subnet, of_family
+from ko_tui.backend.writers.underlay import routes_overlay_only
+from ko_tui.backend.writers.validation_context import ValidationContext
 from ko_tui.i18n import tr
 
 _SPECIAL_NETWORKS = (
     "0.0.0.0/32,127.0.0.0/8,169.254.0.0/16,224.0.0.0/4,255.255.255.255/32,::/128,::1/128,fe80::/10,ff00::/8"
 )
-
-
-def is_ovn_subnet(subnet: Subnet) -> bool:
-    """Return whether a Subnet has a logical switch. For others, Kube-OVN only hands out addresses."""
-    return subnet.provider == "ovn" or subnet.provider.split(".")[2:] == ["ovn"]
 
 
 def complete_subnet(context: ValidationContext) -> ObjectManifest:
@@ -113,11 +109,6 @@ def _check_options(spec: ManifestField, subnet: Subnet) -> None:
         spec["u2oInterconnection"].required().check_choice(True)
     if subnet.vpc == subnet.name:
         raise InvalidFieldError(tr("a Subnet cannot have the name of its Vpc"))
-
-
-def routes_overlay_only(subnet: Subnet) -> bool:
-    """Return whether the router of an underlay Subnet only carries its traffic with overlay subnets."""
-    return bool((subnet.raw.spec.get("u2oFeatures") or {}).get("overlayOnlyRouting"))
 
 
 def _check_vlan(context: ValidationContext) -> None:

@@ -6,16 +6,15 @@ from ko_tui.backend.cluster.addresses import in_networks
 from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.json_fields import texts_field
 from ko_tui.backend.views import Subnet, Vpc
-from ko_tui.backend.what_if.ipam import holders_in
-from ko_tui.backend.what_if.logical_switches import put_switch, remove_switch
-from ko_tui.backend.what_if.manifests import ObjectManifest
-from ko_tui.backend.what_if.northbound import NorthboundTransaction
-from ko_tui.backend.what_if.reconciliation import Reconciliation, reconciling
-from ko_tui.backend.what_if.subnet_defaults import is_ovn_subnet
-from ko_tui.backend.what_if.topology_rows import SWITCH, SWITCH_PORT
-from ko_tui.backend.what_if.underlay import vlan_tag
-from ko_tui.backend.what_if.vpc_external import put_external_ports
-from ko_tui.backend.what_if.vpcs import sync_vpc
+from ko_tui.backend.writers.ipam import holders_in
+from ko_tui.backend.writers.logical_switches import put_switch, remove_switch
+from ko_tui.backend.writers.manifests import ObjectManifest
+from ko_tui.backend.writers.northbound import NorthboundTransaction
+from ko_tui.backend.writers.reconciliation import Reconciliation, reconciling
+from ko_tui.backend.writers.topology_rows import SWITCH, SWITCH_PORT, is_ovn_subnet
+from ko_tui.backend.writers.underlay import vlan_tag
+from ko_tui.backend.writers.vpc_external import put_external_ports
+from ko_tui.backend.writers.vpcs import sync_vpc
 from ko_tui.i18n import tr
 
 _NODE_FIELDS = ("natOutgoing", "natOutgoingPolicyRules", "externalEgressGateway", "policyRoutingTableID")

@@ -14,13 +14,14 @@ from ko_tui.backend.json_fields import entries_field, text_field, texts_field
 from ko_tui.backend.objects import KubeObject, Metadata
 from ko_tui.backend.source import SERVICES, NotFoundError
 from ko_tui.backend.views import Service
-from ko_tui.backend.what_if.load_balancers import BALANCER, remove_health_check, vpc_balancers
-from ko_tui.backend.what_if.manifests import ObjectManifest, cannot_apply
-from ko_tui.backend.what_if.northbound import NorthboundTransaction
-from ko_tui.backend.what_if.reconciliation import Reconciliation, reconciling
-from ko_tui.backend.what_if.service_backends import namespace_pods, service_backends, static_backend
-from ko_tui.backend.what_if.service_defaults import default_port, family_of
-from ko_tui.backend.what_if.services import has_load_balancers, is_moved_rule, remove_service, update_service
+from ko_tui.backend.what_if.service_defaults import default_port
+from ko_tui.backend.writers.load_balancers import BALANCER, remove_health_check, vpc_balancers
+from ko_tui.backend.writers.manifests import ObjectManifest, cannot_apply
+from ko_tui.backend.writers.northbound import NorthboundTransaction
+from ko_tui.backend.writers.reconciliation import Reconciliation, reconciling
+from ko_tui.backend.writers.service_backends import service_backends, static_backend
+from ko_tui.backend.writers.services import has_load_balancers, is_moved_rule, remove_service, update_service
+from ko_tui.backend.writers.topology_rows import family_of
 from ko_tui.ovn.packet import with_port
 
 _COPIED_ANNOTATIONS = tuple(
@@ -44,7 +45,7 @@ def put_switch_lb_rule(
         service = _service_of(manifest.as_object(), old)
         if addresses := texts_field(manifest.spec, "endpoints"):
             ports = {port.name: int(port.target_port) for port in service.ports}
-            pods = namespace_pods(work, service.namespace)
+            pods = work.pods(service.namespace)
             backends = [static_backend(address, ports, pods) for address in addresses]
         else:
             backends = service_backends(work, service)

@@ -18,12 +18,12 @@ from ko_tui.backend.reach.comparison import NetworkComparison, comparable_endpoi
 from ko_tui.backend.reach.network_state import NetworkState
 from ko_tui.backend.what_if.application import Application
 from ko_tui.backend.what_if.database_copy import DATABASES, DatabaseCopy
-from ko_tui.backend.what_if.manifests import ObjectManifest
 from ko_tui.backend.what_if.new_pods import Precedent, replaced_pod
-from ko_tui.backend.what_if.notes import install_notes
 from ko_tui.backend.what_if.own_flows import disputed_findings, own_flows_state, stock_ranking_findings
 from ko_tui.backend.what_if.plan import ChangePlan, plan_change
 from ko_tui.backend.what_if.switch_lb_rules import rule_services
+from ko_tui.backend.writers.manifests import ObjectManifest
+from ko_tui.backend.writers.notes import install_notes
 from ko_tui.i18n import tr
 from ko_tui.ovn.simulate.southbound import release_of
 

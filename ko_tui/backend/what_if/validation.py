@@ -16,9 +16,9 @@ from ko_tui.backend.what_if.api_rules import API_RULES
 from ko_tui.backend.what_if.controller_rules import CONTROLLER_RULES
 from ko_tui.backend.what_if.crd_schemas import check_schema, spec_schema
 from ko_tui.backend.what_if.edits import merge_patch
-from ko_tui.backend.what_if.manifest_fields import InvalidFieldError, ManifestField
-from ko_tui.backend.what_if.manifests import ObjectManifest, UnsupportedChangeError, cannot_apply
-from ko_tui.backend.what_if.validation_context import ValidationContext
+from ko_tui.backend.writers.manifest_fields import InvalidFieldError, ManifestField
+from ko_tui.backend.writers.manifests import ObjectManifest, UnsupportedChangeError, cannot_apply
+from ko_tui.backend.writers.validation_context import ValidationContext
 from ko_tui.errors import ClusterError, UsageError
 from ko_tui.i18n import N_, tr
 from ko_tui.util.data_files import load_toml

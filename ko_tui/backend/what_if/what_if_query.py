@@ -17,9 +17,9 @@ from ko_tui.backend.reach.connectivity_file import ConnectivityTest, parse_tests
 from ko_tui.backend.source import Cancel
 from ko_tui.backend.what_if.copy_choice import choose_copy, pod_need
 from ko_tui.backend.what_if.database_copy import DatabaseCopy
-from ko_tui.backend.what_if.manifests import read_manifests, read_text
 from ko_tui.backend.what_if.trial import AppliedChange, prepare_change, try_change
 from ko_tui.backend.what_if.validation import ObjectRefusedError
+from ko_tui.backend.writers.manifests import read_manifests, read_text
 from ko_tui.errors import UsageError
 from ko_tui.i18n import N_, tr
 

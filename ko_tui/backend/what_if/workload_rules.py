@@ -12,9 +12,9 @@ from msgspec.structs import replace
 
 from ko_tui.backend.cluster.label_selectors import selector_matches
 from ko_tui.backend.diagnosis.network_policies import NAMESPACE_NAME
-from ko_tui.backend.what_if.manifest_fields import InvalidFieldError, ManifestField
-from ko_tui.backend.what_if.manifests import ObjectManifest
-from ko_tui.backend.what_if.validation_context import ValidationContext
+from ko_tui.backend.writers.manifest_fields import InvalidFieldError, ManifestField
+from ko_tui.backend.writers.manifests import ObjectManifest
+from ko_tui.backend.writers.validation_context import ValidationContext
 from ko_tui.i18n import tr
 
 _MUTABLE_POD_FIELDS = frozenset(

@@ -10,25 +10,13 @@ from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.kinds import WORKLOAD_KINDS
 from ko_tui.backend.reach.network_state import GATEWAY_NAT_KINDS
 from ko_tui.backend.what_if.admin_policies import put_admin_policy
-from ko_tui.backend.what_if.manifests import ObjectManifest, outside_ovn
 from ko_tui.backend.what_if.nat_gateway_rules import (
     complete_gateway_eip,
     complete_gateway_rule,
     gateway_eip_users,
     put_gateway_rule,
 )
-from ko_tui.backend.what_if.nat_rules import (
-    OVN_NAT_KINDS,
-    complete_ovn_eip,
-    complete_ovn_nat_rule,
-    delete_ovn_eip,
-    delete_ovn_nat_rule,
-    ovn_eip_users,
-    put_ovn_eip,
-    put_ovn_nat_rule,
-)
 from ko_tui.backend.what_if.network_policies import delete_network_policy, put_network_policy
-from ko_tui.backend.what_if.northbound import NorthboundTransaction
 from ko_tui.backend.what_if.pods import delete_pod, put_pod
 from ko_tui.backend.what_if.policies import delete_policy
 from ko_tui.backend.what_if.reserved_addresses import (
@@ -40,18 +28,30 @@ from ko_tui.backend.what_if.reserved_addresses import (
 )
 from ko_tui.backend.what_if.security_groups import delete_security_group, put_security_group
 from ko_tui.backend.what_if.service_defaults import complete_service
-from ko_tui.backend.what_if.services import (
+from ko_tui.backend.what_if.subnet_defaults import complete_subnet, subnet_users
+from ko_tui.backend.what_if.subnets import delete_subnet, put_subnet, put_vlan
+from ko_tui.backend.what_if.switch_lb_rules import delete_switch_lb_rule, put_switch_lb_rule
+from ko_tui.backend.what_if.workload_rules import complete_namespace
+from ko_tui.backend.writers.manifests import ObjectManifest, outside_ovn
+from ko_tui.backend.writers.nat_rules import (
+    OVN_NAT_KINDS,
+    complete_ovn_eip,
+    complete_ovn_nat_rule,
+    delete_ovn_eip,
+    delete_ovn_nat_rule,
+    ovn_eip_users,
+    put_ovn_eip,
+    put_ovn_nat_rule,
+)
+from ko_tui.backend.writers.northbound import NorthboundTransaction
+from ko_tui.backend.writers.services import (
     delete_endpoint_slice,
     delete_service,
     put_endpoint_slice,
     put_service,
 )
-from ko_tui.backend.what_if.subnet_defaults import complete_subnet, subnet_users
-from ko_tui.backend.what_if.subnets import delete_subnet, put_subnet, put_vlan
-from ko_tui.backend.what_if.switch_lb_rules import delete_switch_lb_rule, put_switch_lb_rule
-from ko_tui.backend.what_if.validation_context import ValidationContext
-from ko_tui.backend.what_if.vpcs import delete_vpc, put_vpc, vpc_users
-from ko_tui.backend.what_if.workload_rules import complete_namespace
+from ko_tui.backend.writers.validation_context import ValidationContext
+from ko_tui.backend.writers.vpcs import delete_vpc, put_vpc, vpc_users
 
 
 class KindWriter(NamedTuple):

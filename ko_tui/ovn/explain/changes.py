@@ -1,4 +1,4 @@
-"""What changed in the history of the northbound and southbound databases, for each Kubernetes object."""
+"""What changed in the history of the northbound database, for each Kubernetes object."""
 
 from __future__ import annotations
 
@@ -14,8 +14,9 @@ from msgspec.structs import asdict
 from ko_tui.i18n import english, tr
 from ko_tui.ovn.explain.deltas import Delta, merge
 from ko_tui.ovn.explain.northbound import HINT_LENGTH, NbRow, NbRows
-from ko_tui.ovn.explain.objects import describe_object, port_object
+from ko_tui.ovn.explain.objects import describe_object
 from ko_tui.ovn.explain.pod_selection import PodSelection, find_selection, pod_of
+from ko_tui.ovn.explain.row_details import DetailReader
 from ko_tui.ovn.explain.row_facts import STATUS_COLUMNS, FactReader, RowFact, existence
 from ko_tui.ovn.explain.row_owners import RowOwners, RuleLookup, no_rules, without_port
 from ko_tui.ovn.object_ref import ObjectRef
@@ -36,7 +37,6 @@ _NBCTL = "ovn-nbctl"  # it starts the comment of its transactions with its name
 _CONNECTION_OPTION = regex(r" --(?:db|timeout|wait|(?:no-)?leader-only)(?:=\S+)?")
 _ADDRESS_OR_NAME = regex(r"[\da-f:]*:[\da-f]*:[\da-f]+|\w[\w.-]*")
 _COLUMNS_DECODER = msgspec.json.Decoder(dict[str, msgspec.Raw] | None)
-_BINDING_TABLES = ("Chassis", "Port_Binding")
 
 ChangeT = TypeVar("ChangeT", bound="ObjectChange")
 
@@ -101,6 +101,7 @@ class _Log:
         self.updates = [update for _, updates in self.steps for update in updates]
         self.rows = _all_versions(history.begin, self.updates)
         self.reader = FactReader(RowOwners(self.rows, services, rules))
+        self._schema = history.begin
         self._port_events: dict[tuple[str, bool], list[float]] = defaultdict(list)  # True: it was created
         for transaction, updates in self.steps:
             for old, new in updates:
@@ -112,12 +113,33 @@ class _Log:
     def deltas(self, is_kept: Callable[[RowFact], bool]) -> Iterator[Delta]:
         """Yield the effect of each transaction on each object. Routine facts are left out, unless they are kept."""
         for transaction, updates in self.steps:
-            for delta in _deltas(transaction, updates, self.reader):
-                for fact, count in list(delta.balance.items()):
-                    if not count or (not is_kept(fact) and self._is_routine(fact, count, transaction)):
-                        del delta.balance[fact]
-                if delta.balance:
+            for delta in self._all_deltas(transaction, updates):
+                changed = {fact: count for fact, count in delta.balance.items() if count}
+                delta.balance.clear()
+                for fact, count in changed.items():
+                    if is_kept(fact) or not self._is_routine(fact, count, transaction):
+                        delta.balance[fact] = count
+                if delta.balance or (not changed and any(delta.details.values())):
                     yield delta
+
+    def _all_deltas(self, transaction: Transaction, updates: Sequence[_RowUpdate]) -> Iterable[Delta]:
+        """Return the effect of a transaction on each object whose rows it writes."""
+        deltas: dict[tuple[str, str], Delta] = {}
+
+        def delta_of(owner: ObjectRef) -> Delta:
+            return deltas.setdefault((owner.kind, owner.path), Delta(owner, transactions=[transaction]))
+
+        created_or_deleted = {row.uuid for row, other, _ in _versions(updates) if other is None}
+        reader = DetailReader(self.rows, self._schema, created_or_deleted, bool(_nbctl_command(transaction)))
+        for row, other, sign in _versions(updates):
+            for owner, fact in self.reader.facts(row, other):
+                delta_of(owner).balance[fact] += sign
+                delta_of(owner).rows.update(_row_keys(row, fact))
+            if details := list(reader.details(row, other)):
+                delta = delta_of(self.reader.owners.of_row(row))
+                delta.details.update(dict.fromkeys(details, sign))
+                delta.detail_rows.update(_row_keys(row, details[0]))
+        return deltas.values()
 
     def possible_cause(self, delta: Delta, ports: Container[str]) -> PossibleCause:
         """Return the change of a delta, for a connection with these port names and addresses."""
@@ -206,7 +228,7 @@ def _to_change(delta: Delta) -> ObjectChange:
         last.time,
         delta.object,
         list(commands),
-        frozenset(delta.rows),
+        frozenset(delta.rows if delta.balance else delta.detail_rows),
         [*(change.describe() for change in delta.fact_changes()), *_deletion_note(delta)],
         started=first.time,
         existence=existence(delta.balance),
@@ -235,25 +257,25 @@ def _replay(history: History) -> Iterator[tuple[Transaction, list[_RowUpdate]]]:
     before = history.begin
     for transaction in history.transactions:
         after = before.after([transaction.data])
+        writes_ports = any(transaction.rows(only=("Logical_Switch_Port",)))
         updates = [
             _RowUpdate(_row(before, table, uuid), _row(after, table, uuid))
             for table, uuid, written in transaction.rows()
-            if _changes_configuration(table, written)
+            if _changes_configuration(table, written, writes_ports)
         ]
         yield transaction, updates
         before = after
 
 
-def _changes_configuration(table: str, written: msgspec.Raw) -> bool:
-    """Return whether a write matters. The ports of a switch do not: it may have thousands, each with its own row."""
+def _changes_configuration(table: str, written: msgspec.Raw, writes_ports: bool) -> bool:
+    """Return whether a write matters. A switch may have thousands of ports, so their own rows stand for its list."""
     columns = _COLUMNS_DECODER.decode(written)
     if not columns:  # the row is deleted, or created with default values
         return True
     if table == "Logical_Switch_Port" and b'"security_groups"' in bytes(written):
         return True
-    return any(
-        column not in STATUS_COLUMNS and (table, column) != ("Logical_Switch", "ports") for column in columns
-    )
+    changed = columns.keys() - STATUS_COLUMNS
+    return bool(changed - {"ports"} if table == "Logical_Switch" and writes_ports else changed)
 
 
 def _row(database: Database, table: str, uuid: str) -> NbRow | None:
@@ -293,18 +315,13 @@ def _identifiers(ports: Iterable[NbRow]) -> frozenset[str]:
     return frozenset(identifiers)
 
 
-def _deltas(transaction: Transaction, updates: Iterable[_RowUpdate], reader: FactReader) -> Iterable[Delta]:
-    """Return the effect of a transaction on each object whose rows it writes."""
-    deltas: dict[tuple[str, str], Delta] = {}
+def _versions(updates: Iterable[_RowUpdate]) -> Iterator[tuple[NbRow, NbRow | None, int]]:
+    """Yield each version of the updated rows with the other one, and -1 for the old or 1 for the new."""
     for old, new in updates:
-        for row, other, sign in ((old, new, -1), (new, old, 1)):
-            if row is None:
-                continue
-            for owner, fact in reader.facts(row, other):
-                delta = deltas.setdefault((owner.kind, owner.path), Delta(owner, transactions=[transaction]))
-                delta.balance[fact] += sign
-                delta.rows.update(_row_keys(row, fact))
-    return deltas.values()
+        if old is not None:
+            yield old, new, -1
+        if new is not None:
+            yield new, old, 1
 
 
 def _row_keys(row: NbRow, fact: RowFact) -> list[str]:
@@ -336,71 +353,3 @@ def _nbctl_command(transaction: Transaction) -> str:
     if not transaction.comment.startswith(_NBCTL):
         return ""
     return _CONNECTION_OPTION.sub("", transaction.comment.partition(": ")[2]) or _NBCTL
-
-
-def find_moves(south: History, port: str = "") -> list[ObjectChange]:
-    """Return the moves of ports and gateways between nodes, newest first. ``port`` keeps only that one."""
-    return [
-        ObjectChange(
-            first=0,
-            number=0,
-            time=move.time,
-            object=port_object(move.port) or ObjectRef("Port_Binding", move.port),
-            commands=[],
-            parts=[tr("moved from {old} to {new}", old=move.old_node, new=move.new_node)],
-        )
-        for move in reversed(list(_bindings(south)))
-        if move.old_node and move.new_node and move.old_node != move.new_node and port in ("", move.port)
-    ]
-
-
-class _Binding(NamedTuple):
-    time: float
-    port: str
-    old_node: str  # the last node that the port was bound to; "" if unknown
-    new_node: str
-
-
-def _bindings(south: History) -> Iterator[_Binding]:
-    """Yield each write of a port binding that has a chassis, oldest first."""
-    database = south.begin
-    nodes = {row["_uuid"]: row["hostname"] for row in database.table("Chassis").rows()}
-    last_chassis = {row["_uuid"]: row["chassis"] for row in database.table("Port_Binding").rows(("chassis",))}
-    for transaction in south.transactions:
-        database = database.after([transaction.data], only=_BINDING_TABLES)
-        for table, uuid, _ in transaction.rows(only=_BINDING_TABLES):
-            row = database.table(table).get(uuid) or {}
-            if "hostname" in row:
-                nodes[uuid] = row["hostname"]
-            elif chassis := row.get("chassis"):
-                yield _Binding(
-                    transaction.time,
-                    row["logical_port"],
-                    nodes.get(last_chassis.get(uuid), ""),
-                    nodes.get(chassis, ""),
-                )
-                last_chassis[uuid] = chassis
-
-
-def find_learned_macs(south: History) -> list[ObjectChange]:
-    """Return the MAC addresses that routers learned for their neighbours, newest first."""
-    changes = []
-    before = south.begin
-    for transaction in south.transactions:
-        after = before.after([transaction.data], only=("MAC_Binding",))
-        for table, uuid, _ in transaction.rows(only=("MAC_Binding",)):
-            old_mac = (before.table(table).get(uuid) or {}).get("mac", "")
-            row = after.table(table).get(uuid)
-            if row and row["mac"] not in ("", old_mac):
-                parts = [_describe_learned(row["logical_port"], old_mac, row["mac"])]
-                changes.append(
-                    ObjectChange(0, 0, transaction.time, ObjectRef(table, row["ip"]), [], parts=parts)
-                )
-        before = after
-    return changes[::-1]
-
-
-def _describe_learned(port: str, old_mac: str, new_mac: str) -> str:
-    if old_mac:
-        return tr("{port} learned {new}, before {old}", port=port, old=old_mac, new=new_mac)
-    return tr("{port} learned {new}", port=port, new=new_mac)

@@ -26,6 +26,8 @@ class Delta(Struct):
     rows: set[str] = field(default_factory=set)
     transactions: list[Transaction] = field(default_factory=list)
     is_undone: bool = False  # it is a part of a rewrite that ended with the same facts as before
+    details: Counter[RowFact] = field(default_factory=Counter)  # plain columns, listed if no fact changed
+    detail_rows: set[str] = field(default_factory=set)
 
     def add(self, later: Delta) -> None:
         """Add the effect of later transactions."""
@@ -34,11 +36,14 @@ class Delta(Struct):
             if not self.balance[fact]:
                 del self.balance[fact]
         self.rows |= later.rows
+        self.details.update(later.details)
+        self.detail_rows |= later.detail_rows
         self.transactions += later.transactions
 
     def fact_changes(self) -> list[FactChange]:
         """Return what is worth listing."""
-        return summarize(self.balance)
+        details = {fact: count for fact, count in self.details.items() if count}
+        return summarize(self.balance) or summarize(details)
 
     def undoes(self, earlier: Delta) -> bool:
         """Return whether this removes a fact that an earlier delta added.
@@ -68,7 +73,8 @@ def merge(deltas: Iterable[Delta], *, with_undone: bool = False) -> list[Delta]:
             runs.append(run)
         run.add(delta)
     undone = [phase for run in runs if with_undone and not run.total.balance for phase in _phases(run.steps)]
-    return [*_join_continuations([run.total for run in runs if run.total.balance]), *undone]
+    totals = [run.total for run in runs if run.total.balance or any(run.total.details.values())]
+    return [*_join_continuations(totals), *undone]
 
 
 class _Run(Struct):
@@ -123,6 +129,11 @@ def _continues(earlier: Delta, later: Delta) -> bool:
     if _reverses(later, earlier):
         return False
     is_by_controller = not any(transaction.comment for transaction in later.transactions)
+    if (
+        not earlier.balance or not later.balance
+    ):  # a change of details is a part of another only by its writer
+        is_same_writer = earlier.transactions[-1].comment == later.transactions[0].comment
+        return is_same_writer and _gap(earlier, later) <= MERGE_SECONDS
     is_rest = is_by_controller and all(fact.is_implied for fact in later.balance)
     return _gap(earlier, later) <= (UNFINISHED_SECONDS if is_rest else MERGE_SECONDS)
 

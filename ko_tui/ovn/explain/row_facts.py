@@ -280,10 +280,11 @@ def _generic_facts(
         yield RowFact("row", about, is_implied=is_implied or row.table in _IMPLIED_TABLES)
     for column, value in row.columns.items():
         if column not in (*STATUS_COLUMNS, "_uuid", "name", *without) and value not in ((), {}, None, ""):
-            yield from _column_facts(f"{about} {column}".strip(), value)
+            yield from column_facts(f"{about} {column}".strip(), value)
 
 
-def _column_facts(about: str, value: object) -> list[RowFact]:
+def column_facts(about: str, value: object) -> list[RowFact]:
+    """Return a fact for each value or key of a column; none for references to other rows."""
     if isinstance(value, dict):
         return [RowFact("column", f"{about}:{key}", str(item)) for key, item in value.items()]
     items = [str(item).lower() if isinstance(item, bool) else str(item) for item in many(value)]

@@ -13,6 +13,7 @@ from ko_tui.util.regex import regex
 RaftKind = Literal["clustered", "standalone", "unknown cluster", "silent", "unreadable"]
 _SERVER = regex(r"^\s*(?P<nick>\S+) \(\S+ at (?P<address>[^)]*)\)(?P<rest>.*)$")
 _ID = regex(r"^(?P<nick>\S+) \((?P<uuid>[0-9a-f-]{36})\)$")
+_REMOTE = regex(r"(?:tcp|ssl):\[?(.+?)]?:\d+")
 _AGE = regex(r"(\d+) ms ago")
 
 
@@ -55,6 +56,25 @@ class RaftStatus(Struct, frozen=True):
     servers: tuple[RaftServer, ...] = ()
     problem: str = ""
     stopped: bool = False  # A silent server is not running, as opposed to stuck.
+    remotes_for_joining: tuple[str, ...] = ()
+
+    @property
+    def is_joining(self) -> bool:
+        return self.status == "joining cluster"
+
+    @property
+    def hosts(self) -> list[str]:
+        """The distinct hosts of the members, sorted."""
+        return sorted({_host(server.address) for server in self.servers})
+
+    @property
+    def hosts_for_joining(self) -> list[str]:
+        """The hosts through which a server tries to join, sorted."""
+        return sorted(set(map(_host, self.remotes_for_joining)))
+
+    @property
+    def has_connection(self) -> bool:
+        return any(up for _, _, up in self.connections)
 
     @property
     def is_leader(self) -> bool:
@@ -139,7 +159,14 @@ def _status(facts: dict[str, str], servers: list[RaftServer]) -> RaftStatus:
         connections=_connections(facts.get("Connections", "")),
         disconnections=_number(facts.get("Disconnections", "")),
         servers=tuple(servers),
+        remotes_for_joining=tuple(facts.get("Remotes for joining", "").split()),
     )
+
+
+def _host(remote: str) -> str:
+    """Return the host of ``tcp:HOST:PORT`` or ``ssl:[HOST]:PORT``; any other remote as it is."""
+    match = _REMOTE.fullmatch(remote)
+    return match[1] if match else remote
 
 
 def _server(row: re.Match[str]) -> RaftServer:

@@ -32,6 +32,7 @@ class ColumnType(Struct, frozen=True):
     value: str = ""  # the atomic type of the values of a map
     min_size: int = 0  # of a set
     choices: Sequence[Any] = ()  # the allowed values; () for any
+    ref_table: str = ""  # the table of the rows that it refers to
 
     def default(self) -> Any:
         """Return the column's value in a row that omits it."""
@@ -45,6 +46,10 @@ class ColumnType(Struct, frozen=True):
         """Return a value in file notation as a Python value. Raises ValueError if it has the wrong shape."""
         if type(json) in _ATOMS and self.shape != "map":  # most values
             return (json,) if self.shape == "set" else json
+        if self.shape == "set" and self.key == "uuid" and type(json) is list and json[:1] == ["set"]:
+            return tuple([uuid for _, uuid in json[1]])  # a switch has thousands
+        if self.key == self.value == "string" and type(json) is list and json[:1] == ["map"]:
+            return dict(json[1])
         decoded = value(json)
         if self.shape == "set":
             return many(decoded)
@@ -97,9 +102,12 @@ def _column_type(name: str, spec: Any) -> ColumnType:
     choices = _choices(spec["key"])
     if "value" in spec:
         return ColumnType(name, "map", key_type, _atomic_type(spec["value"]))
+    ref_table = spec["key"].get("refTable", "") if isinstance(spec["key"], dict) else ""
+    min_size = spec.get("min", 1)
     if spec.get("max", 1) != 1:
-        return ColumnType(name, "set", key_type, min_size=spec.get("min", 1), choices=choices)
-    return ColumnType(name, "optional" if spec.get("min", 1) == 0 else "scalar", key_type, choices=choices)
+        return ColumnType(name, "set", key_type, min_size=min_size, choices=choices, ref_table=ref_table)
+    shape: Shape = "optional" if min_size == 0 else "scalar"
+    return ColumnType(name, shape, key_type, choices=choices, ref_table=ref_table)
 
 
 def _atomic_type(base_type: Any) -> Any:

@@ -109,6 +109,10 @@ class Tracker(Struct):
         apply_late_source(state)
         key = connection_key(state)
         connections = self.zones.setdefault(zone, {})
+        if to is None and state["ct_state"] & Ct.DNAT and key.reversed() in connections:
+            return connections[
+                key.reversed()
+            ]  # a load balancer has just created it, and translated the packet
         connection = self.lookup(zone, state, translate=to is not None)
         if connection is None and state["ct_state"] & Ct.NEW:
             translated = to or key

@@ -55,5 +55,5 @@ def change_notes(changes: ChangeSet, log: DatabaseLog, now: float) -> list[str]:
     if changes.quiet:
         notes.append(tr("Updates of counters and states: {count:,}.", count=changes.quiet))
     if changes.without_moves:
-        notes.append(tr("Ports that changed node are not listed: try --all."))
+        notes.append(tr("Changes of port bindings are not listed: try --all."))
     return notes + origin_notes(log, now)

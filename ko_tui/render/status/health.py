@@ -8,12 +8,14 @@ from typing import TYPE_CHECKING, NamedTuple
 
 from rich.cells import cell_len
 
-from ko_tui.i18n import N_, tr
+from ko_tui.backend.status.drift import drift_notes
+from ko_tui.i18n import N_, join, tr
 from ko_tui.render.finding import finding_lines
 from ko_tui.render.folding import wrapped
 from ko_tui.render.glyphs import glyphs
-from ko_tui.render.lines import Line, Piece, Tone, cut, padded, section
+from ko_tui.render.lines import BLANK, Line, Piece, Tone, cut, padded, section
 from ko_tui.render.sparkline import sparkline
+from ko_tui.render.status.connections import connection_lines
 from ko_tui.render.status.databases import database_table, leader_table
 from ko_tui.render.status.summary import age_lines, headline_line, summary_line
 from ko_tui.render.status.table import FixedColumn, headings, problem_lines, row_cells
@@ -21,8 +23,9 @@ from ko_tui.render.status.timeline import timeline_lines
 from ko_tui.util.escaping import one_line
 
 if TYPE_CHECKING:
+    from ko_tui.backend.finding import Finding
+    from ko_tui.backend.health.query import Status, StatusResult
     from ko_tui.backend.status.model import ChassisHealth, Health
-    from ko_tui.backend.status.query import Status, StatusResult
     from ko_tui.render.page import Page
 
 _LEGEND = (
@@ -72,6 +75,8 @@ def health_sections(
         "timeline": timeline_lines(health.timeline, health.taken_at, width),
         "findings": [line for finding in health.findings for line in finding_lines(finding, width)],
         "unread": [line for text in health.partial for line in _unread_lines(text, width)],
+        "comparison": [line for note in drift_notes(health) for line in (BLANK, *_note_lines(note, width))],
+        "connections": connection_lines(health.connections, width),
         "databases": database_table(health, width),
         "control": _component_table(health),
         "nodes": _node_table(health, width),
@@ -85,6 +90,11 @@ def health_sections(
 def _unread_lines(text: str, width: int) -> list[Line]:
     rows = wrapped(one_line(tr("not queried: {words}", words=text)), max(20, width - 5))
     return [[(f" {' ' if index else glyphs().unknown} {row}", "warn")] for index, row in enumerate(rows)]
+
+
+def _note_lines(note: Finding, width: int) -> list[Line]:
+    rows = wrapped(one_line(join(". ", (note.title, note.evidence))), max(20, width - 5))
+    return [[(f" {' ' if index else glyphs().dot} {row}", "dim")] for index, row in enumerate(rows)]
 
 
 def _health_sign(is_healthy: bool) -> Piece:

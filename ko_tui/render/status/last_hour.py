@@ -20,8 +20,8 @@ from ko_tui.render.status.times import HOUR, clock_time
 from ko_tui.util.escaping import one_line
 
 if TYPE_CHECKING:
+    from ko_tui.backend.health.overview import Overview, Period, RecentChanges
     from ko_tui.backend.status.model import Timeline
-    from ko_tui.backend.status.overview import Overview, Period, RecentChanges
     from ko_tui.ovn.explain.changes import ObjectChange
 
 LABEL = 10  # cells before a lane

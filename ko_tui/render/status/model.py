@@ -14,7 +14,7 @@ from ko_tui.render.status.signs import signed
 
 if TYPE_CHECKING:
     from ko_tui.backend.finding import Finding
-    from ko_tui.backend.status.overview import Overview, RecentChanges
+    from ko_tui.backend.health.overview import Overview, RecentChanges
 
 
 class StatusModel:

@@ -6,9 +6,10 @@ from collections.abc import Sequence
 
 from rich.cells import cell_len
 
-from ko_tui.backend.finding import Finding
+from ko_tui.backend.finding import Finding, is_consequence
 from ko_tui.render.finding import finding_parts
 from ko_tui.render.folding import wrapped
+from ko_tui.render.glyphs import glyphs
 from ko_tui.render.lines import BLANK, Line, Piece, padded
 from ko_tui.render.status.problems import ListedProblem
 from ko_tui.render.status.signs import fitted, is_problem, sign
@@ -35,7 +36,8 @@ def entry_blocks(entries: Sequence[ListedProblem], width: int, height: int) -> l
 def _title(entry: ListedProblem, width: int) -> Line:
     onset: Piece = (f" {clock_time(entry.since)}  " if entry.since else " ", "dim")
     title: Piece = (one_line(entry.check.title), "strong" if is_problem(entry.check.severity) else "")
-    return fitted([sign(entry.check.severity), onset, title], width)
+    branch: Piece = (f"{glyphs().corner} " if is_consequence(entry.check) else "", "dim")
+    return fitted([branch, sign(entry.check.severity), onset, title], width)
 
 
 def _detail_rows(finding: Finding, width: int) -> list[list[Line]]:

@@ -1,12 +1,17 @@
-"""The problems on the Status screen: the findings of ``status``, and those of DNS, Services and network tests."""
+"""The problems on the Status screen: the findings of ``status``, and those of empty Services and network tests."""
 
 from __future__ import annotations
 
 from collections.abc import Hashable, Iterator, Sequence
 from typing import TYPE_CHECKING, NamedTuple
 
-from ko_tui.backend.finding import Finding, Severity
+from msgspec.structs import replace
+
+from ko_tui.backend.finding import Finding, Severity, is_consequence
+from ko_tui.backend.health.consequences import UNREACHABLE, Roots, connection_findings
 from ko_tui.backend.reach.failures import MAX_NAMED
+from ko_tui.backend.status.drift import drift_notes
+from ko_tui.backend.status.lost_endpoints import LOST_ENDPOINTS
 from ko_tui.backend.status.services import EMPTY_SERVICE
 from ko_tui.i18n import plural, tr
 from ko_tui.render.connectivity import failure_sentences, paths_summary
@@ -17,15 +22,12 @@ from ko_tui.render.status.signs import RANKS, is_problem, worst
 from ko_tui.render.status.times import HOUR, age_text, clock_time
 
 if TYPE_CHECKING:
+    from ko_tui.backend.health.overview import Overview
     from ko_tui.backend.reach.connectivity import ConnectivityResult
-    from ko_tui.backend.status.dns_check import DnsCheck
     from ko_tui.backend.status.model import Health
-    from ko_tui.backend.status.overview import Overview
     from ko_tui.errors import KoError
 
-# Keys of findings that only this screen has.
-DNS = "dns"
-TESTS = "tests"
+TESTS = "tests"  # the key of a finding that only this screen has
 
 
 class ListedProblem(NamedTuple):
@@ -59,8 +61,10 @@ class Assessment(NamedTuple):
 
     @property
     def problems(self) -> int:
-        """The number of entries that are more than a note."""
-        return sum(is_problem(entry.check.severity) for entry in self.entries)
+        """The number of entries that are more than a note, and do not follow from another."""
+        return sum(
+            is_problem(entry.check.severity) and not is_consequence(entry.check) for entry in self.entries
+        )
 
 
 def assess(
@@ -74,9 +78,9 @@ def assess(
         entries += _empty_service_problems(health, observations, overview.time)
     if tests is not None:
         entries.append(ListedProblem(tests, command="check"))
-    if overview.dns is not None:
-        entries += _dns_problems(overview.dns.value, dns_age)
-    entries.sort(key=lambda entry: RANKS[entry.check.severity])
+    if health is None and overview.connections is not None:
+        entries += map(_listed, connection_findings(overview.connections.value, Roots(())))
+    entries = _worst_first([_with_age(entry, dns_age) for entry in entries])
     entries = [_with_onset(entry, observations, overview.time) for entry in entries]
     assessment = Assessment(overview, entries, dns_age)
     if health is not None:
@@ -87,29 +91,60 @@ def assess(
 
 
 def _with_onset(entry: ListedProblem, observations: StatusObservations, now: float) -> ListedProblem:
-    if entry.check.key in (DNS, TESTS):  # a trace finds these some time after they appear
+    if entry.check.key.startswith((UNREACHABLE, TESTS)):  # a trace finds these some time after they appear
         return entry
     return entry._replace(since=observations.onset(entry.subject, now))
 
 
+def _worst_first(entries: Sequence[ListedProblem]) -> list[ListedProblem]:
+    """Return the entries by their severity. Consequences stay below their root."""
+    families: list[list[ListedProblem]] = []
+    for entry in entries:
+        if families and is_consequence(entry.check):
+            families[-1].append(entry)
+        else:
+            families.append([entry])
+    families.sort(key=lambda family: RANKS[family[0].check.severity])
+    return [entry for family in families for entry in family]
+
+
+def _with_age(entry: ListedProblem, age: str) -> ListedProblem:
+    """Return a failed connection as unknown if its trace is old."""
+    if not age or not entry.check.key.startswith(UNREACHABLE):
+        return entry
+    title = tr("{problem} (checked {age})", problem=entry.check.title, age=age)
+    return entry._replace(check=replace(entry.check, title=title, severity=Severity.UNKNOWN))
+
+
+def _listed(finding: Finding) -> ListedProblem:
+    if finding.key.startswith(UNREACHABLE) and finding.facts["destination"]:
+        words = (finding.facts[fact] for fact in ("pod", "destination", "protocol", "port"))
+        return ListedProblem(finding, command=" ".join(["trace", *map(str, filter(None, words))]))
+    is_about_pod = finding.object and (finding.key.startswith("port.") or finding.facts.get("kind") == "Pod")
+    return ListedProblem(finding, command=f"why {finding.object}" if is_about_pod else "")
+
+
 def _status_problems(health: Health) -> Iterator[ListedProblem]:
-    for finding in health.findings:
-        is_about_pod = finding.key.startswith("port.") and finding.object
-        yield ListedProblem(finding, command=f"why {finding.object}" if is_about_pod else "")
+    yield from map(_listed, health.findings)
     for names, why in health.not_read:
         yield ListedProblem(
             Finding(Severity.UNKNOWN, "unread", tr("Could not read: {names}", names=names), why)
         )
     if health.doubt and health.severity is None:
         yield ListedProblem(Finding(Severity.INFO, "database.stale", health.doubt))
+    for note in drift_notes(health):
+        yield ListedProblem(replace(note, severity=Severity.INFO))
     if health.skipped:
         title = tr("Some nodes were not queried")
         yield ListedProblem(Finding(Severity.INFO, "node.not_asked", title, health.skipped))
 
 
 def empty_services(health: Health) -> list[str]:
-    """Return the names of the Services without endpoints."""
-    return [fault.object for fault in health.faults if fault.key == EMPTY_SERVICE]
+    """Return the names of the Services without endpoints that have no finding of their own."""
+    lost = {fault.object for fault in health.faults if fault.key == LOST_ENDPOINTS}
+    return [
+        fault.object for fault in health.faults if fault.key == EMPTY_SERVICE and fault.object not in lost
+    ]
 
 
 def _empty_service_problems(
@@ -133,31 +168,6 @@ def _empty_service_problems(
         evidence = named(names, MAX_NAMED) if len(names) > 1 else ""
         finding = Finding(severity, EMPTY_SERVICE, title, evidence, object=names[0])
         yield ListedProblem(finding, command=f"pods {names[0]}")
-
-
-def dns_severity(dns: DnsCheck) -> Severity:
-    """Return CRITICAL if most pods cannot reach DNS, and otherwise WARNING."""
-    return Severity.CRITICAL if 2 * len(dns.failures) > dns.traced else Severity.WARNING
-
-
-def _dns_problems(dns: DnsCheck, age: str) -> Iterator[ListedProblem]:
-    if not dns.failures:
-        return
-    pods = list(dns.failures)
-    first = dns.failures[pods[0]]
-    if len(pods) == dns.traced:
-        title = tr("No pod can reach DNS")
-    else:
-        title = plural(len(pods), "{name} cannot reach DNS", "{count:,} pods cannot reach DNS", name=pods[0])
-    severity = dns_severity(dns)
-    next_step = first.next_step
-    if age:
-        title = tr("{problem} (checked {age})", problem=title, age=age)
-        severity = Severity.UNKNOWN
-        next_step = tr("Press 2: Pods checks it again.")
-    evidence = tr("{name}: {text}", name=named(pods, 3), text=first.title)
-    finding = Finding(severity, DNS, title, evidence, next_step=next_step, object=pods[0])
-    yield ListedProblem(finding, command=f"trace {pods[0]} {dns.service} udp 53")
 
 
 def network_tests_finding(results: Sequence[ConnectivityResult]) -> Finding:
@@ -204,8 +214,10 @@ def _headline_without_problem(assessment: Assessment) -> Headline:
     health = assessment.overview.health
     if assessment.state != "ok":
         return Headline("unknown", health.headline if health is not None else tr("not recorded"))
-    dns = assessment.overview.dns
-    is_dns_checked = dns is not None and dns.value.traced and not assessment.dns_age
+    connections = assessment.overview.connections
+    is_dns_checked = (
+        connections is not None and connections.value.check("dns").reached and not assessment.dns_age
+    )
     return Headline("ok", tr("No problems found"), "" if is_dns_checked else tr("DNS not checked"))
 
 

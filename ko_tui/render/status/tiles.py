@@ -12,7 +12,11 @@ from typing import TYPE_CHECKING, NamedTuple
 
 from rich.cells import cell_len
 
+from ko_tui.backend.drift.findings import is_fault
+from ko_tui.backend.finding import is_consequence
+from ko_tui.backend.health.consequences import UNREACHABLE
 from ko_tui.backend.status.faults import fault_name
+from ko_tui.backend.status.lost_endpoints import LOST_ENDPOINTS
 from ko_tui.backend.status.model import LOAD_BALANCERS, NODE_CONDITIONS, PORTS
 from ko_tui.backend.status.node_rules import MAX_NB_CFG_LAG
 from ko_tui.backend.status.raft_state import is_unknown, leads
@@ -21,8 +25,9 @@ from ko_tui.i18n import plural, tr
 from ko_tui.render.glyphs import glyphs
 from ko_tui.render.lines import BLANK, Line, Piece, cut, padded
 from ko_tui.render.sparkline import sparkline
+from ko_tui.render.status.connections import check_state
 from ko_tui.render.status.health import status_counts
-from ko_tui.render.status.problems import DNS, TESTS, Assessment, dns_severity, empty_services
+from ko_tui.render.status.problems import TESTS, Assessment, empty_services
 from ko_tui.render.status.signs import RANKS, fitted, is_problem, sign, signed, worst
 from ko_tui.render.status.timeline import pod_suffix
 from ko_tui.render.status.times import DAY, age_text, clock_time
@@ -40,7 +45,7 @@ _KEY_PREFIXES = {
     "databases": ("raft.", "database.", "storage.", "label.", "endpoint.", "central.", "restore.", "growth."),
     "control": ("northd.", "controller.", "component.", "version.", "clock."),
     "nodes": ("node.", "chassis.", "bfd.", "log.", "mtu."),
-    "pods": ("port.", "service.", "subnet.", "nat.", "object.", "route.", DNS, TESTS),
+    "pods": ("port.", "service.", "subnet.", "nat.", "object.", "route.", "drift.", UNREACHABLE, TESTS),
 }
 
 
@@ -60,16 +65,17 @@ class _NodeRow(NamedTuple):
 
 def tile(name: str, assessment: Assessment, width: int, height: int, *, old: bool = False) -> Tile:
     """Return the tile "databases", "control", "nodes" or "pods". An ``old`` one has no ticks and no colours."""
-    states = [
-        str(entry.check.severity)
+    problems = [
+        entry.check
         for entry in assessment.entries
         if entry.check.key.startswith(_KEY_PREFIXES[name]) and is_problem(entry.check.severity)
     ]
+    count = sum(not is_consequence(problem) for problem in problems) or len(problems)
     lines = [fitted(line, width) for line in _tile_lines(name, assessment, width, height)[:height]]
     if old:
         return Tile([_faded(line) for line in lines], "unknown", "")
-    footer = plural(len(states), "{count} problem", "{count} problems") if states else ""
-    return Tile(lines, worst(states), footer)
+    footer = plural(count, "{count} problem", "{count} problems") if count else ""
+    return Tile(lines, worst(str(problem.severity) for problem in problems), footer)
 
 
 def _tile_lines(name: str, assessment: Assessment, width: int, height: int) -> list[Line]:
@@ -286,14 +292,20 @@ def _pods_tile(assessment: Assessment) -> list[Line]:
 
 
 def _dns_line(assessment: Assessment) -> Line:
-    dns = assessment.overview.dns
-    if dns is None or not dns.value.traced:
+    connections = assessment.overview.connections
+    if connections is None or not connections.value.checks:
         return signed("info", tr("DNS not checked"))
     if assessment.dns_age:
         return signed("info", f"DNS {assessment.dns_age}")
-    if failures := len(dns.value.failures):
-        return signed(dns_severity(dns.value), tr("{count:,} without DNS", count=failures))
-    return signed("ok", tr("DNS reachable"))
+    dns = connections.value.check("dns")
+    api = connections.value.check("api")
+    if dns.failed:
+        return signed(check_state(dns), tr("{count:,} without DNS", count=dns.failed))
+    if api.failed:
+        return signed(check_state(api), tr("{count:,} without API", count=api.failed))
+    if dns.partly:
+        return signed("warning", tr("DNS partly down"))
+    return signed(check_state(dns), tr("DNS reachable") if dns.reached else tr("DNS not checked"))
 
 
 def _faulty_objects(health: Health, test: Callable[[str], bool]) -> list[str]:
@@ -302,11 +314,13 @@ def _faulty_objects(health: Health, test: Callable[[str], bool]) -> list[str]:
 
 
 def _faulty_ports(health: Health) -> list[str]:
-    return _faulty_objects(health, lambda key: key.startswith("port."))
+    owners = (item.owner.path for item in health.drift.differences if "port" in item.facts and is_fault(item))
+    return list(dict.fromkeys([*_faulty_objects(health, lambda key: key.startswith("port.")), *owners]))
 
 
 def _stale_services(health: Health) -> list[str]:
-    return _faulty_objects(health, lambda key: key.startswith("service.") and key != EMPTY_SERVICE)
+    differences = health.drift.differences
+    return list(dict.fromkeys(item.owner.path for item in differences if item.key == "drift.service"))
 
 
 def _ports_line(health: Health) -> Line:
@@ -322,6 +336,8 @@ def _ports_line(health: Health) -> Line:
 def _services_line(health: Health, assessment: Assessment) -> Line:
     if count := len(_stale_services(health)):
         return signed("warning", plural(count, "{count:,} stale Service", "{count:,} stale Svcs"))
+    if count := len(_faulty_objects(health, LOST_ENDPOINTS.__eq__)):
+        return signed("warning", plural(count, "{count:,} Service down", "{count:,} Svcs down"))
     if LOAD_BALANCERS in health.unread:
         return signed("unknown", tr("Services unread"))
     if count := len(empty_services(health)):
@@ -337,7 +353,7 @@ def _pod_details(assessment: Assessment) -> Iterator[Line]:
     overview = assessment.overview
     if overview.health is None:
         return
-    without_dns = list(overview.dns.value.failures) if overview.dns is not None else []
+    without_dns = overview.connections.value.check("dns").cut_off if overview.connections else []
     for state, note, names in (
         ("warning", "DNS", [] if assessment.dns_age else without_dns),
         ("warning", tr("port"), _faulty_ports(overview.health)),

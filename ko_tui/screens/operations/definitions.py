@@ -10,6 +10,8 @@ from typing import TYPE_CHECKING, Literal
 from msgspec import Struct
 
 from ko_tui.backend.finding import Finding, Report
+from ko_tui.backend.health.diagnose import DiagnoseScope, diagnose
+from ko_tui.backend.health.probes import diagnose_with_probes, plan_probe
 from ko_tui.backend.operations.backup import backup, default_path
 from ko_tui.backend.operations.env_check import env_check
 from ko_tui.backend.operations.kick import describe_kick, kick, plan_kick
@@ -24,8 +26,6 @@ from ko_tui.backend.operations.temporary.journal import describe_settings
 from ko_tui.backend.operations.temporary.leftovers import find_leftovers, remove_leftovers
 from ko_tui.backend.operations.tuning import tuning_check
 from ko_tui.backend.snapshot.save import save_snapshot
-from ko_tui.backend.status.diagnose import DiagnoseScope, diagnose
-from ko_tui.backend.status.probes import diagnose_with_probes, plan_probe
 from ko_tui.errors import UsageError
 from ko_tui.i18n import N_, join, tr
 from ko_tui.render.lines import plain

@@ -270,7 +270,7 @@ class OperationsScreen(TableScreen[Operation]):
 
     def _failed(self, error: KoError) -> None:
         if isinstance(error, ExecCancelledError):
-            self.texts.append(f"Stopped: {error.what}")
+            self.texts.append(tr("Stopped: {reason}", reason=error.what))
             self._draw()
             self.notices.warn(tr("Stopped."))
             self.mark_loaded(tr("stopped"))

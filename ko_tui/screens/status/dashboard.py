@@ -18,7 +18,6 @@ from ko_tui.screens.demo_guide import show_guide
 from ko_tui.screens.links import object_named_in
 from ko_tui.screens.status.board import CHECKING, Board
 from ko_tui.screens.status.tables import FIND, PAUSE, OverviewScreen, StatusTablesScreen
-from ko_tui.screens.tasks import short_switch_interval
 from ko_tui.util.clock import now
 from ko_tui.widgets.bars import age_text
 from ko_tui.widgets.commands import Command, object_command
@@ -27,9 +26,9 @@ from ko_tui.widgets.text_view import TextView
 
 if TYPE_CHECKING:
     from ko_tui.backend.finding import Finding
+    from ko_tui.backend.health.overview import Overview, RecentChanges
     from ko_tui.backend.session import Session
     from ko_tui.backend.source import Cancel
-    from ko_tui.backend.status.overview import Overview, RecentChanges
     from ko_tui.screens.links import ObjectLookup
 
 CHANGE_SECONDS = 60.0  # between readings of the changes, each of which reads the whole northbound log
@@ -100,8 +99,7 @@ class StatusScreen(OverviewScreen):
         self._draw()
 
     def show_result(self, result: Overview) -> None:
-        if self.overview is None and self.session is not None and not self.session.live:
-            self.set_timer(self.ko.timing.connections_delay, self._trace_dns)
+        self.trace_connections(self._show_traced)
         self._show_overview(result)
         show_guide(self, "status")
 
@@ -110,16 +108,9 @@ class StatusScreen(OverviewScreen):
         self.mark_loaded(self.count_text)
         self._draw()
 
-    def _trace_dns(self) -> None:
-        """Trace which pods reach DNS. This is free on a snapshot; on a live cluster only Pods does it."""
-
-        def trace(session: Session, cancel: Cancel) -> None:
-            from ko_tui.backend.inventory.port_states import trace_dns
-
-            with short_switch_interval():
-                trace_dns(session, cancel)
-
-        self.run_task("dns", trace, lambda _: self.load())
+    def _show_traced(self, overview: Overview) -> None:
+        self.overview = overview
+        self._draw()
 
     def _draw(self) -> None:
         if self.overview is None:
@@ -127,7 +118,7 @@ class StatusScreen(OverviewScreen):
         from ko_tui.render.status.model import StatusModel
 
         model = self.board.model or StatusModel(self.overview)
-        dns = self.overview.dns
+        dns = self.overview.connections
         dns_age = age_text(dns.taken_at) if dns is not None and is_old(self.session, dns.taken_at) else ""
         model.add(self.overview, self._tests, dns_age)
         model.changes = self._changes
@@ -209,7 +200,7 @@ class StatusScreen(OverviewScreen):
 
 def _read_changes(session: Session, cancel: Cancel) -> RecentChanges | None:
     """Return the recent changes in the northbound log; None if it is large or cannot be read."""
-    from ko_tui.backend.status.overview import read_changes
+    from ko_tui.backend.health.overview import read_changes
 
     with suppress(KoError):  # an optional extra, which does not affect the verdict
         return read_changes(session, cancel)

@@ -11,15 +11,16 @@ from textual.widget import Widget
 from ko_tui.i18n import N_
 from ko_tui.render.status.health import health_sections
 from ko_tui.screens.base import BaseScreen
+from ko_tui.screens.tasks import short_switch_interval
 from ko_tui.util.escaping import json_text
 from ko_tui.widgets.commands import Command
 from ko_tui.widgets.text_view import TextView
 
 if TYPE_CHECKING:
+    from ko_tui.backend.health.overview import Overview
     from ko_tui.backend.session import Session
     from ko_tui.backend.source import Cancel
     from ko_tui.backend.status.model import Health
-    from ko_tui.backend.status.overview import Overview
 
 MIN_REFRESH_SECONDS = 5
 PAUSE = Command("status.pause", "U", N_("Pause or resume automatic refresh"), N_("pause"))
@@ -40,9 +41,38 @@ class OverviewScreen(BaseScreen):
         return self.overview.health if self.overview is not None else None
 
     def fetch(self, session: Session, cancel: Cancel, *, fresh: bool) -> Overview:
-        from ko_tui.backend.status.overview import read_overview  # after the first paint
+        from ko_tui.backend.health.overview import read_overview  # after the first paint
 
         return read_overview(session, cancel)
+
+    def trace_connections(self, on_traced: Callable[[Overview], None]) -> None:
+        """Trace the pods' connections if the cluster has changed, and pass on the overview with them.
+
+        The first time, the screen is given a moment to be drawn and used.
+        """
+
+        def trace(session: Session, cancel: Cancel) -> Session:
+            from ko_tui.backend.health.overview import trace_overview
+
+            with short_switch_interval():
+                if self.overview is not None:
+                    trace_overview(session, self.overview, cancel)
+            return session
+
+        def show(session: Session) -> None:
+            from ko_tui.backend.health.overview import with_last_connections
+
+            if self.overview is not None and session is self.session:
+                on_traced(with_last_connections(session, self.overview))
+
+        def start() -> None:
+            if "connections" not in self.tasks:
+                self.run_task("connections", trace, show)
+
+        if self.overview is not None and self.overview.connections is not None:
+            self.call_later(start)
+        else:
+            self.set_timer(self.ko.timing.connections_delay, start)
 
     def refresh_interval(self) -> float:
         return max(MIN_REFRESH_SECONDS, self.ko.settings.status_seconds)
@@ -57,7 +87,7 @@ class OverviewScreen(BaseScreen):
             for member in members
             if member.output.strip()
         ]
-        from ko_tui.backend.status.query import status_json  # not before the first paint
+        from ko_tui.backend.health.query import status_json  # not before the first paint
 
         collected = json_text(status_json(self.health), indent=2)
         return "\n".join([*servers, "# all that was collected", collected]), "plain"
@@ -103,8 +133,12 @@ class StatusTablesScreen(OverviewScreen):
         self.view.scroll_to(y=heading, animate=False, force=True)
 
     def show_result(self, result: Overview) -> None:
-        self.overview = result
+        self.trace_connections(self._show_overview)
         self.mark_loaded("")
+        self._show_overview(result)
+
+    def _show_overview(self, result: Overview) -> None:
+        self.overview = result
         self.on_result(result)
         self._draw()
 

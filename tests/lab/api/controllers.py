@@ -11,6 +11,7 @@ import contextlib
 import secrets
 import threading
 from concurrent.futures import ThreadPoolExecutor
+from pathlib import Path
 from typing import Any
 
 from tests.lab.api import workloads
@@ -40,6 +41,7 @@ class Controllers:
         self._places: dict[tuple[str, str], str] = {}
         # (kind, namespace, name) of a workload -> the places of the topology that its pods may have.
         self.places: dict[tuple[str, str, str], list[dict[str, str]]] = {}
+        self.previous_logs: dict[str, Path] = {}  # by the name of the pod
         self._starting: set[str] = set()
         self._begun: dict[str, asyncio.Future[dict[str, str]]] = {}  # the runtime's starts
         self._stopping: set[str] = set()

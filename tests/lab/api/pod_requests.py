@@ -62,6 +62,8 @@ def log(request: web.Request, where: Route, controllers: Controllers) -> tuple[O
         message = f'container "{container}" in pod "{where.name}" is waiting to start: ContainerCreating'
         raise ApiError(400, message)
     if request.query.get("previous") == "true":
+        if where.name in controllers.previous_logs:
+            return pod, container, controllers.previous_logs[where.name]
         message = f'previous terminated container "{container}" in pod "{where.name}" not found'
         raise ApiError(400, message)
     return pod, container, controllers.runtime.log_file(controllers.sandbox(pod), container)

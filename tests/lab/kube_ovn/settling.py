@@ -10,6 +10,7 @@ from collections.abc import Callable, Iterable
 from pathlib import Path
 
 STEP = 0.03
+_KUBECONFIG_PATH = re.compile(r"/[\w/.-]+\.kubeconfig")
 _KLOG_LINE = re.compile(r"([IWEF])\d{4} [\d:.]+ +\d+ (\S+\] .*)")
 
 
@@ -30,7 +31,7 @@ class LogReader:
                 text = stream.read().rpartition(b"\n")
             self._offsets[file] = self._offsets.get(file, 0) + len(text[0] + text[1])
             for line in _KLOG_LINE.finditer(text[0].decode(errors="replace")):
-                self._lines[" ".join(line.groups())] = None
+                self._lines[_KUBECONFIG_PATH.sub("KUBECONFIG", " ".join(line.groups()))] = None
                 self.retries += "requeuing" in line[2]
         return len(self._lines)
 

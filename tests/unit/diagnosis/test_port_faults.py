@@ -22,6 +22,8 @@ from ko_tui.backend.diagnosis.bindings import (
 from ko_tui.backend.diagnosis.facts import ClusterFacts
 from ko_tui.backend.finding import Severity
 from ko_tui.backend.flows.logical import datapaths
+from ko_tui.backend.health.diagnose import diagnose
+from ko_tui.backend.health.query import Status, status_result
 from ko_tui.backend.query import to_json
 from ko_tui.backend.reach import classes
 from ko_tui.backend.reach.reachability import reach
@@ -29,9 +31,7 @@ from ko_tui.backend.session import Session
 from ko_tui.backend.snapshot.source import SnapshotSource
 from ko_tui.backend.source import SUBNETS, ForbiddenError, Listing, NotInSnapshotError, Resource
 from ko_tui.backend.status.collect import collect_health
-from ko_tui.backend.status.diagnose import diagnose
 from ko_tui.backend.status.ports import interface_faults
-from ko_tui.backend.status.query import status_result
 from ko_tui.backend.trace.model import TraceResult
 from ko_tui.backend.trace.next_hop import NoDestinationMacError, ProbeNotAllowedError
 from ko_tui.backend.trace.reporting import trace_report
@@ -114,16 +114,19 @@ def test_the_status_names_unbound_ports() -> None:
 def test_diagnose_has_the_findings_of_the_status() -> None:
     session = changed_model(("sb", "Port_Binding", "server.default", NO_NODE))
     report = diagnose(session)
-    assert [check for check in report.checks if check.severity is Severity.WARNING] == collect_health(
-        session
-    ).findings
+    warnings = {check for check in report.checks if check.severity is Severity.WARNING}
+    assert warnings == set(Status().run(session).findings)
     elsewhere = diagnose(session, "node", "kube-ovn-worker2").checks
     assert [check.severity for check in elsewhere if check.key == "port.unbound"] == [Severity.OK]
 
 
 @pytest.mark.parametrize(
     ("subnet", "found"),
-    [("vpc2-net", ["port.unbound"]), ("ovn-default", ["port.shared_address"]), ("join", [])],
+    [
+        ("vpc2-net", ["port.unbound", "unreachable.gateway"]),
+        ("ovn-default", ["drift.port_addresses", "port.shared_address", "unreachable.dns"]),
+        ("join", []),
+    ],
 )
 def test_diagnose_of_a_subnet_names_no_port_of_another(subnet: str, found: list[str]) -> None:
     session = changed_model(
@@ -145,21 +148,27 @@ def test_what_a_snapshot_lacks_is_unknown(monkeypatch: pytest.MonkeyPatch) -> No
     monkeypatch.setattr(SnapshotSource, "list", without_subnets)
     health = collect_health(changed_model())
     assert not health.findings and health.exit_code == 3 and status_result(health).severity == "unknown"
-    assert health.headline == "unknown: Kube-OVN objects: It does not hold subnets."
+    assert health.headline == "unknown: Kube-OVN objects, states of objects: It does not hold subnets."
     assert plain(health_lines(health, 80)[0]).startswith(" ? Unknown: Kube-OVN objects")
 
 
-@pytest.mark.parametrize(
-    ("table", "port", "command"),
-    [
-        ("Logical_Switch_Port", "server.default", "lsp-set-enabled"),
-        ("Logical_Router_Port", "ovn-cluster-dhcp-net", "lrp-set-enabled"),
-    ],
-)
-def test_the_status_names_disabled_ports(table: str, port: str, command: str) -> None:
-    (finding,) = collect_health(changed_model(("nb", table, port, {"enabled": False}))).findings
-    assert finding.title == f"Port {port} is disabled" and finding.evidence == "enabled=false"
-    assert finding.next_step.endswith(f"{command} {port} enabled")
+def test_the_status_names_a_disabled_port() -> None:
+    port = "server.default"
+    (finding,) = collect_health(
+        changed_model(("nb", "Logical_Switch_Port", port, {"enabled": False}))
+    ).findings
+    assert finding.title == f"Port {port} is disabled"
+    assert finding.evidence == "enabled=false (Pod default/server)"
+    assert finding.next_step.endswith(f"lsp-set-enabled {port} enabled")
+
+
+def test_the_status_names_the_subnet_of_a_disabled_router_port() -> None:
+    port = "ovn-cluster-dhcp-net"
+    (finding,) = collect_health(
+        changed_model(("nb", "Logical_Router_Port", port, {"enabled": False}))
+    ).findings
+    assert (finding.key, finding.object) == ("drift.subnet", "dhcp-net")
+    assert finding.next_step.endswith(f"set Logical_Router_Port {port} enabled=true")
 
 
 def test_the_status_names_unbound_gateways() -> None:
@@ -267,18 +276,21 @@ def test_nothing_leaves_by_a_bridge_whose_nics_are_down(
 
 
 def test_the_status_names_shared_addresses() -> None:
-    (finding,) = collect_health(
+    root, finding = collect_health(
         changed_model(("nb", "Logical_Switch_Port", "web-0.default", SHARED))
     ).findings
+    assert (root.key, root.object) == ("drift.port_addresses", "default/web-0")
+    assert finding.facts["caused_by"] == root.key and not finding.next_step
     assert finding.key == "port.shared_address"
     assert finding.evidence == "10.16.0.11: default/server, default/web-0"
 
 
 def test_a_pod_may_not_have_the_address_of_its_gateway() -> None:
     columns = {"addresses": "00:00:00:e6:ef:c8 10.16.0.1"}
-    (finding,) = collect_health(
+    root, finding = collect_health(
         changed_model(("nb", "Logical_Switch_Port", "web-0.default", columns))
     ).findings
+    assert finding.facts["caused_by"] == root.key == "drift.port_addresses"
     assert "ovn-cluster-ovn-default" in finding.evidence and "default/web-0" in finding.evidence
 
 
@@ -286,7 +298,8 @@ def test_a_pod_may_not_have_the_address_of_its_gateway() -> None:
 def test_the_status_names_a_mac_address_of_two_ports(server: str, owner: str) -> None:
     """That of the router's port too: packets to other networks may then go to the pod."""
     session = changed_model(("sb", "Port_Binding", "web-0.default", {"mac": f"{server} 10.16.0.12"}))
-    (finding,) = collect_health(session).findings
+    untranslated, finding = collect_health(session).findings
+    assert untranslated.key == "northd.untranslated"  # the northbound port still has the right address
     owners = ", ".join(sorted(("default/web-0", owner)))
     assert finding.key == "port.shared_address" and finding.evidence == f"{server}: {owners}"
     line = "default/web-1 8.8.8.8 icmp" if owner == ROUTER_PORT else "default/client default/server icmp"
@@ -341,14 +354,15 @@ def test_the_address_of_tunnels_is_on_their_device(end: str, device: str, wrong:
 
 
 def test_the_status_names_services_with_old_endpoints() -> None:
-    """10.16.0.99 is no pod's address; 192.0.2.1 is outside of all subnets, as endpoints made by hand may be."""
-    vips = {"10.96.0.100:80": "10.16.0.10:8080,10.16.0.99:8080,192.0.2.1:80"}
+    """Neither 10.16.0.99 nor 192.0.2.1 is in the EndpointSlices of the Service."""
+    name = "cluster-tcp-loadbalancer"
+    (row,) = changed_model().rows("nb", "Load_Balancer", ("vips",), record=name).value
+    vips = dict(row["vips"])
+    vips["10.96.0.100:80"] += ",10.16.0.99:8080,192.0.2.1:80"
     columns = {"vips": ["map", [list(pair) for pair in vips.items()]]}
-    (finding,) = collect_health(
-        changed_model(("nb", "Load_Balancer", "cluster-tcp-loadbalancer", columns))
-    ).findings
-    assert finding.title == "OVN has old endpoints for Service default/web"
-    assert finding.evidence == "default/web: 10.16.0.99"
+    (finding,) = collect_health(changed_model(("nb", "Load_Balancer", name, columns))).findings
+    assert (finding.key, finding.object) == ("drift.service", "default/web")
+    assert finding.evidence == "10.96.0.100:80/TCP still has 10.16.0.99:8080, 192.0.2.1:80"
 
 
 def test_two_vpcs_may_have_the_same_address() -> None:

@@ -103,6 +103,12 @@ CASES = {
         PlainFacts(port_of(SERVER, mac="00:00:00:00:00:09")),
         Verdict.DROPPED,
     ),
+    "other_sender_mac": (
+        port_rules.other_sender_mac,
+        delivered(),
+        PlainFacts(port_of(CLIENT, mac="00:00:00:00:00:09"), port_of(SERVER)),
+        Verdict.DROPPED,
+    ),
     "not_activated": (
         port_rules.not_activated,
         delivered(),

@@ -16,17 +16,22 @@ from ko_tui.catalog import read_texts
 from ko_tui.cli.entry import main
 from ko_tui.i18n import LANGUAGES, set_language
 from ko_tui.ovn.explain import catalogue
-from ko_tui.ovn.explain.logs import explain_log, parse_messages
+from ko_tui.ovn.explain.logs import explain_log, group_messages, parse_messages
 from ko_tui.ovn.explain.state.outputs import explain_state
 from ko_tui.render.explain.sections import explanation_lines
 from ko_tui.render.lines import plain
 from ko_tui.util.data_files import load_toml
 from ko_tui.util.escaping import utc_time
 from tests.saved import open_model
+from tests.startup_records import RECORDS
 
 CATALOGUE = load_toml(Path(catalogue.__file__).parent / "data" / "logs.toml")
 ENTRIES = {key: forms for entries in CATALOGUE.values() for key, forms in entries.items()}
-HEADS = {"kube-ovn": "E0112 07:00:30.000000       7 pod.go:76] ", "kernel": "[1.2] nf_conntrack: "}
+HEADS = {
+    "kube-ovn": "E0112 07:00:30.000000       7 pod.go:76] ",
+    "kernel": "[1.2] nf_conntrack: ",
+    "plain": "",
+}
 OVS = "2026-01-12T07:00:24.213Z|00033|"
 FILE = Path(__file__).parents[2] / "fixtures" / "logs.txt"  # words of the explanation, and a line of a report
 REPORTS = [line.split("\t") for line in FILE.read_text().splitlines()]
@@ -165,3 +170,51 @@ def test_a_long_log_is_read_in_parts_with_the_same_result(
         assert main(["explain", "--json", str(file)]) == 0
         printed.append(capsys.readouterr().out)
     assert printed[0] == printed[1] and f"Log lines: {4 * len(REPORTS)}," in printed[0]
+
+
+def explained(text: str) -> str:
+    return " ".join(map(plain, explanation_lines(explain_text(text), 500)))
+
+
+@pytest.mark.parametrize(
+    ("name", "wanted", "unwanted"),
+    [
+        ("ipset-older-than-the-kernel", "kernel has sets of a newer revision", "no entry"),
+        ("member-that-never-joins", r"192\.0\.2\.11, 192\.0\.2\.12.*connected to none", "Writes fail"),
+        ("central-start-without-peers", r"quorum.*192\.0\.2\.12.*192\.0\.2\.11", "Not explained"),
+        ("same-port-collected-again", r"cart-5\.shop.*12 min.*never deleted", "Normal"),
+        ("egress-gateway-init", r"next hop 10\.60\.0\.1 ", "no entry"),
+        ("no-socket-of-the-cni", "kube-ovn-cni is not running", "NAMESPACE/POD"),
+        ("message-without-its-prefix", "did not bind interface 4d00aa11bb33_h", "no entry"),
+        ("missing-attachment", "NetworkAttachmentDefinition kube-system/outside", "Harmless"),
+    ],
+)
+def test_pasted_lines_about_a_start(name: str, wanted: str, unwanted: str) -> None:
+    text = explained(RECORDS[f"pasted-{name}"])
+    assert re.search(wanted, text) and unwanted not in text
+
+
+@pytest.mark.parametrize(
+    ("lines", "minutes"),
+    [
+        (((0, "a"), (5, "a"), (20, "a"), (21, "b")), 20),
+        (((0, "a"), (5, "b"), (20, "c")), 0),
+        (((0, "a"), (1, "a"), (2, "a")), 0),
+        (((0, "a"), (25, "a"), (50, "a")), 0),
+    ],
+)
+def test_a_message_that_keeps_repeating_about_one_object_is_not_harmless(
+    lines: tuple[tuple[int, str], ...], minutes: int
+) -> None:
+    log = "\n".join(
+        f'E0112 07:{minute:02}:00.000000 7 a.go:1] subnet "{name}" not found' for minute, name in lines
+    )
+    (group,) = group_messages(parse_messages([log]))
+    assert group.lasting_minutes == minutes
+    assert ("Harmless" in group.meaning) is (minutes == 0)
+    assert not minutes or group.values["name"] == "a"
+
+
+def test_the_messages_that_stop_a_start_are_in_the_catalogue() -> None:
+    rules = catalogue.read_data("startup")
+    assert {*rules["causes"], *rules["waits"]} <= set(ENTRIES)

@@ -25,7 +25,8 @@ from ko_tui.backend.source import Cancel, RequestCancelledError
 from ko_tui.backend.trace.request import parse_words
 from ko_tui.cli.entry import main
 from ko_tui.errors import UsageError
-from ko_tui.ovn.explain.changes import find_changes, find_learned_macs, find_moves
+from ko_tui.ovn.explain.changes import find_changes
+from ko_tui.ovn.explain.southbound_changes import find_binding_changes, find_learned_macs
 from ko_tui.ovn.object_ref import ObjectRef
 from ko_tui.ovn.ovsdb.history import History, Transaction, read_history
 from ko_tui.ovn.ovsdb.records import records
@@ -159,7 +160,7 @@ def test_a_gateway_that_moved_and_a_neighbour_with_another_mac_address() -> None
     ]
     made = [Transaction(n, n, "", msgspec.Raw(json.dumps(rows).encode())) for n, rows in enumerate(written)]
     south = History(now, 0.0, made)
-    (moved,) = find_moves(south)
+    (moved,) = find_binding_changes(south)
     assert moved.object.kind == "GatewayPort" and moved.parts[0].endswith(f" to {other['hostname']}")
     assert [(each.time, each.object.name, *each.parts) for each in find_learned_macs(south)] == [
         (3, "203.0.113.9", "edge learned 02:00:00:00:00:02, before 02:00:00:00:00:01"),

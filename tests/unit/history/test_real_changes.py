@@ -90,7 +90,8 @@ def test_rows_are_listed_under_their_kubernetes_objects(changes: Sequence[Object
 
 
 def test_each_node_is_created_once(changes: Sequence[ObjectChange]) -> None:
-    assert [change.existence > 0 for change in changes if change.object.kind == "Node"] == [True] * 3
+    nodes = [change for change in changes if change.object.kind == "Node" and change.number]
+    assert [change.existence > 0 for change in nodes] == [True] * 3
 
 
 @pytest.mark.parametrize(

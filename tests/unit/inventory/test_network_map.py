@@ -111,7 +111,7 @@ def test_what_could_not_be_checked_makes_the_map_unknown(monkeypatch: pytest.Mon
         raise ForbiddenError("not allowed")
 
     monkeypatch.setattr("ko_tui.backend.inventory.map_facts.port_bindings", refuse)
-    monkeypatch.setattr("ko_tui.backend.inventory.map_facts.missing_rows", refuse)
+    monkeypatch.setattr("ko_tui.backend.inventory.map_facts.routing_faults", refuse)
     result = NetworkMap().run(changed_model())
     assert result.ok is None
     assert [finding.key for finding in result.findings].count("unread") == 2

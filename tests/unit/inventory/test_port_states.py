@@ -6,10 +6,10 @@ import pytest
 
 from ko_tui.backend.cluster.port_bindings import port_bindings
 from ko_tui.backend.finding import Finding
+from ko_tui.backend.health.connections import check_connections
 from ko_tui.backend.history.past_state import cluster_at
 from ko_tui.backend.inventory.port_states import NetworkFacts, port_states, read_states, with_age
 from ko_tui.backend.session import Session
-from ko_tui.backend.status.dns_check import last_dns_check
 from ko_tui.backend.status.faults import make_fault
 from ko_tui.backend.status.model import ChassisHealth, Health
 from ko_tui.render.endpoint import state_piece
@@ -108,11 +108,9 @@ def test_of_an_earlier_time_only_the_databases_are_judged(model: Session) -> Non
     assert states["default/client"].key == "network.unrecorded"
     assert states["default/pending"].key == "network.port.absent"
     assert states["vpc2/tenant-b"].key == "network.port.unbound"
-    dns = last_dns_check(earlier)
-    assert dns is not None
-    assert list(dns.value.failures) == ["default/web-0"]
+    assert check_connections(earlier, None).check("dns").cut_off == ["default/web-0"]
 
 
 @pytest.mark.parametrize("key", ["prod/api-6b9f7", "default/web-0", "vpc2/tenant-b", "default/client"])
 def test_one_endpoint_has_the_state_that_it_has_among_all(model: Session, key: str) -> None:
-    assert read_states(model, only=key)[key] == read_states(model)[key]
+    assert read_states(model, only={key})[key] == read_states(model)[key]

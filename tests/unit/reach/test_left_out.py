@@ -135,3 +135,10 @@ def test_a_snapshot_keeps_the_doubt(model: Session, tmp_path: Path) -> None:
     (finding,) = stale_findings(saved)
     saved.close()
     assert finding.title.endswith(DOUBT)
+
+
+def test_the_junit_report_of_a_stale_copy_does_not_pass(model: Session, tmp_path: Path) -> None:
+    report = tmp_path / "report.xml"
+    put_in_doubt(model)
+    Check(tests=TO_SERVER, junit=str(report)).run(model)
+    assert 'name="database.stale"' in report.read_text() and 'errors="1"' in report.read_text()

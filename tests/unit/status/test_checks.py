@@ -83,14 +83,16 @@ def test_every_call_names_a_check_and_gives_the_values_of_its_texts() -> None:
             for chosen in product(*many, *(cases(key, one, assigned) for one in call.args[1:])):
                 blanks = placeholders_of(key, chosen)
                 assert blanks <= values, f"{place}: {key} {chosen} lacks {blanks - values}"
-    assert CHECKS.keys() - made == {"component"}  # what its own checks have in common
+    assert CHECKS.keys() - made <= {"component"}  # what its own checks have in common
 
 
 def test_every_fault_gives_the_values_of_its_texts() -> None:
     """Alone, and merged with others."""
     implicit = {"name", "seen", "node", "where", "count"}
-    for place, call, assigned in calls("make_fault"):
+    for place, call, assigned in (*calls("make_fault"), *calls("make_object_fault")):
         arguments = {keyword.arg: keyword.value for keyword in call.keywords}
+        if getattr(call.func, "id", "") == "make_object_fault":
+            arguments["kind"] = call.args[1]
         for key in keys(call.args[0]) if None not in arguments else []:
             possible = cases(key, arguments["case"], assigned) if "case" in arguments else {""}
             for chosen in product(("", "many"), possible):

@@ -8,8 +8,8 @@ from typing import Any
 import pytest
 
 from ko_tui.backend.finding import Severity
+from ko_tui.backend.health import probes
 from ko_tui.backend.source import Cancel
-from ko_tui.backend.status import probes
 
 
 def test_a_daemonset_without_pods_is_a_failed_check(monkeypatch: pytest.MonkeyPatch) -> None:

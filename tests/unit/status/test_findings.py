@@ -106,7 +106,7 @@ def test_recorded_members_in_trouble() -> None:
             recorded(1)["raftedge-cluster-status-joining-unreachable"],
         )
     )
-    assert "raft.status" in [f.key for f in joining] and "raft.not_a_member" not in [f.key for f in joining]
+    assert "raft.joining" in [f.key for f in joining] and "raft.not_a_member" not in [f.key for f in joining]
     assert keys(alone("raftedge-cluster-status-standalone")) == []
 
 

@@ -7,6 +7,7 @@ from typing import Any
 import pytest
 
 from ko_tui.backend.finding import Finding, Severity
+from ko_tui.backend.health.diagnose import diagnose
 from ko_tui.backend.inventory.map_entry import is_serious
 from ko_tui.backend.inventory.network_map import network_map
 from ko_tui.backend.objects import KubeObject, Metadata
@@ -14,13 +15,14 @@ from ko_tui.backend.snapshot.source import SnapshotSource
 from ko_tui.backend.source import Listing, Resource
 from ko_tui.backend.status.collect import collect_health
 from ko_tui.backend.status.custom_resources import add_objects
-from ko_tui.backend.status.diagnose import diagnose
 from ko_tui.backend.status.model import Health
 from tests.changed_model import changed_model
+from tests.changed_rows import ChangedCluster
+from tests.saved import MODEL_FILE
 
 
 def found(monkeypatch: pytest.MonkeyPatch, **objects: dict[str, Any]) -> list[Finding]:
-    """Return the findings on the model with these objects for its own: KIND__NAME={"spec": .., "status": ..}."""
+    """Return the findings on the model with these objects added or replaced: KIND__NAME={"spec": .., "status": ..}."""
     made: dict[str, list[KubeObject]] = {}
     for key, parts in objects.items():
         plural, _, name = key.replace("_", "-").partition("--")
@@ -29,11 +31,14 @@ def found(monkeypatch: pytest.MonkeyPatch, **objects: dict[str, Any]) -> list[Fi
 
     def listed(self: SnapshotSource, resource: Resource, **options: Any) -> Listing:
         if resource.plural in made:
-            return Listing(made[resource.plural])
+            items = (*saved(self, resource, **options).items, *made[resource.plural])
+            return Listing(list({item.name: item for item in items}.values()))
         return saved(self, resource, **options)
 
     monkeypatch.setattr(SnapshotSource, "list", listed)
-    return collect_health(changed_model()).findings
+    findings = collect_health(changed_model()).findings
+    # The rows are still those of the model's objects.
+    return [finding for finding in findings if not finding.key.startswith("drift.")]
 
 
 def test_an_eip_without_its_gateway_stops_its_rules_too(monkeypatch: pytest.MonkeyPatch) -> None:
@@ -86,11 +91,12 @@ def test_full_and_rejected_subnets(monkeypatch: pytest.MonkeyPatch) -> None:
         "reason": "ValidateLogicalSwitchFailed",
         "message": "overlaps",
     }
-    full, rejected = found(
+    full, rejected, miscounted = found(
         monkeypatch,
         subnets__a={"spec": {"protocol": "IPv4"}, "status": {"conditions": [failed]}},
         subnets__join={"spec": {"protocol": "Dual"}, "status": {"v4availableIPs": "0", "v4usingIPs": "253"}},
     )
+    assert (miscounted.key, miscounted.facts["counted"]) == ("subnet.counter", 253)
     assert rejected.title == "Subnet a is not ready"
     assert rejected.evidence == "ValidateLogicalSwitchFailed: overlaps"
     assert (
@@ -134,22 +140,17 @@ GONE = {"name": "gone", "external_ids": ["map", []]}
 
 
 @pytest.mark.parametrize(
-    ("table", "row", "title", "effect"),
+    ("table", "row", "kind", "name"),
     [
-        ("Port_Group", "np1.prod", "NetworkPolicy prod/np1", "It is not enforced."),
-        ("Port_Group", "ovn.sg.sg1", "SecurityGroup sg1", "Its rules are not enforced."),
-        ("Logical_Switch", "attach-net", "Subnet attach-net", "Its pods cannot reach other subnets."),
-        ("Logical_Router_Port", "vpc2-vpc2-net", "Subnet vpc2-net", "Its pods cannot reach other subnets."),
-        ("Logical_Router", "vpc2", "Vpc vpc2", "Its subnets are not connected."),
+        ("Logical_Switch", "attach-net", "Subnet", "attach-net"),
+        ("Logical_Router_Port", "vpc2-vpc2-net", "Subnet", "vpc2-net"),
+        ("Logical_Router", "vpc2", "Vpc", "vpc2"),
     ],
 )
-def test_an_object_without_a_row_is_missing(table: str, row: str, title: str, effect: str) -> None:
-    missing = [
-        f
-        for f in collect_health(changed_model(("nb", table, row, GONE))).findings
-        if f.key == "object.missing"
-    ]
-    assert [(f.title, f.effect) for f in missing] == [(f"{title} is incomplete in OVN", effect)]
+def test_an_object_without_a_row_is_missing(table: str, row: str, kind: str, name: str) -> None:
+    findings = collect_health(changed_model(("nb", table, row, GONE))).findings
+    causes = [(f.cause.kind, f.cause.path) for f in findings if f.cause and f.severity is Severity.CRITICAL]
+    assert causes == [(kind, name)]
 
 
 @pytest.mark.parametrize(
@@ -159,14 +160,14 @@ def test_an_object_without_a_row_is_missing(table: str, row: str, title: str, ef
             "Logical_Switch_Port",
             "localnet.vlan100",
             {"tag": 200},
-            "VLAN 200 in OVN, 100 in Vlan vlan100",
+            "switch port localnet.vlan100 has tag=200, expected 100",
             "vlan100",
         ),
         (
             "Logical_Switch_Port",
             "dhcp-net-ovn-cluster",
             GONE,
-            "no port to its router: its pods reach only each other",
+            "switch port dhcp-net-ovn-cluster is missing",
             "dhcp-net",
         ),
         (
@@ -206,8 +207,8 @@ def test_nat_rules_without_their_row() -> None:
     changes = [("nb", "NAT", str(row["_uuid"]), other) for row in rows]
     findings = collect_health(changed_model(*changes)).findings  # type: ignore[arg-type]
     assert {f.title for f in findings} == {
-        "OvnFip fip1 is incomplete in OVN",
-        "OvnSnatRule snat1 is incomplete in OVN",
+        "OvnFip fip1 is not in force",
+        "OvnSnatRule snat1 is not in force",
     }
 
 
@@ -247,8 +248,15 @@ def test_a_node_without_a_bridge_to_a_physical_network() -> None:
 
 
 def test_policies_that_kube_ovn_ignores_are_not_missing() -> None:
-    """With --enable-np=false it writes no ACLs for nodes either."""
-    nodes = ("control.plane", "worker", "worker2")
-    groups = [("nb", "Port_Group", f"node.kube.ovn.{node}", {"acls": ["set", []]}) for node in nodes]
-    session = changed_model(("nb", "Port_Group", "np1.prod", GONE), *groups)  # type: ignore[arg-type]
-    assert not collect_health(session).findings
+    """With --enable-np=false it writes no groups or sets for policies, and no ACLs for nodes."""
+    cluster = ChangedCluster(MODEL_FILE)
+    before = collect_health(cluster.session).findings
+    for table in ("Port_Group", "Address_Set"):
+        for row in cluster.database.table(table).rows(("name", "external_ids")):
+            if row["name"].startswith("np1.prod"):
+                cluster.delete(table, row["name"])
+    for node in ("control.plane", "worker", "worker2"):
+        cluster.set("Port_Group", f"node.kube.ovn.{node}", acls=["set", []])
+    health = collect_health(cluster.session)
+    assert health.findings == before
+    assert "NetworkPolicy" in {item.kind for item in health.drift.unchecked}

@@ -11,10 +11,10 @@ import pytest
 from ko_tui.backend.cluster.lookup import find_destination
 from ko_tui.backend.cluster.options import SessionOptions
 from ko_tui.backend.finding import PASSED, Severity
-from ko_tui.backend.inventory.port_states import NetworkFacts, read_ports, trace_dns
+from ko_tui.backend.health.connections import check_connections
+from ko_tui.backend.inventory.port_states import NetworkFacts, read_ports
 from ko_tui.backend.session import Session, open_session
 from ko_tui.backend.source import PODS as POD_RESOURCE
-from ko_tui.backend.status.dns_check import last_dns_check
 from ko_tui.backend.status.pod_messages import failed_attempt
 from ko_tui.backend.status.pod_network import pod_network
 from ko_tui.backend.status.pod_requests import find_refusal
@@ -72,9 +72,7 @@ def test_an_obstacle_that_the_error_does_not_confirm_is_not_blamed(session: Sess
 
 
 def test_only_a_vpc_with_dns_of_its_own_is_checked_for_dns(session: Session) -> None:
-    trace_dns(session)
-    check = last_dns_check(session)
-    assert check is not None
-    assert {pod: finding.facts["dns"] for pod, finding in check.value.failures.items()} == {
+    failures = check_connections(session, None).check("dns").failures
+    assert {failure.pod: failure.destination for failure in failures} == {
         "tenant-b/b1": "svc/kube-system/slr-vpc-dns-b"
     }

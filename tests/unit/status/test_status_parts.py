@@ -10,11 +10,12 @@ from rich.cells import cell_len
 
 from ko_tui.backend.cluster.cache import Cached
 from ko_tui.backend.finding import Finding, Severity
+from ko_tui.backend.health.consequences import Roots, connection_findings
+from ko_tui.backend.health.overview import Overview, RecentChanges
 from ko_tui.backend.operations.members import RaftMember
-from ko_tui.backend.status.dns_check import DnsCheck
+from ko_tui.backend.status.connections import FailedPodConnection, PodConnections, TargetCheck
 from ko_tui.backend.status.faults import make_fault
 from ko_tui.backend.status.model import ChassisHealth, ComponentHealth, Health, NorthdHealth
-from ko_tui.backend.status.overview import Overview, RecentChanges
 from ko_tui.ovn.explain.changes import ObjectChange
 from ko_tui.ovn.object_ref import ObjectRef
 from ko_tui.ovn.output.cluster_status import RaftStatus
@@ -39,7 +40,7 @@ def _unicode() -> None:
     use_glyphs("unicode")
 
 
-def overview(ago: float = 0, dns: DnsCheck | None = None, **changes: Any) -> Overview:
+def overview(ago: float = 0, dns: PodConnections | None = None, **changes: Any) -> Overview:
     """Return a healthy cluster ``ago`` seconds before NOW, whose leaders were elected half an hour before NOW."""
     won_ms = int((1800 - ago) * 1000)
     status = RaftStatus("clustered", role="leader", status="cluster member", election_won_ms=won_ms)
@@ -49,6 +50,7 @@ def overview(ago: float = 0, dns: DnsCheck | None = None, **changes: Any) -> Ove
         "northd": [NorthdHealth("ovn-central-2kx7p", "n1", "active")],
         "components": [ComponentHealth("ovs-ovn", "DaemonSet", 1, 1, 1, 0)],
         "chassis": [ChassisHealth("n1", True, lag=0, controller="connected")],
+        "findings": connection_findings(dns, Roots(())) if dns else [],
     }
     return Overview(NOW - ago, Health(NOW - ago, **parts | changes), dns and Cached(dns, NOW))
 
@@ -70,8 +72,9 @@ def lanes(model: StatusModel) -> list[str]:
     return [plain(line)[LABEL:] for line in model.hour_lines(LABEL + 60 + MARGIN, 3)]
 
 
-def failing(count: int) -> DnsCheck:
-    return DnsCheck("svc/kube-system/kube-dns", 10, {f"a/p{n}": WARNING for n in range(count)})
+def failing(count: int) -> PodConnections:
+    failures = [FailedPodConnection(f"a/p{number}", "dns", "acl", "denied") for number in range(count)]
+    return PodConnections([TargetCheck("dns", 10, failures=failures)])
 
 
 @pytest.mark.parametrize(
@@ -94,9 +97,9 @@ def test_the_state_of_the_banner(result: Overview, state: str) -> None:
 
 @pytest.mark.parametrize(
     ("dns", "age", "sign"),
-    [(None, "", "·"), (DnsCheck(), "", "·"), (failing(0), "", "✔"), (failing(0), "3 min ago", "·")],
+    [(None, "", "·"), (PodConnections(), "", "·"), (failing(0), "", "✔"), (failing(0), "3 min ago", "·")],
 )
-def test_dns_has_a_tick_only_after_a_recent_trace(dns: DnsCheck | None, age: str, sign: str) -> None:
+def test_dns_has_a_tick_only_after_a_recent_trace(dns: PodConnections | None, age: str, sign: str) -> None:
     assert signs(model_of(overview(dns=dns), dns_age=age), "pods")[0] == sign
 
 

@@ -16,7 +16,6 @@ from ko_tui.backend.objects import KubeObject
 from ko_tui.backend.session import Session, open_session
 from ko_tui.backend.snapshot.source import SnapshotSource
 from ko_tui.backend.source import PODS, Resource
-from ko_tui.backend.status import missing_rows
 from ko_tui.backend.status.pod_network import pod_network
 from ko_tui.backend.status.pod_requests import find_refusal
 from ko_tui.backend.views import Pod
@@ -83,12 +82,3 @@ def test_a_full_pool_of_another_subnet(session: Session, monkeypatch: pytest.Mon
 )
 def test_a_subnet_that_is_the_cause_is_not_ok(session: Session, pod: str, keys: list[str]) -> None:
     assert [step.key for step in steps(session, pod)][: len(keys)] == keys
-
-
-def test_the_status_names_the_missing_vpc_of_a_subnet(
-    session: Session, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    monkeypatch.setattr(missing_rows, "is_recent", lambda *_: False)
-    (fault,) = (fault for fault in missing_rows.missing_rows(session) if fault.object == "orphan")
-    assert (fault.key, fault.facts["case"], fault.facts["parent"]) == ("object.missing", "parent", "Vpc nope")
-    assert "restart" not in fault.next_step.lower()

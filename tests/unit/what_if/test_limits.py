@@ -12,10 +12,10 @@ import pytest
 
 from ko_tui.backend.session import Session
 from ko_tui.backend.what_if import trial
-from ko_tui.backend.what_if.manifests import ObjectManifest, UnsupportedChangeError, read_manifests
 from ko_tui.backend.what_if.ovn_copy import OvnCopy
 from ko_tui.backend.what_if.plan import plan_change
 from ko_tui.backend.what_if.validation import ObjectRefusedError
+from ko_tui.backend.writers.manifests import ObjectManifest, UnsupportedChangeError, read_manifests
 from tests.saved import open_model
 
 SG = "{{kind: SecurityGroup, metadata: {{name: a}}, spec: {{ingressRules: [{{ipVersion: ipv4, {}, policy: allow}}]}}}}"

@@ -12,15 +12,15 @@ from msgspec.structs import replace
 
 from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.kinds import KINDS
+from ko_tui.backend.cluster.listing import list_objects
 from ko_tui.backend.cluster.manifests import manifest_of
 from ko_tui.backend.cluster.options import SessionOptions
 from ko_tui.backend.objects import KubeObject
-from ko_tui.backend.reach.listing import list_objects
 from ko_tui.backend.session import open_session
-from ko_tui.backend.what_if.manifests import ObjectManifest, read_manifests
-from ko_tui.backend.what_if.northbound import NorthboundTransaction
 from ko_tui.backend.what_if.trial import kube_ovn_release, prepare_change
 from ko_tui.backend.what_if.writers import WRITERS
+from ko_tui.backend.writers.manifests import ObjectManifest, read_manifests
+from ko_tui.backend.writers.northbound import NorthboundTransaction
 from tests.recordings import FOLDER
 from tests.replay.memory_copy import MemoryCopy
 

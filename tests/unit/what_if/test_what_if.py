@@ -16,13 +16,13 @@ from ko_tui.backend.reach.network_state import NetworkState
 from ko_tui.backend.reach.port_partition import PortRange
 from ko_tui.backend.session import Session
 from ko_tui.backend.source import NETWORK_POLICIES, SECURITY_GROUPS, SERVICES, ForbiddenError, Resource
-from ko_tui.backend.what_if.manifests import ObjectManifest, UnsupportedChangeError, read_manifests
-from ko_tui.backend.what_if.northbound import NorthboundTransaction
-from ko_tui.backend.what_if.notes import missing_object_notes
 from ko_tui.backend.what_if.ovn_copy import OvnCopy
 from ko_tui.backend.what_if.plan import as_applied
 from ko_tui.backend.what_if.trial import kube_ovn_release, prepare_change
 from ko_tui.backend.what_if.writers import WRITERS
+from ko_tui.backend.writers.manifests import ObjectManifest, UnsupportedChangeError, read_manifests
+from ko_tui.backend.writers.northbound import NorthboundTransaction
+from ko_tui.backend.writers.notes import missing_object_notes
 from ko_tui.cli.entry import main
 from ko_tui.ovn.ovsdb.database import Database
 from ko_tui.ovn.packet import Protocol

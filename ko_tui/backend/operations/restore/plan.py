@@ -9,7 +9,7 @@ from pathlib import Path
 from msgspec import Struct
 
 from ko_tui.backend.cluster.connection import Cluster
-from ko_tui.backend.cluster.pods import CENTRAL, tool_container
+from ko_tui.backend.cluster.pods import CENTRAL, node_ips, tool_container
 from ko_tui.backend.finding import OnText
 from ko_tui.backend.objects import KubeObject
 from ko_tui.backend.operations.members import describe_unreached, probe_members
@@ -276,7 +276,7 @@ def _check_permissions(cluster: Cluster) -> None:
 
 def _central_nodes(cluster: Cluster, deployment: KubeObject) -> list[CentralNode]:
     """Return the nodes in the order of NODE_IPS: start-db.sh creates the new cluster on the first."""
-    addresses = _node_ips(deployment)
+    addresses = node_ips(deployment)
     if not addresses:
         raise UsageError(
             tr("NODE_IPS of ovn-central is empty: its database is standalone, not clustered."),
@@ -296,17 +296,6 @@ def _central_nodes(cluster: Cluster, deployment: KubeObject) -> list[CentralNode
             tr("Correct NODE_IPS first: the members are found by it."),
         )
     return [CentralNode(nodes[_canonical(address)], address) for address in addresses]
-
-
-def _node_ips(deployment: KubeObject) -> list[str]:
-    """Return the addresses in the environment variable NODE_IPS."""
-    environment = {
-        variable.get("name"): variable.get("value")
-        for container in deployment.spec["template"]["spec"].get("containers") or []
-        for variable in container.get("env") or []
-    }
-    addresses = (address.strip() for address in str(environment.get("NODE_IPS") or "").split(","))
-    return list(filter(None, addresses))
 
 
 def _canonical(address: str) -> str:

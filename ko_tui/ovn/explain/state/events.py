@@ -6,8 +6,8 @@ from collections import Counter
 
 from msgspec.structs import replace
 
-from ko_tui.i18n import N_, tr
-from ko_tui.ovn.explain.logs import explain_log
+from ko_tui.i18n import N_, join, tr
+from ko_tui.ovn.explain.logs import explain_log, parse_line
 from ko_tui.ovn.explain.state.model import ExplainedState, ToolOutput
 from ko_tui.ovn.ovs_flow import summarize_flow
 from ko_tui.util.regex import regex
@@ -44,7 +44,8 @@ def explain_pasted_log(output: ToolOutput) -> ExplainedState:
     is_packet = ["|acl_log(" in line for line in output.text.splitlines()]
     if all(is_packet):
         return _explain_acl_log(output.text)
-    messages = explain_log(output.text)
+    # A script that runs with "set -x" prints each command, and that line looks like a prompt.
+    messages = explain_log(f"+ {output.command}\n{output.text}" if output.command else output.text)
     if any(is_packet):
         return replace(messages, rows=[*messages.rows, *_explain_acl_log(output.text).rows])
     return messages
@@ -73,12 +74,20 @@ def _explain_acl_log(text: str) -> ExplainedState:
 
 def explain_sandbox_events(output: ToolOutput) -> ExplainedState:
     """Explain ``FailedCreatePodSandBox`` events, with one row for each pod and error."""
-    rows: dict[str, None] = {}
-    for line in filter(SANDBOX_FAILURE.search, output.text.splitlines()):
-        error = _CNI_ERROR.search(line)
-        pod = _POD.search(line)
-        template = _CNI_ERRORS[error[0]] if error else _OTHER_CNI_ERROR
-        rows[tr(template, pod=pod[1] if pod else "NAMESPACE/POD")] = None
+    rows = dict.fromkeys(
+        map(_explain_sandbox_event, filter(SANDBOX_FAILURE.search, output.text.splitlines()))
+    )
     return ExplainedState(
         tr("kube-ovn-cni has not connected {count} pod(s).", count=len(rows)), rows=list(rows)
     )
+
+
+def _explain_sandbox_event(line: str) -> str:
+    error = _CNI_ERROR.search(line)
+    pod = _POD.search(line)
+    message = None if error else parse_line(line)
+    if message and message.key and message.weight == "bad":
+        explanation = join(" ", (message.meaning, message.next_step))
+        return join(": ", (pod[1], explanation)) if pod else explanation
+    template = _CNI_ERRORS[error[0]] if error else _OTHER_CNI_ERROR
+    return tr(template, pod=pod[1] if pod else "NAMESPACE/POD")

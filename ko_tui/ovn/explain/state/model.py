@@ -10,6 +10,7 @@ class ToolOutput(Struct, frozen=True):
 
     text: str
     is_partial: bool = False
+    command: str = ""
 
 
 class ExplainedState(Struct, frozen=True):

@@ -10,6 +10,7 @@ from textwrap import dedent
 
 from msgspec.structs import replace
 
+from ko_tui.ovn.explain.logs import plain_messages
 from ko_tui.ovn.explain.state import (
     conntrack,
     events,
@@ -50,6 +51,7 @@ EXPLAINERS: dict[str, Callable[[ToolOutput], ExplainedState | None]] = {
     "sandbox": events.explain_sandbox_events,
     "sb_show": show.explain_southbound,
 }
+MAX_SEARCHED = 50_000  # characters at the end of a text of no known kind
 _FILTERED_COMMAND = regex(r"\||-t +(?!nat)|\b(?:table|dev|get|to) |-6 ")
 
 
@@ -61,11 +63,13 @@ def explain_state(text: str, kind: str = "", command: str = "") -> ExplainedStat
     """
     if kind not in EXPLAINERS:
         kinds = (section.kind for section in sections(text) if section.kind in EXPLAINERS)
-        kind = next(kinds, "") or kind_of_free_text(text)
+        kind = next(kinds, "") or kind_of_free_text(text) or ("log" if quotes_message(text) else "")
     if not kind:
         return None
     output = ToolOutput(
-        text if kind == "log" else dedent(text), is_partial=bool(_FILTERED_COMMAND.search(command))
+        text if kind == "log" else dedent(text),
+        is_partial=bool(_FILTERED_COMMAND.search(command)),
+        command=command,
     )
     explained = EXPLAINERS[kind](output)
     return replace(explained, kind=explained.kind or kind) if explained is not None else None
@@ -76,3 +80,8 @@ def kind_of_free_text(text: str) -> str:
     if events.SANDBOX_FAILURE.search(text):
         return "sandbox"
     return "ct_state" if conntrack.CT_STATE.match(text) else ""
+
+
+def quotes_message(text: str) -> bool:
+    """Return whether a text has a known log message without its time and source."""
+    return any(plain_messages(text[-MAX_SEARCHED:]))

@@ -22,8 +22,30 @@ def explain_cluster_status(output: ToolOutput) -> ExplainedState | None:
     status = parse_status(output.text[output.text.index("Name: ") :])
     if status.kind != "clustered":
         return None
+    if status.is_joining:
+        return _explain_joining(status)
     problems = [*_membership_problems(status), *_quorum_problems(status), *_progress_problems(status)]
     return ExplainedState(_summary(status), problems, [_row(server, status) for server in status.servers])
+
+
+def _explain_joining(status: RaftStatus) -> ExplainedState:
+    summary = tr(
+        "{name}: this server ({nick}) is not a member yet. It tries to join through {hosts}.",
+        name=status.name,
+        nick=status.nick,
+        hosts=", ".join(status.hosts_for_joining) or "?",
+    )
+    if status.has_connection:
+        problem = tr(
+            "It is connected, but has not been added. Either the others have no leader, or their cluster ID "
+            "differs. In Kube-OVN, an old .hdr file beside the database keeps an old ID."
+        )
+    else:
+        problem = tr(
+            "It is connected to none of them. Check that they run, that their addresses match NODE_IPS, "
+            "and that TCP 6643 and 6644 are open."
+        )
+    return ExplainedState(summary, [problem], [tr("The other servers may have a leader: ko-tui status")])
 
 
 def _summary(status: RaftStatus) -> str:

@@ -1,0 +1,1 @@
+"""Compare the Kubernetes objects with the rows of the northbound database, in both directions."""

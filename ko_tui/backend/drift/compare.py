@@ -1,0 +1,167 @@
+"""Return the differences of a whole cluster, or of some of its objects."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterable, Sequence
+from math import inf
+
+from ko_tui.backend.cluster.connection import Cluster
+from ko_tui.backend.cluster.kinds import KINDS
+from ko_tui.backend.cluster.question import fresh_facts, question
+from ko_tui.backend.drift.comparison import ComparisonResult
+from ko_tui.backend.drift.difference import Difference, Drift, Unchecked
+from ko_tui.backend.drift.findings import is_fault
+from ko_tui.backend.drift.incremental import IncrementalComparison
+from ko_tui.backend.drift.progress import Sightings, has_recent_input
+from ko_tui.backend.drift.registry import COMPARISONS
+from ko_tui.backend.drift.state import ClusterState
+from ko_tui.backend.guard.modes import STRICT
+from ko_tui.backend.progress import step
+from ko_tui.backend.source import Cancel, NotInSnapshotError, RequestCancelledError
+from ko_tui.i18n import N_, tr
+from ko_tui.ovn.object_ref import ObjectRef
+from ko_tui.ovn.ovsdb.database import Database
+from ko_tui.util.clock import now
+
+THIS_QUESTION = 0.001  # as a maximum age in the cache
+CONFIRMATION_WAITS = (2.0, 3.0, 5.0)  # seconds before each further comparison of a single question
+MAX_PAUSE = (
+    90.0  # seconds between two comparisons of an open screen, after which it starts as a single question does
+)
+STRICT_AGE = (
+    120.0  # seconds between the comparisons of an open screen in strict mode, where each is a download
+)
+
+_Compare = Callable[[Database], Sequence[ComparisonResult]]
+
+
+@question()
+def cluster_drift(cluster: Cluster, *, repeated: bool = False, cancel: Cancel | None = None) -> Drift:
+    """Return the differences of all objects and rows, once for each question. Raises ClusterError.
+
+    On a live cluster it waits some seconds to confirm new differences. A comparison that is ``repeated``, as that of
+    an open screen is, leaves them in progress until a later one instead.
+    """
+
+    def compare() -> Drift:
+        comparison = cluster.cache.get("comparison", lambda: IncrementalComparison(COMPARISONS), max_age=inf)
+        sightings = cluster.cache.get("sightings", Sightings, max_age=inf).value
+        is_followed = (repeated or cluster.options.is_long_lived) and now() - sightings.seen_at < MAX_PAUSE
+        return _drift(
+            cluster,
+            lambda database: comparison.value.update(cluster, database),
+            sightings,
+            not is_followed,
+            cancel,
+        )
+
+    is_costly = cluster.options.mode == STRICT and (repeated or cluster.options.is_long_lived)
+    return cluster.cache.get("drift", compare, max_age=STRICT_AGE if is_costly else THIS_QUESTION).value
+
+
+@question()
+def drift_of(cluster: Cluster, subjects: Iterable[ObjectRef], *, cancel: Cancel | None = None) -> Drift:
+    """Return the differences that the comparisons of some objects, or of rows with a UUID, find.
+
+    It reads the copy of the northbound database, and only the objects that these need. It does not wait: a difference
+    is in progress only if one of its objects has just changed. Raises ClusterError.
+    """
+    if cluster.info.is_redacted:
+        return _of_redacted_snapshot()
+    keys = dict.fromkeys((ref.kind, ref.path if ref.kind in KINDS else ref.uuid) for ref in subjects)
+    try:
+        state = ClusterState(cluster, cluster.database("nb", cancel=cancel), is_narrow=True)
+    except NotInSnapshotError as error:
+        return _without_database(error)
+    outcomes = [
+        outcome
+        for comparison in COMPARISONS
+        for source, key in keys
+        if source == comparison.source
+        for outcome in comparison.run(state, key) or ()
+    ]
+    return _sort_outcomes(cluster, outcomes)
+
+
+def _drift(
+    cluster: Cluster, compare: _Compare, sightings: Sightings, waits: bool, cancel: Cancel | None
+) -> Drift:
+    if cluster.info.is_redacted:
+        return _of_redacted_snapshot()
+    try:
+        database = cluster.database("nb", cancel=cancel)
+    except NotInSnapshotError as error:
+        return _without_database(error)
+    outcomes = compare(database)
+    if not cluster.live:
+        return _sort_outcomes(cluster, outcomes)
+    sightings.add(_differences(outcomes), now())
+    if waits:
+        suspects = [
+            difference
+            for difference in _differences(outcomes)
+            if is_fault(difference)
+            and not (sightings.is_confirmed(difference) or has_recent_input(cluster, difference))
+        ]
+        if suspects:
+            outcomes, suspects = _lasting(cluster, compare, database, suspects, cancel or Cancel())
+            sightings.add(_differences(outcomes), now())
+        sightings.confirm([*suspects, *(item for item in _differences(outcomes) if not is_fault(item))])
+    return _sort_outcomes(cluster, outcomes, sightings)
+
+
+def _lasting(
+    cluster: Cluster, compare: _Compare, database: Database, suspects: Sequence[Difference], cancel: Cancel
+) -> tuple[Sequence[ComparisonResult], list[Difference]]:
+    """Compare again until the controller makes no progress. Return the last outcomes, and the suspects that last."""
+    outcomes: Sequence[ComparisonResult] = ()
+    lasting: list[Difference] = []
+    with step(N_("Waiting for kube-ovn-controller")):
+        for number, seconds in enumerate(CONFIRMATION_WAITS):
+            if cancel.wait(seconds):
+                raise RequestCancelledError(tr("Stopped."))
+            earlier = database
+            with fresh_facts(), question():
+                database = cluster.database("nb", cancel=cancel, max_age=0.0)
+                outcomes = compare(database)
+            current = {difference.identity for difference in _differences(outcomes)}
+            advancing = {suspect.key for suspect in suspects if suspect.identity not in current}
+            suspects = [suspect for suspect in suspects if suspect.identity in current]
+            lasting = [suspect for suspect in suspects if suspect.key not in advancing]
+            is_idle = all(database.table(item.table) is earlier.table(item.table) for item in suspects)
+            if len(lasting) == len(suspects) and (number or is_idle):
+                break
+    return outcomes, lasting
+
+
+def _differences(outcomes: Sequence[ComparisonResult]) -> list[Difference]:
+    return [outcome for outcome in outcomes if isinstance(outcome, Difference)]
+
+
+def _has_lasted(cluster: Cluster, difference: Difference, sightings: Sightings | None) -> bool:
+    if sightings is None:
+        return not has_recent_input(cluster, difference)
+    return sightings.is_confirmed(difference) and (
+        sightings.is_overdue(difference) or not has_recent_input(cluster, difference)
+    )
+
+
+def _sort_outcomes(
+    cluster: Cluster, outcomes: Sequence[ComparisonResult], sightings: Sightings | None = None
+) -> Drift:
+    differences: list[Difference] = []
+    in_progress: list[Difference] = []
+    for difference in _differences(outcomes):
+        (differences if _has_lasted(cluster, difference, sightings) else in_progress).append(difference)
+    unchecked = dict.fromkeys(outcome for outcome in outcomes if isinstance(outcome, Unchecked))
+    return Drift(differences, in_progress, list(unchecked))
+
+
+def _without_database(error: NotInSnapshotError) -> Drift:
+    return Drift(unchecked=[Unchecked("OVN_Northbound", error.what)])
+
+
+def _of_redacted_snapshot() -> Drift:
+    """Return that nothing was compared: a name such as POD.NAMESPACE is replaced as a whole, not part by part."""
+    reason = tr("In a redacted snapshot, the names of rows do not match those of their objects.")
+    return Drift(unchecked=[Unchecked("OVN_Northbound", reason)])

@@ -1,0 +1,120 @@
+"""Keep the outcomes of all comparisons, and repeat only those whose objects or rows have changed."""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Iterable, Iterator, Sequence
+from functools import partial
+
+from ko_tui.backend.cluster.all_nodes import map_parallel
+from ko_tui.backend.cluster.connection import Cluster
+from ko_tui.backend.cluster.controller import controller_flags, controller_release
+from ko_tui.backend.cluster.kinds import KINDS
+from ko_tui.backend.drift.comparison import Comparison, ComparisonResult
+from ko_tui.backend.drift.difference import NotCheckedError, Unchecked
+from ko_tui.backend.drift.readers import Readers, Reads
+from ko_tui.backend.drift.state import ClusterState
+from ko_tui.backend.progress import current_cancel
+from ko_tui.ovn.ovsdb.database import Database
+from ko_tui.util.garbage import gc_paused
+
+PARALLEL_LISTS = 8
+
+
+class _Outcomes:
+    """What one comparison read and found, for each of its objects or rows."""
+
+    def __init__(self, comparison: Comparison) -> None:
+        self._comparison = comparison
+        self._readers = Readers[str]()
+        self._outcomes: dict[str, Sequence[ComparisonResult]] = {}
+        self._unchecked: Unchecked | None = None
+        self._has_run = False
+
+    def update(self, state: ClusterState, outdated: Reads, changed: Collection[str]) -> int:
+        """Repeat the comparison where it is needed, and return how often that was."""
+        try:
+            keys = self._keys_to_compare(state, outdated, changed)
+        except NotCheckedError as error:
+            self._readers = Readers[str]()
+            self._outcomes = {}
+            self._has_run = False
+            self._unchecked = Unchecked(self._comparison.name, error.reason, error.is_error)
+            return 0
+        self._unchecked = None
+        self._has_run = True
+        with state.recording() as reads:
+            for key in keys:
+                reads.clear()
+                self._keep(key, self._comparison.run(state, key), reads)
+        return len(keys)
+
+    def _keys_to_compare(
+        self, state: ClusterState, outdated: Reads, changed: Collection[str]
+    ) -> Collection[str]:
+        source = self._comparison.source
+        if source in KINDS:
+            objects = state.items(source)
+            if not self._has_run:
+                return [item.key for item in objects]
+        elif not self._has_run:
+            return list(state.database.table(source)) if source else [""]
+        return {*changed, *self._readers.of(outdated)}
+
+    def _keep(self, key: str, outcomes: Sequence[ComparisonResult] | None, reads: Reads) -> None:
+        self._readers.put(key, () if outcomes is None else reads)
+        if outcomes:
+            self._outcomes[key] = outcomes
+        else:
+            self._outcomes.pop(key, None)
+
+    def __iter__(self) -> Iterator[ComparisonResult]:
+        if self._unchecked is not None:
+            yield self._unchecked
+        for key in sorted(self._outcomes):
+            yield from self._outcomes[key]
+
+
+class IncrementalComparison:
+    """The comparisons of one cluster over time. ``compared`` counts the objects and rows of the last update."""
+
+    def __init__(self, comparisons: Sequence[Comparison]) -> None:
+        self.compared = 0
+        self._comparisons = comparisons
+        self._state: ClusterState | None = None
+        self._settings: object = None
+        self._outcomes: list[_Outcomes] = []
+
+    @gc_paused()
+    def update(self, cluster: Cluster, database: Database) -> list[ComparisonResult]:
+        """Return the outcomes for the current objects and a database. Call it within a question, from one thread."""
+        state = self._state
+        self._state = None  # an update that fails leaves none
+        settings = (controller_flags(cluster), controller_release(cluster), database.version)
+        _list_in_parallel(
+            cluster, {*(state.kinds if state else ()), *(item.source for item in self._comparisons)}
+        )
+        outdated: Reads = set()
+        changed: dict[str, set[str]] = {}
+        if state is None or settings != self._settings:
+            state = ClusterState(cluster, database)
+            self._settings = settings
+            self._outcomes = [_Outcomes(comparison) for comparison in self._comparisons]
+        else:
+            state.cluster = cluster
+            outdated, changed = state.update(database)
+        self.compared = sum(
+            outcomes.update(state, outdated, changed.get(comparison.source, ()))
+            for comparison, outcomes in zip(self._comparisons, self._outcomes, strict=True)
+        )
+        self._state = state
+        return [outcome for outcomes in self._outcomes for outcome in outcomes]
+
+
+def _list_in_parallel(cluster: Cluster, sources: Iterable[str]) -> None:
+    """Request the lists of a live cluster at the same time. The question keeps them."""
+    resources = [KINDS[source] for source in sources if source in KINDS and cluster.live]
+    list(
+        map_parallel(
+            resources, partial(cluster.source.list, cancel=current_cancel()), parallel=PARALLEL_LISTS
+        )
+    )

@@ -1,0 +1,1 @@
+"""Compare Vpcs, Subnets, gateways, NAT rules and Services with their rows."""

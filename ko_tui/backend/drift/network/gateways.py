@@ -1,0 +1,200 @@
+"""Compare gateways with what they depend on: their pods, the pods that they select, and their nodes."""
+
+from __future__ import annotations
+
+import shlex
+from collections.abc import Iterator
+
+from ko_tui.backend.cluster.addresses import split_addresses
+from ko_tui.backend.cluster.endpoints import Endpoint, pod_endpoints
+from ko_tui.backend.cluster.label_selectors import selector_matches
+from ko_tui.backend.drift.difference import Difference, owner_ref
+from ko_tui.backend.drift.network.effects import rewrite_advice
+from ko_tui.backend.drift.network.expected import (
+    expected_rows,
+    is_managed_vpc,
+    stable_objects,
+)
+from ko_tui.backend.drift.network.extra_rows import LEARNED_ROUTE_ID, TRANSIT_SWITCH_KEY
+from ko_tui.backend.drift.network.rows import PORT_GROUP, router_of
+from ko_tui.backend.drift.releases import is_recorded
+from ko_tui.backend.drift.state import ClusterState, Index
+from ko_tui.backend.json_fields import entries_field, text_field, texts_field
+from ko_tui.backend.objects import KubeObject
+from ko_tui.backend.views import Node, Pod
+from ko_tui.backend.writers.egress_gateways import egress_group_name
+from ko_tui.backend.writers.topology_rows import ROUTE, ROUTER_PORT, SWITCH, SWITCH_PORT
+from ko_tui.i18n import tr
+from ko_tui.ovn.object_ref import ObjectRef
+from ko_tui.ovn.ovsdb.rows import Row
+
+_POD_DELAY = 60.0  # seconds in which a gateway's pod is replaced
+
+
+def _nat_gateway_entries(item: KubeObject) -> Iterator[tuple[str, str]]:
+    """Yield the key of a gateway's pod under the name of its VpcNatGateway."""
+    if "ovn.kubernetes.io/vpc-nat-gw" in item.labels:
+        yield Pod(item).ovn_annotation("vpc_nat_gw"), item.key
+
+
+_NAT_GATEWAY_PODS: Index[str] = Index("Pod", _nat_gateway_entries)
+
+
+def _addresses(pod: Pod) -> set[str]:
+    return {address for nic in pod_endpoints(pod.raw) for address in nic.ips}
+
+
+def compare_nat_gateway(state: ClusterState, gateway: KubeObject) -> Iterator[Difference]:
+    """Yield a running pod of a VpcNatGateway that lacks the address to which the Vpc's routes lead."""
+    address = text_field(gateway.spec, "lanIp")
+    if not address:
+        return
+    for key in state.lookup(_NAT_GATEWAY_PODS, gateway.name):
+        item = state.object("Pod", key)
+        if item and Pod(item).is_running and address not in (actual := _addresses(Pod(item))):
+            seen = tr(
+                "pod {pod} has {actual}, not {address}", pod=key, actual=sorted(actual), address=address
+            )
+            yield _lost_address("VpcNatGateway", gateway, address, seen, [item], fix=_recreate_advice(item))
+
+
+def _recreate_advice(pod: KubeObject) -> str:
+    command = shlex.join(["kubectl", "delete", "pod", "-n", pod.namespace, pod.name])
+    return tr("Recreate its pod: {command}", command=command)
+
+
+def _lost_address(
+    kind: str, gateway: KubeObject, address: str, seen: str, pods: list[KubeObject], fix: str
+) -> Difference:
+    return Difference(
+        key="drift.gateway_address",
+        type="missing",
+        owner=owner_ref(kind, gateway),
+        table=SWITCH_PORT,
+        expected=address,
+        seen=seen,
+        facts={"fix": fix},
+        inputs=[gateway, *pods],
+        delay=_POD_DELAY,
+    )
+
+
+def compare_egress_pods(state: ClusterState, gateway: KubeObject) -> Iterator[Difference]:
+    """Yield the next hops of a ready egress gateway that no pod has, and the selected pods that its group lacks."""
+    expected = expected_rows(state, "VpcEgressGateway", gateway.key)
+    if expected is None:
+        return
+    fix = rewrite_advice(state, "VpcEgressGateway", gateway)
+    neighbors = (Pod(item) for item in state.objects("Pod", gateway.namespace))
+    pods = [pod for pod in neighbors if pod.labels.get("app") == "vpc-egress-gateway" and not pod.has_ended]
+    held = {address for pod in pods for address in _addresses(pod)}
+    for address in split_addresses(",".join(texts_field(gateway.status, "internalIPs"))):
+        if address not in held:
+            seen = tr("no pod of the gateway has {address}", address=address)
+            yield _lost_address("VpcEgressGateway", gateway, address, seen, [pod.raw for pod in pods], fix)
+    if is_recorded(state.image_release):
+        yield from _missing_members(state, gateway, expected.router, fix)
+
+
+def _missing_members(state: ClusterState, gateway: KubeObject, vpc: str, fix: str) -> Iterator[Difference]:
+    name = egress_group_name(gateway)
+    members = set((state.named(PORT_GROUP, name, ("ports",)) or {}).get("ports", ()))
+    for pod, nic in _selected_pods(state, gateway, vpc):
+        if (uuid := state.uuid_of(SWITCH_PORT, nic.lsp)) and uuid not in members:
+            yield Difference(
+                key="drift.egress_gateway",
+                type="missing",
+                owner=owner_ref("VpcEgressGateway", gateway),
+                table=PORT_GROUP,
+                row=name,
+                column="ports",
+                expected=nic.lsp,
+                affected=[pod.key],
+                facts={"fix": fix, "router": vpc},
+                inputs=[gateway, pod],
+            )
+
+
+def _selected_pods(
+    state: ClusterState, gateway: KubeObject, vpc: str
+) -> Iterator[tuple[KubeObject, Endpoint]]:
+    for selector in entries_field(gateway.spec, "selectors"):
+        for namespace in state.objects("Namespace"):
+            if not selector_matches(selector.get("namespaceSelector") or {}, namespace.labels):
+                continue
+            for item in state.objects("Pod", namespace.name):
+                pod = Pod(item)
+                is_selected = selector_matches(selector.get("podSelector") or {}, pod.labels)
+                if is_selected and pod.is_running and pod.ovn_annotation("logical_router") == vpc:
+                    yield from ((item, nic) for nic in pod_endpoints(item)[:1])
+
+
+def _node_chassis(state: ClusterState) -> frozenset[str]:
+    return frozenset(Node(item).ovn_annotation("chassis") for item in stable_objects(state, "Node")) - {""}
+
+
+def compare_gateway_nodes(state: ClusterState, port: Row) -> Iterator[Difference]:
+    """Yield the gateway chassis of a Vpc's router port that are no node's. The controller never replaces them."""
+    router = router_of(state, port["_uuid"]) if port["gateway_chassis"] else ""
+    if not router or not is_managed_vpc(state, router) or not state.shared(_node_chassis):
+        return
+    rows = (state.row("Gateway_Chassis", uuid, ("chassis_name",)) for uuid in port["gateway_chassis"])
+    names = {row["chassis_name"] for row in rows if row}
+    gone = names - state.shared(_node_chassis)
+    is_transit = any(port["name"].endswith(f"-{switch}") for switch in state.lookup(_TRANSIT_SWITCHES, ""))
+    use = "transit" if is_transit else ""
+    for chassis in sorted(gone):
+        yield Difference(
+            key="drift.gateway_gone",
+            case="spare" if gone < names else use,
+            type="stale",
+            owner=ObjectRef("Vpc", router),
+            table=ROUTER_PORT,
+            row=port["name"],
+            uuid=port["_uuid"],
+            column="gateway_chassis",
+            actual=chassis,
+            seen=tr(
+                "no node has chassis {chassis}, a gateway of port {port}", chassis=chassis, port=port["name"]
+            ),
+            facts={"port": shlex.quote(port["name"]), "chassis": shlex.quote(chassis)},
+        )
+
+
+def _transit_entries(switch: Row) -> Iterator[tuple[str, str]]:
+    if TRANSIT_SWITCH_KEY in switch["other_config"]:
+        yield "", switch["name"]
+
+
+_TRANSIT_SWITCHES: Index[str] = Index(SWITCH, _transit_entries, ("name", "other_config"))
+
+
+def _remote_networks(state: ClusterState) -> list[str]:
+    """Return ``ADDRESS/LENGTH`` of the other zones' gateways, which ovn-ic copies to the transit switches."""
+    switches = (state.named(SWITCH, name, ("ports",)) for name in state.lookup(_TRANSIT_SWITCHES, ""))
+    ports = (state.row(SWITCH_PORT, uuid, ("addresses",)) for row in switches if row for uuid in row["ports"])
+    return [word for port in ports if port for entry in port["addresses"] for word in entry.split()[1:]]
+
+
+def compare_learned_route(state: ClusterState, route: Row) -> Iterator[Difference]:
+    """Yield a route from another zone whose next hop is on no transit switch, although these exist."""
+    if LEARNED_ROUTE_ID not in route["external_ids"] or not state.lookup(_TRANSIT_SWITCHES, ""):
+        return
+    router = router_of(state, route["_uuid"])
+    hops = {network.partition("/")[0] for network in state.shared(_remote_networks)}
+    is_link_local = route["nexthop"].startswith("fe80:")  # derived from a MAC address
+    if router and route["nexthop"] not in hops and not is_link_local:
+        yield Difference(
+            key="drift.remote_gateway",
+            type="stale",
+            owner=ObjectRef("Vpc", router),
+            table=ROUTE,
+            row=route["ip_prefix"],
+            uuid=route["_uuid"],
+            actual=route["nexthop"],
+            seen=tr(
+                "{prefix} → {hop}: no port of a transit switch has this address",
+                prefix=route["ip_prefix"],
+                hop=route["nexthop"],
+            ),
+        )

@@ -1,0 +1,269 @@
+"""Find the rows of a Vpc, Subnet, Node, egress gateway or NAT rule that are missing or have other values."""
+
+from __future__ import annotations
+
+import shlex
+from collections.abc import Iterator, Mapping, Sequence
+
+from msgspec.structs import replace
+
+from ko_tui.backend.cluster.northd import vlan_setting
+from ko_tui.backend.drift.comparison import ComparisonResult
+from ko_tui.backend.drift.difference import Difference, Unchecked, owner_ref
+from ko_tui.backend.drift.network.effects import (
+    affected_pods,
+    effect_of,
+    packet_facts,
+    rewrite_advice,
+    row_title,
+)
+from ko_tui.backend.drift.network.expected import ExpectedRows, expected_rows, has_several_addresses
+from ko_tui.backend.drift.network.rows import (
+    ADDRESS_SET,
+    NAT,
+    NetworkRowKey,
+    attached_balancers,
+    compared_values,
+    find_rows,
+)
+from ko_tui.backend.drift.releases import is_recorded
+from ko_tui.backend.drift.state import ClusterState, Index
+from ko_tui.backend.objects import KubeObject
+from ko_tui.backend.writers.egress_gateways import EGRESS_GATEWAY_ID
+from ko_tui.backend.writers.load_balancers import BALANCER
+from ko_tui.backend.writers.reconciliation import STAND_IN_PREFIX
+from ko_tui.backend.writers.topology_rows import POLICY, ROUTE, ROUTER, ROUTER_PORT, SWITCH, SWITCH_PORT
+from ko_tui.i18n import tr
+from ko_tui.ovn.ovsdb.rows import Row
+from ko_tui.ovn.packet import MAC
+
+_BASIC_TABLES = frozenset({SWITCH, ROUTER, SWITCH_PORT, ROUTER_PORT, NAT})  # the same in every release
+_WRITTEN_ONCE = {
+    ROUTER: ("enabled",),
+    SWITCH_PORT: ("type", "enabled", "addresses", "tag", "options"),
+    ROUTER_PORT: ("enabled", "mac", "peer"),
+    ROUTE: ("output_port",),
+    NAT: ("external_ip", "logical_ip", "logical_port"),
+    BALANCER: ("protocol", "vips"),
+}
+_EGRESS_POLICIES: Index[str] = Index(
+    POLICY, lambda row: ((row["external_ids"].get(EGRESS_GATEWAY_ID), row["_uuid"]),), ("external_ids",)
+)
+
+
+def compare_object(kind: str, state: ClusterState, item: KubeObject) -> Iterator[ComparisonResult]:
+    """Yield what OVN lacks for an object. If its switch or router is missing, yield only that."""
+    expected = expected_rows(state, kind, item.key)
+    if expected is None:
+        return
+    if not is_recorded(state.image_release):
+        reason = tr("Routes, router policies and DHCP options are compared only for Kube-OVN 1.14 to 1.16.")
+        yield Unchecked("Vpc", reason)
+    if kind == "Node" and has_several_addresses(item):
+        reason = tr("The router policies of a node with several InternalIPs of one IP family are not known.")
+        yield Unchecked(kind, reason)
+    subject = _Subject(state, kind, item, expected)
+    root = NetworkRowKey(ROUTER if kind == "Vpc" else SWITCH, item.name)
+    if root in expected.rows and not state.uuid_of(root.table, root.name):
+        yield subject.missing(root)
+        return
+    vpc = expected_rows(state, "Vpc", expected.router) if kind != "Vpc" else None
+    overridden = vpc.rows if vpc else {}  # by a policy or route in its spec
+    for key, rows in expected.rows.items():
+        if _is_compared(state, expected, key) and key not in overridden:
+            yield from subject.compare_row(key, rows)
+    if is_recorded(state.image_release) or not item.spec.get("vlan"):
+        yield from subject.compare_balancers()
+
+
+def _is_compared(state: ClusterState, expected: ExpectedRows, key: NetworkRowKey) -> bool:
+    """Return whether a row is known to be needed, and its switch or router exists."""
+    if key.parent and not state.uuid_of(SWITCH if key.table == SWITCH_PORT else ROUTER, key.parent):
+        return False
+    if key.table not in _BASIC_TABLES and not is_recorded(state.image_release):
+        # Whatever its policies look like, an egress gateway has some.
+        gateway = expected.rows[key][0]["external_ids"].get(EGRESS_GATEWAY_ID)
+        return key.table == POLICY and bool(gateway) and not state.lookup(_EGRESS_POLICIES, gateway)
+    if key.table == ADDRESS_SET:
+        return any(f"${key.name}" in other.name.split() for other in expected.rows if other.table == POLICY)
+    return True
+
+
+class _Subject:
+    """An object, and the differences of its rows."""
+
+    def __init__(self, state: ClusterState, kind: str, item: KubeObject, expected: ExpectedRows) -> None:
+        self._state = state
+        self._kind = kind
+        self._item = item
+        self._expected = expected
+
+    def compare_row(self, key: NetworkRowKey, wanted: Sequence[Row]) -> Iterator[Difference]:
+        """Yield a difference if no row has a key, and for each value of a row that equals none of ``wanted``."""
+        rows = find_rows(self._state, key)
+        if not rows:
+            yield self.missing(key)
+        for row in rows:
+            if key.table == NAT and _changes(NAT, wanted[0], row) and (rival := self._rival(key, row)):
+                yield self._shadowed(key, row, rival)
+                continue
+            for column, expected, actual in min((_changes(key.table, want, row) for want in wanted), key=len):
+                yield self._different(key, row, column, expected, actual)
+            if key.table == ROUTER_PORT and self._lacks_gateway(key, wanted[0], row):
+                yield self._without_gateway(key, row)
+            if key.table == BALANCER and wanted[0]["vips"]:
+                yield from self._compare_vips(key, row["_uuid"], wanted[0]["vips"])
+            if key.table == NAT:
+                yield from self._compare_nat_port(key, row, wanted[0].get("logical_port") or "")
+
+    def _compare_nat_port(self, key: NetworkRowKey, row: Row, expected: str) -> Iterator[Difference]:
+        """Yield the port on whose node a FIP is translated, if it is not the rule's and lacks the internal address."""
+        actual = row["logical_port"]
+        if actual and actual != expected:
+            port = self._state.named(SWITCH_PORT, actual, ("addresses",))
+            if port is None or row["logical_ip"] not in " ".join(port["addresses"]).split():
+                yield self._different(key, row, "logical_port", expected, actual)
+
+    def _lacks_gateway(self, key: NetworkRowKey, wanted: Row, row: Row) -> bool:
+        is_external = effect_of(self._kind, key, wanted)[1] == "external"
+        return is_external and not row["gateway_chassis"] and not row["ha_chassis_group"]
+
+    def _without_gateway(self, key: NetworkRowKey, row: Row) -> Difference:
+        difference = self._difference(key, tr("{row} has no gateway node", row=row_title(key)))
+        command = shlex.join(["kubectl", "ko", "nbctl", "lrp-set-gateway-chassis", key.name, "CHASSIS"])
+        facts = {**difference.facts, "fix": tr("Set it in OVN: {command}", command=command)}
+        return replace(difference, uuid=row["_uuid"], column="gateway_chassis", facts=facts)
+
+    def _rival(self, key: NetworkRowKey, row: Row) -> str:
+        """Return another rule that a NAT row is correct for, or "". The controller writes only the first of two."""
+        for other in self._state.objects(self._kind):
+            expected = expected_rows(self._state, self._kind, other.key)
+            if expected and any(not _changes(NAT, wanted, row) for wanted in expected.rows.get(key, ())):
+                return other.name
+        return ""
+
+    def _shadowed(self, key: NetworkRowKey, row: Row, rival: str) -> Difference:
+        seen = tr(
+            "{kind} {name} already translates {internal} to {external}",
+            kind=self._kind,
+            name=rival,
+            internal=row["logical_ip"],
+            external=row["external_ip"],
+        )
+        fix = tr("Only one of the two rules can apply. Change or remove the other.")
+        difference = self._difference(key, seen)
+        return replace(
+            difference, type="different", uuid=row["_uuid"], facts={**difference.facts, "fix": fix}
+        )
+
+    def _compare_vips(self, key: NetworkRowKey, uuid: str, wanted: Mapping[str, str]) -> Iterator[Difference]:
+        row = self._state.row(BALANCER, uuid) or {}
+        for vip, backends in wanted.items():
+            if (actual := row["vips"].get(vip, "")) != backends:
+                yield self._different(key, row, f'vips:"{vip}"', backends, actual)
+
+    def compare_balancers(self) -> Iterator[Difference]:
+        """Yield the load balancers that exist, but are not on the object's switch or router."""
+        table, name = (SWITCH, self._item.name) if self._kind == "Subnet" else (ROUTER, self._expected.router)
+        if not self._expected.balancers or not self._state.uuid_of(table, name):
+            return
+        attached = attached_balancers(self._state, table, name)
+        for balancer in self._expected.balancers:
+            uuid = self._state.uuid_of(BALANCER, balancer)
+            if uuid and uuid not in attached:
+                seen = tr(
+                    "{row} lacks load balancer {name}",
+                    row=row_title(NetworkRowKey(table, name)),
+                    name=balancer,
+                )
+                difference = self._difference(NetworkRowKey(BALANCER, balancer), seen)
+                yield replace(difference, table=table, row=name, column="load_balancer", expected=balancer)
+
+    def missing(self, key: NetworkRowKey) -> Difference:
+        return self._difference(key, tr("{row} is missing", row=row_title(key)))
+
+    def _different(self, key: NetworkRowKey, row: Row, column: str, expected: str, actual: str) -> Difference:
+        seen = tr(
+            "{row} has {column}={actual}, expected {expected}",
+            row=row_title(key),
+            column=column,
+            actual=actual or "[]",
+            expected=expected or "[]",
+        )
+        difference = self._difference(key, seen, column)
+        return replace(
+            difference,
+            type="different",
+            uuid=row["_uuid"],
+            column=column,
+            expected=expected,
+            actual=actual,
+            facts={**difference.facts, **self._correction(key, row, column, expected)},
+        )
+
+    def _correction(self, key: NetworkRowKey, row: Row, column: str, expected: str) -> dict[str, str]:
+        """Return the fact ``fix`` for a value that the controller writes only when it creates the row."""
+        if (
+            column.partition(":")[0] not in _WRITTEN_ONCE.get(key.table, ())
+            or column == "options:route_table"
+        ):
+            return {}
+        record = key.name if key.table in (SWITCH_PORT, ROUTER_PORT, ROUTER, BALANCER) else row["_uuid"]
+        if column == "tag":
+            setting = vlan_setting(self._state.cluster, key.name, int(expected or 0))
+        else:
+            setting = f'{column}="{expected}"' if ":" in expected else f"{column}={expected or '[]'}"
+        command = shlex.join(["kubectl", "ko", "nbctl", "set", key.table, record, setting])
+        return {"fix": tr("Set it in OVN: {command}", command=command)}
+
+    def _networks_behind(self, key: NetworkRowKey, wanted: Row) -> list[str]:
+        """Return the networks to which a switch or a port connects the router."""
+        port = key.name if key.table == ROUTER_PORT else wanted.get("options", {}).get("router-port")
+        return [
+            network
+            for other, rows in self._expected.rows.items()
+            if other.table == ROUTER_PORT and (key.table == SWITCH or other.name == port)
+            for network in rows[0]["networks"]
+        ]
+
+    def _difference(self, key: NetworkRowKey, seen: str, column: str = "") -> Difference:
+        wanted = next(iter(self._expected.rows.get(key, ())), {})
+        finding_key, case = effect_of(self._kind, key, wanted, column)
+        facts = {
+            "router": self._expected.router,
+            "fix": rewrite_advice(self._state, self._kind, self._item, "" if column else case),
+            **(packet_facts(key, self._expected.rows) if wanted else {}),
+        }
+        if key.table in (SWITCH, SWITCH_PORT, ROUTER_PORT):
+            facts["networks"] = ",".join(self._networks_behind(key, wanted))
+        if key.table == BALANCER:
+            balancer = wanted or self._state.named(BALANCER, key.name, ("protocol",)) or {}
+            facts["protocol"] = balancer.get("protocol") or "tcp"
+        return Difference(
+            key=finding_key,
+            case=case,
+            type="missing",
+            owner=owner_ref(self._kind, self._item),
+            table=key.table,
+            row=key.name,
+            seen=seen,
+            affected=affected_pods(self._state, self._kind, self._item, wanted),
+            facts=facts,
+            inputs=[self._item],
+        )
+
+
+def _changes(table: str, wanted: Row, row: Row) -> list[tuple[str, str, str]]:
+    """Return the column, the expected and the actual value of each difference. A random MAC only has to be valid."""
+    expected = compared_values(table, wanted)
+    actual = compared_values(table, row)
+    if expected == actual:
+        return []
+    if not expected.get("networks", True):  # the controller has yet to choose them
+        del expected["networks"], actual["networks"]
+    pairs = ((column, expected.get(column, ""), actual.get(column, "")) for column in expected | actual)
+    return [
+        (column, want, value)
+        for column, want, value in pairs
+        if want != value and not (want.startswith(STAND_IN_PREFIX) and MAC.fullmatch(value))
+    ]

@@ -1,0 +1,251 @@
+"""Compare Services and their EndpointSlices with the virtual addresses of load balancers, in both directions."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping, Sequence
+from typing import NamedTuple
+
+from msgspec.structs import replace
+
+from ko_tui.backend.cluster.services import SERVICE_NAME_LABEL, host_of
+from ko_tui.backend.drift.difference import Difference, DifferenceType, owner_ref
+from ko_tui.backend.drift.network.effects import restart_advice, resync_advice
+from ko_tui.backend.drift.network.expected import Expectation, is_managed_vpc
+from ko_tui.backend.drift.releases import is_recorded
+from ko_tui.backend.drift.state import ClusterState, Index
+from ko_tui.backend.json_fields import text_field, texts_field
+from ko_tui.backend.objects import KubeObject
+from ko_tui.backend.views import Service
+from ko_tui.backend.writers.load_balancers import BALANCER, PROTOCOLS, balancer_name
+from ko_tui.backend.writers.service_backends import listed_backends
+from ko_tui.backend.writers.services import ServiceVip, owned_addresses, service_vips
+from ko_tui.i18n import tr
+from ko_tui.ovn.object_ref import ObjectRef
+from ko_tui.ovn.ovsdb.rows import Row
+from ko_tui.ovn.packet import split_port, with_port
+
+_RULE_PREFIX = "slr-"  # of the Service that the controller makes of a SwitchLBRule
+_CENTRAL_SERVICES = (
+    "ovn-nb",
+    "ovn-sb",
+    "ovn-northd",
+)  # their clients use the host network, and so bypass OVN
+
+
+class _BalancerUse(NamedTuple):
+    """What a load balancer of a VPC is for."""
+
+    vpc: str
+    protocol: str
+    affinity: bool
+
+
+def _slice_entries(item: KubeObject) -> Iterator[tuple[str, str]]:
+    yield f"{item.namespace}/{item.labels.get(SERVICE_NAME_LABEL)}", item.key
+
+
+def _vip_entries(row: Row) -> Iterator[tuple[str, tuple[str, str]]]:
+    return ((vip, (row["name"], backends)) for vip, backends in row["vips"].items())
+
+
+def _service_entries(item: KubeObject) -> Iterator[tuple[str, str]]:
+    """Yield the key of a Service under each of its addresses, and under each ``ADDRESS:PORT/PROTOCOL``."""
+    service = Service(item)
+    ports = service.ports
+    for address in {*owned_addresses(service), *service.load_balancer_ips}:
+        yield address, item.key
+        yield from ((f"{with_port(address, port.port)}/{port.protocol.lower()}", item.key) for port in ports)
+
+
+_SLICES: Index[str] = Index("EndpointSlice", _slice_entries)
+_VIPS: Index[tuple[str, str]] = Index(BALANCER, _vip_entries, ("name", "vips"))
+_SERVICES: Index[str] = Index("Service", _service_entries)
+
+
+def _vpc_balancers(state: ClusterState) -> Mapping[str, _BalancerUse]:
+    """Return the load balancers of all Vpcs that exist in OVN, by name; none with ``--enable-lb=false``."""
+    work = Expectation(state, "Vpc", KubeObject())
+    vpcs = [
+        vpc.name for vpc in state.objects("Vpc") if work.flags.enable_lb and is_managed_vpc(state, vpc.name)
+    ]
+    uses = (
+        _BalancerUse(vpc, protocol, affinity)
+        for vpc in vpcs
+        for protocol in PROTOCOLS
+        for affinity in (False, True)
+    )
+    by_name = {balancer_name(work, use.vpc, use.protocol, affinity=use.affinity): use for use in uses}
+    return {name: use for name, use in by_name.items() if state.uuid_of(BALANCER, name)}
+
+
+def _balancer_names(state: ClusterState) -> Mapping[_BalancerUse, str]:
+    return {use: name for name, use in state.shared(_vpc_balancers).items()}
+
+
+def compare_service(state: ClusterState, item: KubeObject) -> Iterator[Difference]:
+    """Yield the addresses and backends of a Service that differ from its ready endpoints."""
+    if not state.shared(_vpc_balancers) or item.metadata.deletion_timestamp:
+        return
+    if item.name in _CENTRAL_SERVICES and not is_recorded(state.image_release):
+        return
+    service = Service(item)
+    work = Expectation(state, "Service", item)
+    slices = _slices_of(state, item)
+    for entry in service_vips(work, service, listed_backends(work, service, slices)):
+        for difference in (*_compare_vip(state, service, entry), *_unmapped(state, service, entry, slices)):
+            advice = resync_advice(
+                "endpointslices", item.namespace, "-l", f"{SERVICE_NAME_LABEL}={item.name}"
+            )
+            # The controller ignores an update of a slice without endpoints.
+            fix = advice if any(part.endpoints for part in slices) else restart_advice(state)
+            yield replace(difference, inputs=[item, *slices], facts={**difference.facts, "fix": fix})
+
+
+def _slices_of(state: ClusterState, service: KubeObject) -> list[KubeObject]:
+    return [
+        item for key in state.lookup(_SLICES, service.key) if (item := state.object("EndpointSlice", key))
+    ]
+
+
+def _compare_vip(state: ClusterState, service: Service, entry: ServiceVip) -> Iterator[Difference]:
+    """Compare one address and port. Until the controller has recorded the Service's Vpc, that of any will do."""
+    uses = state.shared(_vpc_balancers)
+    vpc = service.ovn_annotation("vpc")
+    present = [
+        (name, backends)
+        for name, backends in state.lookup(_VIPS, entry.vip)
+        if name in uses and uses[name].protocol == entry.protocol and vpc in ("", uses[name].vpc)
+    ]
+    use = _BalancerUse(vpc or state.flags.cluster_router, entry.protocol, service.has_session_affinity)
+    if entry.targets and not present and (name := state.shared(_balancer_names).get(use)):
+        seen = tr("{vip} is in no load balancer", vip=_title(entry.vip, entry.protocol))
+        yield _difference(service, entry, name, "vip", "missing", seen)
+    for name, backends in present:
+        if uses[name].affinity != use.affinity and entry.targets:
+            seen = tr("{vip} is in load balancer {name}", vip=_title(entry.vip, entry.protocol), name=name)
+            yield _difference(service, entry, name, "affinity", "different", seen)
+        yield from _compare_backends(service, entry, name, set(filter(None, backends.split(","))))
+
+
+def _pod_addresses(endpoint_slice: KubeObject) -> Iterator[str]:
+    for endpoint in endpoint_slice.endpoints or ():
+        if endpoint.get("targetRef") and not (endpoint.get("conditions") or {}).get("terminating"):
+            yield from texts_field(endpoint, "addresses")
+
+
+def _unmapped(
+    state: ClusterState, service: Service, entry: ServiceVip, slices: Sequence[KubeObject]
+) -> Iterator[Difference]:
+    """Yield the pods behind a health check that lack their entry in ``ip_port_mappings``. ovn-northd omits them."""
+    if not service.ovn_annotation("switch_lb_vip") or not is_recorded(state.image_release):
+        return
+    pods = {address for item in slices for address in _pod_addresses(item)}
+    for name, targets in state.lookup(_VIPS, entry.vip):
+        row = state.named(BALANCER, name, ("health_check", "ip_port_mappings")) or {}
+        checks = (state.row("Load_Balancer_Health_Check", uuid) for uuid in row.get("health_check", ()))
+        if not any(check and check["vip"] == entry.vip for check in checks):
+            continue
+        unmapped = pods - {address.strip("[]") for address in row["ip_port_mappings"]}
+        written = set(targets.split(",")).intersection(entry.targets)
+        if missing := sorted(target for target in written if host_of(target) in unmapped):
+            vip = _title(entry.vip, entry.protocol)
+            seen = tr("{vip} has no ip_port_mappings for {backends}", vip=vip, backends=_first(missing))
+            difference = _difference(service, entry, name, "some", "missing", seen)
+            yield replace(difference, column="ip_port_mappings", expected=",".join(missing))
+
+
+def _compare_backends(
+    service: Service, entry: ServiceVip, balancer: str, actual: set[str]
+) -> Iterator[Difference]:
+    vip = _title(entry.vip, entry.protocol)
+    if stale := sorted(actual.difference(entry.targets)):
+        seen = tr("{vip} still has {backends}", vip=vip, backends=_first(stale))
+        yield replace(_difference(service, entry, balancer, "old", "stale", seen), actual=",".join(stale))
+    if missing := sorted(set(entry.targets) - actual):
+        seen = tr("{vip} lacks {backends}", vip=vip, backends=_first(missing))
+        extent = "some" if actual else "none"
+        case = "old" if stale else extent
+        yield replace(
+            _difference(service, entry, balancer, case, "missing", seen), expected=",".join(missing)
+        )
+
+
+def _first(backends: Sequence[str]) -> str:
+    return ", ".join(backends[:3]) + (", …" if len(backends) > 3 else "")
+
+
+def _title(vip: str, protocol: str) -> str:
+    return f"{vip}/{protocol.upper()}"
+
+
+def _owner(service: Service) -> ObjectRef:
+    if service.ovn_annotation("switch_lb_vip") and service.name.startswith(_RULE_PREFIX):
+        return ObjectRef("SwitchLBRule", service.name.removeprefix(_RULE_PREFIX))
+    return owner_ref("Service", service.raw)
+
+
+def _difference(
+    service: Service, entry: ServiceVip, balancer: str, case: str, how: DifferenceType, seen: str
+) -> Difference:
+    return Difference(
+        key="drift.service",
+        case=case,
+        type=how,
+        owner=_owner(service),
+        table=BALANCER,
+        row=balancer,
+        column=f"vips:{entry.vip}",
+        seen=seen,
+        facts={
+            "service": service.key,
+            "vip": entry.vip,
+            "protocol": entry.protocol,
+            "port": int(split_port(entry.vip)[1]),
+        },
+    )
+
+
+def compare_balancer(state: ClusterState, row: Row) -> Iterator[Difference]:
+    """Yield the addresses in a load balancer of a Vpc that are no port of a Service."""
+    use = state.shared(_vpc_balancers).get(row["name"])
+    if use is None:
+        return
+    for vip in row["vips"]:
+        if not state.lookup(_SERVICES, f"{vip}/{use.protocol}"):
+            keys = sorted(state.lookup(_SERVICES, host_of(vip)))
+            item = state.object("Service", keys[0]) if keys else None
+            title = _title(vip, use.protocol)
+            yield Difference(
+                key="drift.old_vip",
+                type="stale" if item else "unowned",
+                owner=_owner(Service(item)) if item else ObjectRef(BALANCER, row["name"], row["_uuid"]),
+                table=BALANCER,
+                row=row["name"],
+                uuid=row["_uuid"],
+                column=f"vips:{vip}",
+                actual=row["vips"][vip],
+                seen=tr("{vip} is in load balancer {name}", vip=title, name=row["name"]),
+                facts={"vip": vip, "protocol": use.protocol},
+                inputs=[item] if item else [],
+            )
+
+
+def compare_switch_lb_rule(state: ClusterState, rule: KubeObject) -> Iterator[Difference]:
+    """Yield a rule whose Service is gone. The controller writes the rule's address for that Service."""
+    key = text_field(rule.status, "service")
+    if (
+        key
+        and not rule.metadata.deletion_timestamp
+        and state.shared(_vpc_balancers)
+        and not state.object("Service", key)
+    ):
+        yield Difference(
+            key="drift.service",
+            case="vip",
+            type="missing",
+            owner=owner_ref("SwitchLBRule", rule),
+            table=BALANCER,
+            seen=tr("{kind} {name} does not exist", kind="Service", name=key),
+            facts={"service": key, "fix": restart_advice(state)},
+            inputs=[rule],
+        )

@@ -1,0 +1,119 @@
+"""List the ACLs that Kube-OVN did not write. One is a fault if it drops traffic of pods, or outranks a policy's drop.
+
+Source: ovn-nb(5), table ACL. Lower tiers come first, then higher priorities.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterator
+from ipaddress import ip_address
+from zlib import crc32
+
+from ko_tui.backend.cluster.endpoints import Endpoint
+from ko_tui.backend.drift.difference import Difference
+from ko_tui.backend.drift.policies.acls import AclRule, acl_rows, is_by_hand
+from ko_tui.backend.drift.policies.groups import GROUPS
+from ko_tui.backend.drift.policies.infrastructure import FILTERING_GROUPS, SWITCHES
+from ko_tui.backend.drift.policies.targets import pod_key, running_nic
+from ko_tui.backend.drift.state import ClusterState, Index
+from ko_tui.backend.writers.northbound import DIRECTIONS, ip_field
+from ko_tui.i18n import tr
+from ko_tui.ovn.language.match_parser import ExpressionError, parse
+from ko_tui.ovn.object_ref import ObjectRef
+from ko_tui.ovn.ovsdb.rows import Row
+from ko_tui.ovn.simulate.matching import Scope, compile_match
+from ko_tui.ovn.simulate.packet_state import EMPTY
+from ko_tui.ovn.versions import DEFAULT
+
+BY_HAND = "drift.policy_rows_by_hand"
+_ETHERNET_TYPES = {"ip4": 0x0800, "ip6": 0x86DD}
+_PARENTS = {
+    table: Index(table, lambda row: ((acl, row["_uuid"]) for acl in row["acls"]), ("acls",))
+    for table in (GROUPS, SWITCHES)
+}
+
+
+def compare_acl(state: ClusterState, row: Row) -> Iterator[Difference]:
+    """Yield an ACL that was made by hand, once for each port group or switch that has it."""
+    acl = state.row("ACL", row["_uuid"]) if is_by_hand(row) else None
+    if acl is None:
+        return
+    rule = AclRule.of_row(acl)
+    for table, index in _PARENTS.items():
+        for parent in filter(None, (state.row(table, uuid) for uuid in state.lookup(index, acl["_uuid"]))):
+            pods = _affected_pods(state, rule, table, parent)
+            fault = "drift.acl_by_hand_drops" if rule.drops else "drift.acl_by_hand_allows"
+            yield Difference(
+                key=fault if pods else BY_HAND,
+                type="unowned",
+                owner=ObjectRef("ACL", acl["_uuid"][:8], acl["_uuid"]),
+                table="ACL",
+                row=parent["name"],
+                uuid=acl["_uuid"],
+                actual=str(rule),
+                seen=tr("{acl} on {table} {name}", acl=str(rule), table=table, name=parent["name"]),
+                affected=pods,
+                facts={"uuid": acl["_uuid"]},
+            )
+
+
+def _affected_pods(state: ClusterState, rule: AclRule, table: str, parent: Row) -> list[str]:
+    """Return the pods whose traffic an ACL can drop, or for which it can override a drop of Kube-OVN."""
+    try:
+        may_match = _matcher(rule)
+    except ExpressionError:  # OVN ignores it
+        return []
+    ports = parent["ports"]
+    if not rule.drops and not _outranks(state, rule, table, parent["_uuid"]):
+        ports = [
+            port
+            for port in ports
+            if any(
+                state.shared(_outranks, rule, GROUPS, group) for group in state.lookup(FILTERING_GROUPS, port)
+            )
+        ]
+    nics = [nic for port in ports if (nic := running_nic(state, port))]
+    matching = list(filter(may_match, nics))
+    if rule.drops and not matching and "port ==" not in rule.match:
+        matching = nics  # it still applies at the port to the router
+    return sorted(set(map(pod_key, matching)))
+
+
+def _outranks(state: ClusterState, rule: AclRule, table: str, uuid: str) -> bool:
+    """Return whether an ACL is evaluated before one by which Kube-OVN drops packets in a port group or switch."""
+    others = (
+        AclRule.of_row(acl)
+        for acl in acl_rows(state, state.row(table, uuid, ("acls",)))
+        if not is_by_hand(acl)
+    )
+    return any(
+        other.drops
+        and (other.direction, other.after_lb) == (rule.direction, rule.after_lb)
+        and (rule.tier == other.tier or (rule.tier < other.tier and rule.action != "pass"))
+        and (rule.tier, -rule.priority) <= (other.tier, -other.priority)
+        for other in others
+    )
+
+
+def _matcher(rule: AclRule) -> Callable[[Endpoint], bool]:
+    """Return a test for whether an ACL can match an IP packet at the port of a NIC. Raises ExpressionError."""
+    direction = next(direction for direction in DIRECTIONS if direction.acl_direction == rule.direction)
+    scope = Scope(DEFAULT, lambda _: None, lambda _: None, _port_number, bool)
+    keys = {
+        ip: scope.symbols[name].key or name for ip in _ETHERNET_TYPES for name in [f"{ip}.{direction.local}"]
+    }
+    _, may_scope = scope.partial(dict.fromkeys((direction.port_field, "eth.type", *keys.values()), -1))
+    test = compile_match(parse(rule.match), may_scope)
+
+    def may_match(nic: Endpoint) -> bool:
+        port = {**EMPTY, direction.port_field: _port_number(nic.lsp)}
+        families = ((ip_field(address), int(ip_address(address))) for address in nic.ips)
+        return any(
+            test(port | {"eth.type": _ETHERNET_TYPES[ip], keys[ip]: address}) for ip, address in families
+        )
+
+    return may_match
+
+
+def _port_number(port: str) -> int:
+    return crc32(port.encode())

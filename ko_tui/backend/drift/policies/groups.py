@@ -1,0 +1,350 @@
+"""Compare the port group, the ACLs and the address sets of one policy or security group with the rows it needs."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Collection, Iterable, Iterator, Mapping
+from functools import cached_property
+from typing import Any, NamedTuple
+
+from ko_tui.backend.cluster.addresses import in_networks, parse_networks
+from ko_tui.backend.cluster.endpoints import Endpoint
+from ko_tui.backend.drift.difference import Difference, DifferenceType, owner_ref
+from ko_tui.backend.drift.policies.acls import (
+    ALTERED,
+    DROPS,
+    NOT_IN_FORCE,
+    TOO_CLOSED,
+    TOO_OPEN,
+    AclChange,
+    acl_changes,
+    acl_rows,
+)
+from ko_tui.backend.drift.policies.targets import (
+    PORTS,
+    is_cluster_ip,
+    pod_key,
+    pods_with_address,
+    running_nic,
+)
+from ko_tui.backend.drift.releases import is_recorded
+from ko_tui.backend.drift.state import ClusterState, Index
+from ko_tui.backend.objects import KubeObject
+from ko_tui.backend.views import Pod, Subnet
+from ko_tui.backend.writers.northbound import address_sets_in, without_host_bits
+from ko_tui.backend.writers.policies.rows import AddressSetSpec, PolicyRows
+from ko_tui.i18n import tr
+from ko_tui.ovn.ovsdb.rows import Row
+
+GROUPS = "Port_Group"
+SETS = "Address_Set"
+STALE_MEMBER = "drift.policy_stale_member"
+STALE_ADDRESS = "drift.policy_stale_address"
+_OPPOSITE = {TOO_OPEN: TOO_CLOSED, TOO_CLOSED: TOO_OPEN}
+
+SET_USERS = Index(
+    "ACL", lambda acl: ((name, acl["_uuid"]) for name in address_sets_in(acl["match"])), ("match",)
+)
+"""The UUIDs of the ACLs that refer to an address set."""
+
+
+class FilterScope(NamedTuple):
+    """The connections that a difference can change, as its fact ``scope``: those in these ACL ``directions``.
+
+    Without a ``peer``, they are those of its affected pods. With that address or CIDR, they are those between it and
+    the pods ``members``; None stands for the pods of any security group.
+    """
+
+    directions: frozenset[str]
+    peer: str = ""
+    members: frozenset[str] | None = None
+
+
+def policy_difference(
+    kind: str, item: KubeObject, key: str, difference: DifferenceType, scope: FilterScope, **fields: Any
+) -> Difference:
+    """Return a difference of an object, whose kind selects the advice."""
+    fields["inputs"] = [item, *fields.get("inputs", ())]
+    facts = {"owner_name": item.name, "owner_namespace": item.namespace, "scope": scope}
+    return Difference(key=key, type=difference, owner=owner_ref(kind, item), case=kind, facts=facts, **fields)
+
+
+def acl_difference(
+    kind: str, item: KubeObject, change: AclChange, *, key: str = "", **fields: Any
+) -> Difference:
+    """Return the difference for an ACL. ``key`` replaces that of the change."""
+    difference: DifferenceType = "different" if change.expected else "stale"
+    return policy_difference(
+        kind,
+        item,
+        key or change.key,
+        difference if change.actual else "missing",
+        FilterScope(frozenset(acl.direction for acl in (change.expected, change.actual) if acl)),
+        table="ACL",
+        uuid=change.uuid,
+        expected=str(change.expected or ""),
+        actual=str(change.actual or ""),
+        seen=change.describe(),
+        **fields,
+    )
+
+
+class GroupComparison:
+    """Compares one policy. ``needed`` has the rows for its running pods; ``permitted`` returns those for all pods.
+
+    The controller is free to add a pod that is starting, and to keep one that is ending.
+    """
+
+    def __init__(
+        self,
+        state: ClusterState,
+        kind: str,
+        item: KubeObject,
+        needed: PolicyRows,
+        permitted: Callable[[], PolicyRows],
+    ) -> None:
+        self._state = state
+        self._kind = kind
+        self._item = item
+        self._needed = needed
+        self._find_permitted = permitted
+        self.group = state.named(GROUPS, needed.port_group)
+        self._acls = acl_rows(state, self.group)
+
+    def differences(self, *, is_shared: bool = False) -> Iterator[Difference]:
+        """Yield all differences. A port group that ``is_shared`` also has the members of other owners."""
+        if self.group is None:
+            if self._pods and self._needed.acls:
+                yield self._of_all_members(
+                    tr("port group {name} does not exist", name=self._needed.port_group), GROUPS
+                )
+            return
+        members = {self._state.uuid_of(PORTS, nic.lsp): nic for nic in self._needed.members}
+        if self._needed.acls:
+            yield from self._missing_members(self.group, members)
+        if self.group["acls"] and not is_shared:
+            yield from self._stale_members(self.group, members)
+        if self._needed.members:
+            yield from self._acl_differences()
+        if not is_recorded(self._state.release):
+            return
+        for address_set in self._needed.address_sets:
+            yield from self._set_differences(address_set)
+
+    @cached_property
+    def _permitted(self) -> PolicyRows:
+        return self._find_permitted()
+
+    @cached_property
+    def _pods(self) -> list[str]:
+        """The keys of the pods that it applies to. One without a port has its own difference."""
+        return sorted({pod_key(nic) for nic in self._needed.members if self._state.uuid_of(PORTS, nic.lsp)})
+
+    @cached_property
+    def _oldest_pod(self) -> list[KubeObject]:
+        """The pod for which the controller first had to write the ACLs, if there is one."""
+        pods = filter(None, (self._state.object("Pod", key) for key in self._pods))
+        return sorted(pods, key=lambda pod: pod.metadata.creation_timestamp)[:1]
+
+    def _difference(
+        self, key: str, difference: DifferenceType, scope: FilterScope | None = None, **fields: Any
+    ) -> Difference:
+        return policy_difference(self._kind, self._item, key, difference, scope or self._scope, **fields)
+
+    @cached_property
+    def _scope(self) -> FilterScope:
+        """The directions in which it filters."""
+        directions = [
+            *(acl.direction for acl in self._needed.acls if not acl.is_basic),
+            *(acl["direction"] for acl in self._acls),
+        ]
+        return FilterScope(frozenset(directions))
+
+    def _of_all_members(self, seen: str, table: str) -> Difference:
+        return self._difference(
+            NOT_IN_FORCE,
+            "missing",
+            table=table,
+            row=self._needed.port_group,
+            seen=seen,
+            affected=self._pods,
+            inputs=self._oldest_pod,
+        )
+
+    def _missing_members(self, group: Row, members: Mapping[str, Endpoint]) -> Iterator[Difference]:
+        for uuid in sorted(members.keys() - {"", *group["ports"]}):
+            nic = members[uuid]
+            seen = tr("port group {name} lacks {port}", name=group["name"], port=nic.lsp)
+            yield self._difference(
+                NOT_IN_FORCE, "missing", expected=nic.lsp, seen=seen, **self._member_fields(group, nic)
+            )
+
+    def _stale_members(self, group: Row, members: Mapping[str, Endpoint]) -> Iterator[Difference]:
+        for uuid in sorted(set(group["ports"]) - members.keys()):
+            nic = running_nic(self._state, uuid)
+            if nic is not None and nic.lsp not in self._permitted_ports:
+                seen = tr("port group {name} still has {port}", name=group["name"], port=nic.lsp)
+                yield self._difference(
+                    STALE_MEMBER, "stale", actual=nic.lsp, seen=seen, **self._member_fields(group, nic)
+                )
+
+    def _member_fields(self, group: Row, nic: Endpoint) -> dict[str, Any]:
+        pod = self._state.object("Pod", pod_key(nic))
+        where = {"table": GROUPS, "row": group["name"], "uuid": group["_uuid"], "column": "ports"}
+        return where | {"affected": [pod_key(nic)], "inputs": [pod] if pod else []}
+
+    @cached_property
+    def _permitted_ports(self) -> set[str]:
+        return {nic.lsp for nic in self._permitted.members}
+
+    @cached_property
+    def acl_changes(self) -> list[AclChange]:
+        """How the ACLs differ, without those that can match no packet and those that other releases write."""
+        needed = self._needed
+        empty = {entry.name for entry in needed.address_sets if not entry.addresses}
+        effective = [
+            acl
+            for acl in needed.acls
+            if not any(_needs_member(acl.match, name) for name in empty.intersection(acl.address_sets))
+        ]
+        changes = acl_changes(self._state, self._acls, effective, [*needed.acls, *needed.idle_acls])
+        if any(change.actual for change in changes):
+            permitted = [*needed.acls, *needed.idle_acls, *self._permitted.acls, *self._permitted.idle_acls]
+            changes = acl_changes(self._state, self._acls, effective, permitted)
+        return [change for change in changes if change.expected or not _is_harmless(change, empty)]
+
+    def _acl_differences(self) -> Iterator[Difference]:
+        """Yield the ACLs that are missing, altered, or not needed."""
+        name = self._needed.port_group
+        if not self.acl_changes or not self._pods:
+            return
+        if not self._acls:
+            yield self._of_all_members(tr("port group {name} has no ACLs", name=name), "ACL")
+        elif is_recorded(self._state.release):
+            for change in self.acl_changes:
+                yield acl_difference(
+                    self._kind, self._item, change, row=name, affected=self._pods, inputs=self._oldest_pod
+                )
+
+    def _set_differences(self, wanted: AddressSetSpec) -> Iterator[Difference]:
+        row = self._state.named(SETS, wanted.name, ("addresses",))
+        actual = set(row["addresses"]) if row else set()
+        needed = set(wanted.addresses)
+        if actual == needed and (row or wanted.name not in self._excepted):
+            return
+        users = self._users(wanted.name)
+        keys = {_key_of_use(acl["match"], acl["action"], wanted.name) for acl in users}
+        if not keys:
+            return
+        key = keys.pop() if len(keys) == 1 else ALTERED
+        directions = frozenset(acl["direction"] for acl in users)
+        if row is None:
+            seen = tr("address set {name} does not exist", name=wanted.name)
+            key = (
+                TOO_CLOSED if wanted.name in self._excepted else key
+            )  # OVN ignores an ACL with an unknown set
+            yield self._difference(
+                key,
+                "missing",
+                FilterScope(directions),
+                table=SETS,
+                row=wanted.name,
+                seen=seen,
+                affected=self._pods,
+                inputs=self._oldest_pod,
+            )
+            return
+        missing = _normalized(needed - actual)
+        stale = _normalized(actual - needed)
+        where = {"table": SETS, "row": wanted.name, "uuid": row["_uuid"], "column": "addresses"}
+        members = (
+            None if self._kind == "SecurityGroup" else frozenset(self._pods)
+        )  # other groups also use its sets
+        scope = FilterScope(directions, members=members)
+        for address in sorted(missing - stale - actual):
+            yield self._address_difference(key, "missing", address, scope, expected=address, **where)
+        for address in self._stale_addresses(wanted.name, stale - missing - needed):
+            stale_key = STALE_ADDRESS if _is_free(self._state, address) else _OPPOSITE.get(key, key)
+            yield self._address_difference(stale_key, "stale", address, scope, actual=address, **where)
+
+    @cached_property
+    def _excepted(self) -> set[str]:
+        """The names of the sets with the exceptions of the rules that have peers."""
+        filled = {entry.name for entry in self._needed.address_sets if entry.addresses}
+        sets = (acl.address_sets for acl in self._needed.acls)
+        return {name for names in sets if names and names[0] in filled for name in names[1:]}
+
+    def _users(self, name: str) -> list[Row]:
+        """Return the ACLs that refer to an address set, unless they apply to no pod."""
+        if self._kind != "SecurityGroup" and not self._pods:
+            return []
+        return [acl for uuid in self._state.lookup(SET_USERS, name) if (acl := self._state.row("ACL", uuid))]
+
+    def _stale_addresses(self, name: str, addresses: Collection[str]) -> Iterator[str]:
+        if not addresses:
+            return
+        permitted = {
+            ip for entry in self._permitted.address_sets if entry.name == name for ip in entry.addresses
+        }
+        for address in sorted(addresses):
+            if address not in permitted and not self._is_service_peer(address):
+                yield address
+
+    def _is_service_peer(self, address: str) -> bool:
+        """Return whether an address is a cluster IP. Releases before 1.16 add them, but ACLs see the endpoint."""
+        ranges = self._state.flags.service_cluster_ip_range or ""
+        if self._kind != "NetworkPolicy" or not _is_address(address):
+            return False
+        return in_networks(address, ranges) or is_cluster_ip(self._state, address)
+
+    def _address_difference(
+        self, key: str, difference: DifferenceType, address: str, scope: FilterScope, **fields: Any
+    ) -> Difference:
+        pods = [pod for pod in pods_with_address(self._state, address) if Pod(pod).is_running]
+        peer = tr("{address} ({pod})", address=address, pod=pods[0].key) if pods else address
+        seen = (
+            tr("address set {name} lacks {peer}", name=fields["row"], peer=peer)
+            if difference == "missing"
+            else tr("address set {name} still has {peer}", name=fields["row"], peer=peer)
+        )
+        affected = [pod.key for pod in pods] or self._pods
+        return self._difference(
+            key, difference, scope._replace(peer=address), seen=seen, affected=affected, inputs=pods, **fields
+        )
+
+
+def _needs_member(match: str, name: str) -> bool:
+    """Return whether a match requires an address to be in a set."""
+    return f"== ${name} " in f"{match} "
+
+
+def _is_harmless(change: AclChange, empty_sets: Iterable[str]) -> bool:
+    """Return whether an ACL that is not needed allows only a gateway, or depends on a set without addresses."""
+    acl = change.actual
+    if acl is None or acl.action in DROPS:
+        return False
+    is_for_gateway = acl.action == "allow-stateless" and "port == @" not in acl.match
+    return is_for_gateway or any(_needs_member(acl.match, name) for name in empty_sets)
+
+
+def _key_of_use(match: str, action: str, name: str) -> str:
+    if action == "pass":
+        return ALTERED
+    return TOO_OPEN if (action in DROPS) == _needs_member(match, name) else TOO_CLOSED
+
+
+def _normalized(addresses: Iterable[str]) -> set[str]:
+    return {
+        without_host_bits(address) if "/" in address and parse_networks(address) else address
+        for address in addresses
+    }
+
+
+def _is_address(text: str) -> bool:
+    return "/" not in text and "," not in text and bool(parse_networks(text))
+
+
+def _is_free(state: ClusterState, address: str) -> bool:
+    """Return whether an address belongs to a Subnet, but to no running pod."""
+    if not _is_address(address) or any(Pod(pod).is_running for pod in pods_with_address(state, address)):
+        return False
+    return any(in_networks(address, Subnet(item).cidr_block) for item in state.objects("Subnet"))

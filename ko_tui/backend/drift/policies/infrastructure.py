@@ -1,0 +1,98 @@
+"""Compare the ACLs of Subnets and of nodes with their rows."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+from msgspec.structs import replace
+
+from ko_tui.backend.drift.difference import Difference
+from ko_tui.backend.drift.policies.acls import DROPS, acl_changes, acl_rows
+from ko_tui.backend.drift.policies.groups import GROUPS, acl_difference
+from ko_tui.backend.drift.policies.network_policies import is_enforced, is_node_group
+from ko_tui.backend.drift.policies.targets import pod_keys
+from ko_tui.backend.drift.releases import is_recorded
+from ko_tui.backend.drift.state import ClusterState, Index
+from ko_tui.backend.objects import KubeObject
+from ko_tui.backend.views import Node, Subnet
+from ko_tui.backend.writers.policies.node_acls import node_acls, node_port_group
+from ko_tui.backend.writers.policies.subnets import custom_acls, private_acls
+from ko_tui.ovn.ovsdb.rows import Row
+
+SWITCHES = "Logical_Switch"
+NODE_ACL_DELAY = 90.0  # seconds; the controller writes them once a minute
+_FIRST_RELEASE_WATCHING_EAST_WEST = (1, 16)
+
+
+def _filtered_ports(group: Row) -> Iterator[tuple[str, str]]:
+    if group["acls"] and not is_node_group(group):
+        yield from ((port, group["_uuid"]) for port in group["ports"])
+
+
+FILTERING_GROUPS = Index(GROUPS, _filtered_ports, ("name", "acls", "ports", "external_ids"))
+"""The port groups of the policies and security groups that apply to a port, by their UUIDs."""
+
+
+def compare_subnet_acls(state: ClusterState, item: KubeObject) -> Iterator[Difference]:
+    """Yield the differences in the ACLs for ``private``, ``allowSubnets`` and ``acls``."""
+    subnet = Subnet(item)
+    switch = state.named(SWITCHES, subnet.name, ("acls",))
+    if switch is None or subnet.is_terminating or not (switch["acls"] or subnet.private or subnet.acls):
+        return
+    join = state.object("Subnet", state.flags.node_switch)
+    private = list(private_acls(subnet, Subnet(join).cidrs if join else ()))
+    rows = acl_rows(state, switch)
+    variants = (
+        acl_changes(state, rows, [*private, *custom_acls(spec, private)])
+        for spec in _written_specs(state, item)
+    )
+    changes = next(variants)
+    if not all(variants):
+        return
+    if changes and (is_recorded(state.release) or not switch["acls"]):
+        pods = pod_keys(state, (state.row(SWITCHES, switch["_uuid"], ("ports",)) or {})["ports"])
+        for change in changes:
+            key = "" if pods else "drift.subnet_acls_unused"
+            yield acl_difference("Subnet", item, change, key=key, row=subnet.name, affected=pods)
+
+
+def _written_specs(state: ClusterState, item: KubeObject) -> Iterator[Subnet]:
+    """Yield a Subnet, then as it may have been written. Before 1.16, ``allowEWTraffic`` waits for another edit."""
+    subnet = Subnet(item)
+    yield subnet
+    if state.release < _FIRST_RELEASE_WATCHING_EAST_WEST and item.metadata.generation != 1:
+        yield Subnet(replace(item, spec=item.spec | {"allowEWTraffic": not subnet.allows_east_west_traffic}))
+
+
+def compare_node_acls(state: ClusterState, item: KubeObject) -> Iterator[Difference]:
+    """Yield the differences in the ACLs that let a node reach those of its pods that a policy isolates."""
+    node = Node(item)
+    policy = state.shared(_oldest_policy)
+    uuid = state.uuid_of(GROUPS, node_port_group(node)) if policy and node.ovn_annotation("port_name") else ""
+    group = state.row(GROUPS, uuid, ("name", "acls", "ports"))
+    if policy is None or group is None:
+        return
+    changes = acl_changes(state, acl_rows(state, group), node_acls(node))
+    changes = [
+        change for change in changes if change.expected or (change.actual and change.actual.action in DROPS)
+    ]
+    if changes and (is_recorded(state.release) or not group["acls"]):
+        pods = pod_keys(state, [port for port in group["ports"] if state.lookup(FILTERING_GROUPS, port)])
+        if not pods:
+            return
+        for change in changes:
+            yield acl_difference(
+                "Node",
+                item,
+                change,
+                key="drift.node_acls",
+                row=group["name"],
+                affected=pods,
+                inputs=[] if group["acls"] else [policy],
+                delay=NODE_ACL_DELAY,
+            )
+
+
+def _oldest_policy(state: ClusterState) -> KubeObject | None:
+    policies = state.objects("NetworkPolicy") if is_enforced(state, "NetworkPolicy") else ()
+    return min(policies, key=lambda policy: policy.metadata.creation_timestamp, default=None)

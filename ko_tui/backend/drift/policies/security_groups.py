@@ -1,0 +1,120 @@
+"""Compare SecurityGroups with their rows, and with the port group that drops what none of them allows."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+
+from ko_tui.backend.cluster.addresses import split_addresses
+from ko_tui.backend.cluster.endpoints import Endpoint
+from ko_tui.backend.drift.difference import Difference
+from ko_tui.backend.drift.policies.acls import acl_rows
+from ko_tui.backend.drift.policies.groups import GROUPS, FilterScope, GroupComparison, policy_difference
+from ko_tui.backend.drift.policies.targets import PORTS, pod_key, pod_nics, running_nic
+from ko_tui.backend.drift.releases import RECORDED_RELEASES
+from ko_tui.backend.drift.state import ClusterState, Index
+from ko_tui.backend.objects import KubeObject
+from ko_tui.backend.writers.northbound import DENY_ALL_GROUP, DIRECTIONS
+from ko_tui.backend.writers.policies.rows import PolicyRows
+from ko_tui.backend.writers.policies.security_groups import (
+    MEMBER_PREFIX,
+    deny_all_acls,
+    port_addresses,
+    security_group_rows,
+)
+from ko_tui.i18n import tr
+from ko_tui.ovn.ovsdb.rows import Row
+from ko_tui.ovn.row_names import security_group_port_group
+
+KIND = "SecurityGroup"
+_ANNOTATION = ".kubernetes.io/security_groups"
+
+
+def _group_entries(pod: KubeObject) -> Iterator[tuple[str, str]]:
+    for name, value in pod.metadata.annotations.items():
+        if name.endswith(_ANNOTATION):
+            yield from ((group, pod.key) for group in split_addresses(value))
+
+
+_PODS_OF_GROUP = Index("Pod", _group_entries)
+
+
+def compare_security_group(state: ClusterState, group: KubeObject) -> Iterator[Difference]:
+    """Yield the differences of a SecurityGroup. Its ACLs may still have the form of the release before an upgrade."""
+    if group.metadata.deletion_timestamp:
+        return
+    nics = _member_nics(state, group.name)
+    running = [nic for nic in nics if nic.phase == "Running"]
+    comparisons = (
+        _comparison(state, group, release, running, nics) for release in (state.release, *RECORDED_RELEASES)
+    )
+    own = next(comparisons)
+    if own.acl_changes:
+        own = next((other for other in comparisons if not other.acl_changes), own)
+    yield from own.differences()
+    if running and own.group:
+        yield from _deny_all_differences(state, group, running)
+
+
+def compare_deny_all(state: ClusterState, row: Row) -> Iterator[Difference]:
+    """Yield the pods that have no security group, but are in the port group that drops all their traffic."""
+    group = state.row(GROUPS, row["_uuid"]) if row["name"] == DENY_ALL_GROUP else None
+    if not group or not group["acls"]:
+        return
+    for uuid in group["ports"]:
+        nic = running_nic(state, uuid)
+        pod = state.object("Pod", pod_key(nic)) if nic and not nic.security_groups else None
+        if nic is not None and pod is not None:
+            yield policy_difference(
+                "Pod",
+                pod,
+                "drift.deny_all_member",
+                "stale",
+                FilterScope(frozenset(direction.acl_direction for direction in DIRECTIONS)),
+                table=GROUPS,
+                row=DENY_ALL_GROUP,
+                column="ports",
+                actual=nic.lsp,
+                seen=tr("port group {name} still has {port}", name=DENY_ALL_GROUP, port=nic.lsp),
+                affected=[pod.key],
+            )
+
+
+def _member_nics(state: ClusterState, group: str) -> list[Endpoint]:
+    keys = sorted(state.lookup(_PODS_OF_GROUP, group))
+    return [nic for key in keys for nic in pod_nics(state, key) if group in nic.security_groups]
+
+
+def _comparison(
+    state: ClusterState,
+    group: KubeObject,
+    release: tuple[int, int],
+    running: Sequence[Endpoint],
+    nics: Sequence[Endpoint],
+) -> GroupComparison:
+    row = state.named(GROUPS, security_group_port_group(group.name))
+    acls = acl_rows(state, row)
+    needed = security_group_rows(group, running, [ip for nic in running for ip in nic.ips], release, acls)
+
+    def permitted() -> PolicyRows:
+        return security_group_rows(
+            group, nics, _possible_addresses(state, group.name, nics, row), release, acls
+        )
+
+    return GroupComparison(state, KIND, group, needed, permitted)
+
+
+def _possible_addresses(
+    state: ClusterState, group: str, nics: Sequence[Endpoint], row: Row | None
+) -> list[str]:
+    """Return the addresses of the pods, and all that the ports of the group may use: also VIPs, and stopped VMs."""
+    ports = filter(None, (state.row(PORTS, uuid) for uuid in (row["ports"] if row else ())))
+    members = (port for port in ports if port["external_ids"].get(f"{MEMBER_PREFIX}{group}") == "true")
+    return [*(ip for nic in nics for ip in nic.ips), *(ip for port in members for ip in port_addresses(port))]
+
+
+def _deny_all_differences(
+    state: ClusterState, group: KubeObject, running: Sequence[Endpoint]
+) -> Iterator[Difference]:
+    """Yield what keeps the traffic that a group does not allow from being dropped."""
+    rows = PolicyRows(DENY_ALL_GROUP, {}, running, list(deny_all_acls(state.release)))
+    yield from GroupComparison(state, KIND, group, rows, lambda: rows).differences(is_shared=True)

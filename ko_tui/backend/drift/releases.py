@@ -1,0 +1,14 @@
+"""The releases of Kube-OVN whose rows are known."""
+
+from __future__ import annotations
+
+RECORDED_RELEASES = ((1, 16), (1, 15), (1, 14))
+"""The releases that the writers are tested against, newest first."""
+NEWEST_RELEASE = RECORDED_RELEASES[0]
+OLDEST_RECORDED = RECORDED_RELEASES[-1]
+OLDEST_RELEASE = (1, 12)
+
+
+def is_recorded(release: tuple[int, int] | None) -> bool:
+    """Return whether the writers are tested against a release. Of others, only the basic rows are compared."""
+    return release in RECORDED_RELEASES

@@ -1,0 +1,253 @@
+"""The objects and rows that a comparison reads. Each read is recorded, so that a change repeats only its readers."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Collection, Hashable, Iterable, Iterator, Sequence
+from contextlib import contextmanager
+from typing import Any, Generic, TypeVar, cast
+
+from ko_tui.backend.cluster.connection import Cluster
+from ko_tui.backend.cluster.controller import controller_flags, controller_release
+from ko_tui.backend.cluster.kinds import KINDS
+from ko_tui.backend.drift.difference import NotCheckedError
+from ko_tui.backend.drift.readers import Readers, Reads
+from ko_tui.backend.drift.releases import NEWEST_RELEASE, OLDEST_RELEASE
+from ko_tui.backend.drift.sources import Change, ObjectStore, list_kind, not_checked, row_changes
+from ko_tui.backend.objects import KubeObject
+from ko_tui.backend.source import NotFoundError
+from ko_tui.errors import KoError
+from ko_tui.i18n import tr
+from ko_tui.ovn.ovsdb.database import Database, Table
+from ko_tui.ovn.ovsdb.rows import Row
+
+T = TypeVar("T")
+V = TypeVar("V", bound=Hashable)
+
+
+class Index(Generic[V]):
+    """Values by key, from the objects of a kind or the rows of a table. Define it once, at module level.
+
+    ``entries`` gets a KubeObject, or a Row with ``columns``, and returns its pairs of key and value. It must read
+    nothing else. A comparison that looks up a key is repeated only if the values of that key change.
+    """
+
+    def __init__(
+        self, source: str, entries: Callable[[Any], Iterable[tuple[Hashable, V]]], columns: Sequence[str] = ()
+    ) -> None:
+        self.source = source
+        self.entries = entries
+        self.columns = columns
+
+
+class _IndexContents:
+    """The values of each key, with the number of objects or rows that have that entry."""
+
+    def __init__(self, index: Index[Any], items: Iterable[Any]) -> None:
+        self.index = index
+        self.values: dict[Hashable, dict[Any, int]] = {}
+        for item in items:
+            for key, value in dict.fromkeys(index.entries(item)):
+                counts = self.values.setdefault(key, {})
+                counts[value] = counts.get(value, 0) + 1
+
+    def replace(self, old: Any, new: Any) -> Iterator[Hashable]:
+        """Replace an object or row, either of which may be None, and yield the keys whose entries change."""
+        before = set() if old is None else set(self.index.entries(old))
+        after = set() if new is None else set(self.index.entries(new))
+        for key, value in before ^ after:
+            counts = self.values.setdefault(key, {})
+            counts[value] = counts.get(value, 0) + (1 if (key, value) in after else -1)
+            if not counts[value]:
+                del counts[value]
+            if not counts:
+                del self.values[key]
+            yield key
+
+
+class _RecordingDatabase(Database):
+    """A database that records each table that is asked for as a read of all its rows."""
+
+    def __init__(self, database: Database, record: Callable[[str], None]) -> None:
+        super().__init__(database.name, database.version, database.tables, database.schema)
+        self._record = record
+
+    def table(self, name: str) -> Table:
+        self._record(name)
+        return super().table(name)
+
+
+class ClusterState:
+    """The objects of a cluster and its northbound database. Callers must not change what it returns.
+
+    A read of a kind that cannot be listed raises NotCheckedError; a kind that is not installed has no objects.
+    Reads through ``cluster`` are not recorded: declare them with :meth:`objects`. A state that ``is_narrow`` requests
+    single objects and namespaces in place of whole kinds, and cannot be updated.
+    """
+
+    def __init__(self, cluster: Cluster, database: Database, *, is_narrow: bool = False) -> None:
+        self.cluster = cluster
+        self.flags = controller_flags(cluster)
+        self.image_release = controller_release(cluster)
+        self._database = database
+        self._is_narrow = is_narrow
+        self._stores: dict[str, ObjectStore] = {}
+        self._indexes: dict[Index[Any], _IndexContents] = {}
+        self._shared: dict[Hashable, Any] = {}
+        self._shared_readers = Readers[Hashable]()
+        self._reads: Reads = set()
+
+    @property
+    def release(self) -> tuple[int, int]:
+        """The release of kube-ovn-controller. Raises NotCheckedError if it is unknown or its rows are."""
+        release = self.image_release
+        if release is None:
+            raise NotCheckedError(tr("The image of kube-ovn-controller has no version in its tag."))
+        if not OLDEST_RELEASE <= release <= NEWEST_RELEASE:
+            name = "{}.{}".format(*release)
+            raise NotCheckedError(tr("The rows of Kube-OVN {release} are not known.", release=name))
+        return release
+
+    def object(self, kind: str, key: str) -> KubeObject | None:
+        """Return the object ``namespace/name`` or ``name``, or None."""
+        self._reads.add(hash((kind, key)))
+        if not self._is_narrow or kind in self._stores:
+            return self._store(kind).by_key.get(key)
+        namespace, _, name = key.rpartition("/")
+        try:
+            return self.cluster.source.get(KINDS[kind], namespace, name) if name else None
+        except NotFoundError:
+            return None
+        except KoError as error:
+            raise not_checked(error) from None
+
+    def objects(self, kind: str, namespace: str = "") -> Collection[KubeObject]:
+        """Return the objects of a kind, or those in a namespace. Any change of one of them repeats the caller."""
+        self._reads.add(hash((kind, namespace, None)))
+        if not namespace:
+            return self._store(kind).by_key.values()
+        if self._is_narrow and kind not in self._stores:
+            return list_kind(self.cluster, kind, namespace)
+        return self._store(kind).by_namespace.get(namespace, {}).values()
+
+    def row(self, table: str, uuid: str, columns: Sequence[str] = ()) -> Row | None:
+        """Return a row, or None. Sets are tuples. ``columns`` limits what is decoded."""
+        self._reads.add(hash((table, uuid)))
+        return self._database.table(table).get(uuid, columns)
+
+    def uuid_of(self, table: str, name: str) -> str:
+        """Return the UUID of the row with a name, or "". Changes of its other columns do not repeat the caller."""
+        return next(iter(self.lookup(_name_index(table), name)), "")
+
+    def named(self, table: str, name: str, columns: Sequence[str] = ()) -> Row | None:
+        """Return the row with a name, or None."""
+        uuid = self.uuid_of(table, name)
+        return self.row(table, uuid, columns) if uuid else None
+
+    @property
+    def database(self) -> Database:
+        """The northbound database. Any change in a table that is read through it repeats the caller."""
+        return _RecordingDatabase(self._database, lambda table: self._reads.add(hash((table, "", None))))
+
+    def lookup(self, index: Index[V], key: Hashable) -> Collection[V]:
+        """Return the values that an index has for a key."""
+        self._reads.add(hash((index, key)))
+        if index.source in KINDS:
+            self._store(index.source)  # raises if the kind could not be listed
+        if index not in self._indexes:
+            self._indexes[index] = _IndexContents(index, self.items(index.source, index.columns))
+        return self._indexes[index].values.get(key, ())
+
+    def shared(self, function: Callable[..., T], *arguments: Hashable) -> T:
+        """Return ``function(state, *arguments)``, which is called again only after something that it read changes."""
+        key = (function, *arguments)
+        self._reads.add(hash(key))
+        if key not in self._shared:
+            outer = self._reads
+            with self.recording() as reads:
+                try:
+                    self._shared[key] = function(self, *arguments)
+                except NotCheckedError:
+                    outer |= reads
+                    raise
+            self._shared_readers.put(key, reads)
+        return cast(T, self._shared[key])
+
+    def items(self, source: str, columns: Sequence[str] = ()) -> Iterable[Any]:
+        """Return the objects of a kind or the rows of a table, without recording the read."""
+        if source in KINDS:
+            return self._store(source).by_key.values()
+        return self._database.table(source).rows(columns)
+
+    @contextmanager
+    def recording(self) -> Iterator[Reads]:
+        """Collect what the block reads."""
+        outer = self._reads
+        self._reads = set()
+        try:
+            yield self._reads
+        finally:
+            self._reads = outer
+
+    @property
+    def kinds(self) -> Collection[str]:
+        """The kinds that have been listed."""
+        return self._stores.keys()
+
+    def update(self, database: Database) -> tuple[Reads, dict[str, set[str]]]:
+        """Take a newer database and the current objects. Return the outdated reads, and the keys that changed."""
+        old_database = self._database
+        self._database = database
+        outdated: Reads = set()
+        changed: dict[str, set[str]] = {}
+        for kind, store in self._stores.items():
+            was_listed = store.failure is None
+            changes = store.update(self.cluster)
+            if was_listed != (store.failure is None):
+                outdated.add(hash(kind))
+            changed[kind] = {change.key for change in changes}
+            outdated.update(hash((kind, key.rpartition("/")[0], None)) for key in changed[kind])
+            outdated.update(self._update_indexes(kind, changes))
+        for table in database.tables:
+            changes = row_changes(old_database.table(table), database.table(table))
+            changed[table] = {change.key for change in changes}
+            outdated.update(self._update_indexes(table, changes))
+        for source, keys in changed.items():
+            outdated.update(hash((source, key)) for key in keys)
+            outdated.update([hash((source, "", None))] if keys else ())
+        self._forget_shared(outdated)
+        return outdated, changed
+
+    def _forget_shared(self, outdated: Reads) -> None:
+        """Remove the shared values that depend on outdated reads, and add the reads of these values."""
+        reads = outdated
+        while keys := set(self._shared_readers.of(reads)):
+            for key in keys:
+                del self._shared[key]
+                self._shared_readers.put(key, ())
+            reads = set(map(hash, keys))
+            outdated |= reads
+
+    def _update_indexes(self, source: str, changes: Sequence[Change]) -> Iterator[int]:
+        for index, contents in self._indexes.items():
+            if index.source == source:
+                for change in changes:
+                    yield from (hash((index, key)) for key in contents.replace(change.old, change.new))
+
+    def _store(self, kind: str) -> ObjectStore:
+        self._reads.add(hash(kind))
+        store = self._stores.get(kind)
+        if store is None:
+            store = self._stores[kind] = ObjectStore(kind)
+            store.update(self.cluster)
+        if store.failure is not None:
+            raise store.failure.with_traceback(None)
+        return store
+
+
+_NAME_INDEXES: dict[str, Index[str]] = {}
+
+
+def _name_index(table: str) -> Index[str]:
+    if table not in _NAME_INDEXES:
+        _NAME_INDEXES[table] = Index(table, lambda row: ((row["name"], row["_uuid"]),), ("name",))
+    return _NAME_INDEXES[table]

@@ -1,0 +1,54 @@
+"""A typed, read-only view of an Event, like those in ``views.py``."""
+
+from __future__ import annotations
+
+from ko_tui.backend.json_fields import text_field
+from ko_tui.backend.views import ObjectView
+
+
+class Event(ObjectView):
+    __slots__ = ()
+
+    @property
+    def reason(self) -> str:
+        return self.raw.reason
+
+    @property
+    def message(self) -> str:
+        """Its text; "" in a snapshot, except for the warnings about pods of Kube-OVN."""
+        return self.raw.message
+
+    @property
+    def count(self) -> int:
+        return self.raw.count or 1
+
+    @property
+    def last_seen(self) -> str:
+        """When it last occurred (RFC 3339)."""
+        return self.raw.last_timestamp or self.raw.metadata.creation_timestamp
+
+    @property
+    def component(self) -> str:
+        """The program that reported it."""
+        return text_field(self.raw.source or {}, "component")
+
+    @property
+    def object_kind(self) -> str:
+        return self._involved("kind")
+
+    @property
+    def object_group(self) -> str:
+        """The API group of its object; "" for the core group."""
+        return self._involved("apiVersion").rpartition("/")[0]
+
+    @property
+    def object_key(self) -> str:
+        """``namespace/name`` of its object, or only the name of a cluster-scoped one."""
+        return "/".join(filter(None, (self._involved("namespace"), self._involved("name"))))
+
+    @property
+    def object_uid(self) -> str:
+        return self._involved("uid")
+
+    def _involved(self, name: str) -> str:
+        return text_field(self.raw.involved_object or {}, name)

@@ -1,0 +1,206 @@
+"""``ko-tui status``: the health of the control plane, for people and for monitoring."""
+
+from __future__ import annotations
+
+import time
+from collections.abc import Mapping, Sequence
+from typing import Annotated, Any, ClassVar, NoReturn
+
+from msgspec import Struct
+
+from ko_tui.backend.cluster.connection import Cluster
+from ko_tui.backend.cluster.databases import DatabaseName
+from ko_tui.backend.drift.difference import Unchecked
+from ko_tui.backend.finding import Finding, Severity
+from ko_tui.backend.health.connections import check_connections
+from ko_tui.backend.health.consequences import with_connections
+from ko_tui.backend.query import Frontend, Query, Result, option, to_json
+from ko_tui.backend.source import Cancel, RequestCancelledError
+from ko_tui.backend.status.collect import collect_health
+from ko_tui.backend.status.connections import PodConnections
+from ko_tui.backend.status.model import (
+    ChassisHealth,
+    ComponentHealth,
+    Health,
+    LeaderEndpoint,
+    LeaseHealth,
+    NorthdHealth,
+    RestoreHealth,
+    Timeline,
+    UnreadyObject,
+    WaitingPod,
+)
+from ko_tui.errors import KoError
+from ko_tui.i18n import tr
+from ko_tui.util.escaping import utc_time
+
+
+class UtcLeaderTerm(Struct, frozen=True):
+    since: str
+    pod: str
+    term: int
+
+
+class UtcLagPeriod(Struct, frozen=True):
+    since: str
+    until: str
+    lag: int
+    node: str
+
+
+class UtcTimeline(Struct, frozen=True):
+    """A :class:`Timeline` with its times in RFC 3339 form."""
+
+    began: str
+    leaders: Mapping[DatabaseName, Sequence[UtcLeaderTerm]]
+    nb_cfg_lag: Sequence[UtcLagPeriod]
+
+
+class StatusResult(Result, frozen=True, kw_only=True):
+    """The state of a cluster; :class:`Health` describes the fields. ``saved_at`` is "" for a live cluster."""
+
+    saved_at: str
+    severity: Severity
+    headline: str
+    partial: Sequence[str]
+    not_checked: Sequence[Unchecked]
+    in_progress: Sequence[str]
+    taken_at: str
+    namespace: str
+    central_namespace: str
+    members: Mapping[DatabaseName, Sequence[Mapping[str, Any]]]
+    labels: Mapping[str, Sequence[tuple[str, bool]]]
+    northd: Sequence[NorthdHealth]
+    components: Sequence[ComponentHealth]
+    leases: Sequence[LeaseHealth]
+    chassis: Sequence[ChassisHealth]
+    nodes_not_queried: int
+    connections: PodConnections | None
+    faults: Sequence[Finding]
+    endpoints: Sequence[LeaderEndpoint]
+    waiting: Sequence[WaitingPod]
+    unready: Sequence[UnreadyObject]
+    not_ready: Mapping[str, str]
+    node_pressure: Mapping[str, Sequence[str]]
+    restore: RestoreHealth | None
+    mac_bindings: int | None
+    logical_flows: int | None
+    flows_estimated: bool
+    history: UtcTimeline | None
+    health: Health
+    cluster_label: str
+
+    not_in_json: ClassVar = ("health", "cluster_label")
+
+    @property
+    def exit_status(self) -> int:
+        return self.health.exit_code
+
+
+class Status(Query[StatusResult], frozen=True):
+    """Show the health of the network: findings first, then whether pods reach their gateway, DNS and the API server,
+    then databases, northd, components and nodes.
+    Exit status as for monitoring plugins: 0 healthy, 1 warning, 2 critical, 3 unknown (not everything could be
+    read). Of more than 16 nodes, those that look wrong and a sample of the others are queried."""
+
+    watch: Annotated[bool, option("refresh every --interval seconds until Ctrl-C")] = False
+    interval: Annotated[float, option("seconds between refreshes (default 15)", metavar="INTERVAL")] = 15.0
+    shallow: Annotated[bool, option("do not query the nodes")] = False
+    all_nodes: Annotated[bool, option("query every node")] = False
+
+    all_pods: Annotated[bool, option("trace the connections of the pods in a large cluster too")] = False
+
+    json_indent: ClassVar = None
+    error_status: ClassVar = 3  # a monitor would take 2 for critical
+
+    @property
+    def streams(self) -> bool:
+        return self.watch
+
+    def execute(self, cluster: Cluster, cancel: Cancel, frontend: Frontend) -> StatusResult:
+        if self.watch:
+            self._watch(cluster, cancel, frontend)
+        return self._read(cluster, cancel)
+
+    def _read(self, cluster: Cluster, cancel: Cancel) -> StatusResult:
+        health = collect_health(
+            cluster, deep=not self.shallow, all_nodes=self.all_nodes, repeated=self.watch, cancel=cancel
+        )
+        health = with_connections(
+            cluster, health, check_connections(cluster, health, any_size=self.all_pods, cancel=cancel)
+        )
+        if cancel.cancelled:  # parts are missing, and the rest must not pass as healthy
+            raise RequestCancelledError(tr("Stopped."))
+        return status_result(health, saved_at=cluster.info.taken_at, cluster_label=cluster.info.label)
+
+    def _watch(self, cluster: Cluster, cancel: Cancel, frontend: Frontend) -> NoReturn:
+        """Show the status repeatedly, also after errors. Ends with RequestCancelledError."""
+        cluster.source.keep_current()
+        while not cancel.cancelled:
+            try:
+                with cluster.question():
+                    frontend.update(self._read(cluster, cancel))
+            except KoError as error:
+                message = tr(
+                    "{name}: {text}", name=tr(error.title), text=f"{error.what} {error.next_step}".rstrip()
+                )
+                frontend.clear()
+                frontend.detail(f"{time.strftime('%H:%M:%S')}  {message}")
+            cancel.wait(max(1.0, self.interval, cluster.busy_for))
+        raise RequestCancelledError(tr("Stopped."))
+
+
+def status_result(health: Health, *, saved_at: str = "", cluster_label: str = "") -> StatusResult:
+    """Return the result for a collected state."""
+    return StatusResult(
+        ok=None if health.exit_code == 3 else health.exit_code == 0,
+        findings=health.findings,
+        saved_at=saved_at,
+        severity=Severity.UNKNOWN if health.is_unknown else health.severity or Severity.OK,
+        headline=health.headline,
+        partial=health.partial,
+        not_checked=health.drift.unchecked,
+        in_progress=health.in_progress,
+        taken_at=utc_time(health.taken_at),
+        namespace=health.namespace,
+        central_namespace=health.central_namespace,
+        members={
+            database: [member.facts() for member in members] for database, members in health.members.items()
+        },
+        labels=health.labels,
+        northd=health.northd,
+        components=health.components,
+        leases=health.leases,
+        chassis=health.chassis,
+        nodes_not_queried=sum(not chassis.was_queried for chassis in health.chassis),
+        connections=health.connections,
+        faults=health.faults,
+        endpoints=health.endpoints,
+        waiting=health.waiting,
+        unready=health.unready,
+        not_ready=health.not_ready,
+        node_pressure=health.node_pressure,
+        restore=health.restore,
+        mac_bindings=health.mac_bindings,
+        logical_flows=health.logical_flows,
+        flows_estimated=health.flows_estimated,
+        history=_in_utc(health.timeline) if health.timeline else None,
+        health=health,
+        cluster_label=cluster_label,
+    )
+
+
+def status_json(health: Health) -> object:
+    """Return a collected state as ``status --json`` prints it."""
+    return to_json(status_result(health))
+
+
+def _in_utc(timeline: Timeline) -> UtcTimeline:
+    leaders = {
+        database: [UtcLeaderTerm(utc_time(term.since), term.pod, term.term) for term in terms]
+        for database, terms in timeline.leaders.items()
+    }
+    lags = [
+        UtcLagPeriod(utc_time(lag.since), utc_time(lag.until), lag.lag, lag.node) for lag in timeline.lags
+    ]
+    return UtcTimeline(utc_time(timeline.began), leaders, lags)

@@ -1,0 +1,211 @@
+"""What the northbound log, the events and the controller's log record about a difference."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterator
+from functools import cached_property, partial
+from typing import NamedTuple
+
+from msgspec.structs import replace
+
+from ko_tui.backend.cluster.clock import cluster_now
+from ko_tui.backend.cluster.connection import Cluster
+from ko_tui.backend.cluster.database_size import SMALL_MB
+from ko_tui.backend.cluster.kinds import KINDS
+from ko_tui.backend.cluster.pods import CONTROLLER, tool_container
+from ko_tui.backend.database_log.log import read_database_log
+from ko_tui.backend.drift.difference import Difference
+from ko_tui.backend.drift.progress import last_change
+from ko_tui.backend.finding import Finding
+from ko_tui.backend.source import EVENTS
+from ko_tui.backend.status.pod_messages import log_tail
+from ko_tui.backend.status.waiting_pods import last_network_event
+from ko_tui.errors import KoError
+from ko_tui.i18n import join, tr
+from ko_tui.ovn.object_ref import ObjectRef
+from ko_tui.ovn.ovsdb.database import NULL
+from ko_tui.ovn.ovsdb.history import History, Transaction
+from ko_tui.util.escaping import utc_time
+from ko_tui.util.regex import regex
+
+EVIDENCE_AGE = 300.0  # seconds for which an open screen keeps what it has read for a difference
+MAX_QUOTE = 200  # characters of a command or a log line
+_ERROR_LINE = regex(r"[EF]\d{4} [^\]]*\] (.*)")  # klog: severity, date, and the source before the message
+_OWN_WRITERS = ("", "ovn-northd")  # kube-ovn-controller gives its transactions no comment
+_NAMED_MEMBERS = ("Logical_Switch_Port", "Logical_Router_Port", "Load_Balancer")
+
+
+class _Evidence(NamedTuple):
+    """The last write to what differs, and the last complaint about its owner."""
+
+    written_at: float = 0.0
+    command: str = ""
+    complaint: str = ""
+
+
+def add_evidence(cluster: Cluster, finding: Finding, difference: Difference) -> Finding:
+    """Return a finding with the time of the last write (the fact ``since``), and the controller's complaint."""
+    read = partial(_read_evidence, cluster, difference)
+    evidence = cluster.cache.get(("drift evidence", difference.identity), read, max_age=EVIDENCE_AGE).value
+    edited_at = max(map(last_change, difference.inputs), default="")
+    written_at = utc_time(evidence.written_at) if evidence.written_at else ""
+    sentences = [finding.evidence]
+    if written_at and written_at >= edited_at:
+        sentences.append(
+            tr("Written at {time} by {command}", time=written_at, command=evidence.command)
+            if evidence.command
+            else tr("Last written at {time}", time=written_at)
+        )
+    elif written_at:
+        sentences.append(tr("Not written since its objects changed at {time}", time=edited_at))
+    if evidence.complaint:
+        sentences.append(evidence.complaint)
+    facts = {**finding.facts, "since": written_at and max(written_at, edited_at), "command": evidence.command}
+    return replace(finding, evidence=join(". ", sentences), facts=facts)
+
+
+def _read_evidence(cluster: Cluster, difference: Difference) -> _Evidence:
+    complaint = _event(cluster, difference) or _log_line(cluster, difference)
+    history = (
+        None if difference.type == "unowned" else _history(cluster)
+    )  # the log lacks the owner's deletion
+    write = history and next(_writes(history, difference), None)
+    if not write:
+        return _Evidence(complaint=complaint)
+    command = write.comment.removeprefix("ovn-nbctl: ")
+    return _Evidence(write.time, "" if command in _OWN_WRITERS else _shortened(command), complaint)
+
+
+def _history(cluster: Cluster) -> History | None:
+    try:
+        return read_database_log(cluster, "nb", limit=SMALL_MB).history
+    except KoError:
+        return None  # strict mode, a large log, or a snapshot without one
+
+
+def _writes(history: History, difference: Difference) -> Iterator[Transaction]:
+    """Yield the transactions that changed the member or column that differs, or deleted its row; the last first."""
+    if difference.uuid:
+        uuids = {difference.uuid}
+    else:
+        uuids = _rows_with(history, difference.table, difference.expected or difference.row)
+    members = _member_texts(history, difference)
+    needles = [uuid.encode() for uuid in uuids]
+    for transaction in reversed(history.transactions):
+        if any(needle in bytes(transaction.data) for needle in needles):
+            changes = (
+                bytes(change) for _, uuid, change in transaction.rows([difference.table]) if uuid in uuids
+            )
+            if any(_concerns(change, difference, members) for change in changes):
+                yield transaction
+
+
+def _concerns(change: bytes, difference: Difference, members: set[bytes]) -> bool:
+    if not difference.uuid:
+        return change == bytes(NULL)
+    if difference.column and f'"{difference.column}":'.encode() not in change:
+        return False
+    return not members or any(member in change for member in members)
+
+
+def _member_texts(history: History, difference: Difference) -> set[bytes]:
+    """Return how the log spells the member that a set lacks or still has: as it is, or as the UUID of its row."""
+    member = difference.expected or difference.actual
+    if not (member and difference.uuid and difference.column) or difference.type == "different":
+        return set()
+    uuids = (uuid for table in _NAMED_MEMBERS for uuid in _rows_with(history, table, member))
+    return {f'"{text}"'.encode() for text in (member, *uuids)}
+
+
+def _rows_with(history: History, table: str, value: str) -> set[str]:
+    """Return the UUIDs of the rows that ever had a string as the value of a column."""
+    if not value:
+        return set()
+    needle = b'":"' + value.replace('"', '\\"').encode() + b'"'
+    begin = history.begin.table(table)
+    uuids = {uuid for uuid in begin if needle in begin.raw(uuid)}
+    for transaction in history.transactions:
+        if needle in bytes(transaction.data):
+            uuids.update(uuid for _, uuid, change in transaction.rows([table]) if needle in bytes(change))
+    return uuids
+
+
+def _event(cluster: Cluster, difference: Difference) -> str:
+    """Return the last warning event about the network of the owner, or "". Those of nodes are the kubelet's."""
+    owner = difference.owner
+    if owner.kind == "Pod":
+        message = last_network_event(
+            cluster, owner.path, since=max(map(last_change, difference.inputs), default="")
+        )
+    else:
+        message = _last_warning(cluster, owner) if owner.kind in KINDS and owner.kind != "Node" else ""
+    return tr("Event: {message}", message=_shortened(message)) if message else ""
+
+
+def _last_warning(cluster: Cluster, owner: ObjectRef) -> str:
+    selector = f"involvedObject.name={owner.name},involvedObject.kind={owner.kind},type=Warning"
+    try:
+        events = cluster.source.list(EVENTS, namespace=owner.namespace or None, field_selector=selector).items
+    except KoError:
+        return ""  # the event only adds a detail to a finding
+    return max(events, key=lambda event: event.metadata.creation_timestamp).message if events else ""
+
+
+def _log_line(cluster: Cluster, difference: Difference) -> str:
+    """Return the last error in the controller's log that names the owner or the row, or ""."""
+    owner = difference.owner
+    names = {owner.path if owner.namespace else f"{owner.kind} {owner.name}"}
+    if "." in difference.row and not difference.column:  # shorter names, such as "join", are also words
+        names.add(difference.row)
+    mentions = re.compile(rf"(?<![\w./-])({'|'.join(map(re.escape, names))})(?![\w./-])", re.IGNORECASE)
+    errors = cluster.cache.get("controller errors", partial(_controller_errors, cluster), max_age=60.0).value
+    line = next(
+        (line for line in reversed(errors) if mentions.search(line.replace('"', "").replace("\\", ""))), ""
+    )
+    return tr("Log of kube-ovn-controller: {line}", line=_shortened(line)) if line else ""
+
+
+def _controller_errors(cluster: Cluster) -> list[str]:
+    try:
+        containers = [tool_container(pod, CONTROLLER) for pod in cluster.app_pods(CONTROLLER)]
+    except KoError:
+        return []
+    lines = (line for container in containers for line in log_tail(cluster, container).splitlines())
+    return [match[1] for line in sorted(lines) if (match := _ERROR_LINE.match(line))]
+
+
+def _shortened(text: str) -> str:
+    return text if len(text) <= MAX_QUOTE else f"{text[:MAX_QUOTE]} ..."
+
+
+class RecentWrites:
+    """The last transactions of kube-ovn-controller. The log is read on first use."""
+
+    def __init__(self, cluster: Cluster) -> None:
+        self._cluster = cluster
+        self._rows: dict[tuple[str, float], dict[str, bool]] = {}
+
+    def may_explain(self, difference: Difference) -> bool:
+        """Return whether the controller wrote the row within its delay; for a leftover row, any of its table."""
+        key = difference.table, difference.delay
+        if key not in self._rows:
+            self._rows[key] = self._written_rows(*key)
+        rows = self._rows[key]
+        if difference.type in ("stale", "unowned"):
+            return bool(rows)
+        return difference.uuid in rows if difference.uuid else any(rows.values())
+
+    def _written_rows(self, table: str, seconds: float) -> dict[str, bool]:
+        """Return the UUIDs of the rows that were written, each with whether it was deleted."""
+        since = cluster_now(self._cluster) - seconds
+        return {
+            uuid: change == NULL
+            for transaction in (self._history.transactions if self._history else ())
+            if transaction.time > since and not transaction.comment
+            for _, uuid, change in transaction.rows([table])
+        }
+
+    @cached_property
+    def _history(self) -> History | None:
+        return _history(self._cluster)

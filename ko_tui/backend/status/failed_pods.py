@@ -1,0 +1,208 @@
+"""Read why pods of Kube-OVN do not start or keep restarting: their states, logs and events.
+
+A healthy pod costs no request. What was read about a container that has ended is kept until it starts again.
+"""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Collection, Iterator, Mapping, Sequence
+from contextlib import suppress
+from typing import NamedTuple
+
+from msgspec.structs import replace
+
+from ko_tui.backend.cluster.all_nodes import map_parallel
+from ko_tui.backend.cluster.clock import seconds_since
+from ko_tui.backend.cluster.connection import Cluster
+from ko_tui.backend.cluster.pods import describe_container
+from ko_tui.backend.containers import ContainerStatus
+from ko_tui.backend.events import Event
+from ko_tui.backend.operations.daemon_logs import TAIL
+from ko_tui.backend.source import EVENTS, Cancel, ForbiddenError, PodRef
+from ko_tui.backend.status.clock import STARTUP_SECONDS, scheduled_seconds
+from ko_tui.backend.status.components import component_pods
+from ko_tui.backend.status.model import ComponentHealth, FailedPod, PodFailure
+from ko_tui.backend.status.nodes import list_nodes
+from ko_tui.backend.status.waiting_pods import pending_pods
+from ko_tui.backend.views import Pod
+from ko_tui.errors import KoError
+from ko_tui.i18n import tr
+from ko_tui.ovn.explain.log_ending import log_ending
+from ko_tui.util.clock import now
+from ko_tui.util.regex import regex
+
+GATEWAY = "gateway"
+"""The component of the pods of VPC egress and NAT gateways."""
+MAX_PODS = 3  # of each component
+RECENT_SECONDS = 600.0  # a container that ended before that has recovered
+MIN_RESTARTS = 3
+RETRY_SECONDS = 60.0  # until the log of a running container, or one that could not be read, is read again
+POD_EVENT_REASONS = ("Unhealthy", "FailedMount", "FailedCreatePodSandBox", "FailedPostStartHook")
+"""The warnings of the kubelet that the status of a pod does not repeat."""
+_CACHE_KEY = "failed pods"
+_CREATING = ("", "ContainerCreating", "PodInitializing")
+_TIMESTAMP = regex(r"(?m)^\d{4}-\d\d-\d\dT[\d:.]+(?:Z|[+-][\d:]+) ")
+_LOG_IS_GONE = (
+    "unable to retrieve container logs"  # the kubelet sends this in place of a log, with status 200
+)
+
+
+class _Details(NamedTuple):
+    """A pod with its log and events, and the time of ``clock.now`` until which these are kept."""
+
+    expires_at: float
+    pod: FailedPod
+
+
+def read_failed_pods(
+    cluster: Cluster,
+    components: Sequence[ComponentHealth],
+    nodes: Collection[str] = (),
+    cancel: Cancel | None = None,
+) -> list[FailedPod]:
+    """Return up to MAX_PODS pods of each component that fail, those on ``nodes`` first. Raises KoError."""
+    pods = {
+        component.name: component_pods(cluster, component.name) for component in components if component.kind
+    }
+    with suppress(ForbiddenError):  # the part of the status that lists them reports this
+        pods[GATEWAY] = list(filter(_is_gateway, pending_pods(cluster)))
+    failed = [pod for name in pods for pod in _failed_of_component(cluster, name, pods[name], nodes)]
+    cached = cluster.cache.peek(_CACHE_KEY)
+    known: Mapping[FailedPod, _Details] = cached.value if cached else {}
+
+    def read(pod: FailedPod) -> _Details:
+        details = known.get(pod)
+        return details if details and now() < details.expires_at else _read_details(cluster, pod)
+
+    outcomes = map_parallel(failed, read, cancel=cancel)
+    details = {pod: outcome for pod, outcome in outcomes if isinstance(outcome, _Details)}
+    cluster.cache.put(_CACHE_KEY, details)
+    return [details[pod].pod if pod in details else pod for pod in failed]
+
+
+def _is_gateway(pod: Pod) -> bool:
+    """Return whether kube-ovn-controller made a pod for a gateway (kube-ovn 1.16, pkg/util/const.go)."""
+    return pod.labels.get("app") == "vpc-egress-gateway" or "ovn.kubernetes.io/vpc-nat-gw" in pod.labels
+
+
+def _failed_of_component(
+    cluster: Cluster, component: str, pods: Sequence[Pod], nodes: Collection[str]
+) -> list[FailedPod]:
+    failed = list(filter(None, (_failed_pod(cluster, component, pod) for pod in pods)))
+    lost = set(_lost_nodes(cluster)) if failed else set()
+    failed = [pod for pod in failed if pod.node not in lost]
+    failed.sort(key=lambda pod: (pod.node not in nodes, not pod.is_down, pod.name))
+    return failed[:MAX_PODS]
+
+
+def _lost_nodes(cluster: Cluster) -> Iterator[str]:
+    """Yield the nodes whose kubelet does not report. The states of their pods are old, and their logs hang."""
+    for node in list_nodes(cluster):
+        ready = node.condition("Ready")
+        if ready and ready.status == "Unknown":
+            yield node.name
+
+
+def _failed_pod(cluster: Cluster, component: str, pod: Pod) -> FailedPod | None:
+    """Return what the status of a pod shows of its failure; None if it works, is still starting or is gone."""
+    if pod.is_terminating or pod.has_ended:
+        return None
+    failed = FailedPod(component, pod.namespace, pod.name, pod.node, pod.raw.metadata.creation_timestamp)
+    is_late = scheduled_seconds(cluster, pod) > STARTUP_SECONDS
+    scheduled = pod.condition("PodScheduled")
+    if scheduled and not scheduled.is_true:
+        unscheduled = replace(failed, failure="unscheduled", state=scheduled.reason, event=scheduled.message)
+        return unscheduled if is_late else None
+    unfinished = (container for container in pod.init_container_statuses if not container.has_succeeded)
+    for container in (*unfinished, *pod.container_statuses):
+        if failure := _failure(cluster, container):
+            is_certain = failure not in ("not_created", "not_ready")
+            return _with_container(failed, container, failure) if is_certain or is_late else None
+    return None
+
+
+def _failure(cluster: Cluster, container: ContainerStatus) -> PodFailure | None:
+    if container.state == "running":
+        return _failure_while_running(cluster, container)
+    if container.state == "terminated" or container.reason == "CrashLoopBackOff":
+        return "ended"
+    if container.reason in _CREATING:
+        return "not_created"
+    return "image" if "Image" in container.reason else "refused"
+
+
+def _failure_while_running(cluster: Cluster, container: ContainerStatus) -> PodFailure | None:
+    """A ready container counts as restarting until it has run twice as long as the last time."""
+    last = container.last_exit
+    age = seconds_since(cluster, last.finished_at) if last and last.finished_at else math.inf
+    if last and age < RECENT_SECONDS:
+        last_run = seconds_since(cluster, last.started_at) - age if last.started_at else math.inf
+        is_short = last_run < RECENT_SECONDS and age < max(2 * last_run, STARTUP_SECONDS)
+        if last.reason == "OOMKilled" or (is_short and container.restarts >= MIN_RESTARTS):
+            return "restarted"
+    if container.ready or (
+        container.started_at and seconds_since(cluster, container.started_at) <= STARTUP_SECONDS
+    ):
+        return None
+    return "not_ready"
+
+
+def _with_container(pod: FailedPod, container: ContainerStatus, failure: PodFailure) -> FailedPod:
+    ending = (container.exit or container.last_exit) if failure in ("ended", "restarted") else None
+    return replace(
+        pod,
+        failure=failure,
+        container=container.name,
+        state=describe_container(container),
+        restarts=container.restarts,
+        is_previous=ending is not None and container.exit is None,
+        is_out_of_memory=ending is not None and ending.reason == "OOMKilled",
+        event=ending.message if ending else container.message,
+    )
+
+
+def _read_details(cluster: Cluster, pod: FailedPod) -> _Details:
+    """Add the log of a pod that has run, and its events unless that ends with the cause."""
+    has_log = pod.failure in ("ended", "restarted", "not_ready")
+    if has_log:
+        pod = _with_log(cluster, pod)
+    is_explained = pod.is_out_of_memory or (pod.has_cause and pod.ending is not None and pod.ending.is_last)
+    if (has_log or pod.failure == "not_created") and not is_explained:
+        pod = _with_event(cluster, pod)
+    is_final = pod.failure not in ("not_ready", "not_created") and not pod.unread
+    return _Details(math.inf if is_final else now() + RETRY_SECONDS, pod)
+
+
+def _with_log(cluster: Cluster, pod: FailedPod) -> FailedPod:
+    container = PodRef(pod.namespace, pod.name, pod.container)
+    try:
+        # A snapshot has one copy of a log, so this asks for the same lines as daemon_logs.py.
+        log = cluster.source.logs(container, tail=TAIL, timestamps=True, previous=pod.is_previous)
+    except KoError as error:
+        return replace(pod, unread=error.what)
+    text = _TIMESTAMP.sub("", log.decode("utf-8", "replace"))
+    if text.startswith(_LOG_IS_GONE):
+        return replace(pod, unread=tr("The node has deleted it."))
+    return replace(pod, ending=log_ending(text))
+
+
+def _with_event(cluster: Cluster, pod: FailedPod) -> FailedPod:
+    """Add the last warning of the kubelet. A failed readiness probe does not end a container."""
+    selector = f"involvedObject.name={pod.name},type=Warning"
+    try:
+        events = cluster.source.list(EVENTS, namespace=pod.namespace, field_selector=selector).items
+    except KoError:
+        return pod  # the finding has the state and the log
+    messages = [
+        (event.last_seen, event.message.strip())
+        for event in map(Event, events)
+        if event.reason in POD_EVENT_REASONS
+        and (pod.failure == "not_ready" or not event.message.startswith("Readiness"))
+    ]
+    time, message = max(messages, default=("", ""))
+    if not message or time < pod.created_at or seconds_since(cluster, time) > RECENT_SECONDS:
+        return pod
+    return replace(
+        pod, event=message, ending=log_ending(message) if pod.failure == "not_created" else pod.ending
+    )

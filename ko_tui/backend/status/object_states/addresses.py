@@ -1,0 +1,258 @@
+"""Find addresses that are outside their subnet, belong to its gateway, are excluded, or are assigned twice.
+
+Source: Kube-OVN 1.14 to 1.16, pkg/ipam. A pod, Vip or EIP may ask for an address in ``excludeIps``.
+"""
+
+from __future__ import annotations
+
+import socket
+from collections.abc import Iterator, Sequence
+from typing import NamedTuple
+
+from msgspec import Struct
+
+from ko_tui.backend.cluster.addresses import parse_networks
+from ko_tui.backend.cluster.controller import controller_flags
+from ko_tui.backend.cluster.endpoints import has_port
+from ko_tui.backend.finding import Finding
+from ko_tui.backend.objects import KubeObject
+from ko_tui.backend.status.faults import make_fault, make_object_fault
+from ko_tui.backend.status.object_states.lists import ObjectLists
+from ko_tui.backend.views import Node, Pod, Subnet
+from ko_tui.i18n import tr
+
+RESERVED_LABEL = "ovn.kubernetes.io/ip_reserved"
+
+
+class AllocationFields(NamedTuple):
+    """The fields with the subnet of an object, with its IP addresses, and with its MAC address."""
+
+    subnet: str
+    addresses: str
+    mac: str = "macAddress"
+
+
+ADDRESS_FIELDS = {
+    "Vip": AllocationFields("subnet", "v4ip v6ip", "macAddress mac"),
+    "OvnEip": AllocationFields("externalSubnet", "v4Ip v6Ip"),
+    "IptablesEIP": AllocationFields("externalSubnet", "ip v4ip v6ip"),
+    "IP": AllocationFields("subnet", "ipAddress"),
+}
+"""The kinds that take addresses from a subnet."""
+
+
+class AddressRanges:
+    """Ranges of addresses. They are compared as bytes, since ``ipaddress`` is too slow for all pods."""
+
+    def __init__(self, ranges: Sequence[tuple[bytes, bytes]]) -> None:
+        self._ranges = ranges
+
+    @classmethod
+    def of_networks(cls, cidrs: str) -> AddressRanges:
+        """Return the ranges of comma-separated networks or addresses."""
+        return cls([(network[0].packed, network[-1].packed) for network in parse_networks(cidrs)])
+
+    @classmethod
+    def of_entries(cls, entries: Sequence[str]) -> AddressRanges:
+        """Return the ranges of entries that are an address or ``FIRST..LAST``."""
+        ends = (entry.split("..") for entry in entries)
+        return cls([(packed(addresses[0]), packed(addresses[-1])) for addresses in ends])
+
+    def __bool__(self) -> bool:
+        return bool(self._ranges)
+
+    def __contains__(self, address: bytes) -> bool:
+        for first, last in self._ranges:  # noqa: SIM110 (any() takes three times as long)
+            if first <= address <= last and len(first) == len(address):
+                return True
+        return False
+
+
+class _Claim(Struct, frozen=True, gc=False):
+    """An ``address`` that an object has or asks for in a subnet."""
+
+    kind: str
+    item: KubeObject
+    subnet: str
+    address: str
+    packed: bytes
+
+
+class _SubnetRanges:
+    """The addresses of a subnet, those of its router port, those that it does not hand out, and their owners."""
+
+    def __init__(self, subnet: Subnet) -> None:
+        self.subnet = subnet
+        self.networks = AddressRanges.of_networks(subnet.cidr_block)
+        has_router_port = has_port(subnet.provider) and (not subnet.vlan or subnet.logical_gateway)
+        self.gateways = {packed(address) for address in subnet.gateway.split(",") if has_router_port}
+        self.excluded = excluded_ranges(subnet)
+        self.owners: dict[bytes, _Claim] = {}
+
+
+def packed(address: str) -> bytes:
+    """Return the bytes of an IP address; b"" if it is malformed."""
+    try:
+        return socket.inet_pton(socket.AF_INET6 if ":" in address else socket.AF_INET, address.strip())
+    except (OSError, ValueError):
+        return b""
+
+
+def excluded_ranges(subnet: Subnet) -> AddressRanges:
+    """Return the ``excludeIps`` of a subnet, without its gateways."""
+    gateways = subnet.gateway.split(",")
+    return AddressRanges.of_entries([entry for entry in subnet.excluded_ips if entry not in gateways])
+
+
+def pod_of(ip: KubeObject) -> str:
+    """Return ``namespace/name`` of the pod or VM of an IP object; "" for the address of a node or router."""
+    namespace = ip.spec.get("namespace")
+    return f"{namespace}/{ip.spec.get('podName')}" if namespace else ""
+
+
+def describe_holder(kind: str, item: KubeObject) -> str:
+    """Return the kind and the name of an object, with the pod or VM if it is an IP object."""
+    return f"IP {item.name} ({pod_of(item)})" if kind == "IP" and pod_of(item) else f"{kind} {item.key}"
+
+
+def address_faults(objects: ObjectLists) -> Iterator[Finding]:
+    """Yield a fault for each address that an object should not have."""
+    subnets = {subnet.name: _SubnetRanges(subnet) for subnet in accepted_subnets(objects)}
+    excluded = []
+    for claim in _assigned(objects):
+        if (ranges := subnets.get(claim.subnet)) is None:
+            continue
+        first = ranges.owners.setdefault(claim.packed, claim)
+        is_usual = claim.packed in ranges.networks and claim.packed not in ranges.gateways
+        if first is claim and is_usual:
+            if claim.packed in ranges.excluded:
+                excluded.append(claim)
+        elif objects.is_settled(claim.item) and objects.is_settled(first.item):
+            yield from _unusable_faults(first, claim, ranges)
+    yield from _excluded_faults(objects, excluded, subnets)
+
+
+def _unusable_faults(first: _Claim, claim: _Claim, ranges: _SubnetRanges) -> Iterator[Finding]:
+    """Yield why an address cannot be used. ``first`` is the first claim to it."""
+    if first.item is not claim.item:
+        yield _duplicate_fault(first, claim)
+    elif ranges.networks and claim.packed not in ranges.networks:
+        yield _claim_fault("address.outside", claim, ranges.subnet.cidr_block)
+    elif claim.packed in ranges.gateways and claim.kind != "OvnEip":  # that of the router port itself
+        yield _claim_fault("address.gateway", claim, ranges.subnet.gateway)
+
+
+def why_unassignable(objects: ObjectLists, kind: str, item: KubeObject) -> str:
+    """Return why a Vip or an EIP cannot get the address that it asks for; "" if the addresses do not show it."""
+    if kind not in ADDRESS_FIELDS:
+        return ""
+    for claim in _claims(kind, item):
+        subnet = objects.by_key("Subnet").get(claim.subnet)
+        networks = AddressRanges.of_networks(Subnet(subnet).cidr_block if subnet else "")
+        if networks and claim.packed not in networks:
+            return tr("{address} is outside Subnet {name}", address=claim.address, name=claim.subnet)
+        for other in _assigned(objects):
+            if (other.subnet, other.packed) == (claim.subnet, claim.packed) and other.item is not item:
+                owner = describe_holder(other.kind, other.item)
+                return tr("{address} is assigned to {owner}", address=claim.address, owner=owner)
+    return ""
+
+
+def node_address_faults(objects: ObjectLists) -> Iterator[Finding]:
+    """Yield the nodes with an address in an overlay subnet. The controller's event about that expires in an hour."""
+    default_vpc = controller_flags(objects.cluster).cluster_router
+    overlays = [
+        (subnet, AddressRanges.of_networks(subnet.cidr_block))
+        for subnet in accepted_subnets(objects)
+        if subnet.vpc == default_vpc and not subnet.vlan and has_port(subnet.provider)
+    ]
+    for node in map(Node, objects.of_kind("Node")):
+        for address in node.internal_ips:
+            for subnet in (subnet for subnet, networks in overlays if packed(address) in networks):
+                seen = f"{address}, {subnet.name} ({subnet.cidr_block})"
+                yield make_object_fault(
+                    "address.node", "Node", node.raw, seen, node=node.name, subnet=subnet.name
+                )
+
+
+def accepted_subnets(objects: ObjectLists) -> Iterator[Subnet]:
+    """Yield the subnets whose spec is in effect, because the controller has not rejected it."""
+    for subnet in map(Subnet, objects.of_kind("Subnet")):
+        validated = subnet.condition("Validated")
+        if validated is None or validated.status != "False":
+            yield subnet
+
+
+def _assigned(objects: ObjectLists) -> Iterator[_Claim]:
+    """Yield the addresses that the controller has assigned. A Vip that a pod has taken over is left out."""
+    for kind in ADDRESS_FIELDS:
+        for item in objects.of_kind(kind):
+            if kind == "IP":
+                is_assigned = bool(item.metadata.labels)  # the controller labels one that was made by hand
+            else:
+                has_address = any(map(item.status.get, ADDRESS_FIELDS[kind].addresses.split()))
+                is_assigned = has_address and not item.labels.get(RESERVED_LABEL)
+            if is_assigned and not item.metadata.deletion_timestamp:
+                yield from _claims(kind, item)
+
+
+def _claims(kind: str, item: KubeObject) -> list[_Claim]:
+    fields = ADDRESS_FIELDS[kind]
+    subnet = str(item.spec.get(fields.subnet) or "")
+    addresses = str(item.spec.get("ipAddress")).split(",") if kind == "IP" else item.values(fields.addresses)
+    return [_Claim(kind, item, subnet, text, address) for text in addresses if (address := packed(text))]
+
+
+def _claim_fault(key: str, claim: _Claim, ranges: str, case: str = "") -> Finding:
+    pod = pod_of(claim.item) if claim.kind == "IP" else ""
+    return make_object_fault(
+        key,
+        claim.kind,
+        claim.item,
+        f"{claim.address}, {claim.subnet} ({ranges})",
+        case=case,
+        owner=pod or f"{claim.kind} {claim.item.name}",
+        owners=[pod] if pod else [],
+        address=claim.address,
+        subnet=claim.subnet,
+    )
+
+
+def _duplicate_fault(first: _Claim, second: _Claim) -> Finding:
+    holders = ", ".join(describe_holder(claim.kind, claim.item) for claim in (first, second))
+    return make_fault("address.duplicate", first.address, holders, about="", subnet=first.subnet)
+
+
+def _excluded_faults(
+    objects: ObjectLists, claims: Sequence[_Claim], subnets: dict[str, _SubnetRanges]
+) -> Iterator[Finding]:
+    """Yield the excluded addresses of pods that are known not to have asked for them."""
+    pods = objects.by_key("Pod") if claims else {}
+    addresses_by_owner: dict[str, set[str]] = {}
+    for item in pods.values():
+        for owner in item.metadata.owner_references:
+            addresses_by_owner.setdefault(owner.uid, set()).add(Pod(item).ovn_annotation("ip_address"))
+    for claim in claims:
+        subnet = subnets[claim.subnet].subnet
+        pod = pods.get(pod_of(claim.item)) if claim.kind == "IP" else None
+        if pod is not None and _has_chosen_address(objects, Pod(pod), subnet, addresses_by_owner):
+            case = "underlay" if subnet.vlan else ""
+            yield _claim_fault("address.excluded", claim, ", ".join(subnet.excluded_ips), case)
+
+
+def _has_chosen_address(
+    objects: ObjectLists, pod: Pod, subnet: Subnet, addresses_by_owner: dict[str, set[str]]
+) -> bool:
+    """Return whether the controller chose a pod's address: its template has no pool, and its replicas differ.
+
+    A fixed address is in the same annotation as a chosen one, so for a single pod this is not known.
+    """
+    namespace = objects.by_key("Namespace").get(pod.namespace)
+    if pod.ovn_annotation("logical_switch") != subnet.name or pod.ovn_annotation("ip_pool"):
+        return False
+    if namespace is None or namespace.annotations.get("ovn.kubernetes.io/ip_pool"):
+        return False
+    return any(
+        owner.kind in ("ReplicaSet", "DaemonSet") and len(addresses_by_owner[owner.uid] - {""}) > 1
+        for owner in pod.raw.metadata.owner_references
+    )

@@ -1,0 +1,67 @@
+"""Check inside a pod that its interfaces still have the addresses that Kube-OVN gave them."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from ipaddress import ip_address
+
+from ko_tui.backend.cluster.connection import Cluster
+from ko_tui.backend.cluster.endpoints import Endpoint
+from ko_tui.backend.cluster.object_cache import whole_object
+from ko_tui.backend.cluster.switch_ports import interface_of
+from ko_tui.backend.cluster.tool_errors import require_success
+from ko_tui.backend.finding import Finding, make_finding, unread
+from ko_tui.backend.source import PODS
+from ko_tui.backend.status.ports import ENDED_PHASES
+from ko_tui.errors import KoError
+from ko_tui.i18n import tr
+from ko_tui.ovn.packet import is_address
+from ko_tui.util.regex import regex
+
+_INTERFACE_START = regex(r"(?m)^(?=\d+: )")
+_NAME = regex(r"\d+: ([^\s:@]+)")
+_ADDRESS = regex(r"\binet6? ([0-9a-fA-F.:]+)")
+_MAC = regex(r"\blink/ether (\S+)")
+
+
+def check_inside_pod(cluster: Cluster, nics: Sequence[Endpoint]) -> list[Finding]:
+    """Return the step that compares the interfaces in a running pod with its NICs; none if that is not possible.
+
+    A VM, and a sandbox such as gVisor, take the addresses off the interface. A snapshot does not have them.
+    """
+    pod = nics[0]
+    has_address = pod.lsp and not pod.host_network and pod.phase not in ENDED_PHASES
+    if not cluster.live or pod.vm or not has_address:
+        return []
+    try:
+        if whole_object(cluster.source, PODS, pod.namespace, pod.name).spec.get("runtimeClassName"):
+            return []
+        namespaces = ((row["external_ids"] or {}).get("pod_netns") for row in interface_of(cluster, pod))
+        if not (netns := next(filter(None, namespaces), "")):
+            return []
+        argv = ("nsenter", f"--net={netns}", "ip", "addr", "show")
+        listing = require_success(cluster.run(cluster.cni(pod.node), argv, timeout=8)).stdout
+    except KoError as error:
+        return [unread(tr("Addresses inside the pod"), error.what, error.next_step)]
+    return [compare_interfaces(listing, nics)]
+
+
+def compare_interfaces(listing: str, nics: Sequence[Endpoint]) -> Finding:
+    """Return the first address that the output of ``ip addr show`` lacks, or has with another MAC address."""
+    blocks = {
+        ip_address(address): block
+        for block in _INTERFACE_START.split(listing)
+        for address in filter(is_address, _ADDRESS.findall(block))
+    }
+    for nic in nics:
+        for address in filter(is_address, nic.ips if nic.lsp else ()):
+            block = blocks.get(ip_address(address))
+            if block is None:
+                return make_finding("pod.inside", address=address)
+            name = _NAME.match(block)
+            mac = _MAC.search(block)
+            if name and mac and nic.mac and mac[1].lower() != nic.mac.lower():
+                return make_finding("pod.inside", "mac", name=name[1], mac=mac[1], expected=nic.mac)
+    return make_finding(
+        "pod.inside", "ok", address=", ".join(ip for nic in nics if nic.lsp for ip in nic.ips)
+    )

@@ -1,0 +1,121 @@
+"""Find routes and gateways that cannot work, although OVN matches the objects."""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Iterator, Sequence
+
+from ko_tui.backend.cluster.addresses import in_networks, parse_networks
+from ko_tui.backend.cluster.connection import Cluster
+from ko_tui.backend.cluster.controller import controller_flags, controller_release
+from ko_tui.backend.cluster.row_query import RowQuery
+from ko_tui.backend.cluster.static_routes import unused_routes
+from ko_tui.backend.drift.difference import Drift
+from ko_tui.backend.drift.releases import is_recorded
+from ko_tui.backend.finding import Finding
+from ko_tui.backend.source import NODES, SUBNETS, Cancel
+from ko_tui.backend.status.clock import is_recent
+from ko_tui.backend.status.faults import make_fault
+from ko_tui.backend.status.ports import ROWS_MAX_AGE
+from ko_tui.backend.views import Node, Subnet
+from ko_tui.catalog import text_for
+from ko_tui.i18n import N_, tr
+from ko_tui.ovn.ovsdb.rows import Row, many
+
+_UNUSED_ROUTE_TEXTS = {
+    "network": N_("{prefix} → {hop}: no network of the router contains the next hop"),
+    "policy": N_("policy {prefix} → {hop}: no network of the router contains the next hop"),
+    "switch": N_("{prefix} → {hop}: the router's port to the next hop is on no switch"),
+    "transit": N_("{prefix} → {hop}: learned by ovn-ic, and its transit switch is gone"),
+}
+
+_LINK_CASES = ("switch", "router_port", "external", "peering")  # of differences that cut off a next hop
+_QUERIES = (
+    RowQuery("nb", "Logical_Switch_Port", ("addresses", "port_security"), ("port_security!=[]",)),
+    RowQuery("nb", "Logical_Router", ("name", "policies", "static_routes")),
+)
+
+
+def routing_faults(cluster: Cluster, cancel: Cancel | None = None) -> list[Finding]:
+    """Return a fault for each route, gateway and VIP that cannot work as it is. Raises KoError."""
+    secured_ports, routers = (rows.value for rows in cluster.select(_QUERIES, max_age=ROWS_MAX_AGE))
+    faults = list(_route_faults(cluster))
+    if not is_recorded(controller_release(cluster)):  # otherwise the comparison names each row
+        faults += _default_router_faults(cluster, routers)
+    vips = _vips_without_policy(cluster, secured_ports)
+    nodes = map(Node, cluster.source.list(NODES, cancel=cancel).items)
+    ready_nodes = {node.name for node in nodes if node.is_ready}
+    for subnet in map(Subnet, cluster.source.list(SUBNETS, cancel=cancel).items):
+        if not subnet.is_terminating and not is_recent(cluster, subnet.raw.metadata.creation_timestamp):
+            faults += _gateway_faults(subnet, ready_nodes)
+            faults += _vip_faults(subnet, vips, controller_flags(cluster).cluster_router)
+    return faults
+
+
+def _route_faults(cluster: Cluster) -> Iterator[Finding]:
+    for route in unused_routes(cluster):
+        if route.why != "bfd":  # the BFD session has its own fault
+            seen = tr(_UNUSED_ROUTE_TEXTS[route.why], prefix=route.prefix, hop=route.hop)
+            case = "transit" if route.why == "transit" else ""
+            yield make_fault("route.unused", route.router, seen, case=case, hop=route.hop)
+
+
+def _default_router_faults(cluster: Cluster, routers: Sequence[Row]) -> Iterator[Finding]:
+    default_vpc = controller_flags(cluster).cluster_router
+    for router in routers:
+        policies = len(many(router["policies"]))
+        routes = len(many(router["static_routes"]))
+        if router["name"] == default_vpc and not (policies and routes):
+            seen = text_for("checks.router.policies.evidence", policies=policies, routes=routes)
+            yield make_fault(
+                "router.policies",
+                default_vpc,
+                seen,
+                policies=policies,
+                routes=routes,
+                namespace=cluster.namespace,
+            )
+
+
+def _vips_without_policy(cluster: Cluster, ports: Sequence[Row]) -> list[str]:
+    """Return the extra addresses that port security allows, and that are in no address set of a routing policy."""
+    vips: set[str] = set()
+    for port in ports:
+        extra = _addresses(port, "port_security") - _addresses(port, "addresses")
+        vips.update(address for address in extra if "/" not in address and parse_networks(address))
+    if vips:
+        for address_set in cluster.rows("sb", "Address_Set", ("addresses",), max_age=ROWS_MAX_AGE).value:
+            vips.difference_update(many(address_set["addresses"]))
+    return sorted(vips)
+
+
+def _addresses(port: Row, column: str) -> set[str]:
+    return set(" ".join(many(port[column])).split())
+
+
+def _gateway_faults(subnet: Subnet, ready_nodes: Collection[str]) -> Iterator[Finding]:
+    if subnet.gateway_type != "centralized":
+        return
+    gateways = [subnet.active_gateway] if subnet.active_gateway else list(filter(None, subnet.gateway_nodes))
+    if not gateways and subnet.has_gateway_node_selectors:
+        return  # which nodes are selected is not known
+    if not any(node in ready_nodes for node in gateways):
+        yield make_fault("subnet.gateway", subnet.name, ", ".join(gateways) or tr("none"))
+
+
+def _vip_faults(subnet: Subnet, vips: Sequence[str], default_vpc: str) -> list[Finding]:
+    """Return the VIPs that cannot leave the cluster, because a distributed gateway routes by the pods of each node."""
+    if subnet.gateway_type != "distributed" or subnet.vlan or subnet.vpc != default_vpc:
+        return []
+    return [make_fault("subnet.vip", subnet.name, vip) for vip in vips if in_networks(vip, subnet.cidr_block)]
+
+
+def is_named_by_difference(fault: Finding, drift: Drift) -> bool:
+    """Return whether the comparison has a finding for a disabled port, or for why a router cannot use a route."""
+    if fault.key == "port.disabled":
+        return any((item.row, item.column) == (fault.object, "enabled") for item in drift.differences)
+    return fault.key == "route.unused" and any(
+        item.facts.get("router") == fault.object
+        and item.case in _LINK_CASES
+        and in_networks(fault.facts["hop"], str(item.facts.get("networks", "")))
+        for item in drift.differences
+    )

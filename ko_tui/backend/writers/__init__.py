@@ -1,0 +1,1 @@
+"""The northbound rows that kube-ovn-controller writes for an object, for what-if and for the comparison."""

@@ -1,0 +1,85 @@
+"""What the rows of all kinds of policy share: their shape, IP families and port matches.
+
+Source: Kube-OVN 1.12 to 1.17, pkg/controller and pkg/ovs/ovn-nb-acl.go.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Mapping, Sequence
+from typing import NamedTuple
+
+from msgspec import Struct
+
+from ko_tui.backend.cluster.endpoints import Endpoint
+from ko_tui.backend.controller_flags import ControllerFlags
+from ko_tui.backend.writers.northbound import FIRST_TIERED_RELEASE, AclSpec
+from ko_tui.i18n import tr
+
+LOGGED_ACTIONS_ANNOTATION = "ovn.kubernetes.io/log_acl_actions"
+_FIRST_RELEASES = {
+    "AdminNetworkPolicy": FIRST_TIERED_RELEASE,
+    "BaselineAdminNetworkPolicy": FIRST_TIERED_RELEASE,
+    "ClusterNetworkPolicy": (1, 15),
+}
+
+
+class PolicyFamily(NamedTuple):
+    """An IP family: its name in address sets, the prefix of its match fields, and the CIDR of all its addresses."""
+
+    name: str
+    field: str
+    any_cidr: str
+
+    def select(self, addresses: Iterable[str]) -> list[str]:
+        """Return the addresses or CIDRs that belong to this family."""
+        is_ipv6 = self.field == "ip6"
+        return [address for address in addresses if (":" in address) is is_ipv6]
+
+
+IPV4 = PolicyFamily("IPv4", "ip4", "0.0.0.0/0")
+IPV6 = PolicyFamily("IPv6", "ip6", "::/0")
+FAMILIES = (IPV4, IPV6)
+
+
+class AddressSetSpec(Struct, frozen=True):
+    """An address set of a policy."""
+
+    name: str
+    addresses: Sequence[str]
+    external_ids: Mapping[str, str]
+
+
+class PolicyRows(Struct, frozen=True):
+    """The rows of one policy. ``members`` are the NICs in its port group.
+
+    ``idle_acls`` belong to rules whose address sets are empty. The controller does not write them, but may keep them.
+    """
+
+    port_group: str
+    external_ids: Mapping[str, str]
+    members: Sequence[Endpoint]
+    acls: Sequence[AclSpec]
+    address_sets: Sequence[AddressSetSpec] = ()
+    idle_acls: Sequence[AclSpec] = ()
+
+
+def why_ignored(flags: ControllerFlags, kind: str, release: tuple[int, int]) -> str:
+    """Return why the controller writes no rows for a kind of policy; "" if it does write them."""
+    first_release = _FIRST_RELEASES.get(kind, (0, 0))
+    if release < first_release:
+        return tr(
+            "{kind} needs Kube-OVN {release} or later.", kind=kind, release="{}.{}".format(*first_release)
+        )
+    if kind == "NetworkPolicy" and flags.enable_np is False:
+        return tr("It runs with --enable-np=false. Another network plugin may enforce the policy.")
+    if kind in _FIRST_RELEASES and flags.enable_anp is False:
+        return tr("Start it with --enable-anp=true.")
+    return ""
+
+
+def port_match(protocol: str | None, first: int | None, last: int | None = None) -> str:
+    """Return the end of the match of an ACL for a protocol, port or range, such as `` && tcp.dst == 80``."""
+    field = (protocol or "TCP").lower()
+    if first is None:
+        return f" && {field}"
+    return f" && {field}.dst == {first}" if last is None else f" && {first} <= {field}.dst <= {last}"

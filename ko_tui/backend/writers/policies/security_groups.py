@@ -1,0 +1,182 @@
+"""The ACLs of a SecurityGroup, and of the port group that drops what no group allows.
+
+Names, priorities and matches are those of Kube-OVN 1.12 to 1.17 (pkg/controller, pkg/ovs).
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Iterator, Mapping, Sequence
+from typing import Any
+
+from ko_tui.backend.cluster.endpoints import Endpoint
+from ko_tui.backend.objects import KubeObject
+from ko_tui.backend.writers.northbound import (
+    DENY_ALL_GROUP,
+    DIRECTIONS,
+    INGRESS,
+    AclSpec,
+    TrafficDirection,
+    dhcp_matches,
+)
+from ko_tui.backend.writers.policies.rows import FAMILIES, AddressSetSpec, PolicyRows
+from ko_tui.ovn.ovsdb.rows import Row, many
+from ko_tui.ovn.row_names import SECURITY_GROUP_PREFIX, security_group_port_group
+
+MEMBER_PREFIX = "associated_sg_"
+"""With the name of a group, the external ID of a port that is "true" for its members."""
+
+DEFAULT_GROUP = "default-securitygroup"
+_DENY_PRIORITY = 2003
+_SAME_GROUP_PRIORITY = 2004
+_BASE_PRIORITY = 2005
+_HIGHEST_PRIORITY = 18484
+_HIGHEST_PRIORITY_BEFORE_1_16 = 2300
+FIRST_TIER = 2
+FIRST_RELEASE_WITH_TWO_TIERS = (1, 16)
+_ACL_ACTIONS = {"allow": "allow-related", "pass": "pass"}
+IP_FIELDS = ("ip4", "ip6")
+
+
+def security_group_rows(
+    group: KubeObject,
+    members: Sequence[Endpoint],
+    addresses: Sequence[str],
+    release: tuple[int, int],
+    existing: Sequence[Row] = (),
+) -> PolicyRows:
+    """Return the rows of a SecurityGroup. After an edit, its rules keep the tier of its ``existing`` ACLs."""
+    highest = highest_priority(release, existing)
+    may_keep_tier = release >= FIRST_RELEASE_WITH_TWO_TIERS and group.metadata.generation != 1
+    acls: list[AclSpec] = []
+    for direction in DIRECTIONS:
+        tier = current_tier(existing, direction) if may_keep_tier else None
+        acls += group_acls(
+            group,
+            direction,
+            release,
+            tier if tier in _tiers(release) and tier else wanted_tier(group),
+            highest,
+        )
+    port_group = security_group_port_group(group.name)
+    return PolicyRows(
+        port_group, port_group_ids(group.name), members, acls, member_sets(group.name, addresses)
+    )
+
+
+def port_group_ids(group: str) -> dict[str, str]:
+    """Return the external IDs of a group's port group."""
+    return {"type": "security_group", "sg": group}
+
+
+def member_sets(group: str, addresses: Sequence[str]) -> list[AddressSetSpec]:
+    """Return the address sets of a group whose members have these addresses."""
+    return [
+        AddressSetSpec(member_set(group, family.field), family.select(addresses), {"sg": group})
+        for family in FAMILIES
+    ]
+
+
+def port_addresses(port: Row) -> Iterator[str]:
+    """Yield the addresses that a port adds to the address sets of its groups."""
+    for mac_and_ips in many(port["port_security"]) or many(port["addresses"]):
+        yield from mac_and_ips.split()[1:]
+
+
+def group_acls(
+    group: KubeObject, direction: TrafficDirection, release: tuple[int, int], tier: int, highest: int
+) -> Iterator[AclSpec]:
+    """Yield the ACLs of a group for one direction. Its rules are in ``tier``, and below the priority ``highest``."""
+    at_member = f"{direction.port_field} == @{security_group_port_group(group.name)}"
+    for match in _base_matches(direction):
+        for base_tier in _tiers(release):
+            yield AclSpec(
+                direction.acl_direction,
+                _BASE_PRIORITY,
+                f"{at_member} && {match}",
+                tier=base_tier,
+                is_basic=True,
+            )
+    if group.spec.get("allowSameGroupTraffic"):
+        for ip in IP_FIELDS:
+            match = f"{at_member} && {ip} && {ip}.{direction.remote} == ${member_set(group.name, ip)}"
+            yield AclSpec(direction.acl_direction, _SAME_GROUP_PRIORITY, match, tier=tier)
+    for rule in group.spec.get(f"{direction.name}Rules") or []:
+        priority = highest - int(rule.get("priority") or 0)
+        match = f"{at_member} && {_rule_match(rule, direction)}"
+        action = _ACL_ACTIONS.get(rule.get("policy"), "drop")
+        if action == "pass" and highest != _HIGHEST_PRIORITY:  # it came with the tiers
+            action = "drop"
+        yield AclSpec(direction.acl_direction, priority, match, action, tier=tier)
+
+
+def deny_all_acls(release: tuple[int, int]) -> Iterator[AclSpec]:
+    """Yield the ACLs that drop what no security group allows."""
+    for direction in DIRECTIONS:
+        match = f"{direction.port_field} == @{DENY_ALL_GROUP} && ip"
+        for tier in _tiers(release):
+            yield AclSpec(direction.acl_direction, _DENY_PRIORITY, match, "drop", tier=tier)
+
+
+def member_set(group: str, ip: str) -> str:
+    """Return the name of the set with the "ip4" or "ip6" addresses of a group's members."""
+    return f"{security_group_port_group(group)}.associated.v{ip[-1]}"
+
+
+def wanted_tier(group: KubeObject) -> int:
+    """Return the ACL tier that a group's spec gives its rules."""
+    return FIRST_TIER + int(group.spec.get("tier") or 0)
+
+
+def current_tier(acls: Iterable[Row], direction: TrafficDirection) -> int | None:
+    """Return the tier in which the ACLs of a group have the rules of a direction; None if they have no rule."""
+    rules = (
+        acl
+        for acl in acls
+        if acl["direction"] == direction.acl_direction and acl["priority"] != _BASE_PRIORITY
+    )
+    return next((acl.get("tier") for acl in rules), None)
+
+
+def highest_priority(release: tuple[int, int], acls: Iterable[Row]) -> int:
+    """Return the ACL priority from which a rule's priority is subtracted. Existing ``acls`` can show the newer one."""
+    if release >= FIRST_RELEASE_WITH_TWO_TIERS:
+        return _HIGHEST_PRIORITY
+    for acl in acls:
+        is_of_group = acl["external_ids"].get("parent", "").startswith(SECURITY_GROUP_PREFIX)
+        if is_of_group and acl["priority"] > _HIGHEST_PRIORITY_BEFORE_1_16:
+            return _HIGHEST_PRIORITY
+    return _HIGHEST_PRIORITY_BEFORE_1_16
+
+
+def _tiers(release: tuple[int, int]) -> tuple[int, ...]:
+    return (FIRST_TIER, FIRST_TIER + 1) if release >= FIRST_RELEASE_WITH_TWO_TIERS else (FIRST_TIER,)
+
+
+def _base_matches(direction: TrafficDirection) -> Iterator[str]:
+    """Yield the matches that every security group allows: ARP, neighbor discovery, DHCP and VRRP."""
+    router_message = 134 if direction is INGRESS else 133  # advertisement or solicitation
+    yield "arp"
+    yield f"icmp6.type == {{130, {router_message}, 135, 136}} && icmp6.code == 0 && ip.ttl == 255"
+    yield from dhcp_matches(direction)
+    yield "ip.proto == 112"
+
+
+def _rule_match(rule: Mapping[str, Any], direction: TrafficDirection) -> str:
+    ip = "ip6" if rule.get("ipVersion") == "ipv6" else "ip4"
+    peer = rule.get("remoteAddress")
+    if rule.get("remoteType") == "securityGroup":
+        peer = f"${member_set(str(rule.get('remoteSecurityGroup')), ip)}"
+    terms = [ip, f"{ip}.{direction.remote} == {peer}"]
+    local_address = rule.get("localAddress")
+    if local_address:
+        terms.append(f"{ip}.{direction.local} == {local_address}")
+    protocol = rule.get("protocol")
+    if protocol == "icmp":
+        terms.append(f"icmp{ip[-1]}")
+    elif protocol in ("tcp", "udp"):
+        terms.append(f"{rule.get('portRangeMin')} <= {protocol}.dst <= {rule.get('portRangeMax')}")
+        if local_address:
+            terms.append(
+                f"{rule.get('sourcePortRangeMin')} <= {protocol}.src <= {rule.get('sourcePortRangeMax')}"
+            )
+    return " && ".join(terms)

@@ -1,0 +1,58 @@
+"""Render how many pods reach their gateway, DNS and the API server."""
+
+from __future__ import annotations
+
+from ko_tui.backend.status.connections import TARGET_NAMES, PodConnections, TargetCheck
+from ko_tui.i18n import join, tr
+from ko_tui.render.folding import wrapped
+from ko_tui.render.lines import Line, padded, section
+from ko_tui.render.status.signs import sign
+from ko_tui.util.escaping import one_line
+
+
+def check_state(check: TargetCheck) -> str:
+    """Return "critical", "warning", "ok", or "info" if no connection is known to work."""
+    if check.failed or check.partly:
+        return "critical" if check.is_outage else "warning"
+    return "ok" if check.reached else "info"
+
+
+def connection_lines(connections: PodConnections | None, width: int) -> list[Line]:
+    """Return the section with a line for each target, or with why none was traced."""
+    if connections is None or connections.is_error:  # an error is among the parts that were not read
+        return []
+    lines: list[Line] = [
+        [
+            (" ", ""),
+            sign(_line_state(check)),
+            (f" {padded(tr(TARGET_NAMES[check.target]), 12)}", ""),
+            (_counts(check), "dim"),
+        ]
+        for check in connections.checks
+    ]
+    if connections.not_checked:
+        text = one_line(
+            tr("Gateways, DNS and the API server were not checked: {why}", why=connections.not_checked)
+        )
+        lines += [[(f" {row}", "dim")] for row in wrapped(text, max(20, width - 2))]
+    return section(tr(" CONNECTIONS FROM PODS"), lines)
+
+
+def _line_state(check: TargetCheck) -> str:
+    """Return the state of a line that counts all pods. It is not "ok" if one of them is unknown."""
+    state = check_state(check)
+    return "info" if state == "ok" and check.unknown else state
+
+
+def _counts(check: TargetCheck) -> str:
+    counts = (
+        (
+            check.unknown < check.traced,
+            tr("{count:,} of {total:,} OK", count=check.reached, total=check.traced),
+        ),
+        (check.failed, tr("{count:,} failing", count=check.failed)),
+        (check.partly, tr("{count:,} partly failing", count=check.partly)),
+        (check.blocked_by_policy, tr("{count:,} blocked by policy", count=check.blocked_by_policy)),
+        (check.unknown, tr("{count:,} unknown", count=check.unknown)),
+    )
+    return join(", ", (text for count, text in counts if count))

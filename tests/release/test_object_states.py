@@ -1,0 +1,27 @@
+"""The checks of objects on every settled state of the recordings."""
+
+from __future__ import annotations
+
+from tests.recorded_objects import object_findings
+from tests.recordings import RELEASES, State, load_recordings
+
+# The recorded cases with an object that the controller rejects, or with a reference that the case breaks.
+BROKEN = """
+    dnat-no-protocol eip-address-taken eip-delete-in-use eip-outside fip-eip-taken fip-lsp-eip fip-missing-ip
+    hard-nat-eip-in-use-deleted hard-sg-referenced-deleted pod-new-subnet-missing pool-both-families
+    provider-network-new sg-created-after-its-pod sg-delete sg-delete-default-group sg-delete-of-base
+    sg-delete-one-of-two sg-delete-remote sg-leave-deleted-group sg-missing sg-refused-remote-missing
+    subnet-bad-allow subnet-delete-in-use subnet-moved-old-gateway subnet-new-central-no-node
+    subnet-new-egress-gateway-and-nat subnet-new-gateway-outside subnet-new-missing-vpc subnet-new-node-network
+    subnet-new-overlap subnet-to-central-no-node underlay-new-missing-vlan vip-address-taken vlan-id-taken
+    vpc-delete-in-use vpc-external-missing vpc-new-for-waiting-subnet
+"""
+
+
+def test_only_broken_cases_of_the_recordings_have_findings() -> None:
+    def has_problem(state: State) -> bool:
+        return bool(object_findings(state.objects.values()))
+
+    recordings = (recording for release in RELEASES for recording in load_recordings(release))
+    cases = {item.case for item in recordings if has_problem(item.before) or has_problem(item.after)}
+    assert cases == set(BROKEN.split())

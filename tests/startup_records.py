@@ -1,0 +1,10 @@
+"""What the real programs printed when they were started wrongly, by name (tests/fixtures/startup/README.md)."""
+
+from __future__ import annotations
+
+import json
+import lzma
+from pathlib import Path
+
+FOLDER = Path(__file__).parent / "fixtures" / "startup"
+RECORDS: dict[str, str] = json.loads(lzma.decompress((FOLDER / "records.json.xz").read_bytes()))

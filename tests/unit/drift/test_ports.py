@@ -1,0 +1,161 @@
+"""The ports of pods and nodes, in a cluster of the real controller with one change at a time."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterator
+from typing import Any
+
+import pytest
+
+from ko_tui.backend.cluster.kinds import KINDS
+from ko_tui.backend.drift import compare, ports, unowned_ports
+from ko_tui.backend.drift.compare import cluster_drift, drift_of
+from ko_tui.backend.drift.findings import difference_findings
+from ko_tui.backend.drift.registry import COMPARISONS
+from ko_tui.backend.inventory.whois import whois
+from ko_tui.backend.status.ports import disabled_ports
+from ko_tui.ovn.object_ref import ObjectRef
+from tests.changed_rows import ChangedCluster
+
+PORTS, GROUPS = "Logical_Switch_Port", "Port_Group"
+PORT, POD, NODE = "client.default", "default/client", "kube-ovn-worker"
+GATEWAY, NODE_GROUP = "ovn.default.kube.ovn.worker", "node.kube.ovn.worker"
+OTHER = "02:00:00:00:00:99 10.16.0.77"
+_OWN = (ports.compare_node, ports.compare_pod, unowned_ports.compare_port)
+
+Fault = Callable[[ChangedCluster], object]
+
+
+@pytest.fixture(scope="module")
+def shared() -> ChangedCluster:
+    return ChangedCluster()
+
+
+@pytest.fixture
+def cluster(shared: ChangedCluster, monkeypatch: pytest.MonkeyPatch) -> Iterator[ChangedCluster]:
+    """The cluster, compared once, so that each test also checks that its change is noticed."""
+    monkeypatch.setattr(compare, "COMPARISONS", [item for item in COMPARISONS if item.compare in _OWN])
+    assert problems(shared) == set()
+    yield shared
+    shared.undo()
+
+
+def problems(cluster: ChangedCluster) -> set[tuple[str, str]]:
+    findings = difference_findings(cluster_drift(cluster.session).differences, "kube-system")
+    return {(finding.key.removeprefix("drift."), finding.object) for finding in findings}
+
+
+def member(cluster: ChangedCluster) -> list[str]:
+    return ["uuid", cluster.row(PORTS, PORT)["_uuid"]]
+
+
+def annotate(cluster: ChangedCluster, name: str, value: str) -> None:
+    cluster.edit_object(
+        "Pod", POD, lambda pod: pod["metadata"]["annotations"].update({f"ovn.kubernetes.io/{name}": value})
+    )
+
+
+def move_to_join(cluster: ChangedCluster) -> None:
+    cluster.add("Logical_Switch", "join", "ports", member(cluster))
+    cluster.remove("Logical_Switch", "ovn-default", "ports", member(cluster))
+
+
+def add_port(cluster: ChangedCluster, **ids: str) -> None:
+    row = {"name": "gone.default", "addresses": OTHER, "external_ids": ["map", [*map(list, ids.items())]]}
+    cluster.insert(PORTS, row, ("Logical_Switch", "ovn-default", "ports"))
+
+
+def reserve(cluster: ChangedCluster, pod_type: str) -> None:
+    def rename(item: dict[str, Any]) -> None:
+        item["metadata"]["name"] = "gone.default"
+        item["spec"]["podType"] = pod_type
+
+    add_port(cluster, pod="default/gone")
+    cluster.edit_object("IP", PORT, rename)
+
+
+@pytest.mark.parametrize(
+    ("key", "owner", "fault"),
+    [
+        ("port_missing", POD, lambda c: c.delete(PORTS, PORT)),
+        ("port_addresses", POD, lambda c: c.set(PORTS, PORT, addresses=OTHER)),
+        ("port_annotation", POD, lambda c: annotate(c, "ip_address", "10.16.0.77")),
+        ("port_security", POD, lambda c: c.set(PORTS, PORT, port_security=OTHER)),
+        ("port_unsecured", POD, lambda c: annotate(c, "port_security", "true")),
+        ("port_type", POD, lambda c: c.set(PORTS, PORT, type="localport")),
+        ("port_switch", POD, move_to_join),
+        ("gateway_member", POD, lambda c: c.remove(GROUPS, GATEWAY, "ports", member(c))),
+        ("gateway_stale", POD, lambda c: c.add(GROUPS, f"{GATEWAY}2", "ports", member(c))),
+        ("gateway_group", "ovn-default", lambda c: c.delete(GROUPS, GATEWAY)),
+        ("node_member", POD, lambda c: c.remove(GROUPS, NODE_GROUP, "ports", member(c))),
+        ("node_group", NODE, lambda c: c.delete(GROUPS, NODE_GROUP)),
+        ("node_port", NODE, lambda c: c.delete(PORTS, f"node-{NODE}")),
+        ("node_port", NODE, lambda c: c.set(PORTS, f"node-{NODE}", addresses=OTHER)),
+        ("port_unowned", PORT, lambda c: c.delete_object("Pod", POD)),
+        ("port_unowned", "gone.default", lambda c: reserve(c, "")),
+        ("port_manual", "gone.default", add_port),
+    ],
+)
+def test_a_fault_is_one_finding_about_its_owner(
+    cluster: ChangedCluster, key: str, owner: str, fault: Fault
+) -> None:
+    fault(cluster)
+    assert problems(cluster) == {(key, owner)}
+
+
+@pytest.mark.parametrize("pod_type", ["VirtualMachine", "StatefulSet"])
+def test_a_stopped_vm_or_statefulset_keeps_its_port(cluster: ChangedCluster, pod_type: str) -> None:
+    reserve(cluster, pod_type)
+    assert problems(cluster) == set()
+
+
+def test_a_pod_with_its_own_gateway_needs_no_gateway_group(cluster: ChangedCluster) -> None:
+    cluster.remove(GROUPS, GATEWAY, "ports", member(cluster))
+    annotate(cluster, "north_gateway", "100.64.0.9")
+    assert problems(cluster) == set()
+
+
+def test_a_change_repeats_only_the_comparisons_that_read_it(cluster: ChangedCluster) -> None:
+    cluster.set(PORTS, PORT, addresses=OTHER)
+    cluster.edit_object("Subnet", "ovn-default", lambda subnet: subnet["status"].update(v4usingIPs=99))
+    cluster_drift(cluster.session)
+    comparison = cluster.session.cache.peek("comparison")
+    assert comparison is not None and comparison.value.compared == 2  # the pod and its port
+
+
+def test_only_some_objects_are_compared(cluster: ChangedCluster) -> None:
+    cluster.delete(GROUPS, GATEWAY)
+    (difference,) = drift_of(cluster.session, [ObjectRef("Pod", "client", namespace="default")]).differences
+    assert (difference.key, difference.affected) == ("drift.gateway_group", [POD])
+
+
+def test_whois_names_the_port_of_a_deleted_pod(cluster: ChangedCluster) -> None:
+    address = cluster.row(PORTS, PORT)["addresses"][0].split()[1]
+    cluster.delete_object("Pod", POD)
+    cluster.delete_object("IP", PORT)
+    assert [(owner.role, owner.name) for owner in whois(cluster.session, address).owners] == [("port", PORT)]
+
+
+def test_a_vip_without_a_namespace_owns_its_port(cluster: ChangedCluster) -> None:
+    row = {"name": "spare.", "addresses": OTHER, "external_ids": ["map", [["vendor", "kube-ovn"]]]}
+    cluster.insert(PORTS, row, ("Logical_Switch", "ovn-default", "ports"))
+    assert problems(cluster) == {("port_unowned", "spare.")}
+    template = cluster.session.source.list(KINDS["Vip"]).items[0].key
+    cluster.edit_object("Vip", template, lambda vip: vip.update(metadata={"name": "spare"}, spec={}))
+    assert problems(cluster) == set()
+
+
+@pytest.mark.parametrize(
+    ("column", "command"), [("addresses", "lsp-set-addresses"), ("port_security", "lsp-set-port-security")]
+)
+def test_the_port_of_a_node_is_corrected_in_place(cluster: ChangedCluster, column: str, command: str) -> None:
+    cluster.set(PORTS, f"node-{NODE}", **{column: OTHER})
+    (finding,) = difference_findings(cluster_drift(cluster.session).differences, "kube-system")
+    assert f"{command} node-{NODE}" in finding.next_step and "lsp-del" not in finding.next_step
+
+
+@pytest.mark.parametrize(("port", "owner"), [(PORT, ("Pod", POD)), (f"node-{NODE}", ("Node", NODE))])
+def test_a_disabled_port_names_its_owner(cluster: ChangedCluster, port: str, owner: tuple[str, str]) -> None:
+    cluster.set(PORTS, port, enabled=False)
+    (fault,) = disabled_ports(cluster.session)
+    assert fault.cause is not None and (fault.cause.kind, fault.cause.path) == owner

@@ -1,0 +1,27 @@
+"""The lists that a comparison requests."""
+
+from __future__ import annotations
+
+from types import SimpleNamespace
+from typing import Any
+
+from ko_tui.backend.drift.incremental import _list_in_parallel
+from ko_tui.backend.drift.sources import list_kind
+from ko_tui.backend.finding import quiet
+from ko_tui.backend.progress import tracking
+from ko_tui.backend.source import Cancel
+
+
+def test_the_lists_end_with_their_task() -> None:
+    cancels = []
+
+    def request(*_: object, cancel: Cancel | None = None, **__: object) -> object:
+        cancels.append(cancel)
+        return SimpleNamespace(complete=True, items=())
+
+    cluster: Any = SimpleNamespace(live=True, source=SimpleNamespace(list=request))
+    task = Cancel()
+    with tracking(task, quiet):
+        list_kind(cluster, "Pod")
+        _list_in_parallel(cluster, ["Pod"])
+    assert cancels == [task, task]

@@ -1,0 +1,128 @@
+"""``changes`` has a line for any difference: each column of the rows that kube-ovn-controller 1.16 wrote is changed."""
+
+from __future__ import annotations
+
+import json
+from collections.abc import Iterator
+from contextlib import closing
+from typing import Any
+
+import msgspec
+import pytest
+
+from ko_tui.backend.cluster.options import SessionOptions
+from ko_tui.backend.session import open_session
+from ko_tui.ovn.explain.changes import find_changes
+from ko_tui.ovn.explain.row_facts import STATUS_COLUMNS
+from ko_tui.ovn.explain.southbound_changes import find_binding_changes, find_chassis_changes
+from ko_tui.ovn.ovsdb.database import Database
+from ko_tui.ovn.ovsdb.history import History, Transaction
+from ko_tui.ovn.ovsdb.schema import ColumnType
+from tests.recordings import FOLDER
+
+NONE: list[Any] = ["set", []]
+
+
+@pytest.fixture(scope="module")
+def databases() -> tuple[Database, Database]:
+    with closing(open_session(SessionOptions(snapshot=str(FOLDER / "real-v1.16.2.kosnap")))) as session:
+        return session.database("nb"), session.database("sb")
+
+
+def history(database: Database, *steps: tuple[float, dict[str, Any]], comment: str = "") -> History:
+    transactions = [
+        Transaction(number, time, comment, msgspec.Raw(json.dumps(rows).encode()))
+        for number, (time, rows) in enumerate(steps, 1)
+    ]
+    return History(database, 0.0, transactions)
+
+
+def other_value(column: ColumnType, value: Any) -> Any:
+    """Return a value in file notation that differs from ``value``; None if the column is a reference and empty."""
+    if column.shape == "map":
+        return ["map", [] if value else [["key", 1 if column.value == "integer" else "value"]]]
+    if column.shape != "scalar" and value not in ((), None):
+        return NONE
+    if column.key == "uuid":
+        return None
+    return {"string": f"{value or ''}1", "integer": 7 if value != 7 else 8, "boolean": not value}[column.key]
+
+
+def single_changes(north: Database) -> Iterator[tuple[str, dict[str, Any]]]:
+    """Yield a transaction for each column of each table, on a row in which that column is set if there is one."""
+    for name, table in north.tables.items():
+        rows = list(table.rows())
+        for column in table.columns.values() if rows else []:
+            row = next((row for row in rows if row[column.name] not in ((), {}, None, "")), rows[0])
+            value = other_value(column, row[column.name])
+            if column.name not in STATUS_COLUMNS and value is not None:
+                yield f"{name}.{column.name}", {name: {row["_uuid"]: {column.name: value}}}
+
+
+def test_a_change_of_any_column_is_listed(databases: tuple[Database, Database]) -> None:
+    changes = dict(single_changes(databases[0]))
+    silent = [
+        name
+        for name, rows in changes.items()
+        if not find_changes(history(databases[0], (1.0, rows), comment="ovn-nbctl: set"), {}).listed
+    ]
+    assert len(changes) > 80
+    assert silent == []
+
+
+def test_a_load_balancer_that_is_taken_off_a_router_is_named(databases: tuple[Database, Database]) -> None:
+    north = databases[0]
+    router = next(row for row in north.table("Logical_Router").rows() if row["name"] == "ten-a")
+    removal = {"Logical_Router": {router["_uuid"]: {"load_balancer": NONE}}}
+    (change,) = find_changes(history(north, (1.0, removal)), {}).listed
+    assert (change.object.name, change.parts) == ("ten-a", ["Logical_Router ten-a load_balancer: removed d1"])
+
+
+def bindings_of_a_node(south: Database) -> tuple[list[str], list[Any], list[Any]]:
+    """Return the UUIDs of the port bindings of kube-ovn-worker, its chassis, and another chassis."""
+    chassis = {row["hostname"]: row["_uuid"] for row in south.table("Chassis").rows()}
+    ports = [
+        row["_uuid"]
+        for row in south.table("Port_Binding").rows()
+        if row["chassis"] == chassis["kube-ovn-worker"] and row["external_ids"].get("pod")
+    ]
+    return ports, ["uuid", chassis["kube-ovn-worker"]], ["uuid", chassis["kube-ovn-worker2"]]
+
+
+@pytest.mark.parametrize(
+    ("steps", "expected"),
+    [
+        ([(1, "released")], ["no longer bound to kube-ovn-worker"]),
+        (
+            [(1, "released"), (3, "own")],
+            ["bound to kube-ovn-worker again", "no longer bound to kube-ovn-worker"],
+        ),
+        ([(1, "released"), (3, "other")], ["moved from kube-ovn-worker to kube-ovn-worker2"]),
+        ([(1, "released"), (30, "deleted")], []),
+        ([(1, "released"), (900, "deleted")], ["no longer bound to kube-ovn-worker"]),
+    ],
+)
+def test_a_lost_binding_is_listed_unless_the_port_moves_or_goes(
+    databases: tuple[Database, Database], steps: list[tuple[float, str]], expected: list[str]
+) -> None:
+    ports, own, other = bindings_of_a_node(databases[1])
+    rows = {
+        "released": {"chassis": NONE},
+        "own": {"chassis": own},
+        "other": {"chassis": other},
+        "deleted": None,
+    }
+    south = history(databases[1], *((time, {"Port_Binding": {ports[0]: rows[step]}}) for time, step in steps))
+    assert [change.parts[0] for change in find_binding_changes(south)] == expected
+
+
+def test_a_chassis_that_is_removed_with_its_bindings_is_two_lines(
+    databases: tuple[Database, Database],
+) -> None:
+    ports, own, _ = bindings_of_a_node(databases[1])
+    removal = {"Chassis": {own[1]: None}, "Port_Binding": {port: {"chassis": NONE} for port in ports}}
+    south = history(databases[1], (1.0, removal))
+    chassis, bindings = (*find_chassis_changes(south), *find_binding_changes(south))
+    assert chassis.object.name == bindings.object.name == "kube-ovn-worker"
+    assert chassis.parts == ["chassis removed"]
+    assert bindings.parts[0].startswith(f"{len(ports)} ports, such as ")

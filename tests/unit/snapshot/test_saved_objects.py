@@ -1,0 +1,52 @@
+"""What a snapshot leaves out of the objects that it saves."""
+
+from __future__ import annotations
+
+import msgspec
+import pytest
+
+from ko_tui.backend.objects import KubeObject, Metadata
+from ko_tui.backend.snapshot.save import _Saver, _to_save
+from ko_tui.backend.source import KUBE_OVN_KINDS
+from ko_tui.backend.status.failed_pods import POD_EVENT_REASONS
+from ko_tui.backend.views import Pod
+from tests.changed_model import changed_model
+
+MESSAGE = "failed hunter2"
+
+
+@pytest.mark.parametrize(
+    ("name", "namespace", "redact", "kept"),
+    [
+        ("kube-ovn-cni-a", "kube-system", False, MESSAGE),
+        ("kube-ovn-cni-a", "kube-system", True, "failed x"),
+        ("kube-ovn-cni-a", "shop", False, ""),
+        ("web", "kube-system", True, ""),
+    ],
+)
+def test_messages_are_kept_only_for_kube_ovn(name: str, namespace: str, redact: bool, kept: str) -> None:
+    cluster = changed_model()
+    saver = _Saver(cluster, cluster, None, with_pod_logs=not redact, log_error=None)  # type: ignore[arg-type]
+    ended = {"terminated": {"exitCode": 1, "message": MESSAGE}}
+    statuses = [{"name": "c", "state": ended, "lastState": ended}]
+    metadata = Metadata(name, namespace=namespace)
+    status = {"containerStatuses": statuses, "initContainerStatuses": statuses}
+    pod = Pod(saver._pod_to_save(KubeObject(metadata, status=status)))
+    containers = [*pod.container_statuses, *pod.init_container_statuses]
+    endings = [end for container in containers for end in (container.exit, container.last_exit) if end]
+    assert [(end.exit_code, end.message) for end in endings] == [(1, kept)] * 4
+    assert (
+        saver._event_to_save(KubeObject(metadata, reason=min(POD_EVENT_REASONS), message=MESSAGE)).message
+        == kept
+    )
+
+
+def test_the_bgp_password_of_a_nat_gateway_is_not_saved() -> None:
+    spec = {"bgpSpeaker": {"asn": 65000, "password": "hunter2", "extraArgs": ["--auth-password=hunter2"]}}
+    applied = {
+        "kubectl.kubernetes.io/last-applied-configuration": msgspec.json.encode({"spec": spec}).decode()
+    }
+    gateway = KubeObject(Metadata("gw1", annotations=applied), spec=spec)
+    saved = _to_save(KUBE_OVN_KINDS["VpcNatGateway"], gateway)
+    assert saved.spec == {"bgpSpeaker": {"asn": 65000}}
+    assert saved.annotations and b"hunter2" not in msgspec.json.encode(saved)

@@ -1,0 +1,197 @@
+"""Status, pods and why give one verdict on the connections that every pod needs."""
+
+from __future__ import annotations
+
+from typing import Any
+
+import pytest
+from msgspec.structs import replace
+
+from ko_tui.backend.cluster.clock import cluster_now
+from ko_tui.backend.cluster.endpoints import Endpoint
+from ko_tui.backend.cluster.port_bindings import port_bindings
+from ko_tui.backend.drift.difference import Drift, Unchecked
+from ko_tui.backend.finding import Finding, Severity, caused_by, causes_first, is_consequence
+from ko_tui.backend.health import connections as traced
+from ko_tui.backend.health.consequences import Roots, connection_findings, without_false_intent
+from ko_tui.backend.health.query import Status
+from ko_tui.backend.inventory.port_states import NetworkFacts, _state_without_faults, read_states
+from ko_tui.backend.inventory.why import Why
+from ko_tui.backend.source import ENDPOINT_SLICES
+from ko_tui.backend.status.connections import FailedPodConnection, PodConnections, TargetCheck
+from ko_tui.backend.status.lost_endpoints import add_lost_endpoints
+from ko_tui.backend.status.model import Health, WaitingPod
+from ko_tui.backend.status.pod_interface import compare_interfaces
+from ko_tui.ovn.object_ref import ObjectRef
+from ko_tui.util.escaping import utc_time
+from tests.changed_model import NO_NODE, changed_model
+from tests.changed_rows import ChangedCluster
+from tests.recordings import FOLDER
+
+DNS_PODS = ("coredns-7d9c4-abcde.kube-system", "coredns-7d9c4-fghij.kube-system")
+DNS_POD = "kube-system/coredns-1"
+POLICY = ObjectRef("NetworkPolicy", "np1", namespace="prod")
+IP_ADDR = """\
+1: lo: <LOOPBACK,UP,LOWER_UP> mtu 65536 qdisc noqueue state UNKNOWN group default qlen 1000
+    link/loopback 00:00:00:00:00:00 brd 00:00:00:00:00:00
+    inet 127.0.0.1/8 scope host lo
+9: eth0@if10: <BROADCAST,MULTICAST,UP,LOWER_UP> mtu 1400 qdisc noqueue state UP group default
+    link/ether {mac} brd ff:ff:ff:ff:ff:ff link-netnsid 0
+    inet {ipv4}/16 brd 10.16.255.255 scope global eth0
+    inet6 {ipv6}/112 scope global
+"""
+
+
+@pytest.mark.parametrize(
+    ("unbound", "severity", "state"), [(1, "warning", "warning"), (2, "critical", "critical")]
+)
+def test_dns_pods_without_a_node_are_the_root_cause(unbound: int, severity: str, state: str) -> None:
+    session = changed_model(*(("sb", "Port_Binding", port, NO_NODE) for port in DNS_PODS[:unbound]))
+    result = Status().run(session)
+    root = next(finding for finding in result.findings if finding.key == "port.unbound")
+    lost = [finding for finding in result.findings if "default/client" in finding.facts.get("objects", ())]
+    assert [(finding.key, finding.facts["caused_by"]) for finding in lost] == [("unreachable.dns", root.key)]
+    assert (result.findings[0], root.severity, lost[0].severity) == (root, severity, severity)
+    assert result.connections is not None
+    assert ("default/client" in result.connections.check("dns").cut_off) == (unbound == 2)
+    pod = read_states(session, only={"default/client"})["default/client"]
+    assert (pod.key, pod.severity) == ("connection.dns", state)
+
+
+@pytest.mark.parametrize("file", ["real-v1.16.2.kosnap", "installs/cilium.kosnap"])
+def test_what_an_object_is_meant_to_block_is_no_problem(file: str) -> None:
+    """A private Subnet, an egress policy, and an ACL of a Subnet that drops the replies."""
+    connections = traced.check_connections(ChangedCluster(str(FOLDER / file)).session, None)
+    assert connections.check("api").blocked_by_policy
+    assert not connection_findings(connections, Roots(()))
+
+
+def test_an_install_with_policies_is_healthy() -> None:
+    result = Status().run(ChangedCluster(str(FOLDER / "installs/kube-proxy.kosnap")).session)
+    assert (result.exit_status, result.findings) == (0, [])
+    assert result.connections is not None and result.connections.check("dns").reached
+
+
+def test_a_policy_with_missing_rows_intends_nothing_for_its_pods() -> None:
+    failures = [
+        FailedPodConnection(pod, "dns", "acl", "", POLICY, is_intended=True, involved=(pod,))
+        for pod in ("a/1", "a/2")
+    ]
+    roots = Roots([Finding(Severity.WARNING, "drift.x", "", facts={"affected": ["a/1"]}, cause=POLICY)])
+    connections = without_false_intent(PodConnections([TargetCheck("dns", 9, failures=failures)]), roots)
+    (finding,) = connection_findings(connections, roots)
+    assert (finding.facts["objects"], finding.facts["caused_by"]) == (["a/1"], "drift.x")
+
+
+def test_a_root_is_as_serious_as_its_consequences_and_comes_before_them() -> None:
+    other, root = Finding(Severity.WARNING, "a", ""), Finding(Severity.INFO, "b", "")
+    effect = caused_by(Finding(Severity.CRITICAL, "c", ""), root)
+    ordered = causes_first([effect, other, root])
+    assert [(finding.key, finding.severity, is_consequence(finding)) for finding in ordered] == [
+        ("b", "critical", False),
+        ("c", "critical", True),
+        ("a", "warning", False),
+    ]
+
+
+def test_an_unchanged_cluster_is_traced_once_and_a_large_one_on_request() -> None:
+    session = changed_model()
+    large = Health(0.0, logical_flows=10**6)
+    skipped = traced.check_connections(session, large)
+    assert skipped.not_checked and not (skipped.checks or skipped.is_error)
+    first = traced.check_connections(session, large, any_size=True)
+    assert first.check("dns").cut_off == ["default/web-0"]
+    session.cache.put(traced._KEY, replace(session.cache.peek(traced._KEY).value, pause_until=0))  # type: ignore[union-attr]
+    assert traced.check_connections(session, large, any_size=True) is first
+
+
+def test_why_traces_to_the_gateway() -> None:
+    session = changed_model(("sb", "Port_Binding", "client.default", {"port_security": "02:00:00:00:00:01"}))
+    result = Why("default/client").run(session)
+    assert result.ok is False
+    assert "connection.gateway" in [finding.key for finding in result.findings]
+
+
+@pytest.mark.parametrize(
+    ("conditions", "minutes", "is_lost"),
+    [
+        ({"ready": False}, 5, True),
+        ({"ready": False}, 0, False),
+        ({"ready": False}, 90, False),
+        ({"ready": False, "terminating": True}, 5, False),
+        ({"ready": True}, 5, False),
+    ],
+)
+def test_a_service_has_lost_its_endpoints(conditions: dict[str, bool], minutes: int, is_lost: bool) -> None:
+    cluster = ChangedCluster()
+    (item,) = (item for item in cluster.session.objects(ENDPOINT_SLICES) if item.name.startswith("kube-dns"))
+    changed_at = utc_time(cluster_now(cluster.session) - 60 * minutes)
+
+    def edit(fields: dict[str, Any]) -> None:
+        fields["metadata"]["annotations"] = {"endpoints.kubernetes.io/last-change-trigger-time": changed_at}
+        for backend in fields["endpoints"]:
+            backend["conditions"] = conditions
+
+    cluster.edit_object("EndpointSlice", item.key, edit)
+    assert ("kube-system/kube-dns" in _lost(cluster)) == is_lost
+
+
+def _lost(cluster: ChangedCluster, *waiting: str) -> list[str]:
+    health = Health(0.0, waiting=[WaitingPod(pod, "", 90.0) for pod in waiting])
+    add_lost_endpoints(cluster.session, health)
+    return [fault.object for fault in health.faults]
+
+
+def _edit_dns_slice(cluster: ChangedCluster, *endpoints: dict[str, Any]) -> None:
+    def edit(fields: dict[str, Any]) -> None:
+        fields["metadata"]["annotations"] = {}
+        fields["endpoints"] = endpoints
+
+    cluster.edit_object("EndpointSlice", "kube-system/kube-dns-67c7j", edit)
+
+
+@pytest.mark.parametrize(
+    ("started", "unready", "waiting", "is_lost"),
+    [(5, 5, [], False), (20, 5, [], True), (20, 0, [], False), (200, 90, [], False), (5, 5, [DNS_POD], True)],
+)
+def test_a_service_that_ovn_never_had_needs_other_evidence(
+    started: int, unready: int, waiting: list[str], is_lost: bool
+) -> None:
+    cluster = ChangedCluster()
+    start, since = (utc_time(cluster_now(cluster.session) - 60 * minutes) for minutes in (started, unready))
+    ready = {"type": "Ready", "status": "False", "lastTransitionTime": since}
+    address = {"clusterIP": "10.96.9.9", "clusterIPs": ["10.96.9.9"]}
+    cluster.edit_object("Pod", DNS_POD, lambda pod: pod["status"].update(startTime=start, conditions=[ready]))
+    cluster.edit_object("Service", "kube-system/kube-dns", lambda service: service["spec"].update(address))
+    _edit_dns_slice(cluster, {"conditions": {"ready": False}, "targetRef": {"name": "coredns-1"}})
+    assert bool(_lost(cluster, *waiting)) == is_lost
+
+
+def test_a_selector_that_no_longer_matches_is_not_a_service_scaled_to_zero() -> None:
+    cluster = ChangedCluster()
+    _edit_dns_slice(cluster)
+    cluster.edit_object(
+        "Service", "kube-system/kube-dns", lambda item: item["spec"].update(selector={"a": "b"})
+    )
+    assert _lost(cluster) == ["kube-system/kube-dns"]
+    cluster.delete_object("Pod", DNS_POD)
+    assert not _lost(cluster)
+
+
+@pytest.mark.parametrize(("is_error", "key"), [(True, "network.unread"), (False, "network.well")])
+def test_a_kind_that_could_not_be_read_leaves_pods_unknown(is_error: bool, key: str) -> None:
+    health = Health(0.0, drift=Drift(unchecked=[Unchecked("NetworkPolicy", "timed out", is_error)]))
+    state = _state_without_faults(NetworkFacts(port_bindings(changed_model()), health, complete=True))
+    assert state is not None and state.key == key
+
+
+@pytest.mark.parametrize(
+    ("changes", "fact"),
+    [({}, None), ({"ipv4": "10.16.0.99"}, "address"), ({"mac": "02:00:00:00:00:09"}, "mac")],
+)
+def test_the_interface_inside_a_pod(changes: dict[str, str], fact: str | None) -> None:
+    values = {"mac": "02:00:00:00:00:01", "ipv4": "10.16.0.9", "ipv6": "fd00:10:16::9"}
+    nic = Endpoint("pod", "a", ips=("10.16.0.9", "fd00:10:16:0::9"), mac=values["mac"], lsp="a.b")
+    step = compare_interfaces(IP_ADDR.format_map(values | changes), [nic])
+    assert step.severity == ("critical" if fact else "ok")
+    assert fact is None or fact in step.facts

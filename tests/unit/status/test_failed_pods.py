@@ -1,0 +1,312 @@
+"""Pods of Kube-OVN that do not start: the saved real cluster, with container states and recorded logs put in."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from typing import Any
+
+import msgspec
+import pytest
+
+from ko_tui.backend.cluster.clock import cluster_now
+from ko_tui.backend.finding import Finding, Severity
+from ko_tui.backend.objects import KubeObject, Metadata
+from ko_tui.backend.snapshot.log_redaction import with_known_words
+from ko_tui.backend.snapshot.redaction import Redactor
+from ko_tui.backend.source import EVENTS, ForbiddenError, Listing, PodRef, Resource
+from ko_tui.backend.status.components import component_pods, read_components
+from ko_tui.backend.status.failed_pods import MAX_PODS, read_failed_pods
+from ko_tui.backend.status.installation import check_controller_log
+from ko_tui.backend.status.model import Health
+from ko_tui.backend.status.rules import evaluate_health
+from ko_tui.backend.views import Pod
+from ko_tui.ovn.explain.log_ending import log_ending
+from ko_tui.util.escaping import utc_time
+from tests.changed_rows import ChangedCluster
+from tests.saved import uncached
+from tests.startup_records import RECORDS
+
+CONTROLLER = "kube-ovn-controller"
+CNI = "kube-ovn-cni"
+CRASHING = {"waiting": {"reason": "CrashLoopBackOff"}}
+CAUSES = {
+    "api-gives-up": "api_server",
+    "api-unreachable-1.14": "api_server",
+    "bad-certificate": "api_certificate",
+    "bad-token": "unauthorized",
+    "central-address": "central_address",
+    "central-alone": "database_not_up",
+    "central-disk-full": "disk",
+    "central-no-tls": "no_tls",
+    "cidr-invalid": "invalid_options",
+    "cidr-overlap": "networks_overlap",
+    "cni-waits": "waits_for_ovs",
+    "flag-value": "flag_value",
+    "gateway-outside": "waits_for_subnets",
+    "lease-lost": "lease_lost",
+    "sb-refused": "database_down",
+    "timeouts": "invalid_options",
+    "gateway-unreachable": "gateway_hop",
+    "nb-refused": "database_down",
+    "nb-retries": "database_down",
+    "no-anp-crd": "no_crd",
+    "no-certificate": "no_tls",
+    "no-crds": "no_crd",
+    "no-northd": "no_nb_global",
+    "no-permission": "forbidden",
+    "old-schema": "schema_mismatch",
+    "ovs-read-only": "file_access",
+    "port-in-use": "port_in_use",
+    "unknown-flag": "bad_flag",
+    "vlan-no-nic": "no_vlan_interface",
+}
+
+
+class Broken:
+    """The real cluster with failed containers. ``requests`` has each read of a log or of events."""
+
+    def __init__(self) -> None:
+        self.changed = ChangedCluster()
+        self.session = self.changed.session
+        self.logs: dict[tuple[str, str, bool], str] = {}
+        self.events: list[KubeObject] = []
+        self.requests: list[object] = []
+        source = uncached(self.session)
+        self._saved_list = source.list
+        source.logs, source.list = self._logs, self._list
+
+    def ago(self, seconds: float) -> str:
+        return utc_time(cluster_now(self.session) - seconds)
+
+    def fail(
+        self, component: str, log: str | None = "", number: int = 0, init: str = "", **fields: Any
+    ) -> str:
+        """Let a container crash, and return the name of its pod. ``fields`` replace those of its status."""
+        pod = sorted(component_pods(self.session, component), key=lambda pod: pod.node)[number]
+        name = init or pod.containers[0].name
+        status = {"name": name, "restartCount": 7, "state": CRASHING, "lastState": self.ended()} | fields
+
+        def edit(item: dict[str, Any]) -> None:
+            item["status"]["initContainerStatuses" if init else "containerStatuses"] = [status]
+            item["status"]["conditions"] = []
+            item["metadata"]["creationTimestamp"] = self.ago(3600)
+
+        self.changed.edit_object("Pod", pod.key, edit)
+        if log is not None:
+            self.logs[pod.name, name, "terminated" in status["lastState"]] = log
+        return pod.name
+
+    def ended(self, reason: str = "Error", ago: float = 20, ran: float = 30) -> dict[str, Any]:
+        times = {"startedAt": self.ago(ago + ran), "finishedAt": self.ago(ago)}
+        return {"terminated": {"reason": reason, "exitCode": 1, **times}}
+
+    def warn(self, reason: str, message: str, ago: float = 10) -> None:
+        event = {"reason": reason, "message": message, "metadata": {"creationTimestamp": self.ago(ago)}}
+        self.events.append(msgspec.convert(event, KubeObject))
+
+    def set_available(self, component: str, count: int) -> None:
+        counts = {"availableReplicas": count, "readyReplicas": count}
+        self.changed.edit_object(
+            "Deployment", f"kube-system/{component}", lambda item: item["status"].update(counts)
+        )
+
+    def findings(self, **parts: Any) -> list[Finding]:
+        components = read_components(self.session)
+        failed = read_failed_pods(self.session, components)
+        return evaluate_health(Health(0.0, components=components, failed_pods=failed, **parts))
+
+    def _logs(self, pod: PodRef, *, previous: bool = False, **_: Any) -> bytes:
+        self.requests.append(pod)
+        if (pod.name, pod.container, previous) not in self.logs:
+            raise ForbiddenError("pods/log is forbidden.")
+        lines = self.logs[pod.name, pod.container, previous].splitlines(keepends=True)
+        return "".join(f"2026-01-12T08:20:00.123456789Z {line}" for line in lines).encode()
+
+    def _list(self, resource: Resource, **options: Any) -> Listing:
+        if resource is not EVENTS:
+            listing: Listing = self._saved_list(resource, **options)
+            return listing
+        self.requests.append(resource)
+        return Listing(self.events)
+
+
+@pytest.fixture
+def broken() -> Iterator[Broken]:
+    cluster = Broken()
+    yield cluster
+    cluster.session.close()
+
+
+def cause_of(log: str) -> str:
+    ending = log_ending(log)
+    return ending.message.key if ending and ending.message else ""
+
+
+@pytest.mark.parametrize(("name", "key"), CAUSES.items())
+def test_the_cause_in_a_recorded_log_is_found_also_after_redaction(name: str, key: str) -> None:
+    assert cause_of(RECORDS[name]) == key
+    assert cause_of(with_known_words(RECORDS[name])) == key
+
+
+def test_redaction_keeps_no_unknown_word() -> None:
+    line = (
+        'E0112 07:00:30.000000 7 klog.go:10] "failed to get pod" err="payroll/ledger-0 at api.acme.test 名字"'
+    )
+    masked = with_known_words(line)
+    assert masked.startswith('E0112 07:00:30.000000 7 klog.go:10] "failed to get pod"')
+    assert not any(word in masked for word in ("payroll", "ledger", "acme", "名字"))
+
+
+@pytest.mark.parametrize("text", ["tcp:172.18.40.2:6642", "tcp:[172.18.40.2]:6642", "node ip-172-18-40-2"])
+def test_redaction_keeps_no_address_of_a_log(text: str) -> None:
+    redacted = Redactor([], key=b"fixed").text(with_known_words(text))
+    assert "18.40.2" not in redacted.replace("-", ".")
+
+
+def test_an_error_long_before_the_end_is_no_cause() -> None:
+    log = "E0112 07:00:30.000000 7 a.go:1] failed to dial apiserver\nI0112 07:{}:30.000000 7 a.go:1] synced\n"
+    assert (cause_of(log.format("01")), cause_of(log.format("30"))) == ("api_server", "")
+
+
+def test_a_stack_does_not_hide_the_panic() -> None:
+    assert (
+        cause_of("panic: assignment to entry in nil map\n\ngoroutine 1 [running]:\n" + "main.f()\n" * 90)
+        == "panic"
+    )
+
+
+def test_a_healthy_cluster_costs_no_request(broken: Broken) -> None:
+    assert (broken.findings(), broken.requests) == ([], [])
+
+
+def test_the_previous_log_is_explained_and_read_once_for_each_restart(broken: Broken) -> None:
+    pod = broken.fail(CONTROLLER, RECORDS["cidr-overlap"])
+    broken.set_available(CONTROLLER, 0)
+    (finding,) = broken.findings()
+    assert (finding.key, finding.severity, finding.object) == (
+        f"component.{CONTROLLER}",
+        Severity.CRITICAL,
+        pod,
+    )
+    assert finding.facts["message"] == "networks_overlap" and "10.16.0.0/24" in finding.evidence
+    assert broken.findings() == [finding] and len(broken.requests) == 1
+    kept = broken.session.cache.peek("failed pods")
+    assert kept is not None
+    broken.fail(CONTROLLER, RECORDS["bad-token"], restartCount=8)
+    broken.session.cache.put("failed pods", kept.value)
+    assert broken.findings()[0].facts["message"] == "unauthorized" and len(broken.requests) == 2
+
+
+def test_an_unknown_last_line_is_shown_as_it_is_with_the_failed_probe(broken: Broken) -> None:
+    pod = broken.fail("ovs-ovn", "one\nsomething new went wrong\nExiting ovs-vswitchd (12).\n")
+    broken.warn("Unhealthy", "Liveness probe failed: ovs-vswitchd is not running", ago=30)
+    broken.warn("Unhealthy", "Readiness probe failed: later")
+    (finding,) = broken.findings()
+    assert (finding.facts["message"], finding.facts["line"]) == ("", "something new went wrong")
+    assert "Liveness probe failed" in finding.evidence and "Readiness" not in finding.evidence
+    assert f"{pod} -c openvswitch --previous" in finding.next_step
+
+
+def test_an_init_container_is_read(broken: Broken) -> None:
+    broken.fail(
+        "ovs-ovn", "modprobe: FATAL: Module openvswitch not found in directory /lib/modules\n", init="init"
+    )
+    (finding,) = broken.findings()
+    assert (finding.facts["container"], finding.facts["message"]) == ("init", "module_not_loaded")
+
+
+def test_a_log_is_not_blamed_for_a_lack_of_memory(broken: Broken) -> None:
+    broken.fail(CONTROLLER, RECORDS["nb-retries"], lastState=broken.ended("OOMKilled"))
+    (finding,) = broken.findings()
+    assert not finding.facts["message"] and "memory limit" in finding.next_step
+
+
+@pytest.mark.parametrize("log", [None, "unable to retrieve container logs for containerd://0f3a"])
+def test_a_log_that_cannot_be_read_is_reported(broken: Broken, log: str | None) -> None:
+    broken.fail(CNI, log)
+    (finding,) = broken.findings()
+    assert not finding.facts["line"] and "could not be read" in finding.evidence
+
+
+def test_a_pod_without_its_image_needs_no_request(broken: Broken) -> None:
+    waiting = {"reason": "ImagePullBackOff", "message": 'Back-off pulling image "kube-ovn:v9"'}
+    broken.fail(CNI, state={"waiting": waiting}, lastState={}, restartCount=0)
+    (finding,) = broken.findings()
+    assert finding.facts["failure"] == "image" and "kube-ovn:v9" in finding.evidence and not broken.requests
+
+
+@pytest.mark.parametrize(
+    ("restarts", "ago", "ran", "failures"),
+    [(7, 20, 30, ["restarted"]), (7, 200, 30, []), (7, 20, 90_000, []), (1, 20, 30, [])],
+)
+def test_a_ready_container_is_reported_until_it_outlives_its_last_run(
+    broken: Broken, restarts: int, ago: int, ran: int, failures: list[str]
+) -> None:
+    last = broken.ended(ago=ago, ran=ran)
+    broken.fail(CNI, ready=True, restartCount=restarts, state={"running": {}}, lastState=last)
+    assert [finding.facts["failure"] for finding in broken.findings()] == failures
+
+
+def test_the_component_that_failed_first_is_the_cause_of_the_others(broken: Broken) -> None:
+    broken.fail(
+        CNI, "W0112 07:00:30.000000 7 init.go:64] no ovn0 address for node a, please check the logs\n"
+    )
+    broken.fail(CONTROLLER, RECORDS["nb-refused"])
+    central = broken.fail("ovn-central", RECORDS["central-address"])
+    for name in (CONTROLLER, "ovn-central"):
+        broken.set_available(name, 0)
+    root, *others = broken.findings()
+    assert (root.object, root.facts["message"]) == (central, "central_address")
+    assert [(finding.key, finding.facts["caused_by_object"]) for finding in others] == [
+        (f"component.{CONTROLLER}", central),
+        (f"component.{CNI}", central),
+    ]
+
+
+@pytest.mark.parametrize(("ovs_number", "is_consequence"), [(0, True), (1, False)])
+def test_only_the_switch_of_its_own_node_stops_the_cni(
+    broken: Broken, ovs_number: int, is_consequence: bool
+) -> None:
+    broken.fail(CNI, RECORDS["cni-waits"], state={"running": {}}, lastState={})
+    broken.fail("ovs-ovn", RECORDS["ovs-read-only"], ovs_number)
+    (cni,) = (finding for finding in broken.findings() if finding.key == f"component.{CNI}")
+    assert ("caused_by" in cni.facts) is is_consequence
+
+
+def test_a_node_without_its_plugin_follows_from_the_cni(broken: Broken) -> None:
+    broken.fail(CNI, "Failed to install cni config\n", init="install-cni")
+    (node,) = {pod.node for pod in read_failed_pods(broken.session, read_components(broken.session))}
+    root, effect = broken.findings(not_ready={node: "container runtime network not ready"})
+    assert (root.facts["message"], effect.facts["caused_by"]) == ("cni_install", root.key)
+
+
+def test_diagnose_reports_an_error_that_lasts(broken: Broken) -> None:
+    for pod in component_pods(broken.session, CONTROLLER):
+        broken.logs[pod.name, CONTROLLER, False] = RECORDS["pasted-missing-attachment"]
+    finding, *_ = check_controller_log(broken.session)
+    assert (finding.severity, finding.facts["message"], finding.facts["minutes"]) == (
+        Severity.WARNING,
+        "no_attachment",
+        20,
+    )
+
+
+def test_only_some_pods_of_a_component_are_read(broken: Broken, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr("ko_tui.backend.status.failed_pods.MAX_PODS", MAX_PODS - 1)
+    for number in range(MAX_PODS):
+        broken.fail(CNI, RECORDS["bad-token"], number)
+    (finding,) = broken.findings()
+    assert len(broken.requests) == len(finding.facts["objects"]) == MAX_PODS - 1
+
+
+def test_the_init_container_of_an_egress_gateway_is_read(
+    broken: Broken, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    metadata = Metadata("way-out-0", "shop", labels={"app": "vpc-egress-gateway"})
+    status = {"phase": "Pending", "initContainerStatuses": [{"name": "init", "state": broken.ended()}]}
+    pod = Pod(KubeObject(metadata, status=status))
+    monkeypatch.setattr("ko_tui.backend.status.failed_pods.pending_pods", lambda _: [pod])
+    broken.logs["way-out-0", "init", False] = RECORDS["gateway-unreachable"]
+    (finding,) = broken.findings()
+    assert (finding.key, finding.facts["message"]) == ("component.gateway", "gateway_hop")
+    assert "10.60.0.1" in finding.evidence
