@@ -62,7 +62,7 @@ COMMANDS = {
     "trace_service": Command("trace default/client {service} tcp 80", round_trip_time=REMOTE),
     "status": Command("status"),
     "whois": Command("whois {open_ip}"),
-    "why": Command("why {open}", exit_code=3),
+    "why": Command("why {open}"),
     "map": Command("map"),
     "reach": Command("reach {blocked} tcp 8080", 1, REMOTE),
     "grid": Command("reach"),
@@ -73,7 +73,7 @@ COMMANDS = {
     "when": Command("when default/client {late} tcp 8080 --large", exit_code=1),
     "drops": Command("drops --once", exit_code=1),
     "far_dropped_trace": Command("trace default/client {blocked} tcp 8080", 1, FAR, only_size=500),
-    "far_why": Command("why {open}", exit_code=3, round_trip_time=FAR, only_size=500),
+    "far_why": Command("why {open}", round_trip_time=FAR, only_size=500),
 }
 GOALS = (
     Goal("trace_again", 20_000, "cluster_cpu", 0.05, of_baseline=True),

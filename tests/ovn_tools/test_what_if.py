@@ -76,6 +76,13 @@ def test_the_file_of_a_cluster_member_is_refused(tmp_path: Path, capsys: pytest.
 
 @needs_ovn
 def test_all_programs_end_with_a_killed_ko_tui(tmp_path: Path) -> None:
+    """ovn-nbctl is made to wait for a row that never comes. Otherwise it can end before it is seen."""
+    waiting = tmp_path / "ovn-nbctl"
+    waiting.write_text(f'#!/bin/sh\nexec {shutil.which("ovn-nbctl")} "$1" wait-until Logical_Switch never\n')
+    waiting.chmod(0o755)
+    folder = tmp_path / "temporary"
+    folder.mkdir()
+
     def programs() -> set[str]:
         found = set()
         for process in Path("/proc").glob("[0-9]*"):
@@ -85,13 +92,14 @@ def test_all_programs_end_with_a_killed_ko_tui(tmp_path: Path) -> None:
         return found
 
     argv = [sys.executable, "-m", "ko_tui", ON_MODEL, "what-if", "--", "nbctl", "ls-add", "new"]
-    running = subprocess.Popen(argv, env={**os.environ, "TMPDIR": str(tmp_path)}, stdout=subprocess.DEVNULL)
+    environment = {**os.environ, "TMPDIR": str(folder), "PATH": f"{tmp_path}:{os.environ['PATH']}"}
+    running = subprocess.Popen(argv, env=environment, stdout=subprocess.DEVNULL)
     try:
         until(lambda: programs() >= {"ovsdb-server", "ovn-northd", "ovn-nbctl"}, "the programs to start")
     finally:
         running.kill()
         running.wait()
-    until(lambda: not programs() and not [*tmp_path.iterdir()], "all of them to end")
+    until(lambda: not programs() and not [*folder.iterdir()], "all of them to end")
 
 
 @needs_ovn
