@@ -19,7 +19,9 @@ PYTEST := $(BIN)/python -m pytest --dist loadfile --no-loadscope-reorder --max-w
 
 # The folder of a test decides its target. Folders that take long come first.
 QUICK       := tests/journeys tests/outputs tests/unit
-INTEGRATION := tests/e2e tests/screens tests/integration
+SCREENS     := tests/screens
+PROCESSES   := tests/e2e tests/integration
+INTEGRATION := $(SCREENS) $(PROCESSES)
 LAB         := tests/lab_tests tests/lab_screens tests/ovn_tools tests/differential tests/differential_language
 RELEASE     := tests/release
 # What depends most on the release of OVN.
@@ -37,7 +39,7 @@ demo: $(DEMO)
 
 ## make test: parsers, rules, the simulator, every command and screen on the demo; as any user, without OVN
 test: $(STAMP)
-	@$(PYTEST) -n 2 $(call tests,$(QUICK))
+	@$(PYTEST) -n 2 $(call tests,-m "not slow" $(QUICK))
 
 ## make test-integration: the API stand-in, terminals, signals, and screens in depth
 test-integration: $(STAMP)
@@ -55,6 +57,7 @@ test-release: $(STAMP)
 	@./tests/install-packages
 	@$(PYTEST) -n 3 $(call tests,$(RELEASE))
 	@$(if $(ARGS),,$(PYTEST) -n 3 -m slow $(LAB) $(INTEGRATION))
+	@$(if $(ARGS),,$(PYTEST) -n 2 -m slow $(QUICK))
 	@$(if $(ARGS),,./tests/with-ovn 25.03 $(PYTEST) -n 3 $(BY_RELEASE))
 
 ## make record: renew the recorded outputs of all commands and the pictures of all screens; then read git diff

@@ -60,9 +60,10 @@ COMMANDS = {
     "trace": Command(TRACE, round_trip_time=REMOTE),
     "trace_again": Command(TRACE, round_trip_time=REMOTE, keeps_cache=True),
     "trace_service": Command("trace default/client {service} tcp 80", round_trip_time=REMOTE),
-    "status": Command("status"),
+    "status": Command("status", exit_code=1),  # a source route of the small lab keeps default/web-0 from DNS
     "whois": Command("whois {open_ip}"),
-    "why": Command("why {open}"),
+    "why": Command("why default/client"),  # the added pods have no network namespace to look into
+    "why_blocked": Command("why {blocked}", exit_code=1),
     "map": Command("map"),
     "reach": Command("reach {blocked} tcp 8080", 1, REMOTE),
     "grid": Command("reach"),
@@ -73,7 +74,7 @@ COMMANDS = {
     "when": Command("when default/client {late} tcp 8080 --large", exit_code=1),
     "drops": Command("drops --once", exit_code=1),
     "far_dropped_trace": Command("trace default/client {blocked} tcp 8080", 1, FAR, only_size=500),
-    "far_why": Command("why {open}", round_trip_time=FAR, only_size=500),
+    "far_why": Command("why default/client", round_trip_time=FAR, only_size=500),
 }
 GOALS = (
     Goal("trace_again", 20_000, "cluster_cpu", 0.05, of_baseline=True),
@@ -97,7 +98,6 @@ def sample_names(shape: Shape, directory: Path) -> dict[str, str]:
     policy = policy_object(Policy("new", namespace, app, None))
     file.write_text(json.dumps(policy | {"metadata": {"name": "new", "namespace": namespace.name}}))
     return {
-        "open": app.pods[0].key,
         "open_ip": app.pods[0].ip,
         "service": f"svc/{namespace.name}/{app.name}",
         "blocked": namespace.policies[0].app.pods[0].key,

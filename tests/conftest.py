@@ -43,6 +43,7 @@ def modules_in_english() -> None:
     for module in pkgutil.walk_packages(ko_tui.__path__, "ko_tui."):
         if module.name != "ko_tui.__main__":
             importlib.import_module(module.name)
+    gc.freeze()
 
 
 @pytest.fixture(autouse=True)
@@ -81,7 +82,11 @@ def pytest_configure() -> None:
 
 @pytest.hookimpl(tryfirst=True)
 def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:
-    """Mark all but every nth case of a test with ``sample(every=n)`` as slow, before ``-m`` selects."""
+    """Mark all but every nth case of a test with ``sample(every=n)`` as slow, before ``-m`` selects.
+
+    Tests marked ``early`` come first.
+    """
+    items.sort(key=lambda item: not item.get_closest_marker("early"))
     seen = Counter[str]()
     for item in items:
         if sample := item.get_closest_marker("sample"):
@@ -91,12 +96,17 @@ def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:
             seen[test] += 1
 
 
+def pytest_sessionstart() -> None:
+    """Collect no garbage while the tests are imported, which took a third of that time."""
+    gc.set_threshold(0)
+
+
 def pytest_collection_finish() -> None:
     """Thousands of tests stay in memory to the end: the garbage collector need not go through them again and again,
     which took a quarter of the time of the screens' tests."""
     gc.collect()
     gc.freeze()
-    gc.set_threshold(20_000, 20, 20)
+    gc.set_threshold(200_000, 10, 10)
 
 
 @pytest.hookimpl(tryfirst=True)

@@ -16,6 +16,7 @@ class PlainFacts(NoFacts):
         super().__init__(None)
         self._bindings = PortBindings({port.name: port for port in ports})
         self._node_names = nodes
-        for method, result in {"names": ObjectNames(), "is_node_ready": None, **results}.items():
+        defaults = {"names": ObjectNames(), "is_node_ready": None, "lacks_interface": None}
+        for method, result in (defaults | results).items():
             assert hasattr(self, method), method
             setattr(self, method, lambda *_, result=result, **__: result)

@@ -4,6 +4,10 @@ from __future__ import annotations
 
 from ko_tui.backend.json_fields import text_field
 from ko_tui.backend.views import ObjectView
+from ko_tui.util.regex import regex
+
+_WEBHOOK = regex(r'(?:admission|failed calling) webhook "[\w.-]+\.kube-ovn\.io"')
+_PLUGIN = regex(r'plugin type="kube-ovn"|RPC failed; request ip return')
 
 
 class Event(ObjectView):
@@ -15,8 +19,20 @@ class Event(ObjectView):
 
     @property
     def message(self) -> str:
-        """Its text; "" in a snapshot, except for the warnings about pods of Kube-OVN."""
+        """Its text; "" in a snapshot, except for Kube-OVN's errors and the warnings about its pods."""
         return self.raw.message
+
+    @property
+    def webhook_error(self) -> str:
+        """The end of its text, from where it quotes a refusal or a failure of kube-ovn-webhook; or ""."""
+        start = _WEBHOOK.search(self.message)
+        return self.message[start.start() :] if start else ""
+
+    @property
+    def plugin_error(self) -> str:
+        """The end of its text, from where it quotes an error of Kube-OVN's CNI plugin; or ""."""
+        start = _PLUGIN.search(self.message)
+        return self.message[start.start() :] if start else ""
 
     @property
     def count(self) -> int:

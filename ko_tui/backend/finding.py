@@ -81,8 +81,12 @@ def unread(name: str, why: str, advice: str = "", *, about: str = "") -> Finding
 
 
 def caused_by(finding: Finding, root: Finding) -> Finding:
-    """Return a finding as a consequence of another. Its facts then have the key and the object of that root."""
-    return replace(finding, facts={**finding.facts, "caused_by": root.key, "caused_by_object": root.object})
+    """Return a finding as a consequence of another. Its facts then have the key and the object of the first cause."""
+    first_cause = {
+        "caused_by": root.facts.get("caused_by", root.key),
+        "caused_by_object": root.facts.get("caused_by_object", root.object),
+    }
+    return replace(finding, facts={**finding.facts, **first_cause})
 
 
 def is_consequence(finding: Finding) -> bool:

@@ -58,11 +58,12 @@ class ProgressStep:
 class _Work:
     """The open steps of one command or task, and the thread that shows them."""
 
-    def __init__(self, cancel: Cancel, show: Callable[[str], None], default: str) -> None:
+    def __init__(self, cancel: Cancel, show: Callable[[str], None], default: str, delay: float) -> None:
         self.cancel = cancel
         self.steps: list[ProgressStep] = []
         self._show = show
         self._default = default
+        self._delay = delay
         self._started = time.monotonic()
         self._ended = threading.Event()
         self._lock = threading.Lock()
@@ -83,7 +84,7 @@ class _Work:
 
     def _show_until_end(self) -> None:
         shown = ""
-        seconds = self._started + QUIET_SECONDS - time.monotonic()
+        seconds = self._started + self._delay - time.monotonic()
         while not self._ended.wait(max(seconds, 0.0)):
             seconds = TICK_SECONDS
             if (text := self._text()) != shown:
@@ -104,12 +105,14 @@ _work: ContextVar[_Work | None] = ContextVar("work", default=None)
 
 
 @contextmanager
-def tracking(cancel: Cancel, show: Callable[[str], None], *, default: str = "") -> Iterator[None]:
-    """Pass the progress of a block to ``show`` once it has run for a second, and "" at its end.
+def tracking(
+    cancel: Cancel, show: Callable[[str], None], *, default: str = "", delay: float = QUIET_SECONDS
+) -> Iterator[None]:
+    """Pass the progress of a block to ``show`` after ``delay`` seconds, and "" at its end.
 
     ``show`` runs in another thread. ``default`` is a template with ``{seconds}``, for the time outside of any step.
     """
-    work = _Work(cancel, show, default)
+    work = _Work(cancel, show, default, delay)
     token = _work.set(work)
     try:
         if default:

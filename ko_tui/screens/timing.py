@@ -24,5 +24,8 @@ class Timing(NamedTuple):
     connections_delay: float = 2.0
     """From reading the other states of Pods to tracing connections, which keeps a CPU busy."""
 
+    progress_delay: float = 1.0
+    """From the start of a task until it shows its progress, and Esc stops it."""
+
     start_task: Callable[[Callable[[], None], str], None] = start_thread
     """Starts a task, given its function and a thread name."""

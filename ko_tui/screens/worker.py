@@ -109,13 +109,19 @@ class WorkerScreen(CompatScreen):
         self.tasks[topic] = task
         if opens_screen:
             self.ko.key_order.hold(task)
-        work = partial(self._run_in_thread, task, function, self.ko.session_holder)
+        work = partial(
+            self._run_in_thread, task, function, self.ko.session_holder, self.ko.timing.progress_delay
+        )
         self.ko.timing.start_task(work, f"task-{topic}-{task.id}")
         self.tasks_changed()
         return task.id
 
     def _run_in_thread(
-        self, task: BackgroundTask, function: Callable[[Session, Cancel], object], holder: SessionHolder
+        self,
+        task: BackgroundTask,
+        function: Callable[[Session, Cancel], object],
+        holder: SessionHolder,
+        progress_delay: float,
     ) -> None:
         from ko_tui.backend.progress import tracking  # the first paint must not wait for the backend
 
@@ -127,7 +133,7 @@ class WorkerScreen(CompatScreen):
         if task.stopping:  # cancelled before the thread started
             cancel.cancel()
         try:
-            with tracking(cancel, show):
+            with tracking(cancel, show, delay=progress_delay):
                 outcome = task.outcome(lambda: _ask(holder.session(), task, function, cancel))
             self.post_message(outcome)
         finally:

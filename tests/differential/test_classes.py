@@ -13,6 +13,7 @@ import pytest
 
 from ko_tui.backend.cluster.options import SessionOptions
 from ko_tui.backend.reach import reachability
+from ko_tui.backend.reach.blockers import blocker_name
 from ko_tui.backend.reach.classes import EndpointClasses, has_own_port
 from ko_tui.backend.reach.reachability import Reachability
 from ko_tui.backend.reach.result import Reach
@@ -48,7 +49,7 @@ class Case:
         for key in self._ends:
             blocked = (result for result in results[f"{key} tcp 80"] if result.key == "acl")
             self.expected[key, "*"] = Counter(
-                result.cause.path or result.cause.kind for result in blocked if result.cause
+                blocker_name(result.cause) for result in blocked if result.cause
             )
 
     def _open(self) -> Session:
@@ -72,7 +73,7 @@ class Case:
         with closing(self._open()) as session:
             answers = _answers(self._reach(session, grouped=True))
             blockers = Reachability(session).blockers(lambda _: (Protocol.TCP, 80))
-            answers |= {(end.key, "*"): blockers.of(end) for end in blockers.endpoints}
+            answers |= {(end.key, "*"): blockers.of(end, with_egress=True) for end in blockers.endpoints}
         assert answers.keys() == self.expected.keys()
         return {
             pair: (right, answers[pair]) for pair, right in self.expected.items() if answers[pair] != right

@@ -158,7 +158,7 @@ def test_a_port_that_changed_its_node_is_a_change() -> None:
 def test_the_history_of_a_new_pod_begins_with_its_port() -> None:
     port = 'lsp-add ovn-default server.default -- lsp-set-addresses server.default "{} 10.16.0.11"'
     with lived("lsp-del server.default", port.format(mac("server.default"))) as session:
-        assert "Pod default/server was deleted" in when(session, PAIR)
+        assert "Pod default/server: logical port server.default deleted" in when(session, PAIR)
         begin_later(session, 90)
         text = when(session, PAIR)
     assert "Pod default/server was created" in text and "until" not in text and "before" not in text

@@ -33,28 +33,28 @@ class Packets(msgspec.Struct, frozen=True):
 def made(lab: ControllerLab, fault: Fault, snapshot: Path) -> Iterator[Packets]:
     """Make a fault, save the cluster, and repair it on exit. Raises LabFailed if the controller repairs it first."""
     rows = _northbound(lab)
-    worked = _connects(lab, fault.connection)
+    worked = connects(lab, fault.connection)
     time.sleep(MERGE_SECONDS)  # so that the last repair is a change of its own
     start = time.time()
     try:
-        _take(lab, fault.change)
-        works = _connects(lab, fault.connection)
+        take(lab, fault.change)
+        works = connects(lab, fault.connection)
         gateway = _annotation(lab, fault.victim, "gateway")
         packets = Packets(
             start,
             worked,
             works,
-            _connects(lab, f"{fault.victim} {gateway} icmp"),
-            _connects(lab, f"{fault.victim} svc/kube-system/kube-dns udp 53"),
+            connects(lab, f"{fault.victim} {gateway} icmp"),
+            connects(lab, f"{fault.victim} svc/kube-system/kube-dns udp 53"),
         )
         save(lab, snapshot)
         yield packets
-        if _connects(lab, fault.connection) != works:
+        if connects(lab, fault.connection) != works:
             raise LabFailed(f"{fault.name}: the connection changed while the cluster was saved")
     finally:
         if all(isinstance(step, Shell) for step in fault.change):
             lab.cluster.transact(list(undoing(rows, _northbound(lab))))
-        _take(lab, fault.repair)
+        take(lab, fault.repair)
 
 
 def _northbound(lab: ControllerLab) -> Database:
@@ -63,7 +63,8 @@ def _northbound(lab: ControllerLab) -> Database:
     return Database("", "", {}).converted(lab.cluster.northbound_schema()).changed(rows)
 
 
-def _take(lab: ControllerLab, steps: Sequence[Step | Shell]) -> None:
+def take(lab: ControllerLab, steps: Sequence[Step | Shell]) -> None:
+    """Take some steps, and wait until the cluster has settled. Raises LabFailed."""
     for step in steps:
         if isinstance(step, Shell):
             _run_script(lab, step)
@@ -87,7 +88,7 @@ def _in_pod(lab: ControllerLab, pod: str, *argv: str) -> int:
     return run("nsenter", f"--net={NETNS / lab.cluster.netns(pod)}", "--", *argv, check=False).returncode
 
 
-def _connects(lab: ControllerLab, connection: str) -> bool:
+def connects(lab: ControllerLab, connection: str) -> bool:
     """Return whether one of three new connections gets a reply. The source first forgets its neighbours."""
     source, destination, protocol, *port = connection.split()
     address = _address(lab, destination)

@@ -59,5 +59,6 @@ def test_every_name_is_loaded_on_first_use_and_needs_no_other_part(tmp_path: Pat
         "ko_tui.util",
         "ko_tui.util.templates",
         "ko_tui.util.data_files",
+        "ko_tui.util.decoders",
         "ko_tui.util.regex",
     }

@@ -11,9 +11,8 @@ from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor, wait
 from pathlib import Path
 from typing import Any, TypeVar
-from unittest.mock import patch
 
-from ko_tui.backend.cluster import followers, leader
+from ko_tui.backend.cluster.options import SessionTiming
 from ko_tui.backend.source import Source
 
 T = TypeVar("T")
@@ -22,7 +21,8 @@ CONNECT = 2  # TCP and TLS 1.3; one more where the server rejects the first key 
 REQUEST = 1  # also for an exec, whose output follows the response to its upgrade
 _QUIET_CHECKS = 3
 _CHECK_SECONDS = 0.003
-_NEVER = 600.0  # seconds
+PATIENT = SessionTiming(head_start=600.0, probe=600.0)
+"""For a session on a DelayedSource: a held response must not count as a slow server, or others would be queried too."""
 
 
 class DelayedSource:
@@ -45,12 +45,7 @@ class DelayedSource:
 
     def run(self, work: Callable[[], T]) -> T:
         """Return the result of work that uses this source. ``round_trips`` is then its longest chain."""
-        # A held response must not count as a slow server, or the other members would be queried too.
-        with (
-            patch.object(leader, "HEAD_START", _NEVER),
-            patch.object(followers, "PROBE_SECONDS", _NEVER),
-            ThreadPoolExecutor(1) as pool,
-        ):
+        with ThreadPoolExecutor(1) as pool:
             future = pool.submit(work)
             quiet = 0
             while not wait([future], _CHECK_SECONDS).done:

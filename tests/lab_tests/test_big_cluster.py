@@ -141,7 +141,8 @@ def test_cluster_is_healthy_and_its_policies_apply() -> None:
         # A source route of the model misroutes this pod.
         assert [(f["key"], f["object"]) for f in findings] == [("unreachable.dns", "default/web-0")]
         for words, exit_code in (
-            (("why", policy.peer.pods[0].key), 0),
+            (("why", "default/client"), 0),
+            (("why", policy.peer.pods[0].key), 3),  # an added pod has no network namespace to look into
             (("trace", policy.peer.pods[0].key, *destination), 0),
             (("trace", "default/client", *destination), 1),
         ):

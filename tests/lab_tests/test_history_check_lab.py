@@ -39,6 +39,15 @@ def test_the_history_ends_with_what_the_leader_serves(changed_lab: RunningLab, a
     assert logged_rules == served_rules and any(row["match"] == RULE[-1] for row in logged_rules.values())
 
 
+def test_the_history_is_not_older_than_the_copy(changed_lab: RunningLab, admin: Session) -> None:
+    before = read_database_log(admin, "nb")
+    assert read_database_log(admin, "nb") is before
+    changed_lab.cluster.nbctl("--wait=sb", "acl-add", *RULE, "drop")
+    admin.replica("nb", max_age=0.0)
+    added = read_database_log(admin, "nb").history.transactions[len(before.history.transactions) :]
+    assert any("acl-add" in transaction.comment for transaction in added)
+
+
 def test_a_copy_in_doubt_gives_an_unverified_history(admin: Session, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr("ko_tui.backend.cluster.replicator.Replicator._doubt", lambda *_: "No leader.")
     assert read_database_log(admin, "nb").unverified

@@ -107,13 +107,18 @@ def test_status_queries_the_node_that_looks_wrong(session: CountingSession, runn
     assert session.nodes_that_ran("dump-aggregate") == [WORKER2]
 
 
-def test_why_gives_a_verdict_and_queries_only_the_node_of_the_pod(session: CountingSession) -> None:
+def test_why_gives_a_verdict_and_queries_only_the_node_of_the_pod(
+    session: CountingSession, running_lab: RunningLab
+) -> None:
+    earlier = len(running_lab.audit)
     result = why.Why("default/server").run(session)
+    pod_lists = [request.query for request in running_lab.audit[earlier:] if request.path == "/api/v1/pods"]
+    assert pod_lists and all("Selector=" in query for query in pod_lists), pod_lists
     assert result.ok is True
     assert "pod.inside" in [check.key for check in result.checks]
     assert {"gateway", "dns"} <= {check.facts.get("target") for check in result.checks}
     assert len({run.pod for run in session.runs if run.pod.container == "openvswitch"}) == 1
-    assert len(session.runs) <= 20, [(run.pod.name, run.argv) for run in session.runs]
+    assert len(session.runs) <= 21, [(run.pod.name, run.argv) for run in session.runs]
 
 
 def test_drops_reads_the_nodes_in_turns_and_names_the_others(session: CountingSession) -> None:

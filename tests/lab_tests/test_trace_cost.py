@@ -16,7 +16,7 @@ from ko_tui.backend.trace.query import TraceQuery
 from ko_tui.backend.trace.reports import TraceReport
 from ko_tui.backend.views import Pod
 from ko_tui.ovn.verdict import Verdict
-from tests.lab.round_trips import DelayedSource
+from tests.lab.round_trips import PATIENT, DelayedSource
 from tests.lab.running import RunningLab
 
 pytestmark = pytest.mark.lab
@@ -29,7 +29,7 @@ class Command(Session):
 
     def __init__(self, lab: RunningLab) -> None:
         self.delayed = DelayedSource(open_live(str(lab.kubeconfig), "admin"))
-        super().__init__(self.delayed, SessionOptions())
+        super().__init__(self.delayed, SessionOptions(timing=PATIENT))
 
     def report(self, line: str) -> TraceReport:
         report = self.delayed.run(lambda: TraceQuery(words=(line,)).run(self))

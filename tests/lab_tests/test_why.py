@@ -11,7 +11,7 @@ from typing import Any
 
 import pytest
 
-from tests.lab.places import until
+from tests.lab.places import NETNS, run, until
 from tests.lab.running import RunningLab
 from tests.lab.topology import WORKER, WORKER2
 from tests.lab_tests.command_line import CommandLine
@@ -303,6 +303,13 @@ def test_pods_shows_the_cause_that_why_has(
     undo(pod)
     (row,) = json.loads(line(pod.lab, "pods", f"^{pod.key}$", "--json").out)["pods"]
     assert row["check"] == state
+
+
+def test_a_pod_without_its_default_route(pod: BrokenPod, line: CommandLine) -> None:
+    netns = NETNS / pod.lab.cluster.netns(pod.key)
+    run("nsenter", f"--net={netns}", "ip", "route", "del", "default")
+    why = json.loads(line(pod.lab, "why", pod.key, "--json").out)
+    assert [finding["key"] for finding in why["findings"]] == ["pod.no_default_route"]
 
 
 def test_a_policy_is_shown_as_in_pods(running_lab: RunningLab, line: CommandLine) -> None:

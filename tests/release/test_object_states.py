@@ -14,7 +14,7 @@ BROKEN = """
     subnet-bad-allow subnet-delete-in-use subnet-moved-old-gateway subnet-new-central-no-node
     subnet-new-egress-gateway-and-nat subnet-new-gateway-outside subnet-new-missing-vpc subnet-new-node-network
     subnet-new-overlap subnet-to-central-no-node underlay-new-missing-vlan vip-address-taken vlan-id-taken
-    vpc-delete-in-use vpc-external-missing vpc-new-for-waiting-subnet
+    vpc-delete-in-use vpc-external-missing vpc-new-for-waiting-subnet new-physical-network
 """
 
 

@@ -14,7 +14,7 @@ from typing import Any, Literal
 
 import msgspec
 
-from ko_tui.backend.cluster.options import SessionOptions
+from ko_tui.backend.cluster.options import SessionOptions, SessionTiming
 from ko_tui.backend.objects import KubeObject
 from ko_tui.backend.session import Session
 from ko_tui.backend.source import (
@@ -33,6 +33,7 @@ from ko_tui.ovn.ovsdb.file import loads
 from ko_tui.ovn.ovsdb.rows import many
 
 ARCHIVE = Path(__file__).parent.parent / "fixtures" / "simulate" / "db-25.03.3.tar.xz"
+OPTIONS = SessionOptions(kube_ovn_namespace="kube-system", timing=SessionTiming(settle=0.0))
 NODES = ("kube-ovn-control-plane", "kube-ovn-worker", "kube-ovn-worker2")
 CLIENT = "default/client-7c6f9d5b8-k2m4n"
 _FACT = re.compile(r'(inport|ip[46]\.dst|(?:tcp|udp|icmp4)\.(?:dst|type)|arp\.tpa) == "?([^" &]+)')
@@ -282,4 +283,4 @@ class Recorded:
 
 
 def open_recorded(more_pods: int = 0, kind: Literal["live", "snapshot"] = "live") -> Session:
-    return Session(Recorded(more_pods, kind), SessionOptions(kube_ovn_namespace="kube-system"))  # type: ignore[arg-type]
+    return Session(Recorded(more_pods, kind), OPTIONS)  # type: ignore[arg-type]

@@ -21,7 +21,7 @@ from ko_tui.widgets.prompt import PromptLine
 from tests.saved import open_model
 from tests.screens.conftest import Driven, Running
 from tests.screens.driving import drives
-from tests.screens.recorded import Recorded
+from tests.screens.recorded import OPTIONS, Recorded
 
 STARTS = Settings(start="console")
 KNOWN = {
@@ -49,7 +49,7 @@ async def console(
     running: Running, *says: str, size: tuple[int, int] = (80, 24)
 ) -> AsyncIterator[tuple[Driven, Telling]]:
     source = Telling(*says)
-    session = Session(source, SessionOptions(kube_ovn_namespace="kube-system"))  # type: ignore[arg-type]
+    session = Session(source, OPTIONS)  # type: ignore[arg-type]
     async with running(size, open_session=lambda: session, settings=STARTS, settle=False) as driven:
         await driven.until(lambda: driven.app.screen.query_one(PromptLine).sign)
         await driven.until(

@@ -10,7 +10,6 @@ import pytest
 from rich.cells import cell_len
 from textual.events import Paste
 
-from ko_tui.backend.cluster.options import SessionOptions
 from ko_tui.backend.flows.logical import DatapathInfo
 from ko_tui.backend.session import Session
 from ko_tui.backend.source import ApiUnavailableError
@@ -27,7 +26,7 @@ from ko_tui.widgets.prompt import PromptLine
 from ko_tui.widgets.text_view import TextView
 from tests.saved import open_model
 from tests.screens.conftest import Driven, Running
-from tests.screens.recorded import NODES, Recorded, _pod, kube
+from tests.screens.recorded import NODES, OPTIONS, Recorded, _pod, kube
 
 SMALL = (60, 15)
 NAMES = {
@@ -134,7 +133,7 @@ class Hostile(Recorded):
 @pytest.fixture
 def hostile() -> tuple[Hostile, Callable[[], Session]]:
     source = Hostile()
-    return source, lambda: Session(source, SessionOptions(kube_ovn_namespace="kube-system"))  # type: ignore[arg-type]
+    return source, lambda: Session(source, OPTIONS)  # type: ignore[arg-type]
 
 
 @pytest.mark.slow

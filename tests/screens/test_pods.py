@@ -12,7 +12,6 @@ from msgspec.structs import replace
 
 from ko_tui.backend.cluster.endpoints import pod_endpoints
 from ko_tui.backend.cluster.label_selectors import selector_matches
-from ko_tui.backend.cluster.options import SessionOptions
 from ko_tui.backend.objects import KubeObject
 from ko_tui.backend.session import Session
 from ko_tui.backend.source import ApiUnavailableError, Cancel, Listing, Resource, WatchEvent
@@ -28,7 +27,7 @@ from ko_tui.widgets.prompt import PromptLine
 from tests.saved import open_model
 from tests.screens.conftest import ALL_POD_STATES, Driven, Running, open_demo
 from tests.screens.driving import drives
-from tests.screens.recorded import Recorded, kube
+from tests.screens.recorded import OPTIONS, Recorded, kube
 
 ROOM_FOR_KIND = (160, 30)  # long problems in NETWORK take its place on a narrower screen
 
@@ -369,7 +368,7 @@ def changing() -> Changing:
 
 
 def opened(source: Recorded) -> Any:
-    return lambda: Session(source, SessionOptions(kube_ovn_namespace="kube-system"))  # type: ignore[arg-type]
+    return lambda: Session(source, OPTIONS)  # type: ignore[arg-type]
 
 
 async def test_news_move_neither_cursor_nor_lines(running: Running, changing: Changing) -> None:

@@ -11,13 +11,16 @@ from typing import Any, Literal
 import pytest
 from msgspec.structs import replace
 
+from ko_tui.backend.drift.difference import Difference, Drift
 from ko_tui.backend.finding import Finding, Severity
+from ko_tui.backend.health.overview import Overview
 from ko_tui.backend.operations.members import RaftMember
 from ko_tui.backend.source import ApiUnavailableError
 from ko_tui.backend.status.collect import collect_health
 from ko_tui.backend.status.model import ChassisHealth, ComponentHealth, Health, NorthdHealth
 from ko_tui.config import Settings
 from ko_tui.errors import KoError
+from ko_tui.ovn.object_ref import ObjectRef
 from ko_tui.ovn.output.cluster_status import RaftStatus
 from ko_tui.render.lines import plain
 from ko_tui.render.sparkline import sparkline
@@ -346,3 +349,18 @@ async def test_what_is_old_has_no_tick(running: Running) -> None:
         reader.network_facts.read_at["connections"] = now() - 190
         driven.app.screen.update_title()
         await driven.sees("checked 3 min ago")
+
+
+async def test_the_changes_are_read_again_when_a_difference_appears(
+    running: Running, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    reads: list[object] = []
+    monkeypatch.setattr("ko_tui.backend.health.overview.read_changes", lambda *_: reads.append(None))
+    async with running((100, 30), open_session=Looked().open) as driven:
+        screen = await at_status(driven)
+        await driven.until(lambda: reads and "changes" not in screen.tasks)
+        count = len(reads)
+        missing = Difference(key="drift.vpc", type="missing", owner=ObjectRef("Vpc", "a"), table="")
+        changed = replace(health(), drift=Drift([missing]))
+        screen.show_result(Overview(time.time(), changed))
+        await driven.until(lambda: len(reads) > count)

@@ -11,7 +11,8 @@ from pathlib import Path
 
 import pytest
 
-from ko_tui.backend.source import ApiUnavailableError
+from ko_tui.backend import progress
+from ko_tui.backend.source import ApiUnavailableError, Cancel
 from ko_tui.backend.trace.request import parse_line
 from ko_tui.config import Settings
 from ko_tui.render.glyphs import glyphs
@@ -24,7 +25,7 @@ from ko_tui.screens.trace.result import TraceScreen
 from ko_tui.widgets.commands import BY_MODE
 from ko_tui.widgets.prompt import PromptLine
 from tests.saved import open_model
-from tests.screens.conftest import Driven, Running, open_demo
+from tests.screens.conftest import TIMING, Driven, Running, open_demo
 from tests.screens.recorded import CLIENT, Recorded, open_recorded
 
 DNS = f"{CLIENT} svc/kube-system/kube-dns udp 53"
@@ -293,6 +294,18 @@ async def test_a_late_answer_to_an_old_question_is_dropped(running: Running) -> 
         await driven.until(lambda: len({m.request for m in driven.heard(TaskResult) if m.topic == "x"}) == 2)
         assert answers == ["new"]
         assert newer == max(m.request for m in driven.heard(TaskResult) if m.topic == "x")
+
+
+async def test_esc_stops_work_that_shows_its_progress(running: Running) -> None:
+    def count(_session: object, cancel: Cancel) -> None:
+        with progress.step("sheep number 7"):
+            cancel.wait(60)
+
+    async with running(timing=TIMING._replace(progress_delay=0.0)) as driven:
+        driven.app.screen.run_task("x", count, lambda _answer: None, label="counting")
+        await driven.sees("sheep number 7")
+        await driven.press("escape")
+        assert not driven.app.screen.tasks
 
 
 async def test_what_is_running_is_shown_and_can_be_stopped(running: Running) -> None:

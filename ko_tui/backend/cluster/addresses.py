@@ -10,6 +10,8 @@ from ipaddress import IPv4Network, IPv6Network, ip_address, ip_network
 
 def split_addresses(text: str) -> tuple[str, ...]:
     """Return the addresses of a list such as ``10.16.0.5/16,fd00::5``, without prefix lengths."""
+    if "," not in text:  # several times for each pod
+        return (text.partition("/")[0],) if (text := text.strip()) else ()
     return tuple(part.strip().split("/")[0] for part in text.split(",") if part.strip())
 
 

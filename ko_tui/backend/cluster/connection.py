@@ -218,7 +218,8 @@ class Cluster:
             central = self.app_pods(CENTRAL)
             pool = ThreadPoolExecutor(8, thread_name_prefix="ko-leader")
             try:
-                return find_leader(database, central, partial(self.runner.run, timeout=8), pool)
+                run = partial(self.runner.run, timeout=8)
+                return find_leader(database, central, run, pool, self.options.timing.head_start)
             except ForbiddenError as error:
                 if self.central_namespace == self.namespace:
                     raise

@@ -8,7 +8,7 @@ from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.pods import CONTROLLER
 from ko_tui.backend.containers import image_release
 from ko_tui.backend.controller_flags import UNKNOWN_FLAGS, ControllerFlags, parse_flags
-from ko_tui.backend.json_fields import Fields, entries_field
+from ko_tui.backend.json_fields import Fields, entries_field, text_field
 from ko_tui.backend.source import DEPLOYMENTS
 from ko_tui.backend.views import Pod
 from ko_tui.errors import ClusterError
@@ -19,14 +19,19 @@ FLAGS_AGE = 60.0  # seconds
 def controller_flags(cluster: Cluster) -> ControllerFlags:
     """Return the flags in the controller's Deployment; UNKNOWN_FLAGS if it cannot be read or was saved without them."""
 
-    def fetch() -> ControllerFlags:
-        try:
-            deployment = cluster.source.get(DEPLOYMENTS, cluster.namespace, CONTROLLER)
-        except ClusterError:
-            return UNKNOWN_FLAGS
-        return parse_flags(controller_container(deployment.spec))
+    def parse() -> ControllerFlags:
+        container = _deployed_container(cluster)
+        return UNKNOWN_FLAGS if container is None else parse_flags(container)
 
-    return cluster.cache.get("controller flags", fetch, max_age=FLAGS_AGE).value
+    return cluster.cache.get("controller flags", parse, max_age=FLAGS_AGE).value
+
+
+def _deployed_container(cluster: Cluster) -> Fields | None:
+    """Return the controller's container in its Deployment; None if that cannot be read."""
+    try:
+        return controller_container(cluster.source.get(DEPLOYMENTS, cluster.namespace, CONTROLLER).spec)
+    except ClusterError:
+        return None
 
 
 def controller_container(deployment_spec: Fields) -> Fields:
@@ -38,7 +43,13 @@ def controller_container(deployment_spec: Fields) -> Fields:
 
 def controller_release(cluster: Cluster) -> tuple[int, int] | None:
     """Return the release in the tag of the controller's image, such as (1, 15); None if the tag has none."""
-    for pod in map(Pod, cluster.app_pods(CONTROLLER)):
+    pods = cluster.app_pods(CONTROLLER)
+    if not pods:
+        deployed = cluster.cache.get(
+            "controller container", lambda: _deployed_container(cluster), max_age=FLAGS_AGE
+        )
+        return image_release(text_field(deployed.value or {}, "image"))
+    for pod in map(Pod, pods):
         main = [container for container in pod.containers if container.name == CONTROLLER]
         for container in main or pod.containers[:1]:
             if release := image_release(container.image):

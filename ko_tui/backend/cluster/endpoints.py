@@ -5,7 +5,8 @@ The addresses of a NIC are in Kube-OVN's annotations ``<provider>.kubernetes.io/
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Mapping
+from collections.abc import Iterable, Sequence
+from functools import lru_cache
 from sys import intern
 from typing import Literal
 
@@ -126,7 +127,7 @@ def logical_ports(item: KubeObject) -> list[str]:
     pod = Pod(item)
     return [
         logical_port(pod.ovn_annotation("virtualmachine", provider) or pod.name, pod.namespace, provider)
-        for provider in _providers(pod.annotations)
+        for provider in _providers(tuple(pod.annotations))
     ]
 
 
@@ -146,7 +147,7 @@ def pod_endpoints(item: KubeObject) -> list[Endpoint]:
         workload=intern(_workload(item)),
         ports=tuple([_format_port(port.port, port.protocol, port.name) for port in pod.ports]),
     )
-    providers = _providers(pod.annotations)
+    providers = list(_providers(tuple(pod.annotations)))
     if DEFAULT_PROVIDER in providers and not pod.ovn_annotation("ip_address") and pod.ip:
         providers.remove(DEFAULT_PROVIDER)  # it only asks for a subnet, and got its address elsewhere
     endpoints = [_ovn_nic(pod, provider, common) for provider in providers]
@@ -167,8 +168,9 @@ def _workload(pod: KubeObject) -> str:
     return owner.name
 
 
-def _providers(annotations: Mapping[str, str]) -> list[str]:
-    """Return the providers of those NICs of a pod that have a logical port, the primary one first."""
+@lru_cache(256)
+def _providers(annotations: tuple[str, ...]) -> Sequence[str]:
+    """Return the providers of the NICs that have a logical port, the primary one first, by a pod's annotation keys."""
     providers = {
         key.rpartition(".kubernetes.io/")[0] for key in annotations if key.endswith(_NIC_ANNOTATIONS)
     }

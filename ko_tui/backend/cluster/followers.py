@@ -24,7 +24,6 @@ from ko_tui.errors import KoError
 from ko_tui.ovn.output.cluster_status import RaftServer, RaftStatus, parse_status
 
 PROBE_AGE = 300.0  # seconds for which a follower's own status is cached
-PROBE_SECONDS = 2.0  # how much longer than the leader a follower may take to respond
 _AVOID_SECONDS = 60.0
 
 
@@ -40,7 +39,7 @@ def find_reader(cluster: ClusterAccess, database: DatabaseName, max_age: float =
             if pod == leader.pod or not _may_be_current(address, leader.status):
                 continue
             probe = probes.get(pod) or pool.submit(_own_status, cluster, database, pod)
-            if not wait([probe], PROBE_SECONDS).done:
+            if not wait([probe], cluster.options.timing.probe).done:
                 avoid(cluster, database, pod)
             elif _is_current(probe.result(), leader.status):
                 return pod

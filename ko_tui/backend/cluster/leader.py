@@ -37,7 +37,6 @@ from ko_tui.ovn.output.cluster_status import RaftStatus, parse_status
 LEADER_AGE = 10.0  # seconds for which the leader is cached
 LEADER_ATTEMPTS = 3
 POD_GONE = (ApiUnavailableError, ExecInterruptedError, ContainerNotFoundError, NotFoundError)
-HEAD_START = 1.0  # seconds during which only the labelled leader is queried
 CUT_OFF_SECONDS = 1.0  # how long to wait for other servers once one is disconnected from its cluster
 
 
@@ -100,13 +99,14 @@ def role_command(database: DatabaseName) -> tuple[str, ...]:
 
 
 def find_leader(
-    database: DatabaseName, central: Sequence[KubeObject], run: RunInPod, pool: Executor
+    database: DatabaseName, central: Sequence[KubeObject], run: RunInPod, pool: Executor, head_start: float
 ) -> DatabaseLeader:
     """Return the leader among the ovn-central pods, or else the best follower.
 
-    Raises ComponentNotFoundError if no pod runs or responds, or the error that prevented the queries.
+    For ``head_start`` seconds, only the labelled leader is queried. Raises ComponentNotFoundError if no pod runs or
+    responds, or the error that prevented the queries.
     """
-    return _LeaderSearch(database, [Pod(pod) for pod in central], run, pool).find()
+    return _LeaderSearch(database, [Pod(pod) for pod in central], run, pool).find(head_start)
 
 
 class _LeaderSearch:
@@ -128,7 +128,7 @@ class _LeaderSearch:
         self._labelled = [pod for pod in pods if pod.labels.get(self._label) == "true"]
         self._errors: list[KoError] = []
 
-    def find(self) -> DatabaseLeader:
+    def find(self, head_start: float) -> DatabaseLeader:
         if not self._running:
             raise self._no_running_pod()
         labelled = [pod for pod in self._labelled if pod.is_ready]
@@ -136,7 +136,7 @@ class _LeaderSearch:
             return self._choose(self._query_all(self._ready))
         others = [pod for pod in self._ready if pod is not labelled[0]]
         first = self._pool.submit(self._query, labelled[0])
-        if not wait([first], HEAD_START).done:
+        if not wait([first], head_start).done:
             statuses = self._query_all(others)
             if not _any_leader(statuses) and wait([first], _seconds_for_slow_leader(statuses)).done:
                 statuses += filter(None, [first.result()])

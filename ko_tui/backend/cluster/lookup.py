@@ -14,11 +14,12 @@ from ko_tui.backend.cluster.addresses import in_networks
 from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.controller import controller_flags
 from ko_tui.backend.cluster.endpoints import Endpoint, node_endpoint, pod_endpoints, service_endpoint
+from ko_tui.backend.cluster.inventory import list_inventory
 from ko_tui.backend.cluster.past_pods import nics_at_the_time
 from ko_tui.backend.cluster.port_bindings import port_bindings
 from ko_tui.backend.cluster.trace_names import object_of, trace_names, with_lookups
 from ko_tui.backend.objects import KubeObject
-from ko_tui.backend.source import NODES, PODS, SERVICES, NotFoundError, NotInSnapshotError, Resource
+from ko_tui.backend.source import NODES, PODS, SERVICES, Cancel, NotFoundError, NotInSnapshotError, Resource
 from ko_tui.backend.views import Pod
 from ko_tui.errors import ClusterError, KoError, UsageError
 from ko_tui.i18n import N_, tr
@@ -105,6 +106,14 @@ def pods_of(cluster: Cluster, namespace: str) -> list[Endpoint]:
         ("pods of", namespace), lambda: list_or_empty(cluster, PODS, namespace=namespace or None)
     )
     return [nic for pod in pods.value for nic in pod_endpoints(pod) if nic.lsp]
+
+
+def endpoints_on(cluster: Cluster, node: str, cancel: Cancel | None = None) -> Sequence[Endpoint]:
+    """Return the pods, NICs and VMs of one node, and all nodes and Services. Raises ClusterError."""
+    selector = f"spec.nodeName={node}"
+    return list_inventory(
+        cluster.source, cluster.pool, pods={"field_selector": selector}, cancel=cancel
+    ).endpoints
 
 
 def missing_port(port: str) -> NotTraceableError:

@@ -16,6 +16,7 @@ from ko_tui.backend.source import VMIS, JsonObject, NotFoundError
 from ko_tui.errors import ClusterError
 from ko_tui.i18n import tr
 from ko_tui.ovn.object_ref import ObjectRef
+from ko_tui.util.decoders import json_decoder
 
 
 def read_manifest(cluster: Cluster, reference: ObjectRef) -> tuple[str, str]:
@@ -109,7 +110,7 @@ def _to_apply(kind: str, item: KubeObject) -> KubeObject:
 
 def _last_applied(item: KubeObject) -> KubeObject:
     try:
-        return msgspec.json.decode(item.annotations.get(LAST_APPLIED, "{}"), type=KubeObject)
+        return json_decoder(KubeObject).decode(item.annotations.get(LAST_APPLIED, "{}"))
     except msgspec.MsgspecError:
         return KubeObject()
 

@@ -18,6 +18,7 @@ from ko_tui.backend.cluster.chassis import in_userspace, tunnel_addresses
 from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.node_limit import may_query
 from ko_tui.backend.cluster.packet_findings import packet_finding
+from ko_tui.backend.cluster.rejected_flows import rejected_flow
 from ko_tui.backend.cluster.routes import route_to
 from ko_tui.backend.finding import Finding
 from ko_tui.errors import KoError
@@ -89,7 +90,7 @@ def vswitchd_problem(cluster: Cluster, node: str) -> str:
 
 
 def node_fault(cluster: Cluster, node: str, *, by_tunnel: bool = True) -> Finding | None:
-    """Return why a node forwards no packets, or none ``by_tunnel``; None if no reason is found.
+    """Return why a node forwards no packets, none ``by_tunnel``, or not by its flows; None if no reason is found.
 
     Raises ClusterError if the southbound database cannot be read.
     """
@@ -101,6 +102,10 @@ def node_fault(cluster: Cluster, node: str, *, by_tunnel: bool = True) -> Findin
     addresses = tunnel_addresses(cluster, node) if devices and by_tunnel else []
     if addresses and misplaced_tunnel_addresses(addresses, devices) == addresses:
         return packet_finding("tunnel_address", Verdict.DROPPED, node=node, address=", ".join(addresses))
+    if node and may_query(node) and (flow := rejected_flow(cluster, node)):
+        return packet_finding(
+            "flows_rejected", Verdict.UNKNOWN, node=node, own=flow.own, central=flow.central
+        )
     return None
 
 

@@ -78,6 +78,14 @@ def _default_log_seconds() -> int:
     return int(text) if text.isdecimal() and len(text) < 9 else 3600
 
 
+class SessionTiming(Struct, frozen=True):
+    """The seconds for which a session waits: for one database server before it queries others, and for changes."""
+
+    head_start: float = 1.0  # only the labelled leader is queried
+    probe: float = 2.0  # how much longer than the leader a follower may take to respond
+    settle: float = 3.0  # before a new fault is read again, since the controller may just be writing
+
+
 class SessionOptions(Struct, frozen=True):
     """The cluster, the user and the mode of a session. Empty means "as kubectl would"."""
 
@@ -99,6 +107,7 @@ class SessionOptions(Struct, frozen=True):
     no_cache: bool = False  # keep no copy of the databases on disk
     is_long_lived: bool = False  # true in the terminal UI
     log_seconds: int = field(default_factory=_default_log_seconds)  # for which a logged message counts
+    timing: SessionTiming = field(default_factory=SessionTiming)
 
     def add_cluster_flags(self, line: str) -> str:
         """Return ``kubectl ...`` or ``ko-tui ...`` with the options that select this session's cluster and user."""

@@ -79,7 +79,7 @@ class PortBindings:
 
     def unbound(self) -> list[PortBinding]:
         """Return every port that is on no node although it needs one."""
-        return [port for port in self.ports.values() if self.is_unbound(port.name)]
+        return [port for port in self.ports.values() if not port.bound and self.is_unbound(port.name)]
 
     def gateway(self, port: str, name: str) -> PortBinding | None:
         """Return the router port ``name``, or else the first router port on the switch of ``port``."""

@@ -28,6 +28,7 @@ from ko_tui.ovn.ovsdb.file import read
 from ko_tui.ovn.ovsdb.growing_log import LogPosition
 from ko_tui.ovn.ovsdb.records import DatabaseFileError
 from ko_tui.ovn.ovsdb.writer import small_records
+from ko_tui.util.decoders import convert
 from ko_tui.util.files import NewFile, private_folder, xdg_path
 
 MAX_AGE = 24 * 3600.0  # seconds since a file was written
@@ -104,7 +105,7 @@ def _read(stream: BinaryIO) -> Replica:
     if (magic, saved_size, checksum) != (_MAGIC, size, _checksum_of_rest(stream)):
         raise ValueError("wrong size or checksum")
     stream.seek(_PREFIX.size)
-    header = msgspec.msgpack.decode(stream.read(min(length, size)), type=_Header)
+    header = convert(msgspec.msgpack.decode(stream.read(min(length, size))), _Header)
     return Replica(read(stream, "cache"), header.position, header.file.size, header.file)
 
 

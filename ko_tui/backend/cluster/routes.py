@@ -4,8 +4,10 @@ from __future__ import annotations
 
 import json
 import re
+from collections.abc import Mapping
 from typing import NamedTuple
 
+from ko_tui.backend.cluster.addresses import in_networks
 from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.tool_errors import require_success
 from ko_tui.backend.source import Cancel, PodRef
@@ -33,6 +35,7 @@ class Link(NamedTuple):
     name: str
     mtu: int
     addresses: tuple[str, ...] = ()
+    is_up: bool = True  # by its administrative state
 
 
 def parse_links(text: str) -> list[Link]:
@@ -41,8 +44,9 @@ def parse_links(text: str) -> list[Link]:
     for section in re.split(r"^(?=\d+: )", text, flags=re.MULTILINE):
         if heading := _LINK.match(section):
             number, name, mtu = heading.groups()
-            addresses = tuple(_ADDRESS.findall(section)) if _UP.match(section) else ()
-            links.append(Link(int(number), name, int(mtu), addresses))
+            is_up = bool(_UP.match(section))
+            addresses = tuple(_ADDRESS.findall(section)) if is_up else ()
+            links.append(Link(int(number), name, int(mtu), addresses, is_up))
     return links
 
 
@@ -74,3 +78,30 @@ def route_to(
     return KernelRoute(
         str(route.get("gateway", target)), str(route.get("dev", "")), str(route.get("prefsrc", ""))
     )
+
+
+def interface_by_routes(routes_json: str, target: str) -> str | None:
+    """Return the interface to an address by ``ip -j route show table all``; None without a route.
+
+    Returns "" if a table other than the main one has a route to it, since routing rules then decide.
+    """
+    routes = (route for route in json.loads(routes_json or "[]") if route.get("table") != "local")
+    matching = [route for route in routes if in_networks(target, _destination(route))]
+    if any(route.get("table", "main") != "main" for route in matching):
+        return ""
+    best = min(
+        matching,
+        key=lambda route: (-_prefix_length(_destination(route)), route.get("metric", 0)),
+        default=None,
+    )
+    return str(best.get("dev", "")) if best and best.get("type", "unicast") == "unicast" else None
+
+
+def _destination(route: Mapping[str, str]) -> str:
+    """Return the network of a route. Only IPv6 routes have a preference."""
+    default = "::/0" if "pref" in route else "0.0.0.0/0"
+    return default if route["dst"] == "default" else route["dst"]
+
+
+def _prefix_length(network: str) -> int:
+    return int(network.partition("/")[2] or 128)

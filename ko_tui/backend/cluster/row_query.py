@@ -9,7 +9,6 @@ import json
 from collections.abc import Sequence
 from typing import Any
 
-import msgspec
 from msgspec import Struct
 
 from ko_tui.backend.cluster.databases import SCHEMA, SOCKETS, DatabaseName
@@ -17,6 +16,7 @@ from ko_tui.errors import ClusterError, UsageError
 from ko_tui.i18n import N_, tr
 from ko_tui.ovn.ovsdb.query import UUID
 from ko_tui.ovn.ovsdb.rows import Row, value
+from ko_tui.util.decoders import json_decoder
 from ko_tui.util.regex import regex
 
 TOOL_SECONDS = 30  # the tool's own time limit; its exec gets a little more
@@ -62,7 +62,7 @@ class _Result(Struct):
     details: str = ""
 
 
-_RESULTS = msgspec.json.Decoder(list[_Result | None])
+_RESULTS = json_decoder(list[_Result | None])
 
 
 def query_argv(queries: Sequence[RowQuery]) -> tuple[str, ...]:

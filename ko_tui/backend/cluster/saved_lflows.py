@@ -14,6 +14,7 @@ from ko_tui.i18n import tr
 from ko_tui.ovn.ovsdb.database import Database
 from ko_tui.ovn.ovsdb.notation import NO_PAIRS, StringMap
 from ko_tui.ovn.simulate.flow_locations import flows_by_datapath
+from ko_tui.util.decoders import json_decoder
 
 _NAME_KEYS = ("name", "name2", "logical-switch", "logical-router")
 
@@ -37,7 +38,7 @@ class _FlowRow(msgspec.Struct, gc=False):
     external_ids: StringMap = NO_PAIRS
 
 
-_FLOW_DECODER = msgspec.json.Decoder(_FlowRow)
+_FLOW_DECODER = json_decoder(_FlowRow)
 
 
 def lflow_list(database: Database, operands: Sequence[str], *, uuids: bool = False) -> Iterator[str]:

@@ -74,6 +74,13 @@ def backend_nodes(cluster: Cluster, service: Endpoint) -> set[str]:
     return {str(backend["nodeName"]) for backend in _backends(cluster, service) if backend.get("nodeName")}
 
 
+def backend_addresses(cluster: Cluster, service: Endpoint) -> set[str]:
+    """Return the addresses of a Service's backends; none if they cannot be read."""
+    return {
+        str(address) for backend in _backends(cluster, service) for address in backend.get("addresses") or ()
+    }
+
+
 def backend_pods(cluster: Cluster, service: Endpoint) -> dict[str, str]:
     """Return ``namespace/pod`` for each address of a Service's backends; none if they cannot be read."""
     return {

@@ -17,6 +17,7 @@ from ko_tui.ovn.explain.model import ExplainedStage
 from ko_tui.ovn.ovsdb.rows import Row, many
 
 MAX_AGE = 60.0  # seconds
+POD_GATEWAY_PRIORITY = 29250  # of the policy for a pod with an EIP or its own gateway
 LINK_LOCAL = "fe80::/10"  # every port has an address in this network
 _ROUTE_COLUMNS = ("_uuid", "ip_prefix", "nexthop", "output_port", "bfd", "policy", "external_ids")
 _QUERIES = (
@@ -61,6 +62,15 @@ class UnusedRoute(NamedTuple):
         return text_for(f"cause.route_{self.why}", prefix=self.prefix, hop=self.hop)
 
 
+class LoopingPolicy(NamedTuple):
+    """A policy that reroutes to ``hop``, an address of its own router. ARP requests for it get no reply."""
+
+    router: str
+    match: str
+    hop: str
+    priority: int
+
+
 class _Router(NamedTuple):
     """A router and its networks, as comma-separated lists. ``detached_networks`` are on ports that lead nowhere."""
 
@@ -87,6 +97,22 @@ def _find_unused(cluster: Cluster) -> Iterator[UnusedRoute]:
         router = _router(str(row["name"]), _referenced(ports, row["ports"]), attached_ports)
         yield from _unused_static_routes(router, _referenced(routes, row["static_routes"]), sessions_up)
         yield from _unused_policies(router, _referenced(policies, row["policies"]))
+
+
+def looping_policies(cluster: Cluster) -> Iterator[LoopingPolicy]:
+    """Yield the policies that reroute to an address of their own router."""
+    routers, _, _, policy_rows, port_rows, _ = (
+        answer.value for answer in cluster.select(_QUERIES, max_age=MAX_AGE)
+    )
+    policies, ports = ({row["_uuid"]: row for row in rows} for rows in (policy_rows, port_rows))
+    for router in routers:
+        networks = (
+            network for port in _referenced(ports, router["ports"]) for network in many(port["networks"])
+        )
+        own = {network.partition("/")[0] for network in networks}
+        for policy in _referenced(policies, router["policies"]):
+            for hop in sorted(own.intersection(many(policy["nexthops"]))):
+                yield LoopingPolicy(str(router["name"]), str(policy["match"]), hop, int(policy["priority"]))
 
 
 def _referenced(rows: Mapping[str, Row], uuids: object) -> list[Row]:

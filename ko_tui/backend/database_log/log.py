@@ -39,6 +39,7 @@ class DatabaseLog(Struct, frozen=True):
     pod: str = ""  # "" for a local file
     skew: float = 0.0  # of a southbound log: the seconds by which its clock was ahead of the northbound one
     unverified: bool = False  # it is not known to end with the database
+    size: int = 0  # of the member's file, in bytes
 
 
 def read_database_log(
@@ -59,6 +60,8 @@ def read_database_log(
             log = replace(log, history=_prepend(snapshot, cluster, database, log.history))
         return log
 
+    if cluster.live and _is_outgrown(cluster, database):
+        cluster.cache.forget(log_cache_key(database))
     if cluster.live and not limit:
         cluster.cache.get(
             ("longest log", database), partial(prefer_longest_log, cluster, database), max_age=MAX_AGE
@@ -78,6 +81,16 @@ def read_database_logs(cluster: Cluster, *, cancel: Cancel | None = None) -> tup
         history = replace(south.history, since=south.history.since - skew, transactions=transactions)
         south = replace(south, history=history, skew=skew)
     return north, south
+
+
+def _is_outgrown(cluster: Cluster, database: DatabaseName) -> bool:
+    """Return whether the copy in memory has later transactions than the cached log, and is small enough to reread."""
+    log = cluster.cache.peek(log_cache_key(database))
+    replica = cluster.cache.peek(("replica", database))
+    if log is None or replica is None or replica.value.file is None or replica.taken_at <= log.taken_at:
+        return False
+    size: int = replica.value.file.size
+    return size != log.value.size and size <= SMALL_MB * 1e6
 
 
 def _read_local_file(cluster: Cluster, database: DatabaseName, path: Path) -> DatabaseLog:
@@ -103,7 +116,7 @@ def _read_member_file(
             tr("The log of {pod} did not arrive whole: {error}", pod=file.pod.name, error=error),
             tr("Run the command again."),
         ) from None
-    log = DatabaseLog(history, file.pod.name, unverified=not file.is_current)
+    log = DatabaseLog(history, file.pod.name, unverified=not file.is_current, size=file.size)
     return log if cluster.live else _verified(cluster, database, log)
 
 

@@ -6,7 +6,7 @@ ovn-northd(8) for the router tables of routes and policies.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Hashable, Mapping
+from collections.abc import Callable, Hashable, Mapping, Sequence
 from enum import Enum, auto
 from functools import partial
 
@@ -33,9 +33,12 @@ from ko_tui.backend.diagnosis.network_policies import (
     Peer,
     PolicyRule,
     denying_rule,
+    describe_overriding_exception,
     describe_rules,
     failed_rule,
+    overriding_exceptions,
 )
+from ko_tui.backend.diagnosis.route_rules import router_with_own_next_hop
 from ko_tui.backend.diagnosis.traced_packet import TracedPacket
 from ko_tui.backend.finding import Finding, Severity
 from ko_tui.backend.flows.owners import flow_objects
@@ -48,6 +51,7 @@ from ko_tui.ovn.explain.symbolic_packet import UNKNOWN
 from ko_tui.ovn.explain.verdict import packet_at
 from ko_tui.ovn.object_ref import ObjectRef
 from ko_tui.ovn.output.trace_model import MISROUTED, Outcome, Stage
+from ko_tui.ovn.row_names import PolicyNames
 from ko_tui.ovn.verdict import Verdict
 from ko_tui.util.regex import regex
 
@@ -99,7 +103,7 @@ def find_cause(
     outcome = trace.outcome
     if outcome is None:
         return None
-    return facts.read(tr("The rule that decides"), _CauseSearch(facts.cluster, trace, outcome, detail).find)
+    return facts.read(tr("The rule that decides"), _CauseSearch(facts, trace, outcome, detail).find)
 
 
 def allowing_rule(cluster: Cluster, trace: TracedPacket) -> str:
@@ -131,10 +135,14 @@ def _ingress_rule(cluster: Cluster, policy: ObjectRef, stage: Stage) -> str:
 class _CauseSearch(Struct, frozen=True):
     """The search for the cause of one outcome. The methods raise the errors of the source."""
 
-    cluster: Cluster
+    facts: ClusterFacts
     trace: TracedPacket
     outcome: Outcome
     detail: CauseDetail
+
+    @property
+    def cluster(self) -> Cluster:
+        return self.facts.cluster
 
     def find(self) -> Finding | None:
         trace = self.trace
@@ -235,10 +243,21 @@ class _CauseSearch(Struct, frozen=True):
                 ),
                 None,
             )
+        for number, cidr in overriding_exceptions(rules, refused.peer, policy.namespace, direction):
+            if cidr in self._except_set(policy, direction, number):
+                return _cause(
+                    "network_policy", describe_overriding_exception(number, cidr, direction), policy
+                )
         text = failed_rule(rules, refused.peer, policy.namespace, direction, mention_peer=self._mentions_peer)
         if text and direction == "egress" and refused.peer.port == "53":
             text = join(" ", (text, tr("DNS needs an egress rule for UDP and TCP 53.")))
         return _cause("network_policy", text, policy)
+
+    def _except_set(self, policy: ObjectRef, direction: str, number: int) -> Sequence[str]:
+        """Return the networks that OVN excludes from all peers of a rule. From Kube-OVN 1.15 on, there are none."""
+        group = PolicyNames.of("NetworkPolicy", policy.namespace, policy.name).port_group
+        name = f"{group}.{direction}.except.IPv{self.trace.packet.family}.{number - 1}"
+        return ClusterFacts(self.cluster).address_set(name) or ()
 
     def _other_acl(self, stage: Stage, refused: Blocker, *, is_of_switch: bool) -> Finding | None:
         """Return the ACL of a subnet, or the cluster-wide policy, by the northbound row behind a flow."""
@@ -321,6 +340,10 @@ class _CauseSearch(Struct, frozen=True):
         if side == "dst":
             return tr(
                 "Route {prefix} on {router} leads to next hop {hop}.", prefix=prefix, hop=hop, router=router
+            )
+        if not is_misrouted and router_with_own_next_hop(self.trace, self.facts):
+            return tr(
+                "Router {router} has no route to {address}.", router=router, address=self.trace.last_address()
             )
         if is_misrouted or self.trace.destination.kind not in ("address", "node"):
             return tr(

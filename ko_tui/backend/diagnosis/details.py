@@ -45,18 +45,18 @@ def diagnose_in_detail(trace: TracedPacket, facts: ClusterFacts, fix_args: Seque
         steps = _with_object_step(steps, trace, cause.cause, fix_args)
     difference = find_network_drift(trace, facts, decision)
     if difference is not None:
-        steps = [NextStep(difference.key, difference.next_step), *steps]
+        others = (step for step in steps if step.key != "other_vpc")  # the VPCs have a peering already
+        steps = [NextStep(difference.key, difference.next_step), *others]
     findings = (
-        *filter(None, [difference]),
+        *filter(None, [difference, drift]),
         *_unused_route_notes(trace, facts, cause),
         *decision.findings,
-        *filter(None, [drift]),
         *_silent_controller_notes(trace, facts),
         *_engine_notes(trace),
         *facts.unread.values(),
     )
     causes = (cause,) if cause is not None and cause.title else ()
-    return Diagnosis(findings, causes, tuple(with_cluster_options(step, facts) for step in steps))
+    return Diagnosis(findings, causes, tuple(with_cluster_options(step, facts) for step in steps), difference)
 
 
 def with_cluster_options(step: NextStep, facts: ClusterFacts) -> NextStep:

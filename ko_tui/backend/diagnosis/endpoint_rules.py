@@ -37,7 +37,8 @@ def other_vpc(trace: TracedPacket, facts: ClusterFacts) -> Finding | None:
         return None
     if not source.vpc or destination.vpc in ("", source.vpc):
         return None
-    if not trace.datapaths.isdisjoint((destination.vpc, destination.switch)):
+    is_filtered = trace.reason in ("acl", "policy")  # the VPCs may well be peered
+    if is_filtered or not trace.datapaths.isdisjoint((destination.vpc, destination.switch)):
         return None
     advice = (
         tr("These overlap and cannot be peered: use a NAT gateway.")

@@ -11,16 +11,16 @@ from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.controller import controller_flags
 from ko_tui.backend.cluster.endpoints import Endpoint
 from ko_tui.backend.cluster.health_checks import OfflineEndpoints, offline_endpoints
+from ko_tui.backend.cluster.node_limit import may_query
 from ko_tui.backend.cluster.port_bindings import PortBindings, port_bindings
+from ko_tui.backend.cluster.switch_ports import interface_of
 from ko_tui.backend.controller_flags import UNKNOWN_FLAGS, ControllerFlags
-from ko_tui.backend.diagnosis import nat_gateway
 from ko_tui.backend.finding import Finding, Severity
-from ko_tui.backend.source import NODES, SUBNETS, NotFoundError
-from ko_tui.backend.views import Node, Subnet
+from ko_tui.backend.source import NODES, PODS, SUBNETS, NotFoundError
+from ko_tui.backend.views import Node, Pod, Subnet
 from ko_tui.errors import KoError
 from ko_tui.i18n import tr
 from ko_tui.ovn.explain.objects import ObjectNames
-from ko_tui.ovn.output.nat_rules import NatPacket
 from ko_tui.ovn.ovsdb.rows import Row, many
 
 T = TypeVar("T")
@@ -104,6 +104,12 @@ class ClusterFacts:
         """Return the logical port of each interface of a node that is down; "" for a NIC."""
         return self.read("Open vSwitch", lambda: node_state.interfaces_down(self.cluster, node)) or {}
 
+    def lacks_interface(self, pod: Endpoint) -> bool | None:
+        """Return whether no interface on a pod's node has its logical port. That is known only for the present."""
+        if self.cluster.is_past or not may_query(pod.node):
+            return None
+        return self.read("Open vSwitch", lambda: not interface_of(self.cluster, pod))
+
     def uplinks_down(self, node: str, bridge: str) -> str | None:
         """Return the NICs of a bridge if all of them are down."""
         return self.read("Open vSwitch", lambda: node_state.uplinks_down(self.cluster, node, bridge))
@@ -185,13 +191,13 @@ class ClusterFacts:
     def has_nat_outgoing(self, subnet: str) -> bool | None:
         return self.read("Subnet", lambda: Subnet(self.cluster.source.get(SUBNETS, "", subnet)).nat_outgoing)
 
-    def dnat_object(self, flow: NatPacket) -> tuple[str, str] | None:
-        """Return kind and name of the object that requests a DNAT rule for a packet."""
-        return self.read("IptablesDnatRule", lambda: nat_gateway.find_dnat_object(self.cluster, flow))
-
-    def snat_object(self, source: str) -> str | None:
-        """Return the name of the IptablesSnatRule that covers an address."""
-        return self.read("IptablesSnatRule", lambda: nat_gateway.find_snat_object(self.cluster, source))
+    def has_own_gateway(self, pod: Endpoint) -> bool:
+        """Return whether a pod asks for an EIP, SNAT or a gateway. It then needs no policy of its node."""
+        item = self.read("Pod", lambda: self.cluster.source.get(PODS, pod.namespace, pod.name))
+        names = (
+            ("north_gateway",) if self.flags.enable_eip_snat is False else ("north_gateway", "eip", "snat")
+        )
+        return item is not None and any(map(Pod(item).ovn_annotation, names))
 
 
 class NoFacts(ClusterFacts):

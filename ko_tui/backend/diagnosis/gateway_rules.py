@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from ko_tui.backend.cluster.packet_findings import verdict_finding, warning_note
 from ko_tui.backend.diagnosis.facts import ClusterFacts
+from ko_tui.backend.diagnosis.gateway_facts import dnat_object, snat_object, unread_gateway
 from ko_tui.backend.diagnosis.nat_gateway import NAT_GATEWAY, GatewayPass
 from ko_tui.backend.diagnosis.traced_packet import TracedPacket
 from ko_tui.backend.finding import Finding, Severity
@@ -23,6 +24,8 @@ def lost_at_gateway(trace: TracedPacket, facts: ClusterFacts) -> Finding | None:
         return _forwarding_off(gateway)
     if gateway.interface is None:
         return _no_route(gateway)
+    if gateway.missing_address and gateway.dnat is None:
+        return _no_address(gateway)
     return _reply_lost(gateway, facts) or _no_backend(gateway)
 
 
@@ -32,7 +35,7 @@ def _no_dnat_rule(gateway: GatewayPass, facts: ClusterFacts) -> Finding:
         gateway=gateway.name,
         target=gateway.flow.destination,
     )
-    return _dropped("gateway_no_dnat", gateway, title, missing_dnat_advice(facts.dnat_object(gateway.flow)))
+    return _dropped("gateway_no_dnat", gateway, title, missing_dnat_advice(dnat_object(facts, gateway.flow)))
 
 
 def missing_dnat_advice(requested_by: tuple[str, str] | None) -> str:
@@ -67,13 +70,27 @@ def _no_route(gateway: GatewayPass) -> Finding:
     return _dropped("gateway_no_route", gateway, title, advice)
 
 
+def _no_address(gateway: GatewayPass) -> Finding:
+    title = tr(
+        "Lost behind NAT gateway {gateway}: it translates to {address} but lacks that address, so no reply arrives.",
+        gateway=gateway.name,
+        address=gateway.missing_address,
+    )
+    return _dropped("gateway_no_address", gateway, title, missing_address_advice(gateway.name))
+
+
+def missing_address_advice(pod: str) -> str:
+    """Return what to do about an EIP that the pod of its gateway lacks."""
+    return tr("Check that its IptablesEIP is ready. If it is, recreate the pod {gateway}.", gateway=pod)
+
+
 def _reply_lost(gateway: GatewayPass, facts: ClusterFacts) -> Finding | None:
     """Return a finding if the gateway keeps the source address, so that no reply comes back through it."""
     if gateway.snat is not None or ":" in gateway.flow.destination:
         return None
     if gateway.dnat is not None:
-        # The objects of a snapshot do not show the gateway's own hairpin rules.
-        return _no_hairpin_snat(gateway, gateway.dnat.to[0]) if gateway.is_live else None
+        # The objects do not show the gateway's own hairpin rules.
+        return _no_hairpin_snat(gateway, gateway.dnat.to[0]) if gateway.is_read else None
     # The policies of an egress gateway may leave addresses as they are.
     return _no_snat_rule(gateway, facts) if gateway.kind == NAT_GATEWAY else None
 
@@ -97,8 +114,9 @@ def _no_snat_rule(gateway: GatewayPass, facts: ClusterFacts) -> Finding:
         gateway=gateway.name,
         source=source,
     )
-    if name := facts.snat_object(source):
-        advice = _recreate("IptablesSnatRule", name)
+    if name := snat_object(facts, source):
+        is_empty = gateway.is_read and not gateway.has_rules  # without its chains, no rule can be added
+        advice = _recreate_pod(gateway.name) if is_empty else _recreate("IptablesSnatRule", name)
     else:
         advice = tr("Add an IptablesSnatRule for {source}.", source=source)
     return _dropped("gateway_no_snat", gateway, title, advice)
@@ -115,6 +133,10 @@ def _dropped(key: str, gateway: GatewayPass, title: str, advice: str) -> Finding
     return verdict_finding(key, Verdict.DROPPED, title, advice, gateway=gateway.name)
 
 
+def _recreate_pod(pod: str) -> str:
+    return tr("The pod {gateway} has lost all its NAT rules: recreate it.", gateway=pod)
+
+
 def _recreate(kind: str, name: str) -> str:
     return tr(
         "{kind} {name} covers it, but the gateway lacks its rule: recreate {name}.", kind=kind, name=name
@@ -124,9 +146,34 @@ def _recreate(kind: str, name: str) -> str:
 def passes_gateway(trace: TracedPacket, facts: ClusterFacts) -> Finding | None:
     """Report how a gateway pod sends a packet on."""
     gateway = trace.observed.gateway
-    if gateway is None or not gateway.is_known:
+    if gateway is None:
         return None
+    if not gateway.is_known:
+        title = tr(
+            "Delivered to gateway {gateway}. What it does with the packet is not known.", gateway=gateway.name
+        )
+        return verdict_finding("gateway_unread", Verdict.UNKNOWN, title, gateway=gateway.name)
+    if gateway.is_unsaved:
+        return _not_saved(gateway.name)
     return verdict_finding("passes_gateway", trace.flows.verdict, _describe(gateway), gateway=gateway.name)
+
+
+def from_unread_gateway(trace: TracedPacket, facts: ClusterFacts) -> Finding | None:
+    """Report a delivered packet that a gateway forwards only if its pod has the rules that its objects request."""
+    port = facts.bindings.ports.get(trace.source.lsp)
+    if not trace.flows.arrives or port is None or port.type or trace.packet.ip_src in port.addresses:
+        return None
+    gateway = unread_gateway(facts, port.name)
+    return _not_saved(gateway) if gateway else None
+
+
+def _not_saved(gateway: str) -> Finding:
+    title = tr(
+        "OVN and the objects of gateway {gateway} allow it, but the rules in that pod were not read.",
+        gateway=gateway,
+    )
+    advice = tr("Run the trace on the live cluster, or on a new snapshot.")
+    return verdict_finding("gateway_unread", Verdict.UNKNOWN, title, advice, gateway=gateway)
 
 
 def _describe(gateway: GatewayPass) -> str:
@@ -149,7 +196,7 @@ def _describe(gateway: GatewayPass) -> str:
     sent = tr(
         "Sent out by NAT gateway {gateway} from the address {address}.", gateway=gateway.name, address=address
     )
-    if not gateway.is_live:
+    if not gateway.is_read:
         return sent
     return join(
         " ", (sent, tr("Its rule has counted {count} connections.", count=f"{gateway.snat.packets:,}"))

@@ -7,7 +7,7 @@ from collections.abc import Collection
 from msgspec import Struct
 from msgspec.structs import replace
 
-from ko_tui.backend.cluster.packet_findings import info_note, warning_note
+from ko_tui.backend.cluster.packet_findings import POLICY_DRIFT, info_note, warning_note
 from ko_tui.backend.finding import Finding, Severity
 from ko_tui.i18n import Phrase, join
 from ko_tui.ovn.explain.model import EndpointRemark, ExplainedTrace, Remark
@@ -34,12 +34,14 @@ class Diagnosis(Struct, frozen=True):
     """The findings about a traced packet, in order of precedence.
 
     The first finding with a verdict decides, and there always is one. Findings without a verdict are notes.
-    ``causes`` name the policy rule or route behind a loss. Only a detailed diagnosis has causes and next steps.
+    ``causes`` name the policy rule or route behind a loss. Only a detailed diagnosis has causes and next steps,
+    and a ``network_difference``: the note on a row of a switch or router that changes the packet's way.
     """
 
     findings: tuple[Finding, ...]
     causes: tuple[Finding, ...] = ()
     next_steps: tuple[NextStep, ...] = ()
+    network_difference: Finding | None = None
 
     @property
     def deciding(self) -> Finding:
@@ -138,6 +140,7 @@ class Diagnosis(Struct, frozen=True):
             decided=flows.decided if is_by_flows else "",
             cause=_lines([cause.title for cause in self.causes]),
             cause_object=self.cause_object,
+            skips_policy=any(note.key == POLICY_DRIFT for note in self.notes),
             notes=[note_text(note) for note in self.notes],
             next_steps=[step.text for step in self.next_steps],
         )

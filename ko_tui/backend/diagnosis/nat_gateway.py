@@ -8,25 +8,40 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 from contextlib import suppress
+from functools import partial
+from math import inf
 
 from msgspec import Struct
 from msgspec.structs import replace
 
-from ko_tui.backend.cluster.addresses import in_networks
+from ko_tui.backend.cluster.addresses import in_networks, parse_networks
+from ko_tui.backend.cluster.all_nodes import map_parallel
 from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.pods import tool_container
-from ko_tui.backend.cluster.routes import route_to
+from ko_tui.backend.cluster.routes import interface_by_routes, parse_links, route_to
 from ko_tui.backend.cluster.runner import CommandRun
-from ko_tui.backend.cluster.tool_errors import require_success
+from ko_tui.backend.cluster.tool_errors import ToolFailedError, require_success
+from ko_tui.backend.json_fields import entries_field, text_field
 from ko_tui.backend.objects import KubeObject
-from ko_tui.backend.source import PODS, Cancel, ProgramStartError, kube_ovn
+from ko_tui.backend.source import (
+    KUBE_OVN_KINDS,
+    PODS,
+    Cancel,
+    NotInSnapshotError,
+    ProgramStartError,
+    kube_ovn,
+)
+from ko_tui.backend.views import Pod
 from ko_tui.errors import KoError
+from ko_tui.i18n import tr
 from ko_tui.ovn.output.nat_rules import NatPacket, NatRule, read_rules, read_shared_rules, translating_rule
 from ko_tui.ovn.packet import split_port
 
 NAT_GATEWAY = "VpcNatGateway"
 FROM_VPC = 0x1  # the mark of a packet that came from the VPC
 MAX_AGE = 10.0  # seconds for which rules and routes are cached
+MAX_SAVED = 20  # gateways in a snapshot; each takes about seven execs
+_SHOW_ROUTES = ("ip", "-j", "route", "show", "table", "all")
 _NAT_LABEL = "ovn.kubernetes.io/vpc-nat-gw"
 _EGRESS_LABEL = "ovn.kubernetes.io/vpc-egress-gateway"
 _KIND_BY_LABEL = {_NAT_LABEL: NAT_GATEWAY, _EGRESS_LABEL: "VpcEgressGateway"}
@@ -36,7 +51,9 @@ class GatewayPass(Struct, frozen=True):
     """What a gateway pod does with the packet ``flow``. If ``error`` is set, its rules could not be read.
 
     ``dnat`` and ``snat`` are the rules that translate the packet. For ``interface`` see :func:`interface_to`.
-    ``backend_problem`` is why the packet cannot be sent to the address of the DNAT rule.
+    ``backend_problem`` is why the packet cannot be sent to the address of the DNAT rule. ``missing_address`` is that
+    of the SNAT rule, if the pod lacks it. Without ``is_read``, the rules are only those that its objects request;
+    with ``is_unsaved``, the pod may have had others.
     """
 
     kind: str
@@ -47,7 +64,10 @@ class GatewayPass(Struct, frozen=True):
     snat: NatRule | None = None
     interface: str | None = None
     forwards: bool = True
-    is_live: bool = False
+    is_read: bool = False
+    has_rules: bool = True
+    is_unsaved: bool = False
+    missing_address: str = ""
     backend_problem: str = ""
 
     @property
@@ -99,8 +119,95 @@ def read_gateway_pass(
         snat=snat,
         interface=interface,
         forwards=forwards.result(),
-        is_live=cluster.live,
+        is_read=is_readable(cluster, pod),
+        has_rules=bool(rules),
+        is_unsaved=_is_unsaved(cluster, pod),
+        missing_address=missing_address(cluster, pod, snat.to[0], cancel) if snat and snat.to else "",
     )
+
+
+def is_readable(cluster: Cluster, pod: KubeObject) -> bool:
+    """Return whether the state of a gateway's pod can be read: the cluster is live, or its snapshot has it."""
+
+    def is_saved() -> bool:
+        try:
+            _read_pod(cluster, pod)
+        except NotInSnapshotError:
+            return False
+        return True
+
+    return cluster.live or cluster.cache.get(("saved gateway", pod.key), is_saved, max_age=inf).value
+
+
+def unsaved_gateway(cluster: Cluster, port: str) -> str:
+    """Return the key of the gateway pod behind a port if its state cannot be read; otherwise ""."""
+    gateway = None if cluster.live else gateway_behind(cluster, port)
+    return gateway[1].key if gateway and _is_unsaved(cluster, gateway[1]) else ""
+
+
+def _is_unsaved(cluster: Cluster, pod: KubeObject) -> bool:
+    """Return whether a recorded state lacks a gateway's pod. A copy for what-if predicts its rules from the objects."""
+    return bool(cluster.info.taken_at) and not is_readable(cluster, pod)
+
+
+def gateway_pods(cluster: Cluster, kind: str) -> list[KubeObject]:
+    """Return the running pods of a kind of gateway, the last started first."""
+    label = _NAT_LABEL if kind == NAT_GATEWAY else _EGRESS_LABEL
+    pods = map(Pod, cluster.source.list(PODS, label_selector=label).items)
+    running = [pod.raw for pod in pods if pod.is_running and not pod.raw.metadata.deletion_timestamp]
+    return sorted(running, key=started_at, reverse=True)
+
+
+def started_at(pod: KubeObject) -> str:
+    """Return when a container of a pod last started. After a reboot of its node, the pod has no NAT rules."""
+    states = (status.get("state") or {} for status in entries_field(pod.status, "containerStatuses"))
+    starts = (text_field(state.get("running") or {}, "startedAt") for state in states)
+    return max([pod.metadata.creation_timestamp, *starts])
+
+
+def record_gateways(cluster: Cluster, cancel: Cancel | None = None) -> None:
+    """Run the commands that a trace through a gateway needs, so that a snapshot has their output."""
+    pods = [pod for kind in _KIND_BY_LABEL.values() for pod in gateway_pods(cluster, kind)]
+    outcomes = list(map_parallel(pods[:MAX_SAVED], partial(_read_pod, cluster), cancel=cancel))
+    for _, outcome in outcomes:
+        if isinstance(outcome, KoError):
+            raise outcome
+
+
+def _read_pod(cluster: Cluster, pod: KubeObject) -> None:
+    """Read the addresses, routes, settings and rules of a gateway's pod. A VpcNatGateway has no IPv6 rules."""
+    read_addresses(cluster, pod)
+    _run(cluster, pod, None, *_SHOW_ROUTES)
+    for family in (4, 6):
+        _run(cluster, pod, None, *_show_forwarding(family))
+    _pod_rules(cluster, pod, 4, None)
+    if _EGRESS_LABEL in pod.labels:
+        with suppress(
+            ToolFailedError
+        ):  # the kernel may have no IPv6; a trace that needs these rules reports that
+            _pod_rules(cluster, pod, 6, None)
+
+
+def read_addresses(cluster: Cluster, pod: KubeObject, cancel: Cancel | None = None) -> set[str]:
+    """Return the addresses of the interfaces that are up in a gateway's pod."""
+
+    def read() -> set[str]:
+        links = parse_links(require_success(_run(cluster, pod, cancel, "ip", "addr", "show")).stdout)
+        return {address for link in links for address in link.addresses}
+
+    return cluster.cache.get(("gateway addresses", pod.key), read, max_age=MAX_AGE).value
+
+
+def forget_pod(cluster: Cluster, pod: KubeObject) -> None:
+    """Make the next call read the addresses and IPv4 rules of a gateway's pod again."""
+    cluster.cache.forget(("gateway addresses", pod.key))
+    cluster.cache.forget(("nat rules", pod.key, 4))
+
+
+def missing_address(cluster: Cluster, pod: KubeObject, address: str, cancel: Cancel | None = None) -> str:
+    """Return an EIP if the pod of its VpcNatGateway is known to lack it; otherwise ""."""
+    is_known = _NAT_LABEL in pod.labels and is_readable(cluster, pod)
+    return address if is_known and address not in read_addresses(cluster, pod, cancel) else ""
 
 
 def treats_alike(cluster: Cluster, gateway: GatewayPass, source: str) -> bool:
@@ -114,20 +221,25 @@ def treats_alike(cluster: Cluster, gateway: GatewayPass, source: str) -> bool:
 def _treatment(gateway: GatewayPass) -> tuple[object, object]:
     """Return what matters of the translations. The SNAT address does so only for a packet that goes back in."""
     if gateway.dnat is None:
-        return None, gateway.snat is not None
+        return gateway.missing_address, gateway.snat is not None
     return gateway.dnat.to, gateway.snat.to if gateway.snat is not None else None
 
 
 def read_nat_rules(
     cluster: Cluster, pod: KubeObject, family: int = 4, cancel: Cancel | None = None
 ) -> list[NatRule]:
-    """Return the NAT rules in a gateway's pod. For a snapshot, return those that its objects request."""
+    """Return the NAT rules in a gateway's pod. If a snapshot lacks them, return those that its objects request."""
+    if is_readable(cluster, pod):
+        return _pod_rules(cluster, pod, family, cancel)
+    read = partial(_requested_rules, cluster, pod)
+    return cluster.cache.get(("requested nat rules", pod.key), read, max_age=MAX_AGE).value
 
+
+def _pod_rules(cluster: Cluster, pod: KubeObject, family: int, cancel: Cancel | None) -> list[NatRule]:
     def read() -> list[NatRule]:
-        if not cluster.live:
-            return _requested_rules(cluster, pod)
         if family == 6:
-            return _iptables_rules(cluster, pod, "ip6tables", cancel)
+            is_left_out = not cluster.live and _NAT_LABEL in pod.labels
+            return [] if is_left_out else _iptables_rules(cluster, pod, "ip6tables", cancel)
         nftables = cluster.pool.submit(_nftables_rules, cluster, pod, cancel)
         iptables = _iptables_rules(cluster, pod, "iptables", cancel)
         return [*nftables.result(), *iptables]  # the kernel evaluates nftables first
@@ -137,51 +249,61 @@ def read_nat_rules(
 
 def _iptables_rules(cluster: Cluster, pod: KubeObject, tool: str, cancel: Cancel | None) -> list[NatRule]:
     """Return the rules of the legacy backend, or else of the default one: a gateway uses the first with its chains."""
-    for program in (f"{tool}-legacy-save", f"{tool}-save"):
-        run = _run(cluster, pod, cancel, program, "-c", "-t", "nat")
-        if rules := read_rules(run.stdout):
-            return rules
-    require_success(run)
-    return []
+    legacy = _run(cluster, pod, cancel, f"{tool}-legacy-save", "-c", "-t", "nat")
+    if rules := read_rules(legacy.stdout):
+        return rules
+    rules = read_rules(require_success(_run(cluster, pod, cancel, f"{tool}-save", "-c", "-t", "nat")).stdout)
+    if not rules and "insmod" not in legacy.stderr:  # a kernel without the legacy module has no rules there
+        require_success(legacy)
+    return rules
 
 
 def _nftables_rules(cluster: Cluster, pod: KubeObject, cancel: Cancel | None) -> list[NatRule]:
     """Return the DNAT rules with several backends; none if the gateway has no nft, or no such table."""
     try:
         run = _run(cluster, pod, cancel, "nft", "-j", "list", "table", "ip", "kube-ovn")
-    except ProgramStartError:
+    except (ProgramStartError, NotInSnapshotError):  # a snapshot has no output of a missing program
         return []
     return [] if "No such file or directory" in run.stderr else read_shared_rules(require_success(run).stdout)
 
 
 def _requested_rules(cluster: Cluster, pod: KubeObject) -> list[NatRule]:
     """Return the rules that the ready objects of a VpcNatGateway stand for. A VpcEgressGateway masquerades."""
-    rules = []
-    for address, internal, _ in _ready_objects(cluster, pod, "iptables-fip-rules"):
-        rules.append(NatRule("PREROUTING", {"-d": address}, "DNAT", (internal,)))
-        rules.append(NatRule("POSTROUTING", {"-s": internal}, "SNAT", (address,)))
-    backends: dict[tuple[str, str, str], list[str]] = {}
-    for address, internal, item in _ready_objects(cluster, pod, "iptables-dnat-rules"):
-        frontend = (address, *_external_port(item))
-        backends.setdefault(frontend, []).append(f"{internal}:{item.spec.get('internalPort')}")
-    for address, internal, _ in _ready_objects(cluster, pod, "iptables-snat-rules"):
-        rules.append(NatRule("POSTROUTING", {"-s": internal}, "SNAT", (address,)))
-    for (address, protocol, port), targets in backends.items():
-        rules.append(
-            NatRule("PREROUTING", {"-d": address, "-p": protocol, "--dport": port}, "DNAT", tuple(targets))
-        )
     if _EGRESS_LABEL in pod.labels:
-        rules.append(NatRule("POSTROUTING", {}, "MASQUERADE"))
-    return rules
+        return [NatRule("POSTROUTING", {}, "MASQUERADE")]
+    rules: dict[tuple[str, ...], NatRule] = {}
+    for _, _, rule in object_rules(cluster, gateway_name(pod)):
+        key = (rule.chain, *rule.matches.values())
+        is_shared = key in rules and "--dport" in rule.matches
+        rules[key] = replace(rule, to=(*rules[key].to, *rule.to)) if is_shared else rules.get(key, rule)
+    return list(rules.values())
 
 
-def _ready_objects(cluster: Cluster, pod: KubeObject, plural: str) -> Iterator[tuple[str, str, KubeObject]]:
-    """Yield the ready NAT objects of a gateway, each after its external and its internal address or network."""
-    gateway = pod.labels.get("app", "").removeprefix("vpc-nat-gw-")
-    for item in cluster.source.list(kube_ovn(plural)).items:
-        address = item.status.get("v4ip")
-        if address and item.status.get("ready") and item.status.get("natGwDp") == gateway:
-            yield str(address), str(item.spec.get("internalIp") or item.spec.get("internalCIDR") or ""), item
+def gateway_name(pod: KubeObject) -> str:
+    """Return the name of the VpcNatGateway of a pod."""
+    return Pod(pod).ovn_annotation("vpc_nat_gw") or pod.labels.get("app", "").removeprefix("vpc-nat-gw-")
+
+
+def object_rules(cluster: Cluster, gateway: str) -> Iterator[tuple[str, KubeObject, NatRule]]:
+    """Yield each rule that a ready object of a VpcNatGateway stands for, after that object and its kind."""
+    for kind in ("IptablesFIPRule", "IptablesDnatRule", "IptablesSnatRule"):
+        for item in cluster.source.list(KUBE_OVN_KINDS[kind]).items:
+            address = text_field(item.status, "v4ip")
+            if address and item.status.get("ready") and item.status.get("natGwDp") == gateway:
+                yield from ((kind, item, rule) for rule in _rules_of(kind, item, address))
+
+
+def _rules_of(kind: str, item: KubeObject, address: str) -> Iterator[NatRule]:
+    internal = text_field(item.spec, "internalIp") or text_field(item.spec, "internalCIDR")
+    if kind == "IptablesDnatRule":
+        protocol, port = _external_port(item)
+        matches = {"-d": address, "-p": protocol, "--dport": port}
+        yield NatRule("PREROUTING", matches, "DNAT", (f"{internal}:{item.spec.get('internalPort')}",))
+        return
+    if kind == "IptablesFIPRule":
+        yield NatRule("PREROUTING", {"-d": address}, "DNAT", (internal,))
+    for network in [network for network in parse_networks(internal) if network.version == 4][:1]:
+        yield NatRule("POSTROUTING", {"-s": str(network)}, "SNAT", (address,))
 
 
 def _external_port(dnat_rule: KubeObject) -> tuple[str, str]:
@@ -192,30 +314,46 @@ def _external_port(dnat_rule: KubeObject) -> tuple[str, str]:
 def interface_to(cluster: Cluster, pod: KubeObject, target: str, cancel: Cancel | None = None) -> str | None:
     """Return the interface by which a gateway sends packets to an address.
 
-    It is None without a route, "lo" for an address of the gateway itself, and "" in a snapshot.
+    It is None without a route, "lo" for an address of the gateway itself, and "" if a snapshot lacks the pod.
     """
 
     def read() -> str | None:
+        if not cluster.live:
+            return _saved_interface(cluster, pod, target)
         route = route_to(cluster, tool_container(pod), target, cancel=cancel)
         return route.interface if route.hop else None
 
-    if not cluster.live:
+    if not is_readable(cluster, pod):
         return ""
     return cluster.cache.get(("route", pod.key, target), read, max_age=MAX_AGE).value
+
+
+def _saved_interface(cluster: Cluster, pod: KubeObject, target: str) -> str | None:
+    """Return what :func:`interface_to` does, by the saved routes. Raises NotInSnapshotError if they do not decide."""
+    if target in read_addresses(cluster, pod):
+        return "lo"
+    run = require_success(_run(cluster, pod, None, *_SHOW_ROUTES))
+    interface = interface_by_routes(run.stdout, target)
+    if interface == "":
+        raise NotInSnapshotError(tr("Its route depends on routing rules, which the snapshot lacks."))
+    return interface
+
+
+def _show_forwarding(family: int) -> tuple[str, ...]:
+    return ("cat", f"/proc/sys/net/{'ipv4/ip_forward' if family == 4 else 'ipv6/conf/all/forwarding'}")
 
 
 def _forwards(cluster: Cluster, pod: KubeObject, family: int, cancel: Cancel | None) -> bool:
     """Return whether the kernel forwards packets in a gateway's pod.
 
-    For a snapshot, return what Kube-OVN sets: a VpcNatGateway forwards only IPv4.
+    If a snapshot lacks the pod, return what Kube-OVN sets: a VpcNatGateway forwards only IPv4.
     """
 
     def read() -> bool:
-        setting = "ipv4/ip_forward" if family == 4 else "ipv6/conf/all/forwarding"
-        run = require_success(_run(cluster, pod, cancel, "cat", f"/proc/sys/net/{setting}"))
+        run = require_success(_run(cluster, pod, cancel, *_show_forwarding(family)))
         return run.stdout.strip() != "0"
 
-    if not cluster.live:
+    if not is_readable(cluster, pod):
         return family == 4 or _NAT_LABEL not in pod.labels
     return cluster.cache.get(("forwards", pod.key, family), read, max_age=MAX_AGE).value
 

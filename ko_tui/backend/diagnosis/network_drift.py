@@ -33,7 +33,7 @@ from ko_tui.ovn.simulate.clauses import state_of
 from ko_tui.ovn.simulate.matching import Scope, UnknownName, compile_match
 from ko_tui.ovn.versions import DEFAULT
 
-_EXPLAINED = frozenset({"acl", "no_ready_endpoint", "ended_pod", "port_not_served", "other_vpc", "to_itself"})
+_EXPLAINED = frozenset({"acl", "no_ready_endpoint", "ended_pod", "port_not_served", "to_itself"})
 """The reasons for a loss that no row of a switch or router can be behind."""
 _DECIDING_STAGES = {POLICY: "lr_in_policy", ROUTE: "lr_in_ip_routing"}
 _PATH_CASES = frozenset({"switch", "router", "router_port", "peering", "external", "localnet"})
@@ -43,8 +43,16 @@ def find_network_drift(trace: TracedPacket, facts: ClusterFacts, decision: Diagn
     """Return the first difference that changes the way of a packet, as a warning with one line of text; or None."""
     if facts.cluster.is_past or decision.of_packet.key in _EXPLAINED or not trace.flows.stages:
         return None
+    if decision.of_packet.key == "other_vpc" and not facts.read("Vpc", lambda: _are_peers(trace, facts)):
+        return None
     way = _Way(trace, facts, is_lost=not decision.arrives and not _reaches_destination(trace))
     return facts.read(tr("Kube-OVN objects"), way.find)
+
+
+def _are_peers(trace: TracedPacket, facts: ClusterFacts) -> bool:
+    """Return whether the sender's Vpc has a peering with the receiver's."""
+    vpcs = (vpc for vpc in list_objects(facts.cluster, "Vpc", []) or () if vpc.name == trace.source.vpc)
+    return any(peering.remote_vpc == trace.destination.vpc for vpc in vpcs for peering in Vpc(vpc).peerings)
 
 
 def _reaches_destination(trace: TracedPacket) -> bool:

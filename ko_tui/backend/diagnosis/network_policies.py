@@ -150,6 +150,28 @@ def _describe_not_applied(rule: PolicyRule, direction: str) -> str:
     )
 
 
+def overriding_exceptions(
+    rules: Sequence[Spec], peer: Peer, namespace: str, direction: str
+) -> Iterator[tuple[int, str]]:
+    """Yield the number of each rule that allows a connection, with each ``except`` in it that contains the peer."""
+    for rule in _read_rules(rules, direction, namespace):
+        if rule.selects_peer(peer) and rule.covers_port(peer) is not False:
+            blocks = (entry.get("ipBlock") or {} for entry in rule.peers)
+            cidrs = (str(cidr) for block in blocks for cidr in block.get("except") or ())
+            yield from ((rule.number, cidr) for cidr in cidrs if in_networks(peer.address, cidr))
+
+
+def describe_overriding_exception(number: int, cidr: str, direction: str) -> str:
+    """Return that an ``except`` blocks a peer which another entry of its rule allows."""
+    return tr(
+        "{direction} rule {number} allows this peer, but Kube-OVN applies the except {cidr} of an ipBlock to all "
+        "peers of the rule. Move that ipBlock to a rule of its own.",
+        direction=tr("Ingress") if direction == "ingress" else tr("Egress"),
+        number=number,
+        cidr=cidr,
+    )
+
+
 def describe_rules(rules: Sequence[Spec], namespace: str, direction: str) -> list[str]:
     """Return a sentence for each rule of a NetworkPolicy: which ports it allows, and for which peers."""
     if not rules:

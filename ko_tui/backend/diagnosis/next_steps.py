@@ -9,6 +9,7 @@ from ko_tui.backend.cluster.endpoints import Endpoint
 from ko_tui.backend.diagnosis.endpoint_rules import NEIGHBOUR_REQUESTS
 from ko_tui.backend.diagnosis.facts import ClusterFacts
 from ko_tui.backend.diagnosis.model import NextStep
+from ko_tui.backend.diagnosis.route_rules import router_with_own_next_hop
 from ko_tui.backend.diagnosis.traced_packet import WORKLOAD_KINDS, TracedPacket
 from ko_tui.catalog import text_for
 from ko_tui.i18n import join, tr
@@ -42,7 +43,7 @@ def steps_by_flows(trace: TracedPacket, names: ObjectNames, facts: ClusterFacts)
     elif outcome.verdict is Verdict.DROPPED:
         yield from _after_drop(trace, outcome, names)
     elif trace.unresolved_hop:
-        yield _while_resolving(trace)
+        yield _while_resolving(trace, facts)
 
 
 def gateway_node(trace: TracedPacket) -> str:
@@ -88,7 +89,9 @@ def _at_node(trace: TracedPacket, node: str, facts: ClusterFacts) -> NextStep:
     )
 
 
-def _while_resolving(trace: TracedPacket) -> NextStep:
+def _while_resolving(trace: TracedPacket, facts: ClusterFacts) -> NextStep:
+    if router := router_with_own_next_hop(trace, facts):
+        return next_step("own_hop", ip=trace.unresolved_hop, target=trace.packet.ip_dst, router=router)
     lines = (line for _, stage in trace.flows.trace.stages() for line in stage.lines)
     if any(line.output is not None and line.output.type == "localnet" for line in lines):
         return next_step("resolve", ip=trace.unresolved_hop, node=gateway_node(trace))

@@ -97,9 +97,10 @@ def claimed_by_other_node(trace: TracedPacket, facts: ClusterFacts) -> Finding |
             continue
         claimant = (facts.node_names or {}).get(port.chassis, pod.node)
         if claimant not in ("", pod.node):
-            return packet_finding(
-                "other_node", Verdict.UNKNOWN, end=pod.key, port=pod.lsp, node=pod.node, there=claimant
-            )
+            fields = {"end": pod.key, "port": pod.lsp, "node": pod.node, "there": claimant}
+            if facts.lacks_interface(pod):  # so its own node never takes the port back
+                return packet_finding("only_other_node", Verdict.DROPPED, **fields)
+            return packet_finding("other_node", Verdict.UNKNOWN, **fields)
     return None
 
 

@@ -15,6 +15,7 @@ from msgspec.structs import replace
 from ko_tui.backend.cluster.endpoints import Endpoint
 from ko_tui.backend.cluster.kinds import kubernetes_owner
 from ko_tui.backend.cluster.lookup import endpoint_of_port, owner_of_address
+from ko_tui.backend.cluster.packet_findings import POLICY_DRIFT
 from ko_tui.backend.diagnosis.cause import with_first_backend
 from ko_tui.backend.diagnosis.expected_acls import ExpectedAcl, PortFilter
 from ko_tui.backend.diagnosis.facts import ClusterFacts
@@ -22,7 +23,7 @@ from ko_tui.backend.diagnosis.traced_packet import WORKLOAD_KINDS, TracedPacket
 from ko_tui.backend.drift.compare import drift_of
 from ko_tui.backend.drift.difference import Difference, owner_ref
 from ko_tui.backend.drift.policies.acls import AclRule
-from ko_tui.backend.drift.policies.connections import POLICY_DRIFT, PolicyDifferences, connection_finding
+from ko_tui.backend.drift.policies.connections import PolicyDifferences, connection_finding
 from ko_tui.backend.finding import Finding, Severity
 from ko_tui.backend.flows.owners import flow_objects
 from ko_tui.backend.writers.northbound import EGRESS, INGRESS, TrafficDirection

@@ -8,6 +8,7 @@ from msgspec.structs import replace
 
 from ko_tui.backend.cluster.addresses import in_networks
 from ko_tui.backend.cluster.packet_findings import packet_finding
+from ko_tui.backend.cluster.static_routes import POD_GATEWAY_PRIORITY
 from ko_tui.backend.diagnosis.endpoint_rules import misses_destination
 from ko_tui.backend.diagnosis.facts import ClusterFacts
 from ko_tui.backend.diagnosis.traced_packet import WORKLOAD_KINDS, TracedPacket
@@ -15,9 +16,13 @@ from ko_tui.backend.finding import Finding
 from ko_tui.backend.views import Subnet
 from ko_tui.i18n import tr
 from ko_tui.ovn.explain.objects import port_object
+from ko_tui.ovn.output.trace_model import Stage
 from ko_tui.ovn.ovsdb.rows import many
 from ko_tui.ovn.packet import IP_PROTOCOLS
 from ko_tui.ovn.verdict import Verdict
+from ko_tui.util.regex import regex
+
+_REROUTES = regex(r"reg0 = [\da-f]*[.:]|\bselect\(")
 
 
 def unequal_next_hops(trace: TracedPacket, facts: ClusterFacts) -> Finding | None:
@@ -75,15 +80,8 @@ def router_is_next_hop(trace: TracedPacket, facts: ClusterFacts) -> Finding | No
     source = trace.source
     packet = trace.packet
     group = f"{source.switch}.{source.node}".replace("-", ".")
-    members = facts.address_set(f"{group}_ip{packet.family}")
-    if members is None:
-        key = "own_hop"
-    elif packet.ip_src in members:
-        key = "no_node_policy"
-    else:
-        key = "not_in_group" if packet.ip_src in source.ips else "vip_not_in_group"
     return packet_finding(
-        key,
+        _why_own_hop(trace, facts, router, group),
         Verdict.DROPPED,
         ip=trace.unresolved_hop,
         router=router,
@@ -93,6 +91,28 @@ def router_is_next_hop(trace: TracedPacket, facts: ClusterFacts) -> Finding | No
         group=group,
         address=packet.ip_src,
     )
+
+
+def _why_own_hop(trace: TracedPacket, facts: ClusterFacts, router: str, group: str) -> str:
+    """Return the key for what sends a packet to its router's own address. ``group`` is that of the sender's node."""
+    packet = trace.packet
+    if policy := _rerouting_policy(trace, router):
+        return "pod_own_hop" if policy.priority == POD_GATEWAY_PRIORITY else "policy_own_hop"
+    members = facts.address_set(f"{group}_ip{packet.family}")
+    if members is None:
+        return "own_hop"
+    if packet.ip_src in members:
+        return "no_node_policy"
+    if packet.ip_src not in trace.source.ips:
+        return "vip_not_in_group"
+    return "no_pod_policy" if facts.has_own_gateway(trace.source) else "not_in_group"
+
+
+def _rerouting_policy(trace: TracedPacket, router: str) -> Stage | None:
+    """Return the stage in which a policy of a router gives the packet its next hop."""
+    stages = (step.stage for step in trace.flows.stages if step.datapath == router)
+    policies = (stage for stage in stages if stage.name == "lr_in_policy")
+    return next((stage for stage in policies if any(map(_REROUTES.search, stage.actions))), None)
 
 
 def router_with_own_next_hop(trace: TracedPacket, facts: ClusterFacts) -> str:

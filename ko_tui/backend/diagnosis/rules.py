@@ -99,6 +99,7 @@ RULES: tuple[DiagnosisRule, ...] = (
     endpoint_rules.lost_node,
     service_rules.first_connection_lost,
     gateway_rules.passes_gateway,
+    gateway_rules.from_unread_gateway,
     logical_flows,
 )
 """All rules, in order of precedence. The last one always gives a verdict."""

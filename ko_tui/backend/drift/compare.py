@@ -2,16 +2,18 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Sequence
+from collections.abc import Callable, Collection, Iterable, Sequence
 from math import inf
 
-from ko_tui.backend.cluster.connection import Cluster
+from ko_tui.backend.cluster.connection import ROWS_AGE, Cluster
+from ko_tui.backend.cluster.endpoints import Endpoint
 from ko_tui.backend.cluster.kinds import KINDS
 from ko_tui.backend.cluster.question import fresh_facts, question
-from ko_tui.backend.drift.comparison import ComparisonResult
-from ko_tui.backend.drift.difference import Difference, Drift, Unchecked
+from ko_tui.backend.drift.comparison import Comparison, ComparisonResult
+from ko_tui.backend.drift.difference import Difference, Drift, NotCheckedError, Unchecked
 from ko_tui.backend.drift.findings import is_fault
-from ko_tui.backend.drift.incremental import IncrementalComparison
+from ko_tui.backend.drift.incremental import IncrementalComparison, list_in_parallel
+from ko_tui.backend.drift.pod_scope import PodScope
 from ko_tui.backend.drift.progress import Sightings, has_recent_input
 from ko_tui.backend.drift.registry import COMPARISONS
 from ko_tui.backend.drift.state import ClusterState
@@ -81,6 +83,37 @@ def drift_of(cluster: Cluster, subjects: Iterable[ObjectRef], *, cancel: Cancel 
         for outcome in comparison.run(state, key) or ()
     ]
     return _sort_outcomes(cluster, outcomes)
+
+
+@question()
+def pod_drift(
+    cluster: Cluster,
+    nics: Sequence[Endpoint],
+    blamed: Collection[ObjectRef] = (),
+    cancel: Cancel | None = None,
+) -> Drift:
+    """Return the differences that can affect the NICs of a pod, and those of the ``blamed`` objects.
+
+    It reads only the objects that these need, and confirms new differences as :func:`cluster_drift` does.
+    Raises ClusterError.
+    """
+
+    def compare(database: Database) -> list[ComparisonResult]:
+        state = ClusterState(cluster, database, is_narrow=True)
+        scope = PodScope(nics, blamed, state)
+        list_in_parallel(cluster, filter(scope.needs_list, (item.source for item in COMPARISONS)))
+        return [outcome for comparison in COMPARISONS for outcome in _run_in_scope(comparison, state, scope)]
+
+    sightings = cluster.cache.get(("sightings", nics[0].key), Sightings, max_age=ROWS_AGE).value
+    return _drift(cluster, compare, sightings, True, cancel)
+
+
+def _run_in_scope(comparison: Comparison, state: ClusterState, scope: PodScope) -> list[ComparisonResult]:
+    try:
+        keys = scope.keys(comparison.source)
+    except NotCheckedError as error:
+        return [Unchecked(comparison.name, error.reason, error.is_error)]
+    return [outcome for key in keys for outcome in comparison.run(state, key) or ()]
 
 
 def _drift(

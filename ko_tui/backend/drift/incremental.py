@@ -90,7 +90,7 @@ class IncrementalComparison:
         state = self._state
         self._state = None  # an update that fails leaves none
         settings = (controller_flags(cluster), controller_release(cluster), database.version)
-        _list_in_parallel(
+        list_in_parallel(
             cluster, {*(state.kinds if state else ()), *(item.source for item in self._comparisons)}
         )
         outdated: Reads = set()
@@ -110,7 +110,7 @@ class IncrementalComparison:
         return [outcome for outcomes in self._outcomes for outcome in outcomes]
 
 
-def _list_in_parallel(cluster: Cluster, sources: Iterable[str]) -> None:
+def list_in_parallel(cluster: Cluster, sources: Iterable[str]) -> None:
     """Request the lists of a live cluster at the same time. The question keeps them."""
     resources = [KINDS[source] for source in sources if source in KINDS and cluster.live]
     list(

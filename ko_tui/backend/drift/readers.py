@@ -37,7 +37,9 @@ class Readers(Generic[K]):
             self._reads[key] = tuple(reads)
         for read in reads:
             keys = readers.setdefault(read, key)
+            if keys is key:
+                continue
             if isinstance(keys, set):
                 keys.add(key)
-            elif keys is not key:
+            else:
                 readers[read] = {keys, key}

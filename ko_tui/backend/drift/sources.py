@@ -3,7 +3,8 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
-from itertools import filterfalse
+from itertools import compress, count, filterfalse
+from operator import is_not
 from typing import Any, NamedTuple
 
 from ko_tui.backend.cluster.connection import Cluster
@@ -33,9 +34,6 @@ class ObjectStore:
         self.by_namespace: dict[str, dict[str, KubeObject]] = {}
         self._items: Sequence[KubeObject] = ()
         self.failure: NotCheckedError | None = None
-        self._listed: dict[
-            int, KubeObject
-        ] = {}  # by id(), since a watch keeps the objects that did not change
 
     def update(self, cluster: Cluster) -> list[Change]:
         """List the objects, and return those that changed."""
@@ -47,14 +45,10 @@ class ObjectStore:
         self.failure = None
         if items is self._items:
             return []
+        removed, added = _replaced(self._items, items)
         self._items = items
-        listed = dict(zip(map(id, items), items, strict=True))
-        current: dict[str, KubeObject | None] = {
-            self._listed[number].key: None for number in filterfalse(listed.__contains__, self._listed)
-        }
-        added = map(listed.__getitem__, filterfalse(self._listed.__contains__, listed))
+        current: dict[str, KubeObject | None] = dict.fromkeys(item.key for item in removed)
         current |= {item.key: item for item in added}
-        self._listed = listed
         changes = [self._put(key, item) for key, item in current.items()]
         return [change for change in changes if change.old != change.new]
 
@@ -66,6 +60,28 @@ class ObjectStore:
             else:
                 objects[key] = item
         return change
+
+
+def _replaced(
+    old: Sequence[KubeObject], new: Sequence[KubeObject]
+) -> tuple[list[KubeObject], list[KubeObject]]:
+    """Return the objects that only one of two lists has. A watch keeps those that did not change, and their order."""
+    start = _count_same(old, new)
+    old = old[start:]
+    new = new[start:]
+    end = _count_same(old[::-1], new[::-1])
+    before, after = (
+        dict(zip(map(id, part), part, strict=True)) for part in (old[: len(old) - end], new[: len(new) - end])
+    )
+    return (
+        [before[number] for number in filterfalse(after.__contains__, before)],
+        [after[number] for number in filterfalse(before.__contains__, after)],
+    )
+
+
+def _count_same(first: Sequence[KubeObject], second: Sequence[KubeObject]) -> int:
+    """Return how many objects at the start of two lists are identical."""
+    return next(compress(count(), map(is_not, first, second)), min(len(first), len(second)))
 
 
 def list_kind(cluster: Cluster, kind: str, namespace: str | None = None) -> Sequence[KubeObject]:

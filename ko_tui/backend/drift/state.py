@@ -2,8 +2,10 @@
 
 from __future__ import annotations
 
+from collections import defaultdict
 from collections.abc import Callable, Collection, Hashable, Iterable, Iterator, Sequence
 from contextlib import contextmanager
+from itertools import product
 from typing import Any, Generic, TypeVar, cast
 
 from ko_tui.backend.cluster.connection import Cluster
@@ -52,6 +54,13 @@ class _IndexContents:
 
     def replace(self, old: Any, new: Any) -> Iterator[Hashable]:
         """Replace an object or row, either of which may be None, and yield the keys whose entries change."""
+        if (
+            old
+            and new
+            and self.index.columns
+            and all(old.get(name) == new.get(name) for name in self.index.columns)
+        ):
+            return
         before = set() if old is None else set(self.index.entries(old))
         after = set() if new is None else set(self.index.entries(new))
         for key, value in before ^ after:
@@ -92,6 +101,7 @@ class ClusterState:
         self._is_narrow = is_narrow
         self._stores: dict[str, ObjectStore] = {}
         self._indexes: dict[Index[Any], _IndexContents] = {}
+        self._read_columns: dict[str, set[tuple[str, ...]]] = defaultdict(set)  # by table
         self._shared: dict[Hashable, Any] = {}
         self._shared_readers = Readers[Hashable]()
         self._reads: Reads = set()
@@ -107,10 +117,14 @@ class ClusterState:
             raise NotCheckedError(tr("The rows of Kube-OVN {release} are not known.", release=name))
         return release
 
+    def has_all(self, kind: str) -> bool:
+        """Return whether the whole kind is listed anyway, so that an index of it costs no request."""
+        return not self._is_narrow or kind in self._stores
+
     def object(self, kind: str, key: str) -> KubeObject | None:
         """Return the object ``namespace/name`` or ``name``, or None."""
         self._reads.add(hash((kind, key)))
-        if not self._is_narrow or kind in self._stores:
+        if self.has_all(kind):
             return self._store(kind).by_key.get(key)
         namespace, _, name = key.rpartition("/")
         try:
@@ -125,13 +139,15 @@ class ClusterState:
         self._reads.add(hash((kind, namespace, None)))
         if not namespace:
             return self._store(kind).by_key.values()
-        if self._is_narrow and kind not in self._stores:
+        if not self.has_all(kind):
             return list_kind(self.cluster, kind, namespace)
         return self._store(kind).by_namespace.get(namespace, {}).values()
 
     def row(self, table: str, uuid: str, columns: Sequence[str] = ()) -> Row | None:
-        """Return a row, or None. Sets are tuples. ``columns`` limits what is decoded."""
-        self._reads.add(hash((table, uuid)))
+        """Return a row, or None. Sets are tuples. ``columns`` limits what is decoded, and what repeats the caller."""
+        columns = tuple(columns)
+        self._read_columns[table].add(columns)
+        self._reads.add(hash((table, uuid, columns)))
         return self._database.table(table).get(uuid, columns)
 
     def uuid_of(self, table: str, name: str) -> str:
@@ -153,9 +169,10 @@ class ClusterState:
         self._reads.add(hash((index, key)))
         if index.source in KINDS:
             self._store(index.source)  # raises if the kind could not be listed
-        if index not in self._indexes:
-            self._indexes[index] = _IndexContents(index, self.items(index.source, index.columns))
-        return self._indexes[index].values.get(key, ())
+        contents = self._indexes.get(index)
+        if contents is None:
+            contents = self._indexes[index] = _IndexContents(index, self.items(index.source, index.columns))
+        return contents.values.get(key, ())
 
     def shared(self, function: Callable[..., T], *arguments: Hashable) -> T:
         """Return ``function(state, *arguments)``, which is called again only after something that it read changes."""
@@ -163,12 +180,14 @@ class ClusterState:
         self._reads.add(hash(key))
         if key not in self._shared:
             outer = self._reads
-            with self.recording() as reads:
-                try:
-                    self._shared[key] = function(self, *arguments)
-                except NotCheckedError:
-                    outer |= reads
-                    raise
+            reads = self._reads = set()  # as recording() does, which costs too much for each pod
+            try:
+                self._shared[key] = function(self, *arguments)
+            except NotCheckedError:
+                outer |= reads
+                raise
+            finally:
+                self._reads = outer
             self._shared_readers.put(key, reads)
         return cast(T, self._shared[key])
 
@@ -211,11 +230,17 @@ class ClusterState:
             changes = row_changes(old_database.table(table), database.table(table))
             changed[table] = {change.key for change in changes}
             outdated.update(self._update_indexes(table, changes))
+            outdated.update(self._outdated_rows(table, changes))
         for source, keys in changed.items():
             outdated.update(hash((source, key)) for key in keys)
             outdated.update([hash((source, "", None))] if keys else ())
         self._forget_shared(outdated)
         return outdated, changed
+
+    def _outdated_rows(self, table: str, changes: Sequence[Change]) -> Iterator[int]:
+        for (uuid, old, new), columns in product(changes, self._read_columns[table]):
+            if not (old and new and columns) or any(old.get(name) != new.get(name) for name in columns):
+                yield hash((table, uuid, columns))
 
     def _forget_shared(self, outdated: Reads) -> None:
         """Remove the shared values that depend on outdated reads, and add the reads of these values."""

@@ -25,6 +25,8 @@ from ko_tui.ovn.ovsdb.rows import Row
 from ko_tui.ovn.versions import DEFAULT, OvnVersion
 from ko_tui.util.clock import now
 
+# Earlier versions of OpenFlow do not show the selection method.
+DUMP_GROUPS = ("ovs-ofctl", "-O", "OpenFlow15", "dump-groups", "br-int")
 DUMP_FLOWS = ("ovs-ofctl", "--timeout=60", "--no-names", "dump-flows", "br-int")
 DUMP_SECONDS = 120
 _MAX_AGE = 120.0  # seconds for which southbound rows are cached

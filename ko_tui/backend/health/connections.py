@@ -23,7 +23,6 @@ from ko_tui.backend.reach.reachability import EndpointFilter, Reachability, any_
 from ko_tui.backend.source import Cancel, ExecCancelledError, NotInSnapshotError, RequestCancelledError
 from ko_tui.backend.status.connections import PodConnections
 from ko_tui.backend.status.model import Health
-from ko_tui.backend.status.ports import SETTLE_SECONDS
 from ko_tui.backend.status.suspects import faulty_nodes
 from ko_tui.backend.trace.simulator_cache import TRACE_AGE, load_simulator
 from ko_tui.errors import KoError
@@ -113,7 +112,7 @@ def _settled(
         failure.cause or (failure.pod, failure.target) in known or roots.of(failure)
         for failure in traced.connections.failures()
     )
-    if is_settled or (cancel or Cancel()).wait(SETTLE_SECONDS):
+    if is_settled or (cancel or Cancel()).wait(cluster.options.timing.settle):
         return traced
     with fresh_facts(), question():
         cluster.database("sb", cancel=cancel, max_age=TRACE_AGE)

@@ -39,6 +39,7 @@ NO_VPC_DNS = "no_vpc_dns"
 _API_SERVICE = "svc/default/kubernetes"
 _NOT_MEANT_TO_ARRIVE = ("other_vpc", "nic_sends")
 _SWITCH_LB_RULE = "slr-"  # before its name, in the name of its Service; a VpcDns has one
+_VPC_DNS = f"{_SWITCH_LB_RULE}vpc-dns-"
 _FILTERING_KINDS = frozenset({"NetworkPolicy", "SecurityGroup", "Subnet", *dict(CLUSTER_POLICY_KINDS)})
 _DECIDING_TABLES = ("Logical_Flow", "Port_Group", "Address_Set", "Port_Binding", "Load_Balancer")
 
@@ -118,7 +119,7 @@ class _Targets:
         active_last = sorted(servers, key=lambda server: bool(server.status.get("active")))
         for vpc, name in {server.spec.get("vpc"): server.name for server in active_last}.items():
             clients = [pod for pod in pods if pod.vpc == vpc]
-            if (service := services.get(f"{_SWITCH_LB_RULE}vpc-dns-{name}")) is not None:
+            if (service := services.get(f"{_VPC_DNS}{name}")) is not None:
                 yield self._trace("dns", service, Protocol.UDP, 53, clients)
                 continue
             why = tr("VpcDns {name} has no Service.", name=name)
@@ -145,7 +146,8 @@ class _Targets:
             for result, reached in verdicts
             if reached is False
         ]
-        return TargetCheck(target, len(results), sum(reached is None for _, reached in verdicts), failures)
+        unknown = [result.source.key for result, reached in verdicts if reached is None]
+        return TargetCheck(target, len(results), len(unknown), failures, min(unknown, default=""))
 
     def _verdict(self, target: Target, destination: Endpoint, result: Reach) -> bool | None:
         """Return whether OVN does its part for a connection; None if something that it does not show decides."""
@@ -208,6 +210,16 @@ def _is_intended(result: Reach) -> bool:
     return (result.key, kind) == ("policy", "Vpc")
 
 
+def target_services(endpoints: Sequence[Endpoint]) -> list[Endpoint]:
+    """Return the Services to which pods may be traced."""
+    dns = _cluster_dns(endpoints)
+    return [
+        end
+        for end in endpoints
+        if end.kind == "service" and (end is dns or end.key == _API_SERVICE or end.name.startswith(_VPC_DNS))
+    ]
+
+
 def _cluster_dns(endpoints: Iterable[Endpoint]) -> Endpoint | None:
     services = (
         endpoint
@@ -227,6 +239,7 @@ def _cluster_dns(endpoints: Iterable[Endpoint]) -> Endpoint | None:
 def _combined(target: Target, checks: Iterable[TargetCheck]) -> TargetCheck:
     parts = list(checks)
     failures = [failure for check in parts for failure in check.failures]
-    return TargetCheck(
-        target, sum(check.traced for check in parts), sum(check.unknown for check in parts), failures
-    )
+    traced = sum(check.traced for check in parts)
+    unknown = sum(check.unknown for check in parts)
+    first_unknown = next((check.first_unknown for check in parts if check.first_unknown), "")
+    return TargetCheck(target, traced, unknown, failures, first_unknown)

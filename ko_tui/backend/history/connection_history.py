@@ -27,11 +27,14 @@ from ko_tui.backend.progress import counted
 from ko_tui.backend.source import Cancel
 from ko_tui.backend.status.clock import STARTUP_SECONDS
 from ko_tui.backend.trace.model import TracePlan, TraceResult
-from ko_tui.backend.trace.plan import make_plan
+from ko_tui.backend.trace.next_hop import WrongGatewayError
+from ko_tui.backend.trace.plan import UNKNOWN_MAC, make_plan
 from ko_tui.backend.trace.request import TraceRequest
+from ko_tui.backend.trace.whole import trace_whole_path
 from ko_tui.i18n import N_, tr
 from ko_tui.ovn.explain.changes import ObjectChange, PossibleCause, find_possible_causes
 from ko_tui.ovn.explain.deltas import MERGE_SECONDS, UNFINISHED_SECONDS
+from ko_tui.ovn.explain.southbound_changes import find_released_ports
 from ko_tui.ovn.ovsdb.database import Database
 from ko_tui.ovn.ovsdb.history import History, Transaction
 from ko_tui.ovn.packet import with_port
@@ -77,7 +80,7 @@ def connection_history(
 
     Raises what ``make_plan`` and ``read_database_log`` raise, and RequestCancelledError.
     """
-    plan = make_plan(cluster, request)
+    plan = _plan_to_replay(cluster, request)
     north_log, south_log = read_database_logs(cluster, cancel=cancel)
     replay = _Replay(cluster, plan, north_log.history, south_log.history)
     find_changes = partial(find_possible_causes, services=service_refs(cluster), rules=rule_lookup(cluster))
@@ -92,14 +95,26 @@ def connection_history(
             states.clear()  # the connection was not broken before: its pod did not exist yet
         elif _ends_startup(states[-1], state):
             state = replace(state, causes=states.pop().causes)
+        elif _continues_outage(states[-1], state):
+            state = replace(state, causes=states[-1].causes)
         states.append(state)
     if not cluster.is_past and states[-1].works and _backends(states[-1].result):
         present = replay.trace_present(north_log.history)
         states[-1] = replace(states[-1], works=present.works, text=present.text, result=present.result)
+    states[-1] = _judge_claimed_port(cluster, plan, states[-1])
     if any(_backends(state.result) for state in states) or _is_unused_cluster_ip(cluster, plan):
         states = list(_judge_target_ports(cluster, _judge_missing_vip(cluster, plan, states)))
     states = list(_judge_lost_snat(states))
-    return ConnectionHistory(_mark_brief_states(_join_steps(states))[::-1], south_log)
+    return ConnectionHistory(_mark_brief_states(_without_first_steps(_join_steps(states)))[::-1], south_log)
+
+
+def _plan_to_replay(cluster: Cluster, request: TraceRequest) -> TracePlan:
+    """Return today's plan, also if the sender has lost its gateway. Each state gets a plan of its own."""
+    try:
+        return make_plan(cluster, request)
+    except WrongGatewayError:
+        plan = make_plan(cluster, replace(request, dst_mac=UNKNOWN_MAC))
+        return replace(plan, request=replace(plan.request, dst_mac=request.dst_mac))
 
 
 class _Replay:
@@ -192,8 +207,8 @@ def _state_change(retrace: _Retrace, find_changes: _ChangeFinder, edits: EditedO
     state = StateChange(transaction.time, trace.works, trace.text, trace.result, transaction.comment)
     # A node that claims or releases a port does not act on a northbound change, unless that reserves the port.
     is_reserved = trace.result is not None and trace.result.diagnosis.find({"requested_chassis"}) is not None
+    ports = {name.decode() for name in retrace.before.footprint.names | trace.footprint.names}
     if transaction.comment == NORTHD or is_reserved:
-        ports = {name.decode() for name in retrace.before.footprint.names | trace.footprint.names}
         ports |= set(map(host_of, _backends(retrace.before.result) | _backends(trace.result)))
         changes = find_changes(retrace.recent_north, ports=ports)
         if cause := find_cause(changes, retrace):
@@ -201,14 +216,28 @@ def _state_change(retrace: _Retrace, find_changes: _ChangeFinder, edits: EditedO
             # The controller may finish a change after the step that decided.
             causes = edits.name(replace(cause, time=min(cause.time, transaction.time)), changes)
             return replace(state, causes=causes, removed_vips=removed_vips, starts_change=not cause.is_undone)
-    return state
+    return replace(state, causes=list(find_released_ports(transaction, *retrace.south, ports)))
 
 
 def _ends_startup(previous: StateChange, state: StateChange) -> bool:
     """Return whether a node has claimed the port of a new pod in the usual time. Until then nothing was broken."""
-    is_new_pod = any(cause.object.kind == "Pod" and cause.existence > 0 for cause in previous.causes)
+    is_new_pod = any(map(_creates_port, previous.causes))
+    return is_new_pod and _is_prompt_claim(previous, state)
+
+
+def _continues_outage(previous: StateChange, state: StateChange) -> bool:
+    """Return whether a node has claimed a port that was just rewritten or released, and that did not help."""
+    return not (state.works or state.causes) and _is_prompt_claim(previous, state)
+
+
+def _is_prompt_claim(previous: StateChange, state: StateChange) -> bool:
     is_claim = state.comment.startswith(_NODE_WRITER) and previous.works is False
-    return is_new_pod and is_claim and state.time - previous.time <= STARTUP_SECONDS
+    return is_claim and state.time - previous.time <= STARTUP_SECONDS
+
+
+def _creates_port(cause: ObjectChange) -> bool:
+    is_rewritten = isinstance(cause, PossibleCause) and cause.adds_port
+    return is_rewritten or (cause.object.kind == "Pod" and cause.existence > 0)
 
 
 def _backends(result: TraceResult | None) -> set[str]:
@@ -219,6 +248,16 @@ def _is_unused_cluster_ip(cluster: Cluster, plan: TracePlan) -> bool:
     """Return whether the destination is an address of the Service range that no Service has now."""
     service_range = controller_flags(cluster).service_cluster_ip_range or ""
     return plan.destination.kind == "address" and in_networks(plan.packet.ip_dst, service_range)
+
+
+def _judge_claimed_port(cluster: Cluster, plan: TracePlan, state: StateChange) -> StateChange:
+    """Return the last state. If another node has an end's port, the interfaces of its own node decide."""
+    if cluster.is_past or state.result is None or not state.result.diagnosis.find({"other_node"}):
+        return state
+    present = trace_whole_path(cluster, None, plan)
+    if not present.diagnosis.find({"only_other_node"}):
+        return state
+    return replace(state, works=False, text=present.whole.headline)
 
 
 def _judge_missing_vip(
@@ -278,6 +317,16 @@ def _judge_lost_snat(states: Iterable[StateChange]) -> Iterator[StateChange]:
             yield replace(state, works=None, text=text)
         else:
             yield state
+
+
+def _without_first_steps(states: Sequence[StateChange]) -> list[StateChange]:
+    """Return the states, oldest first, without those that a change passed through before it altered the outcome."""
+    kept = [states[0]]
+    for state, following in pairwise(states[1:]):
+        precedes_outcome = kept[-1].works is state.works and state.works is not following.works
+        if not (precedes_outcome and _has_same_change(following, state)):
+            kept.append(state)
+    return [*kept, *states[1:][-1:]]
 
 
 def _join_steps(states: Sequence[StateChange]) -> list[StateChange]:

@@ -118,6 +118,9 @@ def trace_on_state(
             traces = [*result.parts, *_endpoint_traces(past, plan.request, result.explained.endpoints)]
         except KoError as error:
             # An error with a reason is a diagnosis, such as a port that did not exist yet.
+            names.add(
+                f"{plan.source.vpc}-{plan.source.switch}"
+            )  # the router port, which may be what is wrong
             return PastTrace(False if error.reason else None, error.what, None, Footprint(_encoded(names)))
     text = result.whole.headline
     if return_path is not None:

@@ -10,6 +10,7 @@ from collections.abc import Collection, Hashable, Iterator, Mapping
 from ko_tui.backend.cluster.port_bindings import PortBindings
 from ko_tui.backend.drift.difference import Difference
 from ko_tui.backend.drift.findings import difference_findings
+from ko_tui.backend.drift.policies.by_hand import IS_GENERAL
 from ko_tui.backend.finding import Finding, Severity, make_finding
 from ko_tui.backend.status.faults import fault_name
 from ko_tui.backend.status.model import Health
@@ -67,7 +68,7 @@ def differences_by_name(health: Health) -> dict[str, list[Finding]]:
         owner = group[0].owner
         affected = {name for difference in group for name in difference.affected}
         names = [f"svc/{owner.path}"] if owner.kind == "Service" else affected
-        if not names:
+        if not names or group[0].facts.get(IS_GENERAL):
             continue
         (finding,) = difference_findings(group, health.namespace)
         if finding.severity in (Severity.CRITICAL, Severity.WARNING):

@@ -35,7 +35,7 @@ _KINDS = (
     *("Vpc", "Subnet", "Vlan", "ProviderNetwork", "VpcNatGateway", *NAT_RULE_KINDS),
     *(kind for kinds in NAT_RULE_KINDS.values() for kind in kinds),
 )
-_KIND_BY_FAULT = {"subnet.vip": "Subnet", "route.unused": "Vpc"}
+_KIND_BY_FAULT = {"subnet.vip": "Subnet", "route.unused": "Vpc", "route.own_hop": "Vpc"}
 
 
 def map_problem(key: str, name: str, text: str, severity: Severity = Severity.WARNING) -> Finding:

@@ -8,33 +8,50 @@ from ko_tui.backend.cluster.endpoints import Endpoint
 from ko_tui.backend.cluster.lookup import allowed_ports, first_port
 from ko_tui.backend.cluster.unchecked_policies import unchecked_policies
 from ko_tui.backend.finding import Finding, make_finding
-from ko_tui.backend.reach.reachability import Reachability
+from ko_tui.backend.reach.blockers import ProtocolPort, count_blocked
+from ko_tui.backend.reach.classes import has_own_port
+from ko_tui.backend.reach.reachability import MIN_SOURCES_TO_GROUP, Reachability
 from ko_tui.ovn.packet import Protocol
 
 
 class PolicyCheck:
     """Finds the policies that block connections to each endpoint. The methods raise ClusterError.
 
-    The packet goes to a port that the endpoint serves or a policy allows; without one it is a ping.
+    The packet goes to a port that the endpoint serves or a policy allows; without one it is a ping. A tracer that has
+    only some endpoints must have all whose packets may be blocked.
     """
 
     @background_work()
     def __init__(self, cluster: Cluster, tracer: Reachability) -> None:
-        allowed = allowed_ports(cluster)
         self._cluster = cluster
-        self._blockers = tracer.blockers(lambda endpoint: first_port(endpoint, allowed) or (Protocol.ICMP, 0))
-        self.endpoints = self._blockers.endpoints
+        self._allowed = allowed_ports(cluster)
+        self._is_whole = tracer.is_whole
+        self.endpoints = list(filter(has_own_port, tracer.endpoints.values()))
+        is_grouped = tracer.is_whole or len(self.endpoints) >= MIN_SOURCES_TO_GROUP
+        self._blockers = tracer.blockers(self._port_of) if is_grouped else None
 
     @background_work()
     def finding(self, endpoint: Endpoint) -> Finding | None:
         """Return a finding for the policy that blocks the most sources of one of the ``endpoints``."""
-        blocked = self._blockers.of(endpoint)
+        if self._blockers is None:
+            blocked = count_blocked(self._cluster, self.endpoints, endpoint, self._port_of(endpoint))
+        else:
+            blocked = self._blockers.of(endpoint)
         if not blocked:
             return _unchecked_policy(self._cluster, endpoint)
         policy = min(blocked, key=lambda name: (-blocked[name], name))
         return make_finding(
-            "connection.blocked", name=policy, blocked=blocked[policy], total=len(self.endpoints) - 1
+            "connection.blocked", name=policy, blocked=blocked[policy], total=self._count() - 1
         )
+
+    def _port_of(self, endpoint: Endpoint) -> ProtocolPort:
+        return first_port(endpoint, self._allowed) or (Protocol.ICMP, 0)
+
+    def _count(self) -> int:
+        """Return how many endpoints of the cluster have their own port."""
+        if self._is_whole:
+            return len(self.endpoints)
+        return sum(map(has_own_port, self._cluster.inventory().endpoints))
 
 
 def _unchecked_policy(cluster: Cluster, endpoint: Endpoint) -> Finding | None:

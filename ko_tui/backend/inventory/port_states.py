@@ -14,19 +14,20 @@ from itertools import count
 from operator import is_
 
 from msgspec import Struct
-from msgspec.structs import replace
 
 from ko_tui.backend import progress
 from ko_tui.backend.cluster.background import background_work
 from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.database_size import is_large
 from ko_tui.backend.cluster.endpoints import NODE_PORT, Endpoint
+from ko_tui.backend.cluster.lookup import endpoints_on
 from ko_tui.backend.cluster.port_bindings import MAX_AGE, PortBindings, port_bindings
 from ko_tui.backend.finding import PASSED, RANK, Finding, make_finding
 from ko_tui.backend.health.connections import PAUSE_FACTOR, limit_to_faulty_nodes
 from ko_tui.backend.health.consequences import Roots, pod_state, without_false_intent
 from ko_tui.backend.health.tracing import deciding_tables, trace_connections
 from ko_tui.backend.inventory.endpoint_faults import FaultsByObject, differences_by_name, faults_by_object
+from ko_tui.backend.inventory.pod_peers import with_filtered_senders, with_target_backends
 from ko_tui.backend.inventory.policy_check import PolicyCheck
 from ko_tui.backend.reach.classes import has_own_port
 from ko_tui.backend.reach.reachability import Reachability
@@ -34,7 +35,7 @@ from ko_tui.backend.source import PODS, Cancel, ExecCancelledError, RequestCance
 from ko_tui.backend.status.clock import scheduled_seconds
 from ko_tui.backend.status.collect import collect_health
 from ko_tui.backend.status.connections import PodConnections
-from ko_tui.backend.status.drift import add_drift, check_drift
+from ko_tui.backend.status.drift import with_pod_drift
 from ko_tui.backend.status.model import DRIFT, PORTS, Health
 from ko_tui.backend.status.pod_network import pod_network
 from ko_tui.backend.status.ports import ENDED_PHASES
@@ -82,7 +83,7 @@ class NetworkFacts(Struct):
     pause_until: float = 0.0  # time.monotonic() before which they are not traced again
     endpoints: Sequence[Endpoint] = ()
     only: Collection[str] | None = None  # the keys of the endpoints whose states are needed; None for all
-    node: str = ""  # the only node on which commands run, if all needed endpoints are there
+    nics: Sequence[Endpoint] = ()  # if all needed endpoints are of one pod: only what concerns it is read
     without_network: Sequence[Endpoint] = ()
     bindings_table: Table | None = None  # the source of the bindings, if the database is followed
     started: frozenset[str] | None = (
@@ -108,10 +109,14 @@ def read_states(
 
 
 def read_facts(
-    cluster: Cluster, cancel: Cancel | None = None, *, only: Collection[str] | None = None, node: str = ""
+    cluster: Cluster,
+    cancel: Cancel | None = None,
+    *,
+    only: Collection[str] | None = None,
+    nics: Sequence[Endpoint] = (),
 ) -> NetworkFacts:
-    """Read all three parts; see :class:`NetworkFacts` for ``only`` and ``node``."""
-    facts = NetworkFacts(only=only, node=node)
+    """Read all three parts; see :class:`NetworkFacts` for ``only`` and ``nics``."""
+    facts = NetworkFacts(only=only, nics=nics)
     for read in (read_ports, read_findings, read_connections):
         deque(read(cluster, facts, cancel), maxlen=0)
     return facts
@@ -245,7 +250,10 @@ def read_ports(
 
     If the southbound database is followed, only its size is read.
     """
-    endpoints = cluster.inventory(cancel=cancel).endpoints
+    if facts.nics:
+        endpoints = endpoints_on(cluster, facts.nics[0].node, cancel)
+    else:
+        endpoints = cluster.inventory(cancel=cancel).endpoints
     large = is_large(cluster)
     facts.is_past = cluster.is_past
     facts.is_saved = not cluster.live
@@ -340,10 +348,10 @@ def read_findings(
 ) -> Iterator[NetworkStates]:
     """Read the findings of the status. An earlier time has none."""
     if not cluster.is_past:
-        read = partial(_read_health, cluster, facts.node, cancel)
+        read = partial(_read_health, cluster, facts.nics, cancel)
         try:
             health = cluster.cache.get(
-                ("health", facts.node) if facts.node else "health", read, max_age=HEALTH_MAX_AGE
+                ("health", *facts.nics) if facts.nics else "health", read, max_age=HEALTH_MAX_AGE
             )
         except KoError:
             pass  # the states become "could not be read", or show their age
@@ -356,13 +364,12 @@ def read_findings(
     yield port_states(facts.endpoints, facts)
 
 
-def _read_health(cluster: Cluster, node: str, cancel: Cancel | None) -> Health:
-    """Return the status; with a ``node``, only what the packets of its pods pass through."""
-    if not node:
+def _read_health(cluster: Cluster, nics: Sequence[Endpoint], cancel: Cancel | None) -> Health:
+    """Return the status; with the ``nics`` of a pod, only what their packets pass through."""
+    if not nics:
         return collect_health(cluster, cancel=cancel)
-    health = collect_health(cluster, nodes=[node], packets=True, cancel=cancel)
-    add_drift(cluster, health)
-    return replace(health, findings=[*check_drift(health), *health.findings])
+    health = collect_health(cluster, nodes=[nics[0].node], packets=True, cancel=cancel)
+    return with_pod_drift(cluster, health, nics, cancel=cancel)
 
 
 def read_connections(
@@ -397,11 +404,18 @@ def _trace_connections(
         facts.read_at["connections"] = flows.taken_at
         return
     cpu_before = time.thread_time()
-    tracer = Reachability(
-        cluster, cancel=cancel, reasons=False, nodes=limit_to_faulty_nodes(cluster, facts.health)
+    new_tracer = partial(
+        Reachability,
+        cluster,
+        cancel=cancel,
+        reasons=False,
+        nodes=limit_to_faulty_nodes(cluster, facts.health),
     )
-    _trace_targets(cluster, tracer, facts)
+    tracer = new_tracer(endpoints=with_target_backends(cluster, facts.endpoints) if facts.nics else None)
+    _trace_targets(cluster, tracer, facts, cancel)
     yield port_states(facts.endpoints, facts)
+    if facts.nics:
+        tracer = new_tracer(endpoints=with_filtered_senders(cluster, facts.nics, facts.endpoints, cancel))
     yield from _check_policies(PolicyCheck(cluster, tracer), facts)
     facts.traced_on = inputs
     facts.read_at["connections"] = flows.taken_at
@@ -410,12 +424,16 @@ def _trace_connections(
     yield port_states(facts.endpoints, facts)
 
 
-def _trace_targets(cluster: Cluster, tracer: Reachability, facts: NetworkFacts) -> None:
+def _trace_targets(
+    cluster: Cluster, tracer: Reachability, facts: NetworkFacts, cancel: Cancel | None
+) -> None:
     """Trace each endpoint's connections to its gateway, DNS and the API server."""
     connections = trace_connections(cluster, tracer, lambda endpoint: facts.needs(endpoint.key))
-    facts.connections = without_false_intent(
-        connections, Roots(facts.health.findings if facts.health else ())
-    )
+    health = facts.health
+    blamed = [failure.cause for failure in connections.failures() if failure.cause and failure.is_intended]
+    if health is not None and facts.nics and blamed:  # such as a policy of the DNS pods that lacks a row
+        health = with_pod_drift(cluster, health, facts.nics, blamed, cancel)
+    facts.connections = without_false_intent(connections, Roots(health.findings if health else ()))
     states: dict[str, list[Finding]] = {}
     for failure in facts.connections.failures():
         earlier = states.setdefault(failure.pod, [])

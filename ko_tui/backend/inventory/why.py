@@ -15,8 +15,9 @@ from ko_tui.backend.finding import PASSED, RANK, Finding, Report, Severity, make
 from ko_tui.backend.inventory.port_states import NetworkFacts, endpoint_problems, read_facts
 from ko_tui.backend.query import Frontend, Query, argument
 from ko_tui.backend.report_result import ReportResult, report_result
-from ko_tui.backend.source import Cancel
+from ko_tui.backend.source import PODS, Cancel
 from ko_tui.backend.status.connections import TARGET_PHRASES
+from ko_tui.backend.status.object_states.applied_subnets import other_subnet_faults
 from ko_tui.backend.status.pod_interface import check_inside_pod
 from ko_tui.backend.status.pod_network import pod_network
 from ko_tui.errors import UsageError
@@ -25,6 +26,7 @@ from ko_tui.i18n import tr
 _WITH_NETWORK = ("connection.blocked", "connection.dns", "connection.api", "connection.unchecked")
 """The problems of a pod whose port works."""
 _WITHOUT_NETWORK = ("connection.gateway", "pod.inside")
+_INSIDE_POD = ("pod.inside", "pod.no_default_route")
 
 
 class Why(Query[ReportResult], frozen=True):
@@ -72,14 +74,15 @@ def _check_running(cluster: Cluster, nics: Sequence[Endpoint], cancel: Cancel | 
     if cluster.live:
         cluster.prefetch_database("nb", cancel=cancel)
         cluster.prefetch_database("sb", cancel=cancel)
-    facts = read_facts(cluster, cancel, only={nic.key for nic in nics}, node=nics[0].node)
+    facts = read_facts(cluster, cancel, only={nic.key for nic in nics}, nics=nics)
     problems = (problem for nic in nics for problem in endpoint_problems(nic, facts))
     checks = [
         *inside.result(),
+        *other_subnet_faults(cluster.source.get(PODS, nics[0].namespace, nics[0].name)),
         *dict.fromkeys(problem for problem in problems if problem.key != "network.other_cni"),
     ]
-    if not any(check.key == "pod.inside" and check.severity not in PASSED for check in checks):
-        checks += _reached(facts)  # the traces take the addresses for granted
+    if not any(check.key in _INSIDE_POD and check.severity not in PASSED for check in checks):
+        checks += _reached(facts)  # the traces take addresses and routes for granted
     return sorted(checks, key=lambda check: check.severity not in PASSED)
 
 

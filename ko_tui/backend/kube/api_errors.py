@@ -17,6 +17,7 @@ from ko_tui.backend.kube.proxy import Proxy
 from ko_tui.backend.source import ApiUnavailableError, ForbiddenError, NotFoundError, UnauthorizedError
 from ko_tui.errors import ClusterError, KoError, hide_secrets
 from ko_tui.i18n import N_, tr
+from ko_tui.util.decoders import json_decoder
 from ko_tui.util.regex import regex
 
 JSON_ERRORS = (msgspec.DecodeError, UnicodeDecodeError, RecursionError)
@@ -83,7 +84,7 @@ def parse_status(body: bytes) -> StatusBody:
     """Return the ``v1.Status`` in an error response. Plain text, which a kubelet sends, becomes its message."""
     text = hide_secrets(body.decode("utf-8", "replace"))
     try:
-        return msgspec.json.decode(text, type=StatusBody)
+        return json_decoder(StatusBody).decode(text)
     except JSON_ERRORS:
         return StatusBody(message=text[:500].strip())
 

@@ -16,6 +16,7 @@ from ko_tui.backend.kube.shared_fields import with_shared_fields
 from ko_tui.backend.objects import KubeObject, ManagedFields, Metadata
 from ko_tui.backend.source import Resource
 from ko_tui.i18n import tr
+from ko_tui.util.decoders import convert, json_decoder
 from ko_tui.util.garbage import gc_paused
 
 T = TypeVar("T")
@@ -108,11 +109,11 @@ class ListPage(msgspec.Struct, Generic[T], frozen=True):
     items: list[T] | None = None
 
 
-_PAGE = msgspec.json.Decoder(ListPage[KubeObject])
-_PAGE_WITH_WRITERS = msgspec.json.Decoder(ListPage[_Object])
-_POD_PAGE = msgspec.json.Decoder(ListPage[_Pod])
-_POD = msgspec.json.Decoder(_Pod)
-_OBJECT = msgspec.json.Decoder(_Object)
+_PAGE = json_decoder(ListPage[KubeObject])
+_PAGE_WITH_WRITERS = json_decoder(ListPage[_Object])
+_POD_PAGE = json_decoder(ListPage[_Pod])
+_POD = json_decoder(_Pod)
+_OBJECT = json_decoder(_Object)
 
 
 def decode(decoder: msgspec.json.Decoder[T], body: bytes, action: str) -> T:
@@ -122,7 +123,7 @@ def decode(decoder: msgspec.json.Decoder[T], body: bytes, action: str) -> T:
             return decoder.decode(body)
         except msgspec.ValidationError:
             # Custom resources can have null where built-in kinds omit a field.
-            return msgspec.convert(_without_nulls(msgspec.json.decode(body)), decoder.type)
+            return convert(_without_nulls(msgspec.json.decode(body)), decoder.type)
     except JSON_ERRORS as error:
         raise unparsable_response(action, str(error)) from None
 

@@ -4,8 +4,6 @@ from __future__ import annotations
 
 import re
 
-import msgspec
-
 from ko_tui.backend.kube.api_errors import (
     JSON_ERRORS,
     BadRequestError,
@@ -24,6 +22,7 @@ from ko_tui.backend.source import (
 )
 from ko_tui.errors import KoError
 from ko_tui.i18n import tr
+from ko_tui.util.decoders import json_decoder
 from ko_tui.util.regex import regex
 
 # Messages of the kubelet, containerd, CRI-O and runc.
@@ -42,7 +41,7 @@ _NO_CONTAINER = regex(
 def exit_code(status_json: bytes) -> int:
     """Return the exit code in the data of the status channel. Raises ExecError if the program never ran."""
     try:
-        status = msgspec.json.decode(status_json, type=StatusBody)
+        status = json_decoder(StatusBody).decode(status_json)
     except JSON_ERRORS:
         start = status_json[:200].decode("utf-8", "replace")
         raise ExecError(tr("The status of the command cannot be read: {shown!r}.", shown=start)) from None

@@ -31,6 +31,7 @@ from ko_tui.backend.source import (
 )
 from ko_tui.errors import KoError
 from ko_tui.i18n import tr
+from ko_tui.util.decoders import json_decoder
 
 OPEN_SECONDS = 10.0  # for the headers of the response
 MAX_GAP_SECONDS = 3.0  # a longer pause between two connections counts as a lost watch
@@ -52,7 +53,7 @@ class _RawEvent(msgspec.Struct, frozen=True):
     object: msgspec.Raw = msgspec.Raw(b"{}")
 
 
-_RAW_EVENT = msgspec.json.Decoder(_RawEvent)
+_RAW_EVENT = json_decoder(_RawEvent)
 
 
 class ResourceWatch:

@@ -7,7 +7,7 @@ and nodes, and not with that of the pairs.
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Mapping, Sequence
 from typing import NamedTuple
 
 from ko_tui.backend.cluster.connection import Cluster
@@ -18,19 +18,23 @@ from ko_tui.backend.reach.classes import EndpointClasses
 from ko_tui.backend.reach.tracer import DestinationTracer
 from ko_tui.backend.trace.connection_check import ConnectionCheck
 from ko_tui.backend.trace.request import TraceRequest, check_request
+from ko_tui.ovn.object_ref import ObjectRef
+from ko_tui.ovn.output.trace_model import Stage
 from ko_tui.ovn.packet import Protocol
 from ko_tui.ovn.simulate.flow_index import CompiledFlow, FlowTable
 from ko_tui.ovn.simulate.footprint import TraceFootprint
 from ko_tui.ovn.simulate.port_masks import lowest_bit, set_bits
 
 ProtocolPort = tuple[Protocol, int]
+_POD_POLICIES = ("NetworkPolicy", "SecurityGroup")
 
 
 class _Traced(NamedTuple):
-    """A traced connection, and the policy that blocks it, or ""."""
+    """A traced connection, and the policy that blocks it. With ``is_egress``, it does so at the source's port."""
 
     footprint: TraceFootprint
-    policy: str
+    policy: ObjectRef | None
+    is_egress: bool = False
 
 
 class Blockers:
@@ -47,7 +51,6 @@ class Blockers:
         self._classes = classes
         self.endpoints = classes.endpoints
         self._known = known
-        self._no_nodes = NodeLimit(cluster, 0)  # the state of a node does not change what a policy blocks
         self._port_of = port_of
         self._with_port = classes.partition(classes.all, port_of)
         self._with_nics = [endpoint for endpoint in classes.endpoints if endpoint.attached]
@@ -59,8 +62,11 @@ class Blockers:
             tuple[CompiledFlow, ProtocolPort], int
         ] = {}  # how many of those, by each rule
 
-    def of(self, destination: Endpoint) -> Counter[str]:
-        """Return the number of blocked sources by the policy's path, or else its kind. Raises ClusterError."""
+    def of(self, destination: Endpoint, *, with_egress: bool = False) -> Counter[str]:
+        """Return the number of blocked sources by :func:`blocker_name`. Raises ClusterError.
+
+        An egress policy, or the ACL of another subnet, is a matter of the source. It counts only ``with_egress``.
+        """
         number = self._classes.numbers[destination.key]
         self._left &= ~(1 << number)
         first_nics, other_nics = self._sending_by_other_nic(destination)
@@ -70,11 +76,11 @@ class Blockers:
         while sources:
             first = 0 if traces else sources & -sources
             traces = traces or self._trace(lowest_bit(sources), destination)
-            footprint, policy = traces.pop()
+            footprint, policy, is_egress = traces.pop()
             alike = sources & self._classes.sources(footprint, number) | first
             sources ^= alike
-            if policy and alike:
-                blocked[policy] += alike.bit_count() + (alike & other_nics).bit_count()
+            if policy and alike and (with_egress or not _is_of_source(policy, destination, is_egress)):
+                blocked[blocker_name(policy)] += alike.bit_count() + (alike & other_nics).bit_count()
         return blocked
 
     def _sending_by_other_nic(self, destination: Endpoint) -> tuple[int, int]:
@@ -87,23 +93,15 @@ class Blockers:
 
     def _trace(self, number: int, destination: Endpoint) -> list[_Traced]:
         """Trace a connection. Return what follows from it, and last the trace itself."""
-        check_cancelled()
         source = self._classes.endpoints[number]
-        protocol, port = self._port_of(destination)
-        request = check_request(
-            TraceRequest(source.key, destination.key, protocol, dst_port=port, engine="local")
-        )
-        tracer = DestinationTracer(
-            self._cluster, request, destination, self._known, names_rules=False, traces_reply=False
-        )
-        with self._no_nodes.applied():
-            reach, check, _ = tracer.trace(source)
+        request = _request(source, destination, self._port_of(destination))
+        policy, check = _blocking_policy(self._cluster, request, source, destination, self._known)
         footprint = self._classes.footprint(source, destination, check, request)
-        if reach.key not in ("acl", "nic_sends") or reach.cause is None:
-            return [self._file(_Traced(footprint, ""), destination)]
-        traced = self._file(_Traced(footprint, reach.cause.path or reach.cause.kind), destination)
+        if policy is None:
+            return [self._file(_Traced(footprint, None), destination)]
+        traced = self._file(_Traced(footprint, policy, _is_egress(check)), destination)
         rule = _deciding_flow(check)
-        if rule is None or reach.cause.kind != "NetworkPolicy":
+        if rule is None or policy.kind != "NetworkPolicy":
             return [traced]
         return [*self._learn_policy(rule, traced, number, destination), traced]
 
@@ -119,7 +117,7 @@ class Blockers:
         if not any(self._classes.sources(footprint, number) >> source & 1 for footprint in footprints):
             denied.append((rule, traced.footprint))
         self._seen_denied[rule, port] = len(denied)
-        return [self._file(_Traced(footprint, traced.policy), destination) for footprint in footprints]
+        return [self._file(traced._replace(footprint=footprint), destination) for footprint in footprints]
 
     def _file(self, traced: _Traced, destination: Endpoint) -> _Traced:
         """Keep a trace to a destination for the others that it may apply to."""
@@ -129,8 +127,65 @@ class Blockers:
         return traced
 
 
+def count_blocked(
+    cluster: Cluster, sources: Sequence[Endpoint], destination: Endpoint, port: ProtocolPort
+) -> Counter[str]:
+    """Return what :meth:`Blockers.of` does, by a trace for each of a few sources. Raises ClusterError."""
+    known = {source.key: source for source in sources}
+    results = (
+        _blocking_policy(cluster, _request(source, destination, port), source, destination, known)
+        for source in sources
+        if source.key != destination.key
+    )
+    return Counter(
+        blocker_name(policy)
+        for policy, check in results
+        if policy and not _is_of_source(policy, destination, _is_egress(check))
+    )
+
+
+def _request(source: Endpoint, destination: Endpoint, port: ProtocolPort) -> TraceRequest:
+    return check_request(TraceRequest(source.key, destination.key, port[0], dst_port=port[1], engine="local"))
+
+
+def _blocking_policy(
+    cluster: Cluster,
+    request: TraceRequest,
+    source: Endpoint,
+    destination: Endpoint,
+    known: Mapping[str, Endpoint],
+) -> tuple[ObjectRef | None, ConnectionCheck]:
+    """Return the policy that drops the first packet of a connection, or None, and what that packet met."""
+    check_cancelled()
+    tracer = DestinationTracer(cluster, request, destination, known, names_rules=False, traces_reply=False)
+    with NodeLimit(cluster, 0).applied():  # the state of a node does not change what a policy blocks
+        reach, check, _ = tracer.trace(source)
+    return reach.cause if reach.key in ("acl", "nic_sends") else None, check
+
+
+def blocker_name(cause: ObjectRef) -> str:
+    """Return the path of a policy. A row of OVN, which is named by a priority or a UUID, also gets its kind."""
+    is_row = cause.kind == "ACL" or cause.path.isdecimal()
+    return f"{cause.kind} {cause.path}".strip() if is_row else cause.path or cause.kind
+
+
+def _is_of_source(policy: ObjectRef, destination: Endpoint, is_egress: bool) -> bool:
+    if policy.kind == "Subnet":
+        return policy.name != destination.switch
+    return is_egress and policy.kind in _POD_POLICIES
+
+
+def _is_egress(check: ConnectionCheck) -> bool:
+    stage = _deciding_stage(check)
+    return stage is not None and stage.name.startswith("ls_in")
+
+
+def _deciding_stage(check: ConnectionCheck) -> Stage | None:
+    outcome = check.last_lost.traced.outcome if check.last_lost is not None else None
+    return outcome.decided if outcome is not None else None
+
+
 def _deciding_flow(check: ConnectionCheck) -> CompiledFlow | None:
     """Return the flow that decided about the packet that was lost."""
-    outcome = check.last_lost.traced.outcome if check.last_lost is not None else None
-    decided = outcome.decided if outcome is not None else None
+    decided = _deciding_stage(check)
     return next((step.flow for steps in check.steps for step in steps if step.visited is decided), None)

@@ -25,7 +25,7 @@ from ko_tui.ovn.simulate.footprint import Footprints, TraceFootprint
 from ko_tui.ovn.simulate.port_masks import Member, mask_of, set_bits
 from ko_tui.ovn.simulate.simulator import Simulator
 
-_ABOUT_MEMBERSHIP = frozenset({"no_node_policy", "not_in_group"})
+_ABOUT_MEMBERSHIP = frozenset({"no_node_policy", "not_in_group", "no_pod_policy"})
 """The keys of findings that read an address set which no flow names."""
 
 

@@ -86,6 +86,7 @@ class Reachability:
 
     Use one instance for all destinations: what they share takes longer than a destination does. Without ``reasons``,
     the results name the policy that stops the packets, but not its rule. Only the ``nodes`` of a limit are queried.
+    ``endpoints`` take the place of all those of the cluster.
     """
 
     def __init__(
@@ -95,12 +96,16 @@ class Reachability:
         cancel: Cancel | None = None,
         reasons: bool = True,
         nodes: NodeLimit | None = None,
+        endpoints: Iterable[Endpoint] | None = None,
     ) -> None:
         self.nodes = nodes or NodeLimit(cluster)
         self._cluster = cluster
         self._cancel = cancel
         self._names_rules = reasons
-        self.endpoints = {endpoint.key: endpoint for endpoint in cluster.inventory(cancel=cancel).endpoints}
+        self.is_whole = endpoints is None
+        if endpoints is None:
+            endpoints = cluster.inventory(cancel=cancel).endpoints
+        self.endpoints = {endpoint.key: endpoint for endpoint in endpoints}
         self._classes: EndpointClasses | None = None
         self._unread_receivers: dict[
             str, int

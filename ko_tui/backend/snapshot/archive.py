@@ -22,6 +22,7 @@ import msgspec
 from ko_tui.errors import KoError, reason_of
 from ko_tui.i18n import N_, encode_phrase, tr
 from ko_tui.ovn.ovsdb.database import DECODE_ERRORS
+from ko_tui.util.decoders import json_decoder
 from ko_tui.util.files import NewFile
 from ko_tui.util.regex import regex
 
@@ -198,7 +199,7 @@ class Archive:
         with self._zip.open(info) as stream:
             content = stream.read(MAX_MANIFEST_BYTES + 1)
         try:
-            manifest = msgspec.json.decode(content, type=SnapshotManifest)
+            manifest = json_decoder(SnapshotManifest).decode(content)
         except DECODE_ERRORS as error:
             raise self._incomplete(
                 tr("its manifest is invalid: {problem}", problem=reason_of(error))

@@ -30,6 +30,7 @@ from ko_tui.catalog import read_texts
 from ko_tui.ovn.language import symbols
 from ko_tui.ovn.ovsdb.records import records
 from ko_tui.util.data_files import load_toml
+from ko_tui.util.decoders import json_decoder
 from ko_tui.util.regex import regex
 
 _LISTS = load_toml(Path(__file__).with_name("public_words.toml"))
@@ -72,8 +73,8 @@ _KEY_PATH = regex(rf'("(?:private_key|certificate|ca_cert)":){_STRING}')  # the 
 _MATCH = regex(rf'("match":)({_STRING})')
 # The groups are kept: a quoted string, or the delimiters of a comment (ovn-sb(5)).
 _COMMENT = regex(rf"({_STRING})|(//).*|(/\*)(?:.*?(\*/)|.*)")
-_raft_record = msgspec.json.Decoder(dict[str, msgspec.Raw])
-_schema_and_rows = msgspec.json.Decoder(tuple[msgspec.Raw, msgspec.Raw] | None)
+_raft_record = json_decoder(dict[str, msgspec.Raw])
+_schema_and_rows = json_decoder(tuple[msgspec.Raw, msgspec.Raw] | None)
 MAX_CACHED_WORDS = 200_000
 MIN_NAME_LENGTH = 3  # shorter words are too common to identify an object
 

@@ -12,6 +12,7 @@ from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.databases import DatabaseName
 from ko_tui.errors import KoError
 from ko_tui.ovn.ovsdb.rows import many, value
+from ko_tui.util.decoders import json_decoder
 
 _NAMED_TABLES = (
     "Logical_Switch",
@@ -55,8 +56,8 @@ _OBJECT_KEYS = (
 """The keys of ``external_ids`` under which Kube-OVN names Kubernetes objects, as NAME or NAMESPACE/NAME."""
 _WITHOUT_NAMES = ("Logical_Flow", "Multicast_Group", "DHCPv6_Options", "RBAC_Role", "RBAC_Permission")
 """Tables that only repeat names of other tables, or contain only OVN's keywords."""
-_tables = msgspec.json.Decoder(dict[str, msgspec.Raw] | None)
-_rows = msgspec.json.Decoder(dict[str, dict[str, Any] | None])
+_tables = json_decoder(dict[str, msgspec.Raw] | None)
+_rows = json_decoder(dict[str, dict[str, Any] | None])
 
 
 class PrivateNames(Struct):

@@ -37,7 +37,9 @@ from ko_tui.backend.cluster.tool_errors import require_success
 from ko_tui.backend.cluster.tools import run_tool
 from ko_tui.backend.controller_flags import arguments_to_save
 from ko_tui.backend.database_log.files import content_argv, fetch_log, prefer_longest_log, size_argv
-from ko_tui.backend.flows.openflow import DUMP_FLOWS, DUMP_SECONDS
+from ko_tui.backend.diagnosis.nat_gateway import record_gateways
+from ko_tui.backend.events import Event
+from ko_tui.backend.flows.openflow import DUMP_FLOWS, DUMP_GROUPS, DUMP_SECONDS
 from ko_tui.backend.objects import KubeObject, Metadata
 from ko_tui.backend.operations.daemon_logs import read_daemon_logs
 from ko_tui.backend.operations.members import describe_unreached
@@ -76,10 +78,12 @@ from ko_tui.backend.source import (
 from ko_tui.backend.status.collect import collect_health
 from ko_tui.backend.status.components import COMPONENT_NAMES
 from ko_tui.backend.status.failed_pods import POD_EVENT_REASONS
+from ko_tui.backend.status.object_states.applied_subnets import applied_subnets
 from ko_tui.backend.views import Pod
 from ko_tui.errors import ClusterError, KoError, UsageError
 from ko_tui.i18n import N_, tr
 from ko_tui.ovn.ovsdb.writer import standalone_file
+from ko_tui.util.decoders import json_decoder
 from ko_tui.util.escaping import utc_time
 
 PARALLEL = 6  # requests to the cluster
@@ -256,6 +260,7 @@ class _Saver(Struct):
             yield CRDS.plural, self._save_definitions
         yield from ((f"leader of {name}", partial(self.recorded.leader, name)) for name in DATABASES)
         yield "health", partial(self._save_health, nodes)
+        yield "gateways", partial(record_gateways, self.recorded, self.cancel)
         yield "OVN version", self._save_ovn_version
 
     def _node_jobs(self, nodes: Sequence[str]) -> Iterator[_Job]:
@@ -286,6 +291,7 @@ class _Saver(Struct):
         yield f"interfaces of {node}", partial(self._run_on_node, node, LIST_INTERFACES)
         if self.with_pod_logs:
             yield f"logs of {node}", partial(read_daemon_logs, self.recorded, node)
+        yield f"groups of {node}", partial(self._run_on_node, node, DUMP_GROUPS)
         yield f"OpenFlow of {node}", partial(self._save_flows, node)
 
     def _tool_job(self, words: Sequence[str]) -> _Job:
@@ -361,11 +367,11 @@ class _Saver(Struct):
             self._write_objects(CRDS, lambda _: replace(listing, items=items))
 
     def _event_to_save(self, event: KubeObject) -> KubeObject:
-        """Return an event without its message, unless that may show why a pod of Kube-OVN does not start."""
-        saved = without_secrets(event)
-        if event.reason not in POD_EVENT_REASONS:
-            return saved
-        return replace(saved, message=self._message_to_save(event, event.message))
+        """Return an event without its message, except an error of Kube-OVN, or why a pod of it does not start."""
+        message = self._message_to_save(event, event.message) if event.reason in POD_EVENT_REASONS else ""
+        if not message and (error := Event(event).webhook_error or Event(event).plugin_error):
+            message = error if self.with_pod_logs else with_known_words(error)
+        return replace(without_secrets(event), message=message)
 
     def _pod_to_save(self, pod: KubeObject) -> KubeObject:
         """Return a pod without its containers' messages, which can be the end of a log, unless it is Kube-OVN's."""
@@ -374,7 +380,10 @@ class _Saver(Struct):
             for key, value in pod.status.items()
             if key in _CONTAINER_STATUSES
         }
-        return replace(_to_save(PODS, pod), status={**pod.status, **containers})
+        saved = replace(_to_save(PODS, pod), status={**pod.status, **containers})
+        if self.with_pod_logs and (subnets := applied_subnets(pod)):  # these may no longer exist
+            return _with_applied_record(saved, {"metadata": {"annotations": subnets}})
+        return saved
 
     def _message_to_save(self, item: KubeObject, message: str) -> str:
         if item.namespace != self.cluster.namespace or not item.name.startswith(COMPONENT_NAMES):
@@ -425,12 +434,15 @@ def _to_save(kind: Resource, item: KubeObject) -> KubeObject:
 def _with_applied_fields(item: KubeObject, last_applied: str) -> KubeObject:
     """Return an object with a record of what ``kubectl apply`` has set, from which what-if learns what it removes."""
     try:
-        applied = msgspec.json.decode(last_applied, type=KubeObject)
+        applied = json_decoder(KubeObject).decode(last_applied)
     except msgspec.MsgspecError:
         return item
     metadata = {"labels": applied.labels, "annotations": dict.fromkeys(applied.annotations, "")}
-    record = msgspec.json.encode({"metadata": metadata, "spec": _without_secret_keys(applied.spec)}).decode()
-    annotations = {**item.annotations, LAST_APPLIED: record}
+    return _with_applied_record(item, {"metadata": metadata, "spec": _without_secret_keys(applied.spec)})
+
+
+def _with_applied_record(item: KubeObject, record: JsonObject) -> KubeObject:
+    annotations = {**item.annotations, LAST_APPLIED: msgspec.json.encode(record).decode()}
     return replace(item, metadata=replace(item.metadata, annotations=annotations))
 
 

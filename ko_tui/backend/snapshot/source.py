@@ -45,12 +45,13 @@ from ko_tui.i18n import tr
 from ko_tui.ovn.ovsdb.database import DECODE_ERRORS, Database
 from ko_tui.ovn.ovsdb.file import DEMO, load, read
 from ko_tui.ovn.ovsdb.records import truncation_warning
+from ko_tui.util.decoders import json_decoder
 
 _LONG_NAMES = {"nb": "northbound", "sb": "southbound"}
 _SCHEMAS: dict[str, DatabaseName] = {"OVN_Northbound": "nb", "OVN_Southbound": "sb"}
 _READ_VERBS = frozenset({"get", "list", "watch"})
-_RAW_OBJECTS = msgspec.json.Decoder(list[msgspec.Raw])
-_OBJECT = msgspec.json.Decoder(KubeObject)
+_RAW_OBJECTS = json_decoder(list[msgspec.Raw])
+_OBJECT = json_decoder(KubeObject)
 
 
 def demo_path() -> str:
@@ -222,18 +223,19 @@ class SnapshotSource:
         on_page: Callable[[Sequence[KubeObject]], None] | None = None,
         **_: Any,
     ) -> Listing:
-        # The value of a single field selector must occur in the JSON, so other objects need no decoding.
+        # The namespace and the value of a single field selector occur in the JSON, so other objects need no decoding.
         value = "" if "," in field_selector else field_selector.partition("=")[2]
-        kind, items = self._saved(resource, value)
+        kind, items = self._saved(resource, value or (f'"{namespace}"' if namespace else ""))
         matches_labels = parse_label_selector(label_selector)
         matches_fields = parse_field_selector(field_selector)
-        selected = [
+        matching = (
             item
-            for item in (with_shared_fields(items) if resource == PODS else items)
+            for item in items
             if (namespace is None or item.namespace == namespace)
             and matches_labels(item)
             and matches_fields(item)
-        ]
+        )
+        selected = [*(with_shared_fields(matching) if resource == PODS else matching)]
         if on_page is not None and selected:
             on_page(selected)
         return Listing(selected, complete=kind.complete, reason=kind.reason)

@@ -30,10 +30,13 @@ from ko_tui.backend.status.database_updates import raft_version, update_database
 from ko_tui.backend.status.drift import add_drift
 from ko_tui.backend.status.failed_pods import read_failed_pods
 from ko_tui.backend.status.health_check_sources import health_check_faults
+from ko_tui.backend.status.held_back import read_held_back
 from ko_tui.backend.status.interfaces import add_interface_faults
+from ko_tui.backend.status.load_balancer_pods import pending_load_balancers
 from ko_tui.backend.status.lost_endpoints import add_lost_endpoints
 from ko_tui.backend.status.model import CHASSIS, DRIFT, LOAD_BALANCERS, NODE_CONDITIONS, PORTS, Health
-from ko_tui.backend.status.node_logs import repeated_messages
+from ko_tui.backend.status.nat_gateways import GATEWAYS, add_gateway_faults
+from ko_tui.backend.status.node_logs import rejected_flow_faults, repeated_messages
 from ko_tui.backend.status.nodes import (
     add_node_conditions,
     list_nodes,
@@ -42,6 +45,7 @@ from ko_tui.backend.status.nodes import (
     with_error,
 )
 from ko_tui.backend.status.object_states.collect import add_object_states
+from ko_tui.backend.status.placement import read_omitted_nodes
 from ko_tui.backend.status.ports import add_port_faults, disabled_ports
 from ko_tui.backend.status.raft_rules import check_raft
 from ko_tui.backend.status.raft_state import is_unknown
@@ -100,7 +104,7 @@ def collect_health(
     central.add_pod_states(health, central_pods)
     parts = [
         *_central_parts(cluster, health, central_pods, schedule, packets=packets),
-        *_logical_network_parts(cluster, health, subnet, cancel),
+        *_logical_network_parts(cluster, health, nodes if packets else (), subnet, cancel),
         *(() if packets else _control_plane_parts(cluster, health, nodes, cancel)),
     ]
     if not packets:
@@ -137,10 +141,14 @@ def collect_health(
             _read_parts([speakers], health, cancel)
 
     _read_parts([_Part("", read_others), _Part(CHASSIS, read_nodes)], health, None)
-    if not packets:  # last, since it depends on the faults of pods
-        _read_parts(
-            [_Part("EndpointSlices", partial(add_lost_endpoints, cluster, health, cancel))], health, cancel
-        )
+    if not packets:  # last, since they depend on the faults of pods and on the comparison
+        last = [_Part("EndpointSlices", partial(add_lost_endpoints, cluster, health, cancel))]
+        if deep and not nodes:
+            gateways = partial(
+                add_gateway_faults, cluster, health, cancel, every=all_nodes, repeated=is_repeated
+            )
+            last.append(_Part(GATEWAYS, gateways))
+        _read_parts(last, health, cancel)
     _mark_unknown(health)
     health.not_queried = sum(not chassis.was_queried for chassis in health.chassis) if deep else 0
     health.oldest_seconds = schedule.oldest_seconds
@@ -177,6 +185,9 @@ def _add_nodes(
         parts.append(
             _Part(N_("BFD sessions"), lambda: health.faults.extend(stale_sessions(cluster, choice, cancel)))
         )
+        parts.append(
+            _Part("logs", lambda: health.faults.extend(rejected_flow_faults(cluster, choice, cancel)))
+        )
     if logs:
         parts.append(_Part("logs", lambda: health.faults.extend(repeated_messages(cluster, choice, cancel))))
     _read_parts(parts, health, cancel)
@@ -207,11 +218,12 @@ def _central_parts(
 
 
 def _logical_network_parts(
-    cluster: Cluster, health: Health, subnet: str, cancel: Cancel | None
+    cluster: Cluster, health: Health, nodes: Collection[str], subnet: str, cancel: Cancel | None
 ) -> list[_Part]:
+    node = min(nodes) if len(nodes) == 1 else ""
     return [
         _Part(PORTS, lambda: health.faults.extend(disabled_ports(cluster))),
-        _Part(PORTS, lambda: health.faults.extend(misplaced_ports(cluster, cancel))),
+        _Part(PORTS, lambda: health.faults.extend(misplaced_ports(cluster, cancel, node))),
         _Part(PORTS, partial(add_port_faults, cluster, health, subnet, cancel)),
         _Part(N_("Kube-OVN objects"), partial(add_objects, cluster, health, cancel)),
         _Part(N_("Kube-OVN objects"), lambda: health.faults.extend(routing_faults(cluster, cancel))),
@@ -226,6 +238,7 @@ def _control_plane_parts(
     def add_components() -> None:
         health.components += read_components(cluster)
         health.failed_pods += read_failed_pods(cluster, health.components, nodes, cancel)
+        health.omitted += read_omitted_nodes(cluster, health.components)
 
     return [
         _Part("components", add_components),
@@ -236,8 +249,10 @@ def _control_plane_parts(
         _Part("restore", partial(central.add_restore, cluster, health)),
         _Part(N_("states of objects"), partial(add_object_states, cluster, health, cancel)),
         _Part(N_("waiting pods"), lambda: health.waiting.extend(read_waiting_pods(cluster))),
+        _Part(N_("Kube-OVN objects"), lambda: health.held_back.update(read_held_back(cluster))),
         _Part(N_("southbound rows"), partial(add_untranslated_rows, cluster, health, cancel)),
         _Part(LOAD_BALANCERS, lambda: health.faults.extend(empty_services(cluster))),
+        _Part(LOAD_BALANCERS, lambda: health.faults.extend(pending_load_balancers(cluster))),
         _Part(N_("MAC bindings"), partial(central.add_mac_binding_count, cluster, health)),
     ]
 

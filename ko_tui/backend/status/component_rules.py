@@ -95,6 +95,8 @@ def check_components(health: Health) -> Iterator[Finding]:
 def _is_explained(health: Health, component: ComponentHealth) -> bool:
     if any(pod.component == component.name for pod in health.failed_pods):
         return True
+    if not component.wanted and any(item.component == component.name for item in health.omitted):
+        return True
     if component.name == CENTRAL and (not component.wanted or health.all_databases_down):
         return True
     missing = component.wanted - component.available
@@ -108,10 +110,12 @@ def _component_finding(health: Health, component: ComponentHealth) -> Finding:
         f"component.{component.name}",
         "" if component.available else "none",
         "" if component.wanted else "stopped",
+        "scaled" if component.kind == "Deployment" and not component.wanted else "",
         "spare" if has_spare else "",
         "down" if pod else "",
         "" if component.kind else "absent",
         name=component.name,
+        kind=component.kind,
         available=component.available,
         wanted=component.wanted,
         updated=component.updated,
@@ -125,7 +129,6 @@ def _component_finding(health: Health, component: ComponentHealth) -> Finding:
 def check_versions(health: Health) -> Iterator[Finding]:
     """Yield a finding if the workloads run different versions."""
     running = [component for component in health.components if component.versions]
-    versions = {version for component in running for version in component.versions}
-    if len(versions) > 1:
+    if len(health.versions) > 1:
         seen = ", ".join(f"{component.name} {'/'.join(component.versions)}" for component in running)
-        yield make_finding("version.skew", versions=len(versions), components=seen)
+        yield make_finding("version.skew", versions=len(health.versions), components=seen)

@@ -51,14 +51,18 @@ class FailedPodConnection(Struct, frozen=True):
 
 
 class TargetCheck(Struct, frozen=True):
-    """The traces from ``traced`` pods to one target. For ``unknown`` of them, the flows do not decide."""
+    """The traces from ``traced`` pods to one target. For ``unknown`` of them, the flows do not decide.
+
+    ``first_unknown`` is the key of one of those, or "".
+    """
 
     target: Target
     traced: int = 0
     unknown: int = 0
     failures: Sequence[FailedPodConnection] = ()
+    first_unknown: str = ""
 
-    not_in_json: ClassVar = ("failures",)
+    not_in_json: ClassVar = ("failures", "first_unknown")
     also_in_json: ClassVar = ("reached", "failed", "partly", "blocked_by_policy")
 
     @property

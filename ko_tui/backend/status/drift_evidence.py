@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from functools import cached_property, partial
 from typing import NamedTuple
 
@@ -13,13 +13,13 @@ from ko_tui.backend.cluster.clock import cluster_now
 from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.database_size import SMALL_MB
 from ko_tui.backend.cluster.kinds import KINDS
-from ko_tui.backend.cluster.pods import CONTROLLER, tool_container
 from ko_tui.backend.database_log.log import read_database_log
 from ko_tui.backend.drift.difference import Difference
 from ko_tui.backend.drift.progress import last_change
 from ko_tui.backend.finding import Finding
 from ko_tui.backend.source import EVENTS
-from ko_tui.backend.status.pod_messages import log_tail
+from ko_tui.backend.status.object_states.lists import kubectl_command
+from ko_tui.backend.status.pod_messages import controller_errors, is_failed_attempt
 from ko_tui.backend.status.waiting_pods import last_network_event
 from ko_tui.errors import KoError
 from ko_tui.i18n import join, tr
@@ -27,11 +27,9 @@ from ko_tui.ovn.object_ref import ObjectRef
 from ko_tui.ovn.ovsdb.database import NULL
 from ko_tui.ovn.ovsdb.history import History, Transaction
 from ko_tui.util.escaping import utc_time
-from ko_tui.util.regex import regex
 
 EVIDENCE_AGE = 300.0  # seconds for which an open screen keeps what it has read for a difference
 MAX_QUOTE = 200  # characters of a command or a log line
-_ERROR_LINE = regex(r"[EF]\d{4} [^\]]*\] (.*)")  # klog: severity, date, and the source before the message
 _OWN_WRITERS = ("", "ovn-northd")  # kube-ovn-controller gives its transactions no comment
 _NAMED_MEMBERS = ("Logical_Switch_Port", "Logical_Router_Port", "Load_Balancer")
 
@@ -42,6 +40,8 @@ class _Evidence(NamedTuple):
     written_at: float = 0.0
     command: str = ""
     complaint: str = ""
+    is_retried: bool = False  # the complaint is the error of an attempt that the controller repeats
+    has_history: bool = False
 
 
 def add_evidence(cluster: Cluster, finding: Finding, difference: Difference) -> Finding:
@@ -62,19 +62,49 @@ def add_evidence(cluster: Cluster, finding: Finding, difference: Difference) -> 
     if evidence.complaint:
         sentences.append(evidence.complaint)
     facts = {**finding.facts, "since": written_at and max(written_at, edited_at), "command": evidence.command}
-    return replace(finding, evidence=join(". ", sentences), facts=facts)
+    next_step = finding.next_step
+    if evidence.is_retried and difference.type in ("missing", "different") and written_at <= edited_at:
+        next_step = _retry_advice(finding, difference.owner, is_certain=evidence.has_history)
+    return replace(finding, evidence=join(". ", sentences), next_step=next_step, facts=facts)
+
+
+def _retry_advice(finding: Finding, owner: ObjectRef, *, is_certain: bool) -> str:
+    """Return the advice for a row that the controller fails to write. Without the history, the error may be old."""
+    if not is_certain or owner.kind not in KINDS:
+        return tr(
+            "If that error still occurs, correct its cause. Otherwise: {advice}", advice=finding.next_step
+        )
+    return tr(
+        "Correct the cause of that error. kube-ovn-controller retries by itself, so a restart does not help: "
+        "{command}",
+        command=kubectl_command("describe", owner.kind, owner.path),
+    )
+
+
+def forget_ended(cluster: Cluster, differences: Iterable[Difference]) -> None:
+    """Forget the evidence of all but these differences. One that comes back has a new cause."""
+    lasting = {("drift evidence", difference.identity) for difference in differences}
+    earlier = cluster.cache.peek("drift evidence")
+    if ended := earlier.value - lasting if earlier else ():
+        cluster.cache.forget(*ended)
+    cluster.cache.put("drift evidence", lasting)
 
 
 def _read_evidence(cluster: Cluster, difference: Difference) -> _Evidence:
-    complaint = _event(cluster, difference) or _log_line(cluster, difference)
+    event = _event(cluster, difference)
+    line = "" if event else _log_line(cluster, difference)
+    complaint = tr("Log of kube-ovn-controller: {line}", line=_shortened(line)) if line else event
     history = (
         None if difference.type == "unowned" else _history(cluster)
     )  # the log lacks the owner's deletion
     write = history and next(_writes(history, difference), None)
+    evidence = _Evidence(complaint=complaint, is_retried=is_failed_attempt(line), has_history=bool(history))
     if not write:
-        return _Evidence(complaint=complaint)
+        return evidence
     command = write.comment.removeprefix("ovn-nbctl: ")
-    return _Evidence(write.time, "" if command in _OWN_WRITERS else _shortened(command), complaint)
+    return evidence._replace(
+        written_at=write.time, command="" if command in _OWN_WRITERS else _shortened(command)
+    )
 
 
 def _history(cluster: Cluster) -> History | None:
@@ -159,20 +189,10 @@ def _log_line(cluster: Cluster, difference: Difference) -> str:
     if "." in difference.row and not difference.column:  # shorter names, such as "join", are also words
         names.add(difference.row)
     mentions = re.compile(rf"(?<![\w./-])({'|'.join(map(re.escape, names))})(?![\w./-])", re.IGNORECASE)
-    errors = cluster.cache.get("controller errors", partial(_controller_errors, cluster), max_age=60.0).value
-    line = next(
+    errors = controller_errors(cluster)
+    return next(
         (line for line in reversed(errors) if mentions.search(line.replace('"', "").replace("\\", ""))), ""
     )
-    return tr("Log of kube-ovn-controller: {line}", line=_shortened(line)) if line else ""
-
-
-def _controller_errors(cluster: Cluster) -> list[str]:
-    try:
-        containers = [tool_container(pod, CONTROLLER) for pod in cluster.app_pods(CONTROLLER)]
-    except KoError:
-        return []
-    lines = (line for container in containers for line in log_tail(cluster, container).splitlines())
-    return [match[1] for line in sorted(lines) if (match := _ERROR_LINE.match(line))]
 
 
 def _shortened(text: str) -> str:

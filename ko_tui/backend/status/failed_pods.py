@@ -188,7 +188,10 @@ def _with_log(cluster: Cluster, pod: FailedPod) -> FailedPod:
 
 
 def _with_event(cluster: Cluster, pod: FailedPod) -> FailedPod:
-    """Add the last warning of the kubelet. A failed readiness probe does not end a container."""
+    """Add the last warning of the kubelet. A failed readiness probe does not end a container.
+
+    The output of a probe can have a cause that the log lacks.
+    """
     selector = f"involvedObject.name={pod.name},type=Warning"
     try:
         events = cluster.source.list(EVENTS, namespace=pod.namespace, field_selector=selector).items
@@ -203,6 +206,8 @@ def _with_event(cluster: Cluster, pod: FailedPod) -> FailedPod:
     time, message = max(messages, default=("", ""))
     if not message or time < pod.created_at or seconds_since(cluster, time) > RECENT_SECONDS:
         return pod
-    return replace(
-        pod, event=message, ending=log_ending(message) if pod.failure == "not_created" else pod.ending
-    )
+    if pod.failure == "not_created":
+        return replace(pod, event=message, ending=log_ending(message))
+    probed = log_ending(message.partition("probe failed: ")[2])
+    is_cause = not pod.has_cause and probed is not None and probed.message is not None and not probed.needs
+    return replace(pod, event=message, ending=probed if is_cause else pod.ending)

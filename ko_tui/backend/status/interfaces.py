@@ -9,7 +9,7 @@ from msgspec import Struct
 from ko_tui.backend.cluster.all_nodes import NODES_READ, map_parallel
 from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.node_state import interfaces_down, misplaced_tunnel_addresses
-from ko_tui.backend.cluster.routes import parse_links
+from ko_tui.backend.cluster.routes import Link, parse_links
 from ko_tui.backend.cluster.switch_ports import SwitchPort, switch_ports
 from ko_tui.backend.cluster.tool_errors import require_success
 from ko_tui.backend.finding import Finding
@@ -199,12 +199,23 @@ def _address_faults(cluster: Cluster, node: Node, encap: Mapping[str, str]) -> l
     if wrong:
         faults.append(_tunnel_address_fault(cluster, node, wrong, devices))
     tunnel_type = encap.get("type", "geneve").partition(",")[0]
+    faults += tunnel_device_faults(node.name, links, tunnel_type)
     for address in devices.keys() & set(tunnel_ips).difference(wrong):
         sizes = mtu_facts(links, devices[address], tunnel_type)
         if sizes["inner"] > sizes["highest"]:
             seen = text_for("checks.mtu.ovn0.evidence", **sizes)
             faults.append(make_fault("mtu.ovn0", node.name, seen, **sizes))
     return faults
+
+
+def tunnel_device_faults(node: str, links: Iterable[Link], tunnel_type: str) -> Iterator[Finding]:
+    """Yield a fault if the kernel device behind a node's tunnels is down. Their Interface rows still show them as up.
+
+    Its name is that of the type, cut to five letters, and the port (Open vSwitch 3.5, lib/netdev-vport.c).
+    """
+    for link in links:
+        if link.name.startswith(f"{tunnel_type[:5]}_sys_") and not link.is_up:
+            yield make_fault("chassis.tunnel_device", node, link.name, node=node, device=link.name)
 
 
 def _missing_join_addresses(cluster: Cluster, node: Node, devices: Mapping[str, str]) -> Iterator[Finding]:

@@ -30,6 +30,7 @@ DRIFT = N_("northbound rows")
 LOAD_BALANCERS = N_("load balancers")
 
 _EXIT_CODES = {Severity.CRITICAL: 2, Severity.WARNING: 1, Severity.UNKNOWN: 3}  # as Nagios plugins have them
+_LOSING_PACKETS = ("chassis.flows_rejected", "chassis.tunnel_device", "chassis.address")
 _ALWAYS_NEEDED = ("ovn-central", "kube-ovn-controller", "kube-ovn-cni")
 
 
@@ -73,6 +74,14 @@ class ComponentHealth(Struct, frozen=True):
     def versions(self) -> list[str]:
         """The distinct tags of its images. An image that is pinned only by its digest has none."""
         return list(dict.fromkeys(filter(None, map(image_tag, self.images))))
+
+
+class OmittedNode(Struct, frozen=True):
+    """A node on which a DaemonSet runs no pod, and the ``reason`` in its template."""
+
+    component: str
+    node: str
+    reason: str
 
 
 PodFailure = Literal["unscheduled", "image", "refused", "not_created", "ended", "restarted", "not_ready"]
@@ -259,6 +268,10 @@ class Health(Struct):
     northd: list[NorthdHealth] = field(default_factory=list)
     components: list[ComponentHealth] = field(default_factory=list)
     failed_pods: list[FailedPod] = field(default_factory=list)
+    omitted: list[OmittedNode] = field(default_factory=list)
+    held_back: dict[str, set[str]] = field(
+        default_factory=dict
+    )  # a rejected Subnet -> waiting nodes and pods
     leases: list[LeaseHealth] = field(default_factory=list)
     chassis: list[ChassisHealth] = field(default_factory=list)
     faults: list[Finding] = field(default_factory=list)
@@ -378,6 +391,11 @@ class Health(Struct):
         return tr("{first} (and {count} more)", first=first, count=len(others)) if others else first
 
     @property
+    def versions(self) -> list[str]:
+        """The distinct versions of the components."""
+        return list(dict.fromkeys(version for component in self.components for version in component.versions))
+
+    @property
     def all_members(self) -> list[RaftMember]:
         """The members of both databases."""
         return [member for members in self.members.values() for member in members]
@@ -391,6 +409,11 @@ class Health(Struct):
         """Return whether a database accepts writes; True if that is unknown."""
         return accepts_writes(self.members.get(database, ()))
 
+    def working_nodes(self) -> set[str]:
+        """Return the nodes whose chassis is healthy, and has no fault that loses packets."""
+        impaired = {fault.object for fault in self.faults if fault.key in _LOSING_PACKETS}
+        return {chassis.node for chassis in self.chassis if chassis.is_healthy} - impaired
+
     def ovs_pod(self, node: str) -> str:
         """Return the pod in which Open vSwitch and ovn-controller of a node run; "" if it is not known."""
         return next((chassis.pod for chassis in self.chassis if chassis.node == node), "")
@@ -399,6 +422,7 @@ class Health(Struct):
         """Remove what concerns only other nodes."""
         self.not_ready = {node: why for node, why in self.not_ready.items() if node in nodes}
         self.faults = [fault for fault in self.faults if fault.facts.get("node", "") in ("", *nodes)]
+        self.omitted = [item for item in self.omitted if item.node in nodes]
         for condition, affected in list(self.node_pressure.items()):
             self.node_pressure[condition] = [node for node in affected if node in nodes]
             if not self.node_pressure[condition]:

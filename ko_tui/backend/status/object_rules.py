@@ -39,11 +39,13 @@ def check_faults(health: Health) -> Iterator[Finding]:
 
 
 def _wrong_port(health: Health, shared: Sequence[Finding]) -> Finding | None:
-    """Return the finding of ports with wrong addresses, if one of them has each of the ``shared`` addresses."""
+    """Return the finding of wrong or leftover ports, if one of them has each of the ``shared`` addresses."""
     for finding in health.drift_findings:
-        if finding.key == "drift.port_addresses":
-            pods = set(finding.facts["affected"])
-            return finding if all(pods.intersection(fault.facts["owners"]) for fault in shared) else None
+        if finding.key in ("drift.port_addresses", "drift.former_router"):
+            differences = (item for item in health.drift.differences if item.key == finding.key)
+            owners = {owner for item in differences for owner in (item.row, *item.affected)}
+            if all(owners.intersection(fault.facts["owners"]) for fault in shared):
+                return finding
     return None
 
 

@@ -8,9 +8,12 @@ from ipaddress import ip_address
 from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.endpoints import Endpoint
 from ko_tui.backend.cluster.object_cache import whole_object
+from ko_tui.backend.cluster.routes import route_to
 from ko_tui.backend.cluster.switch_ports import interface_of
 from ko_tui.backend.cluster.tool_errors import require_success
-from ko_tui.backend.finding import Finding, make_finding, unread
+from ko_tui.backend.finding import Finding, Severity, make_finding, unread
+from ko_tui.backend.guard.modes import STRICT
+from ko_tui.backend.objects import KubeObject
 from ko_tui.backend.source import PODS
 from ko_tui.backend.status.ports import ENDED_PHASES
 from ko_tui.errors import KoError
@@ -22,6 +25,8 @@ _INTERFACE_START = regex(r"(?m)^(?=\d+: )")
 _NAME = regex(r"\d+: ([^\s:@]+)")
 _ADDRESS = regex(r"\binet6? ([0-9a-fA-F.:]+)")
 _MAC = regex(r"\blink/ether (\S+)")
+_OUTSIDE = {4: "192.0.2.1", 6: "2001:db8::1"}  # only looked up: no packet is sent
+_ROUTE_ANNOTATIONS = (".kubernetes.io/default_route", ".kubernetes.io/routes")
 
 
 def check_inside_pod(cluster: Cluster, nics: Sequence[Endpoint]) -> list[Finding]:
@@ -34,16 +39,37 @@ def check_inside_pod(cluster: Cluster, nics: Sequence[Endpoint]) -> list[Finding
     if not cluster.live or pod.vm or not has_address:
         return []
     try:
-        if whole_object(cluster.source, PODS, pod.namespace, pod.name).spec.get("runtimeClassName"):
+        item = whole_object(cluster.source, PODS, pod.namespace, pod.name)
+        if item.spec.get("runtimeClassName"):
             return []
         namespaces = ((row["external_ids"] or {}).get("pod_netns") for row in interface_of(cluster, pod))
         if not (netns := next(filter(None, namespaces), "")):
             return []
         argv = ("nsenter", f"--net={netns}", "ip", "addr", "show")
         listing = require_success(cluster.run(cluster.cni(pod.node), argv, timeout=8)).stdout
+        step = compare_interfaces(listing, nics)
+        if step.severity is Severity.OK and _needs_default_route(cluster, item, pod):
+            return [step, *_check_default_route(cluster, pod, netns)]
     except KoError as error:
         return [unread(tr("Addresses inside the pod"), error.what, error.next_step)]
-    return [compare_interfaces(listing, nics)]
+    return [step]
+
+
+def _needs_default_route(cluster: Cluster, pod: KubeObject, nic: Endpoint) -> bool:
+    """Return whether Kube-OVN gave a NIC the default route, and the mode allows reading it."""
+    is_first_nic = nic.lsp == f"{nic.name}.{nic.namespace}"
+    is_configured = any(name.endswith(_ROUTE_ANNOTATIONS) for name in pod.annotations)
+    return is_first_nic and not is_configured and cluster.options.mode != STRICT
+
+
+def _check_default_route(cluster: Cluster, nic: Endpoint, netns: str) -> list[Finding]:
+    """Return a finding if the pod has no route to an outside address of its first family. Raises ClusterError."""
+    if (
+        not nic.ips
+        or route_to(cluster, cluster.cni(nic.node), _OUTSIDE[ip_address(nic.ips[0]).version], netns=netns).hop
+    ):
+        return []
+    return [make_finding("pod.no_default_route")]
 
 
 def compare_interfaces(listing: str, nics: Sequence[Endpoint]) -> Finding:

@@ -8,7 +8,7 @@ from functools import cached_property
 from operator import itemgetter
 
 from ko_tui.backend.cluster.connection import Cluster
-from ko_tui.backend.cluster.pods import CNI, tool_container
+from ko_tui.backend.cluster.pods import CNI, CONTROLLER, tool_container
 from ko_tui.backend.source import PodRef
 from ko_tui.backend.status.waiting_pods import last_network_event
 from ko_tui.backend.views import Pod
@@ -17,6 +17,7 @@ from ko_tui.util.regex import regex
 
 LOG_LINES = 2000  # of each log that is searched for the pod
 _ERROR_LINE = regex(r"[EF]\d{4} ")  # klog: severity, then month and day
+_ERROR_MESSAGE = regex(r"(?:\d\S+ )?[EF]\d{4} [^\]]*\] (.*)")  # a saved log can have a timestamp in front
 # The line with which a work queue ends a failed attempt (Kube-OVN pkg/controller/controller.go).
 _FAILED_ATTEMPT = regex(
     r"""error syncing (?:add(?:/update)? (\w+) )?\\?["']([^"'\\]+)\\?["']: (.*?)(?:, requeuing.*)?$"""
@@ -86,6 +87,25 @@ def failed_attempt(lines: Sequence[str], kind: str, key: str) -> str:
     attempts = filter(None, map(_FAILED_ATTEMPT.search, reversed(lines)))
     errors = (attempt[3] for attempt in attempts if attempt[1] in (kind, None) and attempt[2] == key)
     return next(errors, "").replace('\\"', '"')
+
+
+def is_failed_attempt(line: str) -> bool:
+    """Return whether a log line of the controller ends an attempt that it will repeat."""
+    return _FAILED_ATTEMPT.search(line) is not None
+
+
+def controller_errors(cluster: Cluster) -> Sequence[str]:
+    """Return the messages of the controller's recent errors, oldest first; none if its logs cannot be read."""
+
+    def read() -> list[str]:
+        try:
+            containers = [tool_container(pod, CONTROLLER) for pod in cluster.app_pods(CONTROLLER)]
+        except KoError:
+            return []
+        lines = (line for container in containers for line in log_tail(cluster, container).splitlines())
+        return [match[1] for line in sorted(lines) if (match := _ERROR_MESSAGE.match(line))]
+
+    return cluster.cache.get("controller errors", read, max_age=60.0).value
 
 
 def log_tail(cluster: Cluster, pod: PodRef, *, timestamps: bool = False) -> str:

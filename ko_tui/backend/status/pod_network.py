@@ -17,6 +17,7 @@ from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.endpoints import Endpoint, logical_port
 from ko_tui.backend.cluster.pods import CNI, CONTROLLER, OvsNotReadyError, why_not_running
 from ko_tui.backend.cluster.switch_ports import interface_of
+from ko_tui.backend.events import Event
 from ko_tui.backend.finding import Finding, Report, Severity, make_finding
 from ko_tui.backend.source import KUBE_OVN_KINDS, NAMESPACES, NODES, PODS, SUBNETS, NotFoundError
 from ko_tui.backend.status.faults import make_fault
@@ -27,7 +28,7 @@ from ko_tui.backend.status.waiting_pods import last_kubelet_event, waits_for_kub
 from ko_tui.backend.views import DEFAULT_PROVIDER, Node, Pod, Subnet
 from ko_tui.errors import KoError
 from ko_tui.i18n import tr
-from ko_tui.ovn.explain.logs import parse_messages
+from ko_tui.ovn.explain.logs import kube_ovn_message, parse_line
 from ko_tui.ovn.ovsdb.rows import Row, many
 
 IPS = KUBE_OVN_KINDS["IP"]
@@ -273,7 +274,7 @@ def _explained(
     if step.key in _REFUSABLE_STEPS and not _is_set_up(pod, step):
         step = find_refusal(cluster, pod, messages.failure, messages.subnet_failure) or step
     elif component == CNI and not pod.ip:
-        step = _with_advice_of_error(step, messages.last_line)
+        step = _with_advice_of_error(step, messages.last_line or _plugin_error(cluster, pod))
     try:
         notes = list(_component_down(cluster, component, messages.replicas))
     except KoError as error:
@@ -289,7 +290,13 @@ def _last_message(
     elif messages.event:
         yield make_finding("pod.log", "event", line=messages.event)
     elif not pod.ip and (event := last_kubelet_event(cluster, pod)) is not None:
-        yield make_finding("pod.log", "kubelet", line=f"{event.reason}: {event.message}")
+        yield make_finding("pod.log", "kubelet", line=": ".join(filter(None, (event.reason, event.message))))
+
+
+def _plugin_error(cluster: Cluster, pod: Pod) -> str:
+    """Return the error of the CNI plugin in the kubelet's last event about a pod, or ""."""
+    event = last_kubelet_event(cluster, pod)
+    return Event(event).plugin_error if event else ""
 
 
 def _is_set_up(pod: Pod, step: Finding) -> bool:
@@ -299,7 +306,7 @@ def _is_set_up(pod: Pod, step: Finding) -> bool:
 
 def _with_advice_of_error(step: Finding, line: str) -> Finding:
     """Return a step with the meaning and the advice of a known error, which a new pod would run into as well."""
-    message = next(parse_messages([line]), None)
+    message = parse_line(line) or kube_ovn_message(line)
     if message is None or message.weight == "info" or not message.next_step or "why" in message.values:
         return step
     return replace(step, effect=message.meaning, next_step=message.next_step)

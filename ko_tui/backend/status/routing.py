@@ -8,8 +8,8 @@ from ko_tui.backend.cluster.addresses import in_networks, parse_networks
 from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.controller import controller_flags, controller_release
 from ko_tui.backend.cluster.row_query import RowQuery
-from ko_tui.backend.cluster.static_routes import unused_routes
-from ko_tui.backend.drift.difference import Drift
+from ko_tui.backend.cluster.static_routes import POD_GATEWAY_PRIORITY, looping_policies, unused_routes
+from ko_tui.backend.drift.difference import Difference, Drift
 from ko_tui.backend.drift.releases import is_recorded
 from ko_tui.backend.finding import Finding
 from ko_tui.backend.source import NODES, SUBNETS, Cancel
@@ -57,6 +57,10 @@ def _route_faults(cluster: Cluster) -> Iterator[Finding]:
             seen = tr(_UNUSED_ROUTE_TEXTS[route.why], prefix=route.prefix, hop=route.hop)
             case = "transit" if route.why == "transit" else ""
             yield make_fault("route.unused", route.router, seen, case=case, hop=route.hop)
+    for policy in looping_policies(cluster):
+        seen = tr("policy {match} → {hop}", match=policy.match, hop=policy.hop)
+        case = "pod" if policy.priority == POD_GATEWAY_PRIORITY else ""
+        yield make_fault("route.own_hop", policy.router, seen, case=case, hop=policy.hop)
 
 
 def _default_router_faults(cluster: Cluster, routers: Sequence[Row]) -> Iterator[Finding]:
@@ -116,6 +120,12 @@ def is_named_by_difference(fault: Finding, drift: Drift) -> bool:
     return fault.key == "route.unused" and any(
         item.facts.get("router") == fault.object
         and item.case in _LINK_CASES
-        and in_networks(fault.facts["hop"], str(item.facts.get("networks", "")))
+        and _may_lead_to(item, fault.facts["hop"])
         for item in drift.differences
     )
+
+
+def _may_lead_to(link: Difference, hop: str) -> bool:
+    """Return whether a link has the network of a next hop. That of a missing external port may not be known."""
+    networks = str(link.facts.get("networks", ""))
+    return in_networks(hop, networks) if networks else link.case == "external" and not link.uuid

@@ -13,9 +13,12 @@ from ko_tui.backend.status import (
     growth_rules,
     node_rules,
     object_rules,
+    placement,
     raft_membership,
     raft_rules,
+    root_causes,
     startup_rules,
+    stopped_controller,
 )
 from ko_tui.backend.status.model import PORTS, Health
 from ko_tui.backend.status.trends import HealthTrends
@@ -25,6 +28,7 @@ RULES: tuple[Callable[[Health], Iterator[Finding]], ...] = (
     central_rules.check_central_replicas,
     raft_rules.check_raft,
     raft_membership.check_node_ips,
+    placement.check_omitted_nodes,
     node_rules.check_unreached_nodes,
     node_rules.check_node_pressure,
     node_rules.check_node_readiness,
@@ -55,6 +59,8 @@ def evaluate_health(health: Health, trends: HealthTrends | None = None) -> list[
     """Return the findings of all rules, the most serious first. ``trends`` must include ``health``."""
     findings = [finding for rule in RULES for finding in rule(health)]
     findings = startup_rules.with_failed_causes(health, findings)
+    findings = stopped_controller.with_stopped_controller(health, findings)
+    findings = root_causes.with_root_causes(health, findings)
     if trends is not None:
         findings += growth_rules.check_growth(health, trends)
         findings += growth_rules.check_elections(health, trends)
@@ -63,8 +69,10 @@ def evaluate_health(health: Health, trends: HealthTrends | None = None) -> list[
 
 def passed_checks(health: Health) -> Iterator[Finding]:
     """Yield a finding of severity OK for each part that is healthy, for a list of all checks."""
+    faulty = {pod.component for pod in health.failed_pods} | {item.component for item in health.omitted}
+    working = health.working_nodes()
     for component in health.components:
-        if not component.lacks_pods and all(pod.component != component.name for pod in health.failed_pods):
+        if not component.lacks_pods and component.name not in faulty:
             name = component.name
             yield make_finding(
                 f"component.{name}", "ok", name=name, available=component.available, wanted=component.wanted
@@ -72,7 +80,7 @@ def passed_checks(health: Health) -> Iterator[Finding]:
     yield from _passed_database_checks(health)
     yield from drift.drift_checks(health)
     for chassis in health.chassis:
-        if chassis.is_healthy and chassis.node not in health.not_ready:
+        if chassis.node in working and chassis.node not in health.not_ready:
             yield make_finding(
                 "node.not_ready", "ok", about=chassis.node, node=chassis.node, address=chassis.tunnel_ip
             )

@@ -10,6 +10,7 @@ from ko_tui.backend.cluster.chassis import node_names
 from ko_tui.backend.cluster.clock import cluster_now
 from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.endpoints import Endpoint
+from ko_tui.backend.cluster.lookup import endpoints_on
 from ko_tui.backend.cluster.port_bindings import PortBinding, port_bindings
 from ko_tui.backend.database_log.files import LargeLog, NoHistory
 from ko_tui.backend.database_log.log import read_database_log
@@ -121,10 +122,15 @@ def _describe(mismatch: Mismatch) -> str:
     return tr("the SB database lacks {member}", member=mismatch.member)
 
 
-def misplaced_ports(cluster: Cluster, cancel: Cancel | None = None) -> list[Finding]:
-    """Return a fault for each running pod or node whose port is bound to another node. Raises KoError."""
+def misplaced_ports(cluster: Cluster, cancel: Cancel | None = None, node: str = "") -> list[Finding]:
+    """Return a fault for each running pod or node whose port is bound to another node. Raises KoError.
+
+    With a ``node``, the pods of other nodes are left out.
+    """
     try:
-        endpoints = cluster.inventory(cancel=cancel).endpoints
+        endpoints = (
+            endpoints_on(cluster, node, cancel) if node else cluster.inventory(cancel=cancel).endpoints
+        )
     except (ForbiddenError, NotInSnapshotError):
         return []  # the comparison of the pods reports that they were not checked
     nodes = {endpoint.name for endpoint in endpoints if endpoint.kind == "node"}

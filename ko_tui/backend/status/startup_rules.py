@@ -22,10 +22,12 @@ _EFFECTS = {
         "northd.silent",
         "northd.none",
         "endpoint.count",
+        "label.dead_pod",
     ),
     _OVS: ("chassis.missing", "chassis.silent", "chassis.disconnected"),
     CNI: ("chassis.missing",),  # it sets the tunnel address
 }
+_EFFECTS_OF_UNREADY = ("endpoint.count", "label.dead_pod")  # of an ovn-central that runs
 _EFFECTS_OF_OUTAGE = {
     CENTRAL: ("controller.blind", "controller.pods_wait"),
     CONTROLLER: ("controller.blind", "controller.pods_wait", "node.no_port"),
@@ -126,7 +128,7 @@ def _evidence(pod: FailedPod) -> Iterator[str]:
         yield tr("Kubernetes: {text}", text=_quoted(pod.event))
     if pod.unread:
         yield tr("Its log could not be read: {why}", why=pod.unread)
-    elif ending and pod.failure != "not_created":
+    elif ending and pod.failure != "not_created" and not (ending.message and ending.line in pod.event):
         line = _quoted(ending.line)
         yield tr("Log: {line}", line=line) if ending.message else tr("Last log line: {line}", line=line)
 
@@ -166,5 +168,8 @@ def _follows_from(health: Health, finding: Finding, pod: FailedPod) -> bool:
     if finding.key not in _EFFECTS.get(pod.component, ()):
         return False
     if pod.component == CENTRAL:
-        return pod.is_down and (finding.facts.get("pod") == pod.name or _has_outage(health, CENTRAL))
+        is_unready = pod.failure == "not_ready" and finding.key in _EFFECTS_OF_UNREADY
+        return (pod.is_down or is_unready) and (
+            finding.facts.get("pod") == pod.name or _has_outage(health, CENTRAL)
+        )
     return {other.node for other in siblings}.issuperset(finding.facts["objects"])

@@ -16,6 +16,7 @@ from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.databases import DatabaseName
 from ko_tui.backend.status.model import Health, LagPeriod, LeaderTerm, Timeline
 from ko_tui.backend.status.raft_state import leads
+from ko_tui.util.decoders import json_decoder
 from ko_tui.util.files import locked, replace_file, state_path
 
 FILE_NAME = "status.json"
@@ -25,7 +26,7 @@ RESOLUTION = 60.0  # seconds; of several lags within this time, only the largest
 MAX_ENTRIES = 720  # lags of a cluster, and leaders of a database
 
 _Timelines = dict[str, Timeline]
-_DECODER = msgspec.json.Decoder(_Timelines)
+_DECODER = json_decoder(_Timelines)
 
 
 def record_timeline(cluster: Cluster, health: Health) -> Timeline:

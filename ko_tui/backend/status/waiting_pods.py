@@ -37,7 +37,7 @@ def read_waiting_pods(cluster: Cluster) -> list[WaitingPod]:
     waiting = [
         WaitingPod(pod.key, pod.node, scheduled_seconds(cluster, pod))
         for pod in pending_pods(cluster)
-        if _needs_address(pod)
+        if needs_address(pod)
     ]
     waiting.sort(key=lambda pod: -pod.seconds)
     if waiting and waiting[0].seconds > STARTUP_SECONDS:
@@ -45,7 +45,8 @@ def read_waiting_pods(cluster: Cluster) -> list[WaitingPod]:
     return waiting
 
 
-def _needs_address(pod: Pod) -> bool:
+def needs_address(pod: Pod) -> bool:
+    """Return whether a pod is on a node, and kube-ovn-controller has not given it an address."""
     if not pod.node or pod.host_network or pod.is_terminating:
         return False
     return not any(key.endswith(".kubernetes.io/allocated") for key in pod.annotations)

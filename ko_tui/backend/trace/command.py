@@ -15,6 +15,7 @@ from ko_tui.backend.flows.owners import flow_objects
 from ko_tui.backend.query import Frontend
 from ko_tui.backend.source import Cancel
 from ko_tui.backend.trace.model import TracePlan, TraceResult
+from ko_tui.backend.trace.next_hop import WrongGatewayError
 from ko_tui.backend.trace.options import TraceOptions
 from ko_tui.backend.trace.ping_note import note_ping
 from ko_tui.backend.trace.plan import make_plan, prepare_trace
@@ -42,9 +43,10 @@ def run_command(query: TraceOptions, cluster: Cluster, cancel: Cancel, frontend:
     try:
         plan = make_plan(cluster, request) if query.plan else prepare_trace(cluster, request, cancel)
     except KoError as error:
-        if not error.reason or not query.json:
+        if error.reason and query.json:
+            frontend.report(error)
+        elif not isinstance(error, WrongGatewayError) or query.plan or query.prints_raw:
             raise
-        frontend.report(error)
         return _unsent(error)
     if query.plan:
         return _plan_report(cluster, plan)

@@ -15,8 +15,9 @@ from ko_tui.backend.cluster.lookup import NotTraceableError
 from ko_tui.backend.cluster.port_bindings import port_bindings
 from ko_tui.backend.cluster.services import SERVICE_NAME_LABEL
 from ko_tui.backend.diagnosis.facts import ClusterFacts
-from ko_tui.backend.diagnosis.gateway_rules import missing_dnat_advice
-from ko_tui.backend.diagnosis.nat_gateway import read_nat_rules
+from ko_tui.backend.diagnosis.gateway_facts import dnat_object
+from ko_tui.backend.diagnosis.gateway_rules import missing_address_advice, missing_dnat_advice
+from ko_tui.backend.diagnosis.nat_gateway import missing_address, read_nat_rules
 from ko_tui.backend.objects import KubeObject
 from ko_tui.backend.source import (
     ENDPOINT_SLICES,
@@ -199,10 +200,18 @@ class _EntranceSearch:
         flow = NatPacket(self.client.ips[0], address, str(request.protocol), request.dst_port)
         rule = translating_rule(read_nat_rules(self.cluster, pod), "PREROUTING", flow)
         values = {"gateway": pod.key, "address": address}
+        if missing_address(self.cluster, pod, address):
+            raise NotTraceableError(
+                tr(
+                    "NAT gateway {gateway} lacks the address {address}, so no packet for it arrives.",
+                    **values,
+                ),
+                missing_address_advice(pod.key),
+            )
         if rule is None:
             raise NotTraceableError(
                 tr("NAT gateway {gateway} has no DNAT rule for {address} and this port.", **values),
-                missing_dnat_advice(ClusterFacts(self.cluster).dnat_object(flow)),
+                missing_dnat_advice(dnat_object(ClusterFacts(self.cluster), flow)),
             )
         requested = (backend for backend in rule.to if request.backend in (backend, split_port(backend)[0]))
         internal, port = split_port(next(requested, rule.to[0]))

@@ -120,6 +120,8 @@ def why_reply_is_lost(reply: TraceResult, request: TraceResult) -> str:
     if sender.lsp in outputs:
         return ""
     explained = reply.whole
+    if difference := reply.parts[-1].diagnosis.network_difference:
+        return difference.title  # the route that the reply takes instead is not at fault
     if not explained.arrives:
         return explained.cause or explained.reason or explained.headline
     ports = ", ".join(dict.fromkeys(outputs))

@@ -7,6 +7,7 @@ from msgspec.structs import replace
 from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.packet_findings import verdict_finding
 from ko_tui.backend.source import Cancel, ExecCancelledError, RequestCancelledError
+from ko_tui.backend.trace.endpoint_selection import with_selection_note
 from ko_tui.backend.trace.model import ReturnPath, TracePlan, TraceResult
 from ko_tui.backend.trace.neighbour import with_path_after_reply
 from ko_tui.backend.trace.other_cluster import continue_trace, trace_reply_between, trace_return_path_between
@@ -35,6 +36,7 @@ def trace_whole_path(
     """
     result = run_trace(cluster, plan, cancel=cancel, connections=connections)
     result = with_endpoints(cluster, result, cancel=cancel)
+    result = with_selection_note(cluster, result, cancel=cancel)
     result = with_path_after_reply(cluster, result, cancel=cancel)
     return result if other is None else continue_trace(cluster, other, result, cancel=cancel)
 

@@ -5,6 +5,7 @@ Source: Kube-OVN 1.12 to 1.17, pkg/controller/pod.go and namespace.go.
 
 from __future__ import annotations
 
+import json
 import zlib
 from collections.abc import Callable, Iterator, Sequence
 from typing import NamedTuple
@@ -17,14 +18,16 @@ from ko_tui.backend.cluster.controller import controller_flags
 from ko_tui.backend.cluster.endpoints import Endpoint
 from ko_tui.backend.cluster.kinds import KINDS, PORT_SETTINGS, list_optional
 from ko_tui.backend.cluster.label_selectors import selector_matches
-from ko_tui.backend.cluster.pod_annotations import DEFAULT_NETWORK_ANNOTATION
+from ko_tui.backend.cluster.pod_annotations import DEFAULT_NETWORK_ANNOTATION, parse_attachments
+from ko_tui.backend.json_fields import texts_field
 from ko_tui.backend.objects import KubeObject
 from ko_tui.backend.source import NAMESPACES, SUBNETS, VPCS
 from ko_tui.backend.views import DEFAULT_PROVIDER, Pod, Subnet
 from ko_tui.backend.what_if.pods import NETWORKS_ANNOTATION, NODE_SETTINGS
-from ko_tui.backend.writers.ipam import lowest_free_address
+from ko_tui.backend.writers.ipam import in_ranges, lowest_free_address, lowest_pool_address
 from ko_tui.backend.writers.manifests import ObjectManifest, UnsupportedChangeError, cannot_apply
 from ko_tui.backend.writers.northbound import ip_field
+from ko_tui.backend.writers.topology_rows import of_family
 from ko_tui.i18n import tr
 from ko_tui.ovn.packet import MAC
 from ko_tui.util.regex import regex
@@ -36,7 +39,11 @@ _KNOWN_SETTINGS = (
     "/ip_address",
     "/mac_address",
     "/layer2_forward",
+    "/ip_pool",
+    "/vip",
 )
+_ATTACHMENT_KEYS = frozenset({"name", "namespace", "interface"})
+_RESERVED_LABEL = "ovn.kubernetes.io/ip_reserved"  # of a Vip; its value is the port that took the address
 _ADDRESS_LIST = regex(r"[0-9a-f]*[.:][0-9a-f.:,; ]+")
 
 
@@ -163,22 +170,14 @@ class PodPlacer:
     def _nic(self, pod: ObjectManifest, provider: str, subnet: Subnet, precedent: Pod) -> dict[str, str]:
         """Return the annotations that Kube-OVN writes for a NIC, without their prefix. Raises _NoNetworkError."""
         wanted = Pod(pod.as_object())
-        keeps_subnet = precedent.ovn_annotation("logical_switch", provider) == subnet.name
-        earlier = split_addresses(precedent.ovn_annotation("ip_address", provider)) if keeps_subnet else ()
-        taken = self._taken(subnet) - {*earlier} | self._given
-        fixed = split_addresses(wanted.ovn_annotation("ip_address", provider)) or _from_pool(
-            wanted, provider, earlier, taken
-        )
-        for address in fixed:
-            _check_fixed_address(address, subnet, taken)
-        ips = []
-        for network in subnet.cidrs:
-            same_family = (ip for ip in (*fixed, *earlier) if ip_field(ip) == ip_field(network))
-            ips.append(next(same_family, "") or _free_address(network, subnet, taken))
+        if wanted.ovn_annotation("vip"):
+            ips, mac = self._vip_addresses(pod, subnet)
+        else:
+            ips = self._addresses(pod, provider, subnet, precedent)
+            mac = wanted.ovn_annotation("mac_address", provider) or precedent.ovn_annotation(
+                "mac_address", provider
+            )
         self._given.update(ips)
-        mac = wanted.ovn_annotation("mac_address", provider) or precedent.ovn_annotation(
-            "mac_address", provider
-        )
         if mac and not MAC.fullmatch(mac):
             raise _NoNetworkError(tr("{mac} is not a MAC address", mac=mac))
         return {
@@ -190,6 +189,46 @@ class PodPlacer:
             "logical_switch": subnet.name,
             "logical_router": subnet.vpc,
         }
+
+    def _addresses(self, pod: ObjectManifest, provider: str, subnet: Subnet, precedent: Pod) -> list[str]:
+        """Return an address for each CIDR of a subnet. Raises _NoNetworkError and UnsupportedChangeError."""
+        wanted = Pod(pod.as_object())
+        keeps_subnet = precedent.ovn_annotation("logical_switch", provider) == subnet.name
+        earlier = split_addresses(precedent.ovn_annotation("ip_address", provider)) if keeps_subnet else ()
+        taken = self._taken(subnet) - {*earlier} | self._given
+        fixed = split_addresses(wanted.ovn_annotation("ip_address", provider)) or _from_pool(
+            wanted, provider, earlier, taken
+        )
+        for address in fixed:
+            _check_fixed_address(address, subnet, taken)
+        pools = list_optional(self._cluster, KINDS["IPPool"], None)
+        pool = None if fixed else _ip_pool(pod, provider, subnet, pools)
+        if pool is not None:
+            return [_pool_address(pool, network, subnet, earlier, taken) for network in subnet.cidrs]
+        pooled = {
+            entry for item in pools if item.spec.get("subnet") == subnet.name for entry in _entries(item)
+        }
+        return [
+            of_family((*fixed, *earlier), network) or _free_address(network, subnet, taken | pooled)
+            for network in subnet.cidrs
+        ]
+
+    def _vip_addresses(self, pod: ObjectManifest, subnet: Subnet) -> tuple[list[str], str]:
+        """Return the addresses and the MAC of the Vip that a pod names.
+
+        Raises _NoNetworkError, or UnsupportedChangeError unless the Vip is free and in the pod's only subnet.
+        """
+        name = pod.annotations["ovn.kubernetes.io/vip"]
+        vip = next(
+            (item for item in list_optional(self._cluster, KINDS["Vip"], None) if item.name == name), None
+        )
+        if vip is None:
+            raise _NoNetworkError(tr("Vip {name} does not exist", name=name))
+        ips = list(filter(None, (vip.status.get("v4ip"), vip.status.get("v6ip"))))
+        is_free = not vip.labels.get(_RESERVED_LABEL) and self._given.isdisjoint(ips)
+        if not (ips and is_free) or vip.spec.get("subnet") != subnet.name or _attachment_providers(pod):
+            raise cannot_apply(f"{pod.title}: metadata.annotations.ovn.kubernetes.io/vip")
+        return ips, vip.status.get("mac", "")
 
     def _taken(self, subnet: Subnet) -> set[str]:
         """Return the addresses of a subnet that pods, Vips and EIPs have."""
@@ -208,24 +247,19 @@ def _check_annotations(pod: ObjectManifest) -> None:
     """Raise UnsupportedChangeError for an annotation of Kube-OVN or Multus whose effect is not predicted."""
     for name in sorted(pod.annotations):
         is_of_kube_ovn = name.partition("/")[0].endswith("ovn.kubernetes.io")
-        if name.endswith("/ip_pool") and _ADDRESS_LIST.fullmatch(
-            pod.annotations[name]
-        ):  # not the name of an IPPool
-            continue
         if name == DEFAULT_NETWORK_ANNOTATION or (is_of_kube_ovn and not name.endswith(_KNOWN_SETTINGS)):
             raise cannot_apply(f"{pod.title}: metadata.annotations.{name}")
 
 
 def _attachment_providers(pod: ObjectManifest) -> list[str]:
-    """Return the providers for an annotation such as ``net1, shop/net2@eth2``. Raises UnsupportedChangeError."""
+    """Return the providers of a pod's attachments. Raises UnsupportedChangeError if one asks for more, or repeats."""
     annotation = pod.annotations.get(NETWORKS_ANNOTATION, "")
-    providers = []
-    for network in filter(None, map(str.strip, annotation.split(","))):
-        namespace, _, name = network.partition("@")[0].rpartition("/")
-        providers.append(f"{name}.{namespace or pod.namespace}.ovn")
-    if "{" in annotation or len(set(providers)) < len(providers):
+    attachments = parse_attachments(Pod(pod.as_object()), NETWORKS_ANNOTATION)
+    items = json.loads(annotation) if attachments and "{" in annotation else ()
+    has_requests = any(item.keys() - _ATTACHMENT_KEYS for item in items)
+    if attachments is None or has_requests or len(set(attachments)) < len(attachments):
         raise cannot_apply(f"{pod.title}: metadata.annotations.{NETWORKS_ANNOTATION}")
-    return providers
+    return [f"{name}.{namespace}.ovn" for namespace, name in attachments]
 
 
 def _check_not_racing(pod: ObjectManifest, subnets: Sequence[Subnet]) -> None:
@@ -264,7 +298,7 @@ def _check_fixed_address(address: str, subnet: Subnet, taken: set[str]) -> None:
 def _from_pool(pod: Pod, provider: str, earlier: Sequence[str], taken: set[str]) -> Sequence[str]:
     """Return a pod's addresses from the list in its annotation ip_pool, if any. Raises _NoNetworkError."""
     pool = pod.ovn_annotation("ip_pool", provider)
-    if not pool:
+    if not _ADDRESS_LIST.fullmatch(pool):  # empty, or the name of an IPPool
         return ()
     is_one_dual_entry = len(set(map(ip_field, split_addresses(pool)))) > 1
     entries = [
@@ -277,6 +311,44 @@ def _from_pool(pod: Pod, provider: str, earlier: Sequence[str], taken: set[str])
     if not free:
         raise _NoNetworkError(tr("{address} is in use", address=pool))
     return next((entry for entry in free if set(entry) <= set(earlier)), free[0])
+
+
+def _ip_pool(
+    pod: ObjectManifest, provider: str, subnet: Subnet, pools: Sequence[KubeObject]
+) -> KubeObject | None:
+    """Return the IPPool that a pod names, or else that of its namespace.
+
+    Raises _NoNetworkError, or UnsupportedChangeError if there are several, or it does not cover the pod's subnet.
+    """
+    if name := pod.annotations.get(f"{provider}.kubernetes.io/ip_pool"):
+        pools = [pool for pool in pools if pool.name == name]
+        if not pools:
+            raise _NoNetworkError(tr("IPPool {name} does not exist", name=name))
+    else:
+        pools = [pool for pool in pools if pod.namespace in texts_field(pool.spec, "namespaces")]
+        if not pools or provider != DEFAULT_PROVIDER:
+            return None
+    pool = pools[0]
+    has_families = all(of_family(_entries(pool), network) for network in subnet.cidrs)
+    if len(pools) > 1 or pool.spec.get("subnet") != subnet.name or not has_families:
+        raise cannot_apply(f"{pod.title} (IPPool {pool.name})")
+    return pool
+
+
+def _entries(pool: KubeObject) -> Sequence[str]:
+    return texts_field(pool.spec, "ips")
+
+
+def _pool_address(
+    pool: KubeObject, cidr: str, subnet: Subnet, earlier: Sequence[str], taken: set[str]
+) -> str:
+    """Return the earlier address if the IPPool has it, or else its lowest free one. Raises _NoNetworkError."""
+    kept = of_family((ip for ip in earlier if in_ranges(ip, _entries(pool))), cidr)
+    unavailable = [*subnet.excluded_ips, *split_addresses(subnet.gateway), *taken]
+    address = kept or lowest_pool_address(cidr, unavailable, _entries(pool))
+    if not address:
+        raise _NoNetworkError(tr("IPPool {name} has no free address", name=pool.name))
+    return address
 
 
 def _free_address(cidr: str, subnet: Subnet, taken: set[str]) -> str:

@@ -20,6 +20,7 @@ from ko_tui.backend.objects import KubeObject
 from ko_tui.backend.source import ForbiddenError, NotFoundError, NotInSnapshotError
 from ko_tui.backend.status.faults import join_first
 from ko_tui.backend.what_if.kubectl_apply import last_applied, merge_with_existing
+from ko_tui.backend.what_if.mirrored_endpoints import mirrored_slice
 from ko_tui.backend.what_if.validation import (
     ObjectRefusedError,
     check_against_crd,
@@ -76,9 +77,11 @@ def plan_change(
     If all are refused, raises ObjectRefusedError. If all are unsupported, raises UnsupportedChangeError.
     """
     planner = _Planner(cluster, release, ChangePlan(delete))
-    if unrelated := [manifest.title for manifest in manifests if _is_unrelated(cluster, manifest)]:
+    if unrelated := [
+        manifest.title for manifest in manifests if _is_unrelated(cluster, manifest, delete=delete)
+    ]:
         planner.plan.notes.append(tr("No effect on OVN: {objects}.", objects=join_first(unrelated, ", ")))
-    related = (manifest for manifest in manifests if not _is_unrelated(cluster, manifest))
+    related = (manifest for manifest in manifests if not _is_unrelated(cluster, manifest, delete=delete))
     ordered = sorted(related, key=_rank, reverse=delete)
     if delete:
         planner.delete(ordered)
@@ -90,11 +93,13 @@ def plan_change(
     return planner.plan
 
 
-def _is_unrelated(cluster: Cluster, manifest: ObjectManifest) -> bool:
+def _is_unrelated(cluster: Cluster, manifest: ObjectManifest, *, delete: bool) -> bool:
     """Return whether Kube-OVN ignores an object.
 
     It reads its own namespace, and ovn-external-gw-config in any that a flag names (pkg/controller, v1.16.2).
     """
+    if manifest.kind == "CronJob":  # a suspended one starts no pods, but its deletion ends those that run
+        return manifest.spec.get("suspend") is True and not delete
     is_for_kube_ovn = manifest.namespace == cluster.namespace or manifest.name == "ovn-external-gw-config"
     return manifest.kind in _UNRELATED_KINDS and not is_for_kube_ovn
 
@@ -157,8 +162,10 @@ class _Planner:
         """Leave out refused objects one at a time: each removal can invalidate an object that refers to it."""
         candidates: list[ObjectManifest] = []
         unchanged: list[ObjectManifest] = []
-        for manifest in manifests:
-            with self._recording_errors(manifest):
+        for given in manifests:
+            with self._recording_errors(given):
+                is_mirrored = given.kind == "Endpoints"
+                manifest = mirrored_slice(self._cluster, given, manifests) if is_mirrored else given
                 merged = as_applied(self._cluster, manifest)
                 if merged.is_unchanged:
                     unchanged.append(merged)

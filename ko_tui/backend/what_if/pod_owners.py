@@ -10,6 +10,7 @@ from itertools import zip_longest
 from typing import Any, NamedTuple
 
 from ko_tui.backend.cluster.connection import Cluster
+from ko_tui.backend.cluster.daemon_placement import tolerates
 from ko_tui.backend.cluster.kinds import WORKLOAD_KINDS
 from ko_tui.backend.objects import KubeObject
 from ko_tui.backend.source import NODES, PODS, NotFoundError
@@ -154,17 +155,5 @@ def _daemon_nodes(cluster: Cluster, workload: ObjectManifest) -> list[str]:
         for node in cluster.source.list(NODES).items
         if (spec.get("nodeSelector") or {}).items() <= node.labels.items()
         and spec.get("nodeName", node.name) == node.name
-        and all(_tolerates(spec.get("tolerations") or (), taint) for taint in node.spec.get("taints") or ())
+        and all(tolerates(spec.get("tolerations") or (), taint) for taint in node.spec.get("taints") or ())
     ]
-
-
-def _tolerates(tolerations: Sequence[_Fields], taint: _Fields) -> bool:
-    """Return whether a pod of a DaemonSet may run despite a taint. It tolerates those for a node's conditions."""
-    if taint["effect"] == "PreferNoSchedule" or taint["key"].startswith("node.kubernetes.io/"):
-        return True
-    return any(
-        toleration.get("key") in (None, "", taint["key"])
-        and toleration.get("effect") in (None, "", taint["effect"])
-        and (toleration.get("operator") == "Exists" or toleration.get("value", "") == taint.get("value", ""))
-        for toleration in tolerations
-    )

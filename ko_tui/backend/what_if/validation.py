@@ -7,7 +7,7 @@ from functools import cache
 from pathlib import Path
 from typing import Any
 
-from msgspec import Struct, convert
+from msgspec import Struct
 
 from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.kinds import KINDS
@@ -22,6 +22,7 @@ from ko_tui.backend.writers.validation_context import ValidationContext
 from ko_tui.errors import ClusterError, UsageError
 from ko_tui.i18n import N_, tr
 from ko_tui.util.data_files import load_toml
+from ko_tui.util.decoders import convert
 
 
 class ObjectRefusedError(UsageError):

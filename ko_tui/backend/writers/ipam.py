@@ -94,14 +94,27 @@ def check_in_subnet(field: ManifestField, subnet: Subnet) -> None:
             )
 
 
-def lowest_free_address(cidr: str, unavailable: Iterable[str]) -> str:
+def lowest_free_address(cidr: str, unavailable: Iterable[str], start: int = 0) -> str:
     """Return the lowest host address that is in none of the addresses, CIDRs and ranges; "" if there is none."""
     hosts = _host_range(cidr)
-    number = hosts.start
+    number = max(hosts.start, start)
     for first, last in sorted(address_range(entry) for entry in unavailable if of_family([entry], cidr)):
         if first <= number <= last:
             number = last + 1
     return str(type(ip_network(cidr, strict=False).network_address)(number)) if number in hosts else ""
+
+
+def in_ranges(address: str, entries: Iterable[str]) -> bool:
+    """Return whether an address is in one of the addresses, CIDRs and ranges. Raises ValueError."""
+    ranges = (address_range(entry) for entry in entries if of_family([entry], address))
+    return any(first <= int(ip_address(address)) <= last for first, last in ranges)
+
+
+def lowest_pool_address(cidr: str, unavailable: Sequence[str], pool: Sequence[str]) -> str:
+    """Return the lowest free host address among the entries of an IPPool; "" if there is none."""
+    starts = sorted(address_range(entry)[0] for entry in pool if of_family([entry], cidr))
+    addresses = (lowest_free_address(cidr, unavailable, start) for start in starts)
+    return next((address for address in addresses if address and in_ranges(address, pool)), "")
 
 
 def _host_range(cidr: str) -> range:

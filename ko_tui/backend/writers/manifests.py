@@ -192,11 +192,15 @@ def _manifest(content: Any, file_name: str, default_namespace: str) -> ObjectMan
     spec = content.get("spec") or {}
     if kind == "EndpointSlice":
         spec = {name: content[name] for name in _SLICE_FIELDS if name in content}
+    elif kind == "Endpoints":
+        spec = {"subsets": content.get("subsets") or []}
     if not isinstance(spec, dict):
         raise UsageError(
             tr("{file}: the spec of {name} is not a mapping.", file=file_name, name=metadata["name"])
         )
-    is_namespaced = KINDS[kind].namespaced if kind in KINDS else "namespace" in metadata
+    is_namespaced = (
+        KINDS[kind].namespaced if kind in KINDS else kind == "Endpoints" or "namespace" in metadata
+    )
     return ObjectManifest(
         kind=kind,
         name=str(metadata["name"]),

@@ -17,8 +17,9 @@ from ko_tui.backend.views import Pod, Service, ServicePort
 from ko_tui.backend.writers.reconciliation import Reconciliation
 from ko_tui.backend.writers.topology_rows import family_of
 
-_MANAGED_BY_LABEL = "endpointslice.kubernetes.io/managed-by"
-_KUBERNETES_MANAGERS = ("endpointslice-controller.k8s.io", "endpointslicemirroring-controller.k8s.io")
+MANAGED_BY_LABEL = "endpointslice.kubernetes.io/managed-by"
+MIRRORING_MANAGER = "endpointslicemirroring-controller.k8s.io"
+_KUBERNETES_MANAGERS = ("endpointslice-controller.k8s.io", MIRRORING_MANAGER)
 
 
 class Backend(NamedTuple):
@@ -55,7 +56,7 @@ def service_backends(work: Reconciliation, service: Service) -> list[Backend]:
 
 
 def _is_foreign(item: KubeObject) -> bool:
-    if manager := item.labels.get(_MANAGED_BY_LABEL):
+    if manager := item.labels.get(MANAGED_BY_LABEL):
         return manager not in _KUBERNETES_MANAGERS
     return not any(endpoint.get("targetRef") for endpoint in item.endpoints or ())
 

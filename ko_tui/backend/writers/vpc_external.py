@@ -59,7 +59,10 @@ def put_external_ports(work: Reconciliation, vpc: Vpc) -> None:
 
 def put_wanted_ports(work: Reconciliation, vpc: Vpc, router: Row) -> None:
     """Write the external ports in a Vpc's spec, whatever its status. One without an OvnEip gets no addresses."""
-    if not vpc.raw.spec.get("enableExternal") or _is_configured_elsewhere(work, vpc):
+    if not vpc.raw.spec.get("enableExternal"):
+        return
+    if _is_configured_elsewhere(work, vpc):
+        _put_configured_port(work, vpc, router)
         return
     extra = texts_field(vpc.raw.spec, "extraExternalSubnets")
     for subnet in filter(None, map(work.subnet, extra) if extra else [_default_external_subnet(work)]):
@@ -68,6 +71,17 @@ def put_wanted_ports(work: Reconciliation, vpc: Vpc, router: Row) -> None:
         addresses, mac = _router_addresses(work, subnet, port_name) if has_eip else ([], "")
         work.draft.ensure(SWITCH, subnet.name)
         connect(work.draft, subnet.name, router, with_prefix_lengths(addresses, subnet.cidrs), mac)
+
+
+def _put_configured_port(work: Reconciliation, vpc: Vpc, router: Row) -> None:
+    """Write the port for the ConfigMap ovn-external-gw-config, without the addresses that only the ConfigMap has.
+
+    When the controller has created it, it labels the gateway nodes and sets enableExternal (external_gw.go).
+    """
+    has_extra = vpc.raw.spec.get("extraExternalSubnets") or vpc.raw.status.get("extraExternalSubnets")
+    if work.flags.enable_eip_snat and not has_extra and gateway_nodes(work.nodes):
+        work.draft.ensure(SWITCH, work.flags.external_gateway_switch)
+        connect(work.draft, work.flags.external_gateway_switch, router, [], "")
 
 
 def _is_configured_elsewhere(work: Reconciliation, vpc: Vpc) -> bool:

@@ -6,6 +6,7 @@ from collections.abc import Iterator, Sequence
 
 from ko_tui.backend.cluster.addresses import in_networks
 from ko_tui.backend.cluster.connection import Cluster
+from ko_tui.backend.finding import Finding, Severity
 from ko_tui.backend.json_fields import entries_field
 from ko_tui.backend.views import Subnet, Vpc
 from ko_tui.backend.writers.ipam import objects_of
@@ -50,10 +51,26 @@ def put_vpc(cluster: Cluster, manifest: ObjectManifest, transaction: NorthboundT
         raise cannot_apply(f"{manifest.title}: spec.staticRoutes.bfdId")
     with reconciling(cluster, manifest, transaction) as work:
         work.notes += _route_notes(work, old, new)
+        work.findings += _route_table_races(work, new)
         sync_vpc(work, old, new)
         for subnet in work.subnets_of(new.name):
             if manifest.is_new and subnet.uid:
                 put_switch(work, subnet)
+
+
+def _route_table_races(work: Reconciliation, vpc: Vpc) -> Iterator[Finding]:
+    """Yield a finding for each Subnet that is about to get another route table. The Vpc may be written before."""
+    if work.release < (1, 15) or vpc.name == work.flags.cluster_router:
+        return
+    for subnet in work.subnets_of(vpc.name):
+        port = work.draft.named(ROUTER_PORT, f"{vpc.name}-{subnet.name}")
+        if port is not None and port["options"].get("route_table", "") != route_table(subnet):
+            title = tr(
+                "The source route of Subnet {subnet} may reach its new table only with the next change of {name}.",
+                subnet=subnet.name,
+                name=work.manifest.title,
+            )
+            yield Finding(Severity.UNKNOWN, "what_if.race", title, object=work.manifest.title)
 
 
 def delete_vpc(cluster: Cluster, manifest: ObjectManifest, transaction: NorthboundTransaction) -> None:

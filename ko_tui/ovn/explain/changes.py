@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections import defaultdict
+from collections import Counter, defaultdict
 from collections.abc import Callable, Container, Iterable, Iterator, Mapping, Sequence
 from math import inf
 from typing import NamedTuple, TypeVar
@@ -12,7 +12,7 @@ from msgspec import Struct, field
 from msgspec.structs import asdict
 
 from ko_tui.i18n import english, tr
-from ko_tui.ovn.explain.deltas import Delta, merge
+from ko_tui.ovn.explain.deltas import NBCTL, Delta, merge
 from ko_tui.ovn.explain.northbound import HINT_LENGTH, NbRow, NbRows
 from ko_tui.ovn.explain.objects import describe_object
 from ko_tui.ovn.explain.pod_selection import PodSelection, find_selection, pod_of
@@ -23,6 +23,7 @@ from ko_tui.ovn.object_ref import ObjectRef
 from ko_tui.ovn.ovsdb.database import Database
 from ko_tui.ovn.ovsdb.history import History, Transaction
 from ko_tui.ovn.ovsdb.rows import many
+from ko_tui.util.decoders import json_decoder
 from ko_tui.util.regex import regex
 
 _PORT_SECONDS = 10.0  # in which Kube-OVN adds a new port to its groups and sets, or removes a deleted one
@@ -33,10 +34,9 @@ _FOLLOWING_SECONDS = {  # where that takes longer, by the form of the fact and w
 }
 # The ACLs of every node follow the first and the last NetworkPolicy. The set of overlay networks follows any Subnet.
 _DERIVED_FORMS = ("node_acl", "overlay")
-_NBCTL = "ovn-nbctl"  # it starts the comment of its transactions with its name
 _CONNECTION_OPTION = regex(r" --(?:db|timeout|wait|(?:no-)?leader-only)(?:=\S+)?")
 _ADDRESS_OR_NAME = regex(r"[\da-f:]*:[\da-f]*:[\da-f]+|\w[\w.-]*")
-_COLUMNS_DECODER = msgspec.json.Decoder(dict[str, msgspec.Raw] | None)
+_COLUMNS_DECODER = json_decoder(dict[str, msgspec.Raw] | None)
 
 ChangeT = TypeVar("ChangeT", bound="ObjectChange")
 
@@ -71,6 +71,7 @@ class PossibleCause(ObjectChange):
     removed_vips: frozenset[str] = frozenset()  # each with its port
     removed_backends: frozenset[str] = frozenset()  # the pods, as ``namespace/name``
     adds_backends: bool = False
+    adds_port: bool = False  # of a pod that existed before
     members: frozenset[str] = frozenset()  # the pods that a group gained or lost, if that is all that changed
     security_groups: frozenset[str] = frozenset()  # that a pod joined or left
 
@@ -101,6 +102,7 @@ class _Log:
         self.updates = [update for _, updates in self.steps for update in updates]
         self.rows = _all_versions(history.begin, self.updates)
         self.reader = FactReader(RowOwners(self.rows, services, rules))
+        self.port_edits = set(_ports_edited_by_hand(self.steps))
         self._schema = history.begin
         self._port_events: dict[tuple[str, bool], list[float]] = defaultdict(list)  # True: it was created
         for transaction, updates in self.steps:
@@ -119,8 +121,20 @@ class _Log:
                 for fact, count in changed.items():
                     if is_kept(fact) or not self._is_routine(fact, count, transaction):
                         delta.balance[fact] = count
+                if edits := self._port_edits(changed, transaction):
+                    delta.balance = edits
                 if delta.balance or (not changed and any(delta.details.values())):
                     yield delta
+
+    def _port_edits(self, changed: Mapping[RowFact, int], transaction: Transaction) -> Counter[RowFact]:
+        """Return the fact that a pod lost or got its port, if the pod itself was neither deleted nor created."""
+        return Counter(
+            {
+                RowFact("port", "", fact.port, fact.port): count
+                for fact, count in changed.items()
+                if fact.form == "object" and (transaction.number, fact.port) in self.port_edits
+            }
+        )
 
     def _all_deltas(self, transaction: Transaction, updates: Sequence[_RowUpdate]) -> Iterable[Delta]:
         """Return the effect of a transaction on each object whose rows it writes."""
@@ -135,6 +149,11 @@ class _Log:
             for owner, fact in self.reader.facts(row, other):
                 delta_of(owner).balance[fact] += sign
                 delta_of(owner).rows.update(_row_keys(row, fact))
+            for port in reader.moved_ports(row, other):
+                fact = RowFact("column", "switch", row.text("name"))
+                delta = delta_of(self.reader.owners.of_row(port))
+                delta.balance[fact] += sign
+                delta.rows.update(_row_keys(port, fact))
             if details := list(reader.details(row, other)):
                 delta = delta_of(self.reader.owners.of_row(row))
                 delta.details.update(dict.fromkeys(details, sign))
@@ -161,6 +180,7 @@ class _Log:
             ),
             removed_backends=frozenset(pod.path for pod in backends if pod),
             adds_backends=any(fact.form == "endpoint" and count > 0 for fact, count in delta.balance.items()),
+            adds_port=any(fact.form == "port" and count > 0 for fact, count in delta.balance.items()),
             members=_changed_members(delta),
             security_groups=frozenset(fact.value for fact in delta.balance if fact.form == "security_group"),
         )
@@ -196,7 +216,12 @@ def find_changes(
     deltas = merge(log.deltas(lambda fact: fact.form != "placement" and (everything or fact.port in kept)))
     if port:
         deltas = _about_port(deltas, port_rows, log)
-    added, removed = _added_and_removed_pods(log.updates)
+    added, removed = _added_and_removed_pods(
+        update
+        for transaction, updates in log.steps
+        for update in updates
+        if (transaction.number, _pod_port_name(update)) not in log.port_edits
+    )
     quiet = sum(not updates for _, updates in log.steps)
     return ChangeSet(_newest_first(map(_to_change, deltas)), len(added), len(removed), quiet)
 
@@ -303,6 +328,28 @@ def _added_and_removed_pods(updates: Iterable[_RowUpdate]) -> tuple[list[NbRow],
     return added, removed
 
 
+def _ports_edited_by_hand(
+    steps: Iterable[tuple[Transaction, Sequence[_RowUpdate]]],
+) -> Iterator[tuple[int, str]]:
+    """Yield each transaction and pod's port that ovn-nbctl creates or deletes, or that replaces one it deleted."""
+    deleted = set()
+    for transaction, updates in steps:
+        for update in updates:
+            name = _pod_port_name(update)
+            if name and (name in deleted or _nbctl_command(transaction)):
+                yield transaction.number, name
+                if update.new is None:
+                    deleted.add(name)
+                else:
+                    deleted.discard(name)
+
+
+def _pod_port_name(update: _RowUpdate) -> str:
+    """Return the name of the pod's port that an update creates or deletes, or ""."""
+    row = update.old or update.new
+    return row.text("name") if row and None in update and _is_pod_port(row) else ""
+
+
 def _is_pod_port(row: NbRow) -> bool:
     return row.table == "Logical_Switch_Port" and bool(row.mapping("external_ids").get("pod"))
 
@@ -350,6 +397,6 @@ def _mentions(delta: Delta, identifiers: frozenset[str]) -> bool:
 
 def _nbctl_command(transaction: Transaction) -> str:
     """Return the ovn-nbctl command that made a transaction; "" if another program made it."""
-    if not transaction.comment.startswith(_NBCTL):
+    if not transaction.comment.startswith(NBCTL):
         return ""
-    return _CONNECTION_OPTION.sub("", transaction.comment.partition(": ")[2]) or _NBCTL
+    return _CONNECTION_OPTION.sub("", transaction.comment.partition(": ")[2]) or NBCTL

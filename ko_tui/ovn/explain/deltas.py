@@ -15,6 +15,7 @@ MERGE_SECONDS = 2.0
 """Kube-OVN deletes and rewrites the rows of an object within this time, so that counts as one change."""
 UNFINISHED_SECONDS = 10.0
 """How long a busy controller may take for the next step of a change that is clearly unfinished."""
+NBCTL = "ovn-nbctl"  # it starts the comment of its transactions with its name
 _RULE_FORMS = ("allows", "blocks", "passes")
 
 
@@ -44,6 +45,15 @@ class Delta(Struct):
         """Return what is worth listing."""
         details = {fact: count for fact, count in self.details.items() if count}
         return summarize(self.balance) or summarize(details)
+
+    def hides(self, other: Delta) -> bool:
+        """Return whether an edit by hand would not be listed if it were merged with this delta."""
+        is_by_hand = any(transaction.comment.startswith(NBCTL) for transaction in other.transactions)
+        return is_by_hand and not existence(self.balance) and self._rank() > other._rank()
+
+    def _rank(self) -> int:
+        """Return 2 if it has facts of its own, 1 if only implied ones, else 0. Only the highest are listed."""
+        return max((1 if fact.is_implied else 2 for fact in self.balance), default=0)
 
     def undoes(self, earlier: Delta) -> bool:
         """Return whether this removes a fact that an earlier delta added.
@@ -91,6 +101,8 @@ class _Run(Struct):
         self.steps.append(step)
 
     def is_continued_by(self, step: Delta) -> bool:
+        if self.total.hides(step) or step.hides(self.total):
+            return False
         seconds = UNFINISHED_SECONDS if _lacks_rules(self.total) else MERGE_SECONDS
         return bool(self.total.balance) and _gap(self.total, step) <= seconds and not step.undoes(self.total)
 
@@ -126,7 +138,7 @@ def _join_continuations(deltas: Sequence[Delta]) -> Iterator[Delta]:
 
 
 def _continues(earlier: Delta, later: Delta) -> bool:
-    if _reverses(later, earlier):
+    if _reverses(later, earlier) or earlier.hides(later) or later.hides(earlier):
         return False
     is_by_controller = not any(transaction.comment for transaction in later.transactions)
     if (

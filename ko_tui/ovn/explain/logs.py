@@ -145,6 +145,12 @@ def parse_line(line: str, line_before: str = "") -> LogMessage | None:
     return _parse_message(match, "") if match else _plain_message(line.strip(), line_before)
 
 
+def kube_ovn_message(text: str) -> LogMessage | None:
+    """Return the message of an error of Kube-OVN that another program quotes; None if the catalogue lacks it."""
+    message = _message("kube-ovn", text)
+    return message if message.key else None
+
+
 def _plain_message(line: str, line_before: str) -> LogMessage | None:
     message = _message(PLAIN, line, line_before[-MAX_READ:])
     return message if message.key else None

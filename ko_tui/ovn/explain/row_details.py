@@ -10,8 +10,12 @@ from ko_tui.ovn.explain.northbound import NbRow, NbRows
 from ko_tui.ovn.explain.row_facts import STATUS_COLUMNS, RowFact, column_facts
 from ko_tui.ovn.ovsdb.database import Database
 
-# Each of their values has a specific fact, and there may be thousands.
-_DESCRIBED = {("Port_Group", "ports"), ("Address_Set", "addresses"), ("Load_Balancer", "vips")}
+_DESCRIBED = {  # each of their values has a specific fact, and there may be thousands
+    ("Logical_Switch", "ports"),
+    ("Port_Group", "ports"),
+    ("Address_Set", "addresses"),
+    ("Load_Balancer", "vips"),
+}
 _DERIVED = {("Load_Balancer", "ip_port_mappings")}  # kube-ovn-controller writes them for each endpoint
 _REPLACED_TABLES = ("ACL", "Logical_Router_Policy", "Logical_Router_Static_Route", "NAT")
 """kube-ovn-controller changes their rows by deleting and inserting them."""
@@ -43,6 +47,14 @@ class DetailReader(Struct, frozen=True):
             is_changed = other is None or other.columns.get(column) != value
             if is_changed and value not in ((), {}, None, "") and self._is_detail(row.table, column):
                 yield from self._column_details(row, other, column)
+
+    def moved_ports(self, row: NbRow, other: NbRow | None) -> Iterator[NbRow]:
+        """Yield the ports that only this version of a switch has, although they were neither created nor deleted."""
+        if row.table != "Logical_Switch" or other is None:
+            return
+        for uuid in sorted(set(row.references("ports")).difference(other.references("ports"))):
+            if uuid not in self.created_or_deleted:
+                yield from self.rows.by_prefix("Logical_Switch_Port", uuid)[:1]
 
     def _is_detail(self, table: str, column: str) -> bool:
         if column in (*STATUS_COLUMNS, "_uuid") or (table, column) in _DESCRIBED:

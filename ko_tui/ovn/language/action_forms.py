@@ -7,7 +7,6 @@ from functools import cache
 from pathlib import Path
 from typing import Any, Literal
 
-import msgspec
 from msgspec import Struct
 
 from ko_tui.i18n import tr
@@ -24,6 +23,7 @@ from ko_tui.ovn.language.arguments import (
 )
 from ko_tui.ovn.versions import KNOWN, OvnVersion
 from ko_tui.util.data_files import load_toml
+from ko_tui.util.decoders import convert
 
 
 class Form(Struct, frozen=True):
@@ -157,7 +157,7 @@ class FormSpec(Struct, frozen=True, forbid_unknown_fields=True):
 @cache
 def _declared_forms() -> list[tuple[FormSpec, Form]]:
     entries = load_toml(Path(__file__).with_name("actions.toml"))["actions"]
-    return [(spec, spec.form()) for spec in msgspec.convert(entries, list[FormSpec])]
+    return [(spec, spec.form()) for spec in convert(entries, list[FormSpec])]
 
 
 @cache

@@ -169,6 +169,23 @@ def translating_rule(rules: Sequence[NatRule], chain: str, packet: NatPacket) ->
     return next(_deciding(rules, chain, packet, MAX_JUMPS), None)
 
 
+def has_rule(rules: Sequence[NatRule], wanted: NatRule) -> bool:
+    """Return whether the chain of ``wanted`` leads to a rule with its translation and at least its conditions."""
+    chains = {wanted.chain}
+    while jumps := {rule.target for rule in rules if rule.chain in chains} - chains:
+        chains |= jumps
+    return any(
+        rule.chain in chains
+        and rule.target == wanted.target
+        and set(wanted.to).issubset(rule.to)
+        and all(
+            rule.matches.get(option, "0.0.0.0/0").removesuffix("/32") == value.removesuffix("/32")
+            for option, value in wanted.matches.items()
+        )
+        for rule in rules
+    )
+
+
 def _deciding(
     rules: Sequence[NatRule], chain: str, packet: NatPacket, jumps: int
 ) -> Iterator[NatRule | None]:

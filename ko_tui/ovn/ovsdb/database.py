@@ -7,8 +7,11 @@ memory than its file. "File notation" is the JSON of RFC 7047, section 5.1. Sour
 from __future__ import annotations
 
 import re
-from collections.abc import Iterable, Iterator, Sequence
-from typing import Any, TypeVar
+from collections.abc import Callable, Iterable, Iterator, Sequence
+from functools import cache
+from itertools import compress
+from operator import is_not
+from typing import Any, TypedDict, TypeVar
 
 import msgspec
 
@@ -18,10 +21,11 @@ from ko_tui.ovn.ovsdb.query import UUID, find_rows
 from ko_tui.ovn.ovsdb.records import DatabaseFileError
 from ko_tui.ovn.ovsdb.rows import Row
 from ko_tui.ovn.ovsdb.schema import ColumnType, columns_of
+from ko_tui.util.decoders import convert, json_decoder
 from ko_tui.util.regex import regex
 
 T = TypeVar("T")
-RAW_OBJECT = msgspec.json.Decoder(dict[str, msgspec.Raw])
+RAW_OBJECT = json_decoder(dict[str, msgspec.Raw])
 NULL = msgspec.Raw(b"null")
 CONVERSION = "_schema"
 """The key of a transaction that converts the database: its value is the new schema."""
@@ -29,6 +33,15 @@ DECODE_ERRORS = (ValueError, TypeError, LookupError, AttributeError, RecursionEr
 """The exceptions that decoding or using JSON of an unexpected shape can raise."""
 # A condition that only a row with this text in its JSON can meet.
 _EQUALS_TEXT = regex(r'(?:name|logical_port|ip|external_ids:[\w-]+)="([A-Za-z0-9_.:-]+)"')
+
+
+@cache
+def _decoder(columns: tuple[str, ...]) -> Callable[[msgspec.Raw], Any]:
+    """Return a function that decodes the JSON of a row, and skips all but ``columns`` if there are any."""
+    if not columns:
+        return msgspec.json.decode
+    make_type: Any = TypedDict
+    return json_decoder(make_type("Columns", dict.fromkeys(columns, Any), total=False)).decode
 
 
 class Table:
@@ -82,18 +95,20 @@ class Table:
         """Return a table of the rows that ``other`` lacks or stores differently."""
         difference = Table(self.name, self.columns)
         other_row = other._rows.get
-        difference._rows = {uuid: row for uuid, row in self._rows.items() if row != other_row(uuid)}
+        # The copies of a table share their unchanged rows.
+        unshared = compress(self._rows.items(), map(is_not, self._rows.values(), map(other_row, self._rows)))
+        difference._rows = {uuid: row for uuid, row in unshared if row != other_row(uuid)}
         return difference
 
     def structs(self, row_type: type[T]) -> Iterator[tuple[str, T]]:
         """Yield the UUID and contents of every row, decoded as a msgspec type in file notation."""
-        decode = msgspec.json.Decoder(row_type).decode
+        decode = json_decoder(row_type).decode
         uuid = ""
         try:
             for uuid, stored in self._rows.items():
                 yield (
                     uuid,
-                    (msgspec.convert(stored, row_type) if isinstance(stored, dict) else decode(stored)),
+                    (convert(stored, row_type) if isinstance(stored, dict) else decode(stored)),
                 )
         except DECODE_ERRORS as error:
             raise self._row_error(uuid, error) from None
@@ -155,7 +170,7 @@ class Table:
         self, uuid: str, stored: msgspec.Raw | dict[str, Any], columns: Sequence[str] = ()
     ) -> Row:
         try:
-            json = stored if isinstance(stored, dict) else msgspec.json.decode(stored)
+            json = stored if isinstance(stored, dict) else _decoder(tuple(columns))(stored)
             row: Row = {"_uuid": uuid}
             for name in columns or self.columns:
                 column = self.columns[name]

@@ -15,6 +15,7 @@ from ko_tui.errors import reason_of
 from ko_tui.i18n import tr
 from ko_tui.ovn.ovsdb.database import CONVERSION, DECODE_ERRORS, NULL, RAW_OBJECT, Database
 from ko_tui.ovn.ovsdb.records import DatabaseFileError, damaged_file_error, records
+from ko_tui.util.decoders import json_decoder
 
 DEMO = Path(__file__).parents[2] / "demo" / "demo.kosnap"
 """The demo snapshot that ships with ko-tui."""
@@ -131,7 +132,7 @@ def _add_raft_record(body: bytes, entries: list[LogEntry], *, is_first: bool) ->
 
 def _raft_entry(index: int, data: msgspec.Raw, *, has_predecessor: bool) -> LogEntry:
     """Return the entry for the schema and rows of a Raft record."""
-    schema, contents = msgspec.json.decode(data, type=tuple[Any, msgspec.Raw])
+    schema, contents = json_decoder(tuple[Any, msgspec.Raw]).decode(data)
     if schema and has_predecessor and contents == NULL:  # a conversion: the rows are kept
         Database("", "", {}).converted(schema)  # refuses an invalid schema while the file is read
         return LogEntry(index, None, msgspec.Raw(msgspec.json.encode({CONVERSION: schema})))

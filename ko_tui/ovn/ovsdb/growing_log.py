@@ -16,6 +16,7 @@ from ko_tui.errors import reason_of
 from ko_tui.i18n import tr
 from ko_tui.ovn.ovsdb.database import CONVERSION, DECODE_ERRORS, NULL, Database
 from ko_tui.ovn.ovsdb.records import FileRecord, complete_records, damaged_file_error
+from ko_tui.util.decoders import json_decoder
 
 _NO_DATA = msgspec.Raw(NULL)
 
@@ -49,8 +50,8 @@ class _Entry(NamedTuple):
     data: msgspec.Raw
 
 
-_RAFT_RECORD = msgspec.json.Decoder(_RaftRecord)
-_SCHEMA_AND_ROWS = msgspec.json.Decoder(tuple[Any, msgspec.Raw])
+_RAFT_RECORD = json_decoder(_RaftRecord)
+_SCHEMA_AND_ROWS = json_decoder(tuple[Any, msgspec.Raw])
 
 
 def read_start(content: bytes | bytearray, name: str) -> tuple[Database, LogPosition]:
@@ -99,7 +100,7 @@ class _Replay:
             self._add_raft(_RAFT_RECORD.decode(record.body), record.start)
             return
         if self.index:
-            self._transactions.append(msgspec.json.decode(record.body, type=msgspec.Raw))
+            self._transactions.append(json_decoder(msgspec.Raw).decode(record.body))
         else:
             self._begin(msgspec.json.decode(record.body))
         self.index += 1

@@ -15,6 +15,7 @@ from msgspec.structs import replace
 
 from ko_tui.ovn.ovsdb.database import CONVERSION, RAW_OBJECT, Database, Table
 from ko_tui.ovn.ovsdb.file import read_log
+from ko_tui.util.decoders import json_decoder
 
 _MILLISECONDS = 1 << 31  # larger dates are in milliseconds; old releases write seconds
 MAX_CLOCK_SKEW = 1.0  # seconds; smaller differences between server clocks are ignored
@@ -25,7 +26,7 @@ class _Metadata(Struct):
     comment: str = msgspec.field(name="_comment", default="")
 
 
-_METADATA = msgspec.json.Decoder(_Metadata)
+_METADATA = json_decoder(_Metadata)
 
 
 class Transaction(Struct, frozen=True):

@@ -10,6 +10,7 @@ from typing import Any
 import msgspec
 
 from ko_tui.i18n import tr
+from ko_tui.util.decoders import json_decoder
 
 Row = dict[str, Any]
 """Values by column name."""
@@ -25,7 +26,7 @@ class _PrintedTable(msgspec.Struct):
     caption: str = ""
 
 
-TABLE_DECODER = msgspec.json.Decoder(_PrintedTable)
+TABLE_DECODER = json_decoder(_PrintedTable)
 
 
 def parse_table(text: str | bytes) -> list[Row]:

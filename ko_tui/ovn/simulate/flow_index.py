@@ -38,6 +38,7 @@ from ko_tui.ovn.simulate.packet_state import Eth, Proto, State
 from ko_tui.ovn.simulate.prerequisites import prerequisites
 from ko_tui.ovn.simulate.signature import signature
 from ko_tui.ovn.simulate.southbound import Datapath, Southbound
+from ko_tui.util.decoders import json_decoder
 from ko_tui.util.regex import regex
 
 _LOG = regex(r"log\([^)]*\); *")
@@ -45,7 +46,7 @@ _LOG = regex(r"log\([^)]*\); *")
 
 def is_arp_or_nd(match: str) -> bool:
     """Return whether a match applies only to ARP or neighbour discovery. Each switch port has several."""
-    return match.startswith(("arp.", "nd_ns ")) and "||" not in match
+    return match.startswith(("arp.", "nd_ns ", "nd_ns_mcast ")) and "||" not in match
 
 
 _VARIABLE = regex(r"\^(\w+)")
@@ -72,8 +73,8 @@ class _Origin(msgspec.Struct, gc=False):
     external_ids: tuple[Any, ...] = ()
 
 
-_decode_body = msgspec.json.Decoder(_Body)
-_decode_origin = msgspec.json.Decoder(_Origin)
+_decode_body = json_decoder(_Body)
+_decode_origin = json_decoder(_Origin)
 
 
 class CompiledFlow(msgspec.Struct, eq=False):

@@ -10,6 +10,7 @@ import msgspec
 from ko_tui.ovn.ovsdb.database import Database, Table
 from ko_tui.ovn.ovsdb.datapaths import datapath_groups
 from ko_tui.ovn.ovsdb.notation import NO_REFERENCE, Reference, referenced
+from ko_tui.util.decoders import json_decoder
 
 StageKey = tuple[str, int]
 """Pipeline and table."""
@@ -26,7 +27,7 @@ class _Position(msgspec.Struct, frozen=True, gc=False):
     logical_dp_group: Reference = NO_REFERENCE
 
 
-POSITION_DECODER = msgspec.json.Decoder(_Position)
+POSITION_DECODER = json_decoder(_Position)
 
 
 def _locations_of(position: _Position) -> Iterator[tuple[str, tuple[str, int]]]:

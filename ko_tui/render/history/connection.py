@@ -75,7 +75,7 @@ def state_change_lines(state: StateChange, now: float) -> list[Line]:
         text = tr("At {time}, for {seconds:.1f} s: {text}", time=time, seconds=state.brief, text=text)
     lines = text_lines(text, tone=TONES[state.works], indent="  ")
     lines += [[("  ", ""), *change_line(change, now)] for change in state.causes]
-    if state.comment and not state.causes:
+    if state.comment and not any(change.number for change in state.causes):
         author = tr("Southbound database changed by {program}", program=shortened(one_line(state.comment)))
         lines.append([(f"  {time}  {author}", "dim")])
     return lines

@@ -53,6 +53,14 @@ def _counts(check: TargetCheck) -> str:
         (check.failed, tr("{count:,} failing", count=check.failed)),
         (check.partly, tr("{count:,} partly failing", count=check.partly)),
         (check.blocked_by_policy, tr("{count:,} blocked by policy", count=check.blocked_by_policy)),
-        (check.unknown, tr("{count:,} unknown", count=check.unknown)),
+        (check.unknown, _unknown_count(check)),
     )
     return join(", ", (text for count, text in counts if count))
+
+
+def _unknown_count(check: TargetCheck) -> str:
+    count = tr("{count:,} unknown", count=check.unknown)
+    if not check.first_unknown:
+        return count
+    more = ", …" if check.unknown > 1 else ""
+    return join(" ", (count, f"({one_line(check.first_unknown)}{more})"))

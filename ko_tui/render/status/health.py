@@ -17,7 +17,7 @@ from ko_tui.render.lines import BLANK, Line, Piece, Tone, cut, padded, section
 from ko_tui.render.sparkline import sparkline
 from ko_tui.render.status.connections import connection_lines
 from ko_tui.render.status.databases import database_table, leader_table
-from ko_tui.render.status.summary import age_lines, headline_line, summary_line
+from ko_tui.render.status.summary import age_lines, headline_line, summary_line, with_version
 from ko_tui.render.status.table import FixedColumn, headings, problem_lines, row_cells
 from ko_tui.render.status.timeline import timeline_lines
 from ko_tui.util.escaping import one_line
@@ -50,7 +50,8 @@ class StatusCount(NamedTuple):
 def render_status(result: StatusResult, query: Status, page: Page) -> list[Line]:
     """Render ``ko-tui status``. With ``--watch``, the first line starts with the time."""
     cluster = f"{time.strftime('%H:%M:%S')}  {result.cluster_label}" if query.watch else result.cluster_label
-    return health_lines(result.health, page.text_width, cluster=cluster)
+    headline, summary, *rest = health_lines(result.health, page.text_width, cluster=cluster)
+    return [headline, with_version(summary, result.health, page.text_width), *rest]
 
 
 def health_lines(health: Health, width: int, *, cluster: str = "", current: bool = True) -> list[Line]:
@@ -101,10 +102,10 @@ def _health_sign(is_healthy: bool) -> Piece:
     return (f" {glyphs().ok} ", "good") if is_healthy else (f" {glyphs().bad} ", "bad")
 
 
-def _node_sign(chassis: ChassisHealth) -> Piece:
+def _node_sign(chassis: ChassisHealth, *, works: bool) -> Piece:
     if chassis.is_healthy and not chassis.was_queried:
         return f" {glyphs().dot} ", "dim"
-    return _health_sign(chassis.is_healthy)
+    return _health_sign(works)
 
 
 def _signed_headings(first: FixedColumn, *others: FixedColumn) -> str:
@@ -141,11 +142,13 @@ def _node_table(health: Health, width: int) -> list[Line]:
         FixedColumn(N_("CONTROLLER"), 13),
     )
     lines: list[Line] = []
+    working = health.working_nodes()
     for chassis in health.chassis:
         flows = "" if chassis.flows is None else f"{chassis.flows:>9,}"
         trend = sparkline(health.series.get(f"openflow/{chassis.node}", ()), width - name_width - 52)
         cells = row_cells(columns, *_node_cells(chassis, name_width))
-        lines.append([_node_sign(chassis), *cells, (flows, "dim"), (f"  {trend}", "accent")])
+        sign = _node_sign(chassis, works=chassis.node in working)
+        lines.append([sign, *cells, (flows, "dim"), (f"  {trend}", "accent")])
         if chassis.problem:
             lines += problem_lines(chassis.problem, 5, width)
     flows_heading = " " * (9 - cell_len(tr("FLOWS"))) + tr("FLOWS")

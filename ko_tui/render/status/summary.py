@@ -5,6 +5,8 @@ from __future__ import annotations
 from collections.abc import Iterator
 from typing import TYPE_CHECKING, NamedTuple
 
+from rich.cells import cell_len
+
 from ko_tui.i18n import join, plural, tr
 from ko_tui.render.lines import Line, Piece
 from ko_tui.render.status.databases import NARROW
@@ -50,6 +52,13 @@ def summary_line(health: Health, width: int) -> Line:
     return pieces
 
 
+def with_version(summary: Line, health: Health, width: int) -> Line:
+    """Return a summary line with the versions of Kube-OVN at its end, if they are known and fit."""
+    gap = "  " if width < NARROW else "   "
+    line: Line = [*summary, (f"{gap}Kube-OVN {visible(', '.join(health.versions))}", "dim")]
+    return line if health.versions and sum(cell_len(piece[0]) for piece in line) <= width else summary
+
+
 def age_lines(health: Health) -> list[Line]:
     """Return a line for each reason why a repeated status has results that are not current."""
     return [[(f" {visible(text)}", "dim")] for text in age_notes(health)]
@@ -82,8 +91,9 @@ def _figures(health: Health) -> Iterator[_Figure]:
 
 def _node_figure(health: Health) -> _Figure:
     """Return how many of the nodes that were queried, or have a fault, are healthy, and the number of the others."""
+    working = health.working_nodes()
     known = [
-        chassis.is_healthy for chassis in health.chassis if chassis.was_queried or not chassis.is_healthy
+        chassis.node in working for chassis in health.chassis if chassis.was_queried or not chassis.is_healthy
     ]
     figure = _ratio(tr("nodes"), known)
     if others := len(health.chassis) - len(known):

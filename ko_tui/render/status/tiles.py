@@ -21,6 +21,7 @@ from ko_tui.backend.status.model import LOAD_BALANCERS, NODE_CONDITIONS, PORTS
 from ko_tui.backend.status.node_rules import MAX_NB_CFG_LAG
 from ko_tui.backend.status.raft_state import is_unknown, leads
 from ko_tui.backend.status.services import EMPTY_SERVICE
+from ko_tui.backend.status.timeline import extend_timeline
 from ko_tui.i18n import plural, tr
 from ko_tui.render.glyphs import glyphs
 from ko_tui.render.lines import BLANK, Line, Piece, cut, padded
@@ -75,7 +76,9 @@ def tile(name: str, assessment: Assessment, width: int, height: int, *, old: boo
     if old:
         return Tile([_faded(line) for line in lines], "unknown", "")
     footer = plural(count, "{count} problem", "{count} problems") if count else ""
-    return Tile(lines, worst(str(problem.severity) for problem in problems), footer)
+    state = worst(str(problem.severity) for problem in problems)
+    # The rows do not count every kind of problem, so they may all have ticks.
+    return Tile(lines, state, f"{sign(state)[0]} {footer}" if state == "critical" else footer)
 
 
 def _tile_lines(name: str, assessment: Assessment, width: int, height: int) -> list[Line]:
@@ -107,12 +110,13 @@ def _databases_tile(health: Health, now: float, width: int) -> list[Line]:
 
 
 def _last_election(health: Health, now: float) -> Line:
-    leaders = filter(leads, health.all_members)
-    ages = [leader.status.election_won_ms for leader in leaders]
-    last = min((age for age in ages if age is not None), default=None)
-    if last is None:
+    """Return the time of the last election. The timeline has it: the age that a member reported may be old."""
+    leaders = [member for member in health.all_members if leads(member)]
+    if all(leader.status.election_won_ms is None for leader in leaders):
         return BLANK
-    when = clock_time(now - last / 1000) if last < DAY * 1000 else age_text(last)
+    timeline = extend_timeline(health.timeline, health)
+    age = health.taken_at - max(terms[-1].since for terms in timeline.leaders.values() if terms)
+    when = clock_time(now - age) if age < DAY else age_text(round(age * 1000))
     return [(tr("elected {when}", when=when), "dim")]
 
 
@@ -314,13 +318,21 @@ def _faulty_objects(health: Health, test: Callable[[str], bool]) -> list[str]:
 
 
 def _faulty_ports(health: Health) -> list[str]:
-    owners = (item.owner.path for item in health.drift.differences if "port" in item.facts and is_fault(item))
-    return list(dict.fromkeys([*_faulty_objects(health, lambda key: key.startswith("port.")), *owners]))
+    """Return the pods whose ports have a fault; for a port without a pod, its own name."""
+    faults = (fault.object or fault_name(fault) for fault in health.faults if fault.key.startswith("port."))
+    differences = (item for item in health.drift.differences if item.owner.kind == "Pod" and is_fault(item))
+    return list(dict.fromkeys([*faults, *(item.owner.path for item in differences if "port" in item.facts)]))
 
 
 def _stale_services(health: Health) -> list[str]:
     differences = health.drift.differences
     return list(dict.fromkeys(item.owner.path for item in differences if item.key == "drift.service"))
+
+
+def _lacking_balancers(health: Health) -> list[str]:
+    """Return the Subnets and Vpcs that lack a load balancer."""
+    differences = health.drift.differences
+    return list(dict.fromkeys(item.owner.path for item in differences if item.case == "balancer"))
 
 
 def _ports_line(health: Health) -> Line:
@@ -338,6 +350,8 @@ def _services_line(health: Health, assessment: Assessment) -> Line:
         return signed("warning", plural(count, "{count:,} stale Service", "{count:,} stale Svcs"))
     if count := len(_faulty_objects(health, LOST_ENDPOINTS.__eq__)):
         return signed("warning", plural(count, "{count:,} Service down", "{count:,} Svcs down"))
+    if _lacking_balancers(health):
+        return signed("warning", tr("LB missing"))
     if LOAD_BALANCERS in health.unread:
         return signed("unknown", tr("Services unread"))
     if count := len(empty_services(health)):
@@ -358,6 +372,7 @@ def _pod_details(assessment: Assessment) -> Iterator[Line]:
         ("warning", "DNS", [] if assessment.dns_age else without_dns),
         ("warning", tr("port"), _faulty_ports(overview.health)),
         ("warning", tr("stale"), _stale_services(overview.health)),
+        ("warning", tr("no LB"), _lacking_balancers(overview.health)),
         ("info", tr("empty"), empty_services(overview.health)),
     ):
         yield from ([sign(state), (f" {padded(note, 6)}", "dim"), (one_line(name), "")] for name in names[:3])

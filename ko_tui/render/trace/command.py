@@ -15,11 +15,13 @@ from ko_tui.backend.trace.reports import (
     PlanReport,
     SimulatorOutput,
     TraceReport,
+    UnsentReport,
 )
 from ko_tui.i18n import tr
+from ko_tui.render.glyphs import glyphs
 from ko_tui.render.lines import BLANK
 from ko_tui.render.page import Block, Page, Unfolded, Verbatim
-from ko_tui.render.trace.commands import command_lines, trace_command
+from ko_tui.render.trace.commands import command_lines, next_step_lines, trace_command
 from ko_tui.render.trace.path import path_lines
 from ko_tui.render.trace.plan import packet_lines
 from ko_tui.render.trace.verdict import entry_point_lines, note_lines, return_path_piece, verdict_line
@@ -37,6 +39,8 @@ def render_trace(report: AnyTraceReport, query: TraceOptions, page: Page) -> Ite
             from ko_tui.render.trace.stages import explained_trace_lines  # a plain trace lists no stages
 
             yield from explained_trace_lines(report.explained, page.width)
+        case UnsentReport():
+            yield from _unsent_output(report)
         case PlanReport():
             yield [(visible(report.line), "strong")]
             yield from packet_lines(report.plan)
@@ -53,6 +57,12 @@ def render_trace(report: AnyTraceReport, query: TraceOptions, page: Page) -> Ite
         from ko_tui.render.trace.why_not import why_not_lines  # only --why-not needs it
 
         yield from [BLANK, *why_not_lines(report.why_not)]
+
+
+def _unsent_output(report: UnsentReport) -> Iterator[Block]:
+    yield [(f"{glyphs().bad} {visible(report.headline)}", "bad")]
+    yield [(tr("The gateway does not reply to the sender, so the packet is never sent."), "strong")]
+    yield Unfolded(next_step_lines(finding.next_step for finding in report.findings)[1:])
 
 
 def _raw_output(result: TraceResult, query: TraceOptions) -> Iterator[Block]:

@@ -31,7 +31,12 @@ def command_lines(result: TraceResult, *, next_steps: bool = True, commands: boo
         step.text for step in failed.parts[-1].diagnosis.next_steps if next_steps or step.key != "why_not"
     ]
     lines = _command_section(text_for("ui.commands"), shell_commands(result)) if commands else []
-    return lines + _command_section(text_for("ui.next"), steps)
+    return lines + next_step_lines(steps)
+
+
+def next_step_lines(steps: Iterable[str]) -> list[Line]:
+    """Return the section with the next steps, after a blank line."""
+    return _command_section(text_for("ui.next"), steps)
 
 
 def _command_section(title: str, commands: Iterable[str]) -> list[Line]:

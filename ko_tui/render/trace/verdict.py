@@ -29,8 +29,13 @@ _OPTION = regex(rf"(?:{'|'.join(_OPTION_COMMANDS)}|--ct)(?![\w-])|--engine ")
 
 
 def verdict_line(explained: ExplainedTrace, return_path: ReturnPath | None = None) -> Line:
-    """Return the verdict after its sign, and the closest flows of a drop. A lost reply makes it a warning."""
-    sign, tone = _verdict_sign(explained.verdict, is_reply_lost=bool(return_path and return_path.why))
+    """Return the verdict after its sign, and the closest flows of a drop.
+
+    A lost reply makes it a warning, and so does a policy that is not in force.
+    """
+    is_reply_lost = bool(return_path and return_path.why)
+    is_warning = is_reply_lost or (explained.skips_policy and explained.arrives)
+    sign, tone = _verdict_sign(Verdict.PARTLY if is_warning else explained.verdict)
     verdict, detail = verdict_sentences(explained)
     line: list[Piece] = [(f"{sign} {verdict}", tone)]
     if detail:
@@ -38,7 +43,7 @@ def verdict_line(explained: ExplainedTrace, return_path: ReturnPath | None = Non
     return line
 
 
-def _verdict_sign(verdict: Verdict, *, is_reply_lost: bool) -> Piece:
+def _verdict_sign(verdict: Verdict) -> Piece:
     signs = glyphs()
     by_verdict: dict[Verdict, Piece] = {
         Verdict.DELIVERED: (signs.ok, "good"),
@@ -47,7 +52,7 @@ def _verdict_sign(verdict: Verdict, *, is_reply_lost: bool) -> Piece:
         Verdict.LEFT: (signs.arrow, "accent"),
         Verdict.PARTLY: (signs.warn, "warn"),
     }
-    return by_verdict.get(Verdict.PARTLY if is_reply_lost else verdict, (signs.unknown, "warn"))
+    return by_verdict.get(verdict, (signs.unknown, "warn"))
 
 
 def verdict_sentences(explained: ExplainedTrace) -> tuple[str, str]:

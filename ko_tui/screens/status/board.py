@@ -114,7 +114,7 @@ class Board(Vertical):
         self.problems.show_blocks(blocks, subjects.index(previous) if previous in subjects else 0)
         if not blocks:
             part.show_changed([self.model.no_problems()])
-        _set_footer(part, tr("{count:,} in all", count=len(blocks)) if len(blocks) > height else "")
+        _set_footer(part, tr("{count:,} entries", count=len(blocks)) if len(blocks) > height else "")
 
     def _draw_trends(self, part: StatusPart) -> None:
         if self.model is not None and part.size:

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Sequence
+from collections.abc import Hashable, Iterable, Sequence
 from contextlib import suppress
 from typing import TYPE_CHECKING, ClassVar
 
@@ -78,8 +78,11 @@ class StatusScreen(OverviewScreen):
         if self.ko.settings.network_tests and "tests" not in self.tasks:
             self.run_task("tests", self._run_tests, self._show_tests)
         if fresh or now() - self._changes_read_at > CHANGE_SECONDS:
-            self._changes_read_at = now()
-            self.run_task("changes", _read_changes, self._show_changes)
+            self._load_changes()
+
+    def _load_changes(self) -> None:
+        self._changes_read_at = now()
+        self.run_task("changes", _read_changes, self._show_changes)
 
     def _run_tests(self, session: Session, cancel: Cancel) -> Finding:
         # The first paint must not wait for the backend. The same applies to the other imports in functions.
@@ -99,6 +102,8 @@ class StatusScreen(OverviewScreen):
         self._draw()
 
     def show_result(self, result: Overview) -> None:
+        if self.overview is not None and _differences(result) != _differences(self.overview):
+            self._load_changes()  # a write has probably caused or ended one
         self.trace_connections(self._show_traced)
         self._show_overview(result)
         show_guide(self, "status")
@@ -196,6 +201,11 @@ class StatusScreen(OverviewScreen):
         lines = health_lines(self.health, self.app.size.width)
         extra = [entry.check for entry in self.board.entries if entry.check not in self.health.findings]
         return "\n".join([*map(plain, lines), "", *map(finding_text, extra)])
+
+
+def _differences(overview: Overview) -> set[Hashable]:
+    health = overview.health
+    return {difference.identity for difference in health.drift.differences} if health else set()
 
 
 def _read_changes(session: Session, cancel: Cancel) -> RecentChanges | None:

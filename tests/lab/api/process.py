@@ -28,8 +28,7 @@ class Program:
 
     def __init__(self, process: asyncio.subprocess.Process, terminal: int | None = None) -> None:
         self._process, self._terminal = process, terminal
-        self._loop = asyncio.get_running_loop()
-        _programs.add(self)
+        _transports[process._transport] = asyncio.get_running_loop()  # type: ignore[attr-defined]
 
     @classmethod
     async def start(
@@ -173,14 +172,15 @@ class Program:
             os.close(terminal)
 
 
-_programs: weakref.WeakSet[Program] = weakref.WeakSet()
+# A transport outlives its Program for as long as output is left unread.
+_transports = weakref.WeakKeyDictionary[asyncio.SubprocessTransport, asyncio.AbstractEventLoop]()
 
 
 def end_all() -> None:
     """End what still runs in this event loop: a pipe that outlives its loop fails whenever it is collected."""
-    for program in list(_programs):
-        if program._loop is asyncio.get_running_loop():
-            program._process._transport.close()  # type: ignore[attr-defined]
+    for transport, loop in list(_transports.items()):
+        if loop is asyncio.get_running_loop():
+            transport.close()
 
 
 def _check(prefix: Sequence[str], argv: Sequence[str], environment: dict[str, str]) -> None:

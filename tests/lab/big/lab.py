@@ -155,6 +155,7 @@ class BigLab(RunningLab):
         names = [node.name for node in self.shape.nodes]
         for daemon_set in daemon_pods:
             self.patch("DaemonSet", daemon_set, NAMESPACE, partial(_count_more_pods, len(names)))
+        self.patch("Subnet", "join", "", partial(_count_more_addresses, len(names)))
         for network in ("provider", "external"):
             self.patch("ProviderNetwork", network, "", partial(_extend_status, "readyNodes", names))
 
@@ -170,6 +171,12 @@ class BigLab(RunningLab):
 
 def _extend_status(field: str, names: Iterable[str], item: Object) -> None:
     item["status"][field] += names
+
+
+def _count_more_addresses(count: int, subnet: Object) -> None:
+    for family in ("v4", "v6"):
+        subnet["status"][f"{family}usingIPs"] += count
+        subnet["status"][f"{family}availableIPs"] -= count
 
 
 def _count_more_pods(count: int, daemon_set: Object) -> None:

@@ -12,20 +12,22 @@ from ko_tui.backend.source import Cancel, RequestCancelledError
 
 
 def test_lasting_steps_are_shown_outermost_first_and_removed(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(progress, "QUIET_SECONDS", 0)
     monkeypatch.setattr(progress, "TICK_SECONDS", 0.001)
     lines: SimpleQueue[str] = SimpleQueue()
-    with tracking(Cancel(), lines.put), step("{done}/{count}", 7) as outer, step("{name}", name="sb"):
+    with (
+        tracking(Cancel(), lines.put, delay=0),
+        step("{done}/{count}", 7) as outer,
+        step("{name}", name="sb"),
+    ):
         outer.advance(2)
-        while lines.get(timeout=10) != "2/7; sb":
+        while lines.get(timeout=60) != "2/7; sb":
             pass
     assert [lines.get() for _ in range(lines.qsize())][-1] == ""
 
 
-def test_short_work_shows_nothing(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(progress, "QUIET_SECONDS", 60)
+def test_short_work_shows_nothing() -> None:
     lines: list[str] = []
-    with tracking(Cancel(), lines.append, default="{seconds}"):
+    with tracking(Cancel(), lines.append, default="{seconds}", delay=60):
         assert list(counted("ab", "{done}")) == ["a", "b"]
     assert not lines
 

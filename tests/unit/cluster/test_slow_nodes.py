@@ -95,6 +95,6 @@ def test_a_leader_that_is_slower_than_the_followers_is_found(monkeypatch: pytest
         for pod in PODS
     ]
     with ThreadPoolExecutor(3) as pool:
-        chosen = leader.find_leader("sb", central, run, pool)
-    assert chosen.certain and chosen.pod.name == PODS[0].name and waits[0] == leader.HEAD_START
+        chosen = leader.find_leader("sb", central, run, pool, head_start=1.5)
+    assert chosen.certain and chosen.pod.name == PODS[0].name and waits[0] == 1.5
     assert waits[-1] is None, "it gets its whole time limit"

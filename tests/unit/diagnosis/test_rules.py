@@ -133,6 +133,12 @@ CASES = {
         PlainFacts(port_of(SERVER, chassis="uuid-node1"), nodes=NODES),
         Verdict.UNKNOWN,
     ),
+    "only_other_node": (
+        node_rules.claimed_by_other_node,
+        delivered(),
+        PlainFacts(port_of(SERVER, chassis="uuid-node1"), nodes=NODES, lacks_interface=True),
+        Verdict.DROPPED,
+    ),
     "no_ovn0": (
         node_rules.receiver_without_ovn0,
         delivered(OUTSIDE, to="node-node1"),

@@ -2,16 +2,20 @@
 
 from __future__ import annotations
 
+import re
+import shlex
 from collections.abc import Callable
 from typing import Any
 
 import pytest
+from msgspec.structs import replace
 
 from ko_tui.backend.drift.compare import cluster_drift
 from ko_tui.backend.drift.findings import difference_findings
 from ko_tui.backend.trace.request import parse_line
 from tests.changed_rows import ChangedCluster
 from tests.recordings import FOLDER, read_records
+from tests.saved import uncached
 
 POLICY = "Logical_Router_Policy"
 ROUTE = "Logical_Router_Static_Route"
@@ -63,7 +67,8 @@ def with_vip(balancer: str, vip: str, edit: Callable[[list[str]], list[str] | No
 def differences(cluster: ChangedCluster) -> set[str]:
     drift = cluster_drift(cluster.session)
     for finding in difference_findings(drift.differences, "kube-system"):
-        assert finding.effect and finding.next_step and "{" not in finding.title + finding.next_step
+        assert finding.effect and finding.next_step
+        assert not re.search(r"{\w+}", finding.title + finding.next_step)
     return {
         " ".join(filter(None, (item.key.removeprefix("drift."), item.case, item.owner.kind, item.owner.path)))
         for item in (*drift.differences, *drift.in_progress)
@@ -120,7 +125,9 @@ CHANGES: dict[str, Change] = {
         nexthops="100.64.0.9",
         external_ids=["map", [["node", "gone"], ["vendor", "kube-ovn"]]],
     ),
-    f"network_by_hand {POLICY} 9 ip4": on_router("ten-b", POLICY, priority=9, match="ip4", action="drop"),
+    f"network_by_hand drops {POLICY} 9 ip4": on_router(
+        "ten-b", POLICY, priority=9, match="ip4", action="drop"
+    ),
     "network_by_hand NAT snat 10.60.0.0/24": on_router(
         "ten-b", "NAT", type="snat", logical_ip="10.60.0.0/24", external_ip="203.0.113.9"
     ),
@@ -130,6 +137,20 @@ CHANGES: dict[str, Change] = {
 @pytest.mark.parametrize("expected", CHANGES)
 def test_a_changed_row_names_its_owner_and_its_effect(shared: ChangedCluster, expected: str) -> None:
     assert new_differences(shared, CHANGES[expected]) == {expected}
+
+
+@pytest.mark.parametrize(
+    ("columns", "settings"),
+    [({"tag": 7}, ["tag=100"]), ({"tag": 7, "tag_request": 7}, ["tag=100", "tag_request=[]"])],
+)
+def test_the_fix_for_a_vlan_has_an_argument_for_each_column(
+    shared: ChangedCluster, columns: dict[str, int], settings: list[str]
+) -> None:
+    shared.set(SWITCH_PORT, "localnet.under-net", **columns)
+    drift = cluster_drift(shared.session)
+    shared.undo()
+    (fix,) = (item.facts["fix"] for item in (*drift.differences, *drift.in_progress) if item.column == "tag")
+    assert shlex.split(str(fix).partition("localnet.under-net")[2]) == settings
 
 
 def test_another_valid_mac_address_is_no_difference(shared: ChangedCluster) -> None:
@@ -264,3 +285,35 @@ def test_a_node_with_two_addresses_of_one_family_is_not_checked(shared: ChangedC
     unchecked = cluster_drift(shared.session).unchecked
     shared.undo()
     assert "Node" in {item.kind for item in unchecked}
+
+
+def test_a_lost_reply_names_the_missing_row() -> None:
+    cluster = ChangedCluster()
+    session = cluster.session
+    south = uncached(session).database("sb")
+    flows = south.table("Logical_Flow").containing('"ip4.dst == 10.18.0.0/24"')
+    lost = [("Logical_Flow", row["_uuid"], None) for row in flows if row["priority"] == 31000]
+    uncached(session)._databases["sb"] = south.changed(lost)
+    without(POLICY, '"ip4.dst == 10.18.0.0/24"')(cluster)
+    path = session.return_path(session.trace(session.plan(parse_line("central/batch default/client icmp"))))
+    assert path is not None
+    difference = path.result.diagnosis.network_difference
+    assert difference is not None and (difference.object, difference.title) == ("central-net", path.why)
+
+
+def test_a_source_route_to_the_router_itself_is_not_blamed(shared: ChangedCluster) -> None:
+    request = replace(parse_line("tenant-b/b1 198.51.100.7 icmp"), ct=("est,rpl",) * 4)
+    diagnosis = shared.session.trace(shared.session.plan(request)).diagnosis
+    assert diagnosis.next_steps[0].key == "own_hop"
+    assert "198.51.100.7" in diagnosis.causes[0].title
+
+
+def test_a_trace_to_a_peer_names_what_the_peering_lacks() -> None:
+    cluster = ChangedCluster()
+    assert not trace_notes(cluster, "tenant-b/b1 tenant-a/a1 icmp")
+    spec = {
+        "vpcPeerings": [{"remoteVpc": "ten-a", "localConnectIP": "169.254.0.2/30"}],
+        "staticRoutes": [{"cidr": "10.50.0.0/16", "nextHopIP": "169.254.0.1", "policy": "policyDst"}],
+    }
+    cluster.edit_object("Vpc", "ten-b", lambda fields: fields["spec"].update(spec))
+    assert trace_notes(cluster, "tenant-b/b1 tenant-a/a1 icmp") == ["ten-b"]

@@ -9,13 +9,19 @@ import pytest
 
 from ko_tui.backend.drift import incremental, state
 from ko_tui.backend.drift.compare import cluster_drift
+from ko_tui.backend.drift.difference import Drift
 from ko_tui.backend.drift.findings import difference_findings
 from ko_tui.backend.finding import Severity
+from ko_tui.backend.inventory.endpoint_faults import differences_by_name
 from ko_tui.backend.reach.reachability import reach
+from ko_tui.backend.status.model import Health
 from ko_tui.backend.trace.plan import make_plan
 from ko_tui.backend.trace.request import check_request, parse_words
 from ko_tui.backend.trace.run import run_trace
+from ko_tui.ovn.explain.model import ExplainedTrace
+from ko_tui.ovn.output.trace_model import Trace
 from ko_tui.ovn.verdict import Verdict
+from ko_tui.render.trace.verdict import verdict_line
 from tests.changed_rows import ChangedCluster
 from tests.saved import uncached
 
@@ -155,6 +161,18 @@ CHANGES: dict[str, tuple[Change, str, str, list[str]]] = {
         "sg-db",
         ["pay-ments/db"],
     ),
+    "group without ACLs": (
+        lambda c: c.set("Port_Group", "ovn.sg.sg.db", acls=["set", []]),
+        "policy_too_closed",
+        "sg-db",
+        ["pay-ments/db"],
+    ),
+    "not in its group": (
+        lambda c: c.set("Port_Group", "ovn.sg.sg.db", ports=["set", []]),
+        "policy_too_closed",
+        "sg-db",
+        ["pay-ments/db"],
+    ),
     "not denied": (
         lambda c: c.set("Port_Group", DENY_ALL, ports=["set", []]),
         "policy_not_in_force",
@@ -206,6 +224,18 @@ def test_an_acl_made_by_hand_is_a_fault_by_its_effect(
     assert (difference.key, difference.owner.uuid, difference.affected) == (f"drift.{key}", uuid, pods)
 
 
+@pytest.mark.parametrize(
+    ("match", "pods"), [("ip4.src == 192.0.2.66", []), ("ip4.dst == 10.16.0.14", ["kube-system/coredns-1"])]
+)
+def test_a_drop_made_by_hand_marks_only_the_pods_that_it_singles_out(
+    cluster: ChangedCluster, match: str, pods: list[str]
+) -> None:
+    by_hand(cluster, "drop", match)
+    differences = [item for item in cluster_drift(cluster.session).differences if item.table == "ACL"]
+    assert len(differences) == 1
+    assert list(differences_by_name(Health(0.0, drift=Drift(differences)))) == pods
+
+
 def test_the_rows_of_a_deleted_policy() -> None:
     cluster = ChangedCluster()
     cluster.delete_object("NetworkPolicy", POLICY)
@@ -237,6 +267,8 @@ def test_traces_name_a_stale_peer_and_a_missing_one(cluster: ChangedCluster) -> 
     )
     assert (stale.verdict, missing.verdict) == (Verdict.DELIVERED, Verdict.DROPPED)
     assert [note.facts["difference"] for note in stale.notes] == ["drift.policy_too_open"]
+    flows = ExplainedTrace(Trace(""), Verdict.DELIVERED, "")
+    assert [verdict_line(result.applied_to(flows))[0][1] for result in (stale, allowed)] == ["warn", "good"]
     assert [cause.facts["difference"] for cause in missing.causes] == ["drift.policy_too_closed"]
     assert (allowed.notes, [cause.key for cause in blocked.causes]) == ([], ["network_policy"])
     to_dns = check_request(parse_words(["9lives/cat", "svc/kube-system/kube-dns", "udp", "53"]))

@@ -17,7 +17,6 @@ from ko_tui.backend.status.drift import add_drift, drift_checks
 from ko_tui.backend.status.model import Health
 from ko_tui.errors import KoError
 from ko_tui.ovn.object_ref import ObjectRef
-from ko_tui.util.clock import now
 from tests.changed_rows import ChangedCluster
 from tests.saved import uncached
 
@@ -91,11 +90,10 @@ def test_pods_that_cannot_be_listed_give_no_finding_and_no_tick(error: KoError, 
 
 @pytest.mark.parametrize(("age", "seconds", "has_lasted"), [(1, 20, False), (1, 30, True), (-3600, 10, True)])
 def test_an_object_that_is_always_new_does_not_hide_a_difference(
-    age: int, seconds: int, has_lasted: bool
+    age: int, seconds: int, has_lasted: bool, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    cluster: Any = SimpleNamespace(
-        live=True, source=SimpleNamespace(clock_ahead=age - now())
-    )  # at ``age`` after 1970
+    monkeypatch.setattr("ko_tui.backend.cluster.clock.now", lambda: age)  # seconds after 1970
+    cluster: Any = SimpleNamespace(live=True, source=SimpleNamespace(clock_ahead=0.0))
     item = KubeObject(Metadata("web", creation_timestamp="1970-01-01T00:00:00Z"))
     difference = replace(leftover("a"), inputs=[item])
     sightings = Sightings()

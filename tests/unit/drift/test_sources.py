@@ -5,7 +5,7 @@ from __future__ import annotations
 from types import SimpleNamespace
 from typing import Any
 
-from ko_tui.backend.drift.incremental import _list_in_parallel
+from ko_tui.backend.drift.incremental import list_in_parallel
 from ko_tui.backend.drift.sources import list_kind
 from ko_tui.backend.finding import quiet
 from ko_tui.backend.progress import tracking
@@ -23,5 +23,5 @@ def test_the_lists_end_with_their_task() -> None:
     task = Cancel()
     with tracking(task, quiet):
         list_kind(cluster, "Pod")
-        _list_in_parallel(cluster, ["Pod"])
+        list_in_parallel(cluster, ["Pod"])
     assert cancels == [task, task]

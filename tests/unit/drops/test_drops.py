@@ -258,12 +258,14 @@ def test_times() -> None:
 def test_a_span_counts_from_the_first_reading(monkeypatch: pytest.MonkeyPatch) -> None:
     waited: list[float] = []
     monkeypatch.setattr(Cancel, "wait", lambda _cancel, seconds: waited.append(seconds))
+    finished_at = float(int(now()))
+    monkeypatch.setattr("ko_tui.backend.drops.query.now", lambda: finished_at)
     monkeypatch.setattr(
-        "ko_tui.backend.drops.query.read_drop_counters", lambda *_, **__: DropReport(now() - 2)
+        "ko_tui.backend.drops.query.read_drop_counters", lambda *_, **__: DropReport(finished_at - 2)
     )  # it took two seconds
     monkeypatch.setattr("ko_tui.backend.query.check_need", lambda *_: None)
     main([ON_MODEL, "drops", "--for", "6s"])
-    assert 3 < waited[0] <= 4
+    assert waited[0] == 4
 
 
 def test_columns_of_packets_stay_where_they_are() -> None:

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from ko_tui.backend.history.connection_history import StateChange, _join_steps
+from ko_tui.backend.history.connection_history import StateChange, _join_steps, _without_first_steps
 from ko_tui.ovn.explain.changes import ObjectChange
 from ko_tui.ovn.object_ref import ObjectRef
 
@@ -26,3 +26,15 @@ def test_the_steps_of_one_change_with_the_same_outcome_are_one_state() -> None:
         (4, "verdict 4"),
         (5, "verdict 5"),
     ]
+
+
+def test_a_change_is_listed_only_with_the_outcome_that_it_altered() -> None:
+    states = [
+        state(1, False, 5),
+        state(2, False, 7),
+        state(3, True, 7),
+        state(4, False, 9),
+        state(5, True, 9),
+    ]
+    assert [kept.time for kept in _without_first_steps(states)] == [1, 3, 4, 5]
+    assert _without_first_steps(states[:1]) == states[:1]

@@ -49,13 +49,17 @@ def named(cause: PossibleCause, **objects: dict[str, Any]) -> list[ObjectChange]
         (written(LATER, generation=2), EARLIER, EARLIER, "Pod"),
         (written(THEN - 1, generation=2), THEN, EARLIER, "Pod"),
         (written(THEN - 1, generation=2), EARLIER, THEN, "Pod"),
+        (written(EARLIER, generation=2), EARLIER, THEN, "Namespace"),
+        (written(THEN - 1, generation=1), EARLIER, THEN, "Namespace"),
+        (written(LATER, generation=2), EARLIER, THEN, "Pod"),
+        (written(EARLIER, generation=1), THEN, THEN, "Pod"),
     ],
 )
-def test_a_policy_is_named_if_only_it_was_edited_then(
+def test_a_policy_or_namespace_is_named_if_only_it_was_edited_then(
     policy: dict[str, Any], pod: float, namespace: float, kind: str
 ) -> None:
     cause = change("NetworkPolicy", "in", selection=PodSelection(POD, ["no longer a peer"]))
-    (edit,) = named(cause, networkpolicies=policy, pods=written(pod), namespaces=written(namespace))
+    edit, *_ = named(cause, networkpolicies=policy, pods=written(pod), namespaces=written(namespace))
     assert edit.object.kind == kind
 
 
@@ -87,3 +91,22 @@ def test_a_pod_that_left_a_service_is_first_if_it_shows_why(
     pod = written(EARLIER, labels={"app": app}) | {"status": {"conditions": [condition]}}
     first, *_ = named(cause, pods=pod, services=written(service) | {"spec": {"selector": {"app": "api"}}})
     assert (first.object.kind, first.parts[-1]) == (kind, text)
+
+
+@pytest.mark.parametrize(
+    ("pod", "plural", "replicas", "time", "kinds"),
+    [
+        ("cart-6bb7bd8c47-64bms", "deployments", 0, THEN - 31, ["Deployment", "Pod"]),
+        ("cart-6bb7bd8c47-64bms", "deployments", 1, THEN, ["Pod"]),
+        ("cart-6bb7bd8c47-64bms", "deployments", 0, LATER, ["Pod"]),
+        ("cart-2", "statefulsets", 2, THEN, ["StatefulSet", "Pod"]),
+        ("cart-1", "statefulsets", 2, THEN, ["Pod"]),
+        ("cart-0", "deployments", 0, THEN, ["Pod"]),
+    ],
+)
+def test_a_workload_is_first_if_its_scaling_deleted_the_pod(
+    pod: str, plural: str, replicas: int, time: float, kinds: list[str]
+) -> None:
+    workload = written(time) | {"spec": {"replicas": replicas}}
+    changes = named(change("Pod", pod, existence=-1), **{plural: workload})
+    assert [entry.object.kind for entry in changes] == kinds

@@ -9,12 +9,17 @@ from typing import Any
 
 import msgspec
 import pytest
+from msgspec.structs import replace
 
 from ko_tui.backend.cluster.options import SessionOptions
 from ko_tui.backend.session import open_session
 from ko_tui.ovn.explain.changes import find_changes
 from ko_tui.ovn.explain.row_facts import STATUS_COLUMNS
-from ko_tui.ovn.explain.southbound_changes import find_binding_changes, find_chassis_changes
+from ko_tui.ovn.explain.southbound_changes import (
+    find_binding_changes,
+    find_chassis_changes,
+    find_released_ports,
+)
 from ko_tui.ovn.ovsdb.database import Database
 from ko_tui.ovn.ovsdb.history import History, Transaction
 from ko_tui.ovn.ovsdb.schema import ColumnType
@@ -78,6 +83,21 @@ def test_a_load_balancer_that_is_taken_off_a_router_is_named(databases: tuple[Da
     assert (change.object.name, change.parts) == ("ten-a", ["Logical_Router ten-a load_balancer: removed d1"])
 
 
+def test_a_port_on_another_switch_is_a_change_of_its_pod(databases: tuple[Database, Database]) -> None:
+    north = databases[0]
+    switches = {row["name"]: row for row in north.table("Logical_Switch").rows()}
+    port = next(row for row in north.table("Logical_Switch_Port").rows() if row["name"] == "client.default")
+    rows = {
+        row["_uuid"]: {"ports": ["set", [["uuid", uuid] for uuid in {*row["ports"]} ^ {port["_uuid"]}]]}
+        for row in (switches["ovn-default"], switches["join"])
+    }
+    (change,) = find_changes(history(north, (1.0, {"Logical_Switch": rows})), {}).listed
+    assert (change.object.path, change.parts) == (
+        "default/client",
+        ["switch changed from ovn-default to join"],
+    )
+
+
 def bindings_of_a_node(south: Database) -> tuple[list[str], list[Any], list[Any]]:
     """Return the UUIDs of the port bindings of kube-ovn-worker, its chassis, and another chassis."""
     chassis = {row["hostname"]: row["_uuid"] for row in south.table("Chassis").rows()}
@@ -116,6 +136,22 @@ def test_a_lost_binding_is_listed_unless_the_port_moves_or_goes(
     assert [change.parts[0] for change in find_binding_changes(south)] == expected
 
 
+def test_only_a_release_or_a_move_of_the_given_ports_is_a_cause(databases: tuple[Database, Database]) -> None:
+    south = databases[1]
+    ports, own, other = bindings_of_a_node(south)
+    name = (south.table("Port_Binding").get(ports[0]) or {})["logical_port"]
+
+    def causes(*values: list[Any]) -> list[str]:
+        steps = ((1.0, {"Port_Binding": {port: {"chassis": value} for port in ports}}) for value in values)
+        log = history(south, *steps)
+        changes = find_released_ports(log.transactions[-1], log.at(len(values) - 1), log.at(), {name})
+        return [change.parts[0] for change in changes]
+
+    assert causes(NONE) == ["no longer bound to kube-ovn-worker"]
+    assert causes(other) == ["moved from kube-ovn-worker to kube-ovn-worker2"]
+    assert causes(NONE, own) == []
+
+
 def test_a_chassis_that_is_removed_with_its_bindings_is_two_lines(
     databases: tuple[Database, Database],
 ) -> None:
@@ -126,3 +162,37 @@ def test_a_chassis_that_is_removed_with_its_bindings_is_two_lines(
     assert chassis.object.name == bindings.object.name == "kube-ovn-worker"
     assert chassis.parts == ["chassis removed"]
     assert bindings.parts[0].startswith(f"{len(ports)} ports, such as ")
+
+
+def row_with(north: Database, table: str, text: str) -> dict[str, Any]:
+    (row,) = north.table(table).containing(text)
+    return row
+
+
+@pytest.mark.parametrize("order", [1, -1])
+def test_an_edit_by_hand_is_not_lost_in_another(databases: tuple[Database, Database], order: int) -> None:
+    north = databases[0]
+    switch = next(row for row in north.table("Logical_Switch").rows() if row["name"] == "priv-net")
+    policy = row_with(north, "Logical_Router_Policy", '"ip4.dst == 10.17.0.0/24"')
+    first, second = [
+        {"Logical_Switch": {switch["_uuid"]: {"load_balancer": NONE}}},
+        {"Logical_Router_Policy": {policy["_uuid"]: None}},
+    ][::order]
+    listed = find_changes(history(north, (1.0, first), (1.5, second), comment="ovn-nbctl: x"), {}).listed
+    assert [(change.object.name, len(change.parts)) for change in listed] == [("priv-net", 1)] * 2
+
+
+@pytest.mark.parametrize(("comment", "pods", "edits"), [("ovn-nbctl: lsp-del", 0, 2), ("", 1, 0)])
+def test_a_port_deleted_by_hand_is_not_a_deleted_pod(
+    databases: tuple[Database, Database], comment: str, pods: int, edits: int
+) -> None:
+    table = "Logical_Switch_Port"
+    uuid = row_with(databases[0], table, '"web-1.shop"')["_uuid"]
+    port = {"name": "web-1.shop", "external_ids": ["map", [["pod", "shop/web-1"]]]}
+    log = history(databases[0], (1.0, {table: {uuid: None}}), (6.0, {table: {uuid[::-1]: port}}))
+    deletion, creation = log.transactions
+    changes = find_changes(replace(log, transactions=[replace(deletion, comment=comment), creation]), {})
+    assert (changes.pods_added, changes.pods_removed) == (pods, pods)
+    assert [(change.object.path, change.existence) for change in changes.listed] == [
+        ("shop/web-1", 0)
+    ] * edits

@@ -51,7 +51,9 @@ def test_a_cell_tells_what_is_not_certain(columns: list[GridColumn]) -> None:
 def test_files(columns: list[GridColumn]) -> None:
     assert grid_csv(columns, "namespace").splitlines()[2] == "vpc2,no,no"
     page = grid_html(columns, "namespace")
-    assert '<td class="bad" title="' in page and "No load balancer of VPC vpc2 serves" in page
+    assert (
+        '<td class="bad" title="' in page and "No load balancer of subnet vpc2-net (VPC vpc2) serves" in page
+    )
     (first, _) = to_json(summarize_grid(columns, "namespace"))
     cells = json.loads(json.dumps(first["from"]))
     assert cells["vpc2"]["reached"] == 0 and "vpc2/tenant-a" in next(iter(cells["vpc2"]["reasons"].values()))

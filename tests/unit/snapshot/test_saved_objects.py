@@ -5,10 +5,12 @@ from __future__ import annotations
 import msgspec
 import pytest
 
+from ko_tui.backend.cluster.kinds import LAST_APPLIED
 from ko_tui.backend.objects import KubeObject, Metadata
 from ko_tui.backend.snapshot.save import _Saver, _to_save
 from ko_tui.backend.source import KUBE_OVN_KINDS
 from ko_tui.backend.status.failed_pods import POD_EVENT_REASONS
+from ko_tui.backend.status.object_states.applied_subnets import applied_subnets
 from ko_tui.backend.views import Pod
 from tests.changed_model import changed_model
 
@@ -50,3 +52,32 @@ def test_the_bgp_password_of_a_nat_gateway_is_not_saved() -> None:
     saved = _to_save(KUBE_OVN_KINDS["VpcNatGateway"], gateway)
     assert saved.spec == {"bgpSpeaker": {"asn": 65000}}
     assert saved.annotations and b"hunter2" not in msgspec.json.encode(saved)
+
+
+@pytest.mark.parametrize(
+    ("error", "is_kept"),
+    [
+        ('plugin type="kube-ovn" failed (add): RPC failed', True),
+        ('admission webhook "pod-ip-validating.kube-ovn.io" denied the request', True),
+        ('admission webhook "policy.example.com" denied the request', False),
+    ],
+)
+def test_an_event_of_any_object_keeps_only_an_error_of_kube_ovn(error: str, is_kept: bool) -> None:
+    cluster = changed_model()
+    saver = _Saver(cluster, cluster, None, with_pod_logs=True, log_error=None)  # type: ignore[arg-type]
+    event = KubeObject(
+        Metadata("web", namespace="shop"), reason="FailedCreate", message=f"{MESSAGE}: {error}"
+    )
+    assert saver._event_to_save(event).message == error * is_kept
+
+
+@pytest.mark.parametrize("redact", [False, True])
+def test_a_pod_keeps_only_the_subnets_of_its_manifest(redact: bool) -> None:
+    cluster = changed_model()
+    saver = _Saver(cluster, cluster, None, with_pod_logs=not redact, log_error=None)  # type: ignore[arg-type]
+    subnets = {"ovn.kubernetes.io/logical_switch": "net1"}
+    manifest = {"metadata": {"annotations": {**subnets, "token": "hunter2"}}, "spec": {"hostname": "hunter2"}}
+    pod = KubeObject(Metadata("web", annotations={LAST_APPLIED: msgspec.json.encode(manifest).decode()}))
+    saved = saver._pod_to_save(pod)
+    assert applied_subnets(saved) == ({} if redact else subnets)
+    assert b"hunter2" not in msgspec.json.encode(saved)

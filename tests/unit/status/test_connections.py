@@ -8,9 +8,12 @@ import pytest
 from msgspec.structs import replace
 
 from ko_tui.backend.cluster.clock import cluster_now
+from ko_tui.backend.cluster.controller import controller_release
 from ko_tui.backend.cluster.endpoints import Endpoint
 from ko_tui.backend.cluster.port_bindings import port_bindings
+from ko_tui.backend.drift.compare import cluster_drift
 from ko_tui.backend.drift.difference import Drift, Unchecked
+from ko_tui.backend.drift.findings import difference_findings
 from ko_tui.backend.finding import Finding, Severity, caused_by, causes_first, is_consequence
 from ko_tui.backend.health import connections as traced
 from ko_tui.backend.health.consequences import Roots, connection_findings, without_false_intent
@@ -20,8 +23,9 @@ from ko_tui.backend.inventory.why import Why
 from ko_tui.backend.source import ENDPOINT_SLICES
 from ko_tui.backend.status.connections import FailedPodConnection, PodConnections, TargetCheck
 from ko_tui.backend.status.lost_endpoints import add_lost_endpoints
-from ko_tui.backend.status.model import Health, WaitingPod
+from ko_tui.backend.status.model import ComponentHealth, Health, WaitingPod
 from ko_tui.backend.status.pod_interface import compare_interfaces
+from ko_tui.backend.status.stopped_controller import with_stopped_controller
 from ko_tui.ovn.object_ref import ObjectRef
 from ko_tui.util.escaping import utc_time
 from tests.changed_model import NO_NODE, changed_model
@@ -92,6 +96,56 @@ def test_a_root_is_as_serious_as_its_consequences_and_comes_before_them() -> Non
         ("c", "critical", True),
         ("a", "warning", False),
     ]
+
+
+def test_what_a_stopped_controller_leaves_undone_is_below_it() -> None:
+    stopped = ComponentHealth("kube-ovn-controller", "Deployment", 0, 0, 0, 0)
+    root, stale, by_hand, lost = (
+        Finding(Severity.WARNING, key, key, next_step="advice")
+        for key in (
+            "component.kube-ovn-controller",
+            "drift.service",
+            "drift.acl_by_hand_drops",
+            "unreachable.dns",
+        )
+    )
+    findings = with_stopped_controller(Health(0.0, components=[stopped]), [root, stale, by_hand])
+    assert [(is_consequence(finding), finding.next_step) for finding in findings] == [
+        (False, "advice"),
+        (True, ""),
+        (False, "advice"),
+    ]
+    assert caused_by(lost, findings[1]).facts["caused_by"] == root.key
+    running = Health(0.0, components=[replace(stopped, wanted=3, available=1)])
+    assert with_stopped_controller(running, [root, stale]) == [root, stale]
+
+
+def test_the_release_is_known_without_a_pod_of_the_controller() -> None:
+    cluster = ChangedCluster()
+    for pod in cluster.session.app_pods("kube-ovn-controller"):
+        cluster.delete_object("Pod", pod.key)
+    assert not cluster.session.app_pods("kube-ovn-controller")
+    assert controller_release(cluster.session) == (1, 16)
+
+
+def test_a_service_with_none_of_its_endpoints_is_critical() -> None:
+    cluster = ChangedCluster()
+    vips = ["map", [["10.96.0.10:53", "10.16.0.99:53"]]]
+    cluster.set("Load_Balancer", "cluster-udp-loadbalancer", vips=vips)
+    drift = cluster_drift(cluster.session)
+    of_dns = [item for item in (*drift.differences, *drift.in_progress) if item.owner.name == "kube-dns"]
+    assert [finding.severity for finding in difference_findings(of_dns, "")] == [Severity.CRITICAL]
+
+
+def test_a_pod_with_an_unknown_connection_is_named() -> None:
+    checks = traced.check_connections(ChangedCluster().session, None).checks
+    assert {check.target: check.first_unknown for check in checks}["dns"] == "under/edge"
+
+
+def test_an_egress_policy_does_not_mark_the_destinations() -> None:
+    """9lives/cat may send only DNS queries, and the subnet of priv/vault is private."""
+    result = Why("default/client").run(ChangedCluster().session)
+    assert "connection.blocked" not in [finding.key for finding in result.findings]
 
 
 def test_an_unchanged_cluster_is_traced_once_and_a_large_one_on_request() -> None:

@@ -3,24 +3,32 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
+from contextlib import nullcontext
 from typing import Any
 
 import msgspec
 import pytest
 
 from ko_tui.backend.cluster.clock import cluster_now
+from ko_tui.backend.cluster.node_state import node_fault
 from ko_tui.backend.finding import Finding, Severity
 from ko_tui.backend.objects import KubeObject, Metadata
 from ko_tui.backend.snapshot.log_redaction import with_known_words
 from ko_tui.backend.snapshot.redaction import Redactor
-from ko_tui.backend.source import EVENTS, ForbiddenError, Listing, PodRef, Resource
+from ko_tui.backend.source import EVENTS, ApiUnavailableError, ForbiddenError, Listing, PodRef, Resource
 from ko_tui.backend.status.components import component_pods, read_components
 from ko_tui.backend.status.failed_pods import MAX_PODS, read_failed_pods
+from ko_tui.backend.status.faults import make_fault
+from ko_tui.backend.status.held_back import read_held_back
 from ko_tui.backend.status.installation import check_controller_log
-from ko_tui.backend.status.model import Health
+from ko_tui.backend.status.model import ChassisHealth, Health, UnreadyObject
+from ko_tui.backend.status.node_logs import rejected_flow_faults
+from ko_tui.backend.status.placement import read_omitted_nodes
 from ko_tui.backend.status.rules import evaluate_health
+from ko_tui.backend.status.schedule import NodeChoice
 from ko_tui.backend.views import Pod
 from ko_tui.ovn.explain.log_ending import log_ending
+from ko_tui.ovn.verdict import Verdict
 from ko_tui.util.escaping import utc_time
 from tests.changed_rows import ChangedCluster
 from tests.saved import uncached
@@ -310,3 +318,142 @@ def test_the_init_container_of_an_egress_gateway_is_read(
     (finding,) = broken.findings()
     assert (finding.key, finding.facts["message"]) == ("component.gateway", "gateway_hop")
     assert "10.60.0.1" in finding.evidence
+
+
+def test_a_probe_shows_that_the_database_is_standalone(broken: Broken) -> None:
+    running = {"running": {"startedAt": broken.ago(900)}}
+    pod = broken.fail("ovn-central", "a line\n", state=running, lastState={}, ready=False)
+    broken.warn(
+        "Unhealthy", 'Readiness probe failed: "cluster/status" is not a valid command\novn-appctl: error'
+    )
+    root, label = broken.findings(labels={"ovn-northd-leader": [(pod, False)]})
+    assert (root.facts["message"], label.facts["caused_by"]) == ("standalone", root.key)
+
+
+def omit(broken: Broken, name: str, count: int = 1, **spec: Any) -> list[str]:
+    """Change the template of a DaemonSet, delete its first pods, and return their nodes."""
+    pods = sorted(component_pods(broken.session, name), key=lambda pod: pod.node)[:count]
+    broken.changed.edit_object(
+        "DaemonSet", f"kube-system/{name}", lambda item: item["spec"]["template"]["spec"].update(spec)
+    )
+    for pod in pods:
+        broken.changed.delete_object("Pod", pod.key)
+        broken.changed.edit_object(
+            "Node", pod.node, lambda item: item["metadata"].update(creationTimestamp=broken.ago(900))
+        )
+    return [pod.node for pod in pods]
+
+
+def omitted(broken: Broken) -> list[tuple[str, str]]:
+    nodes = read_omitted_nodes(broken.session, read_components(broken.session))
+    return [(item.component, item.node) for item in nodes]
+
+
+def test_a_ready_node_on_which_kube_ovn_never_ran_has_another_network(broken: Broken) -> None:
+    (node,) = omit(broken, CNI, nodeSelector={"cni": "kube-ovn"})
+    assert omitted(broken) == [(CNI, node)]
+    broken.changed.edit_object("Node", node, lambda item: item["metadata"].update(annotations={}))
+    assert not omitted(broken)
+
+
+def test_a_selector_that_omits_a_node_is_the_cause(broken: Broken) -> None:
+    assert not omitted(broken)
+    (node,) = omit(broken, "ovs-ovn", nodeSelector={"datapath": "kernel"})
+    broken.fail(CNI, "waiting for ovs ready\n")
+    nodes = read_omitted_nodes(broken.session, read_components(broken.session))
+    root, *effects = broken.findings(
+        omitted=nodes, chassis=[ChassisHealth(node, False)], not_ready={node: "network not ready"}
+    )
+    assert (root.key, root.facts["objects"]) == ("daemonset.omits", [node])
+    assert "datapath=kernel" in root.evidence
+    assert [effect.facts.get("caused_by") for effect in effects] == [root.key] * 3
+
+
+@pytest.mark.parametrize(
+    ("operator", "is_omitted"), [("Exists", True), ("DoesNotExist", False), ("Gt", False)]
+)
+def test_an_affinity_that_omits_a_node(broken: Broken, operator: str, is_omitted: bool) -> None:
+    terms = {"nodeSelectorTerms": [{"matchExpressions": [{"key": "rack", "operator": operator}]}]}
+    affinity = {"nodeAffinity": {"requiredDuringSchedulingIgnoredDuringExecution": terms}}
+    (node,) = omit(broken, CNI, affinity=affinity)
+    assert omitted(broken) == [(CNI, node)] * is_omitted
+
+
+def test_a_windows_node_needs_no_pod(broken: Broken) -> None:
+    (node,) = omit(broken, CNI)
+    broken.changed.edit_object(
+        "Node", node, lambda item: item["metadata"]["labels"].update({"kubernetes.io/os": "windows"})
+    )
+    assert not omitted(broken)
+
+
+@pytest.mark.parametrize(("count", "expected"), [(1, 0), (3, 3)])
+def test_taints_count_for_the_pinger_only_if_it_has_no_pod(broken: Broken, count: int, expected: int) -> None:
+    taints = [{"key": "dedicated", "effect": "NoSchedule"}]
+    for node in omit(broken, "kube-ovn-pinger", count, tolerations=[]):
+        broken.changed.edit_object("Node", node, lambda item: item["spec"].update(taints=taints))
+    assert len(omitted(broken)) == expected
+
+
+@pytest.mark.parametrize(("cidr", "cause"), [("172.18.0.0/16", "object.not_ready"), ("10.16.0.0/16", None)])
+def test_a_rejected_subnet_is_the_cause_for_nodes_inside_it(
+    broken: Broken, cidr: str, cause: str | None
+) -> None:
+    node = "kube-ovn-worker"
+
+    def reject(item: dict[str, Any]) -> None:
+        item["spec"]["cidrBlock"] = cidr
+        item["status"]["conditions"] = [{"type": "Validated", "status": "False"}]
+
+    broken.changed.edit_object("Subnet", "ovn-default", reject)
+    broken.changed.edit_object("Node", node, lambda item: item["metadata"].update(annotations={}))
+    findings = broken.findings(
+        held_back=read_held_back(broken.session),
+        unready=[UnreadyObject("Subnet", "ovn-default")],
+        faults=[make_fault("node.no_port", node, node=node)],
+    )
+    assert {finding.key: finding.facts.get("caused_by") for finding in findings}["node.no_port"] == cause
+
+
+UNKNOWN_FIELD = 'match "flags.tunnel_rx == 1": Syntax error at `flags.tunnel_rx\' expecting field name.'
+
+
+@pytest.mark.parametrize(
+    ("is_older", "error", "is_fault"),
+    [
+        (True, UNKNOWN_FIELD, True),
+        (True, 'actions "next;": "next" action cannot advance beyond table 28.', True),
+        (True, 'match "ip4.src == $a": Syntax error at `$a\' expecting address set name.', False),
+        (False, UNKNOWN_FIELD, False),
+    ],
+)
+def test_flows_that_an_older_node_rejects(broken: Broken, is_older: bool, error: str, is_fault: bool) -> None:
+    pod = component_pods(broken.session, "ovs-ovn")[0]
+    if is_older:
+        broken.changed.edit_object(
+            "Pod", pod.key, lambda item: item["spec"]["containers"][0].update(image="kube-ovn:v1.15.1")
+        )
+    broken.logs[pod.name, "openvswitch", False] = (
+        f"2026-01-12T08:20:00.786Z|00025|lflow|WARN|error parsing {error}\n"
+    )
+    faults = list(rejected_flow_faults(broken.session, NodeChoice([pod.node]), None))
+    assert [fault.facts["own"] for fault in faults] == ["v1.15.1"] * is_fault
+    health = Health(0.0, chassis=[ChassisHealth(pod.node, True)], faults=faults)
+    assert bool(health.working_nodes()) is not is_fault
+    in_trace = node_fault(broken.session, pod.node)
+    assert (in_trace.verdict if in_trace else None) == (Verdict.UNKNOWN if is_fault else None)
+    assert len(broken.requests) == is_older
+
+
+@pytest.mark.parametrize(("tag", "is_read"), [("v1.15.1", True), ("v1.16.2-dpdk", False)])
+def test_the_log_of_an_older_node_is_needed(broken: Broken, tag: str, is_read: bool) -> None:
+    def time_out(*_: Any, **__: Any) -> bytes:
+        raise ApiUnavailableError("timed out")
+
+    pod = component_pods(broken.session, "ovs-ovn")[0]
+    broken.changed.edit_object(
+        "Pod", pod.key, lambda item: item["spec"]["containers"][0].update(image=f"mirror/kube-ovn:{tag}")
+    )
+    uncached(broken.session).logs = time_out
+    with pytest.raises(ApiUnavailableError) if is_read else nullcontext():
+        assert not list(rejected_flow_faults(broken.session, NodeChoice([pod.node]), None))

@@ -347,7 +347,7 @@ def test_a_blind_controller_is_told_from_a_dead_database() -> None:
     finding = evaluate_health(health)[0]
     assert (finding.key, finding.title) == (
         "controller.pods_wait",
-        "1 pod without an address, one for 54 min",
+        "1 pod has had no address for 54 min",
     )
     assert "renews its lease, the databases are healthy" in finding.evidence
     health.members["nb"] = cluster(1, "-no-quorum-25s").members["nb"]

@@ -57,7 +57,7 @@ def test_an_eip_without_its_gateway_stops_its_rules_too(monkeypatch: pytest.Monk
 def test_an_eip_that_gives_no_reason(monkeypatch: pytest.MonkeyPatch) -> None:
     (finding,) = found(monkeypatch, ovn_eips__eip7={"spec": {"type": "nat"}, "status": {"ready": False}})
     assert finding.title == "OvnEip eip7 is not ready"
-    assert "deployment/kube-ovn-controller | grep eip7" in finding.next_step
+    assert "app=kube-ovn-controller --tail=2000 | grep eip7" in finding.next_step
 
 
 def test_a_rule_names_what_it_translates(monkeypatch: pytest.MonkeyPatch) -> None:

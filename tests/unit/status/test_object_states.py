@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import json
 from collections.abc import Iterable
 from copy import deepcopy
 from typing import Any
@@ -9,6 +10,7 @@ from typing import Any
 import pytest
 from msgspec.structs import replace
 
+from ko_tui.backend.cluster.kinds import LAST_APPLIED
 from ko_tui.backend.source import ForbiddenError, Listing, Resource
 from ko_tui.backend.status import object_rules
 from ko_tui.backend.status.model import Health
@@ -297,3 +299,61 @@ def test_a_default_network_may_be_in_the_namespace_of_multus(network: str, is_mi
     }
     findings = summary(edited("attachment-deleted", {"Pod/shop/multi": annotations}, attachment))
     assert (("object.reference", "shop/multi") in findings) == is_missing
+
+
+@pytest.mark.parametrize(
+    ("used", "free", "expected"),
+    [
+        ("10.70.0.2-10.70.0.199,10.70.0.201-10.70.0.254", "", [("warning", 252)]),
+        ("10.70.0.2-10.70.0.21", "10.70.0.22-10.70.0.199", [("info", 20)]),
+        ("10.70.0.2-10.70.0.3", "10.70.0.4-10.70.0.199", []),
+        ("garbage-10.70.0.3", "", []),
+    ],
+)
+def test_used_addresses_without_an_owner(used: str, free: str, expected: list[tuple[str, int]]) -> None:
+    ranges = {"status|v4usingIPrange": used, "status|v4availableIPrange": free}
+    findings = object_findings(edited(PINNED_POD, {"Subnet//new-net": ranges}))
+    assert [(finding.severity, finding.facts["leaked"]) for finding in findings] == expected
+
+
+def test_a_duplicate_names_the_excluded_addresses_in_use() -> None:
+    twin = deepcopy(stuck_objects()[PINNED_POD].after.objects["IP//p1.shop"])
+    twin["metadata"]["name"] = "vm.shop"
+    twin["spec"] |= {"podName": "vm", "podType": "VirtualMachine"}
+    assert ("address.overlap", "new-net") in summary(edited(PINNED_POD, {}, twin))
+    without = edited(PINNED_POD, {"Subnet//new-net": {"spec|excludeIps": []}}, twin)
+    assert "address.overlap" not in dict(summary(without))
+
+
+@pytest.mark.parametrize(("wanted", "count"), [("other", 1), ("new-net", 0), ("other, new-net", 0), ("", 0)])
+def test_a_pod_in_another_subnet_than_its_manifest_names(wanted: str, count: int) -> None:
+    manifest = json.dumps({"metadata": {"annotations": {"ovn.kubernetes.io/logical_switch": wanted}}})
+    objects = edited(PINNED_POD, {"Pod/shop/p1": {f"metadata|annotations|{LAST_APPLIED}": manifest}})
+    assert summary(objects) == [("address.other_subnet", "shop/p1")] * count
+
+
+@pytest.mark.parametrize(
+    ("error", "last_seen", "cases"),
+    [
+        ('admission webhook "pod-ip-validating.kube-ovn.io" denied the request', JUST_BEFORE, [""]),
+        ('failed calling webhook "pod-ip-validating.kube-ovn.io": timeout', JUST_BEFORE, ["down"]),
+        ('admission webhook "pod-ip-validating.kube-ovn.io" denied the request', LONG_BEFORE, []),
+        ('admission webhook "policy.example.com" denied the request', JUST_BEFORE, []),
+    ],
+)
+def test_a_pod_that_the_webhook_refuses(error: str, last_seen: str, cases: list[str]) -> None:
+    event = {
+        "kind": "Event",
+        "metadata": {"name": "vm1.1", "namespace": "shop"},
+        "involvedObject": {"kind": "VirtualMachineInstance", "namespace": "shop", "name": "vm1"},
+        "type": "Warning",
+        "reason": "FailedCreate",
+        "message": f"Error creating pod: {error}",
+        "count": 5,
+        "lastTimestamp": last_seen,
+    }
+    webhook = {"Pod/shop/p1": {"metadata|labels|app": "kube-ovn-webhook"}}
+    findings = object_findings(edited(PINNED_POD, dict(webhook), event))
+    assert [(finding.object, finding.facts["case"]) for finding in findings] == [
+        ("shop/vm1", case) for case in cases
+    ]

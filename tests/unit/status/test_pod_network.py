@@ -8,9 +8,11 @@ import pytest
 from msgspec.structs import replace
 
 from ko_tui.backend.cluster.lookup import find_endpoint
-from ko_tui.backend.finding import PASSED
+from ko_tui.backend.events import Event
+from ko_tui.backend.finding import PASSED, make_finding
 from ko_tui.backend.inventory.why import explain_network
-from ko_tui.backend.status.pod_network import pod_network
+from ko_tui.backend.objects import KubeObject
+from ko_tui.backend.status.pod_network import _with_advice_of_error, pod_network
 from ko_tui.cli.entry import main
 from ko_tui.ovn.explain.state.outputs import explain_state
 from tests.changed_model import NO_NODE, Change, changed_model
@@ -133,3 +135,10 @@ def test_a_node_that_does_not_exist_is_the_cause() -> None:
         "critical",
         "Node gone does not exist",
     )
+
+
+def test_the_error_in_an_event_explains_a_missing_interface() -> None:
+    error = "configure nic failed network 192.168.100.10/24 with gateway 192.168.100.1 is not ready for interface eth0"
+    step = make_finding("pod.interface", port="a.under", node="node1")
+    explained = _with_advice_of_error(step, Event(KubeObject(message=SANDBOX + error)).plugin_error)
+    assert "192.168.100.1 " in explained.effect and explained.next_step != step.next_step

@@ -9,13 +9,17 @@ import pytest
 from rich.cells import cell_len
 
 from ko_tui.backend.cluster.cache import Cached
+from ko_tui.backend.cluster.routes import parse_links
+from ko_tui.backend.drift.difference import Difference, Drift
 from ko_tui.backend.finding import Finding, Severity
 from ko_tui.backend.health.consequences import Roots, connection_findings
 from ko_tui.backend.health.overview import Overview, RecentChanges
 from ko_tui.backend.operations.members import RaftMember
 from ko_tui.backend.status.connections import FailedPodConnection, PodConnections, TargetCheck
 from ko_tui.backend.status.faults import make_fault
+from ko_tui.backend.status.interfaces import tunnel_device_faults
 from ko_tui.backend.status.model import ChassisHealth, ComponentHealth, Health, NorthdHealth
+from ko_tui.backend.status.timeline import extend_timeline
 from ko_tui.ovn.explain.changes import ObjectChange
 from ko_tui.ovn.object_ref import ObjectRef
 from ko_tui.ovn.output.cluster_status import RaftStatus
@@ -200,3 +204,41 @@ def test_the_banner_of_the_past_keeps_the_way_back(width: int) -> None:
     text = past_text(datetime(2026, 12, 22, 6, 34), width, can_return=True)
     assert cell_len(text) == width
     assert ":at" in text
+
+
+@pytest.mark.parametrize(
+    ("key", "case", "kind", "expected"),
+    [
+        ("drift.service", "old", "Service", "✔▲"),
+        ("drift.subnet", "balancer", "Subnet", "✔▲"),
+        ("drift.port_security", "", "Pod", "▲✔"),
+    ],
+)
+def test_a_difference_counts_in_its_own_row(key: str, case: str, kind: str, expected: str) -> None:
+    difference = Difference(
+        key=key, case=case, type="missing", owner=ObjectRef(kind, "web"), table="", facts={"port": 80}
+    )
+    assert signs(model_of(overview(drift=Drift([difference]))), "pods")[1:] == expected
+
+
+def test_a_critical_problem_that_no_row_counts_marks_its_tile() -> None:
+    finding = Finding(Severity.CRITICAL, "drift.policy_not_in_force", "Not in force")
+    assert model_of(overview(findings=[finding])).tile("pods", 17, 3).footer.startswith("✖")
+
+
+def test_the_time_of_an_election_stays_while_the_members_are_not_queried_again() -> None:
+    first = overview(600)
+    assert first.health is not None
+    later = overview(members=first.health.members, timeline=extend_timeline(None, first.health))
+    assert model_of(later).tile("databases", 17, 3).lines == model_of(first).tile("databases", 17, 3).lines
+
+
+@pytest.mark.parametrize(
+    ("flags", "tunnel_type", "count"), [("", "geneve", 1), (",UP,LOWER_UP", "geneve", 0), ("", "vxlan", 0)]
+)
+def test_a_tunnel_device_that_is_down(flags: str, tunnel_type: str, count: int) -> None:
+    links = parse_links(
+        f"17: genev_sys_6081: <BROADCAST,MULTICAST{flags}> mtu 65000 qdisc noqueue master ovs-system"
+    )
+    faults = tunnel_device_faults("node1", links, tunnel_type)
+    assert [fault.facts["device"] for fault in faults] == ["genev_sys_6081"] * count

@@ -200,7 +200,7 @@ def test_a_headline_without_a_packet_has_the_plain_reason() -> None:
             "default/underlay default/client 02:00:00:00:00:01 icmp",  # its subnet has natOutgoing
             "The physical network has no route to 10.16.0.10",
         ),
-        ("vpc2/tenant-a svc/default/web tcp 80", "No load balancer of VPC vpc2 serves"),
+        ("vpc2/tenant-a svc/default/web tcp 80", "No load balancer of subnet vpc2-net (VPC vpc2) serves"),
         ("node//kube-ovn-worker svc/default/web tcp 80", "trace from the node to one of the Service's pods"),
         ("default/client svc/default/web tcp 80 ct=est", "so the packet stays untranslated"),
         ("default/multi default/multi@net1 icmp", "the packet stays in its kernel"),

@@ -13,6 +13,7 @@ from ko_tui.backend.reach.reachability import reach
 from ko_tui.backend.session import Session, open_session
 from ko_tui.backend.trace.next_hop import NoDestinationMacError
 from ko_tui.backend.trace.request import parse_line, parse_words
+from ko_tui.cli.entry import main
 from tests.changed_model import changed_model
 from tests.saved import MODEL_FILE, open_model
 
@@ -129,3 +130,17 @@ def test_a_receiver_whose_port_or_mac_address_ovn_lacks_is_named(column: str, va
     )
     explained = session.trace(session.plan(parse_line("default/client default/server tcp 80"))).explained
     assert cause in explained.headline
+
+
+def test_a_wrong_gateway_is_a_verdict_and_not_an_error(
+    capsys: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatch
+) -> None:
+    session = changed_model(
+        ("sb", "Port_Binding", "ovn-cluster-dhcp-net", {"mac": "00:00:00:63:d8:e3 10.17.0.254/16"})
+    )
+    monkeypatch.setattr(
+        "ko_tui.backend.trace.command.prepare_trace", lambda _, request, cancel: session.plan(request)
+    )
+    assert main(["--demo", "trace", "default/dhcp-pod", "default/client", "tcp", "80"]) == 1
+    printed = capsys.readouterr()
+    assert printed.out[0] in "✖x" and "10.17.0.254" in printed.out and "Wrong gateway" not in printed.err

@@ -13,7 +13,9 @@ from ko_tui.backend.objects import KubeObject, Metadata
 from ko_tui.backend.session import Session
 from ko_tui.backend.source import Resource
 from ko_tui.backend.trace.request import parse_line
-from tests.saved import open_model, uncached
+from ko_tui.ovn.verdict import Verdict
+from tests.changed_model import changed_model
+from tests.saved import uncached
 
 EIP = "198.51.100.5"
 LABELS = {"ovn.kubernetes.io/vpc-nat-gw": "true", "app": "vpc-nat-gw-gw1"}
@@ -34,7 +36,7 @@ def dnat(name: str, address: str, port: int = 80, *, ready: bool = True) -> Kube
 @pytest.fixture
 def model(monkeypatch: pytest.MonkeyPatch) -> Iterator[Session]:
     """The saved model, in which the pod default/server is a NAT gateway with two backends for port 80."""
-    session = open_model()
+    session = changed_model(("sb", "Port_Binding", "server.default", {"port_security": ["set", []]}))
     saved: Any = uncached(session)._saved
     more = {
         "iptables-eips": [KubeObject(Metadata(name="eip5"), spec={"natGwDp": "gw1"}, status={"ip": EIP})],
@@ -84,3 +86,8 @@ def test_a_port_without_a_rule(model: Session, port: int, step: str) -> None:
     with pytest.raises(NotTraceableError, match=f"has no DNAT rule for {EIP} and this port") as raised:
         model.plan(parse_line(f"203.0.113.1 {EIP} tcp {port}"))
     assert raised.value.next_step == step
+
+
+def test_rules_that_were_not_saved_give_no_verdict(model: Session) -> None:
+    diagnosis = model.trace(model.plan(parse_line(f"203.0.113.1 {EIP} tcp 80"))).diagnosis
+    assert (diagnosis.verdict, diagnosis.deciding.key) == (Verdict.UNKNOWN, "gateway_unread")

@@ -8,13 +8,17 @@ from tests.recordings import FOLDER, SUFFIX, load_recordings
 from tests.replay.replay import Outcome, replay
 from tests.replay.steps import step_of
 
+pytestmark = pytest.mark.early
 FILES = [
     (path.parent.name, path.name.removesuffix(SUFFIX))
     for path in sorted(FOLDER.glob(f"recordings/*/*{SUFFIX}"))
 ]
 MAX_UNPREDICTED = 0.05
-LOST_RACES = {"1.15": ["addresses/vip-new-load-balancer"], "1.16": ["addresses/vip-new-parents"]}
-"""Recordings in which the controller read a new Vip from a stale cache. what-if must have warned of that."""
+LOST_RACES = {
+    "1.15": ["addresses/vip-new-load-balancer"],
+    "1.16": ["addresses/vip-new-parents", "applications/inspection-route-table"],
+}
+"""Recordings in which the controller read a Vip or Subnet before its update. what-if must have warned of that."""
 
 
 def outcomes(release: str, file: str) -> dict[str, Outcome]:

@@ -137,20 +137,33 @@ def rewrite_advice(state: ClusterState, kind: str, item: KubeObject, missing: st
     if missing == "router_port":
         return _router_port_advice(state, item)
     if kind in OVN_NAT_KINDS:
-        return tr(
-            "Delete {kind} {name} and create it again. kube-ovn-controller does not rewrite a rule that is ready.",
-            kind=kind,
-            name=item.name,
-        )
+        return _nat_rule_advice(state, kind, item)
     # An annotation would only create an empty router or load balancer.
     if kind in ("Vpc", "VpcEgressGateway") and missing not in ("router", "balancer"):
         return resync_advice(f"{KINDS[kind].plural}.kubeovn.io", item.namespace, item.name)
     return restart_advice(state)
 
 
+def _nat_rule_advice(state: ClusterState, kind: str, rule: KubeObject) -> str:
+    """Return the advice for a NAT rule. The deletion of an OvnSnatRule never ends while its row is missing (1.16)."""
+    patch = ["--subresource=status", "--type=merge", "-p", "status: {ready: false}"]
+    return tr(
+        "Mark the rule as not ready, and restart kube-ovn-controller, which then writes it: {command} && "
+        "kubectl rollout restart -n {namespace} deployment kube-ovn-controller",
+        command=shlex.join(["kubectl", "patch", f"{KINDS[kind].plural}.kubeovn.io", rule.name, *patch]),
+        namespace=state.cluster.namespace,
+    )
+
+
 def _external_port_advice(state: ClusterState, vpc: KubeObject) -> str:
     if not gateway_nodes(map(Node, stable_objects(state, "Node"))):
         return tr("It needs a gateway node: kubectl label node NODE {label}=true", label=GATEWAY_LABEL)
+    if state.flags.enable_eip_snat and vpc.name == state.flags.cluster_router:
+        return tr(
+            "Check ConfigMap ovn-external-gw-config. Then restart kube-ovn-controller, which writes the port from "
+            "it: kubectl rollout restart -n {namespace} deployment kube-ovn-controller",
+            namespace=state.cluster.namespace,
+        )
     if vpc.status.get("enableExternal"):
         return tr(
             "Set enableExternal to false, and then to true again: kubectl edit vpc {name}", name=vpc.name

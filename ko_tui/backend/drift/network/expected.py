@@ -41,6 +41,7 @@ from ko_tui.backend.writers.vpc_external import put_bfd_port, put_wanted_ports
 from ko_tui.backend.writers.vpcs import own_routes, put_router
 from ko_tui.ovn.ovsdb.database import Database, Table
 from ko_tui.ovn.ovsdb.rows import Row
+from ko_tui.util.decoders import json_decoder
 
 _EXTERNAL_VPC_LABEL = (
     "ovn.kubernetes.io/vpc_external"  # its router belongs to another system, such as OpenStack
@@ -83,7 +84,7 @@ _ESSENTIALS: Mapping[str, Index[bytes]] = {
 
 
 def _decode_essentials(state: ClusterState, kind: str, name: str) -> list[KubeObject]:
-    items = (msgspec.json.decode(text, type=KubeObject) for text in state.lookup(_ESSENTIALS[kind], name))
+    items = (json_decoder(KubeObject).decode(text) for text in state.lookup(_ESSENTIALS[kind], name))
     return sorted(items, key=lambda item: item.name)
 
 

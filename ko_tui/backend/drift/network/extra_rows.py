@@ -8,7 +8,10 @@ from __future__ import annotations
 import shlex
 from collections.abc import Iterator, Sequence
 
+from msgspec.structs import replace
+
 from ko_tui.backend.cluster.addresses import split_addresses
+from ko_tui.backend.cluster.static_routes import POD_GATEWAY_PRIORITY
 from ko_tui.backend.drift.difference import Difference
 from ko_tui.backend.drift.network.effects import row_title
 from ko_tui.backend.drift.network.expected import (
@@ -17,7 +20,14 @@ from ko_tui.backend.drift.network.expected import (
     stable_object,
     stable_objects,
 )
-from ko_tui.backend.drift.network.rows import NAT, NetworkRowKey, attached_balancers, router_of, row_name
+from ko_tui.backend.drift.network.rows import (
+    NAT,
+    ROUTER_COLUMNS,
+    NetworkRowKey,
+    attached_balancers,
+    router_of,
+    row_name,
+)
 from ko_tui.backend.drift.releases import is_recorded
 from ko_tui.backend.drift.state import ClusterState, Index
 from ko_tui.backend.objects import KubeObject
@@ -34,7 +44,6 @@ from ko_tui.ovn.ovsdb.rows import Row
 
 TRANSIT_SWITCH_KEY = "interconn-ts"  # in other_config
 LEARNED_ROUTE_ID = "ic-learned-route"
-_POD_PRIORITY = 29250  # for a pod with an EIP or its own gateway
 _INTERCONNECTION_PRIORITY = 29500
 _OWNER_IDS = {EGRESS_GATEWAY_ID: "VpcEgressGateway", "subnet": "Subnet", "node": "Node"}
 
@@ -67,7 +76,7 @@ def compare_policy(state: ClusterState, row: Row) -> Iterator[Difference]:
     removal = ("lr-policy-del", key.parent, row["_uuid"])
     if not has_ids(row, VENDOR_IDS):
         yield _by_hand(key, row, effect)
-    elif row["priority"] not in (_POD_PRIORITY, _INTERCONNECTION_PRIORITY):
+    elif row["priority"] not in (POD_GATEWAY_PRIORITY, _INTERCONNECTION_PRIORITY):
         owners = [(kind, ids[name]) for name, kind in _OWNER_IDS.items() if name in ids]
         case = "" if _decides(state, row) else "unused"
         yield from _left_over(state, key, row, owners or [("Vpc", key.parent)], removal, effect, case)
@@ -136,7 +145,20 @@ def compare_router_port(state: ClusterState, row: Row) -> Iterator[Difference]:
     elif row["peer"] or "bfd-only" in row["options"]:
         yield from _left_over(state, key, row, [("Vpc", key.parent)], removal, networks)
     elif not _is_foreign_switch(state, switch := key.name.removeprefix(f"{key.parent}-")):
-        yield from _left_over(state, key, row, [("Subnet", switch)], removal, networks)
+        leftovers = _left_over(state, key, row, [("Subnet", switch)], removal, networks)
+        yield from (_as_former_router(state, difference, key.parent) for difference in leftovers)
+
+
+def _as_former_router(state: ClusterState, leftover: Difference, router: str) -> Difference:
+    """Return the leftover router port of a Subnet with a finding of its own, if the Subnet names another Vpc."""
+    item = stable_object(state, "Subnet", leftover.owner.name)
+    if (
+        item is None or Subnet(item).vpc == router or Subnet(item).vlan
+    ):  # many routers share an external subnet
+        return leftover
+    removal = ("--if-exists", "lsp-del", f"{item.name}-{router}", "--", "lrp-del", leftover.row)
+    facts = {"router": router, "vpc": Subnet(item).vpc, "command": _command(removal)}
+    return replace(leftover, key="drift.former_router", facts=facts)
 
 
 def _unwanted_key(state: ClusterState, table: str, row: Row, *kinds: str) -> NetworkRowKey | None:
@@ -235,10 +257,14 @@ def _is_in_use(state: ClusterState, kind: str, name: str) -> bool:
 
 def _by_hand(key: NetworkRowKey, row: Row, detail: str = "") -> Difference:
     """Return a row that may belong to another system, such as OpenStack. Its advice therefore removes nothing."""
+    vpc = ObjectRef("Vpc", key.parent) if key.table in ROUTER_COLUMNS else None
+    if vpc:
+        key = key._replace(parent=tr("the router of Vpc {name}", name=vpc.name))
     return Difference(
         key="drift.network_by_hand",
+        case="drops" if key.table == POLICY and row["action"] == "drop" else "",
         type="unowned",
-        owner=ObjectRef(key.table, key.name, row["_uuid"]),
+        owner=ObjectRef(key.table, key.name, row["_uuid"], owner=vpc),
         table=key.table,
         row=key.name,
         uuid=row["_uuid"],

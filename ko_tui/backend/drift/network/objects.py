@@ -210,10 +210,10 @@ class _Subject:
             return {}
         record = key.name if key.table in (SWITCH_PORT, ROUTER_PORT, ROUTER, BALANCER) else row["_uuid"]
         if column == "tag":
-            setting = vlan_setting(self._state.cluster, key.name, int(expected or 0))
+            settings = shlex.split(vlan_setting(self._state.cluster, key.name, int(expected or 0)))
         else:
-            setting = f'{column}="{expected}"' if ":" in expected else f"{column}={expected or '[]'}"
-        command = shlex.join(["kubectl", "ko", "nbctl", "set", key.table, record, setting])
+            settings = [f'{column}="{expected}"' if ":" in expected else f"{column}={expected or '[]'}"]
+        command = shlex.join(["kubectl", "ko", "nbctl", "set", key.table, record, *settings])
         return {"fix": tr("Set it in OVN: {command}", command=command)}
 
     def _networks_behind(self, key: NetworkRowKey, wanted: Row) -> list[str]:

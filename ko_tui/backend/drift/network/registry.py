@@ -18,11 +18,11 @@ NETWORK_COMPARISONS = (
     for_objects("VpcNatGateway", gateways.compare_nat_gateway),
     for_rows(ROUTER_PORT, gateways.compare_gateway_nodes, ("name", "gateway_chassis")),
     for_rows(ROUTE, gateways.compare_learned_route),
+    for_rows(ROUTER_PORT, extra_rows.compare_router_port),
     *(
         for_rows(table, partial(extra_rows.compare_datapath, table), ("name", "external_ids"))
         for table in (ROUTER, SWITCH)
     ),
-    for_rows(ROUTER_PORT, extra_rows.compare_router_port),
     for_rows(POLICY, extra_rows.compare_policy),
     for_rows(ROUTE, extra_rows.compare_route),
     for_rows(NAT, extra_rows.compare_nat),

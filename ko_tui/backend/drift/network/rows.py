@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable, Iterator, Mapping
 from typing import NamedTuple
 
+from ko_tui.backend.drift.ports import SWITCH_OF_PORT
 from ko_tui.backend.drift.state import ClusterState, Index
 from ko_tui.backend.writers.load_balancers import BALANCER
 from ko_tui.backend.writers.subnet_options import DHCP
@@ -119,17 +120,11 @@ def find_rows(state: ClusterState, key: NetworkRowKey) -> list[Row]:
     index = _UNNAMED.get(key.table)
     uuids = list(state.lookup(index, key.name)) if index else [state.uuid_of(key.table, key.name)]
     if key.table == SWITCH_PORT:
-        ports = state.shared(_switch_ports, key.parent)
-        uuids = [uuid for uuid in uuids if uuid in ports]
+        uuids = [uuid for uuid in uuids if key.parent in state.lookup(SWITCH_OF_PORT, uuid)]
     elif key.parent:
         uuids = [uuid for uuid in uuids if key.parent in state.lookup(_ROUTERS, uuid)]
     columns = {BALANCER: ("protocol",), ROUTER: ("enabled",), SWITCH: ("name",)}.get(key.table, ())
     return [row for uuid in uuids if (row := state.row(key.table, uuid, columns))]
-
-
-def _switch_ports(state: ClusterState, switch: str) -> frozenset[str]:
-    row = state.named(SWITCH, switch, ("ports",))
-    return frozenset(row["ports"] if row else ())
 
 
 def attached_balancers(state: ClusterState, table: str, name: str) -> set[str]:

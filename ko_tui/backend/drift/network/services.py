@@ -158,13 +158,15 @@ def _compare_backends(
     service: Service, entry: ServiceVip, balancer: str, actual: set[str]
 ) -> Iterator[Difference]:
     vip = _title(entry.vip, entry.protocol)
-    if stale := sorted(actual.difference(entry.targets)):
+    stale = sorted(actual.difference(entry.targets))
+    case = "old" if stale else "some"
+    if entry.targets and actual.isdisjoint(entry.targets):
+        case = "none"
+    if stale:
         seen = tr("{vip} still has {backends}", vip=vip, backends=_first(stale))
-        yield replace(_difference(service, entry, balancer, "old", "stale", seen), actual=",".join(stale))
+        yield replace(_difference(service, entry, balancer, case, "stale", seen), actual=",".join(stale))
     if missing := sorted(set(entry.targets) - actual):
         seen = tr("{vip} lacks {backends}", vip=vip, backends=_first(missing))
-        extent = "some" if actual else "none"
-        case = "old" if stale else extent
         yield replace(
             _difference(service, entry, balancer, case, "missing", seen), expected=",".join(missing)
         )

@@ -26,8 +26,10 @@ from ko_tui.ovn.simulate.packet_state import EMPTY
 from ko_tui.ovn.versions import DEFAULT
 
 BY_HAND = "drift.policy_rows_by_hand"
+IS_GENERAL = "is_general"
+"""The fact that a drop singles out no pod. Only traces show for which of them it matters."""
 _ETHERNET_TYPES = {"ip4": 0x0800, "ip6": 0x86DD}
-_PARENTS = {
+ACL_PARENTS = {
     table: Index(table, lambda row: ((acl, row["_uuid"]) for acl in row["acls"]), ("acls",))
     for table in (GROUPS, SWITCHES)
 }
@@ -39,7 +41,7 @@ def compare_acl(state: ClusterState, row: Row) -> Iterator[Difference]:
     if acl is None:
         return
     rule = AclRule.of_row(acl)
-    for table, index in _PARENTS.items():
+    for table, index in ACL_PARENTS.items():
         for parent in filter(None, (state.row(table, uuid) for uuid in state.lookup(index, acl["_uuid"]))):
             pods = _affected_pods(state, rule, table, parent)
             fault = "drift.acl_by_hand_drops" if rule.drops else "drift.acl_by_hand_allows"
@@ -53,8 +55,13 @@ def compare_acl(state: ClusterState, row: Row) -> Iterator[Difference]:
                 actual=str(rule),
                 seen=tr("{acl} on {table} {name}", acl=str(rule), table=table, name=parent["name"]),
                 affected=pods,
-                facts={"uuid": acl["_uuid"]},
+                facts={"uuid": acl["_uuid"], IS_GENERAL: rule.drops and _applies_to_all(state, pods, parent)},
             )
+
+
+def _applies_to_all(state: ClusterState, pods: list[str], parent: Row) -> bool:
+    members = {pod_key(nic) for port in parent["ports"] if (nic := running_nic(state, port))}
+    return len(pods) > 1 and members.issubset(pods)
 
 
 def _affected_pods(state: ClusterState, rule: AclRule, table: str, parent: Row) -> list[str]:

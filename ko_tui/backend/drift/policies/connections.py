@@ -7,6 +7,7 @@ from collections.abc import Iterable, Iterator
 from ko_tui.backend.cluster.addresses import in_networks
 from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.endpoints import Endpoint
+from ko_tui.backend.cluster.packet_findings import POLICY_DRIFT
 from ko_tui.backend.cluster.question import question
 from ko_tui.backend.drift.compare import THIS_QUESTION, cluster_drift
 from ko_tui.backend.drift.difference import Difference
@@ -19,8 +20,6 @@ from ko_tui.backend.drift.policies.targets import pod_key
 from ko_tui.backend.finding import Finding, Severity
 from ko_tui.backend.writers.northbound import TrafficDirection
 from ko_tui.i18n import tr
-
-POLICY_DRIFT = "policy_drift"  # the key of the finding for a connection
 
 
 class PolicyDifferences:

@@ -4,10 +4,12 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
 
+from msgspec.structs import replace
+
 from ko_tui.backend.cluster.addresses import split_addresses
 from ko_tui.backend.cluster.endpoints import Endpoint
 from ko_tui.backend.drift.difference import Difference
-from ko_tui.backend.drift.policies.acls import acl_rows
+from ko_tui.backend.drift.policies.acls import NOT_IN_FORCE, TOO_CLOSED, acl_rows
 from ko_tui.backend.drift.policies.groups import GROUPS, FilterScope, GroupComparison, policy_difference
 from ko_tui.backend.drift.policies.targets import PORTS, pod_key, pod_nics, running_nic
 from ko_tui.backend.drift.releases import RECORDED_RELEASES
@@ -50,9 +52,18 @@ def compare_security_group(state: ClusterState, group: KubeObject) -> Iterator[D
     own = next(comparisons)
     if own.acl_changes:
         own = next((other for other in comparisons if not other.acl_changes), own)
-    yield from own.differences()
-    if running and own.group:
-        yield from _deny_all_differences(state, group, running)
+    of_deny_all = list(_deny_all_differences(state, group, running)) if running else []
+    drops_the_rest = not of_deny_all and all(len(nic.security_groups) == 1 for nic in running)
+    for difference in own.differences():
+        is_cut_off = drops_the_rest and difference.key == NOT_IN_FORCE and _lacks_all_rules(difference)
+        yield replace(difference, key=TOO_CLOSED) if is_cut_off else difference
+    if own.group:
+        yield from of_deny_all
+
+
+def _lacks_all_rules(difference: Difference) -> bool:
+    """Return whether no ACL of a group applies to a pod, which leaves the port group that drops all its traffic."""
+    return difference.table == GROUPS or (difference.table == "ACL" and not difference.expected)
 
 
 def compare_deny_all(state: ClusterState, row: Row) -> Iterator[Difference]:

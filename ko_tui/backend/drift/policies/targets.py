@@ -16,6 +16,7 @@ from ko_tui.backend.writers.policies.workloads import ovn_nics, pod_addresses
 
 _Selector = Mapping[str, Any] | None
 PORTS = "Logical_Switch_Port"
+MAX_NAMESPACES = 10  # whose pods are listed one by one, if not all pods are needed
 
 
 def _label_entries(pod: KubeObject) -> Iterator[tuple[Hashable, str]]:
@@ -110,7 +111,7 @@ def _interconnection_ips(state: ClusterState, name: str) -> Sequence[str]:
 def _select_in(state: ClusterState, namespace: str, pod_selector: bytes) -> _Selection:
     selector = msgspec.json.decode(pod_selector)
     candidates: Iterable[KubeObject | None]
-    if labels := selector.get("matchLabels"):
+    if state.has_all("Pod") and (labels := selector.get("matchLabels")):
         keys = min((state.lookup(_BY_LABEL, (namespace, label)) for label in labels.items()), key=len)
         candidates = (state.object("Pod", key) for key in keys)
     else:
@@ -121,9 +122,11 @@ def _select_in(state: ClusterState, namespace: str, pod_selector: bytes) -> _Sel
 
 def _select_across(state: ClusterState, namespace_selector: bytes, pod_selector: bytes) -> _Selection:
     namespaces = state.shared(_select_namespaces, namespace_selector)
-    for label in (msgspec.json.decode(pod_selector).get("matchLabels") or {}).items():
-        with_label = state.lookup(_BY_LABEL, label)
-        namespaces = namespaces.intersection(with_label)
+    if state.has_all("Pod") or len(namespaces) > MAX_NAMESPACES:
+        state.items("Pod")  # one list in place of many
+        for label in (msgspec.json.decode(pod_selector).get("matchLabels") or {}).items():
+            with_label = state.lookup(_BY_LABEL, label)
+            namespaces = namespaces.intersection(with_label)
     parts = [state.shared(_select_in, namespace, pod_selector) for namespace in sorted(namespaces)]
     return _Selection(
         [pod for part in parts for pod in part.pods], [nic for part in parts for nic in part.nics]

@@ -15,6 +15,7 @@ import msgspec
 from ko_tui.backend.source import SourceInfo
 from ko_tui.errors import UsageError, reason_of
 from ko_tui.i18n import encode_phrase, tr
+from ko_tui.util.decoders import json_decoder
 from ko_tui.util.escaping import utc_time
 from ko_tui.util.files import locked, replace_file, state_path, writable
 
@@ -105,7 +106,7 @@ def journal_path(info: SourceInfo) -> Path:
 def load(path: Path) -> RestoreJournal | None:
     """Return the journal of a cluster's last restore, finished or not, or None. Raises UsageError."""
     try:
-        return msgspec.json.decode(path.read_bytes(), type=RestoreJournal)
+        return json_decoder(RestoreJournal).decode(path.read_bytes())
     except FileNotFoundError:
         return None
     except (OSError, msgspec.DecodeError) as error:

@@ -13,6 +13,7 @@ from msgspec.structs import replace
 from ko_tui.i18n import tr
 from ko_tui.ovn.ovsdb.file import loads
 from ko_tui.ovn.ovsdb.records import DatabaseFileError, records
+from ko_tui.util.decoders import json_decoder
 
 FileKind = Literal["clustered", "standalone", "unusable"]
 NB_FILE = "ovnnb_db.db"
@@ -89,7 +90,7 @@ def _scan_records(node: str, content: bytes) -> MemberFile:
         for magic, body in records(stream, tr("the file")):
             if magic == "CLUSTER":
                 kind = "clustered"
-                term, index = _advance(term, index, msgspec.json.decode(body, type=_RaftRecord))
+                term, index = _advance(term, index, json_decoder(_RaftRecord).decode(body))
             good = stream.tell()
     except DatabaseFileError as error:
         problem = error.what

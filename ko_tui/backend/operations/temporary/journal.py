@@ -20,6 +20,7 @@ from ko_tui.backend.source import (
     Resource,
 )
 from ko_tui.i18n import encode_phrase, plural, tr
+from ko_tui.util.decoders import json_decoder
 from ko_tui.util.files import locked, replace_file, state_path, writable
 
 KINDS = (PODS, SERVICES, DAEMONSETS)
@@ -118,7 +119,7 @@ def read_journals() -> tuple[list[RunJournal], set[str]]:
     running: set[str] = set()
     for path in sorted(directory().glob("*.json")):
         with contextlib.suppress(OSError, msgspec.DecodeError):
-            journal = msgspec.json.decode(path.read_bytes(), type=RunJournal)
+            journal = json_decoder(RunJournal).decode(path.read_bytes())
             if journal.path != path:
                 continue
             with locked(path) as is_free:

@@ -16,8 +16,8 @@ from ko_tui.backend.cluster.controller import controller_flags
 from ko_tui.backend.cluster.endpoints import has_port
 from ko_tui.backend.finding import Finding
 from ko_tui.backend.objects import KubeObject
-from ko_tui.backend.status.faults import make_fault, make_object_fault
-from ko_tui.backend.status.object_states.lists import ObjectLists
+from ko_tui.backend.status.faults import join_first, make_fault, make_object_fault
+from ko_tui.backend.status.object_states.lists import ObjectLists, kubectl_command
 from ko_tui.backend.views import Node, Pod, Subnet
 from ko_tui.i18n import tr
 
@@ -57,6 +57,15 @@ class AddressRanges:
         """Return the ranges of entries that are an address or ``FIRST..LAST``."""
         ends = (entry.split("..") for entry in entries)
         return cls([(packed(addresses[0]), packed(addresses[-1])) for addresses in ends])
+
+    @property
+    def size(self) -> int:
+        """The number of addresses."""
+        return sum(
+            int.from_bytes(last, "big") - int.from_bytes(first, "big") + 1
+            for first, last in self._ranges
+            if first and len(first) == len(last)
+        )
 
     def __bool__(self) -> bool:
         return bool(self._ranges)
@@ -119,6 +128,7 @@ def address_faults(objects: ObjectLists) -> Iterator[Finding]:
     """Yield a fault for each address that an object should not have."""
     subnets = {subnet.name: _SubnetRanges(subnet) for subnet in accepted_subnets(objects)}
     excluded = []
+    with_duplicates = set()
     for claim in _assigned(objects):
         if (ranges := subnets.get(claim.subnet)) is None:
             continue
@@ -129,6 +139,10 @@ def address_faults(objects: ObjectLists) -> Iterator[Finding]:
                 excluded.append(claim)
         elif objects.is_settled(claim.item) and objects.is_settled(first.item):
             yield from _unusable_faults(first, claim, ranges)
+            if first.item is not claim.item:
+                with_duplicates.add(claim.subnet)
+    for name in sorted(with_duplicates):
+        yield from _overlap_faults(subnets[name])
     yield from _excluded_faults(objects, excluded, subnets)
 
 
@@ -221,6 +235,26 @@ def _claim_fault(key: str, claim: _Claim, ranges: str, case: str = "") -> Findin
 def _duplicate_fault(first: _Claim, second: _Claim) -> Finding:
     holders = ", ".join(describe_holder(claim.kind, claim.item) for claim in (first, second))
     return make_fault("address.duplicate", first.address, holders, about="", subnet=first.subnet)
+
+
+def _overlap_faults(ranges: _SubnetRanges) -> Iterator[Finding]:
+    """Yield a fault if ``excludeIps`` covers addresses of pods. Without a duplicate, that is usually intended."""
+    covered = [
+        f"{claim.address} ({pod_of(claim.item)})"
+        for claim in ranges.owners.values()
+        if claim.kind == "IP" and pod_of(claim.item) and claim.packed in ranges.excluded
+    ]
+    if covered:
+        subnet = ranges.subnet
+        seen = tr(
+            "{excluded} contains {addresses}",
+            excluded=", ".join(subnet.excluded_ips),
+            addresses=join_first(covered, ", "),
+        )
+        command = kubectl_command("edit", "Subnet", subnet.name)
+        yield make_object_fault(
+            "address.overlap", "Subnet", subnet.raw, seen, subnet=subnet.name, command=command
+        )
 
 
 def _excluded_faults(

@@ -1,7 +1,7 @@
 """Run the checks of objects, and keep only the faults that last.
 
 The kinds are listed at slightly different times, and the controller follows a deletion with a delay. So a fault counts
-only when it is found again: by a command after SETTLE_SECONDS, and on an open screen after GRACE_SECONDS.
+only when it is found again: by a command after a short wait, and on an open screen after GRACE_SECONDS.
 """
 
 from __future__ import annotations
@@ -16,12 +16,17 @@ from ko_tui.backend.finding import Finding
 from ko_tui.backend.source import KUBE_OVN_KINDS, Cancel, ForbiddenError, NotInSnapshotError
 from ko_tui.backend.status.model import Health
 from ko_tui.backend.status.object_states.addresses import address_faults, node_address_faults
+from ko_tui.backend.status.object_states.applied_subnets import applied_subnet_faults
 from ko_tui.backend.status.object_states.deletions import deletion_faults
 from ko_tui.backend.status.object_states.events import EventReader, event_faults
-from ko_tui.backend.status.object_states.ip_objects import counter_faults, orphan_faults, unrecorded_faults
+from ko_tui.backend.status.object_states.ip_objects import (
+    counter_faults,
+    leak_faults,
+    orphan_faults,
+    unrecorded_faults,
+)
 from ko_tui.backend.status.object_states.lists import ObjectLists
 from ko_tui.backend.status.object_states.references import reference_faults
-from ko_tui.backend.status.ports import SETTLE_SECONDS
 from ko_tui.errors import KoError
 from ko_tui.util.clock import now
 
@@ -36,6 +41,7 @@ CHECKS: Sequence[ObjectCheck] = (
     orphan_faults,
     unrecorded_faults,
     counter_faults,
+    leak_faults,
 )
 """The checks that compare objects of several kinds."""
 
@@ -72,6 +78,7 @@ class _ObjectStates:
                     *self._lasting_faults(cluster, objects, cancel),
                     *deletion_faults(objects),
                     *node_address_faults(objects),
+                    *applied_subnet_faults(objects),
                     *self._event_faults(objects, cancel),
                 ]
                 self._result = (faults, objects.errors)
@@ -101,8 +108,8 @@ class _ObjectStates:
 def _found_again(
     cluster: Cluster, by_check: dict[ObjectCheck, list[Finding]], cancel: Cancel | None
 ) -> Iterator[tuple[str, ...]]:
-    """Yield the faults that are still there after SETTLE_SECONDS."""
-    if (cancel or Cancel()).wait(SETTLE_SECONDS):
+    """Yield the faults that are still there after a short wait."""
+    if (cancel or Cancel()).wait(cluster.options.timing.settle):
         return
     with fresh_facts(), question():
         objects = ObjectLists(cluster, cancel)

@@ -9,7 +9,7 @@ from ko_tui.backend.events import Event
 from ko_tui.backend.finding import Finding
 from ko_tui.backend.objects import KubeObject
 from ko_tui.backend.source import EVENTS, KUBE_OVN_KINDS, Cancel
-from ko_tui.backend.status.faults import make_object_fault
+from ko_tui.backend.status.faults import make_fault, make_object_fault
 from ko_tui.backend.status.object_states.lists import ObjectLists, kubectl_command
 from ko_tui.backend.views import ObjectView
 from ko_tui.i18n import join, tr
@@ -20,6 +20,7 @@ MIN_REPEATS = (
 )
 REPEAT_SECONDS = 360.0  # client-go sends an event that keeps occurring at least every five minutes
 REREAD_SECONDS = 60.0
+_REFUSED = "type=Warning,reason=FailedCreate"  # of ReplicaSets, StatefulSets, DaemonSets, Jobs and VMs
 _SMALL_KINDS = [kind for kind in KUBE_OVN_KINDS if kind != "IP"]
 _NODE_REASONS = ("ConntrackFull", "UnregisterNetDevice")  # of node-problem-detector
 _CHECKED_REASONS = ("NodeAddressConflictWithSubnet",)  # addresses.py finds these in the objects
@@ -29,7 +30,7 @@ class EventReader:
     """Reads the Warning events of the namespaces that have those of nodes and of Kube-OVN's kinds.
 
     Events are not watched. A session reads them again, at most once a minute, only after an object has changed and
-    while an event repeats.
+    while an event repeats. If kube-ovn-webhook is installed, the failures to create a pod are read in all namespaces.
     """
 
     def __init__(self) -> None:
@@ -52,6 +53,8 @@ class EventReader:
                 )
                 for namespace in sorted(namespaces)
             ]
+            if _has_webhook(objects):
+                listings.append(objects.cluster.source.list(EVENTS, field_selector=_REFUSED, cancel=cancel))
             events = (Event(item) for listing in listings for item in listing.items)
             self._events = list(filter(_is_about_network, events))
             self._read_at = now()
@@ -60,9 +63,15 @@ class EventReader:
     def _is_due(self, objects: ObjectLists) -> bool:
         if now() - self._read_at < REREAD_SECONDS:
             return False
+        if now() - self._read_at >= REPEAT_SECONDS and _has_webhook(objects):
+            return True  # a refused object changes nothing
         return self._read_at <= self._changed_at + REREAD_SECONDS or any(
             objects.age(event.last_seen) < REPEAT_SECONDS for event in self._events
         )
+
+
+def _has_webhook(objects: ObjectLists) -> bool:
+    return any(pod.metadata.labels.get("app") == "kube-ovn-webhook" for pod in objects.of_kind("Pod"))
 
 
 def _version(objects: ObjectLists) -> Hashable:
@@ -81,12 +90,17 @@ def event_faults(objects: ObjectLists, events: Sequence[Event]) -> Iterator[Find
         if event.count >= MIN_REPEATS and objects.age(event.last_seen) < REPEAT_SECONDS:
             latest[event.object_kind, event.object_key] = event
     for (kind, key), event in latest.items():
+        if event.webhook_error:
+            yield _webhook_fault(event, objects.cluster.namespace)
+            continue
         item = objects.by_key(kind).get(key)
         if item is not None and not _is_resolved(event, item):
             yield _event_fault(kind, item, event)
 
 
 def _is_about_network(event: Event) -> bool:
+    if event.webhook_error:
+        return True
     if event.object_kind != "Node":
         return event.object_kind in KUBE_OVN_KINDS and event.object_group == "kubeovn.io"
     # kube-ovn-cni gives the name of its node as the component.
@@ -105,13 +119,25 @@ def _is_resolved(event: Event, item: KubeObject) -> bool:
     )
 
 
-def _event_fault(kind: str, item: KubeObject, event: Event) -> Finding:
-    seen = tr(
-        "{count} times, last at {time} UTC: {text}",
-        count=event.count,
-        time=event.last_seen[11:19],
-        text=join(": ", filter(None, (event.reason, event.message))),
+def _repeated(event: Event, text: str) -> str:
+    return tr(
+        "{count} times, last at {time} UTC: {text}", count=event.count, time=event.last_seen[11:19], text=text
     )
+
+
+def _webhook_fault(event: Event, namespace: str) -> Finding:
+    return make_fault(
+        "object.webhook",
+        event.object_key,
+        _repeated(event, event.webhook_error),
+        case="" if event.webhook_error.startswith("admission") else "down",
+        kind=event.object_kind,
+        namespace=namespace,
+    )
+
+
+def _event_fault(kind: str, item: KubeObject, event: Event) -> Finding:
+    seen = _repeated(event, join(": ", filter(None, (event.reason, event.message))))
     return make_object_fault(
         "object.event",
         kind,

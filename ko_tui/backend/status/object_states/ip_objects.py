@@ -11,10 +11,11 @@ from collections.abc import Iterator
 from ko_tui.backend.finding import Finding
 from ko_tui.backend.objects import KubeObject
 from ko_tui.backend.status.clock import STARTUP_SECONDS
-from ko_tui.backend.status.faults import make_object_fault
+from ko_tui.backend.status.faults import join_first, make_object_fault
 from ko_tui.backend.status.object_states.addresses import (
     ADDRESS_FIELDS,
     RESERVED_LABEL,
+    AddressRanges,
     accepted_subnets,
     excluded_ranges,
     packed,
@@ -25,6 +26,7 @@ from ko_tui.backend.status.object_states.references import needs_network
 from ko_tui.backend.views import Pod, Subnet
 from ko_tui.i18n import tr
 
+MIN_LEAKED = 8  # the status of a subnet can miss the last few changes
 _OWN_ADDRESSES = 2  # of a subnet: for u2oInterconnection and for the multicast querier
 _SUBNET_LABEL = "ovn.kubernetes.io/subnet"
 
@@ -133,6 +135,53 @@ def counter_faults(objects: ObjectLists) -> Iterator[Finding]:
         actual = in_ips + others[subnet.name]
         if _is_miscounted(subnet, in_ips, actual) and _is_quiet(objects, subnet, own):
             yield _counter_fault(subnet, actual, objects.cluster.namespace)
+
+
+def leak_faults(objects: ObjectLists) -> Iterator[Finding]:
+    """Yield the subnets whose ranges of used addresses have many that no object has.
+
+    These ranges come from the controller's memory, and its counters from the objects. Redaction garbles a range.
+    """
+    if objects.cluster.info.is_redacted or not objects.has_all([*ADDRESS_FIELDS, "Pod"]):
+        return
+    for subnet in accepted_subnets(objects):
+        for version in (4, 6):
+            used = AddressRanges.of_entries(_status_ranges(subnet, f"v{version}usingIPrange"))
+            if used.size - used_addresses(subnet) >= MIN_LEAKED and (
+                fault := _leak(objects, subnet, version, used)
+            ):
+                yield fault
+                break
+
+
+def _status_ranges(subnet: Subnet, field: str) -> list[str]:
+    return [entry.replace("-", "..") for entry in str(subnet.raw.status.get(field) or "").split(",") if entry]
+
+
+def _leak(objects: ObjectLists, subnet: Subnet, version: int, used: AddressRanges) -> Finding | None:
+    owned = {
+        address
+        for kind, fields in ADDRESS_FIELDS.items()
+        for item in objects.of_kind(kind)
+        if item.spec.get(fields.subnet) in (subnet.name, "", None)
+        for address in item.values(fields.addresses)
+    }
+    owned.update(*(pair.split(",") for _, name, pair in _allocations(objects) if name == subnet.name))
+    leaked = used.size - sum(address in used for address in set(map(packed, owned)))
+    ips = [ip for ip in objects.of_kind("IP") if ip.spec.get("subnet") == subnet.name]
+    if leaked < MIN_LEAKED or not _is_quiet(objects, subnet, ips):
+        return None
+    field = f"v{version}usingIPrange"
+    return make_object_fault(
+        "subnet.leak",
+        "Subnet",
+        subnet.raw,
+        f"{field}: {join_first(str(subnet.raw.status[field]).split(','), ',')}",
+        case="" if _status_ranges(subnet, f"v{version}availableIPrange") else "full",
+        subnet=subnet.name,
+        leaked=leaked,
+        namespace=objects.cluster.namespace,
+    )
 
 
 def used_addresses(subnet: Subnet) -> int:

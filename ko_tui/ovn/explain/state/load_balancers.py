@@ -10,9 +10,6 @@ from ko_tui.ovn.explain.state.conflicts import shared_keys
 from ko_tui.ovn.explain.state.model import ExplainedState, ToolOutput
 from ko_tui.ovn.explain.wording import join_list
 from ko_tui.ovn.output.listings import ListedVip, OpenFlowGroup, parse_groups, parse_vips
-from ko_tui.util.regex import regex
-
-_BACKEND = regex(r"\bnat\(dst=([^,)]+)\)")
 
 
 def explain_load_balancers(output: ToolOutput) -> ExplainedState | None:
@@ -70,7 +67,7 @@ def explain_groups(output: ToolOutput) -> ExplainedState | None:
 
 
 def _group_row(group: OpenFlowGroup) -> str:
-    backends = [nat[1] for bucket in group.buckets if (nat := _BACKEND.search(bucket))]
+    backends = group.backends
     if len(backends) == len(group.buckets):
         return tr("group {id}: load balancing to {backends}", id=group.id, backends=backends)
     buckets = tr("; or ").join(join_list(describe_actions(bucket)) for bucket in group.buckets)

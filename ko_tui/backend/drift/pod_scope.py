@@ -1,0 +1,111 @@
+"""Choose the objects and rows whose differences can affect one pod, so that the others need not be read."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
+from functools import cached_property, partial
+
+from ko_tui.backend.cluster.endpoints import Endpoint
+from ko_tui.backend.cluster.kinds import KINDS
+from ko_tui.backend.cluster.label_selectors import selector_matches
+from ko_tui.backend.drift.policies.by_hand import ACL_PARENTS
+from ko_tui.backend.drift.policies.groups import GROUPS, SET_USERS, SETS
+from ko_tui.backend.drift.policies.targets import PORTS, pod_key
+from ko_tui.backend.drift.state import ClusterState
+from ko_tui.backend.json_fields import entries_field
+from ko_tui.backend.objects import KubeObject
+from ko_tui.backend.writers.load_balancers import BALANCER
+from ko_tui.ovn.object_ref import ObjectRef
+from ko_tui.ovn.row_names import port_group_of
+
+_POLICY_KINDS = ("NetworkPolicy", "SecurityGroup")
+_AFFECTING_NO_POD = (PORTS, "Service", "SwitchLBRule", BALANCER)
+
+
+class PodScope:
+    """The subjects of comparisons for the ``nics`` of a pod, and the objects that are ``blamed`` for its traffic.
+
+    A kind or table for which it has no rule is compared as a whole.
+    """
+
+    def __init__(self, nics: Sequence[Endpoint], blamed: Collection[ObjectRef], state: ClusterState) -> None:
+        self._nics = nics
+        self._blamed = blamed
+        self._state = state
+        self._rules: Mapping[str, Callable[[], Iterable[str]]] = {
+            "": lambda: [""],
+            "Pod": lambda: map(pod_key, nics),
+            "Node": lambda: (nic.node for nic in nics),
+            "Subnet": lambda: (nic.switch for nic in nics),
+            "NetworkPolicy": partial(self._policies, "NetworkPolicy", self._may_select),
+            "SecurityGroup": partial(self._policies, "SecurityGroup", self._is_security_group),
+            GROUPS: lambda: self._own_groups,
+            **dict.fromkeys(_AFFECTING_NO_POD, tuple),
+        }
+
+    def needs_list(self, source: str) -> bool:
+        """Return whether :meth:`keys` lists all objects of a kind."""
+        return source not in self._rules or source in _POLICY_KINDS
+
+    def keys(self, source: str) -> list[str]:
+        """Return the keys of the objects of a kind, or the UUIDs of the rows of a table. Raises NotCheckedError."""
+        if source in self._rules:
+            blamed = (ref.path for ref in self._blamed if ref.kind == source)
+            return sorted({*self._rules[source](), *blamed})
+        if source in KINDS:
+            return sorted(item.key for item in self._state.objects(source))
+        return sorted(self._state.database.table(source))
+
+    def _policies(self, kind: str, should_have_pod: Callable[[KubeObject], bool]) -> Iterator[str]:
+        for item in self._state.objects(kind):
+            if should_have_pod(item) or port_group_of(kind, item.namespace, item.name) in self._group_names:
+                yield item.key
+
+    def _is_security_group(self, group: KubeObject) -> bool:
+        return any(group.name in nic.security_groups for nic in self._nics)
+
+    def _may_select(self, policy: KubeObject) -> bool:
+        """Return whether a NetworkPolicy is in the pod's namespace, or has a peer that selects the pod."""
+        nic = self._nics[0]
+        if policy.namespace == nic.namespace:
+            return True
+        pod, namespace = self._labels
+        return any(
+            selector_matches(peer["namespaceSelector"], namespace)
+            and selector_matches(peer.get("podSelector") or {}, pod)
+            for direction, peers in (("ingress", "from"), ("egress", "to"))
+            for rule in entries_field(policy.spec, direction)
+            for peer in entries_field(rule, peers)
+            if peer.get("namespaceSelector") is not None
+        )
+
+    @cached_property
+    def _labels(self) -> tuple[Mapping[str, str], Mapping[str, str]]:
+        """The labels of the pod and of its namespace."""
+        pod = self._state.object("Pod", pod_key(self._nics[0]))
+        namespace = self._state.object("Namespace", self._nics[0].namespace)
+        return pod.labels if pod else {}, namespace.labels if namespace else {}
+
+    @cached_property
+    def _own_groups(self) -> list[str]:
+        """The UUIDs of the port groups that have a port of the pod."""
+        ports = filter(None, (self._state.uuid_of(PORTS, nic.lsp) for nic in self._nics))
+        groups = self._state.database.table(GROUPS)
+        return [group["_uuid"] for port in ports for group in groups.containing(port)]
+
+    @cached_property
+    def _group_names(self) -> set[str]:
+        """The port groups that have a port of the pod, or an ACL whose address set has one of its addresses."""
+        state = self._state
+        sets = (
+            row["name"]
+            for nic in self._nics
+            for address in nic.ips
+            for row in state.database.table(SETS).containing(f'"{address}"')
+        )
+        acls = {acl for name in sets for acl in state.lookup(SET_USERS, name)}
+        uuids = {
+            *self._own_groups,
+            *(uuid for acl in acls for uuid in state.lookup(ACL_PARENTS[GROUPS], acl)),
+        }
+        return {group["name"] for uuid in uuids if (group := state.row(GROUPS, uuid, ("name",)))}

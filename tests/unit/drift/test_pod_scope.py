@@ -1,0 +1,74 @@
+"""What is read for one pod gives the same answer as the whole cluster does."""
+
+from __future__ import annotations
+
+from collections.abc import Hashable, Iterable, Iterator
+from contextlib import closing
+
+import pytest
+
+from ko_tui.backend.cluster.connection import Cluster
+from ko_tui.backend.cluster.endpoints import Endpoint
+from ko_tui.backend.drift.compare import cluster_drift, pod_drift
+from ko_tui.backend.drift.difference import Drift
+from ko_tui.backend.inventory.port_states import read_facts
+from ko_tui.backend.reach.classes import has_own_port
+from tests.changed_rows import ChangedCluster
+from tests.drift.mutations import Mutation, all_mutations
+
+QUICK_KINDS = ("Port_Group.ports member added", "Address_Set.addresses member added")
+
+
+@pytest.fixture
+def changed() -> Iterator[ChangedCluster]:
+    cluster = ChangedCluster()
+    with closing(cluster.session):
+        yield cluster
+
+
+def _pods(cluster: Cluster) -> list[tuple[Endpoint, ...]]:
+    pods = (end for end in cluster.inventory().endpoints if end.kind in ("pod", "vm") and has_own_port(end))
+    return [(pod, *pod.attached) for pod in pods]
+
+
+def _affecting(drift: Drift, nics: Iterable[Endpoint]) -> set[Hashable]:
+    names = {name for nic in nics for name in (nic.key, nic.lsp)}
+    differences = (*drift.differences, *drift.in_progress)
+    return {difference.identity for difference in differences if names.intersection(difference.affected)}
+
+
+def _compare_affected(changed: ChangedCluster, mutations: Iterable[Mutation]) -> int:
+    """Check the first and the last pod that each mutation affects. Return how many had one."""
+    pods = _pods(changed.session)
+    count = 0
+    for mutation in mutations:
+        changed.undo()
+        changed.transact(*mutation.operations)
+        whole = cluster_drift(changed.session)
+        affected = [nics for nics in pods if _affecting(whole, nics)]
+        count += bool(affected)
+        for nics in {*affected[:1], *affected[-1:]}:
+            narrow = pod_drift(changed.session, nics)
+            assert _affecting(narrow, nics) == _affecting(whole, nics), (mutation.kind, nics[0].key)
+    return count
+
+
+def test_a_set_that_should_not_have_the_pod(changed: ChangedCluster) -> None:
+    mutations = [item for item in all_mutations(changed.database) if item.kind in QUICK_KINDS]
+    assert _compare_affected(changed, mutations[:4])
+
+
+@pytest.mark.slow
+def test_differences_of_a_pod_after_mutations(changed: ChangedCluster) -> None:
+    assert _compare_affected(changed, list(all_mutations(changed.database))[::5]) > 10
+
+
+@pytest.mark.slow
+def test_connections_of_each_pod(changed: ChangedCluster) -> None:
+    whole = read_facts(changed.session)
+    assert whole.blocked
+    for nics in _pods(changed.session):
+        keys = {nic.key for nic in nics}
+        narrow = read_facts(changed.session, only=keys, nics=nics)
+        assert narrow.blocked == {key: state for key, state in whole.blocked.items() if key in keys}
+        assert narrow.unreached == {key: states for key, states in whole.unreached.items() if key in keys}
