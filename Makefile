@@ -19,9 +19,7 @@ PYTEST := $(BIN)/python -m pytest --dist loadfile --no-loadscope-reorder --max-w
 
 # The folder of a test decides its target. Folders that take long come first.
 QUICK       := tests/journeys tests/outputs tests/unit
-SCREENS     := tests/screens
-PROCESSES   := tests/e2e tests/integration
-INTEGRATION := $(SCREENS) $(PROCESSES)
+INTEGRATION := tests/e2e tests/screens tests/integration
 LAB         := tests/lab_tests tests/lab_screens tests/ovn_tools tests/differential tests/differential_language
 RELEASE     := tests/release
 # What depends most on the release of OVN.
