@@ -158,6 +158,7 @@ class FlowTable:
         self._deferred: list[str] = []
         self._classifier: Classifier[CompiledFlow] = Classifier(self.scope, index.groups_of(datapath))
         self.compares_connection = False  # whether any of its flows does
+        self.is_trivial = False  # known to pass on every packet unchanged, as most tables do
 
     @property
     def name(self) -> str | None:
@@ -222,6 +223,7 @@ class FlowTable:
                 self._deferred.append(uuid)
         self.flows = [*(flow for flow in self.flows if flow.uuid not in gone), *added]
         self._classifier.change(removed, added)
+        self.is_trivial = False
 
     def compile(self, flow: CompiledFlow) -> Test:
         """Parse a flow's match and actions; a flow that cannot be read never matches."""
@@ -247,6 +249,7 @@ class FlowTable:
             and isinstance(flow.actions[0], Next)
             and flow.actions[0].target(self.pipeline, self.table)[1] == self.table + 1
         )
+        self.is_trivial = len(self.flows) == 1 and self.flows[0].trivial and not self._deferred
         return flow.test
 
     def _compile_template(self, flow: CompiledFlow) -> Test:

@@ -42,11 +42,11 @@ MAX_ROUNDS = 3
 """How often a packet may re-enter a datapath before the trace is checked for a loop that multiplies packets."""
 MANY_TABLES = 20_000
 """Tables after which a loop counts as multiplying. Other loops visit few tables outside their own path."""
-TABLES_PER_THREAD = 60
-"""Tables after which a path continues in a new thread, whose recursion depth starts at zero. Do not raise the recursion
-limit instead: it applies to all threads, and in Python 3.11 it also keeps decoders of JSON within the C stack."""
+TABLES_PER_THREAD = 50
+"""Nested tables after which a path continues in a new thread, whose recursion depth starts at zero. Do not raise the
+recursion limit instead: it applies to all threads, and in Python 3.11 it keeps decoders of JSON within the C stack."""
 
-
+_NEXT = Next()
 _OMITTED = "/* omitting output because inport == outport && !flags.loopback */"
 
 
@@ -99,7 +99,8 @@ class Walker:
         self.missing_sets: dict[str, None] = {}
         self.effects = Effects(index.southbound, choices)
         self.zoned = actions_with_zone(index.southbound.before)
-        self.depth = 0
+        self.depth = 0  # tables on the current path
+        self.nesting = 0  # those of them whose actions are still running
         self.arrivals: set[tuple[object, ...]] = set()
 
     def enter_table(
@@ -124,7 +125,7 @@ class Walker:
             self.visit(datapath, state, table, pipeline, parent)
             self.rounds[datapath.uuid] = rounds
             self.arrivals.discard(arrival)
-        elif self.depth >= MAX_DEPTH or len(self.steps) >= MAX_TABLES:
+        elif self._is_too_long():
             self.stop_loop(parent)
         else:
             self.visit(datapath, state, table, pipeline, parent)
@@ -137,40 +138,75 @@ class Walker:
     def visit(
         self, datapath: Datapath, state: State, table: int, pipeline: Pipeline, parent: OutputNode
     ) -> None:
-        """Find the matching flow in ``table`` and run its actions. Tables that only run ``next;`` are skipped."""
+        """Run the matching flow of ``table``, and of each table that a final ``next;`` leads to."""
+        depth = self.depth
+        while True:
+            step = self._find_flow(datapath, state, table, pipeline)
+            node = OutputNode(stage=step.visited)
+            parent.children.append(node)
+            self.steps.append(step)
+            if step.flow is None:
+                break
+            self.depth += 1
+            actions = step.flow.actions
+            lines = self._shown(step.flow).lines
+            if not actions or actions[-1] != _NEXT or self._is_too_long():
+                self._run_nested(actions, lines, step, state, node)
+                break
+            if len(actions) > 1:
+                self._run_nested(actions[:-1], lines, step, state, node)
+            node.add(lines[-1])
+            parent = node
+            table = step.table + 1
+        self.depth = depth
+
+    def _is_too_long(self) -> bool:
+        return self.depth >= MAX_DEPTH or len(self.steps) >= MAX_TABLES
+
+    def _find_flow(self, datapath: Datapath, state: State, table: int, pipeline: Pipeline) -> Step:
+        """Return the visit to the first table, from ``table`` on, that does more than ``next;``."""
         while True:
             stage = self.index.stage(datapath, pipeline, table)
-            flow = self.choose(stage.matching(state))
-            self.missing_sets.update(stage.missing_sets)
-            if flow is None or not flow.trivial:
-                break
+            if not stage.is_trivial:
+                flow = self.choose(stage.matching(state))
+                self.missing_sets.update(stage.missing_sets)
+                if flow is None or not flow.trivial:
+                    break
             table += 1
         if flow is None:
-            shown = visited = Visited(table, stage.name or "", no_match=True)
+            visited = Visited(table, stage.name or "", no_match=True)
         else:
             flow = flow.filled.get(state["chassis"], flow) if flow.filled else flow
-            if flow.shown is None:
-                match = self.index.friendly(flow.match)
-                lines = self._lines(flow.actions, pipeline, table)
-                heading = (table, flow.name, flow.source)
-                flow.shown = Visited(*heading, match, flow.priority, flow.uuid[:8], lines=lines)
-            shown = flow.shown
-            visited = replace(shown, lines=[])
-        node = OutputNode(stage=visited)
-        step = Step(datapath, pipeline, table, dict(state), flow, visited)
-        parent.children.append(node)
-        self.steps.append(step)
-        if flow is None:
-            return
-        self.depth += 1
-        if self.depth % TABLES_PER_THREAD:
-            self.run_actions(flow.actions, shown.lines, step, state, node)
+            visited = replace(self._shown(flow), lines=[])
+        return Step(datapath, pipeline, table, dict(state), flow, visited)
+
+    def _shown(self, flow: CompiledFlow) -> Visited:
+        """Return a flow as traces print it."""
+        if flow.shown is None:
+            match = self.index.friendly(flow.match)
+            lines = self._lines(flow.actions, flow.stage.pipeline, flow.stage.table)
+            heading = (flow.stage.table, flow.name, flow.source)
+            flow.shown = Visited(*heading, match, flow.priority, flow.uuid[:8], lines=lines)
+        return flow.shown
+
+    def _run_nested(
+        self,
+        actions: Sequence[Action],
+        lines: Sequence[TraceLine],
+        step: Step,
+        state: State,
+        parent: OutputNode,
+    ) -> None:
+        """Call :meth:`run_actions`, in a new thread if the recursion is deep."""
+        self.nesting += 1
+        if self.nesting % TABLES_PER_THREAD:
+            self.run_actions(actions, lines, step, state, parent)
         else:
             from concurrent.futures import ThreadPoolExecutor  # slow to import, and few paths are this long
 
             with ThreadPoolExecutor(1, thread_name_prefix="ko-simulate") as pool:
-                pool.submit(self.run_actions, flow.actions, shown.lines, step, state, node).result()
-        self.depth -= 1
+                pool.submit(self.run_actions, actions, lines, step, state, parent).result()
+        self.nesting -= 1
 
     def _lines(self, actions: Sequence[Action], pipeline: Pipeline, table: int) -> list[TraceLine]:
         """Return a line for each action."""
