@@ -12,7 +12,7 @@ from msgspec import Struct, field
 from msgspec.structs import replace
 
 from ko_tui.catalog import has_text, text_for, texts_by_key
-from ko_tui.i18n import Phrase, join, tr
+from ko_tui.i18n import Phrase, join, plural, tr
 from ko_tui.ovn.object_ref import ObjectRef
 from ko_tui.ovn.verdict import Verdict
 
@@ -168,9 +168,13 @@ class Report(Struct):
         """The number of checks by severity, the most serious first: ``1 critical, 12 ok``."""
         counts = Counter(check.severity for check in self.checks)
         levels = sorted(counts, key=RANK.__getitem__)
-        return join(
-            ", ", (tr("{count} {level}", count=counts[level], level=tr(str(level))) for level in levels)
-        )
+        return join(", ", (_count_text(level, counts[level]) for level in levels))
+
+
+def _count_text(level: Severity, count: int) -> str:
+    if level is Severity.WARNING:
+        return plural(count, "{count} warning", "{count} warnings")
+    return tr("{count} {level}", count=count, level=tr(str(level)))
 
 
 OnFindings = Callable[[list[Finding]], None]

@@ -16,6 +16,9 @@ class ReportResult(Result, frozen=True):
     summary: str
     partial: Sequence[str]
     checks: Sequence[Finding]
+    has_steps: bool = False  # the order of the checks matters
+
+    not_in_json = ("has_steps",)
 
 
 def report_result(report: Report) -> ReportResult:

@@ -6,32 +6,31 @@ import shlex
 from collections.abc import Iterable, Sequence
 from itertools import pairwise
 
-from ko_tui.backend.cluster.names import COMMANDS_BY_KIND
+from ko_tui.backend.cluster.names import is_name, is_url, kind_of
 from ko_tui.backend.cluster.pods import DEFAULT_NAMESPACE
 from ko_tui.backend.status.components import COMPONENT_NAMES, COMPONENT_WORKLOADS
-from ko_tui.cli.command_parser import CommandParser
 from ko_tui.cli.global_options import (
     COMMON_OPTIONS,
-    find_command,
+    NAMESPACE_OPTIONS,
     peek_option,
     select_options,
     without_options,
 )
+from ko_tui.cli.suggested_lines import cluster_line, command_line, object_line, split_word
 from ko_tui.i18n import tr
 from ko_tui.queries import QUERIES
-from ko_tui.query_parser import ArgumentsError
+from ko_tui.util.regex import regex
 from ko_tui.util.suggestions import did_you_mean, most_similar
 
 _SYNONYMS = {
-    "status": ("health", "cluster-info", "top", "rollout", "no", "node", "nodes"),
+    "status": ("health", "cluster-info", "top", "rollout", "componentstatuses", "cs"),
     "status -o prometheus": ("metrics", "prometheus"),
     "why": ("describe", "debug"),
     "fix": ("repair",),
-    "pods": ("get", "list", "ls", "po", "pod", "deploy", "deployments"),
-    "reach": ("svc", "service", "services"),
-    "whois": ("ip", "lookup", "find"),
-    "changes": ("events", "history"),
-    "map": ("subnet", "subnets", "vpc", "vpcs", "topology"),
+    "pods": ("get", "list", "ls", "all"),
+    "whois": ("lookup", "find"),
+    "changes": ("events", "event", "ev", "history"),
+    "map": ("topology", "eip", "eips", "fip", "fips", "snat", "dnat", "nat"),
     "what-if": ("apply", "diff", "dry-run"),
     "test": ("check",),
     "tcpdump": ("capture",),
@@ -42,13 +41,7 @@ _COMMANDS = {word: command for command, words in _SYNONYMS.items() for word in w
     command: command for command in QUERIES
 }
 _PROBES = ("ping", "curl", "traceroute", "exec", "wget", "nc", "telnet", "dig", "nslookup", "port-forward")
-_SCREENS = {
-    **dict.fromkeys(
-        ("netpol", "np", "networkpolicy", "networkpolicies", "policy", "policies", "anp", "banp"), "netpol"
-    ),
-    **dict.fromkeys(("sg", "securitygroup", "securitygroups", "security-groups"), "sg"),
-}
-"""The kinds that only the terminal UI lists, with the ``:`` command that does."""
+_HOST = regex(r"[a-z]+://[^@\s]+|[\w.:\[\]][\w./:\[\]-]*")
 _KUBECTL_FLAGS = (
     "--kubeconfig",
     "--context",
@@ -59,49 +52,54 @@ _KUBECTL_FLAGS = (
     "--as-uid",
 )
 _OWN_OPTIONS = [option for option in COMMON_OPTIONS if option.flag not in _KUBECTL_FLAGS]
-_CLUSTER_OPTIONS = [option for option in COMMON_OPTIONS if not option.short]
 
 
 def correction(name: str, args: Sequence[str], builtins: Iterable[str]) -> str:
     """Return what to run in place of ``ko-tui NAME ARGS``. The suggested line keeps the arguments that fit it."""
-    kind, rest = _split_kind(args) if name in ("get", "list", "show", "describe") else ("", args)
-    if kind in COMMANDS_BY_KIND and find_command(rest) is not None:
-        return did_you_mean(_command_line(COMMANDS_BY_KIND[kind], rest))
-    if screen := _SCREENS.get(kind or name):
-        line = shlex.join(["ko-tui", *select_options(args, _CLUSTER_OPTIONS), "--command", screen])
-        return tr("To list them with their rules and pods: {line}", line=line)
     if name in _PROBES:
-        return tr("To check a connection without sending packets: ko-tui trace SOURCE DESTINATION[:PORT]")
+        return tr("To check a connection without sending packets: {line}", line=_trace_line(name, args))
     if name == "logs":
         return _log_advice(args)
-    if kind in _COMMANDS and name != "describe":
-        return did_you_mean(_command_line(_COMMANDS[kind], rest))
-    if kind and name != "describe":
-        return did_you_mean(_kubectl_line("get", args))
+    if kind_of(name):
+        return did_you_mean(object_line("get", name, args))
+    alias, rest = split_word(args, "/")
+    alias = alias.partition(",")[0]
+    if alias and name in ("get", "list", "ls", "show", "describe"):
+        if kind_of(alias):
+            return did_you_mean(object_line(name, alias, rest))
+        if alias in _COMMANDS:
+            return did_you_mean(command_line(_COMMANDS[alias].split(), rest))
+        if name != "describe":
+            return did_you_mean(_kubectl_line("get", args))
     similar = most_similar(name, [*_COMMANDS, *builtins])
     if similar in _COMMANDS:
-        return did_you_mean(_command_line(_COMMANDS[similar], args))
+        return did_you_mean(command_line(_COMMANDS[similar].split(), args))
     return did_you_mean(f"ko-tui {similar}") if similar else tr("See ko-tui --help.")
 
 
-def _split_kind(args: Sequence[str]) -> tuple[str, Sequence[str]]:
-    """Return the kind in ``KIND [NAME]`` or ``KIND/NAME``, and the other arguments."""
-    position = find_command(args)
-    if position is None:
-        return "", args
-    kind, *name = args[position].split("/", 1)
-    return kind.lower(), [*args[:position], *name, *args[position + 1 :]]
+def _trace_line(verb: str, args: Sequence[str]) -> str:
+    """Return the trace for ``ping [POD] HOST`` or ``exec POD -- curl URL``, with placeholders for what is missing."""
+    words = without_options(args, COMMON_OPTIONS)
+    start = next((index for index, word in enumerate(words) if word in _PROBES), 0)
+    tool = words[start] if start else verb
+    hosts = [word for word in words if word not in _PROBES and _HOST.fullmatch(word) and is_name(word)]
+    source = hosts.pop(0) if len(hosts) > 1 or (hosts and verb == "exec") else "SOURCE"
+    target = _probe_target(tool, hosts, words)
+    own_args = args[: args.index("--")] if "--" in args else args
+    return cluster_line(["trace", source, *target, *select_options(own_args, NAMESPACE_OPTIONS)], own_args)
 
 
-def _command_line(start: str, args: Sequence[str]) -> str:
-    """Return a command with the arguments, or with only the options for the cluster if it does not take the others."""
-    command, *fixed = start.split()
-    others = [arg for arg in without_options(args, _CLUSTER_OPTIONS) if arg not in ("-h", "--help")]
-    try:
-        CommandParser(command).parse_query([*fixed, *others])
-    except ArgumentsError:
-        others = []
-    return shlex.join(["ko-tui", *select_options(args, _CLUSTER_OPTIONS), command, *fixed, *others])
+def _probe_target(tool: str, hosts: Sequence[str], words: Sequence[str]) -> list[str]:
+    """Return the destination, protocol and port that a tool connects to. ``hosts`` are the names among its words."""
+    if tool in ("dig", "nslookup"):
+        return ["svc/kube-system/kube-dns", "udp", "53"]
+    if tool in ("exec", "port-forward") or not hosts:
+        return ["DESTINATION:PORT"]
+    if tool in ("curl", "wget"):
+        url = next((host for host in hosts if is_url(host)), hosts[-1])
+        return [url if is_url(url) else f"http://{url}"]
+    ports = [word for word in words[words.index(hosts[-1]) + 1 :][:1] if word.isdecimal()]
+    return [hosts[-1], *(["udp"] if "-u" in words else []), *ports]
 
 
 def _kubectl_line(verb: str, args: Sequence[str]) -> str:
@@ -109,6 +107,11 @@ def _kubectl_line(verb: str, args: Sequence[str]) -> str:
 
 
 def _log_advice(args: Sequence[str]) -> str:
+    if "--demo" in args or peek_option(args, "--snapshot"):
+        return tr(
+            "Pod logs need a live cluster. For the problems and log messages in this snapshot: {line}",
+            line=cluster_line(["diagnose"], args),
+        )
     args = [arg for arg in args if arg not in ("-f", "--follow")]  # explain waits for the end of its input
     if not without_options(args, COMMON_OPTIONS):
         args.append("POD")

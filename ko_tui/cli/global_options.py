@@ -128,6 +128,8 @@ _VALUE_FLAGS = frozenset(flag for option in SCREEN_OPTIONS if option.takes_value
     "--output",
     "-l",
     "--selector",
+    "--field-selector",
+    "--sort-by",
 }
 
 

@@ -5,7 +5,6 @@ from __future__ import annotations
 import csv
 import html
 import io
-import shlex
 from collections import Counter
 from collections.abc import Iterable, Iterator, Sequence
 from typing import TYPE_CHECKING
@@ -74,7 +73,7 @@ def _trace_advice(result: ReachResult, query: ReachQuery, page: Page) -> list[Li
         return []
     vpcs = {reach.source.vpc for reach in result.sources if reach.reached}
     blocked = min(failed, key=lambda reach: reach.source.vpc not in vpcs).source
-    command = page.options.add_cluster_flags(shlex.join(["ko-tui", "trace", blocked.key, *query.words]))
+    command = page.options.command_line("trace", blocked.display_key, *query.words)
     return [BLANK, [(visible(tr("See the path and the next steps: {command}", command=command)), "dim")]]
 
 

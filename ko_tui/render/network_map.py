@@ -20,6 +20,7 @@ if TYPE_CHECKING:
 
 MAX_NAME_WIDTH = 30
 DUAL_STACK_WIDTH = 110  # from this width on, both networks of a dual-stack subnet are shown
+_MANY_ADDRESSES = 1_000_000
 _TITLES = {
     "vpc": N_("VPC {name}"),
     "gateway": N_("gateway {name}"),
@@ -50,6 +51,7 @@ class _SubnetColumns(NamedTuple):
     name: int
     address: int
     ports: int
+    free: int
 
 
 def render_map(result: MapResult, query: NetworkMap, page: Page) -> list[Line]:
@@ -63,7 +65,12 @@ def map_lines(entries: Sequence[MapEntry], width: int) -> list[Line]:
     tone: Tone = "good"
     if problems:
         tone = "bad" if any(map(is_serious, problems)) else "warn"
-    summary = plural(len(problems), "{count} problem", "{count} problems", none="No problems.")
+    summary = plural(
+        len(problems),
+        "{count} problem is marked above.",
+        "{count} problems are marked above.",
+        none="No problems.",
+    )
     return [*(row.line for row in map_rows(entries, width)), BLANK, [(summary, tone)]]
 
 
@@ -150,6 +157,14 @@ def _ports(entry: MapEntry) -> str:
     return "" if entry.ports is None else plural(entry.ports, "{count:,} port", "{count:,} ports")
 
 
+def _free(entry: MapEntry) -> str:
+    if entry.free_ips is None:
+        return ""
+    if entry.free_ips > _MANY_ADDRESSES:
+        return tr(">1M free")
+    return tr("{count:,} free", count=entry.free_ips)
+
+
 def _details(entry: MapEntry) -> str:
     return ", ".join(map(visible, entry.details))
 
@@ -160,17 +175,20 @@ def _subnet_columns(subnets: Sequence[_TreeNode], width: int) -> _SubnetColumns:
         name=min(MAX_NAME_WIDTH, name_width),
         address=max((cell_len(_address(node.entry, width)) for node in subnets), default=0),
         ports=max((cell_len(_ports(node.entry)) for node in subnets), default=0),
+        free=max((cell_len(_free(node.entry)) for node in subnets), default=0),
     )
 
 
 def _subnet_line(node: _TreeNode, columns: _SubnetColumns, width: int) -> Line:
     entry = node.entry
+    free = _free(entry)
     name_width = columns.name - cell_len(node.branch)
     return [
         (node.branch, "dim"),
         (padded(cut(_title(entry), name_width, middle=True), name_width), "name"),
         (f"  {padded(visible(_address(entry, width)), columns.address)}", ""),
         (f"  {_ports(entry):>{columns.ports}}", "" if entry.ports else "dim"),
+        (" " * (2 + columns.free - cell_len(free)) + free if columns.free else "", ""),
         (f"  {_details(entry)}" if entry.details else "", ""),
     ]
 

@@ -34,4 +34,5 @@ def render_pods(result: PodsResult, query: Pods, page: Page) -> list[Line]:
         cells = [[row.namespace, row.workload, str(row.pods), str(row.problems)] for row in result.groups]
     states = [state_piece(row.state) for row in result.pods or result.groups]
     rows = [[*row, text] for row, (text, _) in zip(cells, states, strict=True)]
-    return table_lines([*headings, tr("NETWORK")], rows, tones=(tone for _, tone in states))
+    lines = table_lines([*headings, tr("NETWORK")], rows, tones=(tone for _, tone in states))
+    return lines[1:] if query.no_headers else lines

@@ -17,14 +17,16 @@ from ko_tui.util.escaping import visible
 
 if TYPE_CHECKING:
     from ko_tui.backend.health.diagnose_query import Diagnose
+    from ko_tui.backend.inventory.why import Why
     from ko_tui.backend.operations.env_check import EnvCheck
     from ko_tui.backend.operations.tuning import Tuning
     from ko_tui.backend.report_result import ReportResult
 
+_ALWAYS_SHOWN = ("subnet.addresses",)
 MAX_LISTED = 5  # if more objects have the same result, it is shown only once
 
 
-def render_report(result: ReportResult, query: Diagnose | EnvCheck | Tuning, page: Page) -> list[Line]:
+def render_report(result: ReportResult, query: Diagnose | EnvCheck | Tuning | Why, page: Page) -> list[Line]:
     """Render ``ko-tui diagnose`` and ``env-check``: the number of checks by severity, then the checks."""
     heading = tr("{name}: {text}", name=result.title, text=result.summary or tr("no checks ran"))
     return [[(heading, "strong")], *report_lines(result.checks, page.text_width, show_passed=query.all)]
@@ -42,18 +44,22 @@ def report_lines(
 ) -> list[Line]:
     """Return the checks, the most serious first unless ``in_order`` is set.
 
-    Without ``show_passed``, the first line counts the checks that are OK and names the option that lists them, or
-    with ``keys`` the key.
+    Without ``show_passed``, the last line counts the checks that are OK and names the option that lists them. With
+    ``keys``, for a screen, it is the first line and names the key.
     """
-    shown = [check for check in checks if show_passed or check.severity is not Severity.OK]
+    shown = [
+        check
+        for check in checks
+        if show_passed or check.severity is not Severity.OK or check.key in _ALWAYS_SHOWN
+    ]
     if not in_order:
         shown = causes_first(shown, lambda check: (check.key, check.object))
     lines: list[Line] = []
-    if hidden := len(checks) - len(shown):
-        lines.append(_hidden_line(hidden, keys=keys))
     for check, objects in _objects_by_result(shown).items():
         for location in _locations(check, objects, summarize=not show_passed):
             lines += _check_lines(check, width, location)
+    if hidden := len(checks) - len(shown):
+        lines.insert(0 if keys else len(lines), _hidden_line(hidden, keys=keys))
     return lines
 
 

@@ -6,7 +6,7 @@ from collections import Counter
 from collections.abc import Collection, Iterable, Iterator, Sequence
 from typing import TYPE_CHECKING, NamedTuple
 
-from ko_tui.i18n import english, join, plural, tr
+from ko_tui.i18n import N_, english, join, plural, tr
 from ko_tui.render.connectivity import connectivity_lines, unreadable_text
 from ko_tui.render.lines import BLANK, Line, Tone, text_lines
 from ko_tui.util.escaping import visible
@@ -19,6 +19,10 @@ if TYPE_CHECKING:
     from ko_tui.render.page import Page
 
 _MAX_NAMED = 6  # of more endpoints, only the namespaces are listed
+_ONE_DESTINATION = {
+    "lost": N_("no longer reaches {name} ({traffic})"),
+    "gained": N_("now reaches {name} ({traffic})"),
+}
 _MAX_PORT = 65535
 _SIGNS: dict[str, tuple[str, Tone]] = {"lost": ("-", "bad"), "gained": ("+", "good"), "moved": ("~", "warn")}
 
@@ -67,6 +71,7 @@ def comparison_lines(comparison: NetworkComparison, *, everyone: bool = False) -
         lines += text_lines(*comparison.refused, tr("The other objects in the file take effect:"), tone="bad")
     limit = len(comparison.endpoints) if everyone else _MAX_NAMED
     lines += _lost_dns_lines(comparison.effects, limit)
+    lines += _lost_inbound_lines(entries)
     if entries:
         lines.append([(_summary(entries), "strong")])
     else:
@@ -90,6 +95,20 @@ def _lost_dns_lines(effects: Iterable[Effect], limit: int) -> list[Line]:
         sources=_names({source for effect in lost for source in effect.sources}, limit),
     )
     return text_lines(text, tone="bad")
+
+
+def _lost_inbound_lines(entries: Iterable[_Entry]) -> list[Line]:
+    """Return the external addresses of the cluster that clients outside can no longer reach."""
+    inbound = (
+        entry
+        for entry in entries
+        if entry.kind == "lost" and any(end.kind == "address" for end in entry.sources)
+    )
+    addresses = sorted({end.name for entry in inbound for end in entry.destinations if end.kind == "address"})
+    text = tr(
+        "Breaks access from outside the cluster to {addresses} (floating IP or DNAT).", addresses=addresses
+    )
+    return text_lines(text, tone="bad") if addresses else []
 
 
 def _summary(entries: Sequence[_Entry]) -> str:
@@ -129,6 +148,9 @@ def _by_subject(entries: Iterable[_Entry]) -> list[tuple[frozenset[Endpoint], li
 
 def _entry_line(entry: _Entry, limit: int) -> Line:
     sign, tone = _SIGNS[entry.kind]
+    if entry.kind != "moved" and not entry.is_incoming and len(entry.peers) == 1:
+        text = tr(_ONE_DESTINATION[entry.kind], name=_names(entry.peers, limit), traffic=entry.traffic)
+        return [(f"  {sign} ", tone), (visible(text), "")]
     change = _describe_reroute(entry) if entry.kind == "moved" else _describe_loss_or_gain(entry)
     text = tr("{change} ({traffic}): ", change=change, traffic=entry.traffic)
     return [(f"  {sign} ", tone), (text, ""), (visible(_names(entry.peers, limit)), "")]

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
+from ko_tui.backend.cluster.names import kind_of
 from ko_tui.i18n import N_, join, tr
 from ko_tui.render.lines import Line, text_lines
 from ko_tui.util.escaping import one_line
@@ -24,6 +25,10 @@ _NO_OWNER = {
 
 def render_whois(result: WhoisResult, query: Whois, page: Page) -> list[Line]:
     """Render ``ko-tui whois``."""
+    if result.ok is False and (kind := kind_of(query.text)):
+        if namespace := page.options.namespace:
+            return text_lines(tr("No {kind} found in namespace {name}.", kind=kind, name=namespace))
+        return text_lines(tr("No {kind} found.", kind=kind))
     return whois_lines(result)
 
 

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 
+from ko_tui.backend.inventory.empty_service import SELECTED_PODS
 from ko_tui.backend.inventory.whois import WhoisResult
 from ko_tui.backend.inventory.why import Why, WhyResult
 from ko_tui.backend.reach.reach_query import ReachQuery, ReachResult
@@ -11,7 +12,7 @@ from ko_tui.backend.report_result import ReportResult
 from ko_tui.backend.trace.query import TraceQuery
 from ko_tui.render.grid import render_reach
 from ko_tui.render.page import Block, Page
-from ko_tui.render.report import report_lines
+from ko_tui.render.report import render_report, report_lines
 from ko_tui.render.trace.command import render_trace
 from ko_tui.render.whois import whois_lines
 
@@ -20,11 +21,15 @@ def render_why(result: WhyResult, query: Why, page: Page) -> Iterable[Block]:
     """Return the verdict on a pod with all steps in order, or the output of the command that gave the result."""
     words = (query.pod, *query.words)
     match result:
+        case ReportResult(has_steps=False):
+            return render_report(result, query, page)
         case ReportResult():
             steps = report_lines(result.checks, page.text_width, show_passed=True, in_order=True)
             return [[(result.title, "strong")], *steps]
         case ReachResult():
-            return render_reach(result, ReachQuery(words), page)
+            causes = [finding for finding in result.findings if finding.key == SELECTED_PODS]
+            sources = render_reach(result, ReachQuery(words, all=query.all), page)
+            return [*sources, *report_lines(causes, page.text_width, show_passed=True)]
         case WhoisResult():
             return whois_lines(result)
     return render_trace(result, TraceQuery(words), page)

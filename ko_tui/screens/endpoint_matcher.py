@@ -28,7 +28,7 @@ class EndpointMatcher:
     def __init__(self, endpoints: Sequence[Endpoint] = ()) -> None:
         self.endpoints = endpoints
         self._by_key = {endpoint.key: endpoint for endpoint in endpoints}
-        self._by_vm = {f"{vm.namespace}/{vm.vm}": vm for vm in endpoints if vm.kind == "vm"}
+        self._by_display_key = {endpoint.display_key: endpoint for endpoint in endpoints}
         self._search_texts = [_search_text(endpoint) for endpoint in endpoints]
         self._last_query: tuple[str, bool] | None = None
         self._last_matches: list[Endpoint] = []
@@ -40,7 +40,7 @@ class EndpointMatcher:
             name = text.partition("/")[2]
             return self._by_key.get(f"svc/{name}" if "/" in name else f"svc/{namespace}/{name}")
         qualified = text if "/" in text else f"{namespace}/{text}"
-        return self._by_key.get(text) or self._by_key.get(qualified) or self._by_vm.get(qualified)
+        return self._by_key.get(text) or self._by_key.get(qualified) or self._by_display_key.get(qualified)
 
     def matching(self, text: str, *, sources: bool) -> list[Endpoint]:
         """Return the endpoints that have the address ``text``, or that contain each of its words."""
@@ -85,7 +85,7 @@ def _can_trace(endpoint: Endpoint, as_source: bool) -> bool:
 
 
 def _search_text(endpoint: Endpoint) -> str:
-    return f"{endpoint.key} {' '.join(endpoint.ips)} {endpoint.node} {endpoint.vm}".lower()
+    return f"{endpoint.key} {' '.join(endpoint.ips)} {endpoint.node} {endpoint.display_key}".lower()
 
 
 def _rank(endpoint: Endpoint, word: str) -> tuple[int, int]:
@@ -105,4 +105,4 @@ def _choice(endpoint: Endpoint) -> ChoiceItem:
     summary = "  ".join(filter(None, [kind, ", ".join(endpoint.ips), node]))
     if endpoint.ports:
         summary += "  " + ", ".join(port.split(" ")[0] for port in endpoint.ports)
-    return ChoiceItem(endpoint.key, endpoint.key, summary)
+    return ChoiceItem(endpoint.key, endpoint.display_key, summary)

@@ -17,7 +17,7 @@ from tests.saved import MODEL_COMMAND, ON_MODEL
             0,
             "default/client is set up. Paths not verified: API server.\n ✔ ok      Node  kube-ovn-worker\n",
         ),
-        ("default/multi@net1", 0, "Set by kube-ovn-controller  net1.default.ovn.kubernetes.io/allocated"),
+        ("default/multi@net1", 0, "Address allocated  net1.default.ovn.kubernetes.io/allocated"),
         ("default/vm1", 0, "Logical switch port  vm1.default"),
         ("default/host-agent", 0, "it uses the network of its node (hostNetwork)"),
         ("default/completed", 0, "The pod has ended (Succeeded)"),

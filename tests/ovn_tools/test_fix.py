@@ -146,7 +146,7 @@ def test_a_route_that_no_object_has_is_removed(fix: Fix) -> None:
     text = fix(*packet)
     assert "Repair 1: remove Logical_Router_Static_Route 10.16.0.12 via 203.0.113.1.\nIt breaks other" in text
     assert (
-        "203.0.113.10 (outside)\n  - loses 1 caller" in text
+        "from outside the cluster to 203.0.113.10" in text
     )  # the replies of its floating IP take this route
     assert "--manifest" not in text
     command = "kubectl ko nbctl remove Logical_Router ovn-cluster static_routes 328e7b99-"

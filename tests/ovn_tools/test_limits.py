@@ -27,7 +27,7 @@ needs_ovn = pytest.mark.skipif(
         (
             "{kind: NetworkPolicy, metadata: {name: a, namespace: prod}, "
             "spec: {podSelector: {matchLabels: {app: db}}}}",
-            "No effect on pods with a security group, which takes precedence: prod/db-0.",
+            "For ingress, the security groups of these pods take precedence: prod/db-0.",
         ),
         (
             SUBNET.format('acls: [{direction: to-lport, priority: 1, match: "ip4.srcc == 1", action: drop}]'),
@@ -74,3 +74,16 @@ def test_an_old_northd_does_not_know_pass(
     file.write_text(ANP.format("priority: 5, ingress: [{action: Pass, from: [{namespaces: {}}]}]"))
     assert main([ON_MODEL, "what-if", str(file)]) == 2
     assert "ovn-northd 23.03.1, which does not support the action Pass" in capsys.readouterr().err
+
+
+@needs_ovn
+def test_an_egress_policy_applies_beside_a_security_group(
+    tmp_path: Path, capsys: pytest.CaptureFixture[str]
+) -> None:
+    file = tmp_path / "policy.yaml"
+    file.write_text(
+        "{kind: NetworkPolicy, metadata: {name: a, namespace: prod}, "
+        "spec: {podSelector: {matchLabels: {app: db}}, policyTypes: [Egress]}}"
+    )
+    assert main([ON_MODEL, "what-if", str(file)]) == 1
+    assert "precedence" not in capsys.readouterr().out

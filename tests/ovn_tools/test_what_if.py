@@ -50,7 +50,7 @@ def test_commands_are_tried_on_a_copy(capsys: pytest.CaptureFixture[str], tmp_pa
     ]
     route = ("--policy=src-ip", "lr-route-del", "ovn-cluster", "10.16.0.12")
     assert main([ON_MODEL, "what-if", "--", "nbctl", *route]) == 1
-    dns = "  + now reaches 1 destination (IPv4: TCP 53, TCP 9153, UDP 53): svc/kube-system/kube-dns\n"
+    dns = "  + now reaches svc/kube-system/kube-dns (IPv4: TCP 53, TCP 9153, UDP 53)\n"
     assert dns in capsys.readouterr().out
     assert main([ON_MODEL, "what-if", "--", "nbctl", f"--db=unix:{tmp_path}/other", "show"]) == 2
     assert "ovn-nbctl" in capsys.readouterr().err
@@ -154,7 +154,7 @@ def test_pods_and_nat_rules(
 def test_a_floating_ip_has_callers_outside(capsys: pytest.CaptureFixture[str]) -> None:
     assert main([ON_MODEL, "what-if", "--", "nbctl", "lr-nat-del", "ovn-cluster", "dnat_and_snat"]) == 1
     text = capsys.readouterr().out
-    assert "203.0.113.10 (outside)\n  - loses 1 caller" in text
+    assert "from outside the cluster to 203.0.113.10" in text
     assert "next hop 203.0.113.1 without SNAT (all traffic): default/web-0" in text
 
 

@@ -292,7 +292,7 @@ async def test_problems_come_first_with_their_reason(running: Running) -> None:
         )
         await driven.press("escape", "G")
         await driven.sees("Fault 1 of 4")
-        await driven.press("slash", *"/client", "enter", "1", "2", "exclamation_mark")
+        await driven.press("slash", *"/underlay", "enter", "1", "2", "exclamation_mark")
         await driven.sees("default/web-0: ✖ cannot reach DNS")
 
 

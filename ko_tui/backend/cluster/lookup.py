@@ -411,12 +411,17 @@ def owner_of_address(cluster: Cluster, address: str, namespace: str = "") -> End
     If pods in several VPCs have it, one in ``namespace`` is preferred.
     The field selector ``status.podIP`` finds pods by their first address only, which is an IPv4 address as a rule.
     """
+    return next(iter(owners_of_address(cluster, address, namespace)), None)
+
+
+def owners_of_address(cluster: Cluster, address: str, namespace: str) -> list[Endpoint]:
+    """Return all running pods that have ``address``, those in ``namespace`` first."""
     pods = list_or_empty(cluster, PODS, field_selector=f"status.podIP={address}")
     nics = [nic for pod in pods for nic in nics_at_the_time(cluster, pod)]
     if not nics and ":" in address:
         nics = nics_by_port_binding(cluster, {address})
     nics.sort(key=lambda nic: nic.namespace != namespace)
-    return next((nic for nic in nics if address in nic.ips and not nic.why_untraceable), None)
+    return [nic for nic in nics if address in nic.ips and not nic.why_untraceable]
 
 
 def nics_by_port_binding(cluster: Cluster, addresses: Set[str]) -> list[Endpoint]:

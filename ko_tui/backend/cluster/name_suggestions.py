@@ -2,12 +2,11 @@
 
 from __future__ import annotations
 
-import shlex
 from collections.abc import Iterable, Iterator, Mapping
 
 from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.endpoints import workload_of
-from ko_tui.backend.cluster.names import COMMANDS_BY_KIND
+from ko_tui.backend.cluster.names import KINDS_BY_ALIAS, describing_command, kind_of
 from ko_tui.backend.cluster.optional_reads import exists, list_or_empty
 from ko_tui.backend.objects import KubeObject
 from ko_tui.backend.source import (
@@ -30,8 +29,10 @@ _WORKLOADS = {"deploy": DEPLOYMENTS, "sts": STATEFULSETS, "ds": DAEMONSETS}
 
 def suggest_pod(cluster: Cluster, namespace: str, name: str) -> str:
     """Return advice for a name that no pod or workload has."""
-    if command := COMMANDS_BY_KIND.get(namespace):  # in subnet/NAME, the kind was taken for a namespace
-        return did_you_mean(cluster.options.add_cluster_flags(f"ko-tui {command} {shlex.quote(name)}"))
+    if (
+        kind_of(namespace) and namespace not in KINDS_BY_ALIAS
+    ):  # in subnet/NAME, the kind was taken for a namespace
+        return did_you_mean(cluster.options.command_line(*describing_command(namespace, name)))
     if suggestion := next(filter(None, _alternatives(cluster, namespace, name)), ""):
         return did_you_mean(suggestion)
     if "." in name:

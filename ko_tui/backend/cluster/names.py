@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from collections.abc import Sequence
+from itertools import takewhile
 from typing import NamedTuple
 from urllib.parse import urlsplit
 
@@ -26,8 +28,33 @@ KINDS_BY_ALIAS = {
     alias: kind for kind, short in _SHORT_NAMES.items() for alias in (short, kind.lower(), f"{kind.lower()}s")
 }
 WORKLOADS = ("Deployment", "StatefulSet", "DaemonSet", "ReplicaSet", "Job")
-COMMANDS_BY_KIND = {"subnet": "diagnose subnet", "netpol": "whois", "networkpolicy": "whois", "sg": "whois"}
-"""The command for one object of a kind that is not an endpoint."""
+_OTHER_KINDS = {
+    "Namespace": "ns",
+    "Endpoints": "ep endpoint endpointslice endpointslices",
+    "NetworkPolicy": "netpol netpols np networkpolicies policy policies",
+    "AdminNetworkPolicy": "anp adminnetworkpolicies",
+    "BaselineAdminNetworkPolicy": "banp baselineadminnetworkpolicies",
+    "ClusterNetworkPolicy": "cnp clusternetworkpolicies",
+    "SecurityGroup": "sg",
+    "Subnet": "",
+    "Vpc": "",
+    "Vlan": "",
+    "ProviderNetwork": "",
+    "IP": "",
+    "IPPool": "",
+    "Vip": "",
+    "SwitchLBRule": "slr",
+    "VpcNatGateway": "vpcnatgw",
+    "OvnEip": "oeip",
+    "OvnFip": "ofip",
+    "OvnSnatRule": "osnat",
+    "OvnDnatRule": "odnat",
+}
+_ALL_KINDS_BY_ALIAS = KINDS_BY_ALIAS | {
+    alias: kind
+    for kind, aliases in _OTHER_KINDS.items()
+    for alias in (*aliases.split(), kind.lower(), f"{kind.lower()}s")
+}
 
 _DEFAULT_PORTS = {
     "http": 80,
@@ -45,6 +72,8 @@ _DEFAULT_PORTS = {
 _CLUSTER_DNS = regex(
     r"(?:(?P<host>[\w-]+)\.)?(?P<name>[\w-]+)\.(?P<namespace>[\w-]+)\.(?P<zone>svc|pod)(?:\.[\w.-]*)?"
 )
+_API_GROUP = regex(r"\.(apps|batch|kubeovn\.io|[\w.]+\.k8s\.io)$")
+_PACKET_WORD = regex(r"(?i)(tcp|udp|sctp|icmp[46]?|arp|\d+)(/(\d+|tcp|udp|sctp))?|(\w\w:){5}\w\w")
 _POD_HOSTNAME = regex(r"([\w-]+)\.([\w-]+)\.([\w-]+)(?:\.svc(?:\.[\w.-]*)?)?")
 
 
@@ -62,6 +91,41 @@ def parse_resource(text: str, namespace: str) -> ResourceName | None:
     kind = KINDS_BY_ALIAS.get(alias.partition(".")[0].lower())  # kubectl prints deployment.apps/api
     given, _, name = path.rpartition("/")
     return ResourceName(kind, given or namespace, name) if kind and name else None
+
+
+def kind_of(word: str) -> str:
+    """Return the kind for a word of kubectl, such as ``netpol`` or ``subnets.kubeovn.io``; "" for any other word."""
+    return _ALL_KINDS_BY_ALIAS.get(_API_GROUP.sub("", word.lower()).replace("-", ""), "")
+
+
+def describing_command(alias: str, name: str) -> list[str]:
+    """Return the command of ko-tui, with its arguments, for ``kubectl describe ALIAS NAME``."""
+    kind = kind_of(alias)
+    commands = {
+        "Subnet": ["why", "subnet", name],
+        "Namespace": ["pods", "-n", name],
+        "Endpoints": ["why", f"svc/{name}"],
+        "IP": ["whois", name],
+    }
+    return commands.get(kind, ["why" if kind in _SHORT_NAMES else "whois", f"{alias}/{name}"])
+
+
+def join_kinds(words: Sequence[str], endpoints: int) -> list[str]:
+    """Return the words of a connection with ``KIND/NAME`` for ``KIND NAME``.
+
+    At least ``endpoints`` names remain, because a pod can be named like a kind.
+    """
+    joined = list(words)
+    for index in range(2):
+        names = list(takewhile(is_name, joined))
+        if len(names) > max(endpoints, index + 1) and names[index].lower() in KINDS_BY_ALIAS:
+            joined[index : index + 2] = ["/".join(names[index : index + 2])]
+    return joined
+
+
+def is_name(word: str) -> bool:
+    """Return whether a word of a connection is an endpoint, and not a protocol, a port or a MAC address."""
+    return not _PACKET_WORD.fullmatch(word)
 
 
 def from_dns_name(text: str) -> str:

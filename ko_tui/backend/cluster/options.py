@@ -113,6 +113,10 @@ class SessionOptions(Struct, frozen=True):
         """Return ``kubectl ...`` or ``ko-tui ...`` with the options that select this session's cluster and user."""
         return _PROGRAM_AT_START.sub(self._with_cluster, line)
 
+    def command_line(self, *words: str) -> str:
+        """Return a command of ko-tui for this session's cluster and namespace."""
+        return self.add_cluster_flags(shlex.join(["ko-tui", *words]))
+
     def add_cluster_flags_to_advice(self, sentence: str) -> str:
         """Return a sentence with the options that select this cluster and user in every command that it names."""
         if isinstance(sentence, Phrase):

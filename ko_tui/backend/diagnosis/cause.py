@@ -347,8 +347,8 @@ class _CauseSearch(Struct, frozen=True):
             )
         if is_misrouted or self.trace.destination.kind not in ("address", "node"):
             return tr(
-                "Static route src-ip {prefix} → {hop} on {router} applies, although the destination is "
-                "inside the cluster.",
+                "Static route src-ip {prefix} → {hop} on {router} diverts the packet from its "
+                "destination in the cluster.",
                 prefix=prefix,
                 hop=hop,
                 router=router,
@@ -434,7 +434,7 @@ def _chosen_hop(stage: Stage) -> str:
 def _describe_policy_route(stage: Stage, router: str, hop: str, *, is_misrouted: bool) -> str:
     if is_misrouted:
         return tr(
-            "Policy route {match} → {hop} on {router} applies, although the destination is inside the "
+            "Policy route {match} → {hop} on {router} diverts the packet from its destination in the "
             "cluster.",
             router=router,
             match=stage.match,

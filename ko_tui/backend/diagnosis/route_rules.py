@@ -157,6 +157,9 @@ def leaves_untranslated(trace: TracedPacket, facts: ClusterFacts) -> Finding | N
     router, port = _external_router_port(trace, facts)
     if not port or not keeps_address or trace.source.lsp in trace.outputs:
         return None
+    policy = _rerouting_policy(trace, router)
+    if policy is not None and trace.destination.kind in ("node", *WORKLOAD_KINDS):
+        return packet_finding("rerouted_out", Verdict.LEFT, router=router, match=policy.match)
     return packet_finding("own_address", Verdict.LEFT, port=port, router=router, address=packet.ip_dst)
 
 
@@ -223,7 +226,12 @@ def _leaves_for_destination(key: str, trace: TracedPacket) -> Finding:
     switch = trace.flows.stages[-1].datapath if trace.goes_to_physical_network else trace.source.switch
     address = trace.packet.ip_dst
     return packet_finding(
-        key, Verdict.LEFT, end=trace.destination.key, address=address, vpc=trace.source.vpc, switch=switch
+        key,
+        Verdict.LEFT,
+        end=trace.destination.display_key,
+        address=address,
+        vpc=trace.source.vpc,
+        switch=switch,
     )
 
 

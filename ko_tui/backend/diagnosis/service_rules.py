@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from msgspec.structs import replace
+
 from ko_tui.backend.cluster.addresses import in_networks
 from ko_tui.backend.cluster.endpoints import Endpoint
 from ko_tui.backend.cluster.lookup import ServedPort, service_ports
@@ -11,6 +13,7 @@ from ko_tui.backend.diagnosis.facts import ClusterFacts
 from ko_tui.backend.diagnosis.route_rules import router_with_own_next_hop
 from ko_tui.backend.diagnosis.traced_packet import WORKLOAD_KINDS, TracedPacket, translates_destination
 from ko_tui.backend.finding import Finding
+from ko_tui.catalog import text_for
 from ko_tui.ovn.packet import PORT_PROTOCOLS, Protocol, split_port
 from ko_tui.ovn.verdict import Verdict
 
@@ -92,9 +95,15 @@ def port_not_served(trace: TracedPacket, facts: ClusterFacts) -> Finding | None:
     if _is_served(trace) or is_translated or load_balancer_backends(trace.flows.trace):
         return None
     port = f"{packet.protocol} {packet.dst_port}"
-    return packet_finding(
+    finding = packet_finding(
         "not_served", Verdict.DROPPED, end=trace.destination.key, port=port, ports=_ports(trace)
     )
+    for served in service_ports(trace.destination):
+        if (served.protocol, served.target) == (packet.protocol, str(packet.dst_port)):
+            return replace(
+                finding, next_step=text_for("next.target_port", target=served.target, port=served.number)
+            )
+    return finding
 
 
 def without_endpoints(trace: TracedPacket, facts: ClusterFacts) -> Finding | None:

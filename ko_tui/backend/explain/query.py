@@ -33,7 +33,7 @@ class Explain(Query[ExplainResult], frozen=True):
     file: Annotated[
         str,
         argument(
-            "a log, a log folder or archive, or saved output of kubectl, tcpdump, ping or another tool "
+            "a log, a log folder or archive, saved output of kubectl or another tool, or a quoted message "
             "(default: standard input)",
             metavar="FILE",
         ),
@@ -150,6 +150,8 @@ class Explain(Query[ExplainResult], frozen=True):
         return self.file not in ("", STDIN) and (self.file.endswith(_ARCHIVES) or os.path.isdir(self.file))  # noqa: PTH112 (never raises)
 
     def _read_input(self, cancel: Cancel, frontend: Frontend) -> Iterator[str]:
+        if len(self.file.split()) > 2 and not os.path.lexists(self.file):  # a quoted message
+            return iter([self.file])
         return iter([self.text]) if self.text is not None else _read_file(self.file, cancel, frontend)
 
 
@@ -168,5 +170,5 @@ def _read_file(name: str, cancel: Cancel, frontend: Frontend) -> Iterator[str]:
     except OSError as error:
         raise UsageError(
             tr("{name} cannot be read: {strerror}.", name=name, strerror=error.strerror),
-            tr("Specify a file, or - for standard input."),
+            tr("Specify a file, - for standard input, or a message with --text."),
         ) from error

@@ -146,8 +146,13 @@ class _Targets:
             for result, reached in verdicts
             if reached is False
         ]
-        unknown = [result.source.key for result, reached in verdicts if reached is None]
-        return TargetCheck(target, len(results), len(unknown), failures, sorted(unknown))
+        unknown = {
+            result.source.key: result.why if result.reached is None else ""
+            for result, reached in verdicts
+            if reached is None
+        }
+        why = unknown[min(unknown)] if unknown else ""
+        return TargetCheck(target, len(results), len(unknown), failures, sorted(unknown), why)
 
     def _verdict(self, target: Target, destination: Endpoint, result: Reach) -> bool | None:
         """Return whether OVN does its part for a connection; None if something that it does not show decides."""
@@ -245,4 +250,5 @@ def _combined(target: Target, checks: Iterable[TargetCheck]) -> TargetCheck:
     traced = sum(check.traced for check in parts)
     unknown = sum(check.unknown for check in parts)
     unknown_pods = [pod for check in parts for pod in check.unknown_pods]
-    return TargetCheck(target, traced, unknown, failures, unknown_pods)
+    why = next((check.why_unknown for check in parts if check.unknown_pods), "")
+    return TargetCheck(target, traced, unknown, failures, unknown_pods, why)

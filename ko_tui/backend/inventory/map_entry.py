@@ -23,6 +23,7 @@ class MapEntry(Struct):
     entries: list[MapEntry] = field(default_factory=list)
     ref: ObjectRef | None = None
     sender: str = ""  # an endpoint behind it from which a packet can be traced
+    free_ips: int | None = None  # of a subnet, in the IP family that has fewer
 
     not_in_json: ClassVar = ("ref", "sender")
 

@@ -6,6 +6,7 @@ Sources: Kube-OVN's API reference (kubeovn.io/v1). The active gateway node is th
 
 from __future__ import annotations
 
+import sys
 from collections import defaultdict
 from collections.abc import Iterator, Mapping, Sequence
 
@@ -105,6 +106,8 @@ def _subnet_entry(facts: MapFacts, subnet: Subnet) -> MapEntry:
     )
     endpoints = facts.endpoints.get(subnet.name, [])
     entry.ports = len(endpoints)
+    free = (subnet.available_ips(network.version) for network in parse_networks(subnet.cidr_block))
+    entry.free_ips = min((int(min(count, sys.maxsize)) for count in free if count is not None), default=None)
     if endpoints:
         entry.sender = min(
             endpoints, key=lambda endpoint: endpoint.kind == "node"

@@ -94,6 +94,7 @@ class Pods(Query[PodsResult], frozen=True):
     field_selector: Annotated[
         str, option("field selector, such as spec.nodeName=worker", metavar="SELECTOR")
     ] = ""
+    no_headers: Annotated[bool, option("omit the column headings")] = False
 
     cluster_options: ClassVar = ("--namespace",)
     output_formats: ClassVar = (*Query.output_formats, "name")

@@ -40,8 +40,14 @@ class PolicyCheck:
         if not blocked:
             return _unchecked_policy(self._cluster, endpoint)
         policy = min(blocked, key=lambda name: (-blocked[name], name))
+        protocol, port = self._port_of(endpoint)
         return make_finding(
-            "connection.blocked", name=policy, blocked=blocked[policy], total=self._count() - 1
+            "connection.blocked",
+            pod=endpoint.key,
+            port=f"{port}/{protocol}" if port else str(protocol),
+            name=policy,
+            blocked=blocked[policy],
+            total=self._count() - 1,
         )
 
     def _port_of(self, endpoint: Endpoint) -> ProtocolPort:

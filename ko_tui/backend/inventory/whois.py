@@ -15,7 +15,7 @@ from ko_tui.backend.cluster.endpoints import node_endpoint
 from ko_tui.backend.cluster.inventory import list_inventory
 from ko_tui.backend.cluster.kinds import KINDS
 from ko_tui.backend.cluster.lookup import find_subject
-from ko_tui.backend.cluster.names import split_destination
+from ko_tui.backend.cluster.names import WORKLOADS, kind_of, parse_resource, split_destination
 from ko_tui.backend.cluster.optional_reads import list_or_empty
 from ko_tui.backend.cluster.port_bindings import port_bindings
 from ko_tui.backend.finding import Finding, Severity
@@ -88,20 +88,41 @@ class WhoisResult(Result, frozen=True):
 class Whois(Query[WhoisResult], frozen=True):
     """Find the owner of an address: a pod, node, Service, load balancer, gateway, router port, EIP, NAT rule or
     VIP. If there is none, show whether the address is free in a subnet, or which route leads to it. You can also
-    search by name. Exit status 0: found; 1: no owner; 3: not all objects could be read."""
+    search by name, or list a kind, such as svc or netpol. Exit status 0: found; 1: no owner; 3: not all objects
+    could be read."""
 
-    text: Annotated[str, argument("an IPv4, IPv6 or MAC address, or a name", metavar="ADDRESS")]
+    text: Annotated[str, argument("an IPv4, IPv6 or MAC address, a name, or KIND[/NAME]", metavar="ADDRESS")]
 
     cluster_options: ClassVar = ("--namespace",)
 
     def execute(self, cluster: Cluster, cancel: Cancel, frontend: Frontend) -> WhoisResult:
         text = split_destination(self.text)[0]
-        result = whois(cluster, text, cancel=cancel)
+        result = _objects_of_kind(cluster, text, cancel) or whois(cluster, text, cancel=cancel)
         if result.state == "no_match" and (key := _endpoint_key(cluster, text, frontend)):
             result = whois(cluster, key, cancel=cancel)
         for problem in result.problems:
             frontend.note(problem)
         return result
+
+
+def _objects_of_kind(cluster: Cluster, text: str, cancel: Cancel) -> WhoisResult | None:
+    """Return the objects for ``KIND[/NAME]``, within ``-n``; None for an endpoint's name and any other text."""
+    alias, _, name = text.partition("/")
+    kind = kind_of(alias)
+    if kind not in KINDS or kind in (*WORKLOADS, "Namespace", "IP") or parse_resource(text, ""):
+        return None
+    index = read_index(cluster, cancel=cancel)
+    if any(text in (owner.name, owner.object_name) for owner in index.owners):
+        return None
+    namespace = cluster.options.namespace
+    owners = [
+        owner
+        for owner in index.owners
+        if owner.kind == kind
+        and name in ("", owner.name, owner.object_name)
+        and (not namespace or owner.namespace in ("", namespace))
+    ]
+    return _result(text, owners, index.problems)
 
 
 def _endpoint_key(cluster: Cluster, text: str, frontend: Frontend) -> str:

@@ -10,14 +10,15 @@ from msgspec.structs import replace
 from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.endpoints import Endpoint
 from ko_tui.backend.cluster.lookup import find_subject
-from ko_tui.backend.cluster.names import COMMANDS_BY_KIND, KINDS_BY_ALIAS, split_destination
+from ko_tui.backend.cluster.names import describing_command, is_name, join_kinds, kind_of, split_destination
 from ko_tui.backend.cluster.pod_lookup import workload_pods
 from ko_tui.backend.cluster.pods import OVS_LABELS
 from ko_tui.backend.finding import PASSED, RANK, Finding, Report, Severity, make_finding
-from ko_tui.backend.health.diagnose import diagnose
+from ko_tui.backend.health.diagnose import DiagnoseScope, diagnose
+from ko_tui.backend.inventory.empty_service import explain_empty_service
 from ko_tui.backend.inventory.port_states import NetworkFacts, endpoint_problems, read_facts, read_states
 from ko_tui.backend.inventory.whois import Whois, WhoisResult, whois
-from ko_tui.backend.query import Frontend, Query, argument, connection_argument
+from ko_tui.backend.query import Frontend, Query, argument, connection_argument, option
 from ko_tui.backend.reach.reach_query import ReachQuery, ReachResult
 from ko_tui.backend.report_result import ReportResult, report_result
 from ko_tui.backend.source import PODS, Cancel
@@ -30,9 +31,8 @@ from ko_tui.backend.trace.reports import AnyTraceReport
 from ko_tui.errors import UsageError
 from ko_tui.i18n import join, tr
 from ko_tui.ovn.packet import is_address
-from ko_tui.util.regex import regex
+from ko_tui.util.suggestions import did_you_mean
 
-_PROTOCOL_OR_PORT = regex(r"(?i)(tcp|udp|sctp|icmp|\d+)(/(\d+|tcp|udp|sctp))?")
 _WITH_NETWORK = ("connection.blocked", "connection.dns", "connection.api", "connection.unchecked")
 """The problems of a pod whose port works."""
 _WITHOUT_NETWORK = ("connection.gateway", "pod.inside")
@@ -50,42 +50,70 @@ class Why(Query[WhyResult], frozen=True):
     Exit status 0: no problem; 1: a problem; 3: unknown."""
 
     pod: Annotated[
-        str, argument("NAMESPACE/POD[@NETWORK], a workload, a Service, a node or an address", metavar="POD")
+        str,
+        argument(
+            "NAMESPACE/POD[@NETWORK], a workload, a Service, a node, subnet NAME or an address", metavar="POD"
+        ),
     ]
     words: Annotated[tuple[str, ...], connection_argument("[DESTINATION [PROTOCOL [PORT]]]")] = ()
+    all: Annotated[bool, option("list all passed checks of a node or subnet, and all sources")] = False
 
     cluster_options: ClassVar = ("--namespace",)
 
-    @classmethod
-    def rewrite_args(cls, args: list[str], frontend: Frontend) -> list[str]:
-        """Accept ``pod NAME`` for ``pod/NAME``, as kubectl does."""
-        if len(args) > 1 and args[0] in {*KINDS_BY_ALIAS, *COMMANDS_BY_KIND} and not args[1].startswith("-"):
-            return [f"{args[0]}/{args[1]}", *args[2:]]
-        return args
-
     def execute(self, cluster: Cluster, cancel: Cancel, frontend: Frontend) -> WhyResult:
-        words = (self.pod, *self.words)
-        if self.words and not _PROTOCOL_OR_PORT.fullmatch(self.words[0]):
+        words = tuple(join_kinds((self.pod, *self.words), 1))
+        if len(words) == 2 and kind_of(words[0]) and is_name(words[1]):
+            return _other_kind(cluster, words[0], words[1], cancel, frontend)
+        if words[1:] and is_name(words[1]):
             return TraceQuery(words, json=self.json).execute(cluster, cancel, frontend)
-        name, port = split_destination(self.pod)
-        if self.words or port:
+        name, port = split_destination(words[0])
+        if words[1:] or port:
             return ReachQuery(words).execute(cluster, cancel, frontend)
         endpoint = _find(
             cluster, _worst_pod(cluster, name, cancel, frontend) or _owning_pod(cluster, name, cancel) or name
         )
         if endpoint.kind == "service":
-            return ReachQuery((endpoint.key,)).execute(cluster, cancel, frontend)
+            return _explain_service(cluster, endpoint, cancel, frontend)
         if endpoint.kind == "address":
             frontend.note(
                 tr("only the owner is shown. To check a connection: ko-tui why POD {name}", name=name)
             )
             owners = Whois(name).execute(cluster, cancel, frontend)
             return replace(owners, ok=None)
+        if endpoint.kind == "node":
+            return _diagnose(cluster, "node", endpoint.name, cancel, frontend)
         with frontend.interruptible(tr("stopping")):
-            if endpoint.kind == "node":
-                result = report_result(diagnose(cluster, "node", endpoint.name, probes=False, cancel=cancel))
-                return replace(result, title=join(": ", (result.title, result.summary)))
-            return report_result(explain_network(cluster, endpoint, cancel))
+            return replace(report_result(explain_network(cluster, endpoint, cancel)), has_steps=True)
+
+
+def _other_kind(cluster: Cluster, alias: str, name: str, cancel: Cancel, frontend: Frontend) -> ReportResult:
+    """Diagnose a subnet. For other kinds that are not endpoints, raise UsageError with the command to use."""
+    if kind_of(alias) == "Subnet":
+        return _diagnose(cluster, "subnet", name, cancel, frontend)
+    raise UsageError(
+        tr("why does not check the kind {kind}.", kind=kind_of(alias)),
+        did_you_mean(cluster.options.command_line(*describing_command(alias, name))),
+    )
+
+
+def _diagnose(
+    cluster: Cluster, scope: DiagnoseScope, name: str, cancel: Cancel, frontend: Frontend
+) -> ReportResult:
+    with frontend.interruptible(tr("stopping")):
+        return report_result(diagnose(cluster, scope, name, probes=False, cancel=cancel))
+
+
+def _explain_service(cluster: Cluster, service: Endpoint, cancel: Cancel, frontend: Frontend) -> ReachResult:
+    """Return which sources can connect to a Service and, if it has no ready endpoint, why."""
+    result = ReachQuery((service.key,)).execute(cluster, cancel, frontend)
+    if all(reach.key != "no_ready_endpoint" for reach in result.sources):
+        return result
+    cause = _with_cluster_flags(cluster, explain_empty_service(cluster, service))
+    return replace(result, findings=[cause, *result.findings])
+
+
+def _with_cluster_flags(cluster: Cluster, finding: Finding) -> Finding:
+    return replace(finding, next_step=cluster.options.add_cluster_flags_to_advice(finding.next_step))
 
 
 def _worst_pod(cluster: Cluster, name: str, cancel: Cancel, frontend: Frontend) -> str:
@@ -138,11 +166,7 @@ def explain_network(cluster: Cluster, nic: Endpoint, cancel: Cancel | None = Non
     if RANK[report.worst] >= RANK[Severity.INFO]:
         later = _check_running(cluster, (nic, *nic.attached), cancel)
         report = Report(_title(nic, later) or report.title, [*report.checks, *later])
-    checks = [
-        replace(check, next_step=cluster.options.add_cluster_flags_to_advice(check.next_step))
-        for check in report.checks
-    ]
-    return Report(report.title, checks)
+    return Report(report.title, [_with_cluster_flags(cluster, check) for check in report.checks])
 
 
 def _check_running(cluster: Cluster, nics: Sequence[Endpoint], cancel: Cancel | None) -> list[Finding]:
@@ -168,9 +192,14 @@ def _path_steps(nic: Endpoint, facts: NetworkFacts) -> Iterator[Finding]:
     if nic.vlan and facts.traced_on and not facts.connections.check("gateway").traced:
         yield make_finding("pod.unverified", "gateway", name=tr(TARGET_PHRASES["gateway"]), target="gateway")
     for check in facts.connections.checks:
-        if not check.failures:
-            key = "pod.unverified" if check.unknown else "pod.traced"
-            yield make_finding(key, name=tr(TARGET_PHRASES[check.target]), target=check.target)
+        name = tr(TARGET_PHRASES[check.target])
+        if check.failures:
+            continue
+        if check.unknown:
+            case = "traced" if check.why_unknown else ""
+            yield make_finding("pod.unverified", case, name=name, target=check.target, why=check.why_unknown)
+        else:
+            yield make_finding("pod.traced", name=name, target=check.target)
 
 
 def _unverified_title(nic: Endpoint, checks: Sequence[Finding]) -> str:

@@ -62,8 +62,9 @@ class TargetCheck(Struct, frozen=True):
     unknown: int = 0
     failures: Sequence[FailedPodConnection] = ()
     unknown_pods: Sequence[str] = ()
+    why_unknown: str = ""  # for the first of them
 
-    not_in_json: ClassVar = ("failures", "unknown_pods")
+    not_in_json: ClassVar = ("failures", "unknown_pods", "why_unknown")
     also_in_json: ClassVar = ("reached", "failed", "partly", "blocked_by_policy")
 
     @property

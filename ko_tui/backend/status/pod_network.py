@@ -192,9 +192,9 @@ def _written_steps(cluster: Cluster, pod: Pod, nic: Endpoint) -> list[Finding]:
 
 
 def _written_step(cluster: Cluster, nic: Endpoint, name: str, *, exists: bool) -> Finding:
-    return make_finding(
-        "pod.written", "ok" if exists else "", name=name, pod=nic.key, namespace=cluster.namespace
-    )
+    annotation = name.partition(".kubernetes.io/")[2]
+    cases = ("ok", annotation) if exists else ()
+    return make_finding("pod.written", *cases, name=name, pod=nic.key, namespace=cluster.namespace)
 
 
 def _subnet_step(cluster: Cluster, nic: Endpoint) -> Finding:

@@ -14,7 +14,14 @@ from typing import Any, Literal, get_args
 from msgspec import Struct
 from msgspec.structs import replace
 
-from ko_tui.backend.cluster.names import from_dns_name, is_hostname, is_url, namespace_of, split_destination
+from ko_tui.backend.cluster.names import (
+    from_dns_name,
+    is_hostname,
+    is_url,
+    join_kinds,
+    namespace_of,
+    split_destination,
+)
 from ko_tui.catalog import find_text, text_for
 from ko_tui.errors import UsageError
 from ko_tui.i18n import N_, tr
@@ -201,7 +208,7 @@ def parse_words(words: Sequence[str], *, namespace: str = "default") -> TraceReq
     parts = (
         part for word in words if not _is_setting(word) for part in _ARROW.split(word) if part or not word
     )
-    positional = [part for part in parts if part != "to"]
+    positional = join_kinds([part for part in parts if part != "to"], 2)
     if len(positional) < 2:
         raise _missing_endpoint(positional)
     source, target, *rest = positional

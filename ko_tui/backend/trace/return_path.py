@@ -19,7 +19,7 @@ from ko_tui.backend.cluster.lookup import (
 )
 from ko_tui.backend.diagnosis.details import with_cluster_options
 from ko_tui.backend.diagnosis.model import NextStep
-from ko_tui.backend.diagnosis.next_steps import delivered_step
+from ko_tui.backend.diagnosis.next_steps import delivered_step, next_step
 from ko_tui.backend.source import Cancel, NotFoundError
 from ko_tui.backend.trace.model import ReturnPath, TracePlan, TraceResult
 from ko_tui.backend.trace.next_hop import WrongGatewayError
@@ -62,6 +62,10 @@ def trace_return_path(
     if _waits_for_router_outside(reply, result.plan.source):
         return None
     why = why_reply_is_lost(reply, result)
+    if why and not reply.packet_diagnosis.next_steps:
+        reply = replace(
+            reply, packet_diagnosis=replace(reply.packet_diagnosis, next_steps=(next_step("endpoint"),))
+        )
     return ReturnPath(reply, why, () if why else _steps_after_reply(result, plan.source))
 
 
@@ -126,6 +130,8 @@ def why_reply_is_lost(reply: TraceResult, request: TraceResult) -> str:
         return difference.title  # the route that the reply takes instead is not at fault
     if not explained.arrives:
         return explained.cause or explained.reason or explained.headline
+    if reply.diagnosis.deciding.key == "rerouted_out":
+        return reply.diagnosis.headline
     ports = ", ".join(dict.fromkeys(outputs))
     family = request.plan.packet.family
     target = explained.last_packet.get(f"ip{family}.dst", "")

@@ -220,7 +220,7 @@ def _headline(service: str, problems: Problems, count: int) -> str:
     responding = sum(not problem for problem in problems.values())
     if len(problems) < count:
         return tr(
-            "{respond} of {traced} traced endpoints of {end} respond; it has {count}.",
+            "{respond} of {traced} traced endpoints of {end} are reachable; it has {count}.",
             end=service,
             traced=len(problems),
             count=count,
@@ -228,9 +228,12 @@ def _headline(service: str, problems: Problems, count: int) -> str:
         )
     if responding < count:
         return tr(
-            "{respond} of {count} endpoints of {end} respond.", end=service, count=count, respond=responding
+            "{respond} of {count} endpoints of {end} are reachable.",
+            end=service,
+            count=count,
+            respond=responding,
         )
-    return tr("Delivered: {count} of {count} endpoints of {end} respond.", end=service, count=count)
+    return tr("Delivered: {count} of {count} endpoints of {end} are reachable.", end=service, count=count)
 
 
 def _with_summary(cluster: Cluster, result: TraceResult, problems: Problems, headline: str) -> Diagnosis:
@@ -243,7 +246,7 @@ def _with_summary(cluster: Cluster, result: TraceResult, problems: Problems, hea
         verdict = Verdict.PARTLY
         diagnosis = _with_failures(cluster, service, diagnosis, problems)
     if responding:
-        text = tr("Responding: {endpoints}.", endpoints=_name_endpoints(cluster, service, responding))
+        text = tr("Reachable: {endpoints}.", endpoints=_name_endpoints(cluster, service, responding))
         diagnosis = diagnosis.followed_by(info_note("responding_endpoints", text, endpoints=responding))
     summary = verdict_finding(
         SERVICE_SUMMARY, verdict, headline, traced=len(problems), responding=len(responding)

@@ -58,6 +58,14 @@ class Edit(Struct, frozen=True):
     def __str__(self) -> str:
         return f"{self.kind} {self.original.key}"
 
+    def is_part_of(self, other: Edit) -> bool:
+        """Return whether another edit makes the same change, or removes the same list items and more."""
+        if replace(self, causes=(), changed=other.changed) != replace(other, causes=()):
+            return False
+        return self.changed == other.changed or (
+            _only_removes(self.original, self.changed) and _only_removes(self.changed, other.changed)
+        )
+
     @property
     def creates(self) -> bool:
         """Whether the object is new."""
@@ -151,3 +159,14 @@ def merge_patch(old: Mapping[str, Any], new: Mapping[str, Any]) -> dict[str, Any
         is_nested = isinstance(value, Mapping) and isinstance(old.get(key), Mapping)
         patch[key] = merge_patch(old[key], value) if is_nested else value
     return patch
+
+
+def _only_removes(before: KubeObject, after: KubeObject) -> bool:
+    """Return whether two objects differ at most by items that were removed from lists in the spec."""
+    kept = {
+        field: [item for item in value if item in (after.spec.get(field) or ())]
+        if isinstance(value, list)
+        else value
+        for field, value in before.spec.items()
+    }
+    return before.metadata == after.metadata and kept == after.spec

@@ -15,6 +15,7 @@ from ko_tui.backend.writers.manifests import ObjectManifest
 from ko_tui.backend.writers.northbound import (
     DENY_ALL_GROUP,
     DIRECTIONS,
+    INGRESS,
     VENDOR_IDS,
     NorthboundTransaction,
     TrafficDirection,
@@ -49,10 +50,13 @@ def put_network_policy(cluster: Cluster, policy: ObjectManifest, transaction: No
     put_rows(rows, transaction)
     running = [nic for nic in rows.members if not nic.why_untraceable]
     transaction.notes.append(selection_note(policy, running, format_selector(policy.spec.get("podSelector"))))
-    if secured := transaction.group_members(DENY_ALL_GROUP, running):
+    secured = transaction.group_members(DENY_ALL_GROUP, running)
+    if secured and isolates(
+        policy.spec, INGRESS
+    ):  # egress ACLs have their own stage, after the load balancer
         names = [pod.key for pod in secured[:MAX_NAMED_PODS]]
         transaction.notes.append(
-            tr("No effect on pods with a security group, which takes precedence: {names}.", names=names)
+            tr("For ingress, the security groups of these pods take precedence: {names}.", names=names)
         )
     if not policy.old.name:
         put_node_acls(cluster, transaction)

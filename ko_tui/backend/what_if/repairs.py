@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections import deque
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Collection, Iterator, Sequence
 from contextlib import closing
 from typing import Any
 
@@ -116,10 +116,9 @@ class Repair(Struct, frozen=True):
         """The owner of each edited object, or None."""
         return [edit.owner or None for edit in self.edits]
 
-    def is_part_of(self, edits: Iterable[Edit]) -> bool:
+    def is_part_of(self, edits: Collection[Edit]) -> bool:
         """Return whether these edits include all of its changes."""
-        changes = [replace(edit, causes=()) for edit in edits]
-        return all(replace(edit, causes=()) in changes for edit in self.edits)
+        return all(any(map(edit.is_part_of, edits)) for edit in self.edits)
 
 
 class FixResult(Result, frozen=True):

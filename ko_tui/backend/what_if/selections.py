@@ -91,8 +91,11 @@ def _check_vpc(edit: Edit) -> Iterator[str]:
     """Yield a sentence if a Vpc gains a static route or loses any route. These match only one of the two addresses."""
     old = edit.original.spec
     new = edit.changed.spec
-    removes_route = _added(new, old, "staticRoutes") or _added(new, old, "policyRoutes")
-    if removes_route or _added(old, new, "staticRoutes"):
+    routes = [*_added(new, old, "staticRoutes"), *_added(old, new, "staticRoutes")]
+    by_source = [f"src-ip {route.get('cidr')}" for route in routes if route.get("policy") == "policySrc"]
+    for match in (*by_source, *(route.get("match") for route in _added(new, old, "policyRoutes"))):
+        yield tr("The change applies to all traffic that matches {match}.", match=match)
+    if len(by_source) < len(routes):
         yield tr("The change applies to all pods in {name}, including future pods.", name=str(edit))
 
 

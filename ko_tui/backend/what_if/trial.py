@@ -133,8 +133,8 @@ def _release_notes(cluster: Cluster, used: str) -> list[str]:
         return []
     return [
         tr(
-            "The flows were computed by ovn-northd {used}; the cluster runs {running}. --pod uses the "
-            "cluster's version.",
+            "The flows were computed by ovn-northd {used}; the cluster runs {running}. To use that version, "
+            "add --pod, which starts a temporary pod in a live cluster.",
             used=used,
             running=running,
         )

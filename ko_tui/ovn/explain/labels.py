@@ -6,11 +6,11 @@ from ko_tui.ovn.explain.objects import ObjectNames, describe_object
 from ko_tui.ovn.explain.wording import in_parentheses
 from ko_tui.ovn.object_ref import ObjectRef
 
-_PREFIXES = {"Pod": "", "VirtualMachine": "", "Service": "svc/", "Node": "node//"}
+_PREFIXES = {"Pod": "", "VirtualMachine": "", "Service": "svc/", "Node": "node/"}
 
 
 def object_label(reference: ObjectRef | None) -> str:
-    """Return ``default/web-1``, ``svc/default/web`` or ``node//worker``; "" for objects of other kinds.
+    """Return ``default/web-1``, ``svc/default/web`` or ``node/worker``; "" for objects of other kinds.
 
     A pod's second NIC has the name of its network attachment: ``default/web-1 (net1)``.
     """
@@ -32,8 +32,10 @@ def address_label(address: str, names: ObjectNames) -> str:
 
 
 def verdict_port_label(port: str, names: ObjectNames) -> str:
-    """Return the Kubernetes name of a port. If only the naming rules suggest one, it follows OVN's name."""
+    """Return the Kubernetes name of a port. If only the naming rules suggest a pod, it follows OVN's name."""
     if label := object_label(names.ports.get(port)):
         return label
     owner = names.port(port)
+    if owner is not None and owner.kind == "Node":
+        return object_label(owner)
     return port + in_parentheses(describe_object(owner)) if owner else port

@@ -144,7 +144,8 @@ class LogMessage(Struct):
 
     def _operation(self) -> str:
         """Return the outermost operation that failed, with its object; "" if the texts already have it."""
-        if self.is_general or self.weight == "info" or not self._is_go_error:
+        quotes_operation = self.is_general and self.key != "admission_denied"
+        if quotes_operation or self.weight == "info" or not self._is_go_error:
             return ""
         match = _OPERATION.search(self.text.replace('\\"', '"'))
         return match[0] if match and match[0] not in self.cause + self.next_step else ""

@@ -70,7 +70,7 @@ _IMPLIED_BY = {
     "!ct.new": ("ct.est",),
 }
 _POLICY_SET = regex(r".+\.(?:ingress|egress)\.(allow|except)\.IPv[46]\.(\d+)")
-_PREFIXES = {"Service": "svc/", "Node": "node//", "SecurityGroup": "sg/"}
+_PREFIXES = {"Service": "svc/", "Node": "node/", "SecurityGroup": "sg/"}
 
 
 def match_summary(match: Expression, context: MatchContext, *, both_families: bool = False) -> str:
@@ -84,7 +84,7 @@ def match_summary(match: Expression, context: MatchContext, *, both_families: bo
 
 
 def object_label(reference: ObjectRef) -> str:
-    """Return the short name of an object: ``default/web-0``, ``svc/default/web``, ``node//worker``."""
+    """Return the short name of an object: ``default/web-0``, ``svc/default/web``, ``node/worker``."""
     if reference.kind == "Subnet" and reference.owner is not None:
         return f"{reference.name}@{reference.owner.name}"
     return _PREFIXES.get(reference.kind, "") + reference.path

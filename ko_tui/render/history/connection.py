@@ -38,6 +38,9 @@ _UNTIL = {
 def render_when(result: WhenResult, query: When, page: Page) -> list[Line]:
     """Return the output of the command ``when``."""
     lines = connection_history_lines(result.history, result.now)
+    if result.ok is False:
+        command = page.options.command_line("fix", *query.words)
+        lines += text_lines(tr("Find a repair: {command}", command=command))
     return lines + _comparison_lines(result.history, result.now) if query.compare else lines
 
 
@@ -57,7 +60,9 @@ def connection_history_lines(history: ConnectionHistory, now: float) -> list[Lin
         for state in period:
             lines += state_change_lines(state, now)
         end = oldest.time
-    if len(history.states) == 1:
+    if len(history.states) == 1 and history.states[0].works is False:
+        lines += text_lines(tr("OVN's handling of this connection has not changed since then."))
+    elif len(history.states) == 1:
         lines += text_lines(
             tr(
                 "OVN's handling of this connection has not changed. A node, the physical network or the pod"

@@ -266,7 +266,8 @@ class PodsScreen(DetailsScreen["Endpoint"]):
 
     def action_problems(self) -> None:
         """Sort by the state of the network, and clear a filter that hides every problem."""
-        problems = {key for key, state in self.states.items() if state.severity not in _PASSED}
+        serious = {key for key, state in self.states.items() if state.severity in ("critical", "warning")}
+        problems = serious or {key for key, state in self.states.items() if state.severity not in _PASSED}
         if problems and problems.isdisjoint(row.key for row in self.table.shown()):
             self.filter_changed("")
         self._columns.take_sort_by("NETWORK")

@@ -187,7 +187,7 @@ def _unknown_endpoint_error(name: str, text: str, matches: list[Endpoint]) -> Fi
         problem = tr("{label}: {text} not found.", label=label, text=text)
         return FieldError(name, problem, tr("Enter runs it anyway."))
     if len(matches) == 1:
-        hint = tr("1 match: {key} (Enter or Tab: accept)", key=matches[0].key)
+        hint = tr("1 match: {key} (Enter or Tab: accept)", key=matches[0].display_key)
     else:
         hint = tr("{count:,} matches: ↑/↓ select, Enter accept", count=len(matches))
     return FieldError(name, tr("{label}: {text} is not a complete name.", label=label, text=text), hint)

@@ -14,22 +14,48 @@ from ko_tui.cli.entry import main
         ("--context prod get -n shop pod/web", "ko-tui --context prod pods -n shop web?"),
         ("get pods --show-labels --demo", "ko-tui --demo pods?"),
         ("get pods --help", "ko-tui pods?"),
-        ("describe pod web -n shop", "ko-tui why pod web -n shop?"),
+        ("describe pod web -n shop", "ko-tui why pod/web -n shop?"),
         ("trcae a b:80", "ko-tui trace a b:80?"),
-        ("--demo get netpol -n prod", "ko-tui --demo --command netpol"),
-        ("describe sg/web", "ko-tui whois web?"),
-        ("describe subnet join", "ko-tui diagnose subnet join?"),
+        ("--demo get netpol -n prod", "ko-tui --demo whois netpol -n prod?"),
+        ("describe sg/web", "ko-tui whois sg/web?"),
+        ("describe subnet join", "ko-tui why subnet join?"),
         ("get secrets --context=prod --no-cache", "kubectl get secrets --context=prod?"),
         ("--lang en logs -f deploy/api -n prod", "kubectl logs deploy/api -n prod | ko-tui explain"),
         ("logs", "kubectl logs POD | ko-tui explain"),
-        ("exec client -- curl web", "ko-tui trace SOURCE"),
+        ("exec client -- curl web", "ko-tui trace client http://web"),
         ("help metrics", "ko-tui status -o prometheus?"),
         ("logs kube-ovn-controller --tail 20", "logs -n kube-system deploy/kube-ovn-controller --tail 20 |"),
         ("logs ovs-ovn -n ovn", "kubectl logs ds/ovs-ovn -n ovn |"),
         ("nslookup web", "ko-tui trace SOURCE"),
+        ("exec -n prod db -- nc -zv api 80", "ko-tui trace db api 80 -n prod"),
+        ("--demo logs deploy/kube-ovn-controller --tail=50", "ko-tui --demo diagnose"),
+        ("get subnets.kubeovn.io -A", "ko-tui map?"),
+        ("get ep web", "ko-tui why svc/web?"),
+        ("get events -n prod --sort-by=.lastTimestamp", "ko-tui changes -n prod?"),
+        ("apply -f a.yaml --dry-run=server", "ko-tui what-if a.yaml?"),
+        ("--demo why ns prod", "ko-tui --demo pods -n prod?"),
         ("verison", "ko-tui version?"),
     ],
 )
 def test_correction(typed: str, suggested: str, capsys: pytest.CaptureFixture[str]) -> None:
     assert main(typed.split()) == 2
     assert suggested in capsys.readouterr().err
+
+
+@pytest.mark.parametrize(
+    ("typed", "suggested"),
+    [
+        ("trace a b:53 --protocol udp", "trace a b:53 udp"),
+        ("trace --port=53 --to b --udp --from a", "trace a b udp 53"),
+        ("reach db --from web --port 5432", "reach db --from web 5432"),
+        ("when a b:80 --since 2h", "when a b:80"),
+        ("whois ip 10.0.0.1", "whois 10.0.0.1"),
+        ("status node worker", "why node/worker"),
+    ],
+)
+def test_rejected_arguments_are_rewritten(
+    typed: str, suggested: str, capsys: pytest.CaptureFixture[str]
+) -> None:
+    with pytest.raises(SystemExit):
+        main(typed.split())
+    assert f"ko-tui {suggested}?" in capsys.readouterr().err

@@ -170,7 +170,7 @@ def test_a_field_selector_selects_pods(demo: Session) -> None:
 
 def test_a_reply_to_the_physical_network_is_not_a_duplicate_address(demo: Session) -> None:
     answer = Why("kube-ovn-worker", ("web-0:8080",)).run(demo).answer
-    assert "leaves via localnet.external" in answer.why
+    assert "to the physical network" in answer.why
 
 
 @pytest.mark.parametrize(

@@ -52,8 +52,8 @@ def session() -> Iterator[Session]:
         ),
         (
             "default/web-0 svc/kube-system/kube-dns udp 53",
-            "Static route src-ip 10.16.0.12/32 → 203.0.113.1 on ovn-cluster applies, "
-            "although the destination is inside the cluster.",
+            "Static route src-ip 10.16.0.12/32 → 203.0.113.1 on ovn-cluster diverts "
+            "the packet from its destination in the cluster.",
         ),
         ("default/client prod/api tcp 80", ""),
         (
@@ -91,10 +91,10 @@ def test_endpoints_that_a_service_has_lost_are_named() -> None:
     session.cache.get(("endpoint slices", "default", "web"), lambda: current)
     explained = session.trace(session.plan(parse_line("default/server svc/default/web tcp 80"))).explained
     lost = "svc/default/web no longer has this endpoint, but OVN still sends connections to it."
-    assert explained.headline == "1 of 3 endpoints of svc/default/web respond."
+    assert explained.headline == "1 of 3 endpoints of svc/default/web are reachable."
     assert explained.cause == f"10.16.0.12 (default/web-0), 10.16.0.13 (default/web-1): {lost}"
     assert explained.next_steps == ["Check the kube-ovn-controller log."]
-    assert "Responding: 10.16.0.10 (default/client)." in explained.notes
+    assert "Reachable: 10.16.0.10 (default/client)." in explained.notes
     (one,) = [
         one
         for one in reach(session, parse_words(["all", "svc/default/web", "tcp", "80"]))

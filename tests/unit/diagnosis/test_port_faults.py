@@ -63,7 +63,7 @@ def traced(session: Session, line: str) -> TraceResult:
         (
             "node-kube-ovn-worker",
             "default/client node//kube-ovn-worker tcp 22",
-            "node//kube-ovn-worker",
+            "node/kube-ovn-worker",
         ),
         (GATEWAY, "default/web-0 8.8.8.8 icmp", f"{GATEWAY} (GatewayPort {GATEWAY[3:]})"),
     ],
@@ -515,7 +515,7 @@ def test_an_acl_that_only_the_second_packet_to_a_service_meets_is_found(address:
     match = f'reg0[9] == 1 && (inport == "server.default" && ip4.dst == {address})'
     session = changed_model(("sb", "Logical_Flow", str(row["_uuid"]), {"match": match}))
     explained = traced(session, "default/server svc/default/web tcp 80").explained
-    assert explained.headline == "2 of 3 endpoints of svc/default/web respond."
+    assert explained.headline == "2 of 3 endpoints of svc/default/web are reachable."
     assert "The first packet arrives and the connection opens." in explained.notes[1]
     found = {
         one.source.key: one.missed

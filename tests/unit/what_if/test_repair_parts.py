@@ -9,7 +9,7 @@ import pytest
 from ko_tui.backend.objects import KubeObject, Metadata
 from ko_tui.backend.reach.comparison import NetworkComparison
 from ko_tui.backend.trace.request import parse_line
-from ko_tui.backend.what_if.edits import Edit, merge_patch
+from ko_tui.backend.what_if.edits import Edit, edit_spec, merge_patch
 from ko_tui.backend.what_if.fix_query import Fix
 from ko_tui.backend.what_if.repairs import FixResult, Repair
 from ko_tui.backend.what_if.selections import wide_selections
@@ -63,6 +63,12 @@ def test_a_new_port_opens_for_all_peers_of_its_rule(peers: list[Any], wide: bool
         ),
         ("Subnet", {"private": True}, {"allowSubnets": ["10.0.0.1/32"]}, "all pods in Subnet"),
         ("Subnet", {"acls": []}, {"acls": [{"direction": "from-lport"}]}, "all pods in Subnet"),
+        (
+            "Vpc",
+            {"policyRoutes": [{"match": "ip4.src == 10.0.0.1"}]},
+            {"policyRoutes": []},
+            "ip4.src == 10.0.0.1",
+        ),
         ("Vpc", {}, {"staticRoutes": [{"cidr": "10.0.0.1/32"}]}, "all pods in Vpc"),
         ("Service", {"selector": {"app": "web", "tier": "a"}}, {"selector": {"tier": "a"}}, "tier=a"),
     ],
@@ -101,3 +107,13 @@ def test_a_manifest_warns_of_the_owner(key: str, owner: str) -> None:
     result = FixResult(parse_line("a/b c/d"), False, "", "", chosen=repair, ok=True)
     _, warning = render_fix(result, Fix(()), Page())
     assert isinstance(warning, Note) and owner in warning.text and "shop" in warning.text
+
+
+def test_removing_one_route_is_part_of_removing_more() -> None:
+    routes = [{"match": "a"}, {"match": "b"}]
+    vpc = KubeObject(spec={"policyRoutes": routes})
+    first, second, both = (
+        edit_spec("Vpc", vpc, {"policyRoutes": kept}) for kept in (routes[1:], routes[:1], [])
+    )
+    assert first.is_part_of(both)
+    assert not first.is_part_of(second) and not both.is_part_of(first)

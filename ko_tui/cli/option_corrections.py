@@ -1,0 +1,80 @@
+"""Rewrite the options and arguments that people know from other tools, so that a command accepts them."""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Sequence
+
+from ko_tui.backend.cluster.names import kind_of
+from ko_tui.backend.query import Frontend
+from ko_tui.cli.global_options import find_command
+from ko_tui.errors import KoError
+from ko_tui.query_parser import QueryParser
+
+_CONNECTION_ROLES = {
+    **dict.fromkeys(("--from", "--src", "--source"), "source"),
+    **dict.fromkeys(("--to", "--dst", "--dest", "--destination"), "destination"),
+    **dict.fromkeys(("--protocol", "--proto", "--tcp", "--udp", "--sctp", "--icmp"), "protocol"),
+    **dict.fromkeys(("--port", "-p", "--dport", "--dst-port"), "port"),
+}
+_ROLES = {
+    **dict.fromkeys(("-f", "--file", "--filename"), "file"),
+    **dict.fromkeys(("--pod", "--for"), "source"),
+    "--node": "node",
+    **dict.fromkeys(
+        ("--since", "--since-time", "--tail", "--sort-by", "--request-timeout", "--timeout"), "unused"
+    ),
+    **dict.fromkeys(("--show-labels", "--no-headers", "--dry-run", "--all"), "unused"),
+}
+_WITHOUT_VALUE = ("--tcp", "--udp", "--sctp", "--icmp", "--show-labels", "--no-headers", "--dry-run", "--all")
+
+
+def accepted_args(parser: QueryParser, args: Sequence[str]) -> list[str] | None:
+    """Return the arguments, rewritten if the command needs that; None if it accepts no form of them."""
+    rewritten = _without_foreign_options(parser, args)
+    forms = (list(args), rewritten, _with_joined_kind(rewritten))
+    return next((form for form in forms if _accepts(parser, form)), None)
+
+
+def _accepts(parser: QueryParser, args: list[str]) -> bool:
+    try:
+        parser.parse_query(parser.query_type.rewrite_args(args, Frontend()))
+    except KoError:
+        return False
+    return True
+
+
+def _without_foreign_options(parser: QueryParser, args: Sequence[str]) -> list[str]:
+    """Turn options such as ``--port 80`` into arguments, and omit those that the command does not need."""
+    roles = _ROLES | (_CONNECTION_ROLES if "words" in parser.query_type.__struct_fields__ else {})
+    own_flags = {*parser.flags} - {"--to"}  # that of reach takes no port
+    options, rest = _take_options(args, roles.keys() - own_flags)
+    values = {roles[flag]: value for flag, value in options.items()}
+    if "protocol" in values and "port" not in values and rest and rest[-1].isdecimal():
+        values["port"] = rest.pop()
+    if "node" in values:
+        rest += ["--field-selector", f"spec.nodeName={values['node']}"]
+    last = map(values.get, ("file", "destination", "protocol", "port"))
+    return list(filter(None, (values.get("source"), *rest, *last)))
+
+
+def _take_options(args: Sequence[str], flags: Collection[str]) -> tuple[dict[str, str], list[str]]:
+    """Return the values of ``flags``, and the other arguments. The value of ``--udp`` is ``udp``."""
+    values = {}
+    rest = []
+    words = iter(args)
+    for word in words:
+        flag, _, value = word.partition("=")
+        if flag in flags:
+            values[flag] = flag.lstrip("-") if flag in _WITHOUT_VALUE else value or next(words, "")
+        else:
+            rest.append(word)
+    return values, rest
+
+
+def _with_joined_kind(args: list[str]) -> list[str]:
+    """Return the arguments with ``KIND/NAME`` in place of ``KIND NAME``."""
+    start = find_command(args)
+    if start is None or not kind_of(args[start]) or find_command(args[start + 1 :]) != 0:
+        return args
+    alias, name = args[start : start + 2]
+    return [*args[:start], name if kind_of(alias) == "IP" else f"{alias}/{name}", *args[start + 2 :]]

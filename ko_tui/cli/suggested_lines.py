@@ -1,0 +1,80 @@
+"""Build lines of ko-tui from what a user typed, so that they can be run as they are."""
+
+from __future__ import annotations
+
+import shlex
+from collections.abc import Sequence
+
+from ko_tui.backend.cluster.names import WORKLOADS, describing_command, kind_of
+from ko_tui.cli.command_parser import CommandParser
+from ko_tui.cli.global_options import (
+    COMMON_OPTIONS,
+    NAMESPACE_OPTIONS,
+    find_command,
+    select_options,
+    without_options,
+)
+from ko_tui.cli.option_corrections import accepted_args
+
+_LISTS = {
+    "Pod": "pods",
+    "IP": "pods -o wide",
+    "Node": "pods ^node/",
+    "Namespace": "pods --by namespace",
+    "Endpoints": "reach",
+    **dict.fromkeys(("VirtualMachine", "VirtualMachineInstance"), "whois vm"),
+    **dict.fromkeys(WORKLOADS, "pods --by workload"),
+    **dict.fromkeys(("Subnet", "Vpc", "Vlan", "ProviderNetwork"), "map"),
+}
+"""The command that lists each kind. ``whois KIND`` lists the others."""
+_CLUSTER_OPTIONS = [option for option in COMMON_OPTIONS if not option.short]
+
+
+def corrected_line(command: str, args: Sequence[str]) -> str:
+    """Return the line to run in place of one whose arguments a command rejects; "" if there is none."""
+    accepted = accepted_args(CommandParser(command), _command_args(args))
+    if accepted is not None:
+        return cluster_line([command, *accepted], args) if accepted != _command_args(args) else ""
+    alias, rest = split_word(args, "/")
+    return (
+        object_line("describe", alias, rest)
+        if command in ("status", "map", "diagnose") and kind_of(alias)
+        else ""
+    )
+
+
+def split_word(args: Sequence[str], separator: str = " ") -> tuple[str, Sequence[str]]:
+    """Return the first argument that is not an option, up to ``separator``, and the other arguments."""
+    position = find_command(args)
+    if position is None:
+        return "", args
+    word, *tail = args[position].split(separator, 1)
+    return word, [*args[:position], *tail, *args[position + 1 :]]
+
+
+def object_line(verb: str, alias: str, args: Sequence[str]) -> str:
+    """Return the line for kubectl's ``VERB KIND [NAME]``."""
+    kind = kind_of(alias)
+    name, rest = split_word(args)
+    if not name or (kind == "Pod" and verb != "describe"):
+        return command_line(_LISTS.get(kind, f"whois {alias}").split(), args)
+    return command_line(describing_command(alias, name), rest)
+
+
+def command_line(start: Sequence[str], args: Sequence[str]) -> str:
+    """Return a command with the arguments, or with only the cluster and namespace if it does not take the others."""
+    command, *fixed = start
+    parser = CommandParser(command)
+    if "--namespace" not in parser.query_type.cluster_options:
+        args = without_options(args, NAMESPACE_OPTIONS)
+    accepted = accepted_args(parser, [*fixed, *_command_args(args)])
+    return cluster_line([command, *(accepted or [*fixed, *select_options(args, NAMESPACE_OPTIONS)])], args)
+
+
+def _command_args(args: Sequence[str]) -> list[str]:
+    return [arg for arg in without_options(args, _CLUSTER_OPTIONS) if arg not in ("-h", "--help")]
+
+
+def cluster_line(words: Sequence[str], args: Sequence[str]) -> str:
+    """Return a line of ko-tui for the cluster that ``args`` select."""
+    return shlex.join(["ko-tui", *select_options(args, _CLUSTER_OPTIONS), *words])

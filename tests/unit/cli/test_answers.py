@@ -1,0 +1,63 @@
+"""The answers to common questions have the facts that the next step needs."""
+
+from __future__ import annotations
+
+import shlex
+
+import pytest
+
+from ko_tui.backend.cluster.names import join_kinds
+from ko_tui.cli.entry import main
+
+_LOG = "E1201 10:00:00.000000 1 pod.go:50]"
+
+
+@pytest.mark.parametrize(
+    ("line", "present", "absent"),
+    [
+        ("whois netpol -n prod", "prod/np1", "sg1"),
+        ("whois svc -n kube-system", "kube-dns", "default/web"),
+        ("map -o yaml", "free_ips: 65520", "free_ips: 0"),
+        ("pods db-0 --no-headers", "db-0", "NAMESPACE"),
+        ("why subnet ovn-default", "65520", "ovn-central"),
+        ("why -n prod pod api", "reach prod/api-6b9f7 80/tcp", "Set by"),
+        ("why svc/empty -o yaml", "selector: tier=front-end", "key: unread"),
+        ("why web-0", "recirculates", "proxy"),
+        ("when server prod/api:80", "fix server prod/api:80", "A node"),
+        ("trace node kube-ovn-worker2 web-0:8080", "ip4.src == 10.16.0.12", "SNAT"),
+        ("trace client web:8080", "targetPort", "node//"),
+        ("trace 10.16.0.10 10.16.0.11 tcp 80", "vpc2/tenant-a", "tenant-b"),
+        (
+            f"explain '{_LOG} running [ip6tables]: ip6tables v1.8.7: host/network 10.0.0.0 not found'",
+            "family",
+            "module",
+        ),
+        (
+            f"explain '{_LOG} failed to get static ip 10.0.0.5, mac , subnet a, err NoAvailableAddress'",
+            "whois",
+            "full",
+        ),
+        (
+            f"""explain '{_LOG} error syncing net2: admission webhook "a" denied the request: no'""",
+            "net2",
+            "Cause",
+        ),
+    ],
+)
+def test_answer(line: str, present: str, absent: str, capsys: pytest.CaptureFixture[str]) -> None:
+    assert main(["--demo", *shlex.split(line)]) in (0, 1)
+    text = "".join(capsys.readouterr())
+    assert present in text
+    assert absent not in text
+
+
+@pytest.mark.parametrize(
+    ("words", "joined"),
+    [
+        ("pod a svc b tcp 80", "pod/a svc/b tcp 80"),
+        ("vm b tcp http", "vm b tcp http"),
+        ("a job 80", "a job 80"),
+    ],
+)
+def test_a_pod_can_be_named_like_a_kind(words: str, joined: str) -> None:
+    assert join_kinds(words.split(), 2) == joined.split()
