@@ -12,6 +12,8 @@ from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.copied_source import CopiedSource
 from ko_tui.backend.cluster.kinds import KINDS
 from ko_tui.backend.cluster.options import SessionOptions
+from ko_tui.backend.drift.incremental import IncrementalComparison
+from ko_tui.backend.drift.registry import COMPARISONS
 from ko_tui.backend.objects import KubeObject
 from ko_tui.backend.session import Session, open_session
 from ko_tui.backend.source import Resource
@@ -39,6 +41,7 @@ class ChangedCluster:
         changed: Any = CopiedSource(saved, {}, self._objects)  # type: ignore[arg-type]
         self._source.list = lambda resource, on_page=None, **options: changed.list(resource, **options)
         self._source.get = changed.get
+        _forget_reads(self.session)
 
     @property
     def database(self) -> Database:
@@ -134,5 +137,4 @@ def _forget_reads(cluster: Cluster) -> None:
     """Empty the cache, but keep the last comparison, so that the next one is incremental."""
     comparison = cluster.cache.peek("comparison")
     cluster.cache.forget()
-    if comparison is not None:
-        cluster.cache.put("comparison", comparison.value)
+    cluster.cache.put("comparison", comparison.value if comparison else IncrementalComparison(COMPARISONS))

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Collection, Iterable, Sequence
+from functools import partial
 from math import inf
 
 from ko_tui.backend.cluster.connection import ROWS_AGE, Cluster
@@ -45,19 +46,18 @@ def cluster_drift(cluster: Cluster, *, repeated: bool = False, cancel: Cancel | 
     an open screen is, leaves them in progress until a later one instead.
     """
 
-    def compare() -> Drift:
-        comparison = cluster.cache.get("comparison", lambda: IncrementalComparison(COMPARISONS), max_age=inf)
-        sightings = cluster.cache.get("sightings", Sightings, max_age=inf).value
-        is_followed = (repeated or cluster.options.is_long_lived) and now() - sightings.seen_at < MAX_PAUSE
-        return _drift(
-            cluster,
-            lambda database: comparison.value.update(cluster, database),
-            sightings,
-            not is_followed,
-            cancel,
-        )
+    is_repeated = repeated or cluster.options.is_long_lived
 
-    is_costly = cluster.options.mode == STRICT and (repeated or cluster.options.is_long_lived)
+    def compare() -> Drift:
+        earlier = cluster.cache.peek("comparison")
+        comparison = earlier.value if earlier else IncrementalComparison(COMPARISONS)
+        if is_repeated:  # its indexes take 6 kB for each pod, which a single command needs for its traces
+            cluster.cache.put("comparison", comparison)
+        sightings = cluster.cache.get("sightings", Sightings, max_age=inf).value
+        is_followed = is_repeated and now() - sightings.seen_at < MAX_PAUSE
+        return _drift(cluster, partial(comparison.update, cluster), sightings, not is_followed, cancel)
+
+    is_costly = cluster.options.mode == STRICT and is_repeated
     return cluster.cache.get("drift", compare, max_age=STRICT_AGE if is_costly else THIS_QUESTION).value
 
 

@@ -12,7 +12,7 @@ from typing import Any, Generic, TypedDict, TypeVar
 import msgspec
 
 from ko_tui.backend.kube.api_errors import JSON_ERRORS, unparsable_response
-from ko_tui.backend.kube.shared_fields import with_shared_fields
+from ko_tui.backend.kube.shared_fields import NUMEROUS, with_shared_fields
 from ko_tui.backend.objects import KubeObject, ManagedFields, Metadata
 from ko_tui.backend.source import Resource
 from ko_tui.i18n import tr
@@ -151,7 +151,7 @@ def read_page(resource: Resource, body: bytes, action: str) -> ListPage[KubeObje
         decoder = _POD_PAGE
     with gc_paused():  # decoded objects have no cycles, and scanning them costs as much as decoding
         page: ListPage[KubeObject] = decode(decoder, body, action)
-        if _is_pods(resource) and page.items:
+        if resource.plural in NUMEROUS and page.items:
             page.items[:] = with_shared_fields(page.items)
     if not page.kind.endswith("List"):
         raise unparsable_response(action, tr("it is not a list"))

@@ -1,4 +1,4 @@
-"""Let similar pods share their equal parts in memory. Their fields must then never be changed in place."""
+"""Let similar objects share their equal parts in memory. Their fields must then never be changed in place."""
 
 from __future__ import annotations
 
@@ -13,27 +13,28 @@ from ko_tui.backend.objects import KubeObject
 
 T = TypeVar("T")
 
+NUMEROUS = ("pods", "ips", "services")  # the kinds for which this pays off
 _MAX_PARTS = 5000  # the replicas of a workload are neighbours in a list, so older parts are seldom needed
 
 
-def with_shared_fields(pods: Iterable[KubeObject]) -> Iterator[KubeObject]:
-    """Yield newly decoded pods, each after replacing its parts with the equal ones of earlier pods."""
+def with_shared_fields(items: Iterable[KubeObject]) -> Iterator[KubeObject]:
+    """Yield newly decoded objects, each after replacing its parts with the equal ones of earlier objects."""
     parts: dict[bytes, Any] = {}
 
     def share(part: T) -> T:
         shared: T = parts.setdefault(encode(part), part)
         return shared
 
-    for pod in pods:
+    for item in items:
         if len(parts) > _MAX_PARTS:
             parts.clear()
-        metadata = pod.metadata
+        metadata = item.metadata
         force_setattr(metadata, "namespace", intern(metadata.namespace))
         force_setattr(metadata, "labels", share(metadata.labels))
         force_setattr(metadata, "owner_references", share(metadata.owner_references))
         annotations = {intern(key): intern(value) for key, value in metadata.annotations.items()}
         force_setattr(metadata, "annotations", annotations)
-        for fields in (pod.spec, pod.status):
+        for fields in (item.spec, item.status):
             for name, value in fields.items():
                 if isinstance(value, str):
                     fields[name] = intern(value)
@@ -41,4 +42,4 @@ def with_shared_fields(pods: Iterable[KubeObject]) -> Iterator[KubeObject]:
                     fields[name] = list(map(share, value))
                 else:
                     fields[name] = share(value)
-        yield pod
+        yield item

@@ -15,7 +15,7 @@ from msgspec.structs import replace
 
 from ko_tui.backend.cluster.databases import DatabaseName
 from ko_tui.backend.cluster.label_selectors import parse_field_selector, parse_label_selector
-from ko_tui.backend.kube.shared_fields import with_shared_fields
+from ko_tui.backend.kube.shared_fields import NUMEROUS, with_shared_fields
 from ko_tui.backend.objects import KubeObject
 from ko_tui.backend.snapshot.archive import (
     LATEST_CHANGES,
@@ -28,7 +28,6 @@ from ko_tui.backend.snapshot.archive import (
     SnapshotError,
 )
 from ko_tui.backend.source import (
-    PODS,
     ExecOptions,
     ExecResult,
     Listing,
@@ -236,7 +235,7 @@ class SnapshotSource:
             and matches_labels(item)
             and matches_fields(item)
         )
-        selected = [*(with_shared_fields(matching) if resource == PODS else matching)]
+        selected = [*(with_shared_fields(matching) if resource.plural in NUMEROUS else matching)]
         if on_page is not None and selected:
             on_page(selected)
         return Listing(selected, complete=kind.complete, reason=kind.reason)

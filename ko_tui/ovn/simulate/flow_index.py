@@ -5,6 +5,7 @@ from __future__ import annotations
 import re
 from collections.abc import Container, Iterable, Mapping, Sequence
 from functools import cache
+from sys import intern
 from typing import Any
 
 import msgspec
@@ -215,7 +216,10 @@ class FlowTable:
         for uuid in new:
             body = self.index.rows.struct(uuid, _decode_body)
             if not defer or not is_arp_or_nd(body.match):
-                flow = CompiledFlow(uuid, _intern_int(body.priority), self, body.match, body.actions)
+                # The datapaths of a group have the same flows.
+                flow = CompiledFlow(
+                    uuid, _intern_int(body.priority), self, intern(body.match), intern(body.actions)
+                )
                 if body.compares_connection:
                     flow.compares_connection = self.compares_connection = True
                 added.append(flow)

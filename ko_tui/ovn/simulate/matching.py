@@ -10,7 +10,7 @@ from __future__ import annotations
 import operator
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from copy import copy
-from functools import cache, partial
+from functools import cache, lru_cache, partial
 
 from ko_tui.ovn.language import match, match_parser
 from ko_tui.ovn.language import symbols as symbol_tables
@@ -50,6 +50,13 @@ def never(state: State) -> bool:
 def definition(text: str, version: OvnVersion) -> match.Expression:
     """Parse the prerequisites of a symbol or the expansion of a predicate."""
     return match_parser.parse(text, version=version)
+
+
+@lru_cache(maxsize=4096)
+def _parse_addresses(addresses: tuple[str, ...]) -> Sequence[tuple[int, int]]:
+    """Return the values and masks of an address set, once for all datapaths. ovn-trace also skips invalid ones."""
+    numbers = [number for number in map(parse_number, addresses) if number is not None]
+    return [(number.value, -1 if number.mask is None else number.mask) for number in numbers]
 
 
 _CONSTANT = {True: always, False: never}
@@ -128,8 +135,7 @@ class Scope:
             raise UnknownName(str(value))
         if is_group:
             return [self._port_constant(port) for port in members]
-        numbers = [number for number in map(parse_number, members) if number is not None]  # as ovn-trace does
-        return [(number.value, -1 if number.mask is None else number.mask) for number in numbers]
+        return _parse_addresses(members)
 
     def _port_constant(self, port: str) -> tuple[int, int]:
         number = self.number(port)

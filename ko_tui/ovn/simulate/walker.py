@@ -17,8 +17,6 @@ from ko_tui.ovn.language.actions import (
     Next,
     Pipeline,
     ResultCall,
-    actions_with_zone,
-    to_trace_text,
 )
 from ko_tui.ovn.language.arguments import LbBackend
 from ko_tui.ovn.language.lexer import Format, ip4, ip6
@@ -27,6 +25,7 @@ from ko_tui.ovn.output.trace_model import TraceLine
 from ko_tui.ovn.simulate.conntrack import Tracker
 from ko_tui.ovn.simulate.effects import Effects
 from ko_tui.ovn.simulate.flow_index import CompiledFlow, FlowIndex, Step
+from ko_tui.ovn.simulate.flow_printer import FlowPrinter
 from ko_tui.ovn.simulate.nested_packets import nested_packet
 from ko_tui.ovn.simulate.options import Choices
 from ko_tui.ovn.simulate.output_tree import DROP, OutputNode
@@ -98,7 +97,7 @@ class Walker:
         self.steps: list[Step] = []
         self.missing_sets: dict[str, None] = {}
         self.effects = Effects(index.southbound, choices)
-        self.zoned = actions_with_zone(index.southbound.before)
+        self.printer = FlowPrinter(index)
         self.depth = 0  # tables on the current path
         self.nesting = 0  # those of them whose actions are still running
         self.arrivals: set[tuple[object, ...]] = set()
@@ -125,8 +124,6 @@ class Walker:
             self.visit(datapath, state, table, pipeline, parent)
             self.rounds[datapath.uuid] = rounds
             self.arrivals.discard(arrival)
-        elif self._is_too_long():
-            self.stop_loop(parent)
         else:
             self.visit(datapath, state, table, pipeline, parent)
 
@@ -141,6 +138,9 @@ class Walker:
         """Run the matching flow of ``table``, and of each table that a final ``next;`` leads to."""
         depth = self.depth
         while True:
+            if self.depth >= MAX_DEPTH or len(self.steps) >= MAX_TABLES:
+                self.stop_loop(parent)
+                break
             step = self._find_flow(datapath, state, table, pipeline)
             node = OutputNode(stage=step.visited)
             parent.children.append(node)
@@ -149,8 +149,8 @@ class Walker:
                 break
             self.depth += 1
             actions = step.flow.actions
-            lines = self._shown(step.flow).lines
-            if not actions or actions[-1] != _NEXT or self._is_too_long():
+            lines = self.printer.stage(step.flow).lines
+            if not actions or actions[-1] != _NEXT:
                 self._run_nested(actions, lines, step, state, node)
                 break
             if len(actions) > 1:
@@ -159,9 +159,6 @@ class Walker:
             parent = node
             table = step.table + 1
         self.depth = depth
-
-    def _is_too_long(self) -> bool:
-        return self.depth >= MAX_DEPTH or len(self.steps) >= MAX_TABLES
 
     def _find_flow(self, datapath: Datapath, state: State, table: int, pipeline: Pipeline) -> Step:
         """Return the visit to the first table, from ``table`` on, that does more than ``next;``."""
@@ -177,17 +174,8 @@ class Walker:
             visited = Visited(table, stage.name or "", no_match=True)
         else:
             flow = flow.filled.get(state["chassis"], flow) if flow.filled else flow
-            visited = replace(self._shown(flow), lines=[])
+            visited = replace(self.printer.stage(flow), lines=[])
         return Step(datapath, pipeline, table, dict(state), flow, visited)
-
-    def _shown(self, flow: CompiledFlow) -> Visited:
-        """Return a flow as traces print it."""
-        if flow.shown is None:
-            match = self.index.friendly(flow.match)
-            lines = self._lines(flow.actions, flow.stage.pipeline, flow.stage.table)
-            heading = (flow.stage.table, flow.name, flow.source)
-            flow.shown = Visited(*heading, match, flow.priority, flow.uuid[:8], lines=lines)
-        return flow.shown
 
     def _run_nested(
         self,
@@ -207,11 +195,6 @@ class Walker:
             with ThreadPoolExecutor(1, thread_name_prefix="ko-simulate") as pool:
                 pool.submit(self.run_actions, actions, lines, step, state, parent).result()
         self.nesting -= 1
-
-    def _lines(self, actions: Sequence[Action], pipeline: Pipeline, table: int) -> list[TraceLine]:
-        """Return a line for each action."""
-        texts = (to_trace_text([action], pipeline, table, self.zoned) for action in actions)
-        return [TraceLine("action", self.index.friendly(text)) for text in texts]
 
     def run_actions(
         self,
@@ -262,7 +245,7 @@ class Walker:
             case _ if action.actions:
                 if (nested := self.build_nested(action.name, state)) is not None:
                     inner = [] if str(action.actions[0]) == DROP else action.actions
-                    lines = self._lines(inner, step.pipeline, step.table)
+                    lines = self.printer.lines(inner, step.pipeline, step.table)
                     self.run_actions(inner, lines, step, nested[1], parent.title(nested[0]))
             case _:
                 return False

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator
+from contextlib import closing
 from typing import Any
 
 import pytest
@@ -11,11 +12,13 @@ from ko_tui.backend.cluster.kinds import KINDS
 from ko_tui.backend.drift import compare, ports, unowned_ports
 from ko_tui.backend.drift.compare import cluster_drift, drift_of
 from ko_tui.backend.drift.findings import difference_findings
+from ko_tui.backend.drift.incremental import IncrementalComparison
 from ko_tui.backend.drift.registry import COMPARISONS
 from ko_tui.backend.inventory.whois import whois
 from ko_tui.backend.status.ports import disabled_ports
 from ko_tui.ovn.object_ref import ObjectRef
 from tests.changed_rows import ChangedCluster
+from tests.saved import open_model
 
 PORTS, GROUPS = "Logical_Switch_Port", "Port_Group"
 PORT, POD, NODE = "client.default", "default/client", "kube-ovn-worker"
@@ -28,7 +31,10 @@ Fault = Callable[[ChangedCluster], object]
 
 @pytest.fixture(scope="module")
 def shared() -> ChangedCluster:
-    return ChangedCluster()
+    changed = ChangedCluster()
+    comparisons = [item for item in COMPARISONS if item.compare in _OWN]
+    changed.session.cache.put("comparison", IncrementalComparison(comparisons))
+    return changed
 
 
 @pytest.fixture
@@ -121,6 +127,13 @@ def test_a_change_repeats_only_the_comparisons_that_read_it(cluster: ChangedClus
     cluster_drift(cluster.session)
     comparison = cluster.session.cache.peek("comparison")
     assert comparison is not None and comparison.value.compared == 2  # the pod and its port
+
+
+@pytest.mark.parametrize("repeated", [False, True])
+def test_only_a_repeated_comparison_stays_in_memory(repeated: bool) -> None:
+    with closing(open_model()) as session:
+        cluster_drift(session, repeated=repeated)
+        assert (session.cache.peek("comparison") is not None) is repeated
 
 
 def test_only_some_objects_are_compared(cluster: ChangedCluster) -> None:
