@@ -71,7 +71,7 @@ def ask(cluster: Session, fault: Fault, start: float) -> Answers:
         trace and trace.ok,
         getattr(trace, "verdict", "") == "delivered",
         _mentions(trace.findings if trace else (), fault.owners),
-        states[0].works,
+        when and when.ok,
         next((state.works for state in states if state.time < start and not state.brief), None),
         list(_blamed(states[0], start)),
         [f"{change.object.kind} {change.object.path}" for change in changes if change.time >= start],

@@ -84,6 +84,15 @@ def test_an_address_that_was_removed_inside_the_pod(running_lab: RunningLab, lin
     try:
         assert running_lab.cluster.unanswered(POD, GATEWAY)
         why = line(running_lab, "why", POD, "--json")
+        connections = [
+            line(running_lab, *words, "--json")
+            for words in (
+                ("trace", "default/client", POD),
+                ("trace", POD, GATEWAY),
+                ("when", "default/client", POD),
+            )
+        ]
+        other_family = line(running_lab, "trace", "default/client", POD, "family=6")
     finally:
         ip("addr", "add", "10.16.0.11/16", "dev", "eth0")
         ip("route", "replace", "default", "via", GATEWAY)
@@ -91,6 +100,10 @@ def test_an_address_that_was_removed_inside_the_pod(running_lab: RunningLab, lin
         1,
         ["pod.inside"],
     )
+    for answer in connections:
+        finding = json.loads(answer.out)["findings"][0]
+        assert (answer.status, finding["key"], finding["object"]) == (1, "pod_interface", POD)
+    assert other_family.status == 0
 
 
 @pytest.mark.parametrize(

@@ -18,6 +18,7 @@ from ko_tui.backend.cluster.service_proxy import service_proxy
 from ko_tui.backend.cluster.services import host_of
 from ko_tui.backend.database_log.changes import rule_lookup, service_refs
 from ko_tui.backend.database_log.log import DatabaseLog, read_database_logs
+from ko_tui.backend.finding import Finding
 from ko_tui.backend.history.cause import TERMINATION_SECONDS, FlowUpdate, find_cause
 from ko_tui.backend.history.edited_objects import EditedObjects
 from ko_tui.backend.history.past_state import CLOCK_TOLERANCE, NORTHD, NORTHD_SECONDS, TICK, stop_if_cancelled
@@ -29,6 +30,7 @@ from ko_tui.backend.status.clock import STARTUP_SECONDS
 from ko_tui.backend.trace.model import TracePlan, TraceResult
 from ko_tui.backend.trace.next_hop import WrongGatewayError
 from ko_tui.backend.trace.plan import UNKNOWN_MAC, make_plan
+from ko_tui.backend.trace.pod_interfaces import interface_findings
 from ko_tui.backend.trace.request import TraceRequest
 from ko_tui.backend.trace.whole import trace_whole_path
 from ko_tui.i18n import N_, tr
@@ -64,6 +66,12 @@ class ConnectionHistory(Struct, frozen=True):
 
     states: Sequence[StateChange]
     log: DatabaseLog  # the southbound one
+    inside_pods: Sequence[Finding] = ()  # what is wrong there now, or unknown; no database records since when
+
+    @property
+    def works(self) -> bool | None:
+        """Whether the connection works now; None if that is unknown."""
+        return not any(finding.verdict for finding in self.inside_pods) and self.states[0].works
 
 
 class _Retrace(FlowUpdate, frozen=True):
@@ -105,7 +113,9 @@ def connection_history(
     if any(_backends(state.result) for state in states) or _is_unused_cluster_ip(cluster, plan):
         states = list(_judge_target_ports(cluster, _judge_missing_vip(cluster, plan, states)))
     states = list(_judge_lost_snat(states))
-    return ConnectionHistory(_mark_brief_states(_without_first_steps(_join_steps(states)))[::-1], south_log)
+    newest_first = _mark_brief_states(_without_first_steps(_join_steps(states)))[::-1]
+    inside_pods = interface_findings(cluster, plan) if newest_first[0].works else []
+    return ConnectionHistory(newest_first, south_log, inside_pods)
 
 
 def _plan_to_replay(cluster: Cluster, request: TraceRequest) -> TracePlan:

@@ -178,8 +178,8 @@ class When(Query[WhenResult], frozen=True):
             turns=[_state_entry(state) for state in history.states],
             history=history,
             now=cluster_time(cluster),
-            ok=history.states[0].works,
-            findings=[*_state_findings(history.states[0]), *_log_findings(history.log)],
+            ok=history.works,
+            findings=[*history.inside_pods, *_state_findings(history.states[0]), *_log_findings(history.log)],
         )
 
 

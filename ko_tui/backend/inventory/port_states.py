@@ -32,6 +32,7 @@ from ko_tui.backend.inventory.policy_check import PolicyCheck
 from ko_tui.backend.reach.classes import has_own_port
 from ko_tui.backend.reach.reachability import Reachability
 from ko_tui.backend.source import PODS, Cancel, ExecCancelledError, RequestCancelledError
+from ko_tui.backend.stale_copies import stale_findings
 from ko_tui.backend.status.clock import scheduled_seconds
 from ko_tui.backend.status.collect import collect_health
 from ko_tui.backend.status.connections import PodConnections
@@ -92,6 +93,7 @@ class NetworkFacts(Struct):
     )
     is_past: bool = False  # an earlier time, of which only OVN's databases are known
     is_saved: bool = False
+    is_stale: bool = False  # a copy of a database may lack the latest changes
     read_at: dict[
         str, float
     ] = {}  # "ports", "findings" or "connections" -> when it was last confirmed (clock.now)
@@ -229,7 +231,7 @@ def _state_without_faults(facts: NetworkFacts) -> Finding | None:
     )
     if not is_read or facts.trace_failed:
         return make_finding("network.unread") if facts.complete else None
-    return make_finding("network.well")
+    return make_finding("network.stale" if facts.is_stale else "network.well")
 
 
 def _is_traced(endpoint: Endpoint, facts: NetworkFacts) -> bool:
@@ -406,6 +408,9 @@ def _trace_connections(
 ) -> Iterator[NetworkStates]:
     with background_work():
         flows = load_simulator(cluster, cancel=cancel)
+    if facts.is_stale != bool(stale_findings(cluster)):
+        facts.is_stale = not facts.is_stale
+        yield port_states(facts.endpoints, facts)
     inputs = (facts.endpoints, *deciding_tables(flows.value.southbound.database))
     if facts.traced_on and all(map(is_, inputs, facts.traced_on)):
         facts.read_at["connections"] = flows.taken_at

@@ -29,10 +29,11 @@ _OUTSIDE = {4: "192.0.2.1", 6: "2001:db8::1"}  # only looked up: no packet is se
 _ROUTE_ANNOTATIONS = (".kubernetes.io/default_route", ".kubernetes.io/routes")
 
 
-def check_inside_pod(cluster: Cluster, nics: Sequence[Endpoint]) -> list[Finding]:
+def check_inside_pod(cluster: Cluster, nics: Sequence[Endpoint], *, with_route: bool = True) -> list[Finding]:
     """Return the step that compares the interfaces in a running pod with its NICs; none if that is not possible.
 
-    A VM, and a sandbox such as gVisor, take the addresses off the interface. A snapshot does not have them.
+    A VM, a sandbox such as gVisor, and a DPDK application keep their addresses elsewhere. A snapshot lacks them.
+    ``with_route`` adds a finding for a missing default route.
     """
     pod = nics[0]
     has_address = pod.lsp and not pod.host_network and pod.phase not in ENDED_PHASES
@@ -40,19 +41,23 @@ def check_inside_pod(cluster: Cluster, nics: Sequence[Endpoint]) -> list[Finding
         return []
     try:
         item = whole_object(cluster.source, PODS, pod.namespace, pod.name)
-        if item.spec.get("runtimeClassName"):
-            return []
-        namespaces = ((row["external_ids"] or {}).get("pod_netns") for row in interface_of(cluster, pod))
-        if not (netns := next(filter(None, namespaces), "")):
+        if item.spec.get("runtimeClassName") or not (netns := _network_namespace(cluster, pod)):
             return []
         argv = ("nsenter", f"--net={netns}", "ip", "addr", "show")
         listing = require_success(cluster.run(cluster.cni(pod.node), argv, timeout=8)).stdout
         step = compare_interfaces(listing, nics)
-        if step.severity is Severity.OK and _needs_default_route(cluster, item, pod):
+        if with_route and step.severity is Severity.OK and _needs_default_route(cluster, item, pod):
             return [step, *_check_default_route(cluster, pod, netns)]
     except KoError as error:
         return [unread(tr("Addresses inside the pod"), error.what, error.next_step)]
     return [step]
+
+
+def _network_namespace(cluster: Cluster, pod: Endpoint) -> str:
+    """Return the path of the namespace that has a pod's kernel interface, or "". Raises ClusterError."""
+    interfaces = (row for row in interface_of(cluster, pod) if not row["type"].startswith("dpdk"))
+    paths = ((row["external_ids"] or {}).get("pod_netns") for row in interfaces)
+    return next(filter(None, paths), "")
 
 
 def _needs_default_route(cluster: Cluster, pod: KubeObject, nic: Endpoint) -> bool:

@@ -38,7 +38,7 @@ _UNTIL = {
 def render_when(result: WhenResult, query: When, page: Page) -> list[Line]:
     """Return the output of the command ``when``."""
     lines = connection_history_lines(result.history, result.now)
-    if result.ok is False:
+    if result.history.states[0].works is False:
         command = page.options.command_line("fix", *query.words)
         lines += text_lines(tr("Find a repair: {command}", command=command))
     return lines + _comparison_lines(result.history, result.now) if query.compare else lines
@@ -62,14 +62,30 @@ def connection_history_lines(history: ConnectionHistory, now: float) -> list[Lin
         end = oldest.time
     if len(history.states) == 1 and history.states[0].works is False:
         lines += text_lines(tr("OVN's handling of this connection has not changed since then."))
-    elif len(history.states) == 1:
+    elif len(history.states) == 1 and history.works is not False:
         lines += text_lines(
             tr(
                 "OVN's handling of this connection has not changed. A node, the physical network or the pod"
                 " itself may have changed; OVN's databases do not record that."
             )
         )
-    return [*lines, BLANK, *text_lines(*origin_notes(history.log, now), tone="dim")]
+    unread = [finding.title for finding in history.inside_pods if finding.verdict is None]
+    notes = text_lines(*unread, *origin_notes(history.log, now), tone="dim")
+    return [*_pod_fault_lines(history), *lines, BLANK, *notes]
+
+
+def _pod_fault_lines(history: ConnectionHistory) -> list[Line]:
+    """Return the fault inside a pod that breaks a connection which works in OVN; no lines without one."""
+    fault = next((finding for finding in history.inside_pods if finding.verdict), None)
+    if fault is None:
+        return []
+    return [
+        *text_lines(tr("Broken inside a pod, since an unknown time."), tone="strong"),
+        *text_lines(fault.title, tone="bad", indent="  "),
+        *text_lines(fault.next_step, indent="  "),
+        BLANK,
+        *text_lines(tr("In OVN:")),
+    ]
 
 
 def state_change_lines(state: StateChange, now: float) -> list[Line]:

@@ -11,6 +11,7 @@ from msgspec.structs import replace
 from textual.widgets import Static
 
 from ko_tui.backend.trace.ofproto import trace_datapath
+from ko_tui.backend.trace.pod_interfaces import with_pod_interfaces
 from ko_tui.backend.trace.replay import replay_trace
 from ko_tui.backend.trace.simulator_cache import MAX_AGE, southbound_is_cached
 from ko_tui.i18n import N_, tr
@@ -72,7 +73,7 @@ class VerdictScreen(BaseScreen):
         return not cluster
 
     def add_return_path(self) -> None:
-        """Trace the reply in the background."""
+        """Trace the reply, and check the interfaces of the pods, in the background."""
         result = self.result
 
         def add(checked: TraceResult) -> None:
@@ -83,7 +84,9 @@ class VerdictScreen(BaseScreen):
 
         self.run_task(
             "way-back",
-            lambda session, cancel: session.with_return_path(result, cancel=cancel),
+            lambda session, cancel: with_pod_interfaces(
+                session, session.with_return_path(result, cancel=cancel)
+            ),
             add,
             label=tr("tracing the reply"),
         )

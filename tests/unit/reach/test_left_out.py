@@ -124,6 +124,12 @@ def test_a_stale_copy_turns_a_yes_into_unknown(model: Session, query: Query[Resu
     assert result.ok is (None if ok else False) and "database.stale" in keys(result)
 
 
+def test_a_pod_gets_no_tick_from_a_stale_copy(model: Session) -> None:
+    put_in_doubt(model)
+    (row,) = Pods("^default/client$").run(model).pods
+    assert (row.network, row.check) == (Severity.UNKNOWN, "network.stale")
+
+
 def test_a_snapshot_keeps_the_doubt(model: Session, tmp_path: Path) -> None:
     put_in_doubt(model)
     path = tmp_path / "stale.kosnap"
