@@ -29,6 +29,7 @@ class Severity(StrEnum):
 
 
 RANK = {severity: rank for rank, severity in enumerate(Severity)}
+NOTES = (Severity.INFO, Severity.SKIPPED)
 PASSED = frozenset({Severity.OK, Severity.SKIPPED})
 _TEXT_PARTS = ("title", "evidence", "effect", "next")
 
@@ -165,8 +166,14 @@ class Report(Struct):
 
     @property
     def summary(self) -> str:
-        """The number of checks by severity, the most serious first: ``1 critical, 12 ok``."""
-        counts = Counter(check.severity for check in self.checks)
+        """The number of checks by severity, the most serious first: ``1 critical, 12 ok``.
+
+        A consequence counts with its cause, and the same note on several objects counts once.
+        """
+        causes = [check for check in self.checks if not is_consequence(check)]
+        notes = {(check.severity, check.title, check.evidence) for check in causes if check.severity in NOTES}
+        counts = Counter(check.severity for check in causes if check.severity not in NOTES)
+        counts.update(severity for severity, _, _ in notes)
         levels = sorted(counts, key=RANK.__getitem__)
         return join(", ", (_count_text(level, counts[level]) for level in levels))
 

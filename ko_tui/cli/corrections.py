@@ -107,18 +107,17 @@ def _kubectl_line(verb: str, args: Sequence[str]) -> str:
 
 
 def _log_advice(args: Sequence[str]) -> str:
-    if "--demo" in args or peek_option(args, "--snapshot"):
-        return tr(
-            "Pod logs need a live cluster. For the problems and log messages in this snapshot: {line}",
-            line=cluster_line(["diagnose"], args),
-        )
     args = [arg for arg in args if arg not in ("-f", "--follow")]  # explain waits for the end of its input
     if not without_options(args, COMMON_OPTIONS):
         args.append("POD")
-    return tr(
-        "To explain the log: {line} | ko-tui explain. To collect all logs: ko-tui log all",
-        line=_kubectl_line("logs", _with_component(args)),
-    )
+    logs = _kubectl_line("logs", _with_component(args))
+    if "--demo" in args or peek_option(args, "--snapshot"):
+        return tr(
+            "Pod logs need a live cluster: {logs} | ko-tui explain. For the log messages in this snapshot: {line}",
+            logs=logs,
+            line=cluster_line(["diagnose"], args),
+        )
+    return tr("To explain the log: {line} | ko-tui explain. To collect all logs: ko-tui log all", line=logs)
 
 
 def _with_component(args: Sequence[str]) -> list[str]:

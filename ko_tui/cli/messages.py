@@ -36,8 +36,10 @@ def detail(text: str) -> None:
 
 
 def report(error: KoError) -> None:
-    """Print an expected error: its title, what happened, and the next step."""
-    note(tr("{name}: {text}", name=tr(error.title), text=tr(error.what)))
+    """Print an expected error: its title unless that adds no information, what happened, and the next step."""
+    what = tr(error.what)
+    is_generic = tr(error.title) in (tr("Invalid request"), tr("Not found"))
+    note(what if is_generic else tr("{name}: {text}", name=tr(error.title), text=what))
     if error.next_step:
         detail(f"  {tr(error.next_step)}")
 

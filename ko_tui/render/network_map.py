@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING, NamedTuple
 
 from rich.cells import cell_len
 
-from ko_tui.backend.inventory.map_entry import MapEntry, all_problems, is_serious
+from ko_tui.backend.inventory.map_entry import MapEntry, distinct_problems, is_serious
 from ko_tui.i18n import N_, plural, tr
 from ko_tui.render.folding import MIN_TEXT_WIDTH, fold
 from ko_tui.render.glyphs import glyphs
@@ -61,7 +61,7 @@ def render_map(result: MapResult, query: NetworkMap, page: Page) -> list[Line]:
 
 def map_lines(entries: Sequence[MapEntry], width: int) -> list[Line]:
     """Return the whole map, followed by the number of problems."""
-    problems = all_problems(entries)
+    problems = distinct_problems(entries)
     tone: Tone = "good"
     if problems:
         tone = "bad" if any(map(is_serious, problems)) else "warn"
@@ -206,7 +206,7 @@ def _entry_line(node: _TreeNode) -> Line:
 def _closed_mark(entry: MapEntry) -> Piece:
     """Return the sign of a closed entry, with the number of serious problems that it hides."""
     signs = glyphs()
-    if hidden := sum(map(is_serious, all_problems(entry.entries))):
+    if hidden := sum(map(is_serious, distinct_problems(entry.entries))):
         return f"  {signs.closed} {signs.bad} {hidden}", "bad"
     return f"  {signs.closed}", "dim"
 

@@ -10,7 +10,7 @@ from ko_tui.render.lines import Line, table_lines
 from ko_tui.util.escaping import visible
 
 if TYPE_CHECKING:
-    from ko_tui.backend.inventory.pods import Pods, PodsResult
+    from ko_tui.backend.inventory.pods import EndpointRow, Pods, PodsResult
     from ko_tui.render.page import Page
 
 
@@ -23,12 +23,12 @@ def render_pods(result: PodsResult, query: Pods, page: Page) -> list[Line]:
     if query.by == "pod" and query.output_format == "wide":
         headings = [tr("NAMESPACE"), tr("NAME"), "IP", "MAC", tr("SUBNET"), "VPC", tr("NODE")]
         cells = [
-            [row.namespace, row.name, ",".join(row.ips), row.mac, row.subnet, row.vpc, row.node]
+            [row.namespace, _name(row), ",".join(row.ips), row.mac, row.subnet, row.vpc, row.node]
             for row in result.pods
         ]
     elif query.by == "pod":
         headings = [tr("NAMESPACE"), tr("NAME"), "IP", tr("NODE")]
-        cells = [[row.namespace, row.name, row.ip, row.node] for row in result.pods]
+        cells = [[row.namespace, _name(row), row.ip, row.node] for row in result.pods]
     else:
         headings = [tr("NAMESPACE"), tr("WORKLOAD"), tr("PODS"), tr("PROBLEMS")]
         cells = [[row.namespace, row.workload, str(row.pods), str(row.problems)] for row in result.groups]
@@ -36,3 +36,7 @@ def render_pods(result: PodsResult, query: Pods, page: Page) -> list[Line]:
     rows = [[*row, text] for row, (text, _) in zip(cells, states, strict=True)]
     lines = table_lines([*headings, tr("NETWORK")], rows, tones=(tone for _, tone in states))
     return lines[1:] if query.no_headers else lines
+
+
+def _name(row: EndpointRow) -> str:
+    return row.name if row.namespace else f"node/{row.name}"

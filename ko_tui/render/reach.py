@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import TYPE_CHECKING
 
-from ko_tui.i18n import tr
+from ko_tui.i18n import plural, tr
 from ko_tui.ovn.packet import split_port
 from ko_tui.render.glyphs import glyphs
 from ko_tui.render.lines import BLANK, Line, Piece, with_unknown
@@ -44,7 +44,14 @@ def reach_summary(results: Sequence[Reach], *, brief: bool = False) -> str:
     reached = sum(result.reached is True for result in results)
     unknown = sum(result.reached is None for result in results)
     partly = sum(result.partly for result in results)
-    summary = tr("{count:,} of {total:,} can connect", count=reached, total=len(results))
+    summary = plural(
+        len(results),
+        "{reached:,} of {count:,} source can connect",
+        "{reached:,} of {count:,} sources can connect",
+        reached=reached,
+    )
+    if brief:
+        summary = tr("{count:,} of {total:,} can connect", count=reached, total=len(results))
     if partly and not brief:
         summary = tr("{text}, {count:,} partly", text=summary, count=partly)
     if brief and unknown < len(results):

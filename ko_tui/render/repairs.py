@@ -133,7 +133,13 @@ def _scope_warnings(repair: Repair) -> Iterator[str]:
 
 
 def _owner_warning(edit: Edit) -> str:
-    return tr("{name} is managed by {owner}: change its source.", name=edit.original.key, owner=edit.owner)
+    if edit.kind == "Pod":
+        return tr(
+            "{name} is managed by {owner}: change the pod template.", name=edit.original.key, owner=edit.owner
+        )
+    return tr(
+        "{name} is managed by {owner}: make the change there.", name=edit.original.key, owner=edit.owner
+    )
 
 
 def _edit_lines(edit: Edit) -> Iterator[Line]:

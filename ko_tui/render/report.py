@@ -7,11 +7,11 @@ from typing import TYPE_CHECKING
 
 from msgspec.structs import replace
 
-from ko_tui.backend.finding import PASSED, Finding, Severity, causes_first, is_consequence
+from ko_tui.backend.finding import NOTES, PASSED, Finding, Severity, causes_first, is_consequence
 from ko_tui.i18n import tr
 from ko_tui.render.finding import finding_lines
 from ko_tui.render.glyphs import glyphs
-from ko_tui.render.lines import Line, Tone, padded
+from ko_tui.render.lines import BLANK, Line, Tone, padded
 from ko_tui.render.page import Block, Page, Unfolded
 from ko_tui.util.escaping import visible
 
@@ -55,7 +55,11 @@ def report_lines(
     if not in_order:
         shown = causes_first(shown, lambda check: (check.key, check.object))
     lines: list[Line] = []
+    follows_block = False
     for check, objects in _objects_by_result(shown).items():
+        if follows_block and check.severity is Severity.SKIPPED:
+            lines.append(BLANK)
+        follows_block = check.severity not in PASSED
         for location in _locations(check, objects, summarize=not show_passed):
             lines += _check_lines(check, width, location)
     if hidden := len(checks) - len(shown):
@@ -87,7 +91,7 @@ def _locations(check: Finding, objects: Sequence[str], *, summarize: bool) -> li
         return [" " + tr("{count:,} places ({alike} and others)", count=len(objects), alike=examples)]
     if _names_object(check, objects[0]):
         return [""]
-    if summarize and check.severity in (Severity.INFO, Severity.SKIPPED):
+    if check.severity in NOTES:
         objects = [", ".join(filter(None, objects))]
     return [tr(" on {place}", place=name) if name else "" for name in objects]
 

@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING, NamedTuple
 
 from ko_tui.i18n import N_, english, join, plural, tr
 from ko_tui.render.connectivity import connectivity_lines, unreadable_text
-from ko_tui.render.lines import BLANK, Line, Tone, text_lines
+from ko_tui.render.lines import BLANK, Line, Piece, Tone, text_lines
 from ko_tui.util.escaping import visible
 
 if TYPE_CHECKING:
@@ -20,8 +20,8 @@ if TYPE_CHECKING:
 
 _MAX_NAMED = 6  # of more endpoints, only the namespaces are listed
 _ONE_DESTINATION = {
-    "lost": N_("no longer reaches {name} ({traffic})"),
-    "gained": N_("now reaches {name} ({traffic})"),
+    "lost": N_("can no longer reach {name} ({traffic})"),
+    "gained": N_("can now reach {name} ({traffic})"),
 }
 _MAX_PORT = 65535
 _SIGNS: dict[str, tuple[str, Tone]] = {"lost": ("-", "bad"), "gained": ("+", "good"), "moved": ("~", "warn")}
@@ -55,6 +55,10 @@ class _Entry(NamedTuple):
         return self.sources if self.is_incoming else self.destinations
 
 
+_Group = tuple[frozenset["Endpoint"], list[_Entry]]
+"""A subject with its entries."""
+
+
 def render_what_if(result: WhatIfResult, query: WhatIf, page: Page) -> Iterator[Line]:
     """Render the result of ``what-if``."""
     yield from comparison_lines(result.comparison, everyone=query.all)
@@ -78,9 +82,9 @@ def comparison_lines(comparison: NetworkComparison, *, everyone: bool = False) -
         lines.append([(tr("No connection changes."), "warn" if comparison.findings else "good")])
     lines += text_lines(*comparison.selected)
     lines += text_lines(*comparison.notes, *map(unreadable_text, comparison.findings), tone="warn")
-    for subject, changes in _by_subject(entries):
+    for subject, changes in _merge_alike(_by_subject(entries), limit):
         lines += [BLANK, [(visible(_names(subject, limit)), "name")]]
-        lines += [_entry_line(entry, limit) for entry in changes]
+        lines += [_entry_line(entry, limit, is_plural=len(subject) > 1) for entry in changes]
     return lines
 
 
@@ -135,7 +139,7 @@ def _summary(entries: Sequence[_Entry]) -> str:
     return f"{summary[:1].upper()}{summary[1:]}."
 
 
-def _by_subject(entries: Iterable[_Entry]) -> list[tuple[frozenset[Endpoint], list[_Entry]]]:
+def _by_subject(entries: Iterable[_Entry]) -> list[_Group]:
     """Group the entries by their subjects. Losses come first, both among the groups and within each."""
     groups: dict[frozenset[Endpoint], list[_Entry]] = {}
     for entry in entries:
@@ -146,35 +150,57 @@ def _by_subject(entries: Iterable[_Entry]) -> list[tuple[frozenset[Endpoint], li
     return sorted(groups.items(), key=lambda group: group[1][0].kind != "lost")
 
 
-def _entry_line(entry: _Entry, limit: int) -> Line:
+def _merge_alike(groups: Iterable[_Group], limit: int) -> list[_Group]:
+    """Merge the groups that would print the same lines, because their peers are only counted."""
+    merged: dict[tuple[Piece, ...], _Group] = {}
+    for subject, entries in groups:
+        text = tuple(piece for entry in entries for piece in _entry_line(entry, limit, is_plural=True))
+        earlier = merged[text][0] if text in merged else subject
+        merged[text] = (earlier | subject, entries)
+    return list(merged.values())
+
+
+def _entry_line(entry: _Entry, limit: int, *, is_plural: bool) -> Line:
     sign, tone = _SIGNS[entry.kind]
     if entry.kind != "moved" and not entry.is_incoming and len(entry.peers) == 1:
         text = tr(_ONE_DESTINATION[entry.kind], name=_names(entry.peers, limit), traffic=entry.traffic)
         return [(f"  {sign} ", tone), (visible(text), "")]
-    change = _describe_reroute(entry) if entry.kind == "moved" else _describe_loss_or_gain(entry)
+    change = (
+        _describe_reroute(entry)
+        if entry.kind == "moved"
+        else _describe_loss_or_gain(entry, is_plural=is_plural)
+    )
     text = tr("{change} ({traffic}): ", change=change, traffic=entry.traffic)
     return [(f"  {sign} ", tone), (text, ""), (visible(_names(entry.peers, limit)), "")]
 
 
 def _describe_reroute(entry: _Entry) -> str:
     if any(endpoint.kind == "service" for endpoint in entry.destinations):
-        return tr("is balanced to {endpoints}", endpoints=entry.route)
+        return tr("balanced to {endpoints}", endpoints=entry.route)
     if entry.is_incoming:
-        return tr("is reached via next hop {hop}", hop=entry.route)
-    return tr("sends to next hop {hop}", hop=entry.route)
+        return tr("reached via next hop {hop}", hop=entry.route)
+    return tr("routed to next hop {hop}", hop=entry.route)
 
 
-def _describe_loss_or_gain(entry: _Entry) -> str:
+def _describe_callers(entry: _Entry, count: int, *, is_plural: bool) -> str:
+    is_lost = entry.kind == "lost"
+    if all(peer.kind == "address" for peer in entry.peers):
+        return tr("no longer reachable from outside") if is_lost else tr("now reachable from outside")
+    callers = plural(count, "{count:,} caller", "{count:,} callers")
+    if is_lost:
+        return tr(N_("lose {callers}") if is_plural else N_("loses {callers}"), callers=callers)
+    return tr(N_("gain {callers}") if is_plural else N_("gains {callers}"), callers=callers)
+
+
+def _describe_loss_or_gain(entry: _Entry, *, is_plural: bool) -> str:
     count = len(entry.peers - entry.subject) if len(entry.subject) == 1 else len(entry.peers)
-    if entry.is_incoming and entry.kind == "lost":
-        return plural(count, "loses {count:,} caller", "loses {count:,} callers")
     if entry.is_incoming:
-        return plural(count, "gains {count:,} caller", "gains {count:,} callers")
+        return _describe_callers(entry, count, is_plural=is_plural)
     if entry.kind == "lost":
         return plural(
-            count, "no longer reaches {count:,} destination", "no longer reaches {count:,} destinations"
+            count, "can no longer reach {count:,} destination", "can no longer reach {count:,} destinations"
         )
-    return plural(count, "now reaches {count:,} destination", "now reaches {count:,} destinations")
+    return plural(count, "can now reach {count:,} destination", "can now reach {count:,} destinations")
 
 
 def _entries(effects: Iterable[Effect]) -> list[_Entry]:

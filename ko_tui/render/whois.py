@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterator
 from typing import TYPE_CHECKING
 
 from ko_tui.backend.cluster.names import kind_of
@@ -62,7 +63,18 @@ def owner_details(owner: Owner) -> str:
 def _owner_lines(owner: Owner) -> list[Line]:
     addresses = one_line(", ".join(owner.addresses))
     heading: Line = [(f"{owner.title} ", ""), (one_line(owner.name), "strong"), (f"  {addresses}", "name")]
-    return [heading, *text_lines(owner_details(owner), owner.selects, *owner.rules, tone="dim", indent="  ")]
+    return [heading, *text_lines(owner_details(owner), *_policy_details(owner), tone="dim", indent="  ")]
+
+
+def _policy_details(owner: Owner) -> Iterator[str]:
+    """Yield what a policy selects, and its rules. Those of other kinds than NetworkPolicy can also deny."""
+    if owner.selects:
+        yield tr("selects: {pods}", pods=owner.selects)
+    if owner.kind == "NetworkPolicy":
+        yield from (tr("allows: {traffic}", traffic=rule) for rule in owner.rules)
+    elif owner.rules:
+        yield tr("rules:")
+        yield from (f"  {rule}" for rule in owner.rules)
 
 
 def _subnet_text(subnet: ContainingSubnet) -> str:

@@ -11,6 +11,7 @@ from ko_tui.backend.reach.reach_query import ReachQuery, ReachResult
 from ko_tui.backend.report_result import ReportResult
 from ko_tui.backend.trace.query import TraceQuery
 from ko_tui.render.grid import render_reach
+from ko_tui.render.lines import BLANK
 from ko_tui.render.page import Block, Page
 from ko_tui.render.report import render_report, report_lines
 from ko_tui.render.trace.command import render_trace
@@ -29,7 +30,8 @@ def render_why(result: WhyResult, query: Why, page: Page) -> Iterable[Block]:
         case ReachResult():
             causes = [finding for finding in result.findings if finding.key == SELECTED_PODS]
             sources = render_reach(result, ReachQuery(words, all=query.all), page)
-            return [*sources, *report_lines(causes, page.text_width, show_passed=True)]
+            cause_lines = report_lines(causes, page.text_width, show_passed=True)[1:]  # the first is empty
+            return [*cause_lines, BLANK, *sources] if causes else sources
         case WhoisResult():
             return whois_lines(result)
     return render_trace(result, TraceQuery(words), page)

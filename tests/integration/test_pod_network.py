@@ -25,7 +25,7 @@ from tests.saved import MODEL_COMMAND, ON_MODEL
         ("vpc2/tenant-b", 1, "No interface on kube-ovn-worker2 has the port tenant-b.vpc2\n"),
         ("default/web-0", 1, "a static route sends its traffic to 203.0.113.1"),
         ("default/web-0", 1, f"{MODEL_COMMAND} fix default/web-0 svc/kube-system/kube-dns udp 53"),
-        ("vpc2/tenant-b", 1, " WARNING  No interface on"),  # as in Status
+        ("vpc2/tenant-b", 1, " CRITICAL No interface on"),
         ("vpc2/tenant-b", 1, "ovn-controller released the port at 2026-12-23 01:07:41"),
         ("vpc2/tenant-b", 1, "add port request for pod vpc2/tenant-b"),
     ],

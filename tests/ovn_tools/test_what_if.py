@@ -50,7 +50,7 @@ def test_commands_are_tried_on_a_copy(capsys: pytest.CaptureFixture[str], tmp_pa
     ]
     route = ("--policy=src-ip", "lr-route-del", "ovn-cluster", "10.16.0.12")
     assert main([ON_MODEL, "what-if", "--", "nbctl", *route]) == 1
-    dns = "  + now reaches svc/kube-system/kube-dns (IPv4: TCP 53, TCP 9153, UDP 53)\n"
+    dns = "  + can now reach svc/kube-system/kube-dns (IPv4: TCP 53, TCP 9153, UDP 53)\n"
     assert dns in capsys.readouterr().out
     assert main([ON_MODEL, "what-if", "--", "nbctl", f"--db=unix:{tmp_path}/other", "show"]) == 2
     assert "ovn-nbctl" in capsys.readouterr().err

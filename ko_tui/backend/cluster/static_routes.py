@@ -17,6 +17,7 @@ from ko_tui.ovn.explain.model import ExplainedStage
 from ko_tui.ovn.ovsdb.rows import Row, many
 
 MAX_AGE = 60.0  # seconds
+NODE_PRIORITY = 30000  # of the policies for the addresses of nodes
 POD_GATEWAY_PRIORITY = 29250  # of the policy for a pod with an EIP or its own gateway
 LINK_LOCAL = "fe80::/10"  # every port has an address in this network
 _ROUTE_COLUMNS = ("_uuid", "ip_prefix", "nexthop", "output_port", "bfd", "policy", "external_ids")

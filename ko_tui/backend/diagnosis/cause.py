@@ -82,6 +82,7 @@ class Blocker(Struct, frozen=True):
     peer: Peer = Peer()
     direction: str = ""
     target: str = ""
+    route_match: str = ""  # of the route that chose the next hop
 
     @classmethod
     def from_cause(cls, cause: Finding | None) -> Blocker:
@@ -89,7 +90,11 @@ class Blocker(Struct, frozen=True):
             return cls()
         facts = cause.facts
         return cls(
-            cause.cause, Peer(**facts.get("peer", {})), facts.get("direction", ""), facts.get("target", "")
+            cause.cause,
+            Peer(**facts.get("peer", {})),
+            facts.get("direction", ""),
+            facts.get("target", ""),
+            facts.get("route_match", ""),
         )
 
 
@@ -322,7 +327,9 @@ class _CauseSearch(Struct, frozen=True):
                 text = _describe_policy_route(stage, step.datapath, chosen, is_misrouted=not hop)
             else:
                 text = self._describe_route(stage, step.datapath, chosen, is_misrouted=not hop)
-            return _cause("route", text, self._route_object(stage, step.datapath)) if text else None
+            if not text:
+                return None
+            return _cause("route", text, self._route_object(stage, step.datapath), route_match=stage.match)
         return None
 
     def _describe_route(self, stage: Stage, router: str, hop: str, *, is_misrouted: bool) -> str:
@@ -455,8 +462,8 @@ def with_first_backend(packet: Mapping[str, str], trace: TracedPacket) -> Mappin
     return {**packet, address_field: host_of(backends[0]), f"{trace.packet.protocol}.dst": port}
 
 
-def _cause(key: str, title: str, culprit: ObjectRef | None) -> Finding:
-    return Finding(Severity.CRITICAL, key, title, cause=culprit)
+def _cause(key: str, title: str, culprit: ObjectRef | None, **facts: str) -> Finding:
+    return Finding(Severity.CRITICAL, key, title, cause=culprit, facts=facts)
 
 
 def _get(cluster: Cluster, reference: ObjectRef) -> KubeObject:

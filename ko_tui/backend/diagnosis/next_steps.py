@@ -29,7 +29,7 @@ def next_step(key: str, **facts: object) -> NextStep:
 
 def delivered_step(key: str, pod: str) -> NextStep:
     """Return the step ``delivered`` or ``answered``. It suggests the OpenFlow trace only until that has run."""
-    before = next_step(key, pod=pod, ovs=tr("check the OpenFlow path (--ovs), "))
+    before = next_step(key, pod=pod, ovs=tr("the OpenFlow path (--ovs) and "))
     return NextStep(key, before.text, next_step(key, pod=pod, ovs="").text)
 
 

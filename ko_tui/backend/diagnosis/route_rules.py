@@ -7,14 +7,16 @@ from ipaddress import ip_address
 from msgspec.structs import replace
 
 from ko_tui.backend.cluster.addresses import in_networks
+from ko_tui.backend.cluster.endpoints import NODE_PORT
 from ko_tui.backend.cluster.packet_findings import packet_finding
-from ko_tui.backend.cluster.static_routes import POD_GATEWAY_PRIORITY
+from ko_tui.backend.cluster.static_routes import NODE_PRIORITY, POD_GATEWAY_PRIORITY
 from ko_tui.backend.diagnosis.endpoint_rules import misses_destination
 from ko_tui.backend.diagnosis.facts import ClusterFacts
+from ko_tui.backend.diagnosis.node_rules import too_many_recirculations
 from ko_tui.backend.diagnosis.traced_packet import WORKLOAD_KINDS, TracedPacket
 from ko_tui.backend.finding import Finding
 from ko_tui.backend.views import Subnet
-from ko_tui.i18n import tr
+from ko_tui.i18n import join, tr
 from ko_tui.ovn.explain.objects import port_object
 from ko_tui.ovn.output.trace_model import Stage
 from ko_tui.ovn.ovsdb.rows import many
@@ -148,6 +150,26 @@ def no_gateway_node(trace: TracedPacket, facts: ClusterFacts) -> Finding | None:
     return None
 
 
+def diverted_from_node(trace: TracedPacket, facts: ClusterFacts) -> Finding | None:
+    """Report a policy route that outranks Kube-OVN's own route to a node, and leads to a physical network.
+
+    If the detour takes too many recirculations, these decide the verdict.
+    """
+    if not trace.goes_to_physical_network or trace.source.lsp in trace.outputs:
+        return None
+    router, port = _external_router_port(trace, facts)
+    policy = _rerouting_policy(trace, router) if port else None
+    if policy is None or (policy.priority or 0) <= NODE_PRIORITY or router != facts.flags.cluster_router:
+        return None
+    receiver = facts.receiver(trace.destination, trace.last_address())
+    if receiver.kind != "node" and not receiver.host_network:
+        return None
+    loss = too_many_recirculations(trace, facts)
+    verdict = loss.verdict if loss else Verdict.LEFT
+    finding = packet_finding("rerouted_out", verdict, router=router, match=policy.match)
+    return replace(finding, title=join(" ", (finding.title, loss.title))) if loss else finding
+
+
 def leaves_untranslated(trace: TracedPacket, facts: ClusterFacts) -> Finding | None:
     """Report a packet that a router sends to a physical network with the pod's own source address."""
     if not trace.outputs or not all(port in facts.bindings.networks for port in trace.outputs):
@@ -158,8 +180,11 @@ def leaves_untranslated(trace: TracedPacket, facts: ClusterFacts) -> Finding | N
     if not port or not keeps_address or trace.source.lsp in trace.outputs:
         return None
     policy = _rerouting_policy(trace, router)
-    if policy is not None and trace.destination.kind in ("node", *WORKLOAD_KINDS):
+    is_for_cluster = trace.destination.kind in ("node", *WORKLOAD_KINDS)
+    if policy is not None and is_for_cluster:
         return packet_finding("rerouted_out", Verdict.LEFT, router=router, match=policy.match)
+    if trace.is_reply and is_for_cluster:
+        return packet_finding("routed_out", Verdict.LEFT, router=router, address=packet.ip_dst)
     return packet_finding("own_address", Verdict.LEFT, port=port, router=router, address=packet.ip_dst)
 
 
@@ -239,7 +264,9 @@ def _leaves_for_address(trace: TracedPacket) -> Finding | None:
     if trace.goes_to_nodes and trace.is_for_node_itself:
         return None
     address = trace.last_address() or trace.packet.ip_dst
-    return packet_finding("leaves", Verdict.LEFT, port=trace.outputs[0], address=address)
+    port = trace.outputs[0]
+    place = tr("node {name}", name=port.removeprefix(NODE_PORT)) if trace.goes_to_nodes else port
+    return packet_finding("leaves", Verdict.LEFT, port=port, place=place, address=address)
 
 
 def node_bypasses_ovn(trace: TracedPacket, facts: ClusterFacts) -> Finding | None:

@@ -79,6 +79,7 @@ RULES: tuple[DiagnosisRule, ...] = (
     node_rules.interface_down,
     node_rules.claimed_by_other_node,
     node_rules.different_tunnel_types,
+    route_rules.diverted_from_node,
     node_rules.too_many_recirculations,
     port_rules.unread_bindings,
     # OVN passes it on, and something else decides.

@@ -46,3 +46,11 @@ def is_serious(problem: Finding) -> bool:
 def all_problems(entries: Sequence[MapEntry]) -> list[Finding]:
     """Return the problems of these entries and of all below them."""
     return [problem for top in entries for entry in top.walk() for problem in entry.problems]
+
+
+def distinct_problems(entries: Sequence[MapEntry]) -> list[Finding]:
+    """Return the problems to count: an overlap is marked on each of its objects, but counts once."""
+    numbered = enumerate(all_problems(entries))
+    return list(
+        {(problem.key, problem.facts.get("group", index)): problem for index, problem in numbered}.values()
+    )

@@ -10,6 +10,8 @@ import sys
 from collections import defaultdict
 from collections.abc import Iterator, Mapping, Sequence
 
+from msgspec.structs import replace
+
 from ko_tui.backend.cluster.addresses import parse_networks
 from ko_tui.backend.cluster.chassis import node_names
 from ko_tui.backend.cluster.connection import Cluster
@@ -312,7 +314,7 @@ def _add_overlaps(subnets: Sequence[tuple[str, MapEntry]], vpcs: Mapping[str, Ma
         overlapping_vpcs[vpc].update(other_vpc for other_vpc, _ in others if other_vpc != vpc)
         if siblings := {other.name for other_vpc, other in others if other_vpc == vpc}:
             text = tr("Overlaps {names} in the same VPC: routes are ambiguous", names=_examples(siblings))
-            subnet.problems.append(map_problem("overlap.subnet", subnet.name, text))
+            subnet.problems.append(_shared(map_problem("overlap.subnet", subnet.name, text), siblings))
     for name, overlapping in overlapping_vpcs.items():
         vpcs[name].problems += _vpc_overlaps(vpcs[name], overlapping)
 
@@ -321,10 +323,15 @@ def _vpc_overlaps(vpc: MapEntry, overlapping: set[str]) -> Iterator[Finding]:
     peers = {peering.name for peering in vpc.children("peering")}
     if names := overlapping & peers:
         text = tr("Overlaps VPC {names}, its peer: routes are ambiguous", names=_examples(names))
-        yield map_problem("overlap.peer", vpc.name, text)
+        yield _shared(map_problem("overlap.peer", vpc.name, text), names)
     if names := overlapping - peers:
         text = tr("Overlaps VPC {names}: they cannot be peered", names=_examples(names))
-        yield map_problem("overlap.vpc", vpc.name, text, Severity.INFO)
+        yield _shared(map_problem("overlap.vpc", vpc.name, text, Severity.INFO), names)
+
+
+def _shared(problem: Finding, others: set[str]) -> Finding:
+    """Return a problem that other objects have too. The first of their names identifies the group."""
+    return replace(problem, facts={"group": min(problem.object, *others)})
 
 
 def _overlaps(cidr_blocks: Sequence[str]) -> dict[int, set[int]]:

@@ -107,9 +107,13 @@ class ReachQuery(Query[ReachResult], frozen=True):
     ) -> ReachResult:
         request = replace(self._request(), namespace=cluster.default_namespace)
         request = with_chosen_pods(cluster, request, frontend)
-        note_ping(
-            cluster, request, find_destination(cluster, request.destination, request.namespace), frontend
-        )
+        destination = find_destination(cluster, request.destination, request.namespace)
+        note_ping(cluster, request, destination, frontend)
+        namespace = cluster.options.namespace
+        if namespace not in ("", destination.namespace) and not self.sources:
+            frontend.note(
+                tr("-n does not limit the sources. For that, use reach --from '^{name}/'.", name=namespace)
+            )
         is_source = pod_filter(cluster, compile_pattern("--from", self.sources), "", self.selector)
         with step(N_("{done:,} of {count:,} traced")) as counter:
             results = reach(

@@ -120,7 +120,7 @@ class PodConnections(Struct, frozen=True):
 
 
 def describe_counts(check: TargetCheck) -> str:
-    """Return how many pods have each result: ``13 of 15 OK, 2 unknown (default/underlay, …)``."""
+    """Return how many pods have each result: ``12 of 15 OK, 3 unknown (default/underlay, …)``."""
     counts = (
         (
             check.unknown < check.traced,
@@ -138,5 +138,6 @@ def _unknown_count(check: TargetCheck) -> str:
     count = tr("{count:,} unknown", count=check.unknown)
     if not check.first_unknown:
         return count
-    more = ", …" if check.unknown > 1 else ""
-    return join(" ", (count, f"({one_line(check.first_unknown)}{more})"))
+    named = check.unknown_pods if check.unknown == 2 else [check.first_unknown]
+    more = ", …" if check.unknown > len(named) else ""
+    return join(" ", (count, f"({one_line(', '.join(named))}{more})"))

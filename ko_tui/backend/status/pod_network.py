@@ -55,14 +55,22 @@ def pod_network(cluster: Cluster, nic: Endpoint, *other_nics: Endpoint, ahead: b
                 failed = (
                     _explained(cluster, pod, component, step, messages[component]) if component else [step]
                 )
+                cause = _rated_for_pod(failed[0])
                 return Report(
-                    _title(nic, failed[0]), [*_without_blamed_subnet(done.values(), failed[0]), *failed]
+                    _title(nic, cause), [*_without_blamed_subnet(done.values(), cause), cause, *failed[1:]]
                 )
             done.setdefault(replace(step, facts={}), step)
     except KoError as error:
         step = _unreadable_step(pod, error)
         return Report(_title(nic, step), [*done.values(), step])
     return Report(tr("{pod} has a network. All steps are done:", pod=nic.key), list(done.values()))
+
+
+def _rated_for_pod(cause: Finding) -> Finding:
+    """Return why a pod has no network as critical, even if it is only a warning for the cluster."""
+    if cause.key == "pod.kubelet":  # not a network fault
+        return cause
+    return replace(cause, severity=Severity.CRITICAL) if cause.severity is Severity.WARNING else cause
 
 
 def _without_blamed_subnet(done: Iterable[Finding], cause: Finding) -> list[Finding]:

@@ -22,9 +22,10 @@ from ko_tui.backend.status import (
     startup_rules,
     stopped_controller,
 )
-from ko_tui.backend.status.connections import TargetCheck, describe_counts
+from ko_tui.backend.status.connections import TARGET_PHRASES, TargetCheck, describe_counts
 from ko_tui.backend.status.model import PORTS, Health
 from ko_tui.backend.status.trends import HealthTrends
+from ko_tui.i18n import tr
 
 RULES: tuple[Callable[[Health], Iterator[Finding]], ...] = (
     central_rules.check_restore,
@@ -100,8 +101,10 @@ def _passed_connections(check: TargetCheck) -> Finding:
     finding = make_finding(f"unreachable.{check.target}", "ok", reached=check.reached, total=check.traced)
     if check.reached == check.traced:
         return finding
-    severity = Severity.INFO if check.unknown else finding.severity
-    return replace(finding, severity=severity, evidence=describe_counts(check))
+    if check.unknown:
+        title = tr("The path to {name} is not verified for some pods", name=tr(TARGET_PHRASES[check.target]))
+        finding = replace(finding, severity=Severity.INFO, title=title)
+    return replace(finding, evidence=describe_counts(check))
 
 
 def _passed_database_checks(health: Health) -> Iterator[Finding]:

@@ -103,8 +103,8 @@ def _retransmission(result: TraceResult, trace: TraceFunction) -> TraceResult:
     note = info_note(
         "affinity",
         tr(
-            "Session affinity: the first packet only selects an endpoint. The trace shows its "
-            "retransmission to {endpoint}.",
+            "Session affinity: the first packet only selects an endpoint. The path shown applies once "
+            "{endpoint} is selected.",
             endpoint=with_port(address, port),
         ),
     )

@@ -161,7 +161,12 @@ def _neighbour_mac(cluster: Cluster, source: Endpoint, address: str) -> ChosenMa
             cidr=source.cidr,
             address=address,
         ),
-        tr("To trace the packet anyway, add a MAC address after the destination."),
+        tr(
+            "Look up the address: {whois}. See whether a port had it before: {changes}",
+            whois=cluster.options.command_line("whois", address),
+            changes=cluster.options.command_line("changes", address),
+        ),
+        title=tr("Not found"),
     )
 
 

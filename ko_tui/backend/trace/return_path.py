@@ -130,7 +130,7 @@ def why_reply_is_lost(reply: TraceResult, request: TraceResult) -> str:
         return difference.title  # the route that the reply takes instead is not at fault
     if not explained.arrives:
         return explained.cause or explained.reason or explained.headline
-    if reply.diagnosis.deciding.key == "rerouted_out":
+    if reply.diagnosis.deciding.key in ("rerouted_out", "routed_out"):
         return reply.diagnosis.headline
     ports = ", ".join(dict.fromkeys(outputs))
     family = request.plan.packet.family

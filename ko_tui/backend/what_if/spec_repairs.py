@@ -10,6 +10,7 @@ from ko_tui.backend.cluster.addresses import in_networks
 from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.kinds import list_optional
 from ko_tui.backend.cluster.services import slice_addresses
+from ko_tui.backend.cluster.static_routes import NODE_PRIORITY
 from ko_tui.backend.diagnosis.cause import Blocker
 from ko_tui.backend.diagnosis.network_policies import (
     NAMESPACE_NAME,
@@ -30,6 +31,7 @@ from ko_tui.ovn.packet import DEFAULT_SOURCE_PORT
 
 _Labels = Mapping[str, str]
 
+_EGRESS_PRIORITY = 29300  # below Kube-OVN's policies for subnets and nodes, above those for gateways
 _GENERATED_LABELS = frozenset(
     {
         "apps.kubernetes.io/pod-index",
@@ -157,8 +159,13 @@ def _repair_subnet(_: Cluster, item: KubeObject, cause: Blocker) -> Iterator[Spe
 
 
 def _repair_vpc(_: Cluster, vpc: KubeObject, cause: Blocker) -> Iterator[Spec]:
-    """Add a policy route that allows only the packet, or remove one route."""
+    """Lower the policy route that diverts the packet, add one that allows only the packet, or remove one route."""
     policies = vpc.spec.get("policyRoutes") or []
+    blamed = [policy for policy in policies if policy.get("match") == cause.route_match]
+    for policy, priority in zip(blamed, _priorities(blamed), strict=True):
+        if priority >= NODE_PRIORITY and policy.get("action") == "reroute":
+            lowered = {**policy, "priority": _EGRESS_PRIORITY}
+            yield {"policyRoutes": [lowered if other is policy else other for other in policies]}
     if cause.peer.address and policies:
         match = _packet_match(cause, with_source=True)
         yield {
@@ -170,7 +177,7 @@ def _repair_vpc(_: Cluster, vpc: KubeObject, cause: Blocker) -> Iterator[Spec]:
     for field in ("policyRoutes", "staticRoutes"):
         routes = vpc.spec.get(field) or []
         for index, route in enumerate(routes):
-            if route.get("action") != "allow":
+            if route.get("action") != "allow" and (route in blamed or not blamed):
                 yield {field: [*routes[:index], *routes[index + 1 :]]}
 
 

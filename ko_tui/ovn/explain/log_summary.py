@@ -44,12 +44,15 @@ def explain_messages(messages: Iterable[LogMessage]) -> ExplainedState:
     first, last = _time_span(groups)
     is_one_day = first[:-_CLOCK_LENGTH] == last[:-_CLOCK_LENGTH]
     problems = []
+    critical = []
     rows = []
     for group in groups:
         if waits.has_ended(group.key, len(group.objects)):
             rows.append(tr("Resolved later, if all lines are from one pod: {text}", text=group.cause))
         elif group.weight != "info":
             problems.append(_entry(group, with_date=not is_one_day))
+            if group.weight == "bad":
+                critical.append(problems[-1])
         elif group.key:
             rows.append(_entry(group, with_date=not is_one_day))
         else:
@@ -61,7 +64,7 @@ def explain_messages(messages: Iterable[LogMessage]) -> ExplainedState:
                 )
             )
     problems += _implied_problems(groups, port_events)
-    return ExplainedState(_summary(groups, first, last), problems, rows, kind="log")
+    return ExplainedState(_summary(groups, first, last), problems, rows, kind="log", critical=tuple(critical))
 
 
 def _implied_problems(groups: Sequence[LogMessage], port_events: dict[str, str]) -> Iterator[str]:

@@ -10,6 +10,7 @@ from ko_tui.backend.explain.log_bundle import FIRST_FAILURE
 from ko_tui.backend.explain.result import ExplainResult
 from ko_tui.i18n import tr
 from ko_tui.ovn.explain.state.model import ExplainedState
+from ko_tui.render.glyphs import glyphs
 from ko_tui.render.lines import Line, text_lines, warnings
 from ko_tui.util.escaping import visible
 
@@ -19,7 +20,11 @@ def state_lines(state: ExplainedState) -> list[Line]:
     lines: list[Line] = [[(visible(state.summary), "strong")]]
     for problem in state.problems:
         first, *rest = problem.split("\n")
-        lines += [*warnings([first], ""), *text_lines(*rest, indent="    ")]
+        if problem in state.critical:
+            lines += text_lines(f"{glyphs().bad} {first}", tone="bad")
+        else:
+            lines += warnings([first], "")
+        lines += text_lines(*rest, indent="    ")
     for row in state.rows:
         first, *rest = row.split("\n")
         lines += [*text_lines(first, indent="  "), *text_lines(*rest, indent="    ")]

@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING, ClassVar
 from textual import events
 from textual.widget import Widget
 
-from ko_tui.backend.inventory.map_entry import MapEntry, all_problems, is_serious
+from ko_tui.backend.inventory.map_entry import MapEntry, distinct_problems, is_serious
 from ko_tui.backend.inventory.network_map import network_map
 from ko_tui.backend.query import to_json
 from ko_tui.i18n import N_, plural, tr
@@ -140,7 +140,7 @@ class MapScreen(BaseScreen):
     def show_result(self, result: list[MapEntry]) -> None:
         self.entries = result
         self.map.show(result)
-        serious = [is_serious(problem) for problem in all_problems(result)]
+        serious = [is_serious(problem) for problem in distinct_problems(result)]
         count = plural(sum(serious), "{count} problem", "{count} problems", none="no problems")
         if serious and not any(serious):
             count = plural(len(serious), "{count} warning", "{count} warnings")

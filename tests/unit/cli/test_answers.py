@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import json
 import shlex
 
 import pytest
@@ -22,6 +23,14 @@ _LOG = "E1201 10:00:00.000000 1 pod.go:50]"
         ("why subnet ovn-default", "65520", "ovn-central"),
         ("why -n prod pod api", "reach prod/api-6b9f7 80/tcp", "Set by"),
         ("why svc/empty -o yaml", "selector: tier=front-end", "key: unread"),
+        ("why vpc2/tenant-b", "CRITICAL", "WARNING"),
+        ("map", "1 problem", "2 problems"),
+        ("reach prod/db-0 5432 -n default", "--from '^default/'", "--from '^prod/'"),
+        ("trace client 10.16.0.99:80", "whois 10.16.0.99", "MAC"),
+        ("trace client svc/sticky:80", "times out", "retransmission"),
+        ("whois netpol -n prod", "allows: TCP 80", "rules:"),
+        ("pods kube-ovn-worker2", "node/kube-ovn-worker2", "node//"),
+        (f"explain '{_LOG} failed to allocate address: NoAvailableAddress'", "✖ 1x", "▲ 1x"),
         ("why web-0", "recirculates", "proxy"),
         ("when server prod/api:80", "fix server prod/api:80", "A node"),
         ("trace node kube-ovn-worker2 web-0:8080", "ip4.src == 10.16.0.12", "SNAT"),
@@ -61,3 +70,28 @@ def test_answer(line: str, present: str, absent: str, capsys: pytest.CaptureFixt
 )
 def test_a_pod_can_be_named_like_a_kind(words: str, joined: str) -> None:
     assert join_kinds(words.split(), 2) == joined.split()
+
+
+def test_a_diverting_route_comes_before_its_recirculations(capsys: pytest.CaptureFixture[str]) -> None:
+    assert main(["--demo", "trace", "web-0", "svc/kubernetes:443", "--json"]) == 3
+    assert json.loads(capsys.readouterr().out)["findings"][0]["key"] == "rerouted_out"
+
+
+def test_the_cause_of_an_empty_service_comes_first(capsys: pytest.CaptureFixture[str]) -> None:
+    main(["--demo", "why", "svc/empty"])
+    assert "tier=front-end" in capsys.readouterr().out.splitlines()[0]
+
+
+def test_diagnose_counts_the_blocks_that_it_shows(capsys: pytest.CaptureFixture[str]) -> None:
+    main(["--demo", "diagnose"])
+    text = capsys.readouterr().out
+    assert f"{text.count(' WARNING ')} warnings, {text.count(' INFO ')} info" in text
+    assert "…" not in text
+
+
+@pytest.mark.parametrize(
+    ("line", "present"), [("logs deploy/a", "kubectl logs deploy/a"), ("pods -n void", "ko-tui: No pods")]
+)
+def test_usage_error(line: str, present: str, capsys: pytest.CaptureFixture[str]) -> None:
+    assert main(["--demo", *line.split()]) == 2
+    assert present in capsys.readouterr().err

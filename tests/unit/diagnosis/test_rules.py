@@ -259,3 +259,16 @@ def test_the_path_of_a_packet_to_its_sender_is_only_the_sender(ends: str) -> Non
     result = session.trace(session.plan(parse_line(f"{ends} tcp 22")))
     assert result.diagnosis.deciding.key == "to_itself"
     assert [hop.name for hop in result.whole.hops] == [result.plan.source.lsp]
+
+
+@pytest.mark.parametrize(("state", "key"), [("new", "own_address"), ("est,rpl", "routed_out")])
+def test_a_reply_that_is_routed_out_needs_no_snat(
+    monkeypatch: pytest.MonkeyPatch, state: str, key: str
+) -> None:
+    monkeypatch.setattr(route_rules, "_external_router_port", lambda *_: ("router", "port"))
+    monkeypatch.setattr(TracedPacket, "last_address", lambda *_: CLIENT.ips[0])
+    known = healthy()
+    known.bindings.networks["localnet.net"] = "provider"
+    finding = route_rules.leaves_untranslated(delivered(to="localnet.net", ct=(state,)), known)
+    assert finding is not None
+    assert finding.key == key

@@ -6,6 +6,7 @@ from typing import Any
 
 import pytest
 
+from ko_tui.backend.diagnosis.cause import Blocker
 from ko_tui.backend.objects import KubeObject, Metadata
 from ko_tui.backend.reach.comparison import NetworkComparison
 from ko_tui.backend.trace.request import parse_line
@@ -13,9 +14,11 @@ from ko_tui.backend.what_if.edits import Edit, edit_spec, merge_patch
 from ko_tui.backend.what_if.fix_query import Fix
 from ko_tui.backend.what_if.repairs import FixResult, Repair
 from ko_tui.backend.what_if.selections import wide_selections
+from ko_tui.backend.what_if.spec_repairs import SPEC_REPAIRS
 from ko_tui.cli.mcp.shorten import MAX_TEXT, PRIVATE, shorten
 from ko_tui.render.page import Note, Page
 from ko_tui.render.repairs import render_fix
+from tests.changed_model import changed_model
 
 WEB = {"podSelector": {"matchLabels": {"app": "web"}}}
 HTTP, HTTPS = ({"protocol": "TCP", "port": port} for port in (80, 443))
@@ -117,3 +120,14 @@ def test_removing_one_route_is_part_of_removing_more() -> None:
     )
     assert first.is_part_of(both)
     assert not first.is_part_of(second) and not both.is_part_of(first)
+
+
+@pytest.mark.parametrize(("priority", "expected"), [(32000, [[29300, 32001], [32001]]), (29000, [[32001]])])
+def test_only_the_route_that_outranks_kube_ovn_is_lowered(priority: int, expected: list[list[int]]) -> None:
+    routes = [
+        {"match": "ip4", "priority": priority, "action": "reroute"},
+        {"match": "ip6", "priority": 32001},
+    ]
+    vpc = KubeObject(Metadata("a"), spec={"policyRoutes": routes})
+    specs = list(SPEC_REPAIRS["Vpc"](changed_model(), vpc, Blocker(route_match="ip4")))
+    assert [[route["priority"] for route in spec["policyRoutes"]] for spec in specs] == expected

@@ -268,7 +268,7 @@ def test_what_leaves_the_cluster_and_what_a_service_gets(model: Session) -> None
         "  - loses 1 caller (all traffic): default/server",
         "",
         "svc/default/web",
-        "  ~ is balanced to 10.16.0.12:8080, 10.16.0.13:8080 (IPv4: TCP 80): default/server",
+        "  ~ balanced to 10.16.0.12:8080, 10.16.0.13:8080 (IPv4: TCP 80): default/server",
     ]
 
 
@@ -315,3 +315,13 @@ def test_what_cannot_be_listed_is_not_missing(model: Session, monkeypatch: pytes
     monkeypatch.setattr(type(model.source), "list", forbidden)
     assert missing_object_notes(model, "Vpc", ["vpc2", "nope"], findings) == []
     assert [(finding.severity, finding.object) for finding in findings] == [(Severity.UNKNOWN, "Vpc")]
+
+
+def test_groups_with_the_same_text_are_merged_and_the_outside_is_not_counted() -> None:
+    pods = tuple(Endpoint("pod", f"p{n}", "ns", ("10.0.0.1",)) for n in range(11))
+    outside = (Endpoint("address", "0.0.0.0/0", ips=("192.0.2.1",)),)
+    pairs = [(pods[3:10], pods[:1]), (pods[4:], pods[1:2]), (outside, pods[2:3])]
+    effects = [Effect(*pair, (PortRange(4, Protocol.TCP, 80, 80),), "connected", "") for pair in pairs]
+    text = "\n".join(map(plain, comparison_lines(NetworkComparison(effects))))
+    assert "ns/p0, ns/p1\n  - lose 7" in text
+    assert text.count("caller") == 1

@@ -25,4 +25,9 @@ def explain_fragment(text: str) -> ExplainedState | None:
 def with_known_lines(state: ExplainedState, text: str) -> ExplainedState:
     """Return an explanation with the meanings of the known lines of its text."""
     extra = explain_fragment(text) or ExplainedState("")
-    return replace(state, problems=[*state.problems, *extra.problems], rows=[*state.rows, *extra.rows])
+    return replace(
+        state,
+        problems=[*state.problems, *extra.problems],
+        rows=[*state.rows, *extra.rows],
+        critical=state.critical + extra.critical,
+    )

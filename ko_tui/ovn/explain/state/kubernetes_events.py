@@ -37,7 +37,9 @@ def explain_events(output: ToolOutput) -> ExplainedState | None:
         rows[tr("Reasons: {reasons}", reasons=reasons)] = True
     order = sorted(groups, key=lambda key: _rank(messages[key]))
     summary = tr("Events: {count}; warnings: {warnings}.", count=len(events), warnings=len(warnings))
-    return ExplainedState(summary, [_problem(groups[key], messages[key]) for key in order], list(rows))
+    problems = {key: _problem(groups[key], messages[key]) for key in order}
+    critical = tuple(problems[key] for key in order if messages[key].weight == "bad")
+    return ExplainedState(summary, list(problems.values()), list(rows), critical=critical)
 
 
 def _rank(message: LogMessage) -> tuple[bool, int, bool]:

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from typing import ClassVar
+
 from msgspec import Struct, field
 
 
@@ -20,3 +22,6 @@ class ExplainedState(Struct, frozen=True):
     problems: list[str] = field(default_factory=list)
     rows: list[str] = field(default_factory=list)
     kind: str = ""
+    critical: tuple[str, ...] = ()  # those of the problems that are more than a warning
+
+    not_in_json: ClassVar = ("critical",)
