@@ -42,16 +42,20 @@ class CopiedSource:
 
     def list(self, resource: Resource, **options: Any) -> Listing:
         """See Source.list. A list with a selector has the changes, but not the new objects."""
-        listing = self._unchanged_list(resource, options)
         changed = {key: item for (kind, key), item in self._changed.items() if kind == resource}
         if not changed:
-            return listing
+            return self._unchanged_list(resource, options)
+        on_page = options.pop("on_page", None)
+        listing = self._unchanged_list(resource, options)
         items: dict[str, KubeObject | None] = {item.key: item for item in listing.items}
         if options.get("label_selector") or options.get("field_selector"):
             changed = {key: item for key, item in changed.items() if key in items}
         elif namespace := options.get("namespace"):
             changed = {key: item for key, item in changed.items() if key.startswith(f"{namespace}/")}
-        return replace(listing, items=[item for item in (items | changed).values() if item is not None])
+        current = [item for item in (items | changed).values() if item is not None]
+        if on_page:
+            on_page(current)
+        return replace(listing, items=current)
 
     def _unchanged_list(self, resource: Resource, options: Mapping[str, Any]) -> Listing:
         read = partial(self._objects.list, resource, **options)

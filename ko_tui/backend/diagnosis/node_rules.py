@@ -6,12 +6,15 @@ from itertools import zip_longest
 
 from ko_tui.backend.cluster import node_state
 from ko_tui.backend.cluster.endpoints import Endpoint
+from ko_tui.backend.cluster.kinds import KINDS
 from ko_tui.backend.cluster.packet_findings import packet_finding
 from ko_tui.backend.cluster.port_bindings import PortBindings
 from ko_tui.backend.diagnosis.bindings import nodes_passed
 from ko_tui.backend.diagnosis.facts import ClusterFacts
 from ko_tui.backend.diagnosis.traced_packet import TracedPacket
 from ko_tui.backend.finding import Finding
+from ko_tui.backend.source import SUBNETS
+from ko_tui.backend.views import Subnet
 from ko_tui.ovn.output.trace_model import Stage, recirculations
 from ko_tui.ovn.verdict import Verdict
 
@@ -34,14 +37,18 @@ def check_physical_network(source: Endpoint, node: str, localnet: str, facts: Cl
     port = facts.bindings.ports.get(localnet)
     if port is None:
         return None
-    if localnet == facts.bindings.localnet_of(source.lsp) and source.vlan not in ("", str(port.tag)):
-        setting = facts.vlan_setting(localnet, int(source.vlan) if source.vlan.isdecimal() else 0)
+    is_retagged = localnet == facts.bindings.localnet_of(source.lsp) and source.vlan not in (
+        "",
+        str(port.tag),
+    )
+    if is_retagged and (vlan := _vlan_id(source, facts)) != str(port.tag):
+        setting = facts.vlan_setting(localnet, int(vlan) if vlan.isdecimal() else 0)
         return packet_finding(
             "other_vlan",
             Verdict.DROPPED,
             switch=source.switch,
             tag=port.tag,
-            vlan=source.vlan,
+            vlan=vlan,
             port=localnet,
             setting=setting,
         )
@@ -53,6 +60,17 @@ def check_physical_network(source: Endpoint, node: str, localnet: str, facts: Cl
     if nics := facts.uplinks_down(node, bridges[port.network]):
         return packet_finding("no_uplink", Verdict.DROPPED, node=node, network=port.network, interface=nics)
     return None
+
+
+def _vlan_id(pod: Endpoint, facts: ClusterFacts) -> str:
+    """Return the ID in the Vlan of a pod's subnet, or else the one that the pod started with."""
+    source = facts.cluster.source
+
+    def read_id() -> str:
+        name = Subnet(source.get(SUBNETS, "", pod.switch)).vlan
+        return name and str(source.get(KINDS["Vlan"], "", name).spec.get("id") or 0)
+
+    return facts.read("Vlan", read_id) or pod.vlan
 
 
 def faulty_node(trace: TracedPacket, facts: ClusterFacts) -> Finding | None:

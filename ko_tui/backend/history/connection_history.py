@@ -28,7 +28,7 @@ from ko_tui.backend.progress import counted
 from ko_tui.backend.source import Cancel
 from ko_tui.backend.status.clock import STARTUP_SECONDS
 from ko_tui.backend.trace.model import TracePlan, TraceResult
-from ko_tui.backend.trace.next_hop import WrongGatewayError
+from ko_tui.backend.trace.next_hop import PhysicalMacError, WrongGatewayError
 from ko_tui.backend.trace.plan import UNKNOWN_MAC, make_plan
 from ko_tui.backend.trace.pod_interfaces import interface_findings
 from ko_tui.backend.trace.request import TraceRequest
@@ -122,7 +122,7 @@ def _plan_to_replay(cluster: Cluster, request: TraceRequest) -> TracePlan:
     """Return today's plan, also if the sender has lost its gateway. Each state gets a plan of its own."""
     try:
         return make_plan(cluster, request)
-    except WrongGatewayError:
+    except (WrongGatewayError, PhysicalMacError):
         plan = make_plan(cluster, replace(request, dst_mac=UNKNOWN_MAC))
         return replace(plan, request=replace(plan.request, dst_mac=request.dst_mac))
 

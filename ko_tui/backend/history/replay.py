@@ -10,16 +10,19 @@ from msgspec import Struct, field
 from msgspec.structs import replace
 
 from ko_tui.backend.cluster.connection import Cluster
+from ko_tui.backend.cluster.port_bindings import PortBinding
 from ko_tui.backend.diagnosis.facts import ClusterFacts
 from ko_tui.backend.history.past_state import cluster_with_databases
 from ko_tui.backend.trace.local import simulate_verdict
 from ko_tui.backend.trace.model import TracePlan, TraceResult
-from ko_tui.backend.trace.plan import make_plan
+from ko_tui.backend.trace.next_hop import PhysicalMacError
+from ko_tui.backend.trace.plan import UNKNOWN_MAC, make_plan
 from ko_tui.backend.trace.request import TraceRequest
 from ko_tui.backend.trace.return_path import trace_return_path
 from ko_tui.backend.trace.simulator_cache import use_simulator
 from ko_tui.backend.trace.whole import trace_whole_path
 from ko_tui.errors import KoError
+from ko_tui.i18n import tr
 from ko_tui.ovn.ovsdb.database import Database
 from ko_tui.ovn.ovsdb.history import Transaction
 from ko_tui.ovn.simulate.flow_index import CompiledFlow, StepsByTable, steps_by_table
@@ -113,7 +116,8 @@ def trace_on_state(
         past.past_time = time
         use_simulator(past, simulator, south)
         try:
-            result = trace_whole_path(past, None, make_plan(past, plan.request))
+            result = trace_whole_path(past, None, _past_plan(past, plan.request))
+            uplink = _uplink(result)
             return_path = trace_return_path(past, result) if result.explained.arrives else None
             traces = [*result.parts, *_endpoint_traces(past, plan.request, result.explained.endpoints)]
         except KoError as error:
@@ -129,7 +133,35 @@ def trace_on_state(
     works = replace(result, return_path=return_path).works
     if works and result.diagnosis.find({"not_balanced"}):
         works = None  # it depends on whether the Service had endpoints then
+    if uplink is not None:
+        names.add(uplink.name)
+        if works is not False and plan.source.vlan != str(uplink.tag):
+            works = None
+            text = tr(
+                "Leaves in VLAN {new}, but {pod} started in VLAN {old}. Check the physical switch.",
+                new=uplink.tag,
+                pod=plan.source.key,
+                old=plan.source.vlan,
+            )
     return PastTrace(works, text, _detached(result), _footprint(traces, names | _names_of_ends(result.plan)))
+
+
+def _past_plan(past: Cluster, request: TraceRequest) -> TracePlan:
+    """Return the plan for a past state, in which no ARP request can find a host on the physical network."""
+    try:
+        return make_plan(past, request)
+    except PhysicalMacError:
+        return make_plan(past, replace(request, dst_mac=UNKNOWN_MAC))
+
+
+def _uplink(result: TraceResult) -> PortBinding | None:
+    """Return the localnet port of an underlay pod's subnet, if its packet leaves by that port."""
+    source = result.plan.source
+    if not source.vlan:
+        return None
+    bindings = result.facts.bindings
+    name = bindings.localnet_of(source.lsp)
+    return bindings.ports.get(name) if name in result.traced.outputs else None
 
 
 def _names_of_ends(plan: TracePlan) -> set[str]:

@@ -45,7 +45,11 @@ class NoDestinationMacError(ClusterError):
     reason = "no_mac"
 
 
-class ProbeNotAllowedError(NoDestinationMacError):
+class PhysicalMacError(NoDestinationMacError):
+    """The address is on a physical network, and its MAC address was not found there."""
+
+
+class ProbeNotAllowedError(PhysicalMacError):
     """Only an ARP request on the physical network could find the address, and none may be sent."""
 
     exit_code = 3
@@ -302,7 +306,7 @@ def _probe(cluster: Cluster, source: Endpoint, address: str) -> ChosenMac:
     """Find a MAC address by ARP or neighbour discovery from the sender's network namespace, as the sender would."""
     facts = ClusterFacts(cluster)
     if fault := check_physical_network(source, source.node, facts.bindings.localnet_of(source.lsp), facts):
-        raise NoDestinationMacError(fault.title, fault.next_step)
+        raise PhysicalMacError(fault.title, fault.next_step)
     _check_probe_allowed(cluster, address)
     ports = switch_ports(cluster, source.node)
     netns = next((port.netns for port in ports.ports if port.lsp == source.lsp), "")
@@ -321,7 +325,7 @@ def _probe(cluster: Cluster, source: Endpoint, address: str) -> ChosenMac:
     if not macs and run.stderr.startswith(("arping: ", "Raw IPv6 socket: ", "eth0: ")):  # it sent no request
         require_success(run)
     if not macs:
-        raise NoDestinationMacError(
+        raise PhysicalMacError(
             tr("{address} did not reply to {key} on the physical network.", address=address, key=source.key),
             tr("Check the physical gateway and the VLAN. To trace anyway, add the gateway's MAC address."),
         )
