@@ -30,9 +30,9 @@ FLOATING_IP = "203.0.113.10"
 
 _ONE_FLOW = f"-e 4193 {HOST_IP}"
 """The end of a ping command whose packets all belong to one conntrack entry."""
-_MASQUERADE = "POSTROUTING -s 10.16.0.0/16 ! -d 10.16.0.0/16 -j MASQUERADE"
+MASQUERADE = "POSTROUTING -s 10.16.0.0/16 ! -d 10.16.0.0/16 -j MASQUERADE"
 
-_HOST = Change("wire", f"ip addr add {HOST_IP}/16 dev under", f"ip addr del {HOST_IP}/16 dev under")
+HOST = Change("wire", f"ip addr add {HOST_IP}/16 dev under", f"ip addr del {HOST_IP}/16 dev under")
 _VPN = Change(
     CLIENT,
     "ip link add tun0 up type dummy; ip addr add 10.8.8.5/24 dev tun0; "
@@ -40,7 +40,7 @@ _VPN = Change(
     "ip link del tun0",
 )
 _REPLIES_BY_ANOTHER_NODE = (
-    _HOST,
+    HOST,
     serving("wire", "tcp"),
     sysctl(WORKER, "net.ipv4.ip_forward", 1),
     sysctl(CONTROL, "net.ipv4.ip_forward", 1),
@@ -133,11 +133,11 @@ FAULTS = (
         "a flow is older than the rule that masquerades it",
         f"{CLIENT} {HOST_IP} icmp",
         pings(_ONE_FLOW),
-        _HOST,
+        HOST,
         sysctl(WORKER, "net.ipv4.ip_forward", 1),
         firewall(WORKER, "-A POSTROUTING -s 172.17.0.0/16 -j MASQUERADE", table="nat"),
         Change(CLIENT, f"! ping -nq -c 2 -i 0.2 -W 1 {_ONE_FLOW}"),
-        Change(WORKER, f"iptables -t nat -A {_MASQUERADE}"),
+        Change(WORKER, f"iptables -t nat -A {MASQUERADE}"),
         Change(CLIENT, f"ping -nq -c 2 -i 0.2 -W 2 {HOST_IP}"),
         loss=Loss(
             WORKER,

@@ -9,6 +9,7 @@ from dataclasses import replace
 
 from tests.faults import (
     kernel_healthy,
+    kernel_interface_faults,
     kernel_node_faults,
     kernel_port_faults,
     kernel_reported_faults,
@@ -65,6 +66,13 @@ _KEYS = {
     "the network loses a fifth of an upload": "follow.wire_some",
     "a tc filter is left on the tunnel device": "follow.tc_filter",
     "a host port takes the tunnel's port": "follow.tunnel_dnat",
+    "a pod has changed its MAC address": "follow.other_mac",
+    "a node has a stale MAC address for the join gateway": "follow.old_neighbour",
+    "a packet mark sends the tunnel to another routing table": "follow.tunnel_rerouted",
+    "forwarding is off on the NIC alone": "follow.no_forwarding",
+    "a policer on the NIC loses part of an upload": "follow.tc_filter",
+    "netem in the client loses part of an upload": "follow.checksum_netem",
+    "a client's firewall drops the replies": "follow.iptables_rule",
 }
 
 # follow finds neither place nor cause here, since it does not watch the node that drops the replies.
@@ -83,6 +91,12 @@ FAULTS = tuple(
         *kernel_node_faults.FAULTS,
         *kernel_reported_faults.FAULTS,
         *kernel_silent_faults.FAULTS,
+        *kernel_interface_faults.FAULTS,
     )
 )
-HEALTHY = (*kernel_healthy.HEALTHY, *kernel_reported_faults.HEALTHY, *kernel_silent_faults.HEALTHY)
+HEALTHY = (
+    *kernel_healthy.HEALTHY,
+    *kernel_reported_faults.HEALTHY,
+    *kernel_silent_faults.HEALTHY,
+    *kernel_interface_faults.HEALTHY,
+)

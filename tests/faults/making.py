@@ -183,7 +183,9 @@ def _layers_at(way: PathCapture, loss: Finding) -> set[tuple[str, Layer]]:
     """Return the nodes and layers next to a gap; those of both ends if a sender loses its own packets."""
     gap = Gap.of(loss)
     points = (
-        way.points[gap.after_point : gap.after_point + 2] if gap.total else (way.points[0], way.points[-1])
+        way.points[max(gap.after_point, 0) : gap.after_point + 2]
+        if gap.total
+        else (way.points[0], way.points[-1])
     )
     if loss.key in ("follow.ipsec_no_state", "follow.ipsec_error"):  # ESP is not counted at the NICs
         return {(point.node, "node stack") for point in points if point.node == loss.facts["node"]}

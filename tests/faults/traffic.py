@@ -140,6 +140,13 @@ def stream(address: str, *, up: int = 1, down: int = 1) -> Traffic:
     )
 
 
+def lossless_upload(address: str, size: int) -> Traffic:
+    """Return a ``stream`` with requests of ``size`` bytes. Its check also fails if TCP retransmits."""
+    upload = stream(address, up=size)
+    count = "$(nstat -asz TcpRetransSegs | awk '/Tcp/{print $2}')"
+    return Traffic(upload.sends, f"before={count}; {upload.check}; [ $before = {count} ]")
+
+
 def datagrams(address: str, port: int = PORT, size: int = 40, *, replies: bool = True) -> Traffic:
     """Return UDP datagrams of about ``size`` bytes. Those of the check always ask for a reply."""
     return Traffic(

@@ -33,6 +33,7 @@ NODE = (
     "cat /proc/sys/net/ipv4/ip_forward",
     "cat /proc/sys/net/ipv6/conf/all/forwarding",
     "cat /proc/sys/net/ipv4/conf/all/rp_filter /proc/sys/net/ipv4/conf/ovn0/rp_filter",
+    "cat /proc/sys/net/ipv4/conf/ovn0/forwarding",
     "cat /proc/sys/net/netfilter/nf_conntrack_count",
     "cat /etc/resolv.conf",
     "cat /sys/devices/system/cpu/cpu0/cpufreq/scaling_governor",

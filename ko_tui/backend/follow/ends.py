@@ -126,7 +126,8 @@ def _check_ignored(end: PathEnd, evidence: LossEvidence) -> Finding | None:
         return None
     name = end.point.owner or end.point.node
     is_outside = end.point.kind == "outside"
-    finding = None if is_outside else evidence.kernels.diagnose(name, ignored, path=end.path)
+    sender = PathEnd(end.path, not end.is_server).point.name
+    finding = None if is_outside else evidence.kernels.diagnose(name, ignored, sender=sender, path=end.path)
     if finding or is_certain:
         return end.gap(ignored).caused_by(
             finding or cause("ignored_outside" if is_outside else "ignored", name=name)

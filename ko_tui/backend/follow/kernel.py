@@ -18,6 +18,7 @@ from ko_tui.backend.source import PodRef
 from ko_tui.errors import KoError
 
 _TIMEOUT_SECONDS = 10
+_SYSCTL_TO_PATH = str.maketrans("./", "/.")  # sysctl(8) writes the VLAN eth0.100 as eth0/100
 
 
 class Neighbour(Struct, frozen=True):
@@ -82,7 +83,7 @@ class Kernel(Struct, frozen=True):
 
     def sysctl(self, cluster: Cluster, name: str) -> str | None:
         """Return the value of a setting such as ``net.ipv4.ip_forward``; None if it cannot be read."""
-        value = self.read(cluster, "cat", f"/proc/sys/{name.replace('.', '/')}")
+        value = self.read(cluster, "cat", f"/proc/sys/{name.translate(_SYSCTL_TO_PATH)}")
         return None if value is None else value.strip()
 
     def route(self, cluster: Cluster, target: str, source: str = "", udp_port: int = 0) -> KernelRoute | None:

@@ -34,6 +34,7 @@ from ko_tui.backend.follow.kernel_counters import (
 from ko_tui.backend.follow.model import ENOUGH_PER_ENDPOINT, CapturePoint, PathCapture, cause
 from ko_tui.backend.follow.unchecked import collecting_unchecked, failed_read, report_unchecked
 from ko_tui.errors import KoError
+from ko_tui.ovn.output.kernel_statistics import parse_qdiscs
 from ko_tui.ovn.packet import Protocol
 from ko_tui.util.regex import regex
 
@@ -46,6 +47,8 @@ _NOT_FOR_TUNNELS = regex(r"(?<!! )-i lo |state (?:RELATED,)?ESTABLISHED |state I
 # What shows that a rule is only for incoming packets, or only for outgoing ones: its chain, or an interface.
 _INCOMING = regex(r"(?i)^(?:-A )?\S*(?:input|prerouting)| -i ")
 _OUTGOING = regex(r"(?i)^(?:-A )?\S*(?:output|postrouting)| -o ")
+_DROPS_ALL = regex(r"-A INPUT -j (?:DROP|REJECT)")
+_ACCEPTS_REPLIES = regex(r"(?i)-A \S*input -m \w+ --\w*state (?:RELATED,)?ESTABLISHED -j ACCEPT")
 
 
 class KernelDrops(Struct):
@@ -106,18 +109,21 @@ class KernelDrops(Struct):
         interface: str = "",
         sender: str = "",
         path: PathCapture | None = None,
+        replies: PacketHeaders | None = None,
     ) -> Finding | None:
         """Return why the pod or node ``name`` drops packets; None if no counter of its kernel shows that it does.
 
         ``lost`` is the number of missing packets, or 0 if none was seen at all. ``source`` is their address,
         ``interface`` where they arrive, and ``sender`` the pod or node that sent them. With ``path``, a firewall rule
-        counts only if it can match its packets.
+        counts only if it can match its packets. ``replies`` does the same for replies that are not known to be lost.
         """
         now, growth = self._read_growth(name)
         if name not in self.before:
             return None
         kernel = self.kernels[name]
         suspects = self._suspects(kernel, growth, lost, path)
+        if replies is not None:
+            suspects = [counter for counter in suspects if _may_drop_replies(counter, growth, lost, replies)]
         if finding := self._protocol_cause(kernel, suspects, source, interface, sender):
             return finding
         rule = _counted_rule(suspects, growth)
@@ -242,14 +248,24 @@ class KernelDrops(Struct):
         )
 
     def _checksum_cause(self, receiver: Kernel, sender: Kernel | None) -> Finding:
-        """Return that checksums are wrong, with the sending interface that offloads them if there is one."""
-        for kernel, interface in self._sending_interfaces(sender, receiver):
+        """Return that checksums are wrong, with the sending interface that corrupts or offloads them."""
+        interfaces = self._sending_interfaces(sender, receiver)
+        for kernel, interface in interfaces:
+            if self._corrupts_packets(kernel, interface):
+                return cause("checksum_netem", name=receiver.name, sender=kernel.name, interface=interface)
+        for kernel, interface in interfaces:
             features = kernel.read(self.cluster, "ethtool", "-k", interface)
             driver = kernel.read(self.cluster, "ethtool", "-i", interface)
             # The tunnels of a userspace datapath do not pass the kernel's side of its tap devices.
             if features and driver and "tx-checksumming: on" in features and "driver: tun" not in driver:
                 return cause("checksum_offload", name=receiver.name, sender=kernel.name, interface=interface)
         return cause("checksum", name=receiver.name)
+
+    def _corrupts_packets(self, kernel: Kernel, interface: str) -> bool:
+        if KernelCounter("qdisc", "netem", interface) not in self.before.get(kernel.name, {}):
+            return False
+        qdiscs = parse_qdiscs(kernel.read(self.cluster, "tc", "-s", "qdisc", "show") or "")
+        return any(qdisc.device == interface and "corrupt" in qdisc.options for qdisc in qdiscs)
 
     def _sending_interfaces(self, sender: Kernel | None, receiver: Kernel) -> list[tuple[Kernel, str]]:
         """Return the interface that carries the tunnel out of the sender's node, then the sender's own."""
@@ -311,6 +327,15 @@ def _rule_cause(name: str, rule: KernelCounter) -> Finding:
     if rule.kind == "iptables_policy":
         return cause("iptables_policy", name=name, chain=rule.name)
     return cause(rule.kind, name=name, rule=rule.name)
+
+
+def _may_drop_replies(counter: KernelCounter, growth: KernelCounts, count: int, flow: PacketHeaders) -> bool:
+    """Return False for a rule of other packets, and for the default of a firewall that has accepted the replies."""
+    if not counter.is_firewall:
+        return True
+    if counter.kind == "iptables_policy" or _DROPS_ALL.match(counter.name):
+        return not any(grown >= count and _ACCEPTS_REPLIES.match(rule.name) for rule, grown in growth.items())
+    return flow.fits(counter.name, has_counted=True)
 
 
 def _may_count_tunnel(counter: KernelCounter, flow: PacketHeaders, *, is_sender: bool) -> bool:

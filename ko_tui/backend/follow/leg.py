@@ -111,5 +111,16 @@ def _explain_forwarding_loss(leg: Leg, point: CapturePoint, evidence: LossEviden
             kernel.name, len(leg.missing), source=source, interface=interface, path=leg.path
         )
         or kernel.check_next_hop(cluster, target)
+        or _check_interface_forwarding(cluster, kernel, leg)
         or cause(fallback, name=kernel.name, interface=point.name)
     )
+
+
+def _check_interface_forwarding(cluster: Cluster, kernel: Kernel, leg: Leg) -> Finding | None:
+    """Return a finding if forwarding is off where the packets enter a node. Only IPv4 decides that by interface."""
+    interface = leg.start.interface or leg.path.reply_interface
+    if kernel.netns or leg.path.packet.family != 4 or not interface:
+        return None
+    setting = f"net.ipv4.conf.{interface.replace('.', '/')}.forwarding"
+    is_off = kernel.sysctl(cluster, setting) == "0"
+    return cause("no_forwarding", node=kernel.node, setting=setting) if is_off else None

@@ -9,6 +9,7 @@ from itertools import takewhile
 from ko_tui.backend.finding import Finding
 from ko_tui.backend.follow.ends import check_ignored_packets, check_interfaces
 from ko_tui.backend.follow.evidence import LossEvidence, diagnose_small_sample
+from ko_tui.backend.follow.firewall import PacketHeaders
 from ko_tui.backend.follow.leg import explain_leg
 from ko_tui.backend.follow.model import (
     ENOUGH,
@@ -168,7 +169,9 @@ def _loss_in_server_kernel(path: PathCapture, evidence: LossEvidence) -> Finding
         counted = lost = requests - replies
         if lost < ENOUGH_PER_ENDPOINT or diagnose_small_sample(evidence.cluster, path):
             return None
-    finding = evidence.kernels.diagnose(path.points[last].owner, counted, path=path)
+    finding = evidence.kernels.diagnose(
+        path.points[last].owner, counted, sender=path.points[0].name, path=path
+    )
     return Gap(last, "request", lost, requests).caused_by(finding) if finding else None
 
 
@@ -183,6 +186,7 @@ def _loss_in_client_kernel(path: PathCapture, evidence: LossEvidence) -> Finding
         source=path.packet.ip_dst,
         sender=path.points[-1].name,
         path=path if is_stuck else None,
+        replies=None if is_stuck else PacketHeaders.of_path(path),
     )
     if finding is None and (is_stuck or client.kind == "node"):  # it may drop them for their MAC address
         finding = check_sender_netns(

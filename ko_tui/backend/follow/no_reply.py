@@ -42,6 +42,7 @@ def explain_no_reply(path: PathCapture, evidence: LossEvidence, requests: int) -
     )
     if finding := diagnose(requests) or check_receiver_settings(kernels, server.owner, packet):
         return finding
+    server_address, client_address = _addresses_at_server(path)
     if packet.protocol is Protocol.UDP and path.server_ports().isdisjoint(_UDP_PORTS_WITH_REPLIES):
         # Fewer drops than requests may be of these packets or of others.
         if partly := diagnose(capture_tolerance(max(requests, ENOUGH)) + 1):
@@ -50,8 +51,8 @@ def explain_no_reply(path: PathCapture, evidence: LossEvidence, requests: int) -
                 severity=Severity.UNKNOWN,
                 title=tr("Some packets may be lost. {why}", why=partly.title),
             )
-        return None
-    server_address, client_address = _addresses_at_server(path)
+        # Frames for another MAC address are ignored without a counter.
+        return check_sender_netns(kernels, server.owner, server_address, interface=interface)
     finding = check_sender_netns(kernels, server.owner, server_address, client_address, interface)
     return finding or _explain_silent_server(evidence.cluster, path)
 

@@ -83,7 +83,7 @@ def _check_drop_counters(leg: Leg, evidence: LossEvidence) -> Finding | None:
     drops = min(candidates, key=lambda candidate: _distance(leg, candidate))
     if drops.reason == "implicit" or (drops.reason == "no_interface" and leg.end.interface):
         return cause("no_flow", node=node, table=drops.flow.table)
-    if drops.reason == "unknown_mac" and (finding := _check_neighbour_mac(leg, evidence)):
+    if drops.reason == "unknown_mac" and (finding := _check_neighbour_mac(leg, drops, evidence)):
         return finding
     key = "old_rule" if unresponsive_controllers(evidence.cluster, [node]) else "rule"
     return cause(key, node=node, rule=_rule_with_match(drops))
@@ -142,9 +142,11 @@ def _distance(leg: Leg, drops: RuleDrops) -> tuple[bool, bool, int]:
     )
 
 
-def _check_neighbour_mac(leg: Leg, evidence: LossEvidence) -> Finding | None:
-    kernel = evidence.kernels.kernels.get(leg.start.name)
-    if kernel is None:
+def _check_neighbour_mac(leg: Leg, drops: RuleDrops, evidence: LossEvidence) -> Finding | None:
+    """Return the stale neighbour entry of a pod or node. It matters only on the sender's own logical switch."""
+    kernel = evidence.kernels.kernels.get(leg.start.owner)
+    own_switch = leg.path.result.explained.stages[-1 if leg.is_reply else 0].datapath
+    if kernel is None or drops.where.partition(" ")[0] != own_switch:
         return None
     _, target = leg.addresses
     macs = {endpoint.mac for endpoint in evidence.cluster.inventory().endpoints}

@@ -30,7 +30,8 @@ _Checks = Iterator[Finding | None]
 def explain_tunnel_loss(leg: Leg, evidence: LossEvidence, *, has_enough: bool) -> Finding | None:
     """Return why packets are lost between two tunnel devices; None if they are lost elsewhere.
 
-    Unless the leg ``has_enough`` packets to compare with counters, only the state of the nodes is a cause.
+    Unless the leg ``has_enough`` packets to compare with counters, only the state of the nodes is a cause, or a
+    partial loss in the queues of the sender's NIC.
     """
     if leg.start.node not in leg.path.tunnel_devices or not leg.start.is_of_tunnel:
         return None
@@ -110,10 +111,11 @@ def _in_sender(tunnel: Tunnel, has_enough: bool) -> _Checks:
     yield routes.check_route_mtu(tunnel)
     if unresolved := routes.check_neighbour(tunnel):
         yield routes.check_detour(tunnel) or unresolved
-    if has_enough:
+    if has_enough or tunnel.leg.arrived_sizes:  # a rate limit slows TCP down to a few packets
         yield devices.check_queues(
             tunnel, sender, [tunnel.route.interface] if tunnel.route else sender.seen_nics
         )
+    if has_enough:
         yield _check_firewall(tunnel, sender)
         yield check_conntrack_table(tunnel.cluster, sender.node)
 

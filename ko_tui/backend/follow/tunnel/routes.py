@@ -55,11 +55,14 @@ def check_other_device(tunnel: Tunnel) -> Finding | None:
     device = tunnel.sender.address_device
     if tunnel.leg.arrived_sizes or not (route and route.hop and device):
         return None
-    if device.name in (route.interface, "lo"):
+    seen = tunnel.sender.seen_nics
+    is_rerouted = bool(seen) and route.interface not in seen  # "ip route get" does not apply packet marks
+    used = seen[0] if is_rerouted else route.interface
+    if device.name in (used, "lo"):
         return None
-    facts = {"used": route.interface, "interface": device.name, "port": tunnel.port, **_facts(tunnel)}
+    facts = {"used": used, "interface": device.name, "port": tunnel.port, **_facts(tunnel)}
     status = cause_from_status(tunnel.cluster, tunnel.leg.path, tunnel.sender.node, tunnel.receiver.node)
-    return status or cause("tunnel_other_device", **facts)
+    return status or cause("tunnel_rerouted" if is_rerouted else "tunnel_other_device", **facts)
 
 
 def check_route_mtu(tunnel: Tunnel) -> Finding | None:
