@@ -142,7 +142,7 @@ class LeaseHealth(Struct, frozen=True):
     behind: float = 0.0  # seconds by which the holder's clock is behind the API server's
 
 
-NodeFailure = Literal["", "no_pod", "not_running", "stuck"]
+NodeFailure = Literal["", "no_pod", "not_saved", "not_running", "stuck"]
 """The node has no ready Open vSwitch pod, or its ovn-controller is not running, or is stuck."""
 
 

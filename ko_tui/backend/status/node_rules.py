@@ -21,7 +21,7 @@ def check_unreached_nodes(health: Health) -> Iterator[Finding]:
     """Yield one finding for the nodes that no command reached, unless another finding explains that."""
     lost = {member.node for server in lost_servers(health.members) for member in server.silent_members}
     lost -= {chassis.node for chassis in health.chassis if chassis.unreached}
-    explained = lost | health.not_ready.keys()
+    explained = lost | health.not_ready.keys() | set(_unsaved_nodes(health))
     errors = {node: error for node, error in _unreached_errors(health).items() if node not in explained}
     if not errors:
         return
@@ -35,6 +35,16 @@ def check_unreached_nodes(health: Health) -> Iterator[Finding]:
         seen=summarize(list(errors.items())),
         unreached=_first_advice(health, errors),
     )
+
+
+def check_unsaved_nodes(health: Health) -> Iterator[Finding]:
+    """Yield one finding for the nodes that a snapshot has no output of. That is not a fault of the cluster."""
+    if nodes := _unsaved_nodes(health):
+        yield make_finding("node.not_saved", about=nodes[0], count=len(nodes), node=nodes[0])
+
+
+def _unsaved_nodes(health: Health) -> list[str]:
+    return [chassis.node for chassis in health.chassis if chassis.failure == "not_saved"]
 
 
 def _unreached_errors(health: Health) -> dict[str, str]:

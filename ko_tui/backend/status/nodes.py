@@ -15,7 +15,7 @@ from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.pods import OvsNotReadyError
 from ko_tui.backend.cluster.row_query import RowQuery
 from ko_tui.backend.finding import Finding
-from ko_tui.backend.source import NODES, Cancel, advice_for_inconclusive
+from ko_tui.backend.source import NODES, Cancel, NotInSnapshotError, advice_for_inconclusive
 from ko_tui.backend.status.database_updates import CURRENT_AGE
 from ko_tui.backend.status.faults import make_fault
 from ko_tui.backend.status.model import ChassisHealth, Health
@@ -85,6 +85,8 @@ def read_chassis(
 def with_error(chassis: ChassisHealth, error: KoError) -> ChassisHealth:
     """Return the state of a node with the error that a command there ended in."""
     failure = "no_pod" if isinstance(error, OvsNotReadyError) else chassis.failure
+    if isinstance(error, NotInSnapshotError):
+        failure = "not_saved"
     return replace(chassis, problem=error.what, unreached=advice_for_inconclusive(error), failure=failure)
 
 

@@ -34,6 +34,7 @@ RULES: tuple[Callable[[Health], Iterator[Finding]], ...] = (
     raft_membership.check_node_ips,
     placement.check_omitted_nodes,
     node_rules.check_unreached_nodes,
+    node_rules.check_unsaved_nodes,
     node_rules.check_node_pressure,
     node_rules.check_node_readiness,
     central_rules.check_leader_labels,

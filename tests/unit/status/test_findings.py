@@ -15,6 +15,7 @@ from msgspec.structs import replace
 from ko_tui.backend.cluster.databases import DatabaseName
 from ko_tui.backend.finding import Finding, Severity
 from ko_tui.backend.operations.members import RaftMember
+from ko_tui.backend.source import NotInSnapshotError
 from ko_tui.backend.status.faults import make_fault
 from ko_tui.backend.status.model import (
     ChassisHealth,
@@ -26,6 +27,7 @@ from ko_tui.backend.status.model import (
     RestoreHealth,
     WaitingPod,
 )
+from ko_tui.backend.status.nodes import with_error
 from ko_tui.backend.status.raft_state import DISCONNECTED, is_unknown
 from ko_tui.backend.status.rules import evaluate_health
 from ko_tui.backend.status.trends import HealthTrends
@@ -461,6 +463,13 @@ def test_one_member_that_is_cut_off_does_not_speak_for_two_that_are_silent() -> 
     health.findings = evaluate_health(health)
     assert [finding.key for finding in health.findings] == ["node.unreached"]
     assert health.headline == "unknown: 2 of 3 members did not respond" and health.exit_code == 3
+
+
+def test_a_node_that_was_not_saved_is_unknown() -> None:
+    health = healthy()
+    health.chassis[0] = with_error(health.chassis[0], NotInSnapshotError("No output."))
+    (finding,) = evaluate_health(health)
+    assert (finding.key, finding.severity) == ("node.not_saved", Severity.UNKNOWN)
 
 
 def test_one_damaged_member_is_replaced_not_the_whole_database() -> None:
