@@ -10,7 +10,7 @@ from string import Formatter
 from ko_tui.util.regex import regex
 
 # A command runs to the end of its sentence or clause.
-_OPEN_COMMAND = regex(r"\b(?:kubectl|ko-tui|conntrack -D) (?:(?![.:;)] |[。：；，）]).)*+$")
+_OPEN_COMMAND = regex(r"\b(?:kubectl|ko-tui|conntrack -D) (?>(?:(?![.:;)] |[。：；，）]).)*)$")
 _WIDE_PUNCTUATION = (("\u3000", "\u303f"), ("\uff01", "\uff5e"), ("\u2018", "\u201d"))
 
 

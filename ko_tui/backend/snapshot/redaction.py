@@ -53,22 +53,22 @@ _PUBLIC_NAME = regex(r"kube\.ovn|kube-ovn|ovn-cluster|ovn-default|^[a-z]+-(?:tcp
 _UUID = regex(r"[0-9a-f]{8}(?:-[0-9a-f]{4}){3}-[0-9a-f]{12}")
 _PART = regex(r"[A-Za-z0-9]+")
 # A key of JSON names a column or field, even if an object has the same name.
-_NAME = regex(r'[A-Za-z0-9]+(?:[-._:@][A-Za-z0-9]+)*+(?!":)')
+_NAME = regex(r'[A-Za-z0-9]+(?>(?:[-._:@][A-Za-z0-9]+)*)(?!":)')
 _ADDRESS_LIKE = regex(r"[0-9a-fA-F.:/]*[.:][0-9a-fA-F.:/]*|[0-9.]+")
 # Maps with settings of other programs, as OVSDB writes them in JSON and as its tools print them.
-_PAIR = r'\["(?:[^"\\]|\\.)*+","(?:[^"\\]|\\.)*+"\]'
-_ATOM = r'(?:"(?:[^"\\]|\\.)*+"|[\w.:-]++)'
-_JSON_MAP = regex(rf'\["map",\[({_PAIR}(?:,{_PAIR})*+)\]\]')
+_PAIR = r'\["(?>(?:[^"\\]|\\.)*)","(?>(?:[^"\\]|\\.)*)"\]'
+_ATOM = r'(?:"(?>(?:[^"\\]|\\.)*)"|[\w.:-]++)'
+_JSON_MAP = regex(rf'\["map",\[({_PAIR}(?>(?:,{_PAIR})*))\]\]')
 _JSON_COLUMN = regex(r'"(\w+)":$')
 _TEXT_MAP = regex(
-    rf"\b((other_config|options|external_ids) *: \{{)({_ATOM}={_ATOM}(?:, {_ATOM}={_ATOM})*+)\}}"
+    rf"\b((other_config|options|external_ids) *: \{{)({_ATOM}={_ATOM}(?>(?:, {_ATOM}={_ATOM})*))\}}"
 )
 _ANNOTATION = regex(
     r"(?:[^/]*\.)?ovn\.(?:[^/]*\.)?kubernetes\.io/|ko-tui/"
     r"|k8s\.v1\.cni\.cncf\.io/networks$|v1\.multus-cni\.io/default-network$"
 )
 _COMMAND = regex(r'("_comment":"[\w-]*)(?:[^"\\]|\\.)*')  # its arguments are free text
-_STRING = r'"(?:[^"\\]|\\.)*+"'
+_STRING = r'"(?>(?:[^"\\]|\\.)*)"'
 _KEY_PATH = regex(rf'("(?:private_key|certificate|ca_cert)":){_STRING}')  # the table SSL
 _MATCH = regex(rf'("match":)({_STRING})')
 # The groups are kept: a quoted string, or the delimiters of a comment (ovn-sb(5)).

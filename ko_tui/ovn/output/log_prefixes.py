@@ -13,7 +13,7 @@ _PREFIX = regex(
         r"(?:\[?(?P<level>(?i:debug|verbose|info|warning|warn|error|fatal))(?:\]:?|(?<=[A-Z])) +)?",
     )
 )
-_FIELD = regex(r'\b(level|msg|err|error|reason|stderr)(?:=|": ?)(?:"((?:[^"\\]|\\.)*+)"|(\w+))')
+_FIELD = regex(r'\b(level|msg|err|error|reason|stderr)(?:=|": ?)(?:"((?>(?:[^"\\]|\\.)*))"|(\w+))')
 
 
 class PrefixedLine(NamedTuple):

@@ -169,7 +169,7 @@ LISTS = {
         r"(?:\^C)?(?:[\d:.-]++ ++){0,2}(?:(?:\S++ ++)?(?:In|Out|[PBM]) ++(?:ifindex \d+ )?)?"
         r"(?:IP6? (?:\((?:tos|flowlabel|hlim|class) |\S+ > )|ARP, |ethertype "
         r"|[\da-f:]{17} (?:\(oui \w+\) )?(?:> |ethertype )|[\d.]{7,} > [\d.]+: )"
-        r".*(?:\n {4,}\S.*)*+",
+        r".*(?>(?:\n {4,}\S.*)*)",
     ),
     "ping": any_of(
         r"PING \S+ ?\(.*",
@@ -181,8 +181,8 @@ LISTS = {
     ),
     "manifests": any_of(
         r"`*(?:(?:kind|addressType): \w+\n *)?(?:apiVersion: \S+|kind: \w+(?=\n *metadata:))"
-        r"(?:\n+(?:[ #].*|- .*|-{3,}|(?:apiVersion|kind|metadata|spec|status|items|data"
-        r"|subsets|addressType|endpoints|ports|rules|subjects|roleRef|webhooks|type):.*))*+",
+        r"(?>(?:\n+(?:[ #].*|- .*|-{3,}|(?:apiVersion|kind|metadata|spec|status|items|data"
+        r"|subsets|addressType|endpoints|ports|rules|subjects|roleRef|webhooks|type):.*))*)",
     ),
 }
 

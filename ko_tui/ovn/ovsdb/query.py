@@ -191,7 +191,7 @@ def datum(column: ColumnType, value: Any) -> Datum:
     return len(members), members, ()
 
 
-_WORD = r'(?:"(?:[^"\\]|\\.)*+"|\\.|[^":=, \[\]{}!<>\\])++'  # with its quotes
+_WORD = r'(?>(?:"(?>(?:[^"\\]|\\.)*)"|\\.|[^":=, \[\]{}!<>\\])+)'  # with its quotes
 _KEY = rf"({_WORD})(?::({_WORD}))?"
 _CONDITION = regex(rf"{_KEY}({'|'.join(map(re.escape, _OPERATORS))})(.+)", re.DOTALL)
 _MEMBER = rf"({_WORD})"
@@ -253,7 +253,7 @@ def _column_and_key(
 
 def _unescaped(word: str) -> str:
     """Return a word without the backslashes that are not between quotes."""
-    return re.sub(r'("(?:[^"\\]|\\.)*+")|\\(.)', lambda match: match[1] or match[2], word, flags=re.DOTALL)
+    return re.sub(r'("(?>(?:[^"\\]|\\.)*)")|\\(.)', lambda match: match[1] or match[2], word, flags=re.DOTALL)
 
 
 def _parse_atom(word: str, kind: str) -> Any:
@@ -300,7 +300,7 @@ def _split_items(text: str, brackets: str, item_pattern: str) -> list[tuple[str,
         raise ValueError(tr("invalid syntax"))
     if text[0] + text[-1] == brackets:
         text = text[1:-1]
-    _groups(re.compile(rf" *+(?:{item_pattern} *+,? *+)*+", re.DOTALL), text)
+    _groups(re.compile(rf" *+(?>(?:{item_pattern} *+,? *+)*)", re.DOTALL), text)
     return [match.groups() for match in re.finditer(item_pattern, text, re.DOTALL)]
 
 

@@ -144,7 +144,6 @@ class ApiServer:
     def _tls(self) -> ssl.SSLContext:
         context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
         context.verify_mode = ssl.CERT_OPTIONAL
-        context.set_ecdh_curve("X25519")  # the fastest: every exec is a connection of its own
         context.load_verify_locations(cadata=self.authority.certificate.decode())
         with tempfile.TemporaryDirectory(prefix="ko-lab-tls-") as directory:
             place = Path(directory)
