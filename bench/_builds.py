@@ -19,6 +19,7 @@ def export_baseline(directory: Path) -> Path | None:
         return None
     archive = subprocess.run(["git", "archive", commit, "ko_tui"], cwd=ROOT, check=True, capture_output=True)
     with tarfile.open(fileobj=io.BytesIO(archive.stdout)) as files:
-        files.extractall(directory, filter="data")
+        files.extraction_filter = getattr(tarfile, "data_filter", None)  # since Python 3.11.4
+        files.extractall(directory)
     compileall.compile_dir(directory, quiet=1)
     return directory

@@ -29,7 +29,8 @@ CONFIG = {
 def unpacked(folder: Path) -> Path:
     """Unpack the southbound databases of both zones."""
     with tarfile.open(FIXTURES / "interconnection.tar.xz") as archive:
-        archive.extractall(folder, filter="data")
+        archive.extraction_filter = getattr(tarfile, "data_filter", None)  # since Python 3.11.4
+        archive.extractall(folder)
     return folder
 
 
