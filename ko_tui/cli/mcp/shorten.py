@@ -10,6 +10,7 @@ from ko_tui.util.escaping import json_text
 MAX_TEXT = 300  # characters of one text, which may come from anyone who can name a pod
 PRIVATE = ("env", "envFrom", "kubectl.kubernetes.io/last-applied-configuration")  # may hold secrets
 _KEPT_EMPTY = ("pods", "changes")  # an empty list is the answer
+_OPTIONAL = ("ports", "free_ips", "cause")  # null adds nothing to these; elsewhere it can mean "unknown"
 _REPAIR_PARTS = ("objects", "patches", "commands")  # a repair without one of them would mean something else
 
 
@@ -20,7 +21,7 @@ def shorten(answer: Mapping[str, Any], limit: int, keep: Sequence[str] = ()) -> 
     """
     data = _clean_object(answer)
     cut: dict[str, str] = {}
-    full_lengths: dict[str, int] = {}
+    full_lengths: dict[tuple[int, str], int] = {}  # by object and key: nested lists can have the same key
     while data and (size := len(json_text({**data, "incomplete": cut}))) > limit:
         if keep and (details := data.keys() - keep):
             del data[max(details, key=lambda key: (len(json_text(data[key])), key))]
@@ -30,7 +31,9 @@ def shorten(answer: Mapping[str, Any], limit: int, keep: Sequence[str] = ()) -> 
     return {**data, "incomplete": cut} if cut else data
 
 
-def _cut_largest(data: dict[str, Any], share: float, full_lengths: dict[str, int]) -> dict[str, str]:
+def _cut_largest(
+    data: dict[str, Any], share: float, full_lengths: dict[tuple[int, str], int]
+) -> dict[str, str]:
     """Cut the largest list to a share of its length, or remove the largest part. Return entries for "incomplete"."""
     parent, key = _find_largest(data)
     if key in _indivisible_keys(parent):
@@ -39,7 +42,7 @@ def _cut_largest(data: dict[str, Any], share: float, full_lengths: dict[str, int
     if not isinstance(part, list) or len(part) <= 1:
         return {key: "left out"}
     parent[key] = part[: max(1, int(len(part) * share))]
-    return {key: f"{len(parent[key])} of {full_lengths.setdefault(key, len(part))}"}
+    return {key: f"{len(parent[key])} of {full_lengths.setdefault((id(parent), key), len(part))}"}
 
 
 def _indivisible_keys(value: Mapping[str, Any]) -> Sequence[str]:
@@ -71,7 +74,7 @@ def _clean_object(value: Mapping[str, Any]) -> dict[str, Any]:
     indivisible = _indivisible_keys(value)
     cleaned = {}
     for key in value:
-        if key in PRIVATE:
+        if key in PRIVATE or (key in _OPTIONAL and value[key] is None):
             continue
         part = value[key] if key in indivisible else _clean(value[key])
         if key in _KEPT_EMPTY or part not in ("", [], {}):

@@ -128,6 +128,15 @@ def test_no_problem_is_an_empty_list() -> None:
     assert shorten({"pods": []}, 2000) == {"pods": []}
 
 
+def test_null_stays_where_it_means_unknown() -> None:
+    assert shorten({"ok": None, "free_ips": None}, 2000) == {"ok": None}
+
+
+def test_a_nested_list_is_counted_by_itself() -> None:
+    short = shorten({"entries": [{"entries": ["x" * 50] * 20}, {"name": "b"}]}, 500)
+    assert short["incomplete"] == {"entries": f"{len(short['entries'][0]['entries'])} of 20"}
+
+
 @pytest.mark.parametrize("name", TOOLS)
 def test_the_keys_that_are_cut_last_are_in_the_result(name: str) -> None:
     tool = TOOLS[name]
