@@ -49,8 +49,14 @@ CASES = [
     ("follow default/dhcp-pod default/web-1 tcp 8080", BY_NAME["no route back"]),
 ]
 PROBLEMS = ("critical", "warning", "info")
-# A node that could not be read, and a loss whose cause is unknown or known only by the counters of IP.
-WITHOUT_CAUSE = {"node.unreached", "follow.no_answer", "follow.undelivered", "follow.not_watched"}
+# A node or path that could not be checked, and a loss whose cause is unknown or known only by the counters of IP.
+WITHOUT_CAUSE = {
+    "node.unreached",
+    "pod.unverified",
+    "follow.no_answer",
+    "follow.undelivered",
+    "follow.not_watched",
+}
 
 
 def defect(words: str, whole: Answer, partial: Answer) -> str:
