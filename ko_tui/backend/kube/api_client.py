@@ -100,7 +100,9 @@ class ApiClient:
 
     def new_abort(self, cancel: Cancel | None = None) -> Abort:
         """Return the abort for one call, which ``cancel`` and :meth:`close` trigger."""
-        abort = Abort(cancel, self._aborts)
+        abort = Abort(cancel)
+        with self._lock:
+            self._aborts.add(abort)
         if self._closed:
             abort.trigger()
         return abort
@@ -109,10 +111,12 @@ class ApiClient:
         """End all requests in progress. Later ones fail."""
         self._closed = True
         self.stall.close()
-        for abort in list(self._aborts):
+        with self._lock:
+            aborts = list(self._aborts)
+        for abort in aborts:
             abort.trigger()
-        while self._idle:
-            self._idle.pop().sock.close()
+        while connection := self._pop_idle():
+            connection.sock.close()
 
     def call(
         self,
@@ -255,13 +259,16 @@ class ApiClient:
             return self._tls_context
 
     def _take_idle(self, used_since: float) -> HttpConnection | None:
-        while True:
-            try:
-                connection = self._idle.pop()
-            except IndexError:
-                return None
+        while connection := self._pop_idle():
             if connection.check_reusable() and connection.idle_since >= used_since:
                 return connection
+        return None
+
+    def _pop_idle(self) -> HttpConnection | None:
+        try:
+            return self._idle.pop()
+        except IndexError:  # checking first would race with other threads
+            return None
 
     def _release(self, connection: HttpConnection) -> None:
         """Return a connection to the pool, or close it."""

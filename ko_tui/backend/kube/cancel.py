@@ -16,15 +16,12 @@ from ko_tui.backend.source import Cancel
 
 
 class Abort:
-    """Ends one call from another thread. Use it as a context manager, which closes its sockets.
-
-    While it is open, it is a member of ``registry``.
-    """
+    """Ends one call from another thread. Use it as a context manager, which closes its sockets."""
 
     default_cancel: ClassVar[Cancel | None] = None
     """Ends the calls that have no Cancel of their own. The command line sets it."""
 
-    def __init__(self, cancel: Cancel | None = None, registry: weakref.WeakSet[Abort] | None = None) -> None:
+    def __init__(self, cancel: Cancel | None = None) -> None:
         self._lock = threading.Lock()
         self._event = threading.Event()
         self._socket: socket.socket | None = None
@@ -32,9 +29,6 @@ class Abort:
         self.wake, self._waker = socket.socketpair()
         self.wake.setblocking(False)
         self._waker.setblocking(False)
-        self._registry = registry
-        if registry is not None:
-            registry.add(self)
         if (cancel := cancel or Abort.default_cancel) is not None:
             self._trigger_on(cancel)
 
@@ -80,8 +74,6 @@ class Abort:
             self._socket = None
             self.wake.close()
             self._waker.close()
-        if self._registry is not None:
-            self._registry.discard(self)
 
     def __enter__(self) -> Abort:
         return self
