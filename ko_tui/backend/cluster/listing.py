@@ -2,15 +2,20 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Iterable, Sequence
+from functools import partial
 
+from ko_tui.backend.cluster.all_nodes import map_parallel
 from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.inventory import Inventory, describe_incomplete
 from ko_tui.backend.cluster.kinds import KINDS
 from ko_tui.backend.finding import Finding, Severity, unread
 from ko_tui.backend.objects import KubeObject
+from ko_tui.backend.progress import current_cancel
 from ko_tui.backend.source import NotFoundError, NotInSnapshotError
 from ko_tui.errors import KoError
+
+PARALLEL_LISTS = 8
 
 
 def list_objects(
@@ -43,3 +48,13 @@ def inventory_findings(inventory: Inventory) -> list[Finding]:
     if inventory.complete:
         return []
     return [Finding(Severity.UNKNOWN, "inventory.incomplete", describe_incomplete(inventory))]
+
+
+def list_in_parallel(cluster: Cluster, kinds: Iterable[str]) -> None:
+    """List kinds of a live cluster at the same time, and skip names that are not kinds.
+
+    The question keeps the lists, and answers later gets from them. Errors are left to the code that needs the objects.
+    """
+    resources = [KINDS[kind] for kind in kinds if kind in KINDS and cluster.live]
+    request = partial(cluster.source.list, cancel=current_cancel())
+    list(map_parallel(resources, request, parallel=PARALLEL_LISTS))

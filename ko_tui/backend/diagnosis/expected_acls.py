@@ -66,6 +66,8 @@ class PortFilter:
         self.is_certain = nic.phase == "Running"
         self._pod = self._get("Pod", nic.namespace, nic.name)
         self.objects = list(self._find_objects(self._pod)) if self._pod else []
+        has_policy = any(kind == "NetworkPolicy" for kind, _ in self.objects)
+        self._node = self._get("Node", "", nic.node) if has_policy else None
 
     def deciding(
         self, direction: TrafficDirection, peer: Endpoint | None, packet: Packet, *, after_lb: bool
@@ -151,9 +153,7 @@ class PortFilter:
             self.is_certain = False
 
     def _node_rows(self) -> Iterator[tuple[ObjectRef, PolicyRows]]:
-        has_policy = any(kind == "NetworkPolicy" for kind, _ in self.objects)
-        item = self._get("Node", "", self._nic.node) if has_policy else None
-        if item is not None:
+        if (item := self._node) is not None:
             group = node_port_group(Node(item))
             sets = [
                 AddressSetSpec(f"{group}_{family.field}", family.select(self._nic.ips), {})

@@ -9,11 +9,12 @@ from math import inf
 from ko_tui.backend.cluster.connection import ROWS_AGE, Cluster
 from ko_tui.backend.cluster.endpoints import Endpoint
 from ko_tui.backend.cluster.kinds import KINDS
+from ko_tui.backend.cluster.listing import list_in_parallel
 from ko_tui.backend.cluster.question import fresh_facts, question
 from ko_tui.backend.drift.comparison import Comparison, ComparisonResult
 from ko_tui.backend.drift.difference import Difference, Drift, NotCheckedError, Unchecked
 from ko_tui.backend.drift.findings import is_fault
-from ko_tui.backend.drift.incremental import IncrementalComparison, list_in_parallel
+from ko_tui.backend.drift.incremental import IncrementalComparison
 from ko_tui.backend.drift.pod_scope import PodScope
 from ko_tui.backend.drift.progress import Sightings, has_recent_input
 from ko_tui.backend.drift.registry import COMPARISONS

@@ -2,22 +2,18 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterable, Iterator, Sequence
-from functools import partial
+from collections.abc import Collection, Iterator, Sequence
 
-from ko_tui.backend.cluster.all_nodes import map_parallel
 from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.controller import controller_flags, controller_release
 from ko_tui.backend.cluster.kinds import KINDS
+from ko_tui.backend.cluster.listing import list_in_parallel
 from ko_tui.backend.drift.comparison import Comparison, ComparisonResult
 from ko_tui.backend.drift.difference import NotCheckedError, Unchecked
 from ko_tui.backend.drift.readers import Readers, Reads
 from ko_tui.backend.drift.state import ClusterState
-from ko_tui.backend.progress import current_cancel
 from ko_tui.ovn.ovsdb.database import Database
 from ko_tui.util.garbage import gc_paused
-
-PARALLEL_LISTS = 8
 
 
 class _Outcomes:
@@ -108,13 +104,3 @@ class IncrementalComparison:
         )
         self._state = state
         return [outcome for outcomes in self._outcomes for outcome in outcomes]
-
-
-def list_in_parallel(cluster: Cluster, sources: Iterable[str]) -> None:
-    """Request the lists of a live cluster at the same time. The question keeps them."""
-    resources = [KINDS[source] for source in sources if source in KINDS and cluster.live]
-    list(
-        map_parallel(
-            resources, partial(cluster.source.list, cancel=current_cancel()), parallel=PARALLEL_LISTS
-        )
-    )

@@ -16,6 +16,7 @@ from ko_tui.backend.cluster.pods import OVS_LABELS
 from ko_tui.backend.finding import PASSED, RANK, Finding, Report, Severity, make_finding
 from ko_tui.backend.health.diagnose import DiagnoseScope, diagnose
 from ko_tui.backend.inventory.empty_service import explain_empty_service
+from ko_tui.backend.inventory.pod_prefetch import prefetch_for_pod
 from ko_tui.backend.inventory.port_states import NetworkFacts, endpoint_problems, read_facts, read_states
 from ko_tui.backend.inventory.whois import Whois, WhoisResult, whois
 from ko_tui.backend.query import Frontend, Query, argument, connection_argument, option
@@ -162,6 +163,8 @@ def _find(cluster: Cluster, name: str) -> Endpoint:
 
 def explain_network(cluster: Cluster, nic: Endpoint, cancel: Cancel | None = None) -> Report:
     """Return the steps to a pod's network and, if all are done, the problems behind ``pods``."""
+    if cluster.live and nic.lsp and nic.phase == "Running":
+        prefetch_for_pod(cluster, nic, cancel)
     report = pod_network(cluster, nic, *nic.attached, ahead=True)
     if RANK[report.worst] >= RANK[Severity.INFO]:
         later = _check_running(cluster, (nic, *nic.attached), cancel)
@@ -172,9 +175,6 @@ def explain_network(cluster: Cluster, nic: Endpoint, cancel: Cancel | None = Non
 def _check_running(cluster: Cluster, nics: Sequence[Endpoint], cancel: Cancel | None) -> list[Finding]:
     """Return what works for a pod that has been set up, and then its problems, causes first."""
     inside = cluster.pool.submit(check_inside_pod, cluster, nics)
-    if cluster.live:
-        cluster.prefetch_database("nb", cancel=cancel)
-        cluster.prefetch_database("sb", cancel=cancel)
     facts = read_facts(cluster, cancel, only={nic.key for nic in nics}, nics=nics)
     problems = (problem for nic in nics for problem in endpoint_problems(nic, facts))
     checks = [

@@ -13,6 +13,7 @@ from msgspec.structs import astuple, replace
 
 from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.endpoints import Endpoint
+from ko_tui.backend.cluster.listing import list_in_parallel
 from ko_tui.backend.cluster.lookup import service_ports
 from ko_tui.backend.cluster.node_limit import NodeLimit
 from ko_tui.backend.progress import step
@@ -26,6 +27,7 @@ from ko_tui.ovn.simulate.port_masks import mask_of, set_bits
 
 Grouping = Literal["namespace", "subnet", "node", "pod"]
 GROUPINGS: tuple[Grouping, ...] = get_args(Grouping)
+_FEW_TARGETS = 20  # for more Services, one list of all EndpointSlices replaces a request for each
 
 
 class GridTarget(Struct, frozen=True):
@@ -173,6 +175,8 @@ def reach_grid(
     """Yield the column of each target as soon as it is traced, until cancelled. Raises ClusterError kinds."""
     cancel = cancel or Cancel()
     reachability = Reachability(cluster, cancel=cancel, nodes=nodes)
+    if len(targets) > _FEW_TARGETS:
+        list_in_parallel(cluster, ["EndpointSlice"])
     endpoints = sorted(reachability.endpoints.values(), key=lambda endpoint: endpoint.key)
     numbers = {endpoint.key: number for number, endpoint in enumerate(endpoints)}
     with step(N_("{done:,} of {count:,} Services traced"), len(targets)) as counter:

@@ -12,6 +12,7 @@ from msgspec.structs import replace
 
 from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.endpoints import Endpoint
+from ko_tui.backend.cluster.listing import list_in_parallel
 from ko_tui.backend.cluster.lookup import find_destination
 from ko_tui.backend.cluster.node_limit import NodeLimit
 from ko_tui.backend.cluster.node_state import prefetch_node_state, unresponsive_controllers
@@ -103,6 +104,8 @@ class Reachability:
         self._cancel = cancel
         self._names_rules = reasons
         self.is_whole = endpoints is None
+        if reasons and cluster.live:
+            _prefetch_for_reasons(cluster, cancel)
         if endpoints is None:
             endpoints = cluster.inventory(cancel=cancel).endpoints
         self.endpoints = {endpoint.key: endpoint for endpoint in endpoints}
@@ -275,6 +278,13 @@ class Reachability:
             )
             for node in unresponsive_controllers(self._cluster, nodes)
         }
+
+
+def _prefetch_for_reasons(cluster: Cluster, cancel: Cancel | None) -> None:
+    """Read as a whole what the reasons of many sources would otherwise request row by row and object by object."""
+    cluster.prefetch_database("sb", cancel=cancel)
+    cluster.prefetch_database("nb", cancel=cancel)
+    list_in_parallel(cluster, ("Namespace", "Subnet", "NetworkPolicy"))
 
 
 def _with_warnings(result: Reach, destination: Endpoint, warnings: Mapping[str, str]) -> Reach:

@@ -22,6 +22,7 @@ from ko_tui.backend.cluster.lookup import (
 )
 from ko_tui.backend.cluster.node_state import prefetch_node_state, unresponsive_controllers
 from ko_tui.backend.cluster.pods import OVS_LABELS
+from ko_tui.backend.cluster.policies import namespace_labels
 from ko_tui.backend.cluster.port_bindings import port_bindings
 from ko_tui.backend.cluster.service_proxy import ProxiedService, chosen_receiver, proxied_service
 from ko_tui.backend.cluster.services import backend_nodes, host_of, not_an_endpoint
@@ -99,12 +100,18 @@ def prefetch_path(cluster: Cluster, source: Endpoint, destination: Endpoint) -> 
     cluster.pool.submit(prefetch_node_state, cluster, nodes)
     for node in nodes:
         cluster.pool.submit(unresponsive_controllers, cluster, (node,))
-    for end in (source, destination):
+    for end, peer in ((source, destination), (destination, source)):
         if end.lsp and end.kind in WORKLOAD_KINDS:
-            cluster.pool.submit(PortFilter, cluster, end)
+            cluster.pool.submit(_read_policies, cluster, end, peer)
     if destination.kind == "service":
         cluster.pool.submit(backend_nodes, cluster, destination)
         cluster.pool.submit(pods_of, cluster, destination.namespace)
+
+
+def _read_policies(cluster: Cluster, end: Endpoint, peer: Endpoint) -> None:
+    """Read the policies of one end and, if it has any, the labels by which they select the peer's namespace."""
+    if PortFilter(cluster, end).objects and peer.namespace:
+        namespace_labels(cluster, peer.namespace)
 
 
 def plan_between(

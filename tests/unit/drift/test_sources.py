@@ -5,7 +5,7 @@ from __future__ import annotations
 from types import SimpleNamespace
 from typing import Any
 
-from ko_tui.backend.drift.incremental import list_in_parallel
+from ko_tui.backend.cluster.listing import list_in_parallel
 from ko_tui.backend.drift.sources import list_kind
 from ko_tui.backend.finding import quiet
 from ko_tui.backend.progress import tracking
