@@ -18,7 +18,7 @@ def reason_of(error: BaseException) -> str:
     return str(error)
 
 
-_secrets: set[str] = set()
+_secrets: set[str] = set()  # iterate over a copy: any thread may renew a token
 MIN_SECRET_LENGTH = 6
 """Shorter secrets are not hidden, because they also occur in ordinary words."""
 
@@ -30,7 +30,7 @@ def register_secrets(*texts: str) -> None:
 
 def hide_secrets(text: str) -> str:
     """Return ``text`` with ``***`` in place of every registered secret, also in the values of a phrase."""
-    secrets = sorted((secret for secret in _secrets if secret in text), key=len, reverse=True)
+    secrets = sorted((secret for secret in _secrets.copy() if secret in text), key=len, reverse=True)
     if secrets and isinstance(text, Phrase) and text.values:
         return text.with_values({name: _hide_in_value(value) for name, value in text.values.items()})
     for secret in secrets:
@@ -41,7 +41,7 @@ def hide_secrets(text: str) -> str:
 def _hide_in_value(value: object) -> object:
     """Return a value of a phrase unchanged, or as a string if it contains a secret."""
     text = value if isinstance(value, str) else str(value)
-    return hide_secrets(text) if any(secret in text for secret in _secrets) else value
+    return hide_secrets(text) if any(secret in text for secret in _secrets.copy()) else value
 
 
 class KoError(Exception):

@@ -69,7 +69,7 @@ class Sightings:
         earlier = self._first_seen if time - self.seen_at < MAX_GAP else {}
         self._first_seen = {identity: earlier.get(identity, time) for identity in current}
         vanished: dict[str, float] = {}
-        for identity, (key, since) in self._pending.items():
+        for identity, (key, since) in self._pending.copy().items():  # another query may confirm some
             if identity not in current:
                 vanished[key] = min(since, vanished.get(key, inf))
         self._confirmed &= current.keys()

@@ -460,7 +460,7 @@ def _check_policies(check: PolicyCheck, facts: NetworkFacts) -> Iterator[Network
     """Trace the connections to each endpoint, the visible ones first. Yield the states now and then."""
     left = {endpoint.key: endpoint for endpoint in check.endpoints if facts.needs(endpoint.key)}
     for key in facts.traced.keys() - left.keys():
-        del facts.traced[key]
+        facts.traced.pop(key, None)  # a stopped task may still be doing the same
         facts.blocked.pop(key, None)
     in_order = deque(left)
     next_update = time.monotonic() + UPDATE_SECONDS

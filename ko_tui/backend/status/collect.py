@@ -294,10 +294,10 @@ def _add_findings(cluster: Cluster, health: Health, nodes: Collection[str], subn
     else:
         trends = cluster.cache.get("health-history", HealthTrends, max_age=math.inf).value
         health.timeline = record_timeline(cluster, health) if cluster.live else None
-    trends.add(health)
+    counts = trends.add(health)
     health.findings = [
         replace(finding, next_step=cluster.options.add_cluster_flags_to_advice(finding.next_step))
         for finding in evaluate_health(health, trends)
     ]
-    trends.add_finding_count(len(health.findings))
+    counts["findings"] = len(health.findings)
     health.series = trends.all_series()

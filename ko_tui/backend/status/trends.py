@@ -36,14 +36,11 @@ class HealthTrends:
     def __len__(self) -> int:
         return len(self._samples)
 
-    def add(self, health: Health, at: float | None = None) -> None:
-        """Add a sample that was taken at the Unix time ``at``, or now."""
-        self._samples.append((now() if at is None else at, _counts(health)))
-
-    def add_finding_count(self, count: int) -> None:
-        """Add the number of findings to the last sample."""
-        _, counts = self._samples[-1]
-        counts["findings"] = count
+    def add(self, health: Health, at: float | None = None) -> dict[str, float]:
+        """Add a sample that was taken at the Unix time ``at``, or now. Return its counts, to add more."""
+        counts = _counts(health)
+        self._samples.append((now() if at is None else at, counts))
+        return counts
 
     def series(self, name: str) -> tuple[float, ...]:
         """Return the values of a count, oldest first."""
@@ -51,7 +48,7 @@ class HealthTrends:
 
     def all_series(self) -> dict[str, tuple[float, ...]]:
         """Return the values of every count by its name."""
-        names = dict.fromkeys(name for _, counts in list(self._samples) for name in counts)
+        names = dict.fromkeys(name for _, counts in list(self._samples) for name in counts.copy())
         return {name: self.series(name) for name in names}
 
     def trend(self, name: str) -> Trend | None:

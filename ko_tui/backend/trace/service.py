@@ -3,7 +3,8 @@
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
-from concurrent.futures import wait
+from concurrent.futures import CancelledError
+from contextlib import suppress
 
 from msgspec.structs import replace
 
@@ -125,7 +126,9 @@ def _check_endpoints(
         cluster.pool.submit(result.facts.is_node_ready, node) for node in {pod.node for pod in pods.values()}
     ]
     prefetch_node_state(cluster, admitted)
-    wait(readiness)
+    with suppress(CancelledError):  # futures.wait() would hang if closing the session cancels one
+        for reading in readiness:
+            reading.exception()
     with nodes.applied():
         checks = {
             backend: check.check_backend(result, backend, pods.get(backend))

@@ -166,6 +166,7 @@ class Controllers:
                 self._kubelet()
                 workloads.reconcile(self)
                 await self._loop.run_in_executor(self._threads, self.services.reconcile)
+                self.services.forget_deleted()
                 await asyncio.sleep(PULSE)
         finally:
             stop()

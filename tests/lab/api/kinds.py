@@ -180,7 +180,7 @@ class Catalogue:
 
     def of(self, kind: str) -> Kind:
         """The kind by its name (``Pod``); KeyError when there is none."""
-        for found in self._kinds.values():
+        for found in self:
             if found.kind == kind:
                 return found
         raise KeyError(kind)

@@ -35,7 +35,13 @@ class Services:
                 if self._told.get(key, {}) != vips:
                     self._controllers.runtime.serve(f"{name}.{namespace}", protocol, vips)
                     self._told[key] = vips
-            if entry is None:
+
+    def forget_deleted(self) -> None:
+        """Forget deleted Services that have no VIPs left. Call it in the event loop, which creates Services."""
+        store, kind = self._controllers.store, self._controllers.catalogue.of("Service")
+        served = {(namespace, name) for (namespace, name, _), vips in self._told.items() if vips}
+        for namespace, name in self.made - served:
+            if store.find(kind, namespace, name) is None:
                 self.made.discard((namespace, name))
 
     def _backends(self, namespace: str, spec: dict[str, dict[str, str]]) -> list[str]:

@@ -12,6 +12,7 @@ import shutil
 import signal
 import struct
 import termios
+import threading
 import weakref
 from collections.abc import Sequence
 from pathlib import Path
@@ -28,7 +29,8 @@ class Program:
 
     def __init__(self, process: asyncio.subprocess.Process, terminal: int | None = None) -> None:
         self._process, self._terminal = process, terminal
-        _transports[process._transport] = asyncio.get_running_loop()  # type: ignore[attr-defined]
+        with _transports_lock:
+            _transports[process._transport] = asyncio.get_running_loop()  # type: ignore[attr-defined]
 
     @classmethod
     async def start(
@@ -174,11 +176,14 @@ class Program:
 
 # A transport outlives its Program for as long as output is left unread.
 _transports = weakref.WeakKeyDictionary[asyncio.SubprocessTransport, asyncio.AbstractEventLoop]()
+_transports_lock = threading.Lock()  # each server has its own thread
 
 
 def end_all() -> None:
     """End what still runs in this event loop: a pipe that outlives its loop fails whenever it is collected."""
-    for transport, loop in list(_transports.items()):
+    with _transports_lock:
+        transports = list(_transports.items())
+    for transport, loop in transports:
         if loop is asyncio.get_running_loop():
             transport.close()
 

@@ -369,9 +369,9 @@ def looks(*states: tuple[float, int, int, int]) -> tuple[list[Finding], HealthTr
         for member in range(3):
             of = health.members["sb"]
             of[member] = replace(of[member], status=replace(of[member].status, term=term))
-        history.add(health, at)
+        counts = history.add(health, at)
         found = evaluate_health(health, history)
-        history.add_finding_count(len(found))
+        counts["findings"] = len(found)
     return found, history
 
 
