@@ -17,6 +17,7 @@ from ko_tui.backend.cluster.addresses import in_networks, split_addresses
 from ko_tui.backend.objects import KubeObject
 from ko_tui.backend.views import DEFAULT_PROVIDER, DEFAULT_VPC, Node, Pod, Service
 from ko_tui.i18n import tr
+from ko_tui.util.sharing import shared
 
 EndpointKind = Literal["pod", "attachment", "vm", "node", "service", "address"]
 
@@ -150,7 +151,7 @@ def pod_endpoints(item: KubeObject) -> list[Endpoint]:
         restarts=pod.restarts,
         uid=pod.uid,
         workload=intern(workload_of(item)),
-        ports=tuple([_format_port(port.port, port.protocol, port.name) for port in pod.ports]),
+        ports=shared(tuple([_format_port(port.port, port.protocol, port.name) for port in pod.ports])),
     )
     providers = list(_providers(tuple(pod.annotations)))
     if DEFAULT_PROVIDER in providers and not pod.ovn_annotation("ip_address") and pod.ip:
@@ -197,10 +198,10 @@ def _ovn_nic(pod: Pod, provider: str, common: Endpoint) -> Endpoint:
         common,
         kind=kind if provider == DEFAULT_PROVIDER else "attachment",
         ips=ips,
-        mac="" if is_requested else annotation("mac_address", provider).lower(),
+        mac="" if is_requested else intern(annotation("mac_address", provider).lower()),
         switch=intern(switch),
         vpc=intern(annotation("logical_router", provider) or DEFAULT_VPC),
-        lsp=logical_port(vm or common.name, common.namespace, provider),
+        lsp=intern(logical_port(vm or common.name, common.namespace, provider)),
         provider=intern(provider),
         vm=vm,
         gateway=intern(annotation("gateway", provider)),

@@ -6,6 +6,7 @@ import socket
 from collections.abc import Iterable, Mapping, Sequence
 from functools import cached_property
 from math import inf
+from sys import intern
 from typing import cast
 
 from msgspec import Struct
@@ -13,8 +14,10 @@ from msgspec.structs import replace
 
 from ko_tui.backend.cluster.addresses import in_networks
 from ko_tui.backend.cluster.connection import Cluster
+from ko_tui.backend.cluster.row_query import RowQuery
+from ko_tui.backend.cluster.row_reader import is_local
 from ko_tui.errors import KoError
-from ko_tui.ovn.ovsdb.database import Database
+from ko_tui.ovn.ovsdb.database import Database, Table
 from ko_tui.ovn.ovsdb.rows import Row, many
 
 BINDINGS_KEY = "port-bindings"  # in the cache
@@ -23,6 +26,7 @@ SINGLE_PORT_AGE = 5.0  # seconds
 ON_A_NODE = frozenset({"", "l3gateway", "l2gateway", "chassisredirect", "virtual", "external"})
 """The types of port that carry packets only after a chassis has claimed them."""
 _COLUMNS = ("logical_port", "type", "datapath", "chassis", "mac", "options", "virtual_parent", "tag")
+_ALL_PORTS = RowQuery("sb", "Port_Binding", _COLUMNS)
 
 
 class PortBinding(Struct, frozen=True, gc=False):
@@ -62,9 +66,9 @@ class PortBinding(Struct, frozen=True, gc=False):
 class PortBindings:
     """All logical ports of a cluster by name."""
 
-    def __init__(self, ports: Mapping[str, PortBinding], rows: Sequence[Row] = ()) -> None:
+    def __init__(self, ports: Mapping[str, PortBinding], origin: object = None) -> None:
         self.ports = ports
-        self.rows = rows  # that they were made from
+        self.origin = origin  # the table or the rows that they were made from
         self.networks = {port.name: port.network for port in ports.values() if port.network}
         # No port is bound if no node runs ovn-controller, as in a database that was made for a test.
         self._any_bound = any(port.bound for port in ports.values())
@@ -221,17 +225,22 @@ def port_bindings(
     """Return the logical ports of a cluster, or of its southbound ``contents``. Raises ClusterError."""
 
     def fetch() -> PortBindings:
-        if contents is not None or not cluster.live:
-            rows = (contents or cluster.database("sb")).find("Port_Binding", _COLUMNS)
-        else:
-            rows = cluster.rows("sb", "Port_Binding", _COLUMNS, max_age=max_age).value
-        if (previous := cluster.cache.peek("port-bindings")) is not None and previous.value.rows is rows:
-            return cast("PortBindings", previous.value)  # the table of the copy has not changed
+        origin = _read_table(cluster, max_age) if contents is None else contents.table(_ALL_PORTS.table)
+        if (previous := cluster.cache.peek(BINDINGS_KEY)) is not None and previous.value.origin is origin:
+            return cast("PortBindings", previous.value)
+        rows = origin.rows(_COLUMNS) if isinstance(origin, Table) else origin
         newer_addresses = {} if cluster.live else _northbound_addresses(cluster)
-        return PortBindings(_bindings(cluster, rows, newer_addresses), rows)
+        return PortBindings(_bindings(cluster, rows, newer_addresses), origin)
 
     cached_age = max_age if cluster.live else inf
     return cluster.cache.get(BINDINGS_KEY, fetch, max_age=cached_age if contents is None else 0.0).value
+
+
+def _read_table(cluster: Cluster, max_age: float) -> Table | list[Row]:
+    """Return the table of the copy if that is here, so that no decoded rows are kept; else a server's rows."""
+    if not cluster.live or (cluster.replicators["sb"].replica and is_local(cluster, [_ALL_PORTS], max_age)):
+        return cluster.database("sb", max_age=max_age).table(_ALL_PORTS.table)
+    return cluster.select([_ALL_PORTS], max_age=max_age)[0].value
 
 
 def current_bindings(cluster: Cluster, names: Iterable[str]) -> PortBindings:
@@ -275,19 +284,19 @@ def _with_migration(cluster: Cluster, row: Row) -> Row:
 
 
 def _binding(row: Row, newer_addresses: Mapping[str, tuple[str, ...]]) -> PortBinding:
-    name = row["logical_port"]
+    name = intern(row["logical_port"])
     entries = many(row["mac"])
     chassis = many(row["chassis"])
     macs = [entry.split()[0] for entry in entries if entry.count(":") >= 5]
     binding = PortBinding(
         name=name,
         type=row["type"] or "",
-        datapath=row["datapath"],
+        datapath=intern(row["datapath"] or ""),
         bound=bool(chassis),
         addresses=newer_addresses.get(name) or _ip_addresses(entries),
-        mac=macs[0] if macs else "",
+        mac=intern(macs[0]) if macs else "",
         parent=row["virtual_parent"] or "",
-        chassis=chassis[0] if chassis else "",
+        chassis=intern(chassis[0]) if chassis else "",
         copied_to=chassis[1:],
         awaits=row.get("awaits", ""),
         tag=row["tag"] or 0,
@@ -315,7 +324,11 @@ def _list_option(options: Mapping[str, str], name: str) -> tuple[str, ...]:
 def _northbound_addresses(cluster: Cluster) -> dict[str, tuple[str, ...]]:
     """Return the addresses of each port in a saved northbound database, which ovn-northd may not have copied yet."""
     try:
-        rows = cluster.rows("nb", "Logical_Switch_Port", ("name", "addresses", "dynamic_addresses")).value
+        rows = (
+            cluster.database("nb")
+            .table("Logical_Switch_Port")
+            .rows(("name", "addresses", "dynamic_addresses"))
+        )
     except KoError:  # optional: a southbound file comes without a northbound database
         return {}
     return {

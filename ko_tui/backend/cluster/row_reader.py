@@ -47,12 +47,12 @@ def select(cluster: RowSource, queries: Sequence[RowQuery], max_age: float) -> l
     answers: dict[RowQuery, Cached[list[Row]]] = {}
     for name in dict.fromkeys(query.database for query in queries):
         batch = tuple(dict.fromkeys(query for query in queries if query.database == name))
-        read = _prefer_copy if _is_local(cluster, batch, max_age) else _read_server
+        read = _prefer_copy if is_local(cluster, batch, max_age) else _read_server
         answers |= read(cluster, batch, max_age)
     return [answers[query] for query in queries]
 
 
-def _is_local(cluster: RowSource, queries: Sequence[RowQuery], max_age: float) -> bool:
+def is_local(cluster: RowSource, queries: Sequence[RowQuery], max_age: float) -> bool:
     """Return whether the copy of their database answers queries at less cost than a server."""
     name = queries[0].database
     replicator = cluster.replicators[name]

@@ -42,15 +42,30 @@ class Index(Generic[V]):
 
 
 class _IndexContents:
-    """The values of each key, with the number of objects or rows that have that entry."""
+    """The values of each key, with the number of objects or rows that have that entry.
+
+    Most keys have one entry. That is kept as a tuple, which takes a fifth of the memory.
+    """
 
     def __init__(self, index: Index[Any], items: Iterable[Any]) -> None:
         self.index = index
-        self.values: dict[Hashable, dict[Any, int]] = {}
+        self.values: dict[Hashable, tuple[Any] | dict[Any, int]] = {}
         for item in items:
             for key, value in dict.fromkeys(index.entries(item)):
-                counts = self.values.setdefault(key, {})
-                counts[value] = counts.get(value, 0) + 1
+                self._count(key, value, 1)
+
+    def _count(self, key: Hashable, value: Any, change: int) -> None:
+        counts = self.values.get(key)
+        if counts is None:
+            self.values[key] = (value,)
+            return
+        if isinstance(counts, tuple):
+            counts = self.values[key] = dict.fromkeys(counts, 1)
+        counts[value] = counts.get(value, 0) + change
+        if not counts[value]:
+            del counts[value]
+        if not counts:
+            del self.values[key]
 
     def replace(self, old: Any, new: Any) -> Iterator[Hashable]:
         """Replace an object or row, either of which may be None, and yield the keys whose entries change."""
@@ -64,12 +79,7 @@ class _IndexContents:
         before = set() if old is None else set(self.index.entries(old))
         after = set() if new is None else set(self.index.entries(new))
         for key, value in before ^ after:
-            counts = self.values.setdefault(key, {})
-            counts[value] = counts.get(value, 0) + (1 if (key, value) in after else -1)
-            if not counts[value]:
-                del counts[value]
-            if not counts:
-                del self.values[key]
+            self._count(key, value, 1 if (key, value) in after else -1)
             yield key
 
 

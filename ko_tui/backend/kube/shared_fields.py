@@ -13,7 +13,7 @@ from ko_tui.backend.objects import KubeObject
 
 T = TypeVar("T")
 
-NUMEROUS = ("pods", "ips", "services")  # the kinds for which this pays off
+NUMEROUS = ("pods", "ips", "services", "endpointslices")  # the kinds for which this pays off
 _MAX_PARTS = 5000  # the replicas of a workload are neighbours in a list, so older parts are seldom needed
 
 
@@ -29,12 +29,14 @@ def with_shared_fields(items: Iterable[KubeObject]) -> Iterator[KubeObject]:
         if len(parts) > _MAX_PARTS:
             parts.clear()
         metadata = item.metadata
+        force_setattr(item, "kind", intern(item.kind))
+        force_setattr(item, "api_version", intern(item.api_version))
         force_setattr(metadata, "namespace", intern(metadata.namespace))
         force_setattr(metadata, "labels", share(metadata.labels))
         force_setattr(metadata, "owner_references", share(metadata.owner_references))
         annotations = {intern(key): intern(value) for key, value in metadata.annotations.items()}
         force_setattr(metadata, "annotations", annotations)
-        for fields in (item.spec, item.status):
+        for fields in (item.spec, item.status, *(item.endpoints or ())):
             for name, value in fields.items():
                 if isinstance(value, str):
                     fields[name] = intern(value)

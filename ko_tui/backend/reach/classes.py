@@ -25,6 +25,7 @@ from ko_tui.ovn.simulate.equivalence import EquivalenceClasses
 from ko_tui.ovn.simulate.footprint import Footprints, TraceFootprint
 from ko_tui.ovn.simulate.port_masks import Member, mask_of, set_bits
 from ko_tui.ovn.simulate.simulator import Simulator
+from ko_tui.util.sharing import shared
 
 _ABOUT_MEMBERSHIP = frozenset({"no_node_policy", "not_in_group", "no_pod_policy"})
 """The keys of findings that read an address set which no flow names."""
@@ -145,7 +146,7 @@ def _members(cluster: Cluster, endpoints: Sequence[Endpoint]) -> list[Member]:
     """Return the endpoints with what, besides the flows, the rules of a diagnosis read about them."""
     facts = ClusterFacts(cluster)
     ports = facts.bindings.ports
-    shared = {name for groups in facts.bindings.shared().values() for group in groups for name in group}
+    in_conflict = {name for groups in facts.bindings.shared().values() for group in groups for name in group}
     settings = cache(partial(_node_settings, facts))
     members = []
     for endpoint in endpoints:
@@ -156,11 +157,11 @@ def _members(cluster: Cluster, endpoints: Sequence[Endpoint]) -> list[Member]:
             (endpoint.kind, endpoint.vpc, endpoint.switch, endpoint.gateway, endpoint.cidr, endpoint.vlan),
             (endpoint.security_groups, tuple(nic.cidr for nic in endpoint.attached)),
             settings(endpoint.node) if claimant == endpoint.node else (endpoint.node, claimant),
-            endpoint.lsp in shared and endpoint.lsp,
+            endpoint.lsp in in_conflict and endpoint.lsp,
             endpoint.lsp in ports and ports[endpoint.lsp].mac not in ("", endpoint.mac) and endpoint.lsp,
             facts.read("NetworkPolicy", partial(unchecked_policies, cluster, endpoint)),
         )
-        members.append(Member(endpoint.lsp, _addresses(endpoint), kind, endpoint.uid))
+        members.append(Member(endpoint.lsp, _addresses(endpoint), shared(kind), endpoint.uid))
     return members
 
 

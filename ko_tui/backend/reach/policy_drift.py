@@ -23,8 +23,17 @@ from ko_tui.errors import KoError
 from ko_tui.i18n import join
 
 
+def read_policy_drift(cluster: Cluster) -> PolicyDifferences | None:
+    """Return the differences of all policies, once for each question; None if they cannot be read."""
+    try:
+        return None if cluster.is_past else policy_differences(cluster)
+    except KoError:
+        return None
+
+
 def with_policy_drift(
     cluster: Cluster,
+    differences: PolicyDifferences,
     results: list[Reach],
     request: TraceRequest,
     destination: Endpoint,
@@ -32,14 +41,8 @@ def with_policy_drift(
 ) -> list[Reach]:
     """Return the results with a warning for those that connect, and a further reason for those that an ACL blocks.
 
-    The verdicts stay those of the flows, also if the northbound database cannot be read.
+    The verdicts stay those of the flows.
     """
-    try:
-        differences = None if cluster.is_past else policy_differences(cluster)
-    except KoError:
-        return results
-    if not differences:
-        return results
     pods = dict.fromkeys(backend_pods(cluster, destination).values())
     receivers = [endpoints[key] for key in pods if key in endpoints] or [destination]
     findings: dict[int, Finding] = {}

@@ -23,7 +23,7 @@ from ko_tui.backend.diagnosis.network_policies import Peer
 from ko_tui.backend.finding import Finding, Severity
 from ko_tui.backend.reach.blockers import Blockers, ProtocolPort
 from ko_tui.backend.reach.classes import EndpointClasses, has_own_port, node_condition
-from ko_tui.backend.reach.policy_drift import with_policy_drift
+from ko_tui.backend.reach.policy_drift import read_policy_drift, with_policy_drift
 from ko_tui.backend.reach.result import Reach, for_sources
 from ko_tui.backend.reach.tracer import DestinationTracer
 from ko_tui.backend.source import Cancel, RequestCancelledError
@@ -152,14 +152,16 @@ class Reachability:
             source for source in sources if source.kind == "node" and not self.nodes.allows(source.node)
         ]
         sources = [source for source in sources if source.kind != "node" or self.nodes.allows(source.node)]
+        # Before the traces, which then reuse the memory of the comparison.
+        drift = read_policy_drift(self._cluster) if self._names_rules else None
         with self.nodes.applied():
             prefetch_node_state(self._cluster, queried)
             warnings = self._controller_warnings(queried)
             results = self._trace_all(request, destination, sources, on_progress)
         why = tr("Not checked: the routes of these nodes were not read.")
         results += [Reach.undecided(source, "node_not_checked", why) for source in unchecked]
-        if self._names_rules:
-            results = with_policy_drift(self._cluster, results, request, destination, self.endpoints)
+        if drift:
+            results = with_policy_drift(self._cluster, drift, results, request, destination, self.endpoints)
         if warnings:
             results = [_with_warnings(result, destination, warnings) for result in results]
         return sorted(

@@ -31,6 +31,7 @@ CONVERSION = "_schema"
 """The key of a transaction that converts the database: its value is the new schema."""
 DECODE_ERRORS = (ValueError, TypeError, LookupError, AttributeError, RecursionError)
 """The exceptions that decoding or using JSON of an unexpected shape can raise."""
+_SMALL_ROW_BYTES = 2000
 # A condition that only a row with this text in its JSON can meet.
 _EQUALS_TEXT = regex(r'(?:name|logical_port|ip|external_ids:[\w-]+)="([A-Za-z0-9_.:-]+)"')
 
@@ -53,7 +54,7 @@ class Table:
     def __init__(self, name: str, columns: dict[str, ColumnType]) -> None:
         self.name = name
         self.columns = columns
-        # A row is its bytes as read, or a dict of raw JSON values once a later record has changed it.
+        # A row is its JSON. A large row that has changed stays decoded, because it tends to change often.
         self._rows: dict[str, msgspec.Raw | dict[str, Any]] = {}
 
     def __len__(self) -> int:
@@ -164,7 +165,8 @@ class Table:
         for name, value in change.items():
             column = self.columns.get(name)
             row[name] = column.apply_diff(row.get(name), value) if is_diff and column else value
-        self._rows[uuid] = row
+        is_small = not isinstance(stored, dict) and len(stored) < _SMALL_ROW_BYTES
+        self._rows[uuid] = msgspec.Raw(msgspec.json.encode(row)) if is_small else row
 
     def _decode_row(
         self, uuid: str, stored: msgspec.Raw | dict[str, Any], columns: Sequence[str] = ()

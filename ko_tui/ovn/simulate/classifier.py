@@ -68,7 +68,7 @@ class Classifier(Generic[FlowT]):
         self._port_groups = port_groups
         self._subtables: dict[tuple[Dimension, ...], Subtable[FlowT]] = {}
         self._by_priority: list[Subtable[FlowT]] = []
-        self._waiting: dict[Dimension, dict[int, list[FlowT]]] = {}  # by field and address
+        self._waiting: dict[Dimension, dict[int, FlowT | list[FlowT]]] = {}  # by field and address
         self._only_flow: FlowT | None = None  # a shortcut: most tables have just one flow, "next;"
 
     def change(self, removed: Iterable[FlowT], added: Iterable[FlowT]) -> None:
@@ -81,17 +81,28 @@ class Classifier(Generic[FlowT]):
     def _postpone(self, flow: FlowT) -> bool:
         """Let a flow wait for its address, and return whether it has one."""
         required = required_address(flow.match, self._scope.version)
-        if required is not None:
-            self._waiting.setdefault(required[0], {}).setdefault(required[1], []).append(flow)
-        return required is not None
+        if required is None:
+            return False
+        field, address = required
+        waiting = self._waiting.setdefault(field, {})
+        if address in waiting:
+            flows = waiting[address] = _as_list(waiting[address])
+            flows.append(flow)
+        else:
+            waiting[address] = flow  # most are alone, and a list for each would double the memory
+        return True
 
     def _cancel(self, flow: FlowT) -> bool:
         """Remove a flow from those that wait, and return whether it was among them."""
         required = required_address(flow.match, self._scope.version)
-        waiting = self._waiting.get(required[0], {}).get(required[1], []) if required else []
-        if flow not in waiting:
+        if required is None:
             return False
-        waiting.remove(flow)
+        field, address = required
+        flows = _as_list(self._waiting.get(field, {}).get(address, []))
+        if flow not in flows:
+            return False
+        flows.remove(flow)
+        self._waiting[field][address] = flows
         return True
 
     def _index(self, removed: Iterable[FlowT], added: Iterable[FlowT]) -> None:
@@ -124,7 +135,7 @@ class Classifier(Generic[FlowT]):
         """Return the matching flows of the highest priority, in no particular order. ``only`` limits the flows."""
         for (key, mask), waiting in self._waiting.items():
             if state[key] & mask in waiting:
-                self._index((), waiting.pop(state[key] & mask))
+                self._index((), _as_list(waiting.pop(state[key] & mask)))
         if self._only_flow is not None and only is None:
             return (self._only_flow,) if self._only_flow.matches(state) else ()
         best: list[FlowT] = []
@@ -140,3 +151,7 @@ class Classifier(Generic[FlowT]):
                     best = [*best, flow] if priority == flow.priority else [flow]
                     priority = flow.priority
         return best
+
+
+def _as_list(flows: FlowT | list[FlowT]) -> list[FlowT]:
+    return flows if isinstance(flows, list) else [flows]

@@ -443,7 +443,7 @@ class FlowIndex:
                     for port in ports:
                         number = southbound.port_number(datapath, port)
                         if number is not None:
-                            gathered.setdefault(number, []).append(name[len(prefix) :])
+                            gathered.setdefault(number, []).append(intern(name[len(prefix) :]))
             groups = self._members[datapath.uuid] = {k: tuple(v) for k, v in gathered.items()}
         return groups
 

@@ -9,6 +9,7 @@ import re
 import socket
 from collections.abc import Callable, Collection, Mapping, Sequence
 from functools import cache, lru_cache
+from sys import intern
 from typing import Any, NamedTuple, TypeVar
 
 import msgspec
@@ -161,9 +162,9 @@ class Southbound:
         self._read_groups()
         self._read_bindings()
         address_sets = database.table("Address_Set").structs(_NamedSetRow)
-        self.address_sets = {row.name: members(row.addresses) for _, row in address_sets}
+        self.address_sets = {row.name: _shared_members(row.addresses) for _, row in address_sets}
         port_groups = database.table("Port_Group").structs(_NamedSetRow)
-        self.port_groups = {row.name: members(row.ports) for _, row in port_groups}
+        self.port_groups = {row.name: _shared_members(row.ports) for _, row in port_groups}
         self._derived: dict[str, tuple[Table, Any]] = {}
         self._vips: list[Vip] | None = None
         self._chassis: dict[str, int] | None = None
@@ -206,7 +207,7 @@ class Southbound:
         redirects: list[tuple[Port, dict[str, str]]] = []
         self._port_of: dict[str, Port] = {}  # by the row's UUID
         for uuid, row in self.database.table("Port_Binding").structs(_PortRow):
-            name = row.logical_port
+            name = intern(row.logical_port)
             datapath = self.datapaths.get(referenced(row.datapath))
             if datapath is None or name in self.ports:
                 self.warnings.append(f"port {name} has no datapath, or there are two of that name")
@@ -218,7 +219,7 @@ class Southbound:
                 uuid, name, ids.get("name", ""), friendly, row.type, row.tunnel_key & 0xFFFF, datapath
             )
             port.allowed = members(row.port_security)
-            port.chassis = referenced(row.chassis)
+            port.chassis = intern(referenced(row.chassis))
             self.ports[name] = self._port_of[uuid] = port
             datapath.ports.setdefault(port.tunnel_key, port)
             if port.type in ("patch", "l3gateway"):
@@ -337,6 +338,11 @@ class Southbound:
     def group_ports(self, key: int, group: str) -> tuple[str, ...] | None:
         """Return the members of a port group in the datapath of that key; None when there is no such group."""
         return self.port_groups.get(f"{key}_{group}", self.port_groups.get(group))
+
+
+def _shared_members(strings: Strings) -> tuple[str, ...]:
+    """Return the members of a set as interned strings, since each port and address is in several sets."""
+    return tuple(map(intern, members(strings)))
 
 
 def _has_uuid_prefix(port: Port, prefix: str) -> bool:
