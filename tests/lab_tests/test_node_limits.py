@@ -23,6 +23,7 @@ from ko_tui.backend.views import Pod
 from ko_tui.render.glyphs import glyphs
 from ko_tui.render.lines import plain
 from ko_tui.render.status.health import health_sections
+from tests.lab.round_trips import PATIENT
 from tests.lab.running import RunningLab
 from tests.lab.topology import NODES, WORKER2
 
@@ -35,7 +36,7 @@ class CountingSession(Session):
     def __init__(self, lab: RunningLab) -> None:
         self.runs: list[CommandRun] = []
         source = open_live(str(lab.kubeconfig), "admin")
-        super().__init__(source, SessionOptions(), audit=lambda run, *_: self.runs.append(run))
+        super().__init__(source, SessionOptions(timing=PATIENT), audit=lambda run, *_: self.runs.append(run))
 
     def nodes_that_ran(self, word: str) -> list[str]:
         """Return the node of each command in an Open vSwitch pod that has this word, sorted."""
@@ -67,6 +68,18 @@ def test_reach_queries_the_receiving_node_and_marks_the_other_nodes(session: Cou
             assert (result.reached, result.key) == (None, "node_not_checked")
         else:
             assert (result.reached, result.key) == (full.reached, full.key)
+
+
+def test_reach_reads_no_single_namespace_subnet_or_table(
+    session: CountingSession, running_lab: RunningLab
+) -> None:
+    running_lab.server.audit.clear()
+    with session.question():
+        results = reach(session, TraceRequest("everybody", "prod/api-6b9f7"))
+    assert len({result.source.namespace for result in results if result.key == "acl"}) > 1
+    kinds = {request.path.split("/")[-2] for request in running_lab.audit if request.verb == "get"}
+    assert kinds.isdisjoint({"namespaces", "subnets"})
+    assert not [run.argv for run in session.runs if "query" in run.argv]
 
 
 @pytest.fixture

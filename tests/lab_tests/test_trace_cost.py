@@ -8,6 +8,7 @@ from contextlib import closing, contextmanager
 import pytest
 
 from ko_tui.backend.cluster.options import SessionOptions
+from ko_tui.backend.inventory.why import Why
 from ko_tui.backend.kube.client import open_live
 from ko_tui.backend.session import Session
 from ko_tui.backend.source import PODS, SERVICES, PodRef
@@ -71,6 +72,13 @@ def test_a_dropped_trace_takes_few_round_trips_and_asks_only_its_nodes(running_l
             assert sorted(asked) == sorted(
                 {report.trace.plan.source.node, report.trace.plan.destination.node}
             )
+
+
+def test_why_takes_few_round_trips(running_lab: RunningLab) -> None:
+    with command(running_lab) as session:
+        assert session.delayed.run(lambda: Why("default/client").run(session)).ok
+        # Usually 11. It depends on which threads get the idle connections; the others need two more each time.
+        assert session.delayed.round_trips <= 18, session.delayed.timeline()
 
 
 @pytest.mark.sample(every=3)

@@ -22,6 +22,7 @@ from ko_tui.backend.cluster.database_size import is_large
 from ko_tui.backend.cluster.endpoints import NODE_PORT, Endpoint
 from ko_tui.backend.cluster.lookup import endpoints_on
 from ko_tui.backend.cluster.port_bindings import MAX_AGE, PortBindings, port_bindings
+from ko_tui.backend.drift.compare import pod_drift
 from ko_tui.backend.finding import PASSED, RANK, Finding, make_finding
 from ko_tui.backend.health.connections import PAUSE_FACTOR, limit_to_faulty_nodes
 from ko_tui.backend.health.consequences import Roots, pod_state, unverified_states, without_false_intent
@@ -377,8 +378,9 @@ def _read_health(cluster: Cluster, nics: Sequence[Endpoint], cancel: Cancel | No
     """Return the status; with the ``nics`` of a pod, only what their packets pass through."""
     if not nics:
         return collect_health(cluster, cancel=cancel)
+    drift = cluster.pool.submit(pod_drift, cluster, nics, cancel=cancel)
     health = collect_health(cluster, nodes=[nics[0].node], packets=True, cancel=cancel)
-    return with_pod_drift(cluster, health, nics, cancel=cancel)
+    return with_pod_drift(cluster, health, drift.result())
 
 
 def read_connections(
@@ -444,7 +446,7 @@ def _trace_targets(
     health = facts.health
     blamed = [failure.cause for failure in connections.failures() if failure.cause and failure.is_intended]
     if health is not None and facts.nics and blamed:  # such as a policy of the DNS pods that lacks a row
-        health = with_pod_drift(cluster, health, facts.nics, blamed, cancel)
+        health = with_pod_drift(cluster, health, pod_drift(cluster, facts.nics, blamed, cancel))
     facts.connections = without_false_intent(connections, Roots(health.findings if health else ()))
     states: dict[str, list[Finding]] = {}
     for failure in facts.connections.failures():

@@ -2,14 +2,13 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterator, Sequence
+from collections.abc import Collection, Iterator
 from functools import partial
 
 from msgspec.structs import replace
 
 from ko_tui.backend.cluster.connection import Cluster
-from ko_tui.backend.cluster.endpoints import Endpoint
-from ko_tui.backend.drift.compare import cluster_drift, pod_drift
+from ko_tui.backend.drift.compare import cluster_drift
 from ko_tui.backend.drift.difference import USUAL_DELAY, Difference, Drift
 from ko_tui.backend.drift.findings import difference_findings, group_differences, is_fault
 from ko_tui.backend.finding import Finding, make_finding
@@ -17,7 +16,6 @@ from ko_tui.backend.source import Cancel
 from ko_tui.backend.status.drift_evidence import RecentWrites, add_evidence, forget_ended
 from ko_tui.backend.status.faults import join_first
 from ko_tui.backend.status.model import DRIFT, Health
-from ko_tui.ovn.object_ref import ObjectRef
 
 MAX_EXPLAINED = 5  # findings for which the logs and events are searched
 
@@ -51,15 +49,9 @@ def add_drift(
         health.drift_findings.append(finding)
 
 
-def with_pod_drift(
-    cluster: Cluster,
-    health: Health,
-    nics: Sequence[Endpoint],
-    blamed: Collection[ObjectRef] = (),
-    cancel: Cancel | None = None,
-) -> Health:
-    """Return a status with the differences that can affect a pod, and those of the ``blamed``. Raises ClusterError."""
-    drift = _hold_recent_writes(cluster, pod_drift(cluster, nics, blamed, cancel), False)
+def with_pod_drift(cluster: Cluster, health: Health, drift: Drift) -> Health:
+    """Return a status with the differences that ``pod_drift`` has found. Raises ClusterError."""
+    drift = _hold_recent_writes(cluster, drift, False)
     unread = {item.kind: item.reason for item in drift.unchecked if item.is_error}
     findings = [*difference_findings(drift.differences, health.namespace), *health.findings]
     return replace(health, drift=drift, unread=health.unread | unread, findings=findings)
