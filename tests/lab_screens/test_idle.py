@@ -154,3 +154,29 @@ async def test_an_idle_status_screen_shows_a_break_within_15_seconds(
             assert await clock.pass_time(driven, 12.5, is_reported)
         finally:
             running_lab.cluster.nbctl("clear", "Logical_Switch_Port", "server.default", "enabled")
+
+
+@pytest.mark.slow
+async def test_an_idle_pods_screen_shows_a_difference_soon_after_its_delay(
+    screen_on_lab: Opener, running_lab: RunningLab, clock: ScreenClock
+) -> None:
+    nbctl = running_lab.cluster.nbctl
+    port = nbctl("get", "Logical_Switch_Port", "server.default", "_uuid").strip()
+    groups = nbctl("--bare", "--columns=name", "find", "Port_Group", f"ports{{>=}}{port}").split()
+    async with screen_on_lab("pods") as driven:
+
+        def is_reported() -> bool:
+            return "default/server" in driven.app.screen.state_reader.network_facts.differences
+
+        await clock.pass_time(driven, 65)
+        assert not is_reported()
+        writes = driven.app.screen.session.writes["nb"]
+        before = writes.state
+        for group in groups:
+            nbctl("remove", "Port_Group", group, "ports", port)
+        try:
+            await driven.until(lambda: writes.state != before, "the write is announced")
+            assert await clock.pass_time(driven, 30, is_reported)
+        finally:
+            for group in groups:
+                nbctl("add", "Port_Group", group, "ports", port)

@@ -93,6 +93,10 @@ def test_an_address_that_was_removed_inside_the_pod(running_lab: RunningLab, lin
             )
         ]
         other_family = line(running_lab, "trace", "default/client", POD, "family=6")
+        status = line(running_lab, "status", "--json")
+        pods = line(running_lab, "pods", f"^{POD}$", "--json")
+        received = line(running_lab, "trace", "default/client", POD)
+        sent = line(running_lab, "trace", POD, "default/client")
     finally:
         ip("addr", "add", "10.16.0.11/16", "dev", "eth0")
         ip("route", "replace", "default", "via", GATEWAY)
@@ -104,6 +108,34 @@ def test_an_address_that_was_removed_inside_the_pod(running_lab: RunningLab, lin
         finding = json.loads(answer.out)["findings"][0]
         assert (answer.status, finding["key"], finding["object"]) == (1, "pod_interface", POD)
     assert other_family.status == 0
+    assert ("port.inside", POD) in _findings(status.out)
+    assert (pods.status, _findings(pods.out)) == (1, [("pod.inside", POD)])
+    assert f"▶ ✖ {POD}\n" in received.out
+    assert f"\n ✖ {POD}\n" in sent.out
+
+
+def _findings(output: str) -> list[tuple[str, str]]:
+    return [(finding["key"], finding["object"]) for finding in json.loads(output)["findings"]]
+
+
+def test_a_pod_whose_inside_cannot_be_read(running_lab: RunningLab, line: CommandLine) -> None:
+    with running_lab.faults.active("no_status", command="nsenter .* ip addr show"):
+        for command in ("trace", "when"):
+            assert ("unread", POD) in _findings(line(running_lab, command, POD, GATEWAY, "--json").out)
+            assert f"inside {POD} could not be read" in line(running_lab, command, POD, GATEWAY).out
+        assert line(running_lab, "pods", f"^{POD}$").status == 3
+        assert "addresses inside pods" in json.loads(line(running_lab, "status", "--json").out)["partial"][0]
+
+
+def test_too_many_pods_are_not_read_and_are_counted(
+    running_lab: RunningLab, line: CommandLine, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr("ko_tui.backend.status.pod_addresses.MAX_EXECS", 2)
+    monkeypatch.setattr("ko_tui.backend.status.pod_addresses.MAX_UNREADY", 0)
+    with running_lab.faults.active("no_status", command="nsenter .* ip addr show") as fault:
+        assert "Addresses inside pods: " in line(running_lab, "status").out
+        assert "Addresses inside pods: " in line(running_lab, "pods").err
+    assert not fault.hits
 
 
 @pytest.mark.parametrize(

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection
+from collections.abc import Collection, Sequence
 
 from msgspec import Struct
 from msgspec.structs import replace
@@ -10,13 +10,14 @@ from msgspec.structs import replace
 from ko_tui.backend.cluster.packet_findings import POLICY_DRIFT, info_note, warning_note
 from ko_tui.backend.finding import Finding, Severity
 from ko_tui.i18n import Phrase, join
-from ko_tui.ovn.explain.model import EndpointRemark, ExplainedTrace, Remark
+from ko_tui.ovn.explain.model import EndpointRemark, ExplainedTrace, Hop, Remark
 from ko_tui.ovn.object_ref import ObjectRef
 from ko_tui.ovn.verdict import Verdict
 
 LOST_REPLY = "reply_lost"  # the key for a packet that arrives, but whose reply does not
 SERVICE_SUMMARY = "endpoints"  # the key of the verdict on all endpoints of a Service
 TO_ITSELF = "to_itself"  # the key for a packet that stays in the kernel of its sender
+POD_INTERFACE = "pod_interface"  # the key for a pod that lacks its address; see ``facts["is_sender"]``
 ENDPOINT_NOTES = frozenset({"random_endpoint", "shown_endpoint", "responding_endpoints"})
 KERNEL_ROUTES = frozenset({"node_sends", "nic_sends", "nic_answers"})
 """The keys of findings where the routes of a kernel decide: those of ``facts["place"]`` to ``facts["address"]``."""
@@ -139,7 +140,7 @@ class Diagnosis(Struct, frozen=True):
             flows,
             verdict=deciding.verdict,
             headline=deciding.title,
-            hops=flows.hops[:1] if self.find({TO_ITSELF}) else flows.hops,
+            hops=self._path(flows.hops),
             rule_verdict=None if is_by_flows else self.of_packet.verdict,
             reason=flows.reason if is_by_flows else self.of_packet.title,
             decided=flows.decided if is_by_flows else "",
@@ -149,6 +150,14 @@ class Diagnosis(Struct, frozen=True):
             notes=[note_text(note) for note in self.notes],
             next_steps=[step.text for step in self.next_steps],
         )
+
+    def _path(self, hops: Sequence[Hop]) -> Sequence[Hop]:
+        """Return the hops that the packet passes. A pod that loses it is the last, and is marked as a drop."""
+        deciding = self.deciding
+        if hops and deciding.key in (POD_INTERFACE, "pod_mac", "pod_route"):
+            *passed, pod = hops[:1] if deciding.facts.get("is_sender", True) else hops
+            return [*passed, replace(pod, kind="drop")]
+        return hops[:1] if self.find({TO_ITSELF}) else hops
 
 
 def flow_notes(flows: ExplainedTrace) -> tuple[Finding, ...]:

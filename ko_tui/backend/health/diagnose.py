@@ -135,7 +135,9 @@ def _cluster_groups(
     cluster: Cluster, nodes: Sequence[str], subnet: str, silent: UnresponsiveNodes, cancel: Cancel | None
 ) -> list[CheckGroup]:
     def check_status() -> list[Finding]:
-        health = collect_health(cluster, nodes=nodes, subnet=subnet, cancel=cancel)
+        health = collect_health(
+            cluster, nodes=nodes, subnet=subnet, inside_pods=not (nodes or subnet), cancel=cancel
+        )
         for chassis in health.chassis:
             if chassis.unreached:
                 silent.add(chassis.node, chassis.problem)

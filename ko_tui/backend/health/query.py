@@ -76,6 +76,7 @@ class StatusResult(Result, frozen=True, kw_only=True):
     leases: Sequence[LeaseHealth]
     chassis: Sequence[ChassisHealth]
     nodes_not_queried: int
+    pods_not_read: int | None
     connections: PodConnections | None
     faults: Sequence[Finding]
     endpoints: Sequence[LeaderEndpoint]
@@ -131,7 +132,12 @@ class Status(Query[StatusResult], frozen=True):
 
     def _read(self, cluster: Cluster, cancel: Cancel) -> StatusResult:
         health = collect_health(
-            cluster, deep=not self.shallow, all_nodes=self.all_nodes, repeated=self.watch, cancel=cancel
+            cluster,
+            deep=not self.shallow,
+            all_nodes=self.all_nodes,
+            repeated=self.watch,
+            inside_pods=not (self.shallow or self.watch),
+            cancel=cancel,
         )
         health = with_connections(
             cluster, health, check_connections(cluster, health, any_size=self.all_pods, cancel=cancel)
@@ -180,6 +186,7 @@ def status_result(health: Health, *, saved_at: str = "", cluster_label: str = ""
         leases=health.leases,
         chassis=health.chassis,
         nodes_not_queried=sum(not chassis.was_queried for chassis in health.chassis),
+        pods_not_read=health.pods_not_read,
         connections=health.connections,
         faults=health.faults,
         endpoints=health.endpoints,

@@ -21,6 +21,7 @@ from ko_tui.backend.database_log.log import DatabaseLog, read_database_logs
 from ko_tui.backend.finding import Finding
 from ko_tui.backend.history.cause import TERMINATION_SECONDS, FlowUpdate, find_cause
 from ko_tui.backend.history.edited_objects import EditedObjects
+from ko_tui.backend.history.new_service import describe_unwritten, service_creation
 from ko_tui.backend.history.past_state import CLOCK_TOLERANCE, NORTHD, NORTHD_SECONDS, TICK, stop_if_cancelled
 from ko_tui.backend.history.replay import MATCH_TABLES, PastTrace, trace_on_state
 from ko_tui.backend.history.target_ports import container_ports, target_ports
@@ -112,7 +113,7 @@ def connection_history(
     states[-1] = _judge_claimed_port(cluster, plan, states[-1])
     if any(_backends(state.result) for state in states) or _is_unused_cluster_ip(cluster, plan):
         states = list(_judge_target_ports(cluster, _judge_missing_vip(cluster, plan, states)))
-    states = list(_judge_lost_snat(states))
+    states = _since_service_creation(cluster, plan, list(_judge_lost_snat(states)))
     newest_first = _mark_brief_states(_without_first_steps(_join_steps(states)))[::-1]
     inside_pods = interface_findings(cluster, plan) if newest_first[0].works else []
     return ConnectionHistory(newest_first, south_log, inside_pods)
@@ -292,6 +293,28 @@ def _judge_missing_vip(
             yield replace(state, works=False, text=text)
         else:
             yield replace(state, works=None if state.works else state.works)
+
+
+def _since_service_creation(
+    cluster: Cluster, plan: TracePlan, states: list[StateChange]
+) -> list[StateChange]:
+    """Return the states, oldest first. If a Service started without a load balancer, they begin with its creation."""
+    if plan.destination.kind != "service" or cluster.is_past or not any(map(_lacks_balancer, states)):
+        return states
+    is_unwritten = _lacks_balancer(states[-1]) and not any(_backends(state.result) for state in states)
+    if is_unwritten and (text := describe_unwritten(cluster, plan)):
+        states = [*states[:-1], replace(states[-1], text=text)]
+    creation = service_creation(cluster, plan.destination)
+    if creation is None:
+        return states
+    earlier = [state for state in states if state.time < creation.time]
+    if not earlier or not _lacks_balancer(earlier[-1]) or any(_backends(state.result) for state in earlier):
+        return states
+    return [replace(earlier[-1], time=creation.time, causes=[creation], comment=""), *states[len(earlier) :]]
+
+
+def _lacks_balancer(state: StateChange) -> bool:
+    return state.result is not None and state.result.diagnosis.find({"not_balanced"}) is not None
 
 
 def _leaves_ovn(result: TraceResult) -> bool:

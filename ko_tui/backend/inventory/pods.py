@@ -19,6 +19,8 @@ from ko_tui.backend.inventory.port_states import read_states
 from ko_tui.backend.query import Frontend, Query, Result, all_ok, argument, option
 from ko_tui.backend.source import Cancel
 from ko_tui.backend.stale_copies import with_stale_findings
+from ko_tui.backend.status.connections import describe_unread_pods
+from ko_tui.backend.status.pod_addresses import address_states
 from ko_tui.errors import UsageError
 from ko_tui.i18n import english, tr
 
@@ -108,7 +110,7 @@ class Pods(Query[PodsResult], frozen=True):
     def execute(self, cluster: Cluster, cancel: Cancel, frontend: Frontend) -> PodsResult:
         try:
             with frontend.interruptible(tr("stopping; results so far:")):
-                states = self._selected_states(cluster, cancel)
+                states = self._selected_states(cluster, cancel, frontend)
         except EmptySelectionError as error:  # as in kubectl, this is not a failure
             frontend.note(error.what)
             return PodsResult(ok=True)
@@ -123,7 +125,9 @@ class Pods(Query[PodsResult], frozen=True):
             result = PodsResult(groups=[_group_row(group) for group in groups], ok=ok, findings=findings)
         return with_stale_findings(cluster, result, frontend)
 
-    def _selected_states(self, cluster: Cluster, cancel: Cancel) -> list[tuple[Endpoint, Finding]]:
+    def _selected_states(
+        self, cluster: Cluster, cancel: Cancel, frontend: Frontend
+    ) -> list[tuple[Endpoint, Finding]]:
         """Return the selected endpoints with their states, the worst first."""
         namespace = cluster.options.namespace
         endpoints = cluster.inventory(cancel=cancel).endpoints
@@ -138,6 +142,10 @@ class Pods(Query[PodsResult], frozen=True):
                 tr("No pods match {name!r}.", name=self.pods), tr("To list all pods: ko-tui pods")
             )
         states = read_states(cluster, cancel, only={endpoint.key for endpoint in selected})
+        inside, skipped = address_states(cluster, selected, states, cancel)
+        states |= inside
+        if skipped:
+            frontend.note(describe_unread_pods(skipped))
         pairs = [(endpoint, states[endpoint.key]) for endpoint in selected if endpoint.key in states]
         if self.problems:
             pairs = [(endpoint, state) for endpoint, state in pairs if not _is_ok(state)]

@@ -23,6 +23,7 @@ from ko_tui.backend.cluster.endpoints import NODE_PORT, Endpoint
 from ko_tui.backend.cluster.lookup import endpoints_on
 from ko_tui.backend.cluster.port_bindings import MAX_AGE, PortBindings, port_bindings
 from ko_tui.backend.finding import PASSED, RANK, Finding, make_finding
+from ko_tui.backend.guard.modes import STRICT
 from ko_tui.backend.health.connections import PAUSE_FACTOR, limit_to_faulty_nodes
 from ko_tui.backend.health.consequences import Roots, pod_state, unverified_states, without_false_intent
 from ko_tui.backend.health.tracing import deciding_tables, trace_connections
@@ -48,7 +49,8 @@ from ko_tui.i18n import N_
 from ko_tui.ovn.ovsdb.database import Table
 from ko_tui.util.clock import now
 
-HEALTH_MAX_AGE = 60.0  # seconds for which the findings of the status are cached
+HEALTH_MAX_AGE = 9.0  # seconds for which the findings of the status are cached
+STRICT_MAX_AGE = 60.0  # the same in strict mode, where the databases are not followed
 STEP_MAX_AGE = 20.0  # seconds for which the missing step of an endpoint is cached
 LARGE_MAX_AGE = 60.0  # seconds for which the port bindings of a large cluster are cached
 GRACE_SECONDS = 10.0  # the time that a pod may be on its node without a network
@@ -356,11 +358,13 @@ def read_findings(
     cluster: Cluster, facts: NetworkFacts, cancel: Cancel | None = None
 ) -> Iterator[NetworkStates]:
     """Read the findings of the status. An earlier time has none."""
+    before = facts.health
     if not cluster.is_past:
+        max_age = STRICT_MAX_AGE if cluster.options.mode == STRICT else HEALTH_MAX_AGE
         read = partial(_read_health, cluster, facts.nics, cancel)
         try:
             health = cluster.cache.get(
-                ("health", *facts.nics) if facts.nics else "health", read, max_age=HEALTH_MAX_AGE
+                ("health", *facts.nics) if facts.nics else "health", read, max_age=max_age
             )
         except KoError:
             pass  # the states become "could not be read", or show their age
@@ -369,8 +373,9 @@ def read_findings(
                 facts.differences = differences_by_name(health.value)
             facts.health = health.value
             facts.read_at["findings"] = health.taken_at
-    facts.complete = True
-    yield port_states(facts.endpoints, facts)
+    if not facts.complete or facts.health is not before:
+        facts.complete = True
+        yield port_states(facts.endpoints, facts)
 
 
 def _read_health(cluster: Cluster, nics: Sequence[Endpoint], cancel: Cancel | None) -> Health:

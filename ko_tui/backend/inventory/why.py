@@ -24,6 +24,7 @@ from ko_tui.backend.report_result import ReportResult, report_result
 from ko_tui.backend.source import PODS, Cancel
 from ko_tui.backend.status.connections import TARGET_NAMES, TARGET_PHRASES
 from ko_tui.backend.status.object_states.applied_subnets import other_subnet_faults
+from ko_tui.backend.status.pod_addresses import address_states
 from ko_tui.backend.status.pod_interface import check_inside_pod
 from ko_tui.backend.status.pod_network import pod_network
 from ko_tui.backend.trace.query import TraceQuery
@@ -118,10 +119,13 @@ def _with_cluster_flags(cluster: Cluster, finding: Finding) -> Finding:
 
 def _worst_pod(cluster: Cluster, name: str, cancel: Cancel, frontend: Frontend) -> str:
     """Return the key of a workload's pod with the most serious problem; "" if the name is not that of a workload."""
-    keys = [pod.key for pod in workload_pods(cluster, name, cluster.default_namespace)]
+    pods = workload_pods(cluster, name, cluster.default_namespace)
+    keys = [pod.key for pod in pods]
     if len(keys) < 2:
         return "".join(keys)
     states = read_states(cluster, cancel, only=set(keys))
+    inside, _ = address_states(cluster, pods, states, cancel)
+    states |= inside
     worst = min(keys, key=lambda key: RANK[states[key].severity if key in states else Severity.UNKNOWN])
     if worst in states and states[worst].severity in PASSED:
         frontend.note(

@@ -46,6 +46,7 @@ from ko_tui.backend.status.nodes import (
 )
 from ko_tui.backend.status.object_states.collect import add_object_states
 from ko_tui.backend.status.placement import read_omitted_nodes
+from ko_tui.backend.status.pod_addresses import POD_ADDRESSES, add_address_faults
 from ko_tui.backend.status.ports import add_port_faults, disabled_ports
 from ko_tui.backend.status.raft_rules import check_raft
 from ko_tui.backend.status.raft_state import is_unknown
@@ -82,6 +83,7 @@ def collect_health(
     subnet: str = "",
     packets: bool = False,
     logs: bool = True,
+    inside_pods: bool = False,
     cancel: Cancel | None = None,
 ) -> Health:
     """Return the current state with its findings. Parts that could not be read are in ``Health.unread``.
@@ -89,8 +91,8 @@ def collect_health(
     ``deep`` also runs commands on ``all_nodes``, or on those that ``schedule.py`` chooses.
     ``nodes`` limits the state to these nodes, however many, and the control plane; ``subnet`` then also leaves out
     other subnets. ``packets`` reads only what packets pass through. ``logs`` reads the logs of the nodes. A status
-    that is ``repeated``, as each of an open screen is, follows the databases and keeps earlier results. Raises
-    KoError if the cluster is unreachable.
+    that is ``repeated``, as each of an open screen is, follows the databases and keeps earlier results.
+    ``inside_pods`` reads the pods that ``pod_addresses.py`` chooses. Raises KoError if the cluster is unreachable.
     """
     health = Health(time.time(), cluster.namespace, central_namespace=cluster.central_namespace)
     is_scheduled = deep and cluster.live and not (nodes or all_nodes)
@@ -141,6 +143,10 @@ def collect_health(
             _read_parts([speakers], health, cancel)
 
     _read_parts([_Part("", read_others), _Part(CHASSIS, read_nodes)], health, None)
+    if inside_pods and cluster.live:
+        _read_parts(
+            [_Part(POD_ADDRESSES, partial(add_address_faults, cluster, health, cancel))], health, cancel
+        )
     if not packets:  # last, since they depend on the faults of pods and on the comparison
         last = [_Part("EndpointSlices", partial(add_lost_endpoints, cluster, health, cancel))]
         if deep and not nodes:

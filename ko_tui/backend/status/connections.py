@@ -134,6 +134,13 @@ def describe_counts(check: TargetCheck) -> str:
     return join(", ", (text for count, text in counts if count))
 
 
+def describe_unread_pods(count: int | None) -> str:
+    """Return the note that the inside of ``count`` pods was not read; None stands for all."""
+    if count is None:
+        return tr("Addresses inside pods were not read.")
+    return tr("Addresses inside pods: {count:,} not read. To check a pod: ko-tui why POD", count=count)
+
+
 def _unknown_count(check: TargetCheck) -> str:
     count = tr("{count:,} unknown", count=check.unknown)
     if not check.first_unknown:

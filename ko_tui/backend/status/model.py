@@ -298,6 +298,7 @@ class Health(Struct):
     findings: list[Finding] = field(default_factory=list)
     unread: dict[str, str] = field(default_factory=dict)  # the English name of a part -> why it was not read
     not_queried: int = 0  # nodes on which no command ran, because the cluster is large
+    pods_not_read: int | None = None  # running pods whose addresses were not read inside them; None for all
     doubt: str = ""  # why the copy of a database, which an open screen reads, may be stale
     oldest_seconds: float = (
         0.0  # the age of the oldest result of a command; an open screen renews them in turns

@@ -43,14 +43,19 @@ def check_inside_pod(cluster: Cluster, nics: Sequence[Endpoint], *, with_route: 
         item = whole_object(cluster.source, PODS, pod.namespace, pod.name)
         if item.spec.get("runtimeClassName") or not (netns := _network_namespace(cluster, pod)):
             return []
-        argv = ("nsenter", f"--net={netns}", "ip", "addr", "show")
-        listing = require_success(cluster.run(cluster.cni(pod.node), argv, timeout=8)).stdout
-        step = compare_interfaces(listing, nics)
+        step = read_interfaces(cluster, nics, netns)
         if with_route and step.severity is Severity.OK and _needs_default_route(cluster, item, pod):
             return [step, *_check_default_route(cluster, pod, netns)]
     except KoError as error:
         return [unread(tr("Addresses inside the pod"), error.what, error.next_step)]
     return [step]
+
+
+def read_interfaces(cluster: Cluster, nics: Sequence[Endpoint], netns: str) -> Finding:
+    """Return :func:`compare_interfaces` for a pod's network namespace, with one exec. Raises KoError."""
+    argv = ("nsenter", f"--net={netns}", "ip", "addr", "show")
+    listing = require_success(cluster.run(cluster.cni(nics[0].node), argv, timeout=8)).stdout
+    return compare_interfaces(listing, nics)
 
 
 def _network_namespace(cluster: Cluster, pod: Endpoint) -> str:

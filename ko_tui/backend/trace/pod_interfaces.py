@@ -9,7 +9,7 @@ from msgspec.structs import replace
 from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.endpoints import Endpoint
 from ko_tui.backend.cluster.packet_findings import verdict_finding
-from ko_tui.backend.diagnosis.model import NextStep
+from ko_tui.backend.diagnosis.model import POD_INTERFACE, NextStep
 from ko_tui.backend.finding import PASSED, Finding, Severity
 from ko_tui.backend.status.pod_interface import check_inside_pod
 from ko_tui.backend.trace.model import TracePlan, TraceResult
@@ -21,7 +21,7 @@ def with_pod_interfaces(cluster: Cluster, result: TraceResult) -> TraceResult:
     """Return the trace of a working connection with its :func:`interface_findings`; any other trace as it is."""
     if not result.works:
         return result
-    for finding in interface_findings(cluster, result.plan):
+    for finding in reversed(interface_findings(cluster, result.plan)):  # the sender's fault decides
         result = _with_note(result, finding) if finding.verdict is None else _with_fault(result, finding)
     return result
 
@@ -35,17 +35,20 @@ def interface_findings(cluster: Cluster, plan: TracePlan) -> list[Finding]:
         return []
     ends = ((plan.source, plan.packet.ip_src), (plan.destination, plan.packet.ip_dst))
     pods = [replace(pod, ips=(address,)) for pod, address in ends if pod.kind == "pod" and address in pod.ips]
-    return list(filter(None, cluster.pool.map(partial(_check_pod, cluster), pods)))
+    return list(filter(None, cluster.pool.map(partial(_check_pod, cluster, plan), pods)))
 
 
-def _check_pod(cluster: Cluster, pod: Endpoint) -> Finding | None:
+def _check_pod(cluster: Cluster, plan: TracePlan, pod: Endpoint) -> Finding | None:
     step = next(iter(check_inside_pod(cluster, [pod], with_route=False)), None)
     if step is None or step.severity in PASSED:
         return None
-    title = tr("{pod}: {cause}", pod=pod.key, cause=tr("{text}.", text=step.title))
     if step.severity is Severity.UNKNOWN:
+        title = tr("The addresses inside {pod} could not be read: {why}", pod=pod.key, why=step.evidence)
         return replace(step, title=title, object=pod.key)
-    return replace(verdict_finding("pod_interface", Verdict.DROPPED, title, step.next_step), object=pod.key)
+    title = tr("{pod}: {cause}", pod=pod.key, cause=tr("{text}.", text=step.title))
+    is_sender = pod.key == plan.source.key
+    fault = verdict_finding(POD_INTERFACE, Verdict.DROPPED, title, step.next_step, is_sender=is_sender)
+    return replace(fault, object=pod.key)
 
 
 def _with_note(result: TraceResult, note: Finding) -> TraceResult:
@@ -55,4 +58,6 @@ def _with_note(result: TraceResult, note: Finding) -> TraceResult:
 
 def _with_fault(result: TraceResult, fault: Finding) -> TraceResult:
     diagnosis = replace(result.packet_diagnosis, next_steps=(NextStep(fault.key, fault.next_step),))
+    if fault.facts["is_sender"]:  # the packet never leaves its node
+        result = replace(result, flows=replace(result.flows, nodes=result.flows.nodes[:1]), continued=None)
     return replace(result, packet_diagnosis=diagnosis, return_path=None).with_verdict(fault)

@@ -60,7 +60,8 @@ def connection_history_lines(history: ConnectionHistory, now: float) -> list[Lin
         for state in period:
             lines += state_change_lines(state, now)
         end = oldest.time
-    if len(history.states) == 1 and history.states[0].works is False:
+    is_new_service = any(cause.object.kind == "Service" for cause in history.states[0].causes)
+    if len(history.states) == 1 and (history.states[0].works is False or is_new_service):
         lines += text_lines(tr("OVN's handling of this connection has not changed since then."))
     elif len(history.states) == 1 and history.works is not False:
         lines += text_lines(

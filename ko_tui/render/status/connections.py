@@ -2,7 +2,13 @@
 
 from __future__ import annotations
 
-from ko_tui.backend.status.connections import TARGET_NAMES, PodConnections, TargetCheck, describe_counts
+from ko_tui.backend.status.connections import (
+    TARGET_NAMES,
+    PodConnections,
+    TargetCheck,
+    describe_counts,
+    describe_unread_pods,
+)
 from ko_tui.i18n import tr
 from ko_tui.render.folding import wrapped
 from ko_tui.render.lines import Line, padded, section
@@ -17,7 +23,9 @@ def check_state(check: TargetCheck) -> str:
     return "ok" if check.reached else "info"
 
 
-def connection_lines(connections: PodConnections | None, width: int) -> list[Line]:
+def connection_lines(
+    connections: PodConnections | None, width: int, pods_not_read: int | None = 0
+) -> list[Line]:
     """Return the section with a line for each target, or with why none was traced."""
     if connections is None or connections.is_error:  # an error is among the parts that were not read
         return []
@@ -35,6 +43,9 @@ def connection_lines(connections: PodConnections | None, width: int) -> list[Lin
             tr("Gateways, DNS and the API server were not checked: {why}", why=connections.not_checked)
         )
         lines += [[(f" {row}", "dim")] for row in wrapped(text, max(20, width - 2))]
+    if pods_not_read != 0:
+        rows = wrapped(describe_unread_pods(pods_not_read), max(20, width - 2))
+        lines += [[(f" {row}", "dim")] for row in rows]
     return section(tr(" CONNECTIONS FROM PODS"), lines)
 
 

@@ -77,7 +77,7 @@ def health_sections(
         "findings": [line for finding in health.findings for line in finding_lines(finding, width)],
         "unread": [line for text in health.partial for line in _unread_lines(text, width)],
         "comparison": [line for note in drift_notes(health) for line in (BLANK, *_note_lines(note, width))],
-        "connections": connection_lines(health.connections, width),
+        "connections": connection_lines(health.connections, width, health.pods_not_read),
         "databases": database_table(health, width),
         "control": _component_table(health),
         "nodes": _node_table(health, width),

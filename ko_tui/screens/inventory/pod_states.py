@@ -21,7 +21,7 @@ if TYPE_CHECKING:
     from ko_tui.backend.source import Cancel
 
 # The parts that decide a state, in the order of their first reading, with the seconds between two readings.
-INTERVALS = {"ports": 0.5, "findings": 60.0, "connections": 1.0}
+INTERVALS = {"ports": 0.5, "findings": 10.0, "connections": 1.0}
 RETRY_SECONDS = 60.0
 
 
