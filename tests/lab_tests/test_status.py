@@ -441,15 +441,13 @@ def test_an_active_northd_that_hangs(broken: RunningLab) -> None:
 
 @pytest.mark.slow
 def test_a_pod_without_a_logical_port(broken: RunningLab) -> None:
-    cluster = broken.cluster
-    port = ("--columns=addresses", "--bare", "list", "Logical_Switch_Port", "hostile.default")
-    addresses = cluster.nbctl(*port).strip()
-    cluster.nbctl("lsp-del", "hostile.default")
-    health = health_when(broken, lambda h: "port.missing" in keys(h))
-    assert health.findings[0].title == "default/hostile has no logical port in OVN"
-    cluster.nbctl(
-        "lsp-add", "ovn-default", "hostile.default", "--", "lsp-set-addresses", "hostile.default", addresses
-    )
+    nbctl = broken.cluster.nbctl
+    nbctl("set", "Logical_Switch_Port", "hostile.default", "name=renamed")  # it stays in its port groups
+    try:
+        health = health_when(broken, lambda h: "drift.port_missing" in keys(h))
+    finally:
+        nbctl("set", "Logical_Switch_Port", "renamed", "name=hostile.default")
+    assert any(item.title.startswith("Pod default/hostile has no logical port") for item in health.findings)
     health_when(broken, lambda h: not keys(h))
 
 
