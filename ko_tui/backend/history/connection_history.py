@@ -360,7 +360,8 @@ def _has_same_change(state: StateChange, previous: StateChange) -> bool:
         return False
     cause = state.causes[-1]
     earlier = previous.causes[-1]
-    return (cause.object, cause.first) == (earlier.object, earlier.first)
+    # A change of several transactions can be found again from a later one of them.
+    return cause.object == earlier.object and earlier.first <= cause.first <= earlier.number
 
 
 def _mark_brief_states(states: Sequence[StateChange]) -> list[StateChange]:

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from msgspec.structs import replace
+
 from ko_tui.backend.history.connection_history import StateChange, _join_steps, _without_first_steps
 from ko_tui.ovn.explain.changes import ObjectChange
 from ko_tui.ovn.object_ref import ObjectRef
@@ -38,3 +40,11 @@ def test_a_change_is_listed_only_with_the_outcome_that_it_altered() -> None:
     ]
     assert [kept.time for kept in _without_first_steps(states)] == [1, 3, 4, 5]
     assert _without_first_steps(states[:1]) == states[:1]
+
+
+def test_endpoints_that_leave_one_by_one_are_listed_only_with_the_outage() -> None:
+    service = ObjectRef("Service", "front", namespace="apps")
+    both = ObjectChange(first=7, number=8, time=2, object=service, commands=[])
+    one_left = StateChange(2, True, "one endpoint", None, causes=[both])
+    none_left = StateChange(3, False, "no endpoint", None, causes=[replace(both, first=8)])
+    assert [kept.time for kept in _without_first_steps([state(1, True, 5), one_left, none_left])] == [1, 3]
