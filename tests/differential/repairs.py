@@ -38,7 +38,7 @@ from ko_tui.ovn.ovsdb.database import Database
 from ko_tui.ovn.ovsdb.file import loads
 from tests.lab.places import LabFailed
 from tests.lab.running import RunningLab
-from tests.lab.topology import EIP, EXTERNAL_GATEWAY, LISTENERS, PODS, SERVICES
+from tests.lab.topology import EIP, EXTERNAL_GATEWAY, LISTENERS, NAT_POLICY_ROUTES, PODS, SERVICES
 from tests.unit.made_faults import (
     HALF_PEERED,
     NO_SNAT,
@@ -108,7 +108,7 @@ def random_fault(random: Random) -> tuple[str, Fault]:
         "private subnet": applied("Subnet", {"name": pod.subnet}, private=True),
         "subnet ACL": applied("Subnet", {"name": pod.subnet}, acls=[acl]),
         "SecurityGroup": applied("SecurityGroup", {"name": "sg1"}, ingressRules=[], egressRules=[]),
-        "policy route": applied("Vpc", {"name": "ovn-cluster"}, policyRoutes=[route]),
+        "policy route": applied("Vpc", {"name": "ovn-cluster"}, policyRoutes=[*NAT_POLICY_ROUTES, route]),
         "selector": applied("Service", {"name": "web"}, selector=labels),
         "Service port": applied("Service", {"name": "web"}, ports=[{"port": 81, "targetPort": 8080}]),
         "label": applied("Pod", {"name": "client", "labels": {"role": "guest"}}),

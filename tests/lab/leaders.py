@@ -15,8 +15,8 @@ from typing import Literal
 from tests.lab.api.server import ApiServer
 from tests.lab.api.status import ApiError
 from tests.lab.api.store import Entry, Object, at
-from tests.lab.objects.services import LEADER_SERVICES, endpoint, slice_name
-from tests.lab.topology import NAMESPACE
+from tests.lab.objects.services import endpoint, slice_name
+from tests.lab.topology import LEADER_SERVICES, NAMESPACE
 
 Role = Literal["nb", "sb", "northd"]
 ROLES: tuple[Role, ...] = ("nb", "sb", "northd")

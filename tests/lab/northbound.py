@@ -1,18 +1,22 @@
 """The northbound database as kube-ovn-controller writes it, as one transaction of ovn-nbctl.
 
 Names, external_ids and priorities are those of Kube-OVN 1.12 to 1.16 (pkg/controller, pkg/ovs).
-``python -m tests.lab.kube_ovn.model_rows`` lists where the real controller writes other rows.
+``tests/lab_tests/test_model_rows.py`` compares the rows with those of the real controller.
 """
 
 from __future__ import annotations
 
 from tests.lab import northbound_rules
 from tests.lab.topology import (
+    API_SERVER_PORT,
+    API_SERVICE_IP,
     DEFAULT_VPC,
     EIP,
     EIP_TARGET,
     EXTERNAL_GATEWAY,
     GATEWAY_NODE,
+    LEADER_SERVICES,
+    NAT_SOURCES,
     NODES,
     PODS,
     SERVICES,
@@ -29,13 +33,15 @@ from tests.lab.topology import (
 from tests.lab.transaction import Transaction, kube_ovn
 
 MTU = 1400
+# Set by ovn-central's start script (dist/images/start-db.sh), not by the controller.
+CENTRAL_OPTIONS = {"northd_probe_interval": "5000", "use_logical_dp_groups": "true"}
 
 
 def argv() -> list[str]:
     """The words after ``ovn-nbctl`` that make everything."""
     t = Transaction()
     options = {
-        "northd_probe_interval": "5000", "use_logical_dp_groups": "true", "use_ct_inv_match": "false",
+        **CENTRAL_OPTIONS, "use_ct_inv_match": "false",
         "ls_dnat_mod_dl_dst": "true", "ls_ct_skip_dst_lport_ips": "true",
     }  # fmt: skip
     t.set("NB_Global", ".", options=options)
@@ -53,7 +59,6 @@ def argv() -> list[str]:
     northbound_rules.add(t)
     _load_balancers(t)
     _dhcp(t)
-    _qos(t)
     _nat(t)
     return t.argv()
 
@@ -78,7 +83,7 @@ def _switch(t: Transaction, s: Subnet) -> None:
             options={"network_name": s.localnet}, external_ids=kube_ovn(ls=s.name),
         )  # fmt: skip
         if s.vlan:
-            t.set("Logical_Switch_Port", name, tag=s.vlan)
+            t.set("Logical_Switch_Port", name, tag=s.vlan, external_ids={"ipv4_network": s.cidrs[0]})
             from tests.lab.release import RELEASE  # it runs ovn-nbctl, which unit tests may not
 
             if RELEASE >= "26.09":  # its ovn-northd erases a tag without a request
@@ -104,7 +109,7 @@ def _port(
 
 
 def _pod(t: Transaction, p: Pod) -> None:
-    ids = {"pod": p.key}
+    ids = {"pod": f"{p.namespace}/{p.vm or p.name}"}
     if p.security_groups:
         ids["security_groups"] = "/".join(p.security_groups)
         ids |= {f"associated_sg_{group}": "true" for group in p.security_groups}
@@ -122,8 +127,11 @@ def _routes(t: Transaction) -> None:
             "Logical_Router_Static_Route", ("Logical_Router", DEFAULT_VPC, "static_routes"),
             ip_prefix=prefix, nexthop=gateway, policy="dst-ip", external_ids=kube_ovn(),
         )  # fmt: skip
-    for source in (subnet(SNAT_SUBNET).cidrs[0], EIP_TARGET):
-        t.do("--policy=src-ip", "lr-route-add", DEFAULT_VPC, source, EXTERNAL_GATEWAY)
+    for source in NAT_SOURCES:
+        t.create(
+            "Logical_Router_Static_Route", ("Logical_Router", DEFAULT_VPC, "static_routes"),
+            ip_prefix=source, nexthop=EXTERNAL_GATEWAY, policy="src-ip", external_ids=kube_ovn(),
+        )  # fmt: skip
 
 
 def _load_balancers(t: Transaction) -> None:
@@ -144,19 +152,19 @@ def _load_balancers(t: Transaction) -> None:
             vips = _vips(protocol, session=False) if default else {}
             references.append(t.create("Load_Balancer", name=plain, protocol=protocol, vips=vips))
             vips = _vips(protocol, session=True) if default else {}
-            affinity = {"affinity_timeout": "10800"}
+            affinity = {"options": {"affinity_timeout": "10800"}, "selection_fields": ["ip_src"]}
             references.append(
-                t.create("Load_Balancer", name=session, protocol=protocol, vips=vips, options=affinity)
+                t.create("Load_Balancer", name=session, protocol=protocol, vips=vips, **affinity)
             )
         for switch in switches:
             t.do("add", "Logical_Switch", switch, "load_balancer", *references)
 
 
 def _vips(protocol: str, *, session: bool) -> dict[str, str]:
-    vips = {}
+    vips = _host_vips() if protocol == "tcp" and not session else {}
     for service in SERVICES:
         for port in service.ports:
-            if port.protocol.lower() != protocol or service.session != session:
+            if port.protocol.lower() != protocol or service.session != session or not service.backends:
                 continue
             for vip in service.ips:
                 backends = [
@@ -164,6 +172,13 @@ def _vips(protocol: str, *, session: bool) -> dict[str, str]:
                 ]
                 vips[_end(vip, port.port)] = ",".join(_end(backend, port.target) for backend in backends)
     return vips
+
+
+def _host_vips() -> dict[str, str]:
+    """Return the VIPs with a backend on a node's network. They do not follow a change of leader."""
+    host = NODES[0].ip
+    vips = {_end(vip, port): _end(host, port) for vip, port, _ in LEADER_SERVICES.values()}
+    return {_end(API_SERVICE_IP, 443): _end(host, API_SERVER_PORT), **vips}
 
 
 def _end(address: str, port: int) -> str:
@@ -185,12 +200,12 @@ def _dhcp(t: Transaction) -> None:
                 t.do("set", "Logical_Switch_Port", p.lsp, f"dhcpv4_options={row}")
 
 
-def _qos(t: Transaction) -> None:
-    port = pod("default/server").lsp
-    t.do("qos-add", "ovn-default", "from-lport", "100", f'inport == "{port}"', "dscp=10")
-
-
 def _nat(t: Transaction) -> None:
     t.do("lrp-set-gateway-chassis", subnet("ovn-external").lrp, node(GATEWAY_NODE).chassis, "100")
-    t.do("lr-nat-add", DEFAULT_VPC, "snat", SNAT_ADDRESS, subnet(SNAT_SUBNET).cidrs[0])
-    t.do("lr-nat-add", DEFAULT_VPC, "dnat_and_snat", EIP, EIP_TARGET)
+    router = ("Logical_Router", DEFAULT_VPC, "nat")
+    t.create("NAT", router, type="snat", external_ip=SNAT_ADDRESS, logical_ip=subnet(SNAT_SUBNET).cidrs[0])
+    target = next(p for p in PODS if EIP_TARGET in p.ips)
+    t.create(
+        "NAT", router, type="dnat_and_snat", external_ip=EIP, logical_ip=EIP_TARGET, logical_port=target.lsp,
+        external_mac=target.mac, options={"stateless": "false"},
+    )  # fmt: skip

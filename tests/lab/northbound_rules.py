@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from tests.lab.topology import (
     DEFAULT_VPC,
-    EIP_TARGET,
+    NAT_POLICY_ROUTES,
     NODES,
     PODS,
     POLICIES,
@@ -34,6 +34,8 @@ def add(t: Transaction) -> None:
     for s in SUBNETS:
         for cidr in () if s.localnet else s.cidrs:
             _route(t, 31000, f"{_ip(cidr)}.dst == {cidr}", (), s.vpc, subnet=s.name)
+    for route in NAT_POLICY_ROUTES:
+        _route(t, route["priority"], route["match"], ())
     for node in NODES:
         ids = {"node": node.name, "address-family": "4"}
         _route(t, 30000, f"ip4.dst == {node.ip}", (node.join4,), **ids)
@@ -112,10 +114,10 @@ def _node_group(t: Transaction, node: Node) -> None:
 
 
 def _subnet_on_node(t: Transaction, s: Subnet, node: Node) -> None:
-    """The pods of a subnet on a node leave the cluster through that node; those with an address outside do not."""
+    """The pods of a subnet on a node leave the cluster through that node."""
     group = f"{dotted(s.name)}.{dotted(node.name)}"
     here = [p for p in PODS if p.real and p.node == node.name]
-    ports = [p.lsp for p in here if p.subnet == s.name and EIP_TARGET not in p.ips and not s.outside]
+    ports = [p.lsp for p in here if p.subnet == s.name]
     ports += [p.nic_lsp(nic) for p in here for nic in p.nics if nic.subnet == s.name]
     _group(t, group, ports, subnet=s.name, node=node.name, np=f"{s.name}/{node.name}")
     for cidr in s.cidrs:

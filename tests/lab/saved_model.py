@@ -29,6 +29,7 @@ from tests.lab.cluster import Lab
 from tests.lab.places import until
 from tests.lab.running import RunningLab
 from tests.lab.topology import PODS
+from tests.lab.vips import EMPTY_VIP, LOAD_BALANCER, vip_without_backends
 
 PORT, NODE = "tenant-b.vpc2", "kube-ovn-worker2"
 
@@ -44,8 +45,6 @@ def write_cni_logs(lab: Lab) -> None:
         file.write_text("".join(lines))
 
 
-VIP = "10.96.0.102:80"  # of svc/default/empty
-LOAD_BALANCER = "cluster-tcp-loadbalancer"
 POD, KEY = "report-1.default", "default/report-1"
 STORY = (
     (
@@ -55,7 +54,7 @@ STORY = (
     ("09:31:05", ("lsp-del", POD)),
     ("11:40:18", ("lr-route-add", "ovn-cluster", "10.99.0.0/16", "100.64.0.2")),
     ("11:52:51", ("lr-route-del", "ovn-cluster", "10.99.0.0/16")),
-    ("14:03:22", ("set", "Load_Balancer", LOAD_BALANCER, f'vips:"{VIP}"=""')),
+    ("14:03:22", ("set", "Load_Balancer", LOAD_BALANCER, f'vips:"{EMPTY_VIP}"=""')),
 )
 """What was done on the day before the snapshot, in UTC: times, and commands of ovn-nbctl."""
 
@@ -66,7 +65,9 @@ def add_history(file: Path) -> None:
     day = datetime.fromisoformat(session.info.taken_at) - timedelta(days=1)
     began: list[tuple[float, float]] = []  # when a step was made, and when it is said to have been
     with OvnCopy(session) as copy:
-        copy.nbctl(("set", "Load_Balancer", LOAD_BALANCER, f'vips:"{VIP}"="10.16.0.12:8080,10.16.0.13:8080"'))
+        copy.nbctl(
+            ("set", "Load_Balancer", LOAD_BALANCER, f'vips:"{EMPTY_VIP}"="10.16.0.12:8080,10.16.0.13:8080"')
+        )
         for schema in SCHEMA.values():
             control = ("ovn-appctl", "-t", f"{copy._directory}/db.ctl", "ovsdb-server/compact", schema)
             subprocess.run(control, check=True)
@@ -128,7 +129,7 @@ def _dated(log: bytes, began: Sequence[tuple[float, float]], names: Mapping[str,
 
 
 def main(file: str) -> int:
-    with RunningLab() as lab:
+    with RunningLab() as lab, vip_without_backends(lab.cluster):
         switch, cluster = lab.cluster.node_place(NODE), lab.cluster
         find = ("ovs-vsctl", "--bare", "--columns=name", "find", "Interface", f"external_ids:iface-id={PORT}")
         switch.run(

@@ -55,7 +55,6 @@ class Subnet:
     provider: str = "ovn"
     dhcp: bool = False
     localnet: str = ""  # physical network name
-    outside: bool = False  # its pods leave the cluster through the external switch
 
     @property
     def lrp(self) -> str:
@@ -201,7 +200,7 @@ CONTROL, WORKER, WORKER2 = (node.name for node in NODES)
 SUBNETS = (
     Subnet("ovn-default", ("10.16.0.0/16", "fd00:10:16::/112"), ("10.16.0.1", "fd00:10:16::1")),
     Subnet("join", ("100.64.0.0/16", "fd00:100:64::/112"), ("100.64.0.1", "fd00:100:64::1")),
-    Subnet("dhcp-net", ("10.17.0.0/16",), ("10.17.0.1",), dhcp=True, outside=True),
+    Subnet("dhcp-net", ("10.17.0.0/16",), ("10.17.0.1",), dhcp=True),
     Subnet("attach-net", ("10.20.0.0/16",), ("10.20.0.1",), provider="net1.default.ovn"),
     Subnet("vpc2-net", ("10.16.0.0/16",), ("10.16.0.1",), vpc="vpc2"),
     Subnet("vlan100", ("192.168.100.0/24",), ("192.168.100.1",), vlan=100, localnet="provider"),
@@ -212,6 +211,11 @@ SNAT_ADDRESS = "203.0.113.254"
 EIP, EIP_TARGET = "203.0.113.10", "10.16.0.12"
 SNAT_SUBNET = "dhcp-net"
 GATEWAY_NODE = WORKER2
+NAT_SOURCES = ("10.17.0.0/16", EIP_TARGET)
+# The policy routes of the default Vpc. Without them, the distributed gateway (29000) sends these sources to their node.
+NAT_POLICY_ROUTES = tuple(
+    {"priority": 29050, "match": f"ip4.src == {source}", "action": "allow"} for source in NAT_SOURCES
+)
 
 PODS = (
     Pod(
@@ -328,7 +332,13 @@ SERVICES = (
         session=True,
     ),
 )
-
+# Services with an endpoint on a node's network. The first node runs the API server, and leads in a new lab.
+API_SERVICE_IP, API_SERVER_PORT = "10.96.0.1", 6443
+LEADER_SERVICES = {
+    "ovn-nb": ("10.96.0.21", 6641, "ovn-nb-leader"),
+    "ovn-sb": ("10.96.0.22", 6642, "ovn-sb-leader"),
+    "ovn-northd": ("10.96.0.23", 6643, "ovn-northd-leader"),
+}
 
 POLICIES = (NetworkPolicy("np1", "prod", {"app": "api"}, "default", {"role": "client"}, "TCP", 80),)
 SECURITY_GROUPS = (

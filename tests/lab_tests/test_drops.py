@@ -17,6 +17,7 @@ from tests.lab.cluster import Lab
 from tests.lab.places import LabFailed, until
 from tests.lab.release import stage
 from tests.lab.running import RunningLab
+from tests.lab.vips import vip_without_backends
 from tests.lab_tests.command_line import CommandLine
 
 pytestmark = pytest.mark.lab
@@ -108,7 +109,7 @@ def more_rules(lab_cluster: Lab) -> Iterator[None]:
 
 @contextlib.contextmanager
 def rules(lab_cluster: Lab) -> Iterator[None]:
-    """A policy for what goes out and an ACL of a subnet, as Kube-OVN writes them."""
+    """Add an egress policy and subnet ACLs as Kube-OVN writes them, and a VIP without backends."""
     group, match = "no.way.out.default", "ip4.src == 10.16.0.31 && ip4.dst == 10.16.0.32"
     rejected = "ip4.src == 10.16.0.31 && ip4.dst == 10.16.0.13"
     lab_cluster.nbctl(
@@ -120,7 +121,8 @@ def rules(lab_cluster: Lab) -> Iterator[None]:
     lab_cluster.sync()
     # A switch in userspace drops what it would send to a tunnel whose neighbour it is still learning.
     assert lab_cluster.ping("default/client", "10.16.0.12")
-    yield
+    with vip_without_backends(lab_cluster):
+        yield
     lab_cluster.nbctl("pg-del", group, "--", "acl-del", "ovn-default", "to-lport", "1100", match,
                        "--", "acl-del", "ovn-default", "to-lport", "1100", rejected)  # fmt: skip
     lab_cluster.sync()

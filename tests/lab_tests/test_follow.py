@@ -27,7 +27,7 @@ from ko_tui.render.lines import plain
 from tests.lab.cluster import Lab
 from tests.lab.places import run, until
 from tests.lab.running import RunningLab
-from tests.lab.topology import WORKER, WORKER2, node
+from tests.lab.topology import WORKER, WORKER2, mac, node
 from tests.lab_tests.command_line import CommandLine
 from tests.screens.conftest import Driven
 
@@ -100,7 +100,8 @@ def unready_eip(lab: RunningLab) -> Iterator[None]:
     ready(False)
     yield
     ready(True)
-    nbctl(lab.cluster, "lr-nat-add", "ovn-cluster", "dnat_and_snat", "203.0.113.10", "10.16.0.12")
+    port = ("web-0.default", mac("web-0.default"))
+    nbctl(lab.cluster, "lr-nat-add", "ovn-cluster", "dnat_and_snat", "203.0.113.10", "10.16.0.12", *port)
 
 
 @contextlib.contextmanager

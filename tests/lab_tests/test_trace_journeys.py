@@ -15,6 +15,7 @@ from ko_tui.ovn.output.ovn_trace import parse
 from ko_tui.ovn.verdict import Verdict
 from tests.lab.places import until
 from tests.lab.running import RunningLab
+from tests.lab.vips import vip_without_backends
 from tests.rendered import holds_lines
 
 pytestmark = pytest.mark.lab
@@ -30,7 +31,8 @@ def session(running_lab: RunningLab) -> Iterator[Session]:
         "the MAC binding",
     )
     found = open_session(SessionOptions(kubeconfig=str(running_lab.kubeconfig), context="admin"))
-    yield found
+    with vip_without_backends(running_lab.cluster):
+        yield found
     found.close()
 
 

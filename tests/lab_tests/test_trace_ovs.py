@@ -26,6 +26,7 @@ from ko_tui.ovn.verdict import Verdict
 from tests.lab.cluster import Lab
 from tests.lab.places import until
 from tests.lab.running import RunningLab
+from tests.lab.vips import vip_without_backends
 from tests.rendered import holds_lookups
 from tests.saved import open_model
 
@@ -35,7 +36,8 @@ pytestmark = pytest.mark.lab
 @pytest.fixture(scope="module")
 def session(running_lab: RunningLab) -> Iterator[Session]:
     found = open_session(SessionOptions(kubeconfig=str(running_lab.kubeconfig), context="admin"))
-    yield found
+    with vip_without_backends(running_lab.cluster):
+        yield found
     found.close()
 
 

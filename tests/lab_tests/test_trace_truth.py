@@ -141,7 +141,7 @@ def test_a_ping_does_what_the_trace_says_or_the_trace_says_why_not(
         "default/client 203.0.113.10 tcp 8080",  # a floating address, by way of the node
         "default/dhcp-pod 203.0.113.10 tcp 8080",
         "default/client 10.96.0.100 tcp 81",  # the Service does not have this port
-        "default/client svc/default/kubernetes tcp 443",  # no load balancer has it
+        "default/client svc/default/empty tcp 80",  # no load balancer has it
         "node//kube-ovn-worker default/multi@net1 icmp",
     ],
 )

@@ -13,6 +13,7 @@ from tests.lab.topology import (
     EIP_TARGET,
     EXTERNAL_GATEWAY,
     GATEWAY_NODE,
+    NAT_POLICY_ROUTES,
     NODES,
     PODS,
     SNAT_ADDRESS,
@@ -81,7 +82,8 @@ def _vpc(made: Made, name: str) -> None:
         "tcpLoadBalancer": "cluster-tcp-loadbalancer" if default else f"vpc-{name}-tcp-load",
         "udpLoadBalancer": "cluster-udp-loadbalancer" if default else f"vpc-{name}-udp-load",
     }  # fmt: skip
-    spec: Object = {"enableExternal": True} if default else {"namespaces": [name]}
+    routes = [dict(route) for route in NAT_POLICY_ROUTES]
+    spec: Object = {"enableExternal": True, "policyRoutes": routes} if default else {"namespaces": [name]}
     made.add(new(VERSION, "Vpc", name, spec=spec, status=status))
 
 

@@ -5,13 +5,15 @@ from __future__ import annotations
 from collections.abc import Sequence
 
 from tests.lab.objects.made import Made, Object, new
-from tests.lab.topology import NAMESPACE, SERVICES, pod
-
-LEADER_SERVICES = {
-    "ovn-nb": ("10.96.0.21", 6641, "ovn-nb-leader"),
-    "ovn-sb": ("10.96.0.22", 6642, "ovn-sb-leader"),
-    "ovn-northd": ("10.96.0.23", 6643, "ovn-northd-leader"),
-}
+from tests.lab.topology import (
+    API_SERVER_PORT,
+    API_SERVICE_IP,
+    LEADER_SERVICES,
+    NAMESPACE,
+    NODES,
+    SERVICES,
+    pod,
+)
 
 
 def add(made: Made) -> None:
@@ -39,8 +41,11 @@ def add(made: Made) -> None:
             ]
             slice_ports = [{"name": p.name, "protocol": p.protocol, "port": p.target} for p in service.ports]
             made.add(endpoint_slice(service.name, service.namespace, family, slice_ports, endpoints))
-    api = [{"name": "https", "protocol": "TCP", "port": 443, "targetPort": 6443}]
-    made.add(service_object("kubernetes", "default", ("10.96.0.1",), api, {}))
+    api = [{"name": "https", "protocol": "TCP", "port": 443, "targetPort": API_SERVER_PORT}]
+    made.add(service_object("kubernetes", "default", (API_SERVICE_IP,), api, {}))
+    api_port = {"name": "https", "protocol": "TCP", "port": API_SERVER_PORT}
+    api_server = {"addresses": [NODES[0].ip], "conditions": {"ready": True}}
+    made.add(endpoint_slice("kubernetes", "default", "IPv4", [api_port], [api_server]))
     for name, (address, port, label) in LEADER_SERVICES.items():
         ports = [{"name": name, "protocol": "TCP", "port": port, "targetPort": port}]
         made.add(service_object(name, NAMESPACE, (address,), ports, {"app": "ovn-central", label: "true"}))

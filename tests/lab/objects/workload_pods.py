@@ -23,6 +23,7 @@ def nic_annotations(p: Pod, nic: Nic | None = None) -> dict[str, str]:
         "allocated": "true", "routed": "true", "cidr": ",".join(s.cidrs[: max(1, len(ips))]),
         "gateway": ",".join(s.gateways[: max(1, len(ips))]), "ip_address": ",".join(ips),
         "logical_router": s.vpc, "logical_switch": s.name, "mac_address": mac, "pod_nic_type": "veth-pair",
+        "port_security": "true",
     }  # fmt: skip
     if s.vlan:
         notes |= {"vlan_id": str(s.vlan), "provider_network": s.localnet}
@@ -30,7 +31,7 @@ def nic_annotations(p: Pod, nic: Nic | None = None) -> dict[str, str]:
     if p.vm:
         notes["virtualmachine"] = p.vm
     if p.security_groups:
-        notes |= {"port_security": "true", "security_groups": ",".join(p.security_groups)}
+        notes["security_groups"] = ",".join(p.security_groups)
     return {f"{prefix}/{key}": value for key, value in notes.items()}
 
 
