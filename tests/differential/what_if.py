@@ -22,7 +22,7 @@ from ko_tui.backend.reach.changed_flows import changes_between
 from ko_tui.backend.reach.comparison import NetworkComparison, comparable_endpoints, compare
 from ko_tui.backend.reach.network_state import NetworkState
 from ko_tui.backend.session import Session, open_session
-from ko_tui.backend.source import NETWORK_POLICIES, SECURITY_GROUPS
+from ko_tui.backend.source import NETWORK_POLICIES, SECURITY_GROUPS, VPCS
 from ko_tui.backend.what_if.ovn_copy import OvnCopy
 from ko_tui.backend.what_if.plan import as_applied
 from ko_tui.backend.what_if.trial import kube_ovn_release
@@ -234,8 +234,9 @@ class Changes:
             ]
             to.change("Logical_Router", {"_uuid": str(router["_uuid"])}, {"policies": kept})
 
+        routes = self.session.source.get(VPCS, "", "ovn-cluster").spec.get("policyRoutes", ())
         return (
-            self._object("Vpc", "ovn-cluster", "", {"policyRoutes": [route]}),
+            self._object("Vpc", "ovn-cluster", "", {"policyRoutes": [*routes, route]}),
             Change("remove the policy route", remove),
         )
 

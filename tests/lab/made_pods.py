@@ -17,7 +17,7 @@ import sys
 import threading
 from typing import TYPE_CHECKING
 
-from tests.lab import workloads
+from tests.lab import northbound, workloads
 from tests.lab.api.runtime import Sandbox
 from tests.lab.places import NETNS, LabFailed, end, environment, processes, run, until
 from tests.lab.topology import Pod, node, subnet
@@ -70,9 +70,7 @@ class MadePods:
         if ips:
             run("ip", "netns", "add", self.lab.netns(pod.key))
             workloads.plug_pods(self.lab, node(pod.node), (pod,))
-            self.lab.nbctl(
-                "--wait=hv", "lsp-add", net, pod.lsp, "--", "lsp-set-addresses", pod.lsp, f"{pod.mac} {ips[0]}"
-            )  # fmt: skip
+            self.lab.nbctl("--wait=hv", *northbound.new_pod_argv(pod))
             notes = {
                 f"ovn.kubernetes.io/{key}": value
                 for key, value in {

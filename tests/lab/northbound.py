@@ -25,6 +25,7 @@ from tests.lab.topology import (
     SUBNETS,
     Pod,
     Subnet,
+    dotted,
     mac,
     node,
     pod,
@@ -60,6 +61,20 @@ def argv() -> list[str]:
     _load_balancers(t)
     _dhcp(t)
     _nat(t)
+    return t.argv()
+
+
+def new_pod_argv(p: Pod) -> list[str]:
+    """Return the arguments of ``ovn-nbctl`` that add the port of a pod without annotations, also to its node's groups."""
+    t = Transaction()
+    s = subnet(p.subnet)
+    port = t.create(
+        "Logical_Switch_Port", ("Logical_Switch", s.name, "ports"), name=p.lsp,
+        addresses=[" ".join((p.mac, *p.ips))], external_ids=kube_ovn(pod=p.key, ls=s.name),
+    )  # fmt: skip
+    if s.vpc == DEFAULT_VPC:
+        t.do("add", "Port_Group", dotted(f"node.{p.node}"), "ports", port)
+        t.do("--if-exists", "add", "Port_Group", dotted(f"{s.name}.{p.node}"), "ports", port)
     return t.argv()
 
 
