@@ -65,7 +65,7 @@ def argv() -> list[str]:
 
 
 def new_pod_argv(p: Pod) -> list[str]:
-    """Return the arguments of ``ovn-nbctl`` that add the port of a pod without annotations, also to its node's groups."""
+    """Return the arguments of ``ovn-nbctl`` that add the port of a new pod, also to its node's groups."""
     t = Transaction()
     s = subnet(p.subnet)
     port = t.create(
