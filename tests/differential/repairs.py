@@ -189,6 +189,8 @@ class Trial:
 
     def settle(self) -> None:
         self.database.settle()
+        # An EIP has the MAC address of its pod with an OvnFip, and that of the router with other rules.
+        self.lab.cluster.run_outside("ip", "neigh", "flush", "to", EIP)
         self.session.cache.forget()
 
     def save(self, item: dict[str, Any], merge: Callable[[Any, Any], dict[str, Any]]) -> None:

@@ -108,7 +108,10 @@ def test_dhcp_offers_the_address(lab_cluster: Lab) -> None:
     assert b"\x03\x04" + socket.inet_aton(subnet(asking.subnet).gateways[0]) in offer
 
 
-def test_quality_of_service_marks_packets(lab_cluster: Lab) -> None:
+def test_quality_of_service_marks_packets(lab_cluster: Lab, request: pytest.FixtureRequest) -> None:
+    rule = ("ovn-default", "from-lport", "100", 'inport == "server.default"')
+    lab_cluster.nbctl("--wait=hv", "qos-add", *rule, "dscp=10")
+    request.addfinalizer(lambda: lab_cluster.nbctl("--wait=hv", "qos-del", *rule))
     def receiver() -> socket.socket:
         made = socket.socket(socket.AF_INET, socket.SOCK_DGRAM)
         made.setsockopt(socket.IPPROTO_IP, socket.IP_RECVTOS, 1)
