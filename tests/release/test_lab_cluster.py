@@ -112,6 +112,7 @@ def test_quality_of_service_marks_packets(lab_cluster: Lab, request: pytest.Fixt
     rule = ("ovn-default", "from-lport", "100", 'inport == "server.default"')
     lab_cluster.nbctl("--wait=hv", "qos-add", *rule, "dscp=10")
     request.addfinalizer(lambda: lab_cluster.nbctl("--wait=hv", "qos-del", *rule))
+
     def receiver() -> socket.socket:
         made = socket.socket(socket.AF_INET, socket.SOCK_DGRAM)
         made.setsockopt(socket.IPPROTO_IP, socket.IP_RECVTOS, 1)
