@@ -70,12 +70,14 @@ def test_reach_queries_the_receiving_node_and_marks_the_other_nodes(session: Cou
             assert (result.reached, result.key) == (full.reached, full.key)
 
 
-def test_reach_reads_no_single_namespace_subnet_or_table(
+def test_reach_reads_whole_kinds_and_probes_a_gateway_once(
     session: CountingSession, running_lab: RunningLab
 ) -> None:
     running_lab.server.audit.clear()
     with session.question():
         results = reach(session, TraceRequest("everybody", "prod/api-6b9f7"))
+        reach(session, TraceRequest("everybody", "default/server"))
+    assert sum("arping" in run.argv for run in session.runs) <= 1  # OVN may have learned the address
     assert len({result.source.namespace for result in results if result.key == "acl"}) > 1
     kinds = {request.path.split("/")[-2] for request in running_lab.audit if request.verb == "get"}
     assert kinds.isdisjoint({"namespaces", "subnets"})

@@ -9,6 +9,7 @@ from __future__ import annotations
 
 import ipaddress
 from collections.abc import Iterable
+from functools import partial
 
 from msgspec import Struct
 
@@ -23,7 +24,7 @@ from ko_tui.backend.cluster.switch_ports import switch_ports
 from ko_tui.backend.cluster.tool_errors import require_success
 from ko_tui.backend.diagnosis.facts import ClusterFacts
 from ko_tui.backend.diagnosis.node_rules import check_physical_network
-from ko_tui.backend.drift.compare import drift_of
+from ko_tui.backend.drift.compare import THIS_QUESTION, drift_of
 from ko_tui.backend.drift.findings import difference_findings
 from ko_tui.backend.source import SUBNETS, NotInSnapshotError
 from ko_tui.backend.trace.request import TraceRequest
@@ -320,7 +321,8 @@ def _probe(cluster: Cluster, source: Endpoint, address: str) -> ChosenMac:
             tr("Specify the MAC address of the gateway."),
         )
     argv = ("timeout", "-k", "2", "8", "nsenter", f"--net={netns}", *_probe_command(address))
-    run = cluster.run(cluster.cni(source.node), argv, timeout=12)
+    send = partial(cluster.run, cluster.cni(source.node), argv, timeout=12)
+    run = cluster.cache.get((argv, source.node), send, max_age=THIS_QUESTION).value
     macs = list(dict.fromkeys(mac.lower() for mac in _MAC.findall(run.stdout)))
     if not macs and run.stderr.startswith(("arping: ", "Raw IPv6 socket: ", "eth0: ")):  # it sent no request
         require_success(run)
