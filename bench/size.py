@@ -66,7 +66,7 @@ COMMANDS = {
     "why_blocked": Command("why {blocked}", exit_code=1),
     "map": Command("map"),
     "reach": Command("reach {blocked} tcp 8080", 1, REMOTE),
-    "grid": Command("reach"),
+    "grid": Command("reach", exit_code=3),  # not all nodes of the endpoints are queried
     "pods": Command("pods", exit_code=1),
     "what_if": Command("what-if {policy}", exit_code=1),
     "fix": Command("fix default/client {blocked} tcp 8080"),
