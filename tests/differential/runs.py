@@ -17,6 +17,7 @@ from tests.differential.harvest import Harvester
 from tests.differential.layout import SCENES, lay_out, scene
 from tests.differential.ovn import ScratchOvn
 from tests.differential.packets import Chooser, Request
+from tests.differential.ties import ties_as_in
 
 FLOWS_PER_CLUSTER = 50
 
@@ -101,7 +102,8 @@ def compare(ovn: ScratchOvn, simulator: Simulator, request: Request, seed: int, 
     started = time.perf_counter()
     real = ovn.trace(request.arguments, seconds=5)
     middle = time.perf_counter()
-    made = closest_simulation(simulator, request.datapath, request.microflow, options, real.stdout)
+    with ties_as_in(real.stdout, simulator):
+        made = closest_simulation(simulator, request.datapath, request.microflow, options, real.stdout)
     tally.real_seconds += middle - started
     tally.simulated_seconds += time.perf_counter() - middle
     tally.compared += 1

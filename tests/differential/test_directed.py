@@ -15,6 +15,7 @@ from ko_tui.ovn.simulate.random_choices import closest_simulation
 from ko_tui.ovn.simulate.simulator import Simulator
 from tests.differential.layout import lay_out
 from tests.differential.ovn import ScratchOvn
+from tests.differential.ties import ties_as_in
 
 needs_ovn = pytest.mark.skipif(shutil.which("ovn-trace") is None, reason="OVN is not installed here")
 
@@ -25,7 +26,8 @@ def same(
     """The text, which both must give."""
     real = ovn.trace([*(f"--ct={state}" for state in ct), datapath, microflow])
     assert real.returncode == 0, real.stderr
-    made = simulator.run(datapath, microflow, SimulationOptions(ct))
+    with ties_as_in(real.stdout, simulator):
+        made = simulator.run(datapath, microflow, SimulationOptions(ct))
     assert made.text == real.stdout
     return made.text
 
@@ -172,6 +174,7 @@ def test_many_dice_on_one_way_are_found() -> None:
         )
         real = ovn.trace(["a", microflow])
         assert real.returncode == 0, real.stderr
-        made = closest_simulation(simulator, "a", microflow, SimulationOptions(), real.stdout)
+        with ties_as_in(real.stdout, simulator):
+            made = closest_simulation(simulator, "a", microflow, SimulationOptions(), real.stdout)
         assert len(made.alternatives) > 18
         assert made.text == real.stdout

@@ -11,6 +11,7 @@ import pytest
 from ko_tui.ovn.ovsdb.file import loads
 from ko_tui.ovn.simulate.simulator import Simulator
 from tests.differential.ovn import ScratchOvn
+from tests.differential.ties import ties_as_in
 
 pytestmark = pytest.mark.skipif(shutil.which("ovn-trace") is None, reason="OVN is not installed here")
 
@@ -156,7 +157,8 @@ TAKEN = {
 def test_the_same_packet(datapath: str | None, microflow: str, cluster: tuple[ScratchOvn, Simulator]) -> None:
     ovn, simulator = cluster
     real = ovn.trace([*([datapath] if datapath else []), microflow])
-    made = simulator.run(datapath, microflow)
+    with ties_as_in(real.stdout, simulator):
+        made = simulator.run(datapath, microflow)
     if made.failed:
         assert made.text.startswith(("error parsing flow: ", "unknown "))
         assert not real.stdout.startswith("# ")
