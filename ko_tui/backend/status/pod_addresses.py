@@ -60,7 +60,10 @@ def address_states(
         return {}, 0
     passed = {key for key, state in states.items() if RANK[state.severity] >= RANK[Severity.INFO]}
     checked = _check_pods(cluster, [pod for pod in _running_pods(endpoints) if pod.key in passed], cancel)
-    unread = {key: make_finding("network.inside_unread", why=why) for key, why in checked.errors.items()}
+    unread = {
+        key: replace(make_finding("network.inside_unread"), evidence=why)
+        for key, why in checked.errors.items()
+    }
     return {**unread, **checked.faults}, checked.skipped
 
 
