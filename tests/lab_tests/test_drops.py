@@ -183,7 +183,9 @@ def test_packets_to_the_gateway_are_not_dropped(session: Session, lab_cluster: L
     before = read_drop_counters(session)
     lab_cluster.run_in_pod("default/dhcp-pod", "sh", "-c", f"{PING} 203.0.113.1")
     lab_cluster.wait_for_counters()
-    assert not [d for d in read_drop_counters(session, before).rows if d.new and d.reason == "explicit"]
+    dropped = [d for d in read_drop_counters(session, before).rows if d.new and d.reason == "explicit"]
+    # An ARP request for the SNAT address can arrive at any time, and each node but the gateway node drops it.
+    assert not [d for d in dropped if "arp.op == 1" not in d.logical_match]
 
 
 @pytest.mark.slow
