@@ -13,6 +13,7 @@ from ko_tui.backend.query import Frontend
 from ko_tui.backend.session import open_session
 from ko_tui.cli.messages import confirm_large_read
 from ko_tui.cli.signals import cancel_requests_on_signal
+from ko_tui.util.memory import limit_heap
 
 
 @contextmanager
@@ -29,6 +30,7 @@ def noting_gaps(cluster: Cluster, frontend: Frontend) -> Iterator[None]:
 @contextmanager
 def open_for_command(args: Any, frontend: Frontend) -> Iterator[Cluster]:
     """Yield the cluster that the parsed options select, at the time of ``--at``. Signals end its requests."""
+    limit_heap()
     with (
         closing(open_session(session_options(args))) as cluster,
         noting_gaps(cluster, frontend),

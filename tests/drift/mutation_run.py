@@ -29,9 +29,10 @@ from ko_tui.backend.session import Session, open_session
 from ko_tui.backend.what_if.database_copy import DATABASES
 from ko_tui.ovn.ovsdb.database import Database
 from ko_tui.ovn.simulate.conntrack import connection_key
-from ko_tui.ovn.simulate.flow_index import Step, steps_by_table
+from ko_tui.ovn.simulate.flow_index import Step
 from ko_tui.ovn.simulate.flow_locations import StageKey, flows_by_datapath
 from ko_tui.ovn.simulate.southbound import parse_address
+from ko_tui.ovn.simulate.visited_tables import steps_by_table
 from tests.changed_rows import ChangedCluster
 from tests.drift.mutations import Mutation, all_mutations
 from tests.drift.northd import Northd, RowChange

@@ -27,4 +27,8 @@ def parse_networks(cidrs: str) -> Sequence[IPv4Network | IPv6Network]:
 
 def in_networks(address: str, cidrs: str) -> bool:
     """Return whether an address is in one of the networks of a list."""
-    return any(ip_address(address) in network for network in parse_networks(cidrs))
+    networks = parse_networks(cidrs)
+    if not networks:
+        return False
+    parsed = ip_address(address)
+    return any(parsed in network for network in networks)

@@ -376,9 +376,12 @@ class Cluster:
             return held
 
         def fetch() -> Inventory:
+            previous = cached.value if (cached := self.cache.peek("inventory")) else None
             try:
                 with question():  # so that a long session watches what a refresh has listed
-                    return list_inventory(self.source, self.pool, cancel=cancel, on_progress=on_progress)
+                    return list_inventory(
+                        self.source, self.pool, previous=previous, cancel=cancel, on_progress=on_progress
+                    )
             except NotInSnapshotError as no_objects:
                 if self.live:
                     raise

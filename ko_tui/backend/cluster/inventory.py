@@ -61,11 +61,13 @@ def list_inventory(
     pool: Executor,
     *,
     pods: SelectorOptions | None = None,
+    previous: Inventory | None = None,
     cancel: Cancel | None = None,
     on_progress: Callable[[Sequence[Endpoint]], None] | None = None,
 ) -> Inventory:
     """List nodes, Services and all or some ``pods`` in parallel. ``on_progress`` gets the endpoints so far.
 
+    The endpoints of the ``previous`` inventory's pods are used again if no pod has changed.
     Raises ClusterError if the pods cannot be listed. Other failures make the inventory incomplete.
     """
     taken_at = now()
@@ -86,9 +88,10 @@ def list_inventory(
         resource: pool.submit(_list_or_error, source, resource, cancel) for resource in (NODES, SERVICES)
     }
     listed = source.list(PODS, cancel=cancel, on_page=add_pods, **(pods or {}))
-    endpoints += chain.from_iterable(
-        map(pod_endpoints, listed.items[converted:])
-    )  # those that were in memory
+    if previous and PODS in previous.listings and previous.listings[PODS].items is listed.items:
+        endpoints = [endpoint for endpoint in previous.endpoints if endpoint.kind not in ("node", "service")]
+    else:  # add those that were in memory
+        endpoints += chain.from_iterable(map(pod_endpoints, listed.items[converted:]))
     listings = {PODS: listed}
     problems = [] if listed.complete else [f"{PODS.plural.capitalize()}: {listed.reason}"]
     for resource, future in others.items():

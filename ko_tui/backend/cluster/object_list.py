@@ -71,11 +71,17 @@ class ObjectList:
     def __init__(self, scope: ObjectScope, listing: Listing) -> None:
         self.scope = scope
         self.listing = listing
+        self._selections: dict[ObjectScope, Listing] = {}
 
     def select(self, scope: ObjectScope) -> Listing:
         """Return the objects of a scope that this one covers."""
         if scope == self.scope:
             return self.listing
+        if scope not in self._selections:
+            self._selections[scope] = self._filtered(scope)
+        return self._selections[scope]
+
+    def _filtered(self, scope: ObjectScope) -> Listing:
         matches_labels = parse_label_selector(scope.label_selector)
         matches_fields = parse_field_selector(scope.field_selector)
         items = self._by_namespace.get(scope.namespace, ()) if scope.namespace else self.listing.items

@@ -114,7 +114,7 @@ class PortBindings:
         """Return the physical networks on which each chassis has a port or a gateway, by the UUID of the chassis."""
         network_of = {port.datapath: port.network for port in self.ports.values() if port.network}
         needed: dict[str, set[str]] = {}
-        for port in self.ports.values():
+        for port in self.ports.values() if network_of else ():
             router_port = self.ports.get(port.name.removeprefix("cr-"), port)
             switch = self.ports.get(router_port.peer, port).datapath
             if port.chassis and switch in network_of:
@@ -146,12 +146,14 @@ class PortBindings:
 
     def owners(self, port: str, address: str) -> Sequence[str]:
         """Return the ports that have ``address`` on the switch of ``port``."""
-        return self.claimed.get((self._datapath_of(port), _canonical(address) or address), ())
+        return self._claimed.get(self._datapath_of(port), {}).get(_canonical(address) or address, ())
 
     def routed(self, port: str, address: str) -> Sequence[str]:
         """Return the ports that have ``address`` on a switch that shares a router with the switch of ``port``."""
         switches = self._neighbours.get(self._datapath_of(port), ())
-        return [name for switch in switches for name in self.claimed.get((switch, _canonical(address)), ())]
+        return [
+            name for switch in switches for name in self._claimed.get(switch, {}).get(_canonical(address), ())
+        ]
 
     def virtual(self, port: str, address: str) -> PortBinding | None:
         """Return the virtual port with ``address`` on the switch of ``port``, or on another of its router."""
@@ -170,21 +172,31 @@ class PortBindings:
     def shared(self) -> dict[str, list[tuple[str, ...]]]:
         """Return each address that several ports of one switch have, with those ports for each such switch."""
         conflicts: dict[str, list[tuple[str, ...]]] = {}
-        for (_, address), names in self.claimed.items():
-            if len(names) > 1:
-                conflicts.setdefault(address, []).append(tuple(names))
+        for (_, address), names in self.conflicts.items():
+            conflicts.setdefault(address, []).append(names)
         return conflicts
 
     @cached_property
-    def claimed(self) -> Mapping[tuple[str, str], list[str]]:
-        """The ports that have an IP or MAC address, by switch and address."""
-        owners: dict[tuple[str, str], list[str]] = {}
+    def conflicts(self) -> Mapping[tuple[str, str], tuple[str, ...]]:
+        """The ports that have the same IP or MAC address, by switch and address."""
+        return {
+            (switch, address): names
+            for switch, owners in self._claimed.items()
+            for address, names in owners.items()
+            if len(names) > 1
+        }
+
+    @cached_property
+    def _claimed(self) -> Mapping[str, Mapping[str, tuple[str, ...]]]:
+        """The ports that have an IP or MAC address, by switch and then by address."""
+        by_switch: dict[str, dict[str, tuple[str, ...]]] = {}
         for port in self.ports.values():
-            for claim in self._claims(port):
-                names = owners.setdefault(claim, [])
-                if port.name not in names:
-                    names.append(port.name)
-        return owners
+            alone = (port.name,)
+            for switch, address in self._claims(port):
+                owners = by_switch.setdefault(switch, {})
+                if port.name not in owners.setdefault(address, alone):
+                    owners[address] += alone
+        return by_switch
 
     def _claims(self, port: PortBinding) -> list[tuple[str, str]]:
         """Return the switch and each address for which a port replies to ARP. For a virtual port, a parent does."""
@@ -340,7 +352,7 @@ def _northbound_addresses(cluster: Cluster) -> dict[str, tuple[str, ...]]:
 def _ip_addresses(entries: Sequence[object]) -> tuple[str, ...]:
     """Return the IP addresses in entries of the form ``MAC IP IP ...``, with any prefix lengths."""
     words = [word for entry in entries for word in str(entry).split()[1:]]
-    return tuple(filter(None, map(_canonical, words)))
+    return tuple(map(intern, filter(None, map(_canonical, words))))
 
 
 def _canonical(text: str) -> str:

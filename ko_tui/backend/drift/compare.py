@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Collection, Iterable, Sequence
+from contextlib import closing
 from functools import partial
 from math import inf
 
@@ -52,11 +53,14 @@ def cluster_drift(cluster: Cluster, *, repeated: bool = False, cancel: Cancel | 
     def compare() -> Drift:
         earlier = cluster.cache.peek("comparison")
         comparison = earlier.value if earlier else IncrementalComparison(COMPARISONS)
-        if is_repeated:  # its indexes take 6 kB for each pod, which a single command needs for its traces
+        if is_repeated:
             cluster.cache.put("comparison", comparison)
         sightings = cluster.cache.get("sightings", Sightings, max_age=inf).value
         is_followed = is_repeated and now() - sightings.seen_at < MAX_PAUSE
-        return _drift(cluster, partial(comparison.update, cluster), sightings, not is_followed, cancel)
+        drift = _drift(cluster, partial(comparison.update, cluster), sightings, not is_followed, cancel)
+        if not (is_repeated or earlier):
+            comparison.reset()  # a single command needs the memory for its traces
+        return drift
 
     is_costly = cluster.options.mode == STRICT and is_repeated
     return cluster.cache.get("drift", compare, max_age=STRICT_AGE if is_costly else THIS_QUESTION).value
@@ -103,7 +107,10 @@ def pod_drift(
         state = ClusterState(cluster, database, is_narrow=True)
         scope = PodScope(nics, blamed, state)
         list_in_parallel(cluster, filter(scope.needs_list, (item.source for item in COMPARISONS)))
-        return [outcome for comparison in COMPARISONS for outcome in _run_in_scope(comparison, state, scope)]
+        with closing(state):
+            return [
+                outcome for comparison in COMPARISONS for outcome in _run_in_scope(comparison, state, scope)
+            ]
 
     sightings = cluster.cache.get(("sightings", nics[0].key), Sightings, max_age=ROWS_AGE).value
     return _drift(cluster, compare, sightings, True, cancel)

@@ -80,6 +80,13 @@ class IncrementalComparison:
         self._settings: object = None
         self._outcomes: list[_Outcomes] = []
 
+    def reset(self) -> None:
+        """Free the indexes. The next update compares everything."""
+        if self._state is not None:
+            self._state.close()
+        self._state = None
+        self._outcomes = []
+
     @gc_paused()
     def update(self, cluster: Cluster, database: Database) -> list[ComparisonResult]:
         """Return the outcomes for the current objects and a database. Call it within a question, from one thread."""

@@ -2,7 +2,8 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection, Hashable, Iterable, Iterator
+from array import array
+from collections.abc import Collection, Hashable, Iterator
 from typing import Generic, TypeVar
 
 K = TypeVar("K", bound=Hashable)
@@ -12,30 +13,44 @@ Reads = set[int]
 
 
 class Readers(Generic[K]):
-    """The reads of each key, and the keys of each read. Most reads have one key, which needs no set."""
+    """The reads of each key, and the keys of each read. Most reads have one key, which needs no set.
+
+    The keys of each read take most of the memory. They are indexed at the first change, which few commands see.
+    """
 
     def __init__(self) -> None:
-        self._reads: dict[K, tuple[int, ...]] = {}
+        self._reads: dict[K, Collection[int]] = {}
         self._keys: dict[int, K | set[K]] = {}
+        self._is_indexed = False
 
-    def of(self, reads: Iterable[int]) -> Iterator[K]:
+    def of(self, reads: Collection[int]) -> Iterator[K]:
         """Yield the keys that have made one of these reads."""
+        if reads and not self._is_indexed:
+            self._is_indexed = True
+            for key in self._reads:
+                self._index(key)
         for read in filter(self._keys.__contains__, reads):
             keys = self._keys[read]
             yield from keys if isinstance(keys, set) else (keys,)
 
     def put(self, key: K, reads: Collection[int]) -> None:
         """Replace the reads of a key."""
-        readers = self._keys
-        for read in self._reads.pop(key, ()):
-            keys = readers[read]
+        earlier = self._reads.pop(key, ())
+        if reads:
+            self._reads[key] = array("q", list(reads))
+        if not self._is_indexed:
+            return
+        for read in earlier:
+            keys = self._keys[read]
             if isinstance(keys, set) and len(keys) > 1:
                 keys.remove(key)
             else:
-                del readers[read]
-        if reads:
-            self._reads[key] = tuple(reads)
-        for read in reads:
+                del self._keys[read]
+        self._index(key)
+
+    def _index(self, key: K) -> None:
+        readers = self._keys
+        for read in self._reads.get(key, ()):
             keys = readers.setdefault(read, key)
             if keys is key:
                 continue

@@ -247,6 +247,12 @@ class ClusterState:
         self._forget_shared(outdated)
         return outdated, changed
 
+    def close(self) -> None:
+        """Free the memory at once: shared values and failures refer back to the state. Do not use it afterwards."""
+        self._shared.clear()
+        self._stores.clear()
+        self._indexes.clear()
+
     def _outdated_rows(self, table: str, changes: Sequence[Change]) -> Iterator[int]:
         for (uuid, old, new), columns in product(changes, self._read_columns[table]):
             if not (old and new and columns) or any(old.get(name) != new.get(name) for name in columns):

@@ -83,6 +83,9 @@ def read_changes(cluster: Cluster, cancel: Cancel | None = None) -> RecentChange
         end -= replica.age
     else:
         changes, log = changes_since(cluster, limit=SMALL_MB, cancel=cancel)
+        latest = cluster.cache.peek(("replica", "nb")) if cluster.live else None
+        if latest and latest.value.size == log.size:  # the log may have made the first copy
+            replica = latest
         cluster.cache.put(_CHANGES_KEY, (replica.value.database if replica else None, changes, log))
         end = cluster_time(cluster)
         if cluster.live and (cached := cluster.cache.peek(("history", "nb"))) is not None:

@@ -25,9 +25,10 @@ from ko_tui.errors import KoError
 from ko_tui.i18n import tr
 from ko_tui.ovn.ovsdb.database import Database
 from ko_tui.ovn.ovsdb.history import Transaction
-from ko_tui.ovn.simulate.flow_index import CompiledFlow, StepsByTable, steps_by_table
+from ko_tui.ovn.simulate.flow_index import CompiledFlow
 from ko_tui.ovn.simulate.simulator import Simulator
 from ko_tui.ovn.simulate.southbound import TRACED_TABLES
+from ko_tui.ovn.simulate.visited_tables import StepsByTable, may_hit, steps_by_table
 from ko_tui.util.regex import regex
 
 MATCH_TABLES = frozenset({"Logical_Flow", "Logical_DP_Group", "Address_Set", "Port_Group"})
@@ -72,7 +73,7 @@ class Footprint(Struct, frozen=True):
         self, table: str, uuid: str, row: bytes, simulator: Simulator, database: Database
     ) -> bool:
         if table == "Logical_Flow":
-            return uuid in self.flows or (row != _DELETED and simulator.index.may_hit(self.tables, row))
+            return uuid in self.flows or (row != _DELETED and may_hit(simulator.index, self.tables, row))
         if table in ("Logical_DP_Group", "Datapath_Binding"):
             return uuid.encode() in self.datapaths or _contains_any(row, self.datapaths)
         return self._is_named_in(table, uuid, row, database)

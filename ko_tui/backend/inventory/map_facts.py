@@ -143,12 +143,9 @@ def _port_problems(cluster: Cluster) -> Iterator[tuple[str, Finding]]:
     """Yield shared addresses and failed BFD sessions, each with the kind of the object that it is shown at."""
     bindings = port_bindings(cluster)
     datapath_names = {datapath.uuid: datapath.name for datapath in datapaths(cluster).value}
-    for (switch, address), ports in bindings.claimed.items():
-        if len(ports) > 1:
-            text = tr(
-                "{address} is assigned to several ports: {ports}", address=address, ports=", ".join(ports)
-            )
-            yield "Subnet", map_problem("port.shared_address", datapath_names.get(switch, ""), text)
+    for (switch, address), ports in bindings.conflicts.items():
+        text = tr("{address} is assigned to several ports: {ports}", address=address, ports=", ".join(ports))
+        yield "Subnet", map_problem("port.shared_address", datapath_names.get(switch, ""), text)
     for fault in bfd_faults(cluster):
         if port := bindings.ports.get(fault.facts["port"]):
             yield (

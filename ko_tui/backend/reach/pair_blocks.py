@@ -318,9 +318,8 @@ class _Table:
         self.datapath = stage.datapath
         self.conditions = conditions
         self._flows: dict[int, list[CompiledFlow]] = {}
-        for flow in stage.flows:
-            if names_sets(flow.match) or _TRAFFIC_FIELD.search(flow.match):
-                self._flows.setdefault(flow.priority, []).append(flow)
+        for flow in stage.flows_where(lambda match: names_sets(match) or _TRAFFIC_FIELD.search(match)):
+            self._flows.setdefault(flow.priority, []).append(flow)
         self.priorities = sorted(self._flows, reverse=True)
         self._levels: dict[int, _Level] = {}
 

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections import Counter, defaultdict
 from collections.abc import Callable, Container, Iterable, Iterator, Mapping, Sequence
 from math import inf
+from sys import intern
 from typing import NamedTuple, TypeVar
 
 import msgspec
@@ -25,6 +26,7 @@ from ko_tui.ovn.ovsdb.history import History, Transaction
 from ko_tui.ovn.ovsdb.rows import many
 from ko_tui.util.decoders import json_decoder
 from ko_tui.util.regex import regex
+from ko_tui.util.sharing import shared
 
 _PORT_SECONDS = 10.0  # in which Kube-OVN adds a new port to its groups and sets, or removes a deleted one
 _FOLLOWING_SECONDS = {  # where that takes longer, by the form of the fact and whether it is new
@@ -104,13 +106,15 @@ class _Log:
         self.reader = FactReader(RowOwners(self.rows, services, rules))
         self.port_edits = set(_ports_edited_by_hand(self.steps))
         self._schema = history.begin
-        self._port_events: dict[tuple[str, bool], list[float]] = defaultdict(list)  # True: it was created
+        # The times at which ports were created (True) or deleted, by each identifier of a port.
+        self._port_events: dict[bool, dict[str, tuple[float, ...]]] = {True: {}, False: {}}
         for transaction, updates in self.steps:
             for old, new in updates:
                 port = old or new
                 if port and None in (old, new) and port.table == "Logical_Switch_Port":
+                    times = self._port_events[old is None]
                     for identifier in _identifiers([port]):
-                        self._port_events[identifier, old is None].append(transaction.time)
+                        times[identifier] = (*times.get(identifier, ()), transaction.time)
 
     def deltas(self, is_kept: Callable[[RowFact], bool]) -> Iterator[Delta]:
         """Yield the effect of each transaction on each object. Routine facts are left out, unless they are kept."""
@@ -141,7 +145,10 @@ class _Log:
         deltas: dict[tuple[str, str], Delta] = {}
 
         def delta_of(owner: ObjectRef) -> Delta:
-            return deltas.setdefault((owner.kind, owner.path), Delta(owner, transactions=[transaction]))
+            key = (owner.kind, owner.path)
+            if key not in deltas:
+                deltas[key] = Delta(owner, transactions=[transaction])
+            return deltas[key]
 
         created_or_deleted = {row.uuid for row, other, _ in _versions(updates) if other is None}
         reader = DetailReader(self.rows, self._schema, created_or_deleted, bool(_nbctl_command(transaction)))
@@ -156,7 +163,7 @@ class _Log:
                 delta.rows.update(_row_keys(port, fact))
             if details := list(reader.details(row, other)):
                 delta = delta_of(self.reader.owners.of_row(row))
-                delta.details.update(dict.fromkeys(details, sign))
+                delta.details.update(dict.fromkeys(map(shared, details), sign))
                 delta.detail_rows.update(_row_keys(row, details[0]))
         return deltas.values()
 
@@ -191,7 +198,7 @@ class _Log:
             return not _nbctl_command(transaction)
         is_new = count > 0
         seconds = _FOLLOWING_SECONDS.get((fact.form, is_new), _PORT_SECONDS)
-        times = self._port_events.get((fact.port, is_new), ())
+        times = self._port_events[is_new].get(fact.port, ())
         return any(abs(transaction.time - time) <= seconds for time in times)
 
 
@@ -305,7 +312,20 @@ def _changes_configuration(table: str, written: msgspec.Raw, writes_ports: bool)
 
 def _row(database: Database, table: str, uuid: str) -> NbRow | None:
     columns = database.table(table).get(uuid)
-    return None if columns is None else NbRow(table, columns)
+    return (
+        None if columns is None else NbRow(table, {name: _interned(value) for name, value in columns.items()})
+    )
+
+
+def _interned(value: object) -> object:
+    """Return a column's value with its strings interned, since the rows of a log repeat most of them."""
+    if isinstance(value, str):
+        return intern(value)
+    if isinstance(value, tuple):
+        return tuple(map(_interned, value))
+    if isinstance(value, dict):
+        return {_interned(key): _interned(item) for key, item in value.items()}
+    return value
 
 
 def _all_versions(start: Database, updates: Iterable[_RowUpdate]) -> NbRows:
@@ -377,7 +397,7 @@ def _row_keys(row: NbRow, fact: RowFact) -> list[str]:
         return [without_port(fact.about.partition(" ")[0])]
     if row.table == "Load_Balancer_Health_Check":
         return [without_port(row.text("vip"))]
-    return list(filter(None, (row.uuid[:HINT_LENGTH], row.text("name"))))
+    return list(filter(None, (intern(row.uuid[:HINT_LENGTH]), row.text("name"))))
 
 
 def _about_port(deltas: Iterable[Delta], port_rows: Sequence[NbRow], log: _Log) -> list[Delta]:

@@ -62,8 +62,7 @@ class RowOwners:
 
     def port_at(self, address: str) -> NbRow | None:
         """Return the switch port with an address; None if no port or several ports have had it."""
-        ports = self._ports_by_address.get(address, {})
-        return next(iter(ports.values())) if len(ports) == 1 else None
+        return self._ports_by_address.get(address)
 
     def switch_of(self, router_port: NbRow) -> str:
         """Return the name of the switch that a router port connects to; "" if there is none."""
@@ -167,11 +166,14 @@ class RowOwners:
         }
 
     @cached_property
-    def _ports_by_address(self) -> dict[str, dict[str, NbRow]]:
-        ports: dict[str, dict[str, NbRow]] = {}
+    def _ports_by_address(self) -> dict[str, NbRow | None]:
+        """The last version of the port with each address; None if ports of several names have had it."""
+        ports: dict[str, NbRow | None] = {}
         for port in self.rows.of_table("Logical_Switch_Port"):
             for address in " ".join(port.references("addresses")).split():
-                ports.setdefault(address, {})[port.text("name")] = port
+                earlier = ports.get(address, port)
+                is_only = earlier is not None and earlier.text("name") == port.text("name")
+                ports[address] = port if is_only else None
         return ports
 
 

@@ -31,6 +31,7 @@ from ko_tui.ovn.language.match import (
 from ko_tui.ovn.language.symbols import Symbol
 from ko_tui.ovn.language.token_reader import TokenReader
 from ko_tui.ovn.versions import DEFAULT, OvnVersion
+from ko_tui.util.sharing import shared
 
 MAX_PARENTHESES = 100
 """OVN refuses parentheses nested deeper than this."""
@@ -189,7 +190,7 @@ class ExpressionReader(TokenReader):
                 self._check_nominal_predicate(symbol, op, values, at)
             elif op != ("!=" if self.negated else "=="):
                 self.fail(tr("{name} is nominal: it can only be tested for equality", name=symbol.name), at)
-        return Compare(field, op, value)
+        return shared(Compare(shared(field), shared(op), value))
 
     def _check_ordering(self, symbol: Symbol, value: Value | ConstantSet, at: int, value_at: int) -> None:
         """Refuse operands that ``<``, ``<=``, ``>`` and ``>=`` do not apply to."""

@@ -60,49 +60,56 @@ class Subtable(Generic[FlowT]):
 class Classifier(Generic[FlowT]):
     """The flows of one table, indexed for lookups.
 
-    A flow for one address is indexed when the first packet has that address: a trace meets few of them.
+    A flow for one address is indexed when the first packet has that address: a trace meets few of them. Until then
+    only its UUID is kept. ``load`` returns the flow with a UUID.
     """
 
-    def __init__(self, scope: Scope, port_groups: PortGroups) -> None:
+    def __init__(self, scope: Scope, port_groups: PortGroups, load: Callable[[str], FlowT]) -> None:
+        self._load = load
         self._scope = scope
         self._port_groups = port_groups
         self._subtables: dict[tuple[Dimension, ...], Subtable[FlowT]] = {}
         self._by_priority: list[Subtable[FlowT]] = []
-        self._waiting: dict[Dimension, dict[int, FlowT | list[FlowT]]] = {}  # by field and address
+        self._waiting: dict[Dimension, dict[int, str | list[str]]] = {}  # UUIDs by field and address
         self._only_flow: FlowT | None = None  # a shortcut: most tables have just one flow, "next;"
 
-    def change(self, removed: Iterable[FlowT], added: Iterable[FlowT]) -> None:
-        """Remove some flows and add others."""
+    def add(self, matches: Mapping[str, str]) -> None:
+        """Add flows, given as their matches by UUID."""
         self._index(
-            [flow for flow in removed if not self._cancel(flow)],
-            [flow for flow in added if not self._postpone(flow)],
+            (), [self._load(uuid) for uuid, match in matches.items() if not self._postpone(uuid, match)]
         )
 
-    def _postpone(self, flow: FlowT) -> bool:
+    def remove(self, matches: Mapping[str, str]) -> None:
+        """Remove flows, given as they were added."""
+        self._index(
+            [self._load(uuid) for uuid, match in matches.items() if not self._cancel(uuid, match)], ()
+        )
+
+    def _postpone(self, uuid: str, match: str) -> bool:
         """Let a flow wait for its address, and return whether it has one."""
-        required = required_address(flow.match, self._scope.version)
+        required = required_address(match, self._scope.version)
         if required is None:
             return False
         field, address = required
         waiting = self._waiting.setdefault(field, {})
         if address in waiting:
-            flows = waiting[address] = _as_list(waiting[address])
-            flows.append(flow)
+            uuids = waiting[address] = _as_list(waiting[address])
+            uuids.append(uuid)
         else:
-            waiting[address] = flow  # most are alone, and a list for each would double the memory
+            waiting[address] = uuid  # most are alone, and a list for each would double the memory
         return True
 
-    def _cancel(self, flow: FlowT) -> bool:
+    def _cancel(self, uuid: str, match: str) -> bool:
         """Remove a flow from those that wait, and return whether it was among them."""
-        required = required_address(flow.match, self._scope.version)
+        required = required_address(match, self._scope.version)
         if required is None:
             return False
         field, address = required
-        flows = _as_list(self._waiting.get(field, {}).get(address, []))
-        if flow not in flows:
+        uuids = _as_list(self._waiting.get(field, {}).get(address, []))
+        if uuid not in uuids:
             return False
-        flows.remove(flow)
-        self._waiting[field][address] = flows
+        uuids.remove(uuid)
+        self._waiting[field][address] = uuids
         return True
 
     def _index(self, removed: Iterable[FlowT], added: Iterable[FlowT]) -> None:
@@ -135,7 +142,7 @@ class Classifier(Generic[FlowT]):
         """Return the matching flows of the highest priority, in no particular order. ``only`` limits the flows."""
         for (key, mask), waiting in self._waiting.items():
             if state[key] & mask in waiting:
-                self._index((), _as_list(waiting.pop(state[key] & mask)))
+                self._index((), map(self._load, _as_list(waiting.pop(state[key] & mask))))
         if self._only_flow is not None and only is None:
             return (self._only_flow,) if self._only_flow.matches(state) else ()
         best: list[FlowT] = []
@@ -153,5 +160,5 @@ class Classifier(Generic[FlowT]):
         return best
 
 
-def _as_list(flows: FlowT | list[FlowT]) -> list[FlowT]:
-    return flows if isinstance(flows, list) else [flows]
+def _as_list(uuids: str | list[str]) -> list[str]:
+    return uuids if isinstance(uuids, list) else [uuids]

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Container, Iterable, Mapping, Sequence
+from collections.abc import Callable, Container, Iterable, Mapping, Sequence
 from functools import cache
 from sys import intern
 from typing import Any
@@ -13,6 +13,7 @@ import msgspec
 from ko_tui.ovn.language.action_parser import parse as parse_actions
 from ko_tui.ovn.language.actions import DROP, Action, Next, Pipeline, UnknownAction
 from ko_tui.ovn.language.lexer import LanguageError, quote
+from ko_tui.ovn.language.match import Compare
 from ko_tui.ovn.language.match_parser import parse as parse_match
 from ko_tui.ovn.language.match_parser import parse_or_none
 from ko_tui.ovn.output.trace_model import Stage as Visited
@@ -20,7 +21,6 @@ from ko_tui.ovn.ovsdb.order import RowPlaces, bucket, chain, mask_for
 from ko_tui.ovn.simulate.classifier import Classifier
 from ko_tui.ovn.simulate.conntrack import connection_view
 from ko_tui.ovn.simulate.flow_locations import (
-    POSITION_DECODER,
     FlowsByOwner,
     StageKey,
     locate_flows,
@@ -37,7 +37,6 @@ from ko_tui.ovn.simulate.matching import (
 )
 from ko_tui.ovn.simulate.packet_state import Eth, Proto, State
 from ko_tui.ovn.simulate.prerequisites import prerequisites
-from ko_tui.ovn.simulate.signature import signature
 from ko_tui.ovn.simulate.southbound import Datapath, Southbound
 from ko_tui.util.decoders import json_decoder
 from ko_tui.util.regex import regex
@@ -74,7 +73,7 @@ class _Origin(msgspec.Struct, gc=False):
     external_ids: tuple[Any, ...] = ()
 
 
-_decode_body = json_decoder(_Body)
+BODY_DECODER = json_decoder(_Body)
 _decode_origin = json_decoder(_Origin)
 
 
@@ -98,15 +97,15 @@ class CompiledFlow(msgspec.Struct, eq=False):
 
     @property
     def rank(self) -> tuple[int, int]:
-        """Return the order in which ovn-trace tries flows: by priority, then by the bucket of its IDL's table."""
-        return -self.priority, bucket(self.uuid, self.stage.index.mask)
+        """See ``FlowIndex.rank``."""
+        return self.stage.index.rank(self.uuid, self.priority)
 
     @property
     def external_ids(self) -> dict[str, str]:
         """Return the flow's external_ids."""
         if self.ids is None:
             ids = self.stage.index.rows.struct(self.uuid, _decode_origin).external_ids
-            self.ids = dict(ids[1]) if ids else {}
+            self.ids = {intern(key): intern(value) for key, value in ids[1]} if ids else {}
         return self.ids
 
     @property
@@ -151,26 +150,59 @@ class FlowTable:
         self.datapath = datapath
         self.pipeline: Pipeline = pipeline
         self.table = table
-        self.flows: list[CompiledFlow] = []
-        """Without the flows for ARP and neighbour discovery until a packet needs them: see ``all_flows``."""
+        self._name: str | None = None
+        self._uuids: list[str] = []
+        self._loaded: dict[str, CompiledFlow] = {}
         self.scope = index.scope(datapath)
         self.missing_sets: dict[str, None] = {}
         """The matches compiled so far that name an unknown address set. OVN skips such flows."""
         self._deferred: list[str] = []
-        self._classifier: Classifier[CompiledFlow] = Classifier(self.scope, index.groups_of(datapath))
+        self._classifier = Classifier(self.scope, index.groups_of(datapath), self._load)
         self.compares_connection = False  # whether any of its flows does
         self.is_trivial = False  # known to pass on every packet unchanged, as most tables do
 
     @property
     def name(self) -> str | None:
         """Return the stage's name; None when the datapath has no flow in it."""
-        return min(self.flows, key=lambda flow: flow.rank).name if self.flows or self.all_flows() else None
+        if not self._uuids:
+            self._add_deferred()
+        if self._name is None and self._uuids:
+            first = min(self._uuids, key=lambda uuid: self.index.rank(uuid, self._body(uuid).priority))
+            self._name = self._load(first).name
+        return self._name
+
+    @property
+    def flows(self) -> list[CompiledFlow]:
+        """Load and return the flows, without those for ARP and neighbour discovery until a packet needs them."""
+        return list(map(self._load, self._uuids))
+
+    def flows_where(self, accepts: Callable[[str], object]) -> list[CompiledFlow]:
+        """Return those of ``flows`` whose match is accepted. The others are not kept in memory."""
+        return [self._load(uuid) for uuid in self._uuids if accepts(self._body(uuid).match)]
 
     def all_flows(self) -> list[CompiledFlow]:
         """Return all flows, including those for ARP and neighbour discovery."""
-        if self._deferred:
-            self.change(set(self._deferred), self._deferred, defer=False)
+        self._add_deferred()
         return self.flows
+
+    def _add_deferred(self) -> None:
+        if deferred := self._deferred:
+            self._deferred = []
+            self.add(deferred, defer=False)
+
+    def _body(self, uuid: str) -> _Body:
+        return self.index.rows.struct(uuid, BODY_DECODER)
+
+    def _load(self, uuid: str) -> CompiledFlow:
+        flow = self._loaded.get(uuid)
+        if flow is None:
+            body = self._body(uuid)
+            # The datapaths of a group have the same flows.
+            flow = self._loaded[uuid] = CompiledFlow(
+                uuid, _intern_int(body.priority), self, intern(body.match), intern(body.actions)
+            )
+            flow.compares_connection = body.compares_connection
+        return flow
 
     def matching(self, state: State) -> Sequence[CompiledFlow]:
         """Return the flow that the packet hits, then its rivals in UUID order.
@@ -180,7 +212,7 @@ class FlowTable:
         if self._deferred and (
             state["eth.type"] not in (Eth.IP, Eth.IPV6) or state["nw_proto"] == Proto.ICMPV6
         ):
-            self.all_flows()
+            self._add_deferred()
         flows = self._classifier.matching(state)
         if self.compares_connection and (view := connection_view(state)) is not state:
             flows = self._matching_on_node(state, view)
@@ -208,25 +240,30 @@ class FlowTable:
         """Return the flows of the same priority that match too and do something else, by UUID."""
         return [flow for flow in self.matching(state) if flow is not chosen]
 
-    def change(self, gone: Container[str], new: Iterable[str], *, defer: bool = True) -> None:
-        """Remove the flows ``gone`` and read the flows ``new``, by UUID. ``defer`` postpones ARP and ND flows."""
-        removed = [flow for flow in self.flows if flow.uuid in gone]
-        added = []
+    def remove(self, gone: Container[str]) -> None:
+        """Remove flows by UUID. The index must still have their old rows."""
+        matches = {uuid: self._body(uuid).match for uuid in self._uuids if uuid in gone}
+        self._classifier.remove(matches)
+        for uuid in matches:
+            self._loaded.pop(uuid, None)
+        self._uuids = [uuid for uuid in self._uuids if uuid not in gone]
         self._deferred = [uuid for uuid in self._deferred if uuid not in gone]
-        for uuid in new:
-            body = self.index.rows.struct(uuid, _decode_body)
-            if not defer or not is_arp_or_nd(body.match):
-                # The datapaths of a group have the same flows.
-                flow = CompiledFlow(
-                    uuid, _intern_int(body.priority), self, intern(body.match), intern(body.actions)
-                )
-                if body.compares_connection:
-                    flow.compares_connection = self.compares_connection = True
-                added.append(flow)
-            else:
+        self._name = None
+        self.is_trivial = False
+
+    def add(self, uuids: Iterable[str], *, defer: bool = True) -> None:
+        """Add flows by UUID. ``defer`` postpones ARP and ND flows."""
+        matches = {}
+        for uuid in uuids:
+            body = self._body(uuid)
+            if defer and is_arp_or_nd(body.match):
                 self._deferred.append(uuid)
-        self.flows = [*(flow for flow in self.flows if flow.uuid not in gone), *added]
-        self._classifier.change(removed, added)
+            else:
+                matches[uuid] = body.match
+                self.compares_connection |= body.compares_connection
+        self._uuids += matches
+        self._classifier.add(matches)
+        self._name = None
         self.is_trivial = False
 
     def compile(self, flow: CompiledFlow) -> Test:
@@ -253,7 +290,7 @@ class FlowTable:
             and isinstance(flow.actions[0], Next)
             and flow.actions[0].target(self.pipeline, self.table)[1] == self.table + 1
         )
-        self.is_trivial = len(self.flows) == 1 and self.flows[0].trivial and not self._deferred
+        self.is_trivial = len(self._uuids) == 1 and self.flows[0].trivial and not self._deferred
         return flow.test
 
     def _compile_template(self, flow: CompiledFlow) -> Test:
@@ -284,27 +321,6 @@ def _fill_in(text: str, variables: Mapping[str, str]) -> str:
     return _VARIABLE.sub(lambda name: variables.get(name[1], name[0]), text)
 
 
-StepsByTable = Mapping[StageKey, Sequence["Step"]]
-
-
-def steps_by_table(runs: Iterable[Sequence[Step]]) -> StepsByTable:
-    """Return the distinct packets of some traces, by each table that they reached.
-
-    A table that only runs ``next;`` has no step of its own, so it gets the following step, whose packet is the same.
-    """
-    passed: dict[StageKey, dict[tuple[object, ...], Step]] = {}
-    for steps in runs:
-        last_table: dict[tuple[str, str], int] = {}
-        for step in steps:
-            key = (step.datapath.uuid, step.pipeline)
-            last = last_table.get(key, -1)
-            last_table[key] = step.table
-            for table in range((last if last < step.table else -1) + 1, step.table + 1):
-                packet = (step.datapath.uuid, *step.state.values())
-                passed.setdefault((step.pipeline, table), {})[packet] = step
-    return {key: [*steps.values()] for key, steps in passed.items()}
-
-
 class FlowIndex:
     """The location of every logical flow, and the tables that have been loaded so far."""
 
@@ -317,6 +333,7 @@ class FlowIndex:
         self._groups: dict[str, list[str]] = {}  # datapath -> datapath groups
         self._stages: dict[tuple[str, str, int], FlowTable] = {}
         self._scopes: dict[str, Scope] = {}
+        self._tests: dict[Compare, Test] = {}  # see Scope.shared_tests
         self._members: dict[str, dict[int, tuple[str, ...]]] = {}
         self._actions: dict[tuple[str, str, int], list[Action]] = {}
         self._texts: dict[str, str] = {}
@@ -356,11 +373,11 @@ class FlowIndex:
     def _adopt_tables(self, previous: FlowIndex, touched: Mapping[tuple[str, StageKey], set[str]]) -> None:
         """Take over the caches and loaded tables of ``previous``, and reload the ``touched`` flows in them."""
         self._scopes = previous._scopes
+        self._tests = previous._tests
         self._members = previous._members
         self._actions = previous._actions
         self._stages = dict(previous._stages)
         for (datapath, pipeline, table), stage in self._stages.items():
-            stage.index = self
             key = (pipeline, table)
             changed = set[str]()
             present = set[str]()
@@ -369,7 +386,10 @@ class FlowIndex:
                     changed |= touched[owner, key]
                     present.update(self._flows_by_owner[owner].get(key, ()))
             if changed:
-                stage.change(changed, sorted(changed & present))
+                stage.remove(changed)
+            stage.index = self
+            if added := changed & present:
+                stage.add(sorted(added))
 
     def stage(self, datapath: Datapath, pipeline: Pipeline, table: int) -> FlowTable:
         """Return a stage of a datapath, without flows when the datapath has none there."""
@@ -381,31 +401,12 @@ class FlowIndex:
                 self._flows_by_owner.get(owner, {})
                 for owner in (datapath.uuid, *self._groups.get(datapath.uuid, ()))
             )
-            stage.change((), [uuid for owner in tables_by_owner for uuid in owner.get((pipeline, table), ())])
+            stage.add(uuid for owner in tables_by_owner for uuid in owner.get((pipeline, table), ()))
         return stage
 
-    def may_hit(self, passed: StepsByTable, row: bytes) -> bool:
-        """Return whether a packet in ``passed`` may hit a new or changed Logical_Flow row, judging by its signature."""
-        position = POSITION_DECODER.decode(row)
-        if not position.pipeline:
-            return b'"logical_d' in row  # an existing flow has moved to other datapaths
-        steps = passed.get((position.pipeline, position.table_id))
-        if not steps:
-            return False
-        body = _decode_body.decode(row)
-        for step in steps:
-            is_outranked = (
-                step.flow and position.table_id == step.table and body.priority < step.flow.priority
-            )
-            if not is_outranked and self._fits_signature(body.match, step):
-                return True
-        return False
-
-    def _fits_signature(self, match: str, step: Step) -> bool:
-        bits = signature(match, self.scope(step.datapath))
-        return bits is not None and all(
-            not mask or step.state[key] & mask == value for (key, mask), value in zip(*bits, strict=True)
-        )
+    def rank(self, uuid: str, priority: int) -> tuple[int, int]:
+        """Return the order in which ovn-trace tries flows: by priority, then by the bucket of its IDL's table."""
+        return -priority, bucket(uuid, self.mask)
 
     def first(self, flows: Sequence[CompiledFlow]) -> CompiledFlow:
         """Return the one of several flows that ovn-trace tries first."""
@@ -429,6 +430,7 @@ class FlowIndex:
                 southbound.resident,
                 southbound.chassis_of,
             )
+            scope.shared_tests = self._tests
         return scope
 
     def groups_of(self, datapath: Datapath) -> dict[int, tuple[str, ...]]:

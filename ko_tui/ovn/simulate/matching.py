@@ -88,6 +88,8 @@ class Scope:
         self.opposite = self
         self.may_contain: Callable[[str, int], bool] | None = None
         """Given a key and its value, whether to treat the value as a member of every set and group."""
+        self.shared_tests: dict[match.Compare, Test] | None = None
+        """The comparisons that name no port, which are compiled once for all datapaths of a database."""
         self._predicates: dict[str, Test] = {}
         self._constants: dict[match.Value, Sequence[tuple[int, int]]] = {}
         self._numbers: dict[str, int | None] = {}
@@ -103,6 +105,7 @@ class Scope:
             scope.unknown = scope is may
             scope.known = known
             scope.opposite = other
+            scope.shared_tests = None
             scope._predicates = {}
         return must, may
 
@@ -170,7 +173,7 @@ def compile_match(expression: match.Expression, scope: Scope) -> Test:
 
 def _compile_term(scope: Scope, term: match.Term, negated: bool) -> Test:
     if isinstance(term, match.Compare):
-        return _compile_comparison(term.negated if negated else term, scope)
+        return _shared_comparison(term.negated if negated else term, scope)
     if isinstance(term, match.Boolean):
         return _CONSTANT[term.value is not negated]
     if scope.unknown is not None:
@@ -216,6 +219,17 @@ def any_of(tests: Iterable[Test]) -> Test:
         return False
 
     return some
+
+
+def _shared_comparison(term: match.Compare, scope: Scope) -> Test:
+    tests = scope.shared_tests
+    is_port = not scope.symbols[term.field.name].width
+    if tests is None or is_port or scope.may_contain is not None:
+        return _compile_comparison(term, scope)
+    test = tests.get(term)
+    if test is None:
+        test = tests[term] = _compile_comparison(term, scope)
+    return test
 
 
 def _compile_comparison(term: match.Compare, scope: Scope) -> Test:

@@ -173,8 +173,8 @@ class SetFlows:
         self._tests_node = False
         self._flows = [
             (flow, match)
-            for flow in stage.flows
-            if (names_set(flow.match) or "is_chassis_resident" in flow.match) and (match := self._read(flow))
+            for flow in stage.flows_where(lambda text: names_set(text) or "is_chassis_resident" in text)
+            if (match := self._read(flow))
         ]
         self.highest = max((flow.priority for flow, _ in self._flows), default=-2)
         self._candidates: dict[Hashable, CandidateFlows] = {}

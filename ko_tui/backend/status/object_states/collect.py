@@ -25,7 +25,7 @@ from ko_tui.backend.status.object_states.ip_objects import (
     orphan_faults,
     unrecorded_faults,
 )
-from ko_tui.backend.status.object_states.lists import ObjectLists
+from ko_tui.backend.status.object_states.lists import CheckInputs, ObjectLists
 from ko_tui.backend.status.object_states.references import reference_faults
 from ko_tui.errors import KoError
 from ko_tui.util.clock import now
@@ -43,7 +43,7 @@ CHECKS: Sequence[ObjectCheck] = (
     counter_faults,
     leak_faults,
 )
-"""The checks that compare objects of several kinds."""
+"""The checks that compare objects of several kinds. Time affects them only until an object is STARTUP_SECONDS old."""
 
 
 def add_object_states(cluster: Cluster, health: Health, cancel: Cancel | None = None) -> None:
@@ -65,6 +65,7 @@ class _ObjectStates:
         self._events = EventReader()
         self._first_seen: dict[tuple[str, ...], float] = {}
         self._result: tuple[Sequence[Finding], Sequence[KoError]] = ((), ())
+        self._checked: dict[ObjectCheck, tuple[CheckInputs, list[Finding]]] = {}
         self._read_at = -inf
         self._pause = 0.0
 
@@ -83,7 +84,7 @@ class _ObjectStates:
                 ]
                 self._result = (faults, objects.errors)
                 self._read_at = now()
-                self._pause = (len(objects.by_key("Pod")) + len(objects.by_key("IP"))) // OBJECTS_PER_SECOND
+                self._pause = (objects.count("Pod") + objects.count("IP")) // OBJECTS_PER_SECOND
             return self._result
 
     def _event_faults(self, objects: ObjectLists, cancel: Cancel | None) -> list[Finding]:
@@ -93,8 +94,15 @@ class _ObjectStates:
             objects.errors.append(error)
             return []
 
+    def _run(self, check: ObjectCheck, objects: ObjectLists) -> list[Finding]:
+        """Return the faults of a check. It runs again only if what it read has changed."""
+        if check not in self._checked or not objects.is_unchanged(self._checked[check][0]):
+            with objects.recording() as inputs:
+                self._checked[check] = (inputs, list(check(objects)))
+        return self._checked[check][1]
+
     def _lasting_faults(self, cluster: Cluster, objects: ObjectLists, cancel: Cancel | None) -> list[Finding]:
-        by_check = {check: list(check(objects)) for check in CHECKS}
+        by_check = {check: self._run(check, objects) for check in CHECKS}
         faults = [fault for own in by_check.values() for fault in own]
         if not cluster.live:
             return faults
