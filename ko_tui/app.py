@@ -160,6 +160,7 @@ class KoTuiApp(CompatApp, inherit_bindings=False):
         """Start what had to wait for the first paint."""
         if not gc.isenabled():
             gc.freeze()  # the modules that are loaded by now are never garbage
+            gc.set_threshold(5000)  # fewer full collections: each blocks keys for 50 ms per 1,000 pods
             gc.enable()
         if has_journal():
             from ko_tui.screens.operations.leftovers import notify_of_leftovers  # imports the backend

@@ -19,6 +19,8 @@ if TYPE_CHECKING:
 
 TYPING_PAUSE = 0.2  # seconds without a key before typed text is looked up in the cluster
 _DEFAULT_SWITCH_INTERVAL = sys.getswitchinterval()
+_switch_lock = threading.Lock()
+_short_switch_users = 0
 _SHORT_SWITCH_INTERVAL = 0.0005
 
 
@@ -108,9 +110,15 @@ def cancel_in_background(cancel: Cancel | None) -> None:
 
 @contextmanager
 def short_switch_interval() -> Iterator[None]:
-    """Switch threads often, so that keys stay responsive during a computation that can take a minute."""
-    sys.setswitchinterval(_SHORT_SWITCH_INTERVAL)
+    """Switch threads often until the last of all blocks has ended, so that keys work during a long computation."""
+    global _short_switch_users
+    with _switch_lock:
+        _short_switch_users += 1
+        sys.setswitchinterval(_SHORT_SWITCH_INTERVAL)
     try:
         yield
     finally:
-        sys.setswitchinterval(_DEFAULT_SWITCH_INTERVAL)
+        with _switch_lock:
+            _short_switch_users -= 1
+            if not _short_switch_users:
+                sys.setswitchinterval(_DEFAULT_SWITCH_INTERVAL)

@@ -18,6 +18,7 @@ from ko_tui.ovn.ovsdb.query import UUID
 from ko_tui.ovn.ovsdb.rows import Row, value
 from ko_tui.util.decoders import json_decoder
 from ko_tui.util.regex import regex
+from ko_tui.util.sharing import interned
 
 TOOL_SECONDS = 30  # the tool's own time limit; its exec gets a little more
 _CONDITION = regex(r'(\w+)(?::([\w.-]+|"[^"\\]*"))?(=|!=|\{>=\})(.+)')
@@ -101,7 +102,7 @@ def query_error(query: RowQuery, reason: str) -> QueryFailedError:
 
 def _rows(query: RowQuery, result: _Result) -> list[Row]:
     return [
-        {name: value(row[name]) for name in query.columns or sorted(row.keys() - {"_version"})}
+        interned({name: value(row[name]) for name in query.columns or sorted(row.keys() - {"_version"})})
         for row in result.rows
     ]
 

@@ -22,6 +22,7 @@ from ko_tui.backend.source import ExecInterruptedError, ForbiddenError
 from ko_tui.errors import UsageError
 from ko_tui.ovn.ovsdb.database import Table
 from ko_tui.ovn.ovsdb.rows import Row
+from ko_tui.util.sharing import interned
 
 LARGE_TABLES = frozenset({"Logical_Flow", "Logical_Switch_Port", "Port_Binding"})
 """The tables with a row or more for each pod."""
@@ -97,11 +98,12 @@ def _read_copy(
         known = _answers.setdefault(database.table(query.table), {})
         if query not in known:
             try:
-                known[query] = database.find(query.table, query.columns, query.where, query.record)
+                rows = database.find(query.table, query.columns, query.where, query.record)
             except UsageError as error:
                 if cluster.has_saved_databases:
                     raise
                 raise query_error(query, error.what) from None
+            known[query] = rows if query.table == "Logical_Flow" else list(map(interned, rows))
         answers[query] = Cached(known[query], replica.taken_at - replica.value.delay)
     return answers
 

@@ -80,13 +80,14 @@ def drift_of(cluster: Cluster, subjects: Iterable[ObjectRef], *, cancel: Cancel 
         state = ClusterState(cluster, cluster.database("nb", cancel=cancel), is_narrow=True)
     except NotInSnapshotError as error:
         return _without_database(error)
-    outcomes = [
-        outcome
-        for comparison in COMPARISONS
-        for source, key in keys
-        if source == comparison.source
-        for outcome in comparison.run(state, key) or ()
-    ]
+    with closing(state):
+        outcomes = [
+            outcome
+            for comparison in COMPARISONS
+            for source, key in keys
+            if source == comparison.source
+            for outcome in comparison.run(state, key) or ()
+        ]
     return _sort_outcomes(cluster, outcomes)
 
 

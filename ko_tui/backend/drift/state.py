@@ -252,6 +252,7 @@ class ClusterState:
         self._shared.clear()
         self._stores.clear()
         self._indexes.clear()
+        self._shared_readers = Readers[Hashable]()
 
     def _outdated_rows(self, table: str, changes: Sequence[Change]) -> Iterator[int]:
         for (uuid, old, new), columns in product(changes, self._read_columns[table]):

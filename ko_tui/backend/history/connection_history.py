@@ -172,9 +172,9 @@ class _Replay:
 
     def _apply(self, transactions: Sequence[Transaction]) -> None:
         self._database = self._database.after(transaction.data for transaction in transactions)
-        changed_rows = {
+        changed_rows = (
             (table, uuid) for transaction in transactions for table, uuid, _ in transaction.rows()
-        }
+        )
         self._simulator = self._simulator.updated(self._database, changed_rows)
         if len(self._simulator.index.rows) > LARGE_FLOWS:
             gc.collect()  # earlier simulators have reference cycles, and each takes tens of megabytes

@@ -97,9 +97,7 @@ class NetworkFacts(Struct):
     is_past: bool = False  # an earlier time, of which only OVN's databases are known
     is_saved: bool = False
     is_stale: bool = False  # a copy of a database may lack the latest changes
-    read_at: dict[
-        str, float
-    ] = {}  # "ports", "findings" or "connections" -> when it was last confirmed (clock.now)
+    read_at: dict[str, float] = {}  # when each of the three parts was last confirmed (clock.now)
 
     def needs(self, key: str) -> bool:
         """Return whether the state of an endpoint is needed."""
@@ -400,6 +398,8 @@ def read_connections(
         if facts.bindings is not None and facts.bindings.ports and time.monotonic() >= facts.pause_until:
             yield from _trace_connections(cluster, facts, cancel)
             facts.trace_failed = False
+        elif facts.traced_on and not facts.trace_failed and is_followed(cluster):
+            _confirm_traces(cluster, facts)
     except (RequestCancelledError, ExecCancelledError):
         facts.traced_on = ()
     except KoError:
@@ -408,6 +408,15 @@ def read_connections(
     if not facts.tracing_done or facts.trace_failed != failed_before:
         facts.tracing_done = True
         yield port_states(facts.endpoints, facts)
+
+
+def _confirm_traces(cluster: Cluster, facts: NetworkFacts) -> None:
+    """Renew the age of the traces if the last copy of the database still has their tables. Nothing is read."""
+    replica = cluster.cache.peek(("replica", "sb"))
+    if replica is not None and not replica.value.doubt:
+        inputs = (facts.endpoints, *deciding_tables(replica.value.database))
+        if all(map(is_, inputs, facts.traced_on)):
+            facts.read_at["connections"] = replica.taken_at
 
 
 def _trace_connections(

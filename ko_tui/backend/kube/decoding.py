@@ -153,6 +153,9 @@ def read_page(resource: Resource, body: bytes, action: str) -> ListPage[KubeObje
         page: ListPage[KubeObject] = decode(decoder, body, action)
         if resource.plural in NUMEROUS and page.items:
             page.items[:] = with_shared_fields(page.items)
+    if resource.plural == "nodes":
+        for node in page.items or ():
+            node.status.pop("images", None)  # never read, and most of a node's size
     if not page.kind.endswith("List"):
         raise unparsable_response(action, tr("it is not a list"))
     return page

@@ -10,6 +10,7 @@ from msgspec.json import encode
 from msgspec.structs import force_setattr
 
 from ko_tui.backend.objects import KubeObject
+from ko_tui.util.sharing import interned
 
 T = TypeVar("T")
 
@@ -32,7 +33,10 @@ def with_shared_fields(items: Iterable[KubeObject]) -> Iterator[KubeObject]:
         force_setattr(item, "kind", intern(item.kind))
         force_setattr(item, "api_version", intern(item.api_version))
         force_setattr(metadata, "namespace", intern(metadata.namespace))
-        force_setattr(metadata, "labels", share(metadata.labels))
+        force_setattr(metadata, "name", intern(metadata.name))
+        force_setattr(metadata, "creation_timestamp", intern(metadata.creation_timestamp))
+        labels = {intern(key): intern(value) for key, value in metadata.labels.items()}
+        force_setattr(metadata, "labels", share(labels))
         force_setattr(metadata, "owner_references", share(metadata.owner_references))
         annotations = {intern(key): intern(value) for key, value in metadata.annotations.items()}
         force_setattr(metadata, "annotations", annotations)
@@ -42,6 +46,8 @@ def with_shared_fields(items: Iterable[KubeObject]) -> Iterator[KubeObject]:
                     fields[name] = intern(value)
                 elif name == "conditions" and isinstance(value, list):
                     fields[name] = list(map(share, value))
+                elif name == "targetRef" and isinstance(value, dict):
+                    fields[name] = interned(value)
                 else:
                     fields[name] = share(value)
         yield item

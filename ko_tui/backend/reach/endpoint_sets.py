@@ -29,8 +29,9 @@ class EndpointSets:
         }
         self._owners: dict[int, dict[int, tuple[int, ...]]] = {width: {} for width in ADDRESS_WIDTHS}
         for number, endpoint in enumerate(endpoints):
+            alone = (number,)  # one object for all addresses that only this endpoint has
             for width, value in parse_addresses((*endpoint.ips, endpoint.mac)):
-                self._owners[width][value] = (*self._owners[width].get(value, ()), number)
+                self._owners[width][value] = self._owners[width].get(value, ()) + alone
         self._further_addresses = {
             (number, *address)
             for number, endpoint in enumerate(endpoints)

@@ -12,6 +12,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Sequence
 from contextlib import suppress
+from itertools import islice
 from typing import NamedTuple
 
 from msgspec.structs import replace
@@ -41,6 +42,7 @@ from ko_tui.ovn.simulate.port_masks import lowest_bit
 from ko_tui.ovn.simulate.signature import Dimension, Key, signature
 from ko_tui.ovn.simulate.southbound import Datapath
 from ko_tui.util.regex import regex
+from ko_tui.util.sharing import shared
 
 _TRAFFIC_FIELD = regex(r"\b(?:tcp|udp|sctp|icmp[46]?|ip\.proto|ct_tp|ct_proto)\b")
 _PART_OF_ADDRESS = regex(r"\b(?:ip[46]|eth)\.(?:src|dst)(?:\[(?!40\])| *[<>])")
@@ -200,7 +202,7 @@ class _Level:
         self._others: list[CompiledFlow] = []
         for flow in sorted(flows, key=lambda flow: flow.match):
             if not names_sets(flow.match):
-                self._add_traffic_flow(flow)
+                self.add_traffic_flow(flow)
             elif (first := conditions.first(flow)) is not None and first.needs_member:
                 field, members = first.selectors[0]
                 index = self._by_selector.setdefault(field, SelectorIndex(field, conditions.sets))
@@ -208,7 +210,7 @@ class _Level:
             elif first is not None:
                 self._others.append(flow)
 
-    def _add_traffic_flow(self, flow: CompiledFlow) -> None:
+    def add_traffic_flow(self, flow: CompiledFlow) -> None:
         if (bits := signature(flow.match, flow.stage.scope)) is not None:
             fixed = {
                 dimension: value
@@ -317,11 +319,28 @@ class _Table:
     def __init__(self, stage: FlowTable, conditions: _Conditions) -> None:
         self.datapath = stage.datapath
         self.conditions = conditions
+        self._stage = stage
         self._flows: dict[int, list[CompiledFlow]] = {}
-        for flow in stage.flows_where(lambda match: names_sets(match) or _TRAFFIC_FIELD.search(match)):
+        for flow in stage.flows_where(names_sets):
             self._flows.setdefault(flow.priority, []).append(flow)
         self.priorities = sorted(self._flows, reverse=True)
         self._levels: dict[int, _Level] = {}
+        self._seen = 0  # how many of the stage's loaded flows
+
+    def load_for(self, state: State) -> None:
+        """Add the flows that test the protocol or ports of a packet. Most others are for the VIPs of other packets."""
+        loaded = self._stage.loaded_for(state)
+        if len(loaded) == self._seen:
+            return
+        for flow in sorted(islice(reversed(loaded), len(loaded) - self._seen), key=lambda flow: flow.match):
+            if not _TRAFFIC_FIELD.search(flow.match) or names_sets(flow.match):
+                continue
+            if flow.priority in self._levels:
+                self._levels[flow.priority].add_traffic_flow(flow)
+            else:
+                self._flows.setdefault(flow.priority, []).append(flow)
+        self._seen = len(loaded)
+        self.priorities = sorted((*self._flows, *self._levels), reverse=True)
 
     def level(self, priority: int) -> _Level:
         if priority not in self._levels:
@@ -351,6 +370,8 @@ class BlockDivider:
     def divide_in(self, block: PairBlock, step: Step, number: int, lowest_priority: int) -> None:
         """Divide a block by the flows of a table that the packet of a step passes, down to a priority."""
         table = self._tables.get((step.datapath.uuid, step.pipeline, number)) or self._load(step, number)
+        if block.has_other_traffic:
+            table.load_for(step.state)
         for priority in table.priorities:
             if priority < lowest_priority:
                 break
@@ -383,11 +404,12 @@ class BlockDivider:
         if text not in self._named:
             ports = self._sets.port_numbers
             addresses = parse_addresses(_ADDRESS.findall(_BACKENDS.sub("", text)))
-            self._named[text] = frozenset(
+            numbers = frozenset(
                 {ports[name] for name in _PORT_NAME.findall(text) if name in ports}.union(
                     *map(self._sets.owners, addresses)
                 )
             )
+            self._named[text] = shared(numbers)
         return self._named[text]
 
 

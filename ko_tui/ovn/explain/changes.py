@@ -26,7 +26,7 @@ from ko_tui.ovn.ovsdb.history import History, Transaction
 from ko_tui.ovn.ovsdb.rows import many
 from ko_tui.util.decoders import json_decoder
 from ko_tui.util.regex import regex
-from ko_tui.util.sharing import shared
+from ko_tui.util.sharing import interned, shared
 
 _PORT_SECONDS = 10.0  # in which Kube-OVN adds a new port to its groups and sets, or removes a deleted one
 _FOLLOWING_SECONDS = {  # where that takes longer, by the form of the fact and whether it is new
@@ -312,20 +312,7 @@ def _changes_configuration(table: str, written: msgspec.Raw, writes_ports: bool)
 
 def _row(database: Database, table: str, uuid: str) -> NbRow | None:
     columns = database.table(table).get(uuid)
-    return (
-        None if columns is None else NbRow(table, {name: _interned(value) for name, value in columns.items()})
-    )
-
-
-def _interned(value: object) -> object:
-    """Return a column's value with its strings interned, since the rows of a log repeat most of them."""
-    if isinstance(value, str):
-        return intern(value)
-    if isinstance(value, tuple):
-        return tuple(map(_interned, value))
-    if isinstance(value, dict):
-        return {_interned(key): _interned(item) for key, item in value.items()}
-    return value
+    return None if columns is None else NbRow(table, interned(columns))
 
 
 def _all_versions(start: Database, updates: Iterable[_RowUpdate]) -> NbRows:

@@ -250,7 +250,7 @@ def _inherit(block: Block, before: Block) -> None:
     block.outport = before.outport
 
 
-@lru_cache(maxsize=4096)
+@lru_cache(maxsize=512)
 def _parts(header: str) -> tuple[str, str, Mapping[str, str] | None]:
     """Return kind and arguments of a header, and the arguments of a pipeline by name."""
     pipeline = _PIPELINE.match(header)

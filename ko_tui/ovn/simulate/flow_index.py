@@ -3,10 +3,9 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Callable, Container, Iterable, Mapping, Sequence
+from collections.abc import Callable, Collection, Container, Iterable, Mapping, Sequence, ValuesView
 from functools import cache
 from sys import intern
-from typing import Any
 
 import msgspec
 
@@ -20,6 +19,7 @@ from ko_tui.ovn.output.trace_model import Stage as Visited
 from ko_tui.ovn.ovsdb.order import RowPlaces, bucket, chain, mask_for
 from ko_tui.ovn.simulate.classifier import Classifier
 from ko_tui.ovn.simulate.conntrack import connection_view
+from ko_tui.ovn.simulate.flow_columns import BODY_DECODER, ORIGIN_DECODER, FlowBody
 from ko_tui.ovn.simulate.flow_locations import (
     FlowsByOwner,
     StageKey,
@@ -38,7 +38,6 @@ from ko_tui.ovn.simulate.matching import (
 from ko_tui.ovn.simulate.packet_state import Eth, Proto, State
 from ko_tui.ovn.simulate.prerequisites import prerequisites
 from ko_tui.ovn.simulate.southbound import Datapath, Southbound
-from ko_tui.util.decoders import json_decoder
 from ko_tui.util.regex import regex
 
 _LOG = regex(r"log\([^)]*\); *")
@@ -52,29 +51,6 @@ def is_arp_or_nd(match: str) -> bool:
 _VARIABLE = regex(r"\^(\w+)")
 _STRING = regex(r'"((?:[^"\\]|\\.)*)"')
 _intern_int = cache(int)  # one object for the priority of thousands of flows
-
-
-class _Body(msgspec.Struct, gc=False):
-    """The columns of a Logical_Flow that apply to packets."""
-
-    priority: int = 0
-    match: str = ""
-    actions: str = ""
-    tags: tuple[Any, ...] = ()
-
-    @property
-    def compares_connection(self) -> bool:
-        return bool(self.tags) and ["acl_ct_translation", "true"] in self.tags[1]
-
-
-class _Origin(msgspec.Struct, gc=False):
-    """The column of a Logical_Flow in which northd records its stage and source."""
-
-    external_ids: tuple[Any, ...] = ()
-
-
-BODY_DECODER = json_decoder(_Body)
-_decode_origin = json_decoder(_Origin)
 
 
 class CompiledFlow(msgspec.Struct, eq=False):
@@ -104,7 +80,7 @@ class CompiledFlow(msgspec.Struct, eq=False):
     def external_ids(self) -> dict[str, str]:
         """Return the flow's external_ids."""
         if self.ids is None:
-            ids = self.stage.index.rows.struct(self.uuid, _decode_origin).external_ids
+            ids = self.stage.index.rows.struct(self.uuid, ORIGIN_DECODER).external_ids
             self.ids = {intern(key): intern(value) for key, value in ids[1]} if ids else {}
         return self.ids
 
@@ -180,6 +156,11 @@ class FlowTable:
         """Return those of ``flows`` whose match is accepted. The others are not kept in memory."""
         return [self._load(uuid) for uuid in self._uuids if accepts(self._body(uuid).match)]
 
+    def loaded_for(self, state: State) -> ValuesView[CompiledFlow]:
+        """Return the flows loaded so far, oldest first. The rest of ``flows`` need an address that the packet lacks."""
+        self._classifier.load_for(state)
+        return self._loaded.values()
+
     def all_flows(self) -> list[CompiledFlow]:
         """Return all flows, including those for ARP and neighbour discovery."""
         self._add_deferred()
@@ -190,7 +171,7 @@ class FlowTable:
             self._deferred = []
             self.add(deferred, defer=False)
 
-    def _body(self, uuid: str) -> _Body:
+    def _body(self, uuid: str) -> FlowBody:
         return self.index.rows.struct(uuid, BODY_DECODER)
 
     def _load(self, uuid: str) -> CompiledFlow:
@@ -341,12 +322,14 @@ class FlowIndex:
             for datapath in row["datapaths"]:
                 self._groups.setdefault(datapath, []).append(row["_uuid"])
 
-    def updated(self, southbound: Southbound, flows: Iterable[str]) -> FlowIndex:
+    def updated(self, southbound: Southbound, flows: Collection[str]) -> FlowIndex:
         """Return the index of ``southbound``, in which the flows with these UUIDs changed.
 
         If ``southbound`` is this index's own object, only flows changed, and the loaded tables move to the new index.
         Do not use this index afterwards.
         """
+        if len(flows) > len(self.rows):
+            return FlowIndex(southbound)
         flows_by_owner = dict(self._flows_by_owner)
         copied = set[str]()
         rows = southbound.database.table("Logical_Flow")

@@ -113,16 +113,18 @@ class PortMasks:
         # What all tables share: the destinations of their flows, and the members that pass a comparison.
         self.destinations = MaskIndex()
         self.passing: dict[Hashable, int] = {}
-        self._by_slot: dict[Slot, dict[int, list[int]]] = {}
-        self._by_port: dict[str, list[int]] = {}
-        self._by_owner: dict[str, list[int]] = {}
+        self._by_slot: dict[Slot, dict[int, tuple[int, ...]]] = {}
+        self._by_port: dict[str, tuple[int, ...]] = {}
+        self._by_owner: dict[str, tuple[int, ...]] = {}
         by_node: dict[int, list[int]] = {}
         for number, member in enumerate(members):
+            alone = (number,)  # one object for all keys that only this member has
             for address, slot in self.slots(number).items():
-                self._by_slot.setdefault(slot, {}).setdefault(address.value, []).append(number)
-            self._by_port.setdefault(member.port, []).append(number)
+                owners = self._by_slot.setdefault(slot, {})
+                owners[address.value] = owners.get(address.value, ()) + alone
+            self._by_port[member.port] = self._by_port.get(member.port, ()) + alone
             if member.owner:
-                self._by_owner.setdefault(member.owner, []).append(number)
+                self._by_owner[member.owner] = self._by_owner.get(member.owner, ()) + alone
             by_node.setdefault(self.nodes[number], []).append(number)
         self._on_node = {node: mask_of(numbers) for node, numbers in by_node.items()}
         self._in_prefix: dict[tuple[Slot, int, int], int] = {}

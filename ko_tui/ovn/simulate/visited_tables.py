@@ -4,7 +4,8 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Mapping, Sequence
 
-from ko_tui.ovn.simulate.flow_index import BODY_DECODER, FlowIndex, Step
+from ko_tui.ovn.simulate.flow_columns import BODY_DECODER
+from ko_tui.ovn.simulate.flow_index import FlowIndex, Step
 from ko_tui.ovn.simulate.flow_locations import POSITION_DECODER, StageKey
 from ko_tui.ovn.simulate.signature import signature
 
