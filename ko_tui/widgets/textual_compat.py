@@ -22,6 +22,7 @@ from textual.keys import _character_to_key
 from textual.message import Message
 from textual.screen import Screen
 from textual.widget import MountError, Widget
+from textual.worker import WorkerFailed
 
 MISSING_WIDGET_ERRORS = (NoMatches, NoScreen, ScreenStackError, MountError)
 """What Textual raises when a screen is used while it has no widgets."""
@@ -154,6 +155,16 @@ class CompatApp(App[int], inherit_bindings=False):
         self._driver._mouse = True  # a driver that started without the mouse ignores both calls otherwise
         method = "_enable_mouse_support" if enabled else "_disable_mouse_support"
         getattr(self._driver, method, lambda: None)()  # the headless driver has neither
+
+    async def _shutdown(self) -> None:
+        self._exit = True  # Textual sets this only in exit(), and keeps its timers running otherwise
+        await super()._shutdown()
+
+    def _handle_exception(self, error: Exception) -> None:
+        """End the app with an error, unless it only comes from a handler that found its screen closed at exit."""
+        cause = error.error if isinstance(error, WorkerFailed) else error
+        if not (self._exit and isinstance(cause, MISSING_WIDGET_ERRORS)):
+            super()._handle_exception(error)
 
     def panic(self, *renderables: Any) -> None:
         """Exit after an unhandled exception, and leave it in :attr:`crash`.

@@ -2,11 +2,13 @@
 
 from __future__ import annotations
 
+import asyncio
 import threading
 from collections.abc import Callable
 from typing import Any
 
 import pytest
+from textual.events import Key
 
 from ko_tui.backend.session import Session
 from ko_tui.screens.inventory.pods import PodsScreen
@@ -168,3 +170,14 @@ async def test_esc_closes_a_command_line_that_has_lost_the_focus(running: Runnin
         driven.app.screen.focus_list()
         await driven.press("escape")
         assert not prompt.sign
+
+
+async def test_a_key_that_is_handled_after_the_screens_have_closed_is_dropped(running: Running) -> None:
+    async def handle_late() -> None:
+        while driven.app.screen_stack:
+            await asyncio.sleep(0)
+        driven.app.on_key(Key("2", "2"))
+
+    async with running() as driven:
+        driven.app.call_later(handle_late)
+    assert driven.app.crash is None
