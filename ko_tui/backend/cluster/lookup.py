@@ -392,7 +392,8 @@ def _service(cluster: Cluster, text: str, namespace: str) -> Endpoint:
 
 def receiver(cluster: Cluster, destination: Endpoint, address: str) -> Endpoint:
     """Return the pod that gets a packet for ``address``, such as a Service's endpoint. At most 10 s old."""
-    if destination.lsp or not address:
+    is_untranslated = destination.kind == "service" and address in destination.ips
+    if destination.lsp or not address or is_untranslated:
         return destination
     find_owner = partial(_find_receiver, cluster, destination, address)
     return cluster.cache.get(("owner", address), find_owner, max_age=10.0).value or destination

@@ -65,6 +65,11 @@ class NodeLimit:
         return self._most is None or node in self._admitted
 
     @property
+    def admitted(self) -> frozenset[str]:
+        """The nodes that were admitted so far."""
+        return frozenset(self._admitted)
+
+    @property
     def left_out(self) -> list[str]:
         """The nodes that were offered and not admitted, sorted."""
         return sorted(self._offered - self._admitted)

@@ -159,7 +159,7 @@ def _blocking_policy(
     check_cancelled()
     tracer = DestinationTracer(cluster, request, destination, known, names_rules=False, traces_reply=False)
     with NodeLimit(cluster, 0).applied():  # the state of a node does not change what a policy blocks
-        reach, check, _ = tracer.trace(source)
+        reach, check, *_ = tracer.trace(source)
     return reach.cause if reach.key in ("acl", "nic_sends") else None, check
 
 

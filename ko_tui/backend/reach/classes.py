@@ -79,14 +79,14 @@ class EndpointClasses:
 
         ``destination`` is None if other destinations are of no interest; its ``addresses`` are then needed.
         """
-        constants = (*addresses, request.src_ip, request.src_mac, request.dst_mac)
+        constants = filter(None, (*addresses, request.src_ip, request.src_mac, request.dst_mac))
+        number = self.numbers[source.key]
+        receiver = None if destination is None else self.numbers[destination.key]
         with SIMULATOR_LOCK:
-            footprint = self._footprints.of(
-                self.numbers[source.key],
-                None if destination is None else self.numbers[destination.key],
-                check.steps,
-                filter(None, constants),
-            )
+            if receiver == number and check.last_lost is None and not check.causes:
+                footprint = self._footprints.of_hairpin(number, check.steps, constants)
+            else:
+                footprint = self._footprints.of(number, receiver, check.steps, constants)
         sources = footprint.sources & self._named_alike(source, check)
         destinations = footprint.destinations
         if destination is not None:

@@ -174,7 +174,9 @@ def reach_grid(
 ) -> Iterator[GridColumn]:
     """Yield the column of each target as soon as it is traced, until cancelled. Raises ClusterError kinds."""
     cancel = cancel or Cancel()
-    reachability = Reachability(cluster, cancel=cancel, nodes=nodes)
+    reachability = Reachability(
+        cluster, cancel=cancel, nodes=nodes, services=[target.service for target in targets]
+    )
     if len(targets) > _FEW_TARGETS:
         list_in_parallel(cluster, ["EndpointSlice"])
     endpoints = sorted(reachability.endpoints.values(), key=lambda endpoint: endpoint.key)

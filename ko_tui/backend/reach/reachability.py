@@ -21,6 +21,7 @@ from ko_tui.backend.cluster.services import backend_nodes
 from ko_tui.backend.diagnosis.cause import Blocker, find_cause
 from ko_tui.backend.diagnosis.network_policies import Peer
 from ko_tui.backend.finding import Finding, Severity
+from ko_tui.backend.reach.backend_traces import ServiceClasses
 from ko_tui.backend.reach.blockers import Blockers, ProtocolPort
 from ko_tui.backend.reach.classes import EndpointClasses, has_own_port, node_condition
 from ko_tui.backend.reach.policy_drift import read_policy_drift, with_policy_drift
@@ -70,7 +71,7 @@ def reach_from(cluster: Cluster, request: TraceRequest, source: Endpoint) -> tup
     request = replace(check_request(request), engine="local")
     destination = find_destination(cluster, request.destination, request.namespace)
     endpoints = {endpoint.key: endpoint for endpoint in cluster.inventory().endpoints}
-    result, check, _ = DestinationTracer(cluster, request, destination, endpoints).trace(source)
+    result, check, *_ = DestinationTracer(cluster, request, destination, endpoints).trace(source)
     cause = check.cause
     if cause is None and check.last_lost is not None:
         cause = find_cause(check.last_lost.traced, check.last_lost.facts)
@@ -87,7 +88,7 @@ class Reachability:
 
     Use one instance for all destinations: what they share takes longer than a destination does. Without ``reasons``,
     the results name the policy that stops the packets, but not its rule. Only the ``nodes`` of a limit are queried.
-    ``endpoints`` take the place of all those of the cluster.
+    ``endpoints`` take the place of all those of the cluster. Destinations among ``services`` share their traces.
     """
 
     def __init__(
@@ -98,6 +99,7 @@ class Reachability:
         reasons: bool = True,
         nodes: NodeLimit | None = None,
         endpoints: Iterable[Endpoint] | None = None,
+        services: Sequence[Endpoint] = (),
     ) -> None:
         self.nodes = nodes or NodeLimit(cluster)
         self._cluster = cluster
@@ -110,6 +112,8 @@ class Reachability:
             endpoints = cluster.inventory(cancel=cancel).endpoints
         self.endpoints = {endpoint.key: endpoint for endpoint in endpoints}
         self._classes: EndpointClasses | None = None
+        self._services = services
+        self._service_classes: ServiceClasses | None = None
         self._unread_receivers: dict[
             str, int
         ] = {}  # destination -> nodes of its endpoints that were left out
@@ -199,7 +203,10 @@ class Reachability:
         """Return the classes of the cluster's endpoints, for its current flows."""
         simulator = load_simulator(self._cluster, cancel=self._cancel).value
         if self._classes is None or self._classes.simulator is not simulator:
-            self._classes = EndpointClasses(self._cluster, simulator, self.endpoints.values())
+            classes = EndpointClasses(self._cluster, simulator, self.endpoints.values())
+            if len(self._services) > 1:
+                self._service_classes = ServiceClasses(classes, self._services)
+            self._classes = classes
         return self._classes
 
     def _trace_all(
@@ -227,6 +234,9 @@ class Reachability:
     ) -> Iterator[Iterable[Reach]]:
         """Trace one source after another, and yield the results of all that it stands for."""
         classes = self.classes() if len(sources) >= MIN_SOURCES_TO_GROUP else None
+        working = None
+        if classes and self._service_classes and destination.kind == "service":
+            working = self._service_classes.working_traces(destination, request, self.nodes.admitted)
         tracer = DestinationTracer(
             self._cluster,
             request,
@@ -234,6 +244,7 @@ class Reachability:
             self.endpoints,
             cancel=self._cancel,
             classes=classes,
+            working=working,
             names_rules=self._names_rules,
         )
         if classes is None:
@@ -245,7 +256,7 @@ class Reachability:
                 source = classes.endpoints[lowest_bit(first)]
                 traced = tracer.trace(source, group)
                 alike = remaining & traced.alike
-                if alike & ~first:
+                if alike & ~first and not traced.is_by_backends:
                     alike &= classes.sources(
                         classes.footprint(source, None, traced.check, request, destination.ips)
                     )

@@ -9,7 +9,6 @@ from collections.abc import Callable, Hashable, Mapping, Sequence
 from functools import cached_property, partial
 from typing import NamedTuple
 
-from msgspec import Struct, field
 from msgspec.structs import replace
 
 from ko_tui.backend.cluster.connection import Cluster
@@ -17,10 +16,10 @@ from ko_tui.backend.cluster.endpoints import Endpoint, by_address
 from ko_tui.backend.cluster.lookup import NotTraceableError
 from ko_tui.backend.cluster.node_state import prefetch_node_state
 from ko_tui.backend.cluster.pods import ComponentNotFoundError
-from ko_tui.backend.cluster.services import stale_endpoints
+from ko_tui.backend.cluster.services import host_of, stale_endpoints
 from ko_tui.backend.diagnosis.endpoint_rules import check_pod_runs
-from ko_tui.backend.finding import Finding
 from ko_tui.backend.progress import check_cancelled
+from ko_tui.backend.reach.backend_traces import BackendTrace, PoolBackend, PoolTraces, TracesByKind
 from ko_tui.backend.reach.classes import EndpointClasses, node_condition
 from ko_tui.backend.reach.result import NameSwap, Reach, cause_for
 from ko_tui.backend.source import Cancel, ExecTimeoutError, PodUnreachableError
@@ -33,39 +32,29 @@ from ko_tui.errors import KoError, UsageError
 from ko_tui.i18n import tr
 from ko_tui.ovn.object_ref import ObjectRef
 from ko_tui.ovn.packet import split_port
-from ko_tui.ovn.simulate.footprint import TraceFootprint
+from ko_tui.ovn.simulate.vip_classes import BackendPool
 from ko_tui.ovn.verdict import Verdict
 
 
 class SourceTrace(NamedTuple):
     """The result of a source, and the ``check`` that recorded what its packets met.
 
-    For a Service, ``alike`` is the mask of the sources for which the results of its backends hold.
+    For a Service, ``alike`` is the mask of the sources for which the results of its backends hold. If only those
+    decide the result, it ``is_by_backends``.
     """
 
     reach: Reach
     check: ConnectionCheck
     alike: int = -1
-
-
-class _BackendTrace(Struct, frozen=True):
-    """A connection from a source to the pod behind a backend, with its footprint if there are classes."""
-
-    source: Endpoint
-    pod: Endpoint | None
-    result: BackendCheck
-    causes: Sequence[Finding]
-    partial: Finding | None
-    footprint: TraceFootprint | None
-    alike: dict[int | None, int] = field(default_factory=dict)  # a cache of its sources, by destination
+    is_by_backends: bool = False
 
 
 class DestinationTracer:
     """Traces a request from any source. ``endpoints`` are those of the cluster, by key.
 
-    With ``classes``, a connection to a backend is not traced if an earlier one stands for it.
-    Without ``names_rules``, a result names the policy that stops the packets, but
-    need not name its rule.
+    With ``classes``, a connection to a backend is not traced if an earlier one stands for it. ``working`` has such
+    traces to equivalent Services, and gets the new ones. Without ``names_rules``, a result names the policy that stops
+    the packets, but need not name its rule.
     """
 
     def __init__(
@@ -77,6 +66,7 @@ class DestinationTracer:
         *,
         cancel: Cancel | None = None,
         classes: EndpointClasses | None = None,
+        working: Mapping[BackendPool, TracesByKind] | None = None,
         names_rules: bool = True,
         traces_reply: bool = True,
     ) -> None:
@@ -88,7 +78,9 @@ class DestinationTracer:
         self._new_check = partial(
             ConnectionCheck, cluster, endpoints, cancel, names_rules=names_rules, traces_reply=traces_reply
         )
-        self._backend_traces: dict[Hashable, list[_BackendTrace]] = {}  # by what backends must have in common
+        self._working = working or {}
+        self._pools: dict[BackendPool, PoolTraces] = {}  # of OVN's load balancers
+        self._proxy_pools: dict[BackendPool, PoolTraces] = {}
         # The destination MAC address, or why there is none, by switch and gateway.
         self._macs: dict[tuple[str, str], str | NoDestinationMacError] = {}
         # Why the MAC address could not be looked up, by node and switch. Another node may still find it.
@@ -100,26 +92,30 @@ class DestinationTracer:
         Only sources of the same ``group`` share the traces to a backend.
         """
         check = self._new_check()
-        alike = -1
         try:
-            reach, _, alike = self._trace_nic(source.nic_to(self._destination.ips), check, group)
-            reach = replace(reach, source=source)
+            traced = self._trace_nic(source.nic_to(self._destination.ips), check, group)
         except NotTraceableError as error:  # the pod is new, or is being deleted
             reach = Reach.undecided(source, error.reason, tr("Its port is not in the southbound database."))
+            return SourceTrace(reach, check)
         except TraceFailedError as error:
-            reach = Reach.undecided(source, "", error.what)
+            return SourceTrace(Reach.undecided(source, "", error.what), check)
+        reach = replace(traced.reach, source=source)
         if reach.reached and check.partial:
             partly = Reach.blocked(source, check.partial.key, check.partial.title, _blocking_object(check))
             reach = replace(partly, tried=reach.tried)
-        return SourceTrace(reach, check, alike)
+        return traced._replace(reach=reach)
 
     def _trace_nic(self, source: Endpoint, check: ConnectionCheck, group: Hashable) -> SourceTrace:
         plan = self._plan_or_result(source)
         if isinstance(plan, Reach):
             return SourceTrace(plan, check)
+        if plan.proxied is None and (pool := self._known_pool(source, group)):
+            return self._trace_backends(source, plan, pool, check, group)._replace(is_by_backends=True)
         result = check.simulate(plan)
         if result.service_endpoints and not self._request.backend and not result.diagnosis.kernel_route:
-            return self._trace_backends(source, result, check, group)
+            addresses = tuple(sorted(set(result.service_endpoints)))
+            pool = self._proxy_pool(addresses) if result.plan.proxied else self._pool(addresses)
+            return self._trace_backends(source, result, pool, check, group)
         return SourceTrace(self._direct_reach(source, result, check), check)
 
     def _plan_or_result(self, source: Endpoint) -> TracePlan | Reach:
@@ -176,69 +172,85 @@ class DestinationTracer:
             return Reach.undecided(source, problem.key, problem.title, cause)
         return Reach.blocked(source, problem.key, problem.title, cause)
 
+    def _known_pool(self, source: Endpoint, group: Hashable) -> PoolTraces | None:
+        """Return the backends that OVN chooses among for a source, if an earlier trace shows that."""
+        shared = (addresses for addresses, traces in self._working.items() if traces)
+        for pool in map(self._pool, dict.fromkeys((*self._pools, *shared))):
+            if any(pool.find(source, group, backend) for backend in pool.backends):
+                return pool
+        return None
+
+    def _pool(self, addresses: BackendPool) -> PoolTraces:
+        if addresses not in self._pools:
+            working = self._working.get(addresses, {})
+            self._pools[addresses] = PoolTraces(self._classes, self._backends(addresses), working)
+        return self._pools[addresses]
+
+    def _proxy_pool(self, addresses: BackendPool) -> PoolTraces:
+        if addresses not in self._proxy_pools:
+            self._proxy_pools[addresses] = PoolTraces(self._classes, self._backends(addresses), {})
+        return self._proxy_pools[addresses]
+
+    def _backends(self, addresses: BackendPool) -> list[PoolBackend]:
+        prefetch_node_state(self._cluster, (pod.node for pod in map(self._pod_at, addresses) if pod))
+        stale = self._stale_backends(addresses)
+        return [self._backend(address, address in stale) for address in addresses]
+
+    def _backend(self, address: str, is_stale: bool) -> PoolBackend:
+        pod = self._pod_at(address)
+        number = self._number_of(pod)
+        if pod is None or number is None:
+            return PoolBackend(address, pod, None, (address, is_stale))
+        host, port = split_port(address)
+        kind = port, pod.ips.index(host), is_stale, pod.ready or pod.node, self._node_condition(pod)
+        return PoolBackend(address, pod, number, kind)
+
     def _trace_backends(
-        self, source: Endpoint, first: TraceResult, check: ConnectionCheck, group: Hashable
+        self,
+        source: Endpoint,
+        first: TraceResult | TracePlan,
+        pool: PoolTraces,
+        check: ConnectionCheck,
+        group: Hashable,
     ) -> SourceTrace:
-        """Return which backends of a Service a source reaches. ``first`` is its trace to the Service."""
-        backends = sorted(set(first.service_endpoints))
-        prefetch_node_state(self._cluster, (pod.node for pod in map(self._pod_at, backends) if pod))
-        stale = self._stale_backends(backends)
+        """Return which backends of a Service a source reaches. ``first`` is its trace to the Service, or the plan."""
         results: dict[str, BackendCheck] = {}
         alike = -1
-        for backend in backends:
-            pod = self._pod_at(backend)
-            similar = self._backend_traces.setdefault(
-                (group, self._backend_kind(backend, backend in stale)), []
-            )
-            traced = next((known for known in similar if self._stands_for(known, source, pod)), None)
-            if traced is None:
-                traced = self._trace_backend(source, first, backend, check)
-                similar.append(traced)
-            alike &= self._sources_of(traced, pod)
-            results[backend] = _renamed(traced, source, pod, check)
+        for backend in pool.backends:
+            shared = pool.find(source, group, backend)
+            if shared is None:
+                shared = pool.add(self._trace_backend(source, first, backend, check), group, backend)
+            alike &= shared.sources
+            results[backend.address] = _renamed(shared.trace, source, backend.pod, check)
         return SourceTrace(_service_reach(source, results, _blocking_object(check)), check, alike)
 
-    def _backend_kind(self, backend: str, is_stale: bool) -> Hashable:
-        """Return what backends must have in common, besides their footprint, to share a trace."""
-        pod = self._pod_at(backend)
-        if pod is None or self._number_of(pod) is None:
-            return backend
-        host, port = split_port(backend)
-        return port, pod.ips.index(host), is_stale, pod.ready or pod.node, self._node_condition(pod)
-
     def _trace_backend(
-        self, source: Endpoint, first: TraceResult, backend: str, of_source: ConnectionCheck
-    ) -> _BackendTrace:
+        self,
+        source: Endpoint,
+        first: TraceResult | TracePlan,
+        backend: PoolBackend,
+        of_source: ConnectionCheck,
+    ) -> BackendTrace:
         check_cancelled()
-        pod = self._pod_at(backend)
         check = self._new_check()
-        if went_to(first, backend):
+        if isinstance(first, TraceResult) and went_to(first, backend.address):
             check.steps += of_source.steps
             check.verdicts += of_source.verdicts
-        result = check.check_backend(first, backend, pod)
+            if first.diagnosis.verdict is Verdict.PARTLY:
+                check.partial = first.diagnosis.deciding
+        result = check.check_backend(first, backend.address, backend.pod)
         of_source.last_lost = check.last_lost or of_source.last_lost
         footprint = None
         if self._classes is not None and self._number_of(source) is not None:
-            member = None if self._number_of(pod) is None else pod
-            addresses = self._destination.ips if member else (*self._destination.ips, split_port(backend)[0])
+            member = None if backend.number is None else backend.pod
+            addresses = (
+                self._destination.ips if member else (*self._destination.ips, host_of(backend.address))
+            )
             footprint = self._classes.footprint(source, member, check, self._request, addresses)
-        return _BackendTrace(source, pod, result, check.causes, check.partial, footprint)
+        return BackendTrace(source, backend.pod, result, check.causes, check.partial, footprint)
 
     def _number_of(self, endpoint: Endpoint | None) -> int | None:
         return self._classes.numbers.get(endpoint.key) if self._classes and endpoint else None
-
-    def _stands_for(self, traced: _BackendTrace, source: Endpoint, pod: Endpoint | None) -> bool:
-        number = self._number_of(source)
-        return number is not None and bool(self._sources_of(traced, pod) >> number & 1)
-
-    def _sources_of(self, traced: _BackendTrace, pod: Endpoint | None) -> int:
-        """Return the sources whose connections to a pod a trace stands for."""
-        if self._classes is None or traced.footprint is None:
-            return 0
-        number = self._number_of(pod)
-        if number not in traced.alike:
-            traced.alike[number] = self._classes.sources(traced.footprint, number)
-        return traced.alike[number]
 
     @cached_property
     def _node_condition(self) -> Callable[[Endpoint], Hashable]:
@@ -270,7 +282,7 @@ def _blocking_object(check: ConnectionCheck) -> ObjectRef | None:
 
 
 def _renamed(
-    traced: _BackendTrace, source: Endpoint, pod: Endpoint | None, check: ConnectionCheck
+    traced: BackendTrace, source: Endpoint, pod: Endpoint | None, check: ConnectionCheck
 ) -> BackendCheck:
     """Return the result of a trace for another pair that it stands for, and add its findings to that pair's check."""
     check.partial = traced.partial or check.partial

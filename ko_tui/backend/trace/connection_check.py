@@ -99,10 +99,13 @@ class ConnectionCheck:
         title = tr("Delivered, but the reply is lost: {reason}", reason=path.why)
         return verdict_finding(LOST_REPLY, Verdict.DROPPED, title)
 
-    def check_backend(self, first: TraceResult, backend: str, pod: Endpoint | None) -> BackendCheck:
+    def check_backend(
+        self, first: TraceResult | TracePlan, backend: str, pod: Endpoint | None
+    ) -> BackendCheck:
         """Return whether the endpoint ``ADDRESS:PORT`` of a Service responds. ``pod`` has that address, if known.
 
-        ``first`` is a trace to the Service. It is used again if its packet went to this endpoint.
+        ``first`` is a trace to the Service, which is used again if its packet went to this endpoint. If OVN is known
+        to balance the packet, its plan is enough.
         """
         try:
             result = self._to_backend(first, backend)
@@ -116,7 +119,9 @@ class ConnectionCheck:
             return BackendCheck(for_any_source(diagnosis.deciding), is_open=True)
         return BackendCheck(problem)
 
-    def _to_backend(self, first: TraceResult, backend: str) -> TraceResult:
+    def _to_backend(self, first: TraceResult | TracePlan, backend: str) -> TraceResult:
+        if isinstance(first, TracePlan):
+            return self.simulate(replace(first, lb_dst=backend))
         if proxied := first.plan.proxied:
             if went_to(first, backend):
                 return first

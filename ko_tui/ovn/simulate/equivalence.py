@@ -17,8 +17,8 @@ import msgspec
 from msgspec import Struct, field
 
 from ko_tui.ovn.simulate.flow_index import FlowIndex, is_arp_or_nd
+from ko_tui.ovn.simulate.prefixes import PrefixSet
 from ko_tui.ovn.simulate.set_flows import names_set
-from ko_tui.ovn.simulate.southbound import parse_address, parse_mac
 from ko_tui.util.regex import regex
 
 _TOKEN = regex(
@@ -26,7 +26,6 @@ _TOKEN = regex(
 )
 _SET = regex(r"\{[^{}]*\}")
 BACKENDS = regex(r"\bbackends=[^;)]+")
-_PREFIX = regex(r"([0-9a-fA-F]*[.:][0-9a-fA-F.:]+)/([0-9a-fA-F.:]+)")
 # Compares an address other than by equality, a prefix or a set, or with a plain number.
 _UNSUPPORTED_COMPARISON = regex(
     r"\b(?:ip[46]|arp|nd|eth)\.(?:\w+(?:\[(?!40\])| *[<>])|(?:src|dst) *[!=]= *\{? *(?:0x|[1-9]\d*\b(?![.:])))"
@@ -45,6 +44,16 @@ class FlowRow(msgspec.Struct, frozen=True, gc=False):
     priority: int = 0
     logical_datapath: Any = None
     logical_dp_group: Any = None
+
+    @property
+    def place(self) -> tuple[str, int, int, str]:
+        """The pipeline, the table, the priority and the datapaths."""
+        return (
+            self.pipeline,
+            self.table_id,
+            self.priority,
+            repr((self.logical_datapath, self.logical_dp_group)),
+        )
 
 
 class _PortProfile(Struct, eq=False):
@@ -76,8 +85,7 @@ class EquivalenceClasses:
         self._southbound = southbound
         self._profiles: dict[str, _PortProfile] = {}
         self._owners: dict[str, list[_PortProfile]] = {}
-        self._prefixes: dict[int, set[int]] = {}  # mask -> networks
-        self._mac_prefixes: set[tuple[int, int]] = set()  # value and mask
+        self._prefixes = PrefixSet()
         self.comparable = True
         for name, addresses in ports.items():
             self._add(name, addresses)
@@ -123,7 +131,7 @@ class EquivalenceClasses:
     def _add(self, name: str, addresses: Iterable[str]) -> None:
         placeholders = {f'"{name}"': "<port>"}
         for position, address in enumerate(addresses):
-            placeholders[_canonical(address)] = sys.intern(f"<{_kind_of(address)} {position}>")
+            placeholders[canonical(address)] = sys.intern(f"<{_kind_of(address)} {position}>")
         profile = self._profiles[name] = _PortProfile(name, placeholders)
         for token in placeholders:
             self._owners.setdefault(token, []).append(profile)
@@ -132,22 +140,19 @@ class EquivalenceClasses:
         return {profile for token in placeholders for profile in self._owners.get(token, ())}
 
     def _read_flow(self, uuid: str, row: FlowRow) -> None:
-        if _UNSUPPORTED_COMPARISON.search(row.match) or (names_set(row.match) and "^" in row.match):
+        if not is_comparable(row.match):
             self.comparable = False
         if names_set(row.match):
             return
-        if "/" in row.match:
-            for network, length in _PREFIX.findall(row.match):
-                self._add_prefix(network, length)
+        self._prefixes.add_from(row.match)
         named = {token for token in tokens(row.match) if token in self._owners}
         if not named:
             return
-        where = row.pipeline, row.table_id, row.priority, repr((row.logical_datapath, row.logical_dp_group))
         for profile in self._ports_named_in(named):
             match = _keep_port_members(row.match, profile.placeholders)
-            texts = (_with_placeholders(text, profile.placeholders) for text in (match, row.actions))
+            texts = (with_placeholders(text, profile.placeholders) for text in (match, row.actions))
             # A flow for several ports relates them to each other, so no other flow is like it.
-            self._add_reference(profile, *where, *texts, named <= profile.placeholders.keys() or uuid)
+            self._add_reference(profile, *row.place, *texts, named <= profile.placeholders.keys() or uuid)
 
     def _add_reference(self, profile: _PortProfile, *reference: Hashable) -> None:
         """Record a flow or row that names a port. Equal references get the same number."""
@@ -167,26 +172,11 @@ class EquivalenceClasses:
                     [value for name, value in sorted(row.items()) if name not in ("_uuid", "timestamp")]
                 )
                 for profile in self._ports_named_in(tokens(text)):
-                    self._add_reference(profile, table, _with_placeholders(text, profile.placeholders))
+                    self._add_reference(profile, table, with_placeholders(text, profile.placeholders))
         for datapath in self._southbound.datapaths.values():
             for mac, key in datapath.fdb.items():
                 if (port := datapath.ports.get(key)) and port.name in self._profiles:
                     self._add_reference(self._profiles[port.name], "FDB", mac)
-
-    def _add_prefix(self, network: str, length: str) -> None:
-        value = parse_address(network)
-        if value is None:
-            if (mac := parse_mac(network)) is not None and (bits := parse_mac(length)) is not None:
-                self._mac_prefixes.add((mac & bits, bits))
-            return
-        if length.isdecimal():
-            host = (1 << (128 if ":" in network else 32) - int(length)) - 1
-            mask = (1 << 128) - 1 ^ host
-        elif (number := parse_address(length)) is not None:
-            mask = number if ":" in network else number | (1 << 128) - (1 << 32)
-        else:
-            return
-        self._prefixes.setdefault(mask, set()).add(value & mask)
 
     def _binding_traits(self, name: str, profile: _PortProfile) -> Iterator[Hashable]:
         """Yield the relevant columns of the port's Port_Binding, and the prefixes that contain its addresses."""
@@ -201,21 +191,21 @@ class EquivalenceClasses:
         options = sorted((key, value) for key, value in row["options"].items() if key not in ignored)
         yield port.datapath.uuid, port.type, row.get("tag"), row.get("parent_port"), bool(row["chassis"])
         addresses = repr((options, sorted(row["port_security"]), sorted(row["mac"])))
-        yield _with_placeholders(addresses, profile.placeholders)
+        yield with_placeholders(addresses, profile.placeholders)
         yield from self._containing_prefixes(profile)
 
     def _containing_prefixes(self, profile: _PortProfile) -> Iterator[Hashable]:
         """Yield the kind of each address of a port, with the prefixes that contain it."""
         for token, placeholder in profile.placeholders.items():
-            if placeholder.startswith("<ip") and (address := parse_address(token)) is not None:
-                masks = (mask for mask, networks in self._prefixes.items() if address & mask in networks)
-                yield placeholder, tuple((mask, address & mask) for mask in masks)
-            elif (
-                placeholder.startswith("<mac")
-                and self._mac_prefixes
-                and (mac := parse_mac(token)) is not None
-            ):
-                yield tuple(mac & mask == value for value, mask in self._mac_prefixes)
+            if placeholder.startswith("<ip"):
+                yield placeholder, self._prefixes.containing_ip(token)
+            elif placeholder.startswith("<mac"):
+                yield self._prefixes.containing_mac(token)
+
+
+def is_comparable(match: str) -> bool:
+    """Return whether the addresses that a match treats alike can be told from its text and its sets."""
+    return not (_UNSUPPORTED_COMPARISON.search(match) or (names_set(match) and "^" in match))
 
 
 def _kind_of(address: str) -> str:
@@ -228,7 +218,7 @@ def _is_mac(token: str) -> bool:
     return token.count(":") == 5 and "::" not in token
 
 
-def _canonical(token: str) -> str:
+def canonical(token: str) -> str:
     """Return an address in its usual spelling, and a quoted name unchanged."""
     if ":" not in token or token[0] == '"':
         return token
@@ -242,7 +232,7 @@ def _canonical(token: str) -> str:
 
 def tokens(text: str) -> list[str]:
     """Return the names, in their quotes, and the addresses in a text."""
-    return [_canonical(token) for token in _TOKEN.findall(text)]
+    return [canonical(token) for token in _TOKEN.findall(text)]
 
 
 def _keep_port_members(text: str, placeholders: Mapping[str, str]) -> str:
@@ -259,7 +249,8 @@ def _keep_port_members(text: str, placeholders: Mapping[str, str]) -> str:
     return _SET.sub(shorten, text) if "," in text else text
 
 
-def _with_placeholders(text: str, placeholders: Mapping[str, str]) -> str:
+def with_placeholders(text: str, placeholders: Mapping[str, str]) -> str:
+    """Return a text with placeholders for some names and addresses."""
     parts = _TOKEN.split(text)
-    parts[1::2] = [placeholders.get(_canonical(token), token) for token in parts[1::2]]
+    parts[1::2] = [placeholders.get(canonical(token), token) for token in parts[1::2]]
     return sys.intern("".join(parts))  # the same for all ports that are alike

@@ -13,7 +13,7 @@ Another pair gets the same trace, with its own names and addresses, if all of th
 from __future__ import annotations
 
 from collections.abc import Callable, Hashable, Iterable, Iterator, Sequence
-from functools import lru_cache, reduce
+from functools import cache, lru_cache, reduce
 from operator import and_, itemgetter
 from typing import NamedTuple
 
@@ -50,12 +50,14 @@ class TraceFootprint(Struct, frozen=True):
     """The pairs that behave like a traced one. The masks are upper bounds; :meth:`Footprints.sources` is exact.
 
     ``shares_node`` is None if no pair has to be tested for that: there is no destination port, or no other pair.
+    With ``is_hairpin``, the pairs are those of each source with itself.
     """
 
     sources: int
     destinations: int
     shares_node: bool | None = None
     lookups: tuple[_Lookup, ...] = ()
+    is_hairpin: bool = False
 
     @property
     def possible_destinations(self) -> int:
@@ -104,7 +106,7 @@ class Footprints:
             self._equivalents.append(equivalents)
         self._class_masks: dict[int, int] = {}  # by the first member
         self._set_flows: dict[tuple[str, str, int], SetFlows] = {}
-        self._named: dict[CompiledFlow, _NamedPorts | None] = {}
+        self._names_in = cache(self._read_names)
         self._surroundings = lru_cache(maxsize=256)(self._find_surroundings)
 
     def equivalents(self, number: int) -> int:
@@ -134,23 +136,42 @@ class Footprints:
         roles = Roles.of(self.masks, {end: self._port_key(end) for end in ends}, source)
         others, nodes = self._third_parties(ends, roles, traces)
         others.update(self._owners(constants))
+        if self._is_backend(source, traces):  # the load balancer may have chosen it
+            others.add(source)
         sources = self._substitutes(source, others, nodes)
         destinations = -1 if destination is None else self._substitutes(destination, others, nodes)
-        lookups = (
-            _Lookup(candidates, lowest, candidates.matched(source, destination or 0, lowest))
-            for candidates, lowest in dict.fromkeys(self._consulted(roles, traces))
-        )
+        lookups = self._lookups(roles, traces, source, destination or 0)
         shares_node = (
             None if destination is None else self.masks.nodes[source] == self.masks.nodes[destination]
         )
-        return TraceFootprint(sources, destinations, shares_node, tuple(lookups))
+        return TraceFootprint(sources, destinations, shares_node, lookups)
+
+    def of_hairpin(
+        self, source: int, traces: Sequence[Sequence[Step]], constants: Iterable[str]
+    ) -> TraceFootprint:
+        """Return the footprint of a connection that a load balancer sends back to its source. See :meth:`of`."""
+        roles = Roles.of(self.masks, {source: self._port_key(source)}, source)
+        others, nodes = self._third_parties((source,), roles, traces)
+        others.update(self._owners(constants))
+        sources = self._substitutes(source, others, nodes)
+        return TraceFootprint(
+            sources, sources, None, self._lookups(roles, traces, source, source), is_hairpin=True
+        )
+
+    def _lookups(
+        self, roles: Roles, traces: Sequence[Sequence[Step]], source: int, destination: int
+    ) -> tuple[_Lookup, ...]:
+        return tuple(
+            _Lookup(candidates, lowest, candidates.matched(source, destination, lowest))
+            for candidates, lowest in dict.fromkeys(self._consulted(roles, traces))
+        )
 
     def sources(self, footprint: TraceFootprint, destination: int | None = None) -> int:
         """Return the sources whose connections to a destination are in a footprint."""
         number = destination or 0
         if not footprint.destinations >> number & 1:
             return 0
-        sources = footprint.sources
+        sources = footprint.sources & 1 << number if footprint.is_hairpin else footprint.sources
         if footprint.shares_node is not None:
             sources &= self._surroundings(number)[footprint.shares_node]
         for candidates, lowest, matched in footprint.lookups:
@@ -183,7 +204,7 @@ class Footprints:
     def _third_parties(
         self, ends: Sequence[int], roles: Roles, traces: Sequence[Sequence[Step]]
     ) -> tuple[set[int], set[int]]:
-        """Return the members and the nodes in the traces other than their ``ends``, of which the source is last."""
+        """Return the members and the nodes in the traces other than their ``ends``."""
         steps = [step for steps in traces for step in steps]
         members = self._named_by_flows(ends, {step.flow for step in steps if step.flow is not None})
         nodes: set[int] = set()
@@ -208,12 +229,14 @@ class Footprints:
         """Return the members that the actions of flows name, unless as an end in one of its own flows."""
         members: set[int] = set()
         for flow in flows:
-            if flow not in self._named:
-                self._named[flow] = self._read_names(flow)
-            if (named := self._named[flow]) is not None:
+            if (named := self._names_in(flow)) is not None:
                 members |= named.in_actions - named.own.intersection(ends)
-                members |= named.backends.intersection(ends[-1:])
         return members
+
+    def _is_backend(self, member: int, traces: Sequence[Sequence[Step]]) -> bool:
+        """Return whether a load balancer on the path has a member among its backends."""
+        flows = {step.flow for steps in traces for step in steps if step.flow is not None}
+        return any(named and member in named.backends for named in map(self._names_in, flows))
 
     def _read_names(self, flow: CompiledFlow) -> _NamedPorts | None:
         in_actions = self._named_in(BACKENDS.sub("", flow.actions_text))
