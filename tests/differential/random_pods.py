@@ -71,7 +71,7 @@ class RandomPods:
         self._objects: list[Object] = []
         for make in (self._network, self._nodes, self._pods, self._policies, self._security_group):
             make()
-        for make in (self._services, self._nat, self._single_rules):
+        for make in (self._services, self._nat, self._single_rules, self._similar_services):
             make()
 
     def save(self, path: Path) -> None:
@@ -248,6 +248,23 @@ class RandomPods:
             self._add("Service", app, "shop", spec=spec)
             self.destinations.append(f"svc/shop/{app} tcp 80")
             self.destinations.append(f"svc/shop/{app} tcp 80 backend={backends.split(',')[-1]}")
+
+    def _similar_services(self) -> None:
+        """Add Services in one load balancer, most with the same backends. ACLs drop the packets to the last three."""
+        common = self.random.sample(self.pods, 3)
+        for number in range(1, 7):
+            vip = f"10.96.{number}.1"
+            pods = self.random.sample(self.pods, 3) if number == 3 else common
+            backends = ",".join(f"{pod.ip}:80" for pod in pods)
+            self._nb("lb-add", "shared", f"{vip}:80", backends, "tcp")
+            spec = {"clusterIP": vip, "clusterIPs": [vip], "ports": [{"port": 80, "protocol": "TCP"}]}
+            self._add("Service", f"s{number}", "shop", spec=spec)
+            self.destinations.append(f"svc/shop/s{number} tcp 80")
+        for switch in ("net1", "net2"):
+            self._nb("ls-lb-add", switch, "shared")
+        self._nb("create", "Address_Set", "name=vips", 'addresses=["10.96.4.1"]')
+        for priority, addresses in enumerate(("$vips", "10.96.5.0/24", "10.96.6.1"), 20000):
+            self._nb("acl-add", "net1", "from-lport", str(priority), f"ip4.dst == {addresses}", "drop")
 
     def _nat(self) -> None:
         self._nb("lr-nat-add", ROUTER, "snat", "172.30.0.50", "10.1.0.16/29")

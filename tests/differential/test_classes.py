@@ -4,13 +4,14 @@ from __future__ import annotations
 
 from collections import Counter
 from collections.abc import Callable, Iterator
-from contextlib import closing
+from contextlib import closing, contextmanager
 from functools import cache
 from pathlib import Path
 from typing import Any
 
 import pytest
 
+from ko_tui.backend.cluster.endpoints import Endpoint
 from ko_tui.backend.cluster.options import SessionOptions
 from ko_tui.backend.reach import reachability
 from ko_tui.backend.reach.blockers import blocker_name
@@ -20,8 +21,10 @@ from ko_tui.backend.reach.result import Reach
 from ko_tui.backend.session import Session, open_session
 from ko_tui.backend.trace.request import parse_words
 from ko_tui.ovn.packet import Protocol
+from ko_tui.ovn.simulate import vip_classes
 from ko_tui.ovn.simulate.equivalence import EquivalenceClasses
 from ko_tui.ovn.simulate.footprint import Footprints
+from ko_tui.ovn.simulate.prefixes import PrefixSet
 from ko_tui.ovn.simulate.set_flows import SetFlows
 from ko_tui.ovn.simulate.simulator import Simulator
 from tests.differential.random_pods import RandomPods
@@ -56,7 +59,13 @@ class Case:
         return open_session(SessionOptions(snapshot=str(self._path)))
 
     def _reach(self, session: Session, *, grouped: bool) -> dict[str, list[Reach]]:
-        tracer = Reachability(session)
+        tracer = Reachability(session, services=_services(session))
+        self.packets[grouped] = 0
+        with self._counting(grouped=grouped):
+            return {words: tracer.to(parse_words(["all", *words.split()])) for words in self._destinations}
+
+    @contextmanager
+    def _counting(self, *, grouped: bool) -> Iterator[None]:
         send = Simulator.send
 
         def counting_send(*args: Any) -> Any:
@@ -66,7 +75,16 @@ class Case:
         with pytest.MonkeyPatch.context() as patch:
             patch.setattr(reachability, "MIN_SOURCES_TO_GROUP", 0 if grouped else 1_000_000)
             patch.setattr(Simulator, "send", counting_send)
-            return {words: tracer.to(parse_words(["all", *words.split()])) for words in self._destinations}
+            yield
+
+    def packets_to_twin(self, *, shares: bool) -> int:
+        """Return how many packets are simulated to a Service, after those to another with the same backends."""
+        with closing(self._open()) as session, self._counting(grouped=True):
+            tracer = Reachability(session, services=_services(session) if shares else ())
+            tracer.to(parse_words(["all", "svc/shop/s1", "tcp", "80"]))
+            before = self.packets[True]
+            tracer.to(parse_words(["all", "svc/shop/s2", "tcp", "80"]))
+        return self.packets[True] - before
 
     def differences(self) -> dict[tuple[str, str], tuple[object, object]]:
         """Return the answers from shared traces that are wrong, each after the right one."""
@@ -78,6 +96,10 @@ class Case:
         return {
             pair: (right, answers[pair]) for pair, right in self.expected.items() if answers[pair] != right
         }
+
+
+def _services(session: Session) -> list[Endpoint]:
+    return [end for end in session.inventory().endpoints if end.kind == "service"]
 
 
 def _answers(results: dict[str, list[Reach]]) -> Answers:
@@ -109,6 +131,11 @@ def test_shared_traces_give_the_answers_of_all_pairs(
     assert cluster.packets[True] < cluster.packets[False], "no trace was shared"
 
 
+def test_equivalent_services_share_traces(case: Callable[[int, int], Case]) -> None:
+    cluster = case(0, SMALL)
+    assert cluster.packets_to_twin(shares=True) < cluster.packets_to_twin(shares=False)
+
+
 def _without_sets_in(kind: str) -> Callable[..., None]:
     read = SetFlows.__init__
 
@@ -128,7 +155,14 @@ def _only_the_request(original: Callable[..., Iterator[Any]]) -> Callable[..., I
     return lambda self, roles, traces: original(self, roles, traces[:1])
 
 
+def _only_the_pools(original: Callable[..., tuple[Any, Any]]) -> Callable[..., tuple[Any, Any]]:
+    return lambda vip, flows: (None, original(vip, flows)[1])
+
+
 WEAKER_RULES = {
+    "sets never separate Services": (vip_classes, "_ADDRESS_COLUMNS", {"Load_Balancer": ("vips",)}),
+    "flows never separate Services": (vip_classes, "_generalize", _only_the_pools(vip_classes._generalize)),
+    "prefixes never matter": (PrefixSet, "containing_ip", lambda *_: ()),
     "source routes never matter": (SetFlows, "__init__", _without_sets_in("router")),
     "ACLs never matter": (SetFlows, "__init__", _without_sets_in("switch")),
     "only the request matters": (Footprints, "_consulted", _only_the_request(Footprints._consulted)),

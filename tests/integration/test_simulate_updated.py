@@ -120,3 +120,14 @@ def test_flows_of_equal_priority_stay_in_order(seed: int) -> None:
             assert current.index.first(one.flows).uuid == anew.index.first(same(anew, one).flows).uuid
         assert said(current, argv) == said(anew, argv)
     assert tied
+
+
+def test_the_replaced_simulator_keeps_its_flows() -> None:
+    """A question in another thread may still use it."""
+    database = loads(member(VERSIONS[0], "ovnsb.db"), "ovnsb.db")
+    argv = next(run.values[1]["argv"] for run in runs() if run.values[0] == VERSIONS[0])
+    old = Simulator(database)
+    before = said(old, argv)
+    flows = [("Logical_Flow", flow) for flow in database.table("Logical_Flow")]
+    new = old.updated(database.changed((*flow, None) for flow in flows), flows)
+    assert said(old, argv) == before != said(new, argv)

@@ -5,17 +5,21 @@ All functions raise ClusterError if the database cannot be read.
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Callable, Mapping
+from operator import is_
+from typing import TypeVar, cast
 
 from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.ovn.ovsdb.rows import Row
 
+T = TypeVar("T")
+
 MAX_AGE = 120.0  # seconds
 
 
-def node_names(cluster: Cluster) -> dict[str, str]:
+def node_names(cluster: Cluster) -> Mapping[str, str]:
     """Return the name of each node by the UUID of its Chassis row."""
-    return {str(row["_uuid"]): str(row["hostname"]) for row in _chassis_rows(cluster)}
+    return _index(cluster, _names_by_uuid, _chassis_rows(cluster))
 
 
 def lagging_nodes(cluster: Cluster) -> set[str]:
@@ -30,20 +34,17 @@ def lagging_nodes(cluster: Cluster) -> set[str]:
 
 def node_of_tunnel(cluster: Cluster, address: str) -> str:
     """Return the node that has a tunnel address, or ""."""
-    return next((node for ip, node in _tunnel_endpoints(cluster) if ip == address), "")
+    return next((node for node, ips in tunnel_addresses_by_node(cluster).items() if address in ips), "")
 
 
 def tunnel_addresses(cluster: Cluster, node: str) -> list[str]:
     """Return the tunnel addresses of a node."""
-    return [ip for ip, owner in _tunnel_endpoints(cluster) if owner == node]
+    return [str(encap["ip"]) for encap in _encaps(cluster, "ip").get(node, ())]
 
 
 def tunnel_addresses_by_node(cluster: Cluster) -> dict[str, list[str]]:
     """Return the tunnel addresses of all nodes."""
-    addresses: dict[str, list[str]] = {}
-    for ip, node in _tunnel_endpoints(cluster):
-        addresses.setdefault(node, []).append(ip)
-    return addresses
+    return {node: [str(encap["ip"]) for encap in encaps] for node, encaps in _encaps(cluster, "ip").items()}
 
 
 def tunnel_address(cluster: Cluster, node: str) -> str:
@@ -53,9 +54,7 @@ def tunnel_address(cluster: Cluster, node: str) -> str:
 
 def tunnel_types(cluster: Cluster, node: str) -> set[str]:
     """Return the types of a node's tunnels, such as geneve."""
-    encaps = cluster.rows("sb", "Encap", ("type", "chassis_name"), max_age=MAX_AGE).value
-    chassis_names = {str(row["name"]) for row in _chassis_rows(cluster) if row["hostname"] == node}
-    return {str(row["type"]) for row in encaps if str(row["chassis_name"]) in chassis_names}
+    return {str(encap["type"]) for encap in _encaps(cluster, "type").get(node, ())}
 
 
 def bridge_mappings(cluster: Cluster, node: str) -> dict[str, str] | None:
@@ -74,15 +73,43 @@ def in_userspace(cluster: Cluster, node: str) -> bool:
 
 def _settings(cluster: Cluster, node: str) -> Mapping[str, object]:
     """Return the settings that a node's ovn-controller reports."""
-    return next((row["other_config"] or {} for row in _chassis_rows(cluster) if row["hostname"] == node), {})
+    return _index(cluster, _settings_by_node, _chassis_rows(cluster)).get(node, {})
 
 
 def _chassis_rows(cluster: Cluster) -> list[Row]:
     return cluster.rows("sb", "Chassis", ("_uuid", "name", "hostname", "other_config"), max_age=MAX_AGE).value
 
 
-def _tunnel_endpoints(cluster: Cluster) -> list[tuple[str, str]]:
-    """Return the address and node of every tunnel endpoint."""
-    encaps = cluster.rows("sb", "Encap", ("ip", "chassis_name"), max_age=MAX_AGE).value
-    nodes = {str(row["name"]): str(row["hostname"]) for row in _chassis_rows(cluster)}
-    return [(str(row["ip"]), nodes[name]) for row in encaps if (name := str(row["chassis_name"])) in nodes]
+def _encaps(cluster: Cluster, column: str) -> Mapping[str, list[Row]]:
+    """Return the Encap rows of each node, with one of their columns."""
+    encaps = cluster.rows("sb", "Encap", (column, "chassis_name"), max_age=MAX_AGE).value
+    return _index(cluster, _encaps_by_node, _chassis_rows(cluster), encaps, variant=column)
+
+
+def _index(cluster: Cluster, build: Callable[..., T], *tables: list[Row], variant: str = "") -> T:
+    """Return ``build(*tables)``, cached until the rows are read again. Every trace looks up several nodes."""
+    if cached := cluster.cache.peek((build, variant)):
+        known_tables, known_index = cached.value
+        if all(map(is_, tables, known_tables)):
+            return cast(T, known_index)
+    index = build(*tables)
+    cluster.cache.put((build, variant), (tables, index))
+    return index
+
+
+def _names_by_uuid(chassis: list[Row]) -> dict[str, str]:
+    return {str(row["_uuid"]): str(row["hostname"]) for row in chassis}
+
+
+def _settings_by_node(chassis: list[Row]) -> dict[str, Mapping[str, object]]:
+    """Return the settings of the first chassis of each node."""
+    return {row["hostname"]: row["other_config"] or {} for row in reversed(chassis)}
+
+
+def _encaps_by_node(chassis: list[Row], encaps: list[Row]) -> dict[str, list[Row]]:
+    nodes = {str(row["name"]): str(row["hostname"]) for row in chassis}
+    by_node: dict[str, list[Row]] = {}
+    for encap in encaps:
+        if (name := str(encap["chassis_name"])) in nodes:
+            by_node.setdefault(nodes[name], []).append(encap)
+    return by_node

@@ -23,7 +23,7 @@ from ko_tui.backend.diagnosis.network_policies import Peer
 from ko_tui.backend.finding import Finding, Severity
 from ko_tui.backend.reach.backend_traces import ServiceClasses
 from ko_tui.backend.reach.blockers import Blockers, ProtocolPort
-from ko_tui.backend.reach.classes import EndpointClasses, has_own_port, node_condition
+from ko_tui.backend.reach.classes import EndpointClasses, has_own_port
 from ko_tui.backend.reach.policy_drift import read_policy_drift, with_policy_drift
 from ko_tui.backend.reach.result import Reach, for_sources
 from ko_tui.backend.reach.tracer import DestinationTracer
@@ -250,7 +250,8 @@ class Reachability:
         if classes is None:
             yield from ([tracer.trace(source).reach] for source in sources)
             return
-        for group, remaining in classes.partition(classes.mask(sources), self._grouping(destination)).items():
+        group_of = self._grouping(destination, tracer.node_condition)
+        for group, remaining in classes.partition(classes.mask(sources), group_of).items():
             while remaining:
                 first = remaining & -remaining
                 source = classes.endpoints[lowest_bit(first)]
@@ -263,9 +264,10 @@ class Reachability:
                 remaining &= ~(alike | first)
                 yield for_sources(traced.reach, classes.members(alike | first))
 
-    def _grouping(self, destination: Endpoint) -> Callable[[Endpoint], Hashable]:
+    def _grouping(
+        self, destination: Endpoint, condition: Callable[[Endpoint], Hashable]
+    ) -> Callable[[Endpoint], Hashable]:
         """Return a function for what sources must have in common, besides a footprint, to share a trace."""
-        condition = node_condition(self._cluster)
         has_proxy = destination.kind == "service" and service_proxy(self._cluster)
 
         def group_of(source: Endpoint) -> Hashable:

@@ -202,7 +202,7 @@ class DestinationTracer:
         if pod is None or number is None:
             return PoolBackend(address, pod, None, (address, is_stale))
         host, port = split_port(address)
-        kind = port, pod.ips.index(host), is_stale, pod.ready or pod.node, self._node_condition(pod)
+        kind = port, pod.ips.index(host), is_stale, pod.ready or pod.node, self.node_condition(pod)
         return PoolBackend(address, pod, number, kind)
 
     def _trace_backends(
@@ -253,7 +253,8 @@ class DestinationTracer:
         return self._classes.numbers.get(endpoint.key) if self._classes and endpoint else None
 
     @cached_property
-    def _node_condition(self) -> Callable[[Endpoint], Hashable]:
+    def node_condition(self) -> Callable[[Endpoint], Hashable]:
+        """A function with equal values for endpoints whose nodes pass packets alike."""
         return node_condition(self._cluster)
 
     def _stale_backends(self, backends: Sequence[str]) -> Sequence[str]:

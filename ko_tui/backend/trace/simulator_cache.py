@@ -74,7 +74,7 @@ def _current_copy(cluster: Cluster, cancel: Cancel | None, max_age: float) -> _C
         return _Copy(Simulator(database), database, replica.doubt, replica.delay)
     simulator = cached.value.simulator
     if rows := list(_changed_rows(cached.value.database, database)):
-        with SIMULATOR_LOCK:  # the old simulator cannot be used after this
+        with SIMULATOR_LOCK:  # the old simulator gives up its loaded tables
             simulator = simulator.updated(database, rows)
     return _Copy(simulator, database, replica.doubt, replica.delay)
 

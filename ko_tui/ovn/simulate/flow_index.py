@@ -233,14 +233,8 @@ class FlowTable:
         """Parse a flow's match and actions; a flow that cannot be read never matches."""
         southbound = self.index.southbound
         try:
-            version = self.scope.version
-            tree = parse_or_none(flow.match, version) or parse_match(flow.match, version=version)
-            match = compile_match(tree, self.scope)
+            flow.test = self._test_of(flow)
             flow.actions = self.index.actions(flow.actions_text, self.pipeline, self.table)
-            needed = prerequisites(
-                flow.actions, self.scope.symbols, any_family=not southbound.before("25.03")
-            )
-            flow.test = all_of([match, *map(self.scope.predicate, needed)])
         except (LanguageError, UnknownName) as error:
             flow.broken = f"{error}"
             if flow.broken.startswith("$"):
@@ -255,6 +249,23 @@ class FlowTable:
         )
         self.is_trivial = len(self.flows) == 1 and self.flows[0].trivial and not self._deferred
         return flow.test
+
+    def _test_of(self, flow: CompiledFlow) -> Test:
+        """Return the test of a match with the prerequisites of its actions. Raises LanguageError and UnknownName."""
+        key = flow.match, flow.actions_text
+        if test := self.index.shared_tests.get(key):
+            return test
+        version = self.scope.version
+        tree = parse_or_none(flow.match, version) or parse_match(flow.match, version=version)
+        match = compile_match(tree, self.scope)
+        actions = self.index.actions(flow.actions_text, self.pipeline, self.table)
+        needed = prerequisites(
+            actions, self.scope.symbols, any_family=not self.index.southbound.before("25.03")
+        )
+        test = all_of([match, *map(self.scope.predicate, needed)])
+        if '"' not in flow.match and "@" not in flow.match:
+            self.index.shared_tests[key] = test
+        return test
 
     def _compile_template(self, flow: CompiledFlow) -> Test:
         """Return the test of a flow with template variables, which nodes fill in and ovn-trace does not."""
@@ -320,6 +331,8 @@ class FlowIndex:
         self._members: dict[str, dict[int, tuple[str, ...]]] = {}
         self._actions: dict[tuple[str, str, int], list[Action]] = {}
         self._texts: dict[str, str] = {}
+        self.shared_tests: dict[tuple[str, str], Test] = {}
+        """By match and actions, the tests that name no port, and so hold for every datapath."""
         for row in southbound.database.table("Logical_DP_Group").rows():
             for datapath in row["datapaths"]:
                 self._groups.setdefault(datapath, []).append(row["_uuid"])
@@ -328,7 +341,7 @@ class FlowIndex:
         """Return the index of ``southbound``, in which the flows with these UUIDs changed.
 
         If ``southbound`` is this index's own object, only flows changed, and the loaded tables move to the new index.
-        Do not use this index afterwards.
+        This one loads its own again if it is used afterwards.
         """
         flows_by_owner = dict(self._flows_by_owner)
         copied = set[str]()
@@ -358,7 +371,8 @@ class FlowIndex:
         self._scopes = previous._scopes
         self._members = previous._members
         self._actions = previous._actions
-        self._stages = dict(previous._stages)
+        self._stages = previous._stages
+        previous._stages = {}
         for (datapath, pipeline, table), stage in self._stages.items():
             stage.index = self
             key = (pipeline, table)

@@ -169,7 +169,7 @@ class SetFlows:
         self._locations: dict[Term, FieldLocation] = {}  # of the comparisons with addresses and ports
         # All that decides for which pairs the flows match:
         self._other_tests: dict[Hashable, Test] = {}
-        self._fields: dict[FieldLocation, None] = {}
+        self._fields: dict[FieldLocation, list[Compare]] = {}  # each with its comparisons for equality
         self._tests_node = False
         self._flows = [
             (flow, match)
@@ -200,7 +200,7 @@ class SetFlows:
         location = locate_field(scope.version, term.field)
         if location is not None and term.op in ("==", "!=") and _may_identify(location):
             self._locations[term] = location
-            self._fields[location] = None
+            self._fields.setdefault(location, []).append(term if term.op == "==" else term.negated)
             if prerequisites := scope.symbols[term.field.name].prerequisites:
                 self._other_tests[prerequisites] = scope.predicate(prerequisites)
         else:
@@ -215,21 +215,33 @@ class SetFlows:
     def candidates(self, state: State, roles: Roles) -> CandidateFlows:
         """Return the flows that a packet can match, if its values with a role are those of any pair."""
         view = connection_view(state) if self._stage.compares_connection else state
-        key = (
+        context = (
             tuple([test(state) for test in self._other_tests.values()]),
             view is state or tuple([test(view) for test in self._other_tests.values()]),
-            tuple([self._role(location, state, roles) or location.read(state) for location in self._fields]),
             (roles.nodes.get(state["chassis"]) or state["chassis"]) if self._tests_node else None,
         )
-        if key not in self._candidates:
-            flows = {}
-            for flow, match in self._flows:
-                of_term = partial(self._term_pairs, view if flow.compares_connection else state, roles)
-                pairs = fold(match, of_term, _intersection, _union)
-                if pairs.sources and pairs.destinations and pairs is not _ALL_PAIRS:
-                    flows[flow] = pairs
-            self._candidates[key] = CandidateFlows(flows, self._masks.destinations)
-        return self._candidates[key]
+        values = tuple(
+            [self._role(location, state, roles) or location.read(state) for location in self._fields]
+        )
+        if (context, values) not in self._candidates:
+            # Many values have the same effect, such as the addresses of all Services.
+            effects = tuple(
+                value if isinstance(value, Role) else bytes(self._test(term)(state) for term in terms)
+                for value, terms in zip(values, self._fields.values(), strict=True)
+            )
+            if (context, effects) not in self._candidates:
+                self._candidates[context, effects] = self._find_candidates(state, view, roles)
+            self._candidates[context, values] = self._candidates[context, effects]
+        return self._candidates[context, values]
+
+    def _find_candidates(self, state: State, view: State, roles: Roles) -> CandidateFlows:
+        flows = {}
+        for flow, match in self._flows:
+            of_term = partial(self._term_pairs, view if flow.compares_connection else state, roles)
+            pairs = fold(match, of_term, _intersection, _union)
+            if pairs.sources and pairs.destinations and pairs is not _ALL_PAIRS:
+                flows[flow] = pairs
+        return CandidateFlows(flows, self._masks.destinations)
 
     def _role(self, location: FieldLocation, state: State, roles: Roles) -> Role | None:
         if location.key in PORT_FIELDS:

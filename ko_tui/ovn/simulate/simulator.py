@@ -115,7 +115,7 @@ class Simulator:
         self.index = FlowIndex(self.southbound)
 
     def updated(self, database: Database, changed: Iterable[tuple[str, str]]) -> Simulator:
-        """Return the simulator of ``database``, which differs in these rows (table and UUID). It replaces this one.
+        """Return the simulator of ``database``, which differs in these rows (table and UUID).
 
         Most changes are to logical flows; then only the affected tables are reloaded.
         """
