@@ -59,7 +59,7 @@ def cluster_drift(cluster: Cluster, *, repeated: bool = False, cancel: Cancel | 
         is_followed = is_repeated and now() - sightings.seen_at < MAX_PAUSE
         drift = _drift(cluster, partial(comparison.update, cluster), sightings, not is_followed, cancel)
         if not (is_repeated or earlier):
-            comparison.reset()  # a single command needs the memory for its traces
+            comparison.close()  # a single command needs the memory for its traces
         return drift
 
     is_costly = cluster.options.mode == STRICT and is_repeated

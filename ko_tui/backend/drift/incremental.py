@@ -80,7 +80,7 @@ class IncrementalComparison:
         self._settings: object = None
         self._outcomes: list[_Outcomes] = []
 
-    def reset(self) -> None:
+    def close(self) -> None:
         """Free the indexes. The next update compares everything."""
         if self._state is not None:
             self._state.close()

@@ -6,6 +6,7 @@ from collections import defaultdict
 from collections.abc import Callable, Collection, Hashable, Iterable, Iterator, Sequence
 from contextlib import contextmanager
 from itertools import product
+from sys import intern
 from typing import Any, Generic, TypeVar, cast
 
 from ko_tui.backend.cluster.connection import Cluster
@@ -55,6 +56,8 @@ class _IndexContents:
                 self._count(key, value, 1)
 
     def _count(self, key: Hashable, value: Any, change: int) -> None:
+        if type(value) is str:
+            value = intern(value)  # mostly the key of a pod, which is in many entries
         counts = self.values.get(key)
         if counts is None:
             self.values[key] = (value,)

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator
+from contextlib import closing
 
 from ko_tui.backend.cluster.addresses import in_networks
 from ko_tui.backend.cluster.connection import Cluster
@@ -71,7 +72,8 @@ def policy_differences(cluster: Cluster) -> PolicyDifferences:
         if cluster.options.is_long_lived:
             drift = cluster_drift(cluster)
             return PolicyDifferences([*drift.differences, *drift.in_progress])
-        outcomes = IncrementalComparison(POLICY_COMPARISONS).update(cluster, cluster.database("nb"))
+        with closing(IncrementalComparison(POLICY_COMPARISONS)) as comparison:
+            outcomes = comparison.update(cluster, cluster.database("nb"))
         return PolicyDifferences(outcome for outcome in outcomes if isinstance(outcome, Difference))
 
     return cluster.cache.get("policy differences", compare, max_age=THIS_QUESTION).value
