@@ -3,16 +3,19 @@
 from __future__ import annotations
 
 import json
+from math import inf
 from typing import Any
 
 import pytest
 
+from ko_tui.backend.cluster.replica import Replica
 from ko_tui.backend.finding import Finding
+from ko_tui.backend.inventory import port_states
 from ko_tui.backend.inventory.port_states import NetworkFacts, read_connections, read_findings, read_ports
 from ko_tui.backend.session import Session
 from ko_tui.cli.entry import main
 from tests.changed_model import NO_NODE, changed_model
-from tests.saved import ON_MODEL
+from tests.saved import ON_MODEL, open_model
 from tests.unit.inventory.test_port_states import model
 
 __all__ = ["model"]
@@ -72,3 +75,21 @@ def test_the_command_lists_problems_first(capsys: pytest.CaptureFixture[str]) ->
     assert main([ON_MODEL, "pods", "multi$|multi@|empty", "--by", "workload", "--json"]) == 0
     counts = {one["workload"]: one["pods"] for one in json.loads(capsys.readouterr().out)["groups"]}
     assert counts == {"empty": 0, "multi": 1}, "neither a Service nor a second NIC is a pod"
+
+
+def test_unchanged_tables_keep_traces_current_during_the_pause(monkeypatch: pytest.MonkeyPatch) -> None:
+    session = open_model()
+    facts = port_states.read_facts(session)
+    facts.pause_until = inf
+    monkeypatch.setattr(port_states, "is_followed", lambda _: True)
+
+    def is_confirmed_by(replica: Replica) -> bool:
+        session.cache.put(("replica", "sb"), replica)
+        facts.read_at.clear()
+        list(read_connections(session, facts))
+        return "connections" in facts.read_at
+
+    database = session.database("sb")
+    assert is_confirmed_by(Replica(database))
+    assert not is_confirmed_by(Replica(database, doubt="No leader."))
+    assert not is_confirmed_by(Replica(database.changed([("Logical_Flow", "new", {})])))

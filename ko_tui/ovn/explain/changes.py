@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections import Counter, defaultdict
 from collections.abc import Callable, Container, Iterable, Iterator, Mapping, Sequence
+from functools import lru_cache
 from math import inf
 from sys import intern
 from typing import NamedTuple, TypeVar
@@ -109,12 +110,13 @@ class _Log:
         # The times at which ports were created (True) or deleted, by each identifier of a port.
         self._port_events: dict[bool, dict[str, tuple[float, ...]]] = {True: {}, False: {}}
         for transaction, updates in self.steps:
+            time = (transaction.time,)
             for old, new in updates:
                 port = old or new
                 if port and None in (old, new) and port.table == "Logical_Switch_Port":
                     times = self._port_events[old is None]
                     for identifier in _identifiers([port]):
-                        times[identifier] = (*times.get(identifier, ()), transaction.time)
+                        times[identifier] = times.get(identifier, ()) + time
 
     def deltas(self, is_kept: Callable[[RowFact], bool]) -> Iterator[Delta]:
         """Yield the effect of each transaction on each object. Routine facts are left out, unless they are kept."""
@@ -404,6 +406,9 @@ def _mentions(delta: Delta, identifiers: frozenset[str]) -> bool:
 
 def _nbctl_command(transaction: Transaction) -> str:
     """Return the ovn-nbctl command that made a transaction; "" if another program made it."""
-    if not transaction.comment.startswith(NBCTL):
-        return ""
-    return _CONNECTION_OPTION.sub("", transaction.comment.partition(": ")[2]) or NBCTL
+    return _command_in(transaction.comment) if transaction.comment.startswith(NBCTL) else ""
+
+
+@lru_cache(maxsize=256)  # one long command can change thousands of objects
+def _command_in(comment: str) -> str:
+    return _CONNECTION_OPTION.sub("", comment.partition(": ")[2]) or NBCTL

@@ -8,9 +8,11 @@ Source: lib/expr.c of OVN.
 from __future__ import annotations
 
 import operator
-from collections.abc import Callable, Iterable, Mapping, Sequence
+from collections.abc import Callable, Container, Iterable, Mapping, Sequence
 from copy import copy
 from functools import cache, lru_cache, partial
+
+from msgspec import Struct
 
 from ko_tui.ovn.language import match, match_parser
 from ko_tui.ovn.language import symbols as symbol_tables
@@ -183,6 +185,48 @@ def _compile_term(scope: Scope, term: match.Term, negated: bool) -> Test:
     return lambda state: (chassis == state["chassis"] if state["chassis"] > 0 else anywhere) is not negated
 
 
+class _Pair(Struct, frozen=True):
+    """Two tests. A method of a struct takes a third of the memory of a closure, and a cluster has many tests."""
+
+    first: Test
+    second: Test
+
+    def both(self, state: State) -> bool:
+        first = self.first  # a call of the attribute itself is slower
+        second = self.second
+        return first(state) and second(state)
+
+
+class _Tests(Struct, frozen=True):
+    tests: tuple[Test, ...]
+
+    def every(self, state: State) -> bool:
+        for test in self.tests:  # noqa: SIM110 (half the time of all())
+            if not test(state):
+                return False
+        return True
+
+    def some(self, state: State) -> bool:
+        for test in self.tests:  # noqa: SIM110
+            if test(state):
+                return True
+        return False
+
+
+class _Bits(Struct, frozen=True):
+    """Some bits of a packet's state, and the value that they are compared with."""
+
+    key: str
+    mask: int
+    expected: int
+
+    def equal(self, state: State) -> bool:
+        return state[self.key] & self.mask == self.expected
+
+    def differ(self, state: State) -> bool:
+        return state[self.key] & self.mask != self.expected
+
+
 def all_of(tests: Iterable[Test]) -> Test:
     """Return a test that is True when all tests are."""
     kept = [test for test in tests if test is not always]
@@ -190,18 +234,7 @@ def all_of(tests: Iterable[Test]) -> Test:
         return never
     if len(kept) < 2:
         return kept[0] if kept else always
-    first, *others = kept
-    if len(others) == 1:
-        second = others[0]
-        return lambda state: first(state) and second(state)
-
-    def every(state: State) -> bool:
-        for test in kept:  # noqa: SIM110 (half the time of all())
-            if not test(state):
-                return False
-        return True
-
-    return every
+    return _Pair(*kept).both if len(kept) == 2 else _Tests(tuple(kept)).every
 
 
 def any_of(tests: Iterable[Test]) -> Test:
@@ -211,14 +244,7 @@ def any_of(tests: Iterable[Test]) -> Test:
         return always
     if len(kept) < 2:
         return kept[0] if kept else never
-
-    def some(state: State) -> bool:
-        for test in kept:  # noqa: SIM110
-            if test(state):
-                return True
-        return False
-
-    return some
+    return _Tests(tuple(kept)).some
 
 
 def _shared_comparison(term: match.Compare, scope: Scope) -> Test:
@@ -334,27 +360,33 @@ def _compare_order(location: FieldLocation, op: str, operands: list[tuple[int, i
 def _compare_equal(key: str, op: str, expected: int, mask: int) -> Test:
     if not mask:
         return _CONSTANT[op == "=="]
-    if op == "==":
-        return lambda state: state[key] & mask == expected
-    return lambda state: state[key] & mask != expected
+    bits = _Bits(key, mask, expected)
+    return bits.equal if op == "==" else bits.differ
+
+
+class _Members(Struct, frozen=True):
+    """A field, and the ``exact`` values and the prefixes (value and mask) that it is compared with."""
+
+    key: str
+    mask: int
+    exact: Container[int]
+    prefixes: Sequence[tuple[int, int]]
+
+    def contain(self, state: State) -> bool:
+        value = state[self.key] & self.mask
+        if value in self.exact:
+            return True
+        for prefix, mask in self.prefixes:  # noqa: SIM110 (half the time of any())
+            if value & mask == prefix:
+                return True
+        return False
 
 
 def _member_test(location: FieldLocation, operands: list[tuple[int, int]]) -> Test:
     """Return a test for whether a field has one of several values or prefixes."""
     if not operands:
         return never
-    key = location.key
     field_mask = location.mask
-    exact = frozenset(value for value, mask in operands if mask == field_mask)
-    prefixes = [(value, mask) for value, mask in operands if mask != field_mask]
-
-    def is_member(state: State) -> bool:
-        value = state[key] & field_mask
-        if value in exact:
-            return True
-        for prefix, mask in prefixes:  # noqa: SIM110 (half the time of any())
-            if value & mask == prefix:
-                return True
-        return False
-
-    return is_member
+    exact = dict.fromkeys(value for value, mask in operands if mask == field_mask)  # smaller than a set
+    prefixes = tuple((value, mask) for value, mask in operands if mask != field_mask)
+    return _Members(location.key, field_mask, exact, prefixes).contain

@@ -3,13 +3,14 @@
 from __future__ import annotations
 
 import json
+import re
 from collections.abc import Iterator
 
 import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from ko_tui.ovn.simulate.flow_index import CompiledFlow, Step
+from ko_tui.ovn.simulate.flow_index import CompiledFlow, FlowIndex, Step
 from ko_tui.ovn.simulate.options import SimulationOptions
 from ko_tui.ovn.simulate.packet_state import State
 from ko_tui.ovn.simulate.signature import required_address, signature
@@ -129,3 +130,15 @@ def test_a_flow_waits_only_for_an_address_that_every_matching_packet_has(
 ) -> None:
     required = required_address(match, simulator("25.03.3").southbound.version)
     assert (required and required[1]) == address
+
+
+def test_a_flow_for_one_address_is_loaded_when_a_packet_has_it() -> None:
+    step = next(
+        step
+        for step in steps("25.03.3")
+        if step.flow and re.fullmatch(r"eth.dst == [\da-f:]+", step.flow.match)
+    )
+    stage = FlowIndex(simulator("25.03.3").southbound).stage(step.datapath, step.pipeline, step.table)
+    assert step.flow is not None
+    assert step.flow.uuid not in {flow.uuid for flow in stage.loaded_for(step.state | {"eth.dst": 2})}
+    assert step.flow.uuid in {flow.uuid for flow in stage.loaded_for(step.state)}

@@ -11,11 +11,13 @@ import pytest
 from msgspec.structs import replace
 
 from ko_tui.backend.cluster.kinds import LAST_APPLIED
+from ko_tui.backend.finding import Finding
 from ko_tui.backend.source import ForbiddenError, Listing, Resource
 from ko_tui.backend.status import object_rules
 from ko_tui.backend.status.model import Health
 from ko_tui.backend.status.nodes import add_node_conditions
 from ko_tui.backend.status.object_states import collect, events
+from ko_tui.backend.status.object_states.lists import ObjectLists
 from ko_tui.backend.status.object_states.references import REFERENCES
 from ko_tui.errors import KoError
 from tests.recorded_objects import LATER, ObjectSource, cluster_of, object_findings, stuck_objects
@@ -357,3 +359,27 @@ def test_a_pod_that_the_webhook_refuses(error: str, last_seen: str, cases: list[
     assert [(finding.object, finding.facts["case"]) for finding in findings] == [
         ("shop/vm1", case) for case in cases
     ]
+
+
+def test_a_check_is_repeated_only_for_changed_or_new_objects(monkeypatch: pytest.MonkeyPatch) -> None:
+    runs: list[bool] = []
+
+    def check(objects: ObjectLists) -> list[Finding]:
+        runs.append(all(map(objects.is_settled, objects.of_kind("Pod"))))
+        return []
+
+    monkeypatch.setattr(collect, "CHECKS", [check])
+    source = ObjectSource([])
+    cluster = cluster_of(source)
+
+    def runs_after(changes: dict[str, dict[str, Any] | None]) -> list[bool]:
+        runs.clear()
+        source.replace(edited(PINNED_POD, changes))
+        for _ in range(2):
+            collect.add_object_states(cluster, Health(0.0))
+        return runs
+
+    assert runs_after({}) == [True]
+    assert runs_after({"IP//p1.shop": None}) == []
+    assert runs_after({"Pod/shop/p1": None}) == [True]
+    assert runs_after({"Pod/shop/p1": {"metadata|creationTimestamp": JUST_BEFORE}}) == [False, False]
