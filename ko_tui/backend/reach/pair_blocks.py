@@ -332,7 +332,8 @@ class _Table:
         loaded = self._stage.loaded_for(state)
         if len(loaded) == self._seen:
             return
-        for flow in sorted(islice(reversed(loaded), len(loaded) - self._seen), key=lambda flow: flow.match):
+        added = islice(reversed(loaded.values()), len(loaded) - self._seen)
+        for flow in sorted(added, key=lambda flow: flow.match):
             if not _TRAFFIC_FIELD.search(flow.match) or names_sets(flow.match):
                 continue
             if flow.priority in self._levels:
