@@ -114,7 +114,7 @@ class PortBindings:
         """Return the physical networks on which each chassis has a port or a gateway, by the UUID of the chassis."""
         network_of = {port.datapath: port.network for port in self.ports.values() if port.network}
         needed: dict[str, set[str]] = {}
-        for port in self.ports.values() if network_of else ():
+        for port in self.ports.values():
             router_port = self.ports.get(port.name.removeprefix("cr-"), port)
             switch = self.ports.get(router_port.peer, port).datapath
             if port.chassis and switch in network_of:
