@@ -3,21 +3,28 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
+from contextlib import contextmanager
 from typing import Any
 
 import pytest
 
 from ko_tui.backend.cluster import node_limit
+from ko_tui.backend.cluster.lost_interfaces import lost_interfaces
 from ko_tui.backend.cluster.node_limit import NodeLimit
+from ko_tui.backend.cluster.node_state import attached_ports
 from ko_tui.backend.cluster.options import SessionOptions
+from ko_tui.backend.cluster.port_bindings import port_bindings
 from ko_tui.backend.cluster.runner import CommandRun
 from ko_tui.backend.drops.counters import read_drop_counters
 from ko_tui.backend.drops.query import DropsResult
 from ko_tui.backend.inventory import why
+from ko_tui.backend.inventory.pods import Pods
 from ko_tui.backend.kube.client import open_live
+from ko_tui.backend.reach import reachability
 from ko_tui.backend.reach.reachability import reach
 from ko_tui.backend.session import Session
 from ko_tui.backend.status import collect, schedule
+from ko_tui.backend.trace.query import TraceQuery
 from ko_tui.backend.trace.request import TraceRequest
 from ko_tui.backend.views import Pod
 from ko_tui.render.glyphs import glyphs
@@ -25,7 +32,7 @@ from ko_tui.render.lines import plain
 from ko_tui.render.status.health import health_sections
 from tests.lab.round_trips import PATIENT
 from tests.lab.running import RunningLab
-from tests.lab.topology import NODES, WORKER2
+from tests.lab.topology import NODES, WORKER, WORKER2
 
 pytestmark = pytest.mark.lab
 
@@ -56,7 +63,7 @@ def test_reach_queries_the_receiving_node_and_marks_the_other_nodes(session: Cou
     home = next(end.node for end in session.inventory().endpoints if end.key == "default/server")
     limit = NodeLimit(session, 1)
     limited = {result.source.key: result for result in reach(session, request, nodes=limit)}
-    for word in ("ovs/route/show", "connection-status", "link_state=down"):
+    for word in ("ovs/route/show", "connection-status", "type!=geneve"):
         assert session.nodes_that_ran(word) == [home]
     assert len(session.runs) + (node_limit.MAX_NODES - 1) * 3 <= 25
     others = sorted({result.node for result in limited.values()} - {home})
@@ -147,3 +154,42 @@ def test_drops_reads_the_nodes_in_turns_and_names_the_others(session: CountingSe
     third = read_drop_counters(session, second, most=1)
     assert len(third.node_counters) == len(NODES)
     assert all(row.new is None for row in third.rows if row.node in third.left_out)
+
+
+@contextmanager
+def server_detached(lab: RunningLab) -> Iterator[None]:
+    """No interface has the port of default/server, and ovn-controller does not notice."""
+    run = lab.cluster.node_place(WORKER).run
+    port = "external_ids:iface-id=server.default"
+    name = run("ovs-vsctl", "--bare", "--columns=name", "find", "Interface", port).stdout.strip()
+    run("ovn-appctl", "-t", "ovn-controller", "debug/pause")
+    try:
+        run("ovs-vsctl", "remove", "Interface", name, "external_ids", "iface-id")
+        yield
+    finally:
+        run("ovs-vsctl", "set", "Interface", name, port)
+        run("ovn-appctl", "-t", "ovn-controller", "debug/resume")
+        lab.cluster.nbctl("--wait=hv", "sync")
+
+
+def test_a_bound_port_without_an_interface_gets_no_tick(
+    session: CountingSession, running_lab: RunningLab, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(reachability, "MIN_SOURCES_TO_GROUP", 1)
+    with server_detached(running_lab):
+        trace = TraceQuery(("default/client", "default/server")).run(session)
+        results = reach(session, TraceRequest("everybody", "default/client"))
+        (row,) = Pods("^default/server$").run(session).pods
+    assert trace.ok is False and "interface_lost" in [finding.key for finding in trace.findings]
+    assert [result.source.key for result in results if result.key == "interface_lost"] == ["default/server"]
+    assert row.check == "network.port.interface_lost"
+
+
+def test_an_interface_that_is_newer_than_the_cache_is_not_lost(
+    session: CountingSession, running_lab: RunningLab
+) -> None:
+    with session.question():
+        assert port_bindings(session).ports["server.default"].bound
+        with server_detached(running_lab):
+            assert "server.default" not in attached_ports(session, WORKER)
+        assert not lost_interfaces(session, WORKER)

@@ -9,7 +9,7 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterable, Mapping
-from functools import partial
+from functools import lru_cache, partial
 from ipaddress import ip_address, ip_network
 from typing import NamedTuple
 
@@ -28,9 +28,10 @@ from ko_tui.backend.cluster.tunnel_devices import (
     read_links,
 )
 from ko_tui.backend.finding import Finding
+from ko_tui.backend.source import NotInSnapshotError
 from ko_tui.errors import ClusterError, KoError
 from ko_tui.ovn.output.daemon_errors import silence_kind, why_silent
-from ko_tui.ovn.ovsdb.rows import parse_table
+from ko_tui.ovn.ovsdb.rows import Row, parse_table
 from ko_tui.ovn.verdict import Verdict
 from ko_tui.util.regex import regex
 
@@ -45,8 +46,11 @@ _VSWITCHD = ("ovs-appctl", "-T", str(DAEMON_SECONDS), "-t", "ovs-vswitchd")
 _CONNECTION_STATUS = ("ovn-appctl", "-T", str(DAEMON_SECONDS), "-t", "ovn-controller", "connection-status")
 _SHOW_ROUTES = (*_VSWITCHD, "ovs/route/show")
 _PING_BUSY_VSWITCHD = ("ovs-appctl", "-T", "4", "-t", "ovs-vswitchd", "version")
-# Open vSwitch cannot see the state of an internal interface that was moved into a pod.
+_COLUMNS = "--columns=name,type,ofport,link_state,external_ids"
+# Without the tunnels, whose number grows with the cluster.
+_FIND_INTERFACES = (*_VSCTL, "--format=json", _COLUMNS, "find", "Interface", "type!=geneve", "type!=vxlan")
 _IS_DOWN = ("link_state=down", "type!=internal")
+# Older snapshots have only this.
 _FIND_DOWN = (*_VSCTL, "--format=json", "--columns=name,external_ids", "find", "Interface", *_IS_DOWN)
 _ROUTE = regex(r"^\w+: (\S+) dev (\S+)(.*)$", re.MULTILINE)
 
@@ -68,6 +72,11 @@ class TunnelState(NamedTuple):
     error: KoError | None = None
 
 
+class _Interfaces(NamedTuple):
+    down: Mapping[str, str]
+    attached: Mapping[str, str]
+
+
 class _Route(NamedTuple):
     prefix: str
     device: str
@@ -77,7 +86,7 @@ class _Route(NamedTuple):
 def prefetch_node_state(cluster: Cluster, nodes: Iterable[str]) -> None:
     """Read the state of Open vSwitch on these nodes in parallel, so that no trace has to wait for it."""
     if cluster.live:
-        _run_tools(cluster, nodes, _FIND_DOWN, _SHOW_ROUTES)
+        _run_tools(cluster, nodes, _FIND_INTERFACES, _SHOW_ROUTES)
 
 
 def node_error(cluster: Cluster, node: str) -> KoError | None:
@@ -203,15 +212,39 @@ def device_to(cluster: Cluster, node: str, address: str) -> str | None:
 
 def interfaces_down(cluster: Cluster, node: str) -> Mapping[str, str]:
     """Return the logical port of each interface of a node that is down; "" for a NIC."""
-    rows = parse_table(_run_tool(cluster, node, *_FIND_DOWN).stdout) if node and may_query(node) else []
-    return {str(row["name"]): str((row["external_ids"] or {}).get("iface-id", "")) for row in rows}
+    if not node or not may_query(node):
+        return {}
+    output = _run_tool(cluster, node, *_FIND_INTERFACES)
+    if isinstance(output.error, NotInSnapshotError):
+        return _ports_by_name(parse_table(_run_tool(cluster, node, *_FIND_DOWN).stdout))
+    return _parse_interfaces(output.stdout).down
+
+
+def attached_ports(cluster: Cluster, node: str, *, max_age: float = MAX_AGE) -> Mapping[str, str] | None:
+    """Return the logical ports that have a device on a node, each with its pod's netns; None if that is unknown."""
+    table = _run_tool(cluster, node, *_FIND_INTERFACES, max_age=max_age).stdout
+    return _parse_interfaces(table).attached if table else None
+
+
+@lru_cache(maxsize=64)  # every trace needs those of its nodes
+def _parse_interfaces(table: str) -> _Interfaces:
+    rows = parse_table(table)
+    # Open vSwitch cannot see the state of an internal interface that was moved into a pod.
+    down = (row for row in rows if row["link_state"] == "down" and row["type"] != "internal")
+    working = (row["external_ids"] or {} for row in rows if row["ofport"] != -1)
+    attached = {ids["iface-id"]: ids.get("pod_netns", "") for ids in working if "iface-id" in ids}
+    return _Interfaces(_ports_by_name(down), attached)
+
+
+def _ports_by_name(interfaces: Iterable[Row]) -> dict[str, str]:
+    return {str(row["name"]): str((row["external_ids"] or {}).get("iface-id", "")) for row in interfaces}
 
 
 def require_link_states(cluster: Cluster, node: str) -> None:
     """Raise why :func:`interfaces_down` could not read a live node that responds otherwise."""
     if not (cluster.live and node) or node_error(cluster, node) or vswitchd_problem(cluster, node):
         return
-    output = _run_tool(cluster, node, *_FIND_DOWN)
+    output = _run_tool(cluster, node, *_FIND_INTERFACES)
     if output.error or output.daemon_problem:
         raise output.error or ClusterError(f"ovsdb-server: {output.daemon_problem}")
 
@@ -254,7 +287,7 @@ def _run_tools(cluster: Cluster, nodes: Iterable[str], *commands: tuple[str, ...
         pass
 
 
-def _run_tool(cluster: Cluster, node: str, *argv: str) -> NodeToolOutput:
+def _run_tool(cluster: Cluster, node: str, *argv: str, max_age: float = MAX_AGE) -> NodeToolOutput:
     """Run a tool on a node. Errors are cached too, so that an unreachable node delays only one trace."""
     if not may_query(node):
         return NodeToolOutput()
@@ -269,4 +302,4 @@ def _run_tool(cluster: Cluster, node: str, *argv: str) -> NodeToolOutput:
         is_stopped = silence_kind(run.stdout, run.stderr) == "not_running"
         return NodeToolOutput(daemon_problem=why_silent(run.stdout, run.stderr), daemon_is_stopped=is_stopped)
 
-    return cluster.cache.get((argv, node), fetch, max_age=MAX_AGE).value
+    return cluster.cache.get((argv, node), fetch, max_age=max_age).value

@@ -186,6 +186,15 @@ class PortBindings:
                     names.append(port.name)
         return owners
 
+    @cached_property
+    def vifs_by_chassis(self) -> Mapping[str, list[str]]:
+        """The ports that need an interface on each chassis: not those of migrating VMs, or nested in another port."""
+        names: dict[str, list[str]] = {}
+        for port in self.ports.values():
+            if port.type == "" and port.bound and len(port.hosts) < 2 and not port.tag:
+                names.setdefault(port.chassis, []).append(port.name)
+        return names
+
     def _claims(self, port: PortBinding) -> list[tuple[str, str]]:
         """Return the switch and each address for which a port replies to ARP. For a virtual port, a parent does."""
         claims = []

@@ -11,6 +11,7 @@ from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.controller import controller_flags
 from ko_tui.backend.cluster.endpoints import Endpoint
 from ko_tui.backend.cluster.health_checks import OfflineEndpoints, offline_endpoints
+from ko_tui.backend.cluster.lost_interfaces import lost_interfaces
 from ko_tui.backend.cluster.node_limit import may_query
 from ko_tui.backend.cluster.port_bindings import PortBindings, port_bindings
 from ko_tui.backend.cluster.switch_ports import interface_of
@@ -115,6 +116,12 @@ class ClusterFacts:
         """Return the logical port of each interface of a node that is down; "" for a NIC."""
         self.read(f"ovs-vsctl ({node})", lambda: node_state.require_link_states(self.cluster, node))
         return self.read("Open vSwitch", lambda: node_state.interfaces_down(self.cluster, node)) or {}
+
+    def lost_interfaces(self, node: str) -> Mapping[str, Endpoint]:
+        """Return the running pods whose ports are bound to a node without an interface, by port."""
+        if not self.bindings.ports or self.node_names is None:
+            return {}
+        return self.read(f"Pod ({node})", lambda: lost_interfaces(self.cluster, node)) or {}
 
     def lacks_interface(self, pod: Endpoint) -> bool | None:
         """Return whether no interface on a pod's node has its logical port. That is known only for the present."""

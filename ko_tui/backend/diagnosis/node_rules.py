@@ -123,6 +123,18 @@ def interface_down(trace: TracedPacket, facts: ClusterFacts) -> Finding | None:
     return None
 
 
+def interface_lost(trace: TracedPacket, facts: ClusterFacts) -> Finding | None:
+    """Report that the sender or the only receiver has no interface, although its port is still bound."""
+    if trace.flows.verdict is Verdict.DROPPED:
+        return None
+    ports = (trace.packet.inport, *(trace.outputs if len(trace.outputs) == 1 else ()))
+    for node in _nodes_on_path(trace, facts):
+        for port, pod in facts.lost_interfaces(node).items():
+            if port in ports:
+                return packet_finding("interface_lost", Verdict.DROPPED, end=pod.key, node=node)
+    return None
+
+
 def claimed_by_other_node(trace: TracedPacket, facts: ClusterFacts) -> Finding | None:
     """Report a pod whose port another node has claimed, because an interface with its iface-id was left there."""
     if trace.flows.verdict is Verdict.DROPPED:

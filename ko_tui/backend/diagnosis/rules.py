@@ -77,6 +77,7 @@ RULES: tuple[DiagnosisRule, ...] = (
     node_rules.broken_tunnel,
     node_rules.receiver_without_ovn0,
     node_rules.interface_down,
+    node_rules.interface_lost,
     node_rules.claimed_by_other_node,
     node_rules.different_tunnel_types,
     route_rules.diverted_from_node,

@@ -185,7 +185,7 @@ def node_condition(cluster: Cluster) -> Callable[[Endpoint], Hashable]:
 
     @cache
     def of_node(node: str) -> tuple[str, frozenset[str]] | None:
-        down = frozenset(interfaces_down(cluster, node).values())
+        down = frozenset(interfaces_down(cluster, node).values()).union(facts.lost_interfaces(node))
         is_special = down or facts.node_fault(node, by_tunnel=True) or node in with_broken_tunnels()
         return (node, down) if is_special else None
 

@@ -9,6 +9,7 @@ from msgspec import Struct
 
 from ko_tui.backend.cluster.all_nodes import NODES_READ, map_parallel
 from ko_tui.backend.cluster.connection import Cluster
+from ko_tui.backend.cluster.lost_interfaces import lost_interfaces
 from ko_tui.backend.cluster.node_state import interfaces_down, misplaced_tunnel_addresses
 from ko_tui.backend.cluster.routes import Link
 from ko_tui.backend.cluster.switch_ports import SwitchPort, encap_settings, switch_ports
@@ -133,6 +134,8 @@ def _read_interfaces(
     faults = _address_faults(cluster, node, links, encap_settings(listing.run.stdout))
     down = reading_down.result()
     faults += [make_fault("node.interface", node.name, name) for name, port in down.items() if not port]
+    for pod in lost_interfaces(cluster, node.name).values():
+        faults.append(make_fault("port.interface_lost", pod.key, node.name, node=node.name))
     local = endpoints[node.name]
     if device := broken_device(links, listing.ports):
         faults.append(tunnel_device_fault(cluster, node.name, device))

@@ -176,7 +176,7 @@ def test_the_status_names_unbound_gateways() -> None:
     assert finding.key == "port.gateway" and GATEWAY in finding.title
 
 
-NIC_DOWN = '{"data":[["eth1",["map",[]]]],"headings":["name","external_ids"]}'
+NIC_DOWN = '{"data":[["eth1","",1,"down",["map",[]]]],"headings":["name","type","ofport","link_state","external_ids"]}'
 SHARED = {"addresses": "00:00:00:e6:ef:c8 10.16.0.11"}  # default/web-0's port with default/server's address
 SAME_MAC = "00:00:00:da:8a:6d"
 ROUTER_MAC, ROUTER_PORT = "00:00:00:bc:d9:26", "ovn-cluster-ovn-default"
@@ -265,6 +265,7 @@ def test_nothing_leaves_by_a_bridge_whose_nics_are_down(
 
     live: Any = SimpleNamespace(live=True)
     monkeypatch.setattr(node_state, "_run_tool", run_tool)
+    monkeypatch.setattr("ko_tui.backend.diagnosis.facts.lost_interfaces", lambda *_: {})
     uplinks_down = node_state.uplinks_down
     monkeypatch.setattr(node_state, "uplinks_down", lambda _, *rest: uplinks_down(live, *rest))
     mappings = {"other_config": ["map", [["ovn-bridge-mappings", "external:br-provider"]]]}
@@ -526,12 +527,11 @@ def test_an_acl_that_only_the_second_packet_to_a_service_meets_is_found(address:
 
 def test_a_port_whose_interface_is_down_gets_no_packets(monkeypatch: pytest.MonkeyPatch) -> None:
     table = (
-        '{"data":[["a1_h",["map",[["iface-id","web-1.default"]]]],["eth1",["map",[]]]],'
-        '"headings":["name","external_ids"]}'
+        '{"data":[["a1_h","",1,"down",["map",[["iface-id","web-1.default"]]]],["eth1","",2,"down",["map",[]]]],'
+        '"headings":["name","type","ofport","link_state","external_ids"]}'
     )
 
     def run(node: str, argv: tuple[str, ...], timeout: float) -> SimpleNamespace:
-        assert {"link_state=down", "type!=internal"} < set(argv)
         return SimpleNamespace(
             exit_code=0, stdout=table if node == "kube-ovn-control-plane" else "", stderr=""
         )
