@@ -25,7 +25,13 @@ _KIND_TITLES = {
     "address": N_("Address"),
 }
 # These states have no known problem, but get no tick: not everything was checked, or not recently.
-_UNCHECKED_STATES = ("network.checking", "network.unrecorded", "network.node_unqueried", "connection.old")
+_UNCHECKED_STATES = (
+    "network.checking",
+    "network.unrecorded",
+    "network.node_unqueried",
+    "network.inside_skipped",
+    "connection.old",
+)
 
 
 def state_piece(state: Finding | None, *, brief: bool = True) -> Piece:

@@ -58,9 +58,16 @@ def render_reach(result: ReachResult, query: ReachQuery, page: Page) -> Iterable
         return [Verbatim(grid_html(result.columns, result.grouping, result.cluster_label))]
     return [
         Unfolded(grid_lines(result.columns, result.grouping, page.width)),
+        *_legend(result),
         BLANK,
         *reason_lines(result.columns),
     ]
+
+
+def _legend(result: ReachResult) -> list[Line]:
+    cells = (cell for column in result.columns for cell in column.cells(result.grouping).values())
+    text = tr("allowed: OVN delivers the packets, but the node of a source or endpoint was not checked.")
+    return [BLANK, [(text, "dim")]] if any(cell.only_ovn for cell in cells) else []
 
 
 def _trace_advice(result: ReachResult, query: ReachQuery, page: Page) -> list[Line]:
@@ -78,12 +85,15 @@ def _trace_advice(result: ReachResult, query: ReachQuery, page: Page) -> list[Li
 
 
 def cell_line(cell: GridCell | None) -> Line:
-    """Return ``yes``, ``no``, ``partly`` or ``unknown``; if the sources differ, ``8 yes, 1 no, 3 unknown``."""
+    """Return ``yes``, ``no``, ``partly`` or ``unknown``; if the sources differ, ``8 yes, 1 no, 3 unknown``.
+
+    ``allowed`` takes the place of ``yes`` if a node of any of these connections was not checked.
+    """
     if cell is None or not cell.count:
         return [("-", "dim")]
     refused = cell.count - cell.reached - cell.partly - cell.unknown
     results: list[tuple[int, str, Tone]] = [
-        (cell.reached, tr("yes"), "good"),
+        (cell.reached, tr("allowed"), "dim") if cell.only_ovn else (cell.reached, tr("yes"), "good"),
         (cell.partly, tr("partly"), "warn"),
         (refused, tr("no"), "bad"),
         (cell.unknown, tr("unknown"), "warn"),

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import TYPE_CHECKING
 
-from ko_tui.i18n import plural, tr
+from ko_tui.i18n import join, plural, tr
 from ko_tui.ovn.packet import split_port
 from ko_tui.render.glyphs import glyphs
 from ko_tui.render.lines import BLANK, Line, Piece, with_unknown
@@ -17,8 +17,10 @@ if TYPE_CHECKING:
 
 
 def reach_state(result: Reach) -> Piece:
-    """Return whether one source reaches the destination: yes, partly, no or unknown."""
+    """Return whether one source reaches the destination: yes, allowed, partly, no or unknown."""
     signs = glyphs()
+    if result.only_ovn:
+        return f"{signs.dot} {tr('allowed')}", "dim"
     if result.reached:
         return f"{signs.ok} {tr('yes')}", "good"
     if result.reached is None:
@@ -29,7 +31,9 @@ def reach_state(result: Reach) -> Piece:
 
 
 def reach_reason(result: Reach) -> str:
-    """Return why a source cannot connect, with the endpoints that it misses if it reaches others; "" if it can."""
+    """Return why a source cannot connect, with the endpoints that it misses; if it can, what is in doubt."""
+    if result.only_ovn:
+        return join(" ", filter(None, (tr("Allowed by OVN; node not checked."), tr(result.why))))
     if not result.missed or not result.partly:
         return tr(result.why)
     missed = [
@@ -52,6 +56,8 @@ def reach_summary(results: Sequence[Reach], *, brief: bool = False) -> str:
     )
     if brief:
         summary = tr("{count:,} of {total:,} can connect", count=reached, total=len(results))
+    elif only_ovn := sum(result.only_ovn for result in results):
+        summary = tr("{text} ({count:,} checked only in OVN)", text=summary, count=only_ovn)
     if partly and not brief:
         summary = tr("{text}, {count:,} partly", text=summary, count=partly)
     if brief and unknown < len(results):
@@ -75,7 +81,7 @@ def reach_groups(results: Sequence[Reach]) -> list[list[Reach]]:
 
 def reach_lines(results: Sequence[Reach], max_names: int) -> list[Line]:
     """Return the summary, then each group with the names of up to ``max_names`` sources."""
-    all_reached = all(result.reached for result in results)
+    all_reached = all(result.reached and not result.only_ovn for result in results)
     lines: list[Line] = [[(_sentence(reach_summary(results)), "good" if all_reached else "strong")]]
     for group in reach_groups(results):
         reason = visible(_sentence(reach_reason(group[0])))

@@ -23,12 +23,14 @@ from ko_tui.backend.kube.client import open_live
 from ko_tui.backend.reach import reachability
 from ko_tui.backend.reach.reachability import reach
 from ko_tui.backend.session import Session
-from ko_tui.backend.status import collect, schedule
+from ko_tui.backend.status import collect, pod_addresses, schedule
 from ko_tui.backend.trace.query import TraceQuery
 from ko_tui.backend.trace.request import TraceRequest
 from ko_tui.backend.views import Pod
+from ko_tui.render.endpoint import state_piece
 from ko_tui.render.glyphs import glyphs
 from ko_tui.render.lines import plain
+from ko_tui.render.reach import reach_state
 from ko_tui.render.status.health import health_sections
 from tests.lab.round_trips import PATIENT
 from tests.lab.running import RunningLab
@@ -75,6 +77,8 @@ def test_reach_queries_the_receiving_node_and_marks_the_other_nodes(session: Cou
             assert (result.reached, result.key) == (None, "node_not_checked")
         else:
             assert (result.reached, result.key) == (full.reached, full.key)
+            assert not full.only_ovn
+            assert (glyphs().ok in reach_state(result)[0]) is bool(result.reached and result.node == home)
 
 
 def test_reach_reads_whole_kinds_and_probes_a_gateway_once(
@@ -193,3 +197,13 @@ def test_an_interface_that_is_newer_than_the_cache_is_not_lost(
         with server_detached(running_lab):
             assert "server.default" not in attached_ports(session, WORKER)
         assert not lost_interfaces(session, WORKER)
+
+
+def test_a_pod_gets_a_tick_only_if_its_inside_was_read(
+    session: CountingSession, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    query = Pods("^default/server$")
+    assert state_piece(query.run(session).pods[0].state)[1] == "good"
+    monkeypatch.setattr(pod_addresses, "MAX_EXECS", 0)
+    result = query.run(session)
+    assert result.ok and state_piece(result.pods[0].state)[1] != "good"

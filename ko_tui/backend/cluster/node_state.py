@@ -94,6 +94,12 @@ def node_error(cluster: Cluster, node: str) -> KoError | None:
     return _show_routes(cluster, node).error
 
 
+def checked_senders(cluster: Cluster, queried: Iterable[str], receivers: Iterable[str]) -> frozenset[str]:
+    """Return the ``queried`` nodes on which commands could run; none unless all ``receivers`` are among them."""
+    checked = frozenset(node for node in queried if not node_error(cluster, node))
+    return checked if checked.issuperset(filter(None, receivers)) else frozenset()
+
+
 def unresponsive_controllers(cluster: Cluster, nodes: Iterable[str]) -> list[str]:
     """Return the nodes whose ovn-controller does not respond or is not connected, so that their flows may be stale."""
     if not cluster.live:

@@ -40,6 +40,7 @@ from ko_tui.backend.status.collect import collect_health
 from ko_tui.backend.status.connections import PodConnections
 from ko_tui.backend.status.drift import with_pod_drift
 from ko_tui.backend.status.model import DRIFT, PORTS, Health
+from ko_tui.backend.status.pod_addresses import has_inside
 from ko_tui.backend.status.pod_network import pod_network
 from ko_tui.backend.status.ports import ENDED_PHASES
 from ko_tui.backend.trace.simulator_cache import is_followed, load_simulator
@@ -61,7 +62,7 @@ UPDATE_SECONDS = 2.0  # between the states that a long trace yields
 
 _NO_NETWORK = frozenset({"network.starting", "network.port.missing", "network.port.unbound"})
 """The states that a missing step can explain."""
-_AFTER_TRACING = frozenset({"network.well", "network.node_unqueried"})
+_AFTER_TRACING = frozenset({"network.well", "network.node_unqueried", "network.inside_skipped"})
 """The states of an endpoint whose connections were traced without a finding."""
 
 NetworkStates = dict[str, Finding]
@@ -149,6 +150,7 @@ def port_states(endpoints: Iterable[Endpoint], facts: NetworkFacts) -> NetworkSt
         defaults_by_node |= dict.fromkeys(_unqueried_nodes(facts), make_finding("network.node_unqueried"))
     is_given_up = facts.tracing_done and not facts.traced_on
     untraced = make_finding("network.untraced" if is_given_up else "network.checking")
+    inside_skipped = make_finding("network.inside_skipped")  # until address_states has read the pod
     states: NetworkStates = {}
     if facts.only is not None:
         endpoints = [endpoint for endpoint in endpoints if endpoint.key in facts.only]
@@ -160,24 +162,25 @@ def port_states(endpoints: Iterable[Endpoint], facts: NetworkFacts) -> NetworkSt
         else:
             state = _worst(_problems(endpoint, facts, faults)) or defaults_by_node.get(endpoint.node, default)
         if state is not None:
-            states[endpoint.key] = _after_tracing(endpoint, state, facts) or untraced
+            states[endpoint.key] = _after_tracing(endpoint, state, facts, inside_skipped) or untraced
     return states
 
 
-def _after_tracing(endpoint: Endpoint, state: Finding, facts: NetworkFacts) -> Finding | None:
-    """Return a state, limited to what the traces show; None if it depends on traces that are missing."""
+def _after_tracing(
+    endpoint: Endpoint, state: Finding, facts: NetworkFacts, unread: Finding
+) -> Finding | None:
+    """Return a state, limited to what was read and traced; None if it depends on traces that are missing."""
     if state.key not in _AFTER_TRACING:
         return state
+    if state.key == "network.well" and not facts.is_saved and has_inside(endpoint):
+        state = unread
     return facts.unverified.get(endpoint.key, state) if _is_traced(endpoint, facts) else None
 
 
 def with_age(states: Mapping[str, Finding], age: str) -> NetworkStates:
     """Return the states with their ``age`` in place of "no known problem", which may no longer be true."""
     old = make_finding("connection.old", age=age)
-    return {
-        key: old if state.key in ("network.well", "network.node_unqueried") else state
-        for key, state in states.items()
-    }
+    return {key: old if state.key in _AFTER_TRACING else state for key, state in states.items()}
 
 
 def _worst(problems: Sequence[Finding]) -> Finding | None:

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Iterable, Iterator, Mapping, Sequence
+from collections.abc import Container, Iterable, Iterator, Mapping, Sequence
 from functools import lru_cache
 from itertools import groupby
 from typing import Literal, get_args
@@ -39,17 +39,22 @@ class GridTarget(Struct, frozen=True):
 
 
 class GridCell(Struct, frozen=True):
-    """How many of ``count`` sources can connect, could not be traced, or can connect only ``partly``."""
+    """How many of ``count`` sources can connect, could not be traced, or can connect only ``partly``.
+
+    Of those that can connect, ``only_ovn`` do so through a node that was not checked.
+    """
 
     count: int = 0
     reached: int = 0
     unknown: int = 0
     partly: int = 0
+    only_ovn: int = 0
 
     @classmethod
     def of(cls, results: Sequence[Reach]) -> GridCell:
         states = Counter("partly" if reach.partly else reach.reached for reach in results)
-        return _shared_cell(len(results), states[True], states[None], states["partly"])
+        only_ovn = sum(reach.only_ovn for reach in results)
+        return _shared_cell(len(results), states[True], states[None], states["partly"], only_ovn)
 
 
 _shared_cell = lru_cache(maxsize=4096)(GridCell)  # most cells of a large grid are equal
@@ -62,8 +67,13 @@ class PackedResults:
     """
 
     def __init__(
-        self, results: Iterable[Reach], endpoints: Sequence[Endpoint], numbers: Mapping[str, int]
+        self,
+        results: Iterable[Reach],
+        endpoints: Sequence[Endpoint],
+        numbers: Mapping[str, int],
+        checked_nodes: Container[str],
     ) -> None:
+        self._checked_nodes = checked_nodes
         self._endpoints = endpoints
         self._runs: list[
             tuple[Reach, int, int]
@@ -75,7 +85,8 @@ class PackedResults:
 
     def __iter__(self) -> Iterator[Reach]:
         for result, first, mask in self._runs:
-            yield from (replace(result, source=self._endpoints[first + offset]) for offset in set_bits(mask))
+            for offset in set_bits(mask):
+                yield replace(result, source=self._endpoints[first + offset]).checked_on(self._checked_nodes)
 
 
 def _without_source(result: Reach) -> tuple[object, ...]:
@@ -113,6 +124,7 @@ class GroupSummary(Struct, frozen=True):
 
     sources: int
     reached: int
+    only_ovn: int
     unknown: int
     reasons: dict[str, list[str]]
 
@@ -185,7 +197,9 @@ def reach_grid(
                 return
             try:
                 results = reachability.to(target.request, is_source=is_source)
-                column = GridColumn(target, PackedResults(results, endpoints, numbers))
+                column = GridColumn(
+                    target, PackedResults(results, endpoints, numbers, reachability.checked_nodes)
+                )
             except (ClusterError, UsageError) as error:
                 column = GridColumn(target, problem=error.what)
             if not cancel.cancelled:  # otherwise it has only some of the sources
@@ -200,7 +214,11 @@ def summarize_grid(columns: Sequence[GridColumn], by: Grouping) -> list[ServiceS
         cells = column.cells(by)
         groups = {
             name: GroupSummary(
-                cells[name].count, cells[name].reached, cells[name].unknown, dict(failure_reasons(results))
+                cells[name].count,
+                cells[name].reached,
+                cells[name].only_ovn,
+                cells[name].unknown,
+                dict(failure_reasons(results)),
             )
             for name, results in sorted(column.groups(by).items())
         }

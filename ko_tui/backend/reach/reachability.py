@@ -15,7 +15,7 @@ from ko_tui.backend.cluster.endpoints import Endpoint
 from ko_tui.backend.cluster.listing import list_in_parallel
 from ko_tui.backend.cluster.lookup import find_destination
 from ko_tui.backend.cluster.node_limit import NodeLimit
-from ko_tui.backend.cluster.node_state import prefetch_node_state, unresponsive_controllers
+from ko_tui.backend.cluster.node_state import checked_senders, prefetch_node_state, unresponsive_controllers
 from ko_tui.backend.cluster.service_proxy import proxy_class, service_proxy
 from ko_tui.backend.cluster.services import backend_nodes
 from ko_tui.backend.diagnosis.cause import Blocker, find_cause
@@ -62,7 +62,8 @@ def reach(
     """Return which sources reach one destination. See :meth:`Reachability.to` and :meth:`Reachability.confirm`."""
     reachability = Reachability(cluster, cancel=cancel, nodes=nodes)
     results = reachability.to(request, is_source=is_source, on_progress=on_progress)
-    return [reachability.confirm(request, result) for result in results]
+    checked = reachability.checked_nodes
+    return [reachability.confirm(request, result).checked_on(checked) for result in results]
 
 
 def reach_from(cluster: Cluster, request: TraceRequest, source: Endpoint) -> tuple[Reach, Blocker]:
@@ -109,6 +110,7 @@ class Reachability:
         if endpoints is None:
             endpoints = cluster.inventory(cancel=cancel).endpoints
         self.endpoints = {endpoint.key: endpoint for endpoint in endpoints}
+        self.checked_nodes = frozenset[str]()  # for the last destination; see Reach.checked_on
         self._classes: EndpointClasses | None = None
         self._unread_receivers: dict[
             str, int
@@ -156,6 +158,7 @@ class Reachability:
         drift = read_policy_drift(self._cluster) if self._names_rules else None
         with self.nodes.applied():
             prefetch_node_state(self._cluster, queried)
+            self.checked_nodes = checked_senders(self._cluster, queried, receivers)
             warnings = self._controller_warnings(queried)
             results = self._trace_all(request, destination, sources, on_progress)
         why = tr("Not checked: the routes of these nodes were not read.")

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator
+from collections.abc import Container, Iterable, Iterator
 from typing import Any
 
 from msgspec import Struct
@@ -25,6 +25,7 @@ class Reach(Struct, frozen=True):
 
     ``finding`` is why it does not, or what makes the result doubtful. Of the ``tried`` backends of a Service,
     ``missed`` are those that it does not reach, each with one of the ``reasons``, and ``unknown`` those that it may.
+    With ``only_ovn``, it is reached by the databases, but a node at either end was not checked.
     """
 
     not_in_json = ("source", "finding", "reasons", "unknown")
@@ -37,6 +38,7 @@ class Reach(Struct, frozen=True):
     tried: int = 1
     reasons: tuple[str, ...] = ()
     unknown: tuple[str, ...] = ()
+    only_ovn: bool = False
 
     @classmethod
     def blocked(cls, source: Endpoint, key: str, why: str, cause: ObjectRef | None = None) -> Reach:
@@ -77,6 +79,10 @@ class Reach(Struct, frozen=True):
         if self.missed:
             return len(self.missed) < self.tried
         return self.key in ("first_connection", "next_hops")
+
+    def checked_on(self, nodes: Container[str]) -> Reach:
+        """Return the result with ``only_ovn`` if it connects from a node that is not among these."""
+        return replace(self, only_ovn=True) if self.reached and self.node and self.node not in nodes else self
 
     def leaks(self, protocol: str) -> bool:
         """Return whether data arrives although not every connection works. UDP needs no reply."""

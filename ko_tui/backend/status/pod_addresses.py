@@ -35,6 +35,7 @@ class _Checked(NamedTuple):
     faults: Mapping[str, Finding]
     errors: Mapping[str, str]
     skipped: int
+    passed: Sequence[str]  # the pods that have their addresses
 
 
 def add_address_faults(cluster: Cluster, health: Health, cancel: Cancel | None) -> None:
@@ -64,7 +65,12 @@ def address_states(
         key: replace(make_finding("network.inside_unread"), evidence=why)
         for key, why in checked.errors.items()
     }
-    return {**unread, **checked.faults}, checked.skipped
+    well = {
+        key: make_finding("network.well")
+        for key in checked.passed
+        if states[key].key == "network.inside_skipped"
+    }
+    return {**well, **unread, **checked.faults}, checked.skipped
 
 
 def choose_pods(pods: Sequence[Endpoint]) -> Sequence[Endpoint]:
@@ -74,14 +80,19 @@ def choose_pods(pods: Sequence[Endpoint]) -> Sequence[Endpoint]:
     return [pod for pod in pods if not pod.ready][:MAX_UNREADY]
 
 
+def has_inside(pod: Endpoint) -> bool:
+    """Return whether an endpoint is a running pod with its own network namespace in OVN."""
+    return pod.kind == "pod" and pod.phase == "Running" and bool(pod.lsp) and not pod.host_network
+
+
 def _running_pods(endpoints: Iterable[Endpoint]) -> list[Endpoint]:
-    running = (pod for pod in endpoints if pod.kind == "pod" and pod.phase == "Running")
-    return [pod for pod in running if pod.lsp and not pod.host_network]
+    return list(filter(has_inside, endpoints))
 
 
 def _check_pods(cluster: Cluster, pods: Sequence[Endpoint], cancel: Cancel | None) -> _Checked:
     faults = {}
     errors = {}
+    passed = []
     skipped = len(pods)
     chosen = () if cancel is not None and cancel.cancelled else choose_pods(pods)
     for pod, outcome in map_parallel(chosen, partial(_check_pod, cluster), parallel=_PARALLEL, cancel=cancel):
@@ -92,7 +103,9 @@ def _check_pods(cluster: Cluster, pods: Sequence[Endpoint], cancel: Cancel | Non
             errors[pod.key] = outcome.what
         elif outcome.severity is not Severity.OK:
             faults[pod.key] = outcome
-    return _Checked(faults, errors, skipped)
+        else:
+            passed.append(pod.key)
+    return _Checked(faults, errors, skipped, passed)
 
 
 def _check_pod(cluster: Cluster, pod: Endpoint) -> Finding | None:

@@ -21,6 +21,7 @@ from ko_tui.backend.session import Session, open_session
 from ko_tui.backend.snapshot.archive import FORMAT, SnapshotManifest, write_archive
 from ko_tui.backend.snapshot.save import _Saver
 from ko_tui.backend.stale_copies import stale_findings
+from ko_tui.render.grid import cell_piece
 from ko_tui.render.status.problems import network_tests_finding
 from tests.changed_model import changed_model
 
@@ -148,3 +149,10 @@ def test_the_junit_report_of_a_stale_copy_does_not_pass(model: Session, tmp_path
     put_in_doubt(model)
     Check(tests=TO_SERVER, junit=str(report)).run(model)
     assert 'name="database.stale"' in report.read_text() and 'errors="1"' in report.read_text()
+
+
+@pytest.mark.usefixtures("queried")
+def test_the_grid_has_no_yes_through_a_node_that_was_left_out(model: Session) -> None:
+    result = ReachQuery(to="kube-dns$", sources="^default/client$").run(model)
+    assert cell_piece(result.columns[0].cells("pod")["default/client"]) == ("allowed", "dim")
+    assert result.services[0].groups["default/client"].only_ovn == 1
