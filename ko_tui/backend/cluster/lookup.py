@@ -131,11 +131,15 @@ def endpoints_on(cluster: Cluster, node: str, cancel: Cancel | None = None) -> S
     ).endpoints
 
 
-def missing_port(port: str) -> NotTraceableError:
-    """Return the error for a sender without a logical port."""
+def missing_port(port: str, key: str = "") -> NotTraceableError:
+    """Return the error for a sender without a logical port. Without its ``key``, the port's name gives the pod."""
+    owner = pod_of_port(port)
+    pod = key or (owner.path if owner else "")
     return NotTraceableError(
         tr("Port {port} is not in the southbound database.", port=port),
-        tr("A new pod gets its port within seconds. If it does not: ko-tui why NAMESPACE/POD"),
+        tr("A new pod gets its port within seconds. If it does not: ko-tui why {pod}", pod=pod)
+        if pod
+        else "",
     )
 
 

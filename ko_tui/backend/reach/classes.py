@@ -19,6 +19,7 @@ from ko_tui.backend.finding import Finding
 from ko_tui.backend.progress import check_cancelled, step
 from ko_tui.backend.trace.connection_check import ConnectionCheck
 from ko_tui.backend.trace.request import TraceRequest
+from ko_tui.backend.trace.sender_port import needs_port
 from ko_tui.backend.trace.simulator_cache import SIMULATOR_LOCK
 from ko_tui.i18n import N_
 from ko_tui.ovn.simulate.equivalence import EquivalenceClasses
@@ -157,6 +158,7 @@ def _members(cluster: Cluster, endpoints: Sequence[Endpoint]) -> list[Member]:
             (endpoint.kind, endpoint.vpc, endpoint.switch, endpoint.gateway, endpoint.cidr, endpoint.vlan),
             (endpoint.security_groups, tuple(nic.cidr for nic in endpoint.attached)),
             settings(endpoint.node) if claimant == endpoint.node else (endpoint.node, claimant),
+            endpoint.lsp not in ports and needs_port(cluster, endpoint),
             endpoint.lsp in in_conflict and endpoint.lsp,
             endpoint.lsp in ports and ports[endpoint.lsp].mac not in ("", endpoint.mac) and endpoint.lsp,
             facts.read("NetworkPolicy", partial(unchecked_policies, cluster, endpoint)),

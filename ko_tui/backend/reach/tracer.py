@@ -29,6 +29,7 @@ from ko_tui.backend.trace.model import TraceFailedError, TracePlan, TraceResult
 from ko_tui.backend.trace.next_hop import NoDestinationMacError, ProbeNotAllowedError, WrongGatewayError
 from ko_tui.backend.trace.plan import plan_between
 from ko_tui.backend.trace.request import TraceRequest
+from ko_tui.backend.trace.sender_port import NoSenderPortError
 from ko_tui.errors import KoError, UsageError
 from ko_tui.i18n import tr
 from ko_tui.ovn.object_ref import ObjectRef
@@ -104,6 +105,8 @@ class DestinationTracer:
         try:
             reach, _, alike = self._trace_nic(source.nic_to(self._destination.ips), check, group)
             reach = replace(reach, source=source)
+        except NoSenderPortError as error:
+            reach = Reach.blocked(source, error.reason, error.what)
         except NotTraceableError as error:  # the pod is new, or is being deleted
             reach = Reach.undecided(source, error.reason, tr("Its port is not in the southbound database."))
         except TraceFailedError as error:

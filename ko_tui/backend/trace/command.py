@@ -30,6 +30,7 @@ from ko_tui.backend.trace.reports import (
     UnsentReport,
 )
 from ko_tui.backend.trace.request import parse_other
+from ko_tui.backend.trace.sender_port import NoSenderPortError
 from ko_tui.backend.trace.simulator_cache import COPY_NOTE
 from ko_tui.backend.trace.single_packet import NO_QUORUM
 from ko_tui.backend.trace.whole import cluster_of, trace_whole_path, trace_whole_reply, with_return_path
@@ -56,7 +57,12 @@ def run_command(query: TraceOptions, cluster: Cluster, cancel: Cancel, frontend:
     if query.plan:
         return _plan_report(cluster, plan)
     note_ping(cluster, plan.request, plan.destination, frontend)
-    result = trace_whole_path(cluster, cluster.other, plan, cancel=cancel)
+    try:
+        result = trace_whole_path(cluster, cluster.other, plan, cancel=cancel)
+    except NoSenderPortError as error:
+        if query.prints_raw:
+            raise
+        return _unsent(error)
     if query.prints_raw and plan.request.engine == "auto" and (note := result.diagnosis.find({COPY_NOTE})):
         frontend.note(note.title)  # the output looks like that of ovn-trace
     if query.compare:

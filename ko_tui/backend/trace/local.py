@@ -9,13 +9,14 @@ import time
 from collections.abc import Callable, Iterator
 
 from ko_tui.backend.cluster.connection import Cluster
-from ko_tui.backend.cluster.lookup import check_port, missing_port
+from ko_tui.backend.cluster.lookup import check_port
 from ko_tui.backend.cluster.packet_findings import info_note, warning_note
 from ko_tui.backend.diagnosis.bindings import stop_at_unbound_ports, stop_where_misrouted, stopped_node
 from ko_tui.backend.diagnosis.facts import ClusterFacts
 from ko_tui.backend.finding import Finding
 from ko_tui.backend.source import Cancel
 from ko_tui.backend.trace.model import TraceFailedError, TracePlan, TraceResult
+from ko_tui.backend.trace.sender_port import sender_port_error
 from ko_tui.backend.trace.simulator_cache import SIMULATOR_LOCK, load_simulator
 from ko_tui.catalog import text_for
 from ko_tui.errors import KoError
@@ -53,6 +54,8 @@ def run_local(
     """
     started = time.monotonic()
     simulator = load_simulator(cluster, cancel=cancel).value
+    if plan.packet.inport not in simulator.southbound.ports:
+        raise sender_port_error(cluster, plan)
     options = simulator_options(plan, connections)
     microflow = plan.packet.microflow()
     with SIMULATOR_LOCK:
@@ -100,7 +103,7 @@ def simulate_verdict(
     simulator = load_simulator(cluster, cancel=cancel).value
     port = simulator.southbound.ports.get(packet.inport)
     if port is None:
-        raise missing_port(packet.inport)
+        raise sender_port_error(cluster, plan)
     # For an existing connection, conntrack has only the states of the plan.
     tracker = connections or (Tracker() if set(packet.ct) <= {"new"} else None)
     options = SimulationOptions(

@@ -8,7 +8,6 @@ from contextlib import suppress
 from msgspec.structs import replace
 
 from ko_tui.backend.cluster.connection import Cluster
-from ko_tui.backend.cluster.lookup import missing_port
 from ko_tui.backend.cluster.northd import northd_options
 from ko_tui.backend.cluster.packet_findings import warning_note
 from ko_tui.backend.cluster.port_bindings import port_bindings
@@ -22,6 +21,7 @@ from ko_tui.backend.trace.local import explain_flows, run_local, simulate_like_o
 from ko_tui.backend.trace.model import TracePlan, TraceResult
 from ko_tui.backend.trace.ovn_trace import OvnTraceRun, check_trace, may_be_wrong, run_ovn_trace
 from ko_tui.backend.trace.request import TraceRequest
+from ko_tui.backend.trace.sender_port import sender_port_error
 from ko_tui.backend.trace.simulator_cache import (
     STALE_NOTE,
     TRACE_AGE,
@@ -89,7 +89,7 @@ def _trace_in_cluster(
     if refused_by_follower(real.run) and not real.leader.certain:
         return _simulate_without_quorum(cluster, real.plan, cancel)
     if facts.bindings.ports and plan.packet.inport not in facts.bindings.ports:
-        raise missing_port(plan.packet.inport)
+        raise sender_port_error(cluster, plan)
     result = _with_run(simulated or _explain_output(real, facts, cancel, copy_error), real, started)
     return compare_with_local(cluster, result, cancel=cancel) if plan.request.engine == "both" else result
 

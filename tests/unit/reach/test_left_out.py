@@ -3,11 +3,14 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
+from math import inf
 from pathlib import Path
 from typing import Any
 
 import pytest
 
+from ko_tui.backend.cluster import lost_interfaces
+from ko_tui.backend.cluster.lookup import NotTraceableError
 from ko_tui.backend.cluster.node_limit import NodeLimit
 from ko_tui.backend.cluster.options import SessionOptions
 from ko_tui.backend.cluster.replica import Replica
@@ -21,6 +24,7 @@ from ko_tui.backend.session import Session, open_session
 from ko_tui.backend.snapshot.archive import FORMAT, SnapshotManifest, write_archive
 from ko_tui.backend.snapshot.save import _Saver
 from ko_tui.backend.stale_copies import stale_findings
+from ko_tui.backend.trace.query import TraceQuery
 from ko_tui.render.grid import cell_piece
 from ko_tui.render.status.problems import network_tests_finding
 from tests.changed_model import changed_model
@@ -156,3 +160,29 @@ def test_the_grid_has_no_yes_through_a_node_that_was_left_out(model: Session) ->
     result = ReachQuery(to="kube-dns$", sources="^default/client$").run(model)
     assert cell_piece(result.columns[0].cells("pod")["default/client"]) == ("allowed", "dim")
     assert result.services[0].groups["default/client"].only_ovn == 1
+
+
+def without_port(port: str) -> Session:
+    return changed_model(("sb", "Port_Binding", port, {"logical_port": "gone"}))
+
+
+def test_a_running_sender_without_a_port_cannot_connect() -> None:
+    session = without_port("client.default")
+    trace = TraceQuery(("default/client", "default/server")).run(session)
+    assert trace.ok is False and trace.findings[0].next_step.endswith("why default/client")
+    assert ReachQuery(("default/server",), sources="^default/client$").run(session).ok is False
+
+
+@pytest.mark.parametrize("doubt", ["new pod", "stale copy"])
+def test_a_port_that_may_be_newer_than_the_copy_is_unknown(
+    doubt: str, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    session = without_port("client.default")
+    if doubt == "new pod":
+        monkeypatch.setattr(lost_interfaces, "NEW_SECONDS", inf)
+    else:
+        put_in_doubt(session)
+    with pytest.raises(NotTraceableError, match="why default/client") as raised:
+        TraceQuery(("default/client", "default/server")).run(session)
+    assert raised.value.exit_code == 3
+    assert ReachQuery(("default/server",), sources="^default/client$").run(session).ok is None
