@@ -21,6 +21,7 @@ from ko_tui.backend.inventory import why
 from ko_tui.backend.inventory.pods import Pods
 from ko_tui.backend.kube.client import open_live
 from ko_tui.backend.reach import reachability
+from ko_tui.backend.reach.reach_query import ReachQuery
 from ko_tui.backend.reach.reachability import reach
 from ko_tui.backend.session import Session
 from ko_tui.backend.status import collect, pod_addresses, schedule
@@ -207,3 +208,10 @@ def test_a_pod_gets_a_tick_only_if_its_inside_was_read(
     monkeypatch.setattr(pod_addresses, "MAX_EXECS", 0)
     result = query.run(session)
     assert result.ok and state_piece(result.pods[0].state)[1] != "good"
+
+
+def test_reach_reads_no_fact_twice(session: CountingSession) -> None:
+    ReachQuery(("default/server",)).run(session)
+    assert not [run.argv for run in session.runs if "query" in run.argv]
+    assert session.nodes_that_ran("ovs-vsctl") == sorted(node.name for node in NODES)
+    assert sum(run.pod.container == "openvswitch" for run in session.runs) <= 4 * len(NODES)

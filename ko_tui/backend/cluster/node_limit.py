@@ -14,7 +14,7 @@ from ko_tui.backend.views import Pod
 from ko_tui.errors import KoError
 from ko_tui.i18n import join
 
-MAX_NODES = 5  # each takes three execs
+MAX_NODES = 5  # each takes three execs, and more if its kernel's routes are needed
 
 _applied: ContextVar[NodeLimit | None] = ContextVar("node limit", default=None)
 

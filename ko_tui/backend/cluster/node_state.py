@@ -20,6 +20,8 @@ from ko_tui.backend.cluster.node_limit import may_query
 from ko_tui.backend.cluster.packet_findings import packet_finding
 from ko_tui.backend.cluster.rejected_flows import rejected_flow
 from ko_tui.backend.cluster.routes import route_to
+from ko_tui.backend.cluster.runner import CommandRun
+from ko_tui.backend.cluster.switch_ports import switch_ports
 from ko_tui.backend.cluster.tunnel_devices import (
     TUNNEL_DEVICE,
     BrokenDevice,
@@ -62,6 +64,7 @@ class NodeToolOutput(NamedTuple):
     daemon_problem: str = ""  # why the tool's daemon did not respond
     daemon_is_stopped: bool = False
     error: KoError | None = None
+    run: CommandRun | None = None  # if it succeeded
 
 
 class TunnelState(NamedTuple):
@@ -232,6 +235,18 @@ def attached_ports(cluster: Cluster, node: str, *, max_age: float = MAX_AGE) -> 
     return _parse_interfaces(table).attached if table else None
 
 
+def pod_netns(cluster: Cluster, node: str, lsp: str) -> tuple[str, CommandRun]:
+    """Return the network namespace behind a logical port, or "", and the command that shows it. Raises ClusterError.
+
+    This takes no exec if the state of the node has been read.
+    """
+    run = _run_tool(cluster, node, *_FIND_INTERFACES).run
+    if run is not None and (netns := _parse_interfaces(run.stdout).attached.get(lsp)):
+        return netns, run
+    listing = switch_ports(cluster, node)
+    return next((port.netns for port in listing.ports if port.lsp == lsp), ""), listing.run
+
+
 @lru_cache(maxsize=64)  # every trace needs those of its nodes
 def _parse_interfaces(table: str) -> _Interfaces:
     rows = parse_table(table)
@@ -304,7 +319,7 @@ def _run_tool(cluster: Cluster, node: str, *argv: str, max_age: float = MAX_AGE)
         except KoError as error:
             return NodeToolOutput(error=error)
         if not run.exit_code:
-            return NodeToolOutput(run.stdout)
+            return NodeToolOutput(run.stdout, run=run)
         is_stopped = silence_kind(run.stdout, run.stderr) == "not_running"
         return NodeToolOutput(daemon_problem=why_silent(run.stdout, run.stderr), daemon_is_stopped=is_stopped)
 

@@ -108,6 +108,9 @@ class ReachQuery(Query[ReachResult], frozen=True):
         request = replace(self._request(), namespace=cluster.default_namespace)
         request = with_chosen_pods(cluster, request, frontend)
         destination = find_destination(cluster, request.destination, request.namespace)
+        if cluster.live:  # the note then reads the copies, and needs no queries of its own
+            cluster.prefetch_database("sb", cancel=cancel)
+            cluster.prefetch_database("nb", cancel=cancel)
         note_ping(cluster, request, destination, frontend)
         namespace = cluster.options.namespace
         if namespace not in ("", destination.namespace) and not self.sources:

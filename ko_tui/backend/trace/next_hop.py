@@ -18,9 +18,9 @@ from ko_tui.backend.cluster.background import is_background_work
 from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.endpoints import Endpoint
 from ko_tui.backend.cluster.lookup import owner_of_address
+from ko_tui.backend.cluster.node_state import pod_netns
 from ko_tui.backend.cluster.port_bindings import PortBinding, PortBindings, current_bindings, port_bindings
 from ko_tui.backend.cluster.runner import CommandRun
-from ko_tui.backend.cluster.switch_ports import switch_ports
 from ko_tui.backend.cluster.tool_errors import require_success
 from ko_tui.backend.diagnosis.facts import ClusterFacts
 from ko_tui.backend.diagnosis.node_rules import check_physical_network
@@ -309,8 +309,7 @@ def _probe(cluster: Cluster, source: Endpoint, address: str) -> ChosenMac:
     if fault := check_physical_network(source, source.node, facts.bindings.localnet_of(source.lsp), facts):
         raise PhysicalMacError(fault.title, fault.next_step)
     _check_probe_allowed(cluster, address)
-    ports = switch_ports(cluster, source.node)
-    netns = next((port.netns for port in ports.ports if port.lsp == source.lsp), "")
+    netns, lookup = pod_netns(cluster, source.node, source.lsp)
     if not netns:
         raise NoDestinationMacError(
             tr(
@@ -338,7 +337,7 @@ def _probe(cluster: Cluster, source: Endpoint, address: str) -> ChosenMac:
         key=source.key,
         also=also,
     )
-    return _chosen(macs[0], why, ports.run, run)
+    return _chosen(macs[0], why, lookup, run)
 
 
 def _probe_command(address: str) -> tuple[str, ...]:
