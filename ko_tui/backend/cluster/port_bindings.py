@@ -333,17 +333,13 @@ def _list_option(options: Mapping[str, str], name: str) -> tuple[str, ...]:
 def _northbound_addresses(cluster: Cluster) -> dict[str, tuple[str, ...]]:
     """Return the addresses of each port in a saved northbound database, which ovn-northd may not have copied yet."""
     try:
-        rows = (
-            cluster.database("nb")
-            .table("Logical_Switch_Port")
-            .rows(("name", "addresses", "dynamic_addresses"))
-        )
-    except KoError:  # optional: a southbound file comes without a northbound database
+        table = cluster.database("nb").table("Logical_Switch_Port")
+        return {
+            str(row["name"]): _ip_addresses((*many(row["addresses"]), *many(row["dynamic_addresses"])))
+            for row in table.rows(("name", "addresses", "dynamic_addresses"))
+        }
+    except KoError:  # optional: the northbound database may be absent or damaged
         return {}
-    return {
-        str(row["name"]): _ip_addresses((*many(row["addresses"]), *many(row["dynamic_addresses"])))
-        for row in rows
-    }
 
 
 def _ip_addresses(entries: Sequence[object]) -> tuple[str, ...]:

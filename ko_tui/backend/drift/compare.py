@@ -150,7 +150,7 @@ def _lasting(
     """Compare again until the controller makes no progress. Return the last outcomes, and the suspects that last."""
     outcomes: Sequence[ComparisonResult] = ()
     lasting: list[Difference] = []
-    with step(N_("Waiting for kube-ovn-controller")):
+    with step(N_("Rechecking differences between OVN and Kubernetes")):
         for number, seconds in enumerate(CONFIRMATION_WAITS):
             if cancel.wait(seconds):
                 raise RequestCancelledError(tr("Stopped."))

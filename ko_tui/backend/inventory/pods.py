@@ -13,7 +13,7 @@ from ko_tui.backend.cluster.endpoints import Endpoint
 from ko_tui.backend.cluster.label_selectors import parse_label_selector
 from ko_tui.backend.cluster.options import SessionOptions
 from ko_tui.backend.cluster.selection import EmptySelectionError, compile_pattern, empty_namespace, pod_filter
-from ko_tui.backend.finding import PASSED, RANK, Finding, Severity
+from ko_tui.backend.finding import PASSED, RANK, Finding, Severity, make_finding
 from ko_tui.backend.inventory.pod_groups import PodGroup, group_pods
 from ko_tui.backend.inventory.port_states import read_states
 from ko_tui.backend.query import Frontend, Query, Result, all_ok, argument, option
@@ -23,6 +23,8 @@ from ko_tui.backend.status.connections import describe_unread_pods
 from ko_tui.backend.status.pod_addresses import address_states
 from ko_tui.errors import UsageError
 from ko_tui.i18n import english, tr
+
+_UNREAD = ("network.unread", "network.inside_unread")
 
 
 class NetworkRow(Struct, frozen=True, kw_only=True):
@@ -144,6 +146,9 @@ class Pods(Query[PodsResult], frozen=True):
         states = read_states(cluster, cancel, only={endpoint.key for endpoint in selected})
         inside, skipped = address_states(cluster, selected, states, cancel)
         states |= inside
+        if cancel.cancelled:
+            unread = [key for key, state in states.items() if state.key in _UNREAD]
+            states |= dict.fromkeys(unread, make_finding("network.cancelled"))
         if skipped:
             frontend.note(describe_unread_pods(skipped))
         pairs = [(endpoint, states[endpoint.key]) for endpoint in selected if endpoint.key in states]

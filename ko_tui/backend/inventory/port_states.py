@@ -474,7 +474,7 @@ def _check_policies(check: PolicyCheck, facts: NetworkFacts) -> Iterator[Network
         facts.blocked.pop(key, None)
     in_order = deque(left)
     next_update = time.monotonic() + UPDATE_SECONDS
-    with progress.step(N_("connections to {done:,} of {count:,} traced"), len(left)) as counter:
+    with progress.step(N_("Checking policies: {done:,} of {count:,} pods and nodes"), len(left)) as counter:
         while left:
             visible = [key for key in facts.visible if key in left]
             if (endpoint := left.pop(visible[0] if visible else in_order.popleft(), None)) is not None:

@@ -9,26 +9,43 @@ from msgspec.structs import replace
 from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.endpoints import Endpoint
 from ko_tui.backend.cluster.services import backend_pods
+from ko_tui.backend.drift.compare import THIS_QUESTION
 from ko_tui.backend.drift.difference import Difference
 from ko_tui.backend.drift.policies.connections import (
     PolicyDifferences,
     connection_finding,
     policy_differences,
 )
-from ko_tui.backend.finding import Finding
+from ko_tui.backend.finding import Finding, make_finding
 from ko_tui.backend.reach.result import Reach
+from ko_tui.backend.source import NotInSnapshotError
 from ko_tui.backend.trace.request import TraceRequest
 from ko_tui.backend.writers.northbound import EGRESS, INGRESS
 from ko_tui.errors import KoError
 from ko_tui.i18n import join
 
+_CACHE_KEY = "policy drift of reach"
+
 
 def read_policy_drift(cluster: Cluster) -> PolicyDifferences | None:
-    """Return the differences of all policies, once for each question; None if they cannot be read."""
-    try:
-        return None if cluster.is_past else policy_differences(cluster)
-    except KoError:
-        return None
+    """Return the differences of all policies, once for each question; None if there are no objects to compare."""
+
+    def read() -> PolicyDifferences | None:
+        try:
+            return None if cluster.is_past else policy_differences(cluster)
+        except NotInSnapshotError:
+            return None
+        except KoError as error:
+            return PolicyDifferences((), error.what)
+
+    return cluster.cache.get(_CACHE_KEY, read, max_age=THIS_QUESTION).value
+
+
+def failed_comparison(cluster: Cluster) -> list[Finding]:
+    """Return the finding that the last :func:`read_policy_drift` failed, if it did. No command runs."""
+    cached = cluster.cache.peek(_CACHE_KEY)
+    why = cached.value.failure if cached is not None and cached.value is not None else ""
+    return [make_finding("policies.uncompared", why=why)] if why else []
 
 
 def with_policy_drift(

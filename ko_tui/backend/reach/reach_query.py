@@ -25,6 +25,7 @@ from ko_tui.backend.reach.grid import (
     reach_grid,
     summarize_grid,
 )
+from ko_tui.backend.reach.policy_drift import failed_comparison
 from ko_tui.backend.reach.reachability import reach
 from ko_tui.backend.reach.result import Reach
 from ko_tui.backend.source import Cancel
@@ -94,9 +95,10 @@ class ReachQuery(Query[ReachResult], frozen=True):
         trace = self._to_destination if self.words else self._to_services
         with frontend.interruptible(tr("stopping; results so far:")):
             result = trace(cluster, nodes, cancel, frontend)
-        for note in nodes.notes:
+        uncompared = [] if cancel.cancelled else failed_comparison(cluster)
+        for note in (*nodes.notes, *(finding.title for finding in uncompared)):
             frontend.note(note)
-        result = replace(result, findings=[*result.findings, *nodes.findings])
+        result = replace(result, findings=[*result.findings, *nodes.findings, *uncompared])
         return with_stale_findings(cluster, result, frontend)
 
     def _request(self) -> TraceRequest:

@@ -106,7 +106,7 @@ class DestinationTracer:
             reach, _, alike = self._trace_nic(source.nic_to(self._destination.ips), check, group)
             reach = replace(reach, source=source)
         except NoSenderPortError as error:
-            reach = Reach.blocked(source, error.reason, error.what)
+            reach = Reach.blocked(source, error.reason, tr("It has no logical port in OVN."))
         except NotTraceableError as error:  # the pod is new, or is being deleted
             reach = Reach.undecided(source, error.reason, tr("Its port is not in the southbound database."))
         except TraceFailedError as error:

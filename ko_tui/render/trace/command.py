@@ -61,7 +61,8 @@ def render_trace(report: AnyTraceReport, query: TraceOptions, page: Page) -> Ite
 
 def _unsent_output(report: UnsentReport) -> Iterator[Block]:
     yield [(f"{glyphs().bad} {visible(report.headline)}", "bad")]
-    yield [(tr("The gateway does not reply to the sender, so the packet is never sent."), "strong")]
+    if report.findings[0].key != "no_port":
+        yield [(tr("The gateway does not reply to the sender, so the packet is never sent."), "strong")]
     yield Unfolded(next_step_lines(finding.next_step for finding in report.findings)[1:])
 
 

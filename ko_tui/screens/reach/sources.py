@@ -10,6 +10,7 @@ from textual.widget import Widget
 
 from ko_tui.backend.cluster.node_limit import NodeLimit
 from ko_tui.backend.progress import step
+from ko_tui.backend.reach.policy_drift import failed_comparison
 from ko_tui.backend.reach.reachability import reach
 from ko_tui.backend.reach.result import Reach
 from ko_tui.i18n import N_, tr
@@ -62,6 +63,7 @@ class ReachScreen(TableScreen[list[Reach]]):
         self._node_limit: NodeLimit | None = None
         self._results = results
         self._origin = origin
+        self._doubt = ""
 
     def body(self) -> Iterable[Widget]:
         columns: list[Column[list[Reach]]] = [
@@ -100,7 +102,7 @@ class ReachScreen(TableScreen[list[Reach]]):
         is_source = endpoint_test(self.given.value("--from"))
         self._node_limit = nodes = NodeLimit(session)
         with step(N_("{done:,} of {count:,} traced")) as counter:
-            return reach(
+            results = reach(
                 session,
                 self.request,
                 is_source=is_source,
@@ -108,6 +110,8 @@ class ReachScreen(TableScreen[list[Reach]]):
                 on_progress=counter.update,
                 nodes=nodes,
             )
+        self._doubt = next((finding.title for finding in failed_comparison(session)), "")
+        return results
 
     def show_result(self, result: list[Reach]) -> None:
         groups = reach_groups(result)
@@ -120,7 +124,7 @@ class ReachScreen(TableScreen[list[Reach]]):
         """Show the full reason at the foot if the table has no room to wrap it."""
         group = self.table.current
         has_room = self.table.wanted_height(self.size.height) <= self.table.size.height
-        self.notices.show("" if group is None or has_room else reach_reason(group[0]))
+        self.notices.show(self._doubt if group is None or has_room else reach_reason(group[0]))
 
     def object_of(self, row: list[Reach]) -> ObjectLookup:
         """Return the object that stops the packets; for a source that can connect, the source."""

@@ -13,8 +13,10 @@ from ko_tui.backend.cluster import lost_interfaces
 from ko_tui.backend.cluster.lookup import NotTraceableError
 from ko_tui.backend.cluster.node_limit import NodeLimit
 from ko_tui.backend.cluster.options import SessionOptions
+from ko_tui.backend.cluster.port_bindings import port_bindings
 from ko_tui.backend.cluster.replica import Replica
 from ko_tui.backend.finding import Severity
+from ko_tui.backend.inventory import port_states
 from ko_tui.backend.inventory.pods import Pods
 from ko_tui.backend.query import Query, Result
 from ko_tui.backend.reach import baseline, reachability
@@ -23,8 +25,10 @@ from ko_tui.backend.reach.reach_query import ReachQuery
 from ko_tui.backend.session import Session, open_session
 from ko_tui.backend.snapshot.archive import FORMAT, SnapshotManifest, write_archive
 from ko_tui.backend.snapshot.save import _Saver
+from ko_tui.backend.source import Cancel, RequestCancelledError
 from ko_tui.backend.stale_copies import stale_findings
 from ko_tui.backend.trace.query import TraceQuery
+from ko_tui.errors import ClusterError
 from ko_tui.render.grid import cell_piece
 from ko_tui.render.status.problems import network_tests_finding
 from tests.changed_model import changed_model
@@ -186,3 +190,43 @@ def test_a_port_that_may_be_newer_than_the_copy_is_unknown(
         TraceQuery(("default/client", "default/server")).run(session)
     assert raised.value.exit_code == 3
     assert ReachQuery(("default/server",), sources="^default/client$").run(session).ok is None
+
+
+def test_an_endpoint_without_a_port_has_a_next_step() -> None:
+    report = TraceQuery(("default/client", "svc/kube-system/kube-dns", "udp", "53")).run(
+        without_port("coredns-7d9c4-abcde.kube-system")
+    )
+    assert any(
+        "why kube-system/coredns-7d9c4-abcde" in step.text for step in report.result.diagnosis.next_steps
+    )
+
+
+@pytest.mark.parametrize(("method", "name"), [("list", "networkpolicies"), ("database", "nb")])
+def test_reach_reports_a_failed_comparison(
+    model: Session, monkeypatch: pytest.MonkeyPatch, method: str, name: str
+) -> None:
+    read = getattr(model.source.uncached, method)
+
+    def fail(what: Any, **options: Any) -> Any:
+        if getattr(what, "plural", what) == name:
+            raise ClusterError("Timed out.")
+        return read(what, **options)
+
+    monkeypatch.setattr(model.source.uncached, method, fail)
+    assert "policies.uncompared" in keys(
+        ReachQuery(("default/server",), sources="^default/client$").run(model)
+    )
+
+
+def test_cancelled_pods_are_not_called_unreadable(model: Session, monkeypatch: pytest.MonkeyPatch) -> None:
+    def interrupt(_: object, cancel: Cancel) -> None:
+        cancel.cancel()
+        raise RequestCancelledError("Stopped.")
+
+    monkeypatch.setattr(port_states, "collect_health", interrupt)
+    assert keys(Pods("^default/client$").run(model)) == {"network.cancelled"}
+
+
+def test_bindings_are_read_despite_a_damaged_northbound_port() -> None:
+    session = changed_model(("nb", "Logical_Switch_Port", "client.default", {"addresses": ["set"]}))
+    assert port_bindings(session).ports["client.default"].addresses

@@ -10,7 +10,7 @@ from ko_tui.backend.cluster.endpoints import Endpoint
 from ko_tui.backend.cluster.packet_findings import POLICY_DRIFT
 from ko_tui.backend.cluster.question import question
 from ko_tui.backend.drift.compare import THIS_QUESTION, cluster_drift
-from ko_tui.backend.drift.difference import Difference
+from ko_tui.backend.drift.difference import Difference, Unchecked
 from ko_tui.backend.drift.findings import describe, difference_findings
 from ko_tui.backend.drift.incremental import IncrementalComparison
 from ko_tui.backend.drift.policies.acls import INCOMPLETE, NOT_IN_FORCE, TOO_CLOSED, TOO_OPEN
@@ -23,9 +23,10 @@ from ko_tui.i18n import tr
 
 
 class PolicyDifferences:
-    """Differences by the pods whose connections they can change."""
+    """Differences by the pods whose connections they can change. ``failure`` is why some may be missing, or ""."""
 
-    def __init__(self, differences: Iterable[Difference]) -> None:
+    def __init__(self, differences: Iterable[Difference], failure: str = "") -> None:
+        self.failure = failure
         self._of_pod: dict[str, list[tuple[Difference, FilterScope]]] = {}
         self._of_peer: dict[
             str, list[tuple[Difference, FilterScope]]
@@ -70,11 +71,17 @@ def policy_differences(cluster: Cluster) -> PolicyDifferences:
     def compare() -> PolicyDifferences:
         if cluster.options.is_long_lived:
             drift = cluster_drift(cluster)
-            return PolicyDifferences([*drift.differences, *drift.in_progress])
+            return PolicyDifferences([*drift.differences, *drift.in_progress], _failure(drift.unchecked))
         outcomes = IncrementalComparison(POLICY_COMPARISONS).update(cluster, cluster.database("nb"))
-        return PolicyDifferences(outcome for outcome in outcomes if isinstance(outcome, Difference))
+        return PolicyDifferences(
+            (item for item in outcomes if isinstance(item, Difference)), _failure(outcomes)
+        )
 
     return cluster.cache.get("policy differences", compare, max_age=THIS_QUESTION).value
+
+
+def _failure(outcomes: Iterable[Difference | Unchecked]) -> str:
+    return next((item.reason for item in outcomes if isinstance(item, Unchecked) and item.is_error), "")
 
 
 def connection_finding(cluster: Cluster, difference: Difference) -> Finding:
