@@ -117,12 +117,6 @@ class ClusterFacts:
         self.read(f"ovs-vsctl ({node})", lambda: node_state.require_link_states(self.cluster, node))
         return self.read("Open vSwitch", lambda: node_state.interfaces_down(self.cluster, node)) or {}
 
-    def lost_interfaces(self, node: str) -> Mapping[str, Endpoint]:
-        """Return the running pods whose ports are bound to a node without an interface, by port."""
-        if not self.bindings.ports or self.node_names is None:
-            return {}
-        return self.read(f"Pod ({node})", lambda: lost_interfaces(self.cluster, node)) or {}
-
     def lacks_interface(self, pod: Endpoint) -> bool | None:
         """Return whether no interface on a pod's node has its logical port. That is known only for the present."""
         if self.cluster.is_past or not may_query(pod.node):
@@ -227,3 +221,10 @@ class NoFacts(ClusterFacts):
 
     def names(self, source: Endpoint, destination: Endpoint) -> ObjectNames:
         return lookup.cached_names(self.cluster, source, destination)
+
+
+def pods_without_interface(facts: ClusterFacts, node: str) -> Mapping[str, Endpoint]:
+    """Return the running pods whose ports are bound to a node without an interface, by port."""
+    if not facts.bindings.ports or facts.node_names is None:
+        return {}
+    return facts.read(f"Pod ({node})", lambda: lost_interfaces(facts.cluster, node)) or {}

@@ -10,7 +10,7 @@ from ko_tui.backend.cluster.kinds import KINDS
 from ko_tui.backend.cluster.packet_findings import packet_finding
 from ko_tui.backend.cluster.port_bindings import PortBindings
 from ko_tui.backend.diagnosis.bindings import nodes_passed
-from ko_tui.backend.diagnosis.facts import ClusterFacts
+from ko_tui.backend.diagnosis.facts import ClusterFacts, pods_without_interface
 from ko_tui.backend.diagnosis.traced_packet import TracedPacket
 from ko_tui.backend.finding import Finding
 from ko_tui.backend.source import SUBNETS
@@ -129,7 +129,7 @@ def interface_lost(trace: TracedPacket, facts: ClusterFacts) -> Finding | None:
         return None
     ports = (trace.packet.inport, *(trace.outputs if len(trace.outputs) == 1 else ()))
     for node in _nodes_on_path(trace, facts):
-        for port, pod in facts.lost_interfaces(node).items():
+        for port, pod in pods_without_interface(facts, node).items():
             if port in ports:
                 return packet_finding("interface_lost", Verdict.DROPPED, end=pod.key, node=node)
     return None

@@ -13,7 +13,7 @@ from ko_tui.backend.cluster.endpoints import Endpoint, by_address
 from ko_tui.backend.cluster.node_state import TunnelState, interfaces_down
 from ko_tui.backend.cluster.unchecked_policies import unchecked_policies
 from ko_tui.backend.diagnosis.cause import rules_selecting
-from ko_tui.backend.diagnosis.facts import ClusterFacts
+from ko_tui.backend.diagnosis.facts import ClusterFacts, pods_without_interface
 from ko_tui.backend.diagnosis.nat_gateway import treats_alike
 from ko_tui.backend.finding import Finding
 from ko_tui.backend.progress import check_cancelled, step
@@ -187,7 +187,7 @@ def node_condition(cluster: Cluster) -> Callable[[Endpoint], Hashable]:
 
     @cache
     def of_node(node: str) -> tuple[str, frozenset[str]] | None:
-        down = frozenset(interfaces_down(cluster, node).values()).union(facts.lost_interfaces(node))
+        down = frozenset(interfaces_down(cluster, node).values()).union(pods_without_interface(facts, node))
         is_special = down or facts.node_fault(node, by_tunnel=True) or node in with_broken_tunnels()
         return (node, down) if is_special else None
 

@@ -196,9 +196,7 @@ def test_an_endpoint_without_a_port_has_a_next_step() -> None:
     report = TraceQuery(("default/client", "svc/kube-system/kube-dns", "udp", "53")).run(
         without_port("coredns-7d9c4-abcde.kube-system")
     )
-    assert any(
-        "why kube-system/coredns-7d9c4-abcde" in step.text for step in report.result.diagnosis.next_steps
-    )
+    assert any("why kube-system/coredns-7d9c4-abcde" in finding.next_step for finding in report.findings)
 
 
 @pytest.mark.parametrize(("method", "name"), [("list", "networkpolicies"), ("database", "nb")])
