@@ -24,7 +24,8 @@ from ko_tui.backend.status.pod_addresses import address_states
 from ko_tui.errors import UsageError
 from ko_tui.i18n import english, tr
 
-_UNREAD = ("network.unread", "network.inside_unread")
+# The states that a cancelled read causes.
+_UNREAD = ("network.unread", "network.inside_unread", "network.chassis.silent")
 
 
 class NetworkRow(Struct, frozen=True, kw_only=True):
