@@ -54,7 +54,7 @@ def all_traced(model: Session, health: Health) -> NetworkFacts:
             "critical",
             "its node has a wrong",
         ),
-        (make_fault("subnet.full", "ovn-default", ""), "prod/db-0", "ok", "no known problem"),
+        (make_fault("subnet.full", "ovn-default", ""), "prod/db-0", "skipped", "OK in OVN"),
     ],
 )
 def test_a_finding_concerns_the_endpoints_of_its_object(

@@ -137,7 +137,7 @@ def test_a_source_without_a_port_does_not_end_the_others() -> None:
     model = changed_model(("sb", "Port_Binding", "server.default", {"logical_port": "another"}))
     found = reached(model, "prod/api-6b9f7 tcp 80")
     assert found["default/client"].reached is True
-    assert found["default/server"].reached is None
+    assert found["default/server"].reached is False
     assert found["default/server"].why == "Its port is not in the southbound database."
 
 
