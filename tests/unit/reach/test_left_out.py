@@ -226,5 +226,5 @@ def test_cancelled_pods_are_not_called_unreadable(model: Session, monkeypatch: p
 
 
 def test_bindings_are_read_despite_a_damaged_northbound_port() -> None:
-    session = changed_model(("nb", "Logical_Switch_Port", "client.default", {"addresses": ["set"]}))
+    session = changed_model(("nb", "Logical_Switch_Port", "client.default", {"addresses": ["set", 1]}))
     assert port_bindings(session).ports["client.default"].addresses

@@ -138,7 +138,7 @@ def test_a_source_without_a_port_does_not_end_the_others() -> None:
     found = reached(model, "prod/api-6b9f7 tcp 80")
     assert found["default/client"].reached is True
     assert found["default/server"].reached is False
-    assert found["default/server"].why == "Its port is not in the southbound database."
+    assert found["default/server"].why == "It has no logical port in OVN."
 
 
 @pytest.mark.parametrize(
