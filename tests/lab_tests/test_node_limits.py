@@ -3,29 +3,39 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
+from contextlib import contextmanager
 from typing import Any
 
 import pytest
 
 from ko_tui.backend.cluster import node_limit
+from ko_tui.backend.cluster.lost_interfaces import lost_interfaces
 from ko_tui.backend.cluster.node_limit import NodeLimit
+from ko_tui.backend.cluster.node_state import attached_ports
 from ko_tui.backend.cluster.options import SessionOptions
+from ko_tui.backend.cluster.port_bindings import port_bindings
 from ko_tui.backend.cluster.runner import CommandRun
 from ko_tui.backend.drops.counters import read_drop_counters
 from ko_tui.backend.drops.query import DropsResult
 from ko_tui.backend.inventory import why
+from ko_tui.backend.inventory.pods import Pods
 from ko_tui.backend.kube.client import open_live
+from ko_tui.backend.reach import reachability
+from ko_tui.backend.reach.reach_query import ReachQuery
 from ko_tui.backend.reach.reachability import reach
 from ko_tui.backend.session import Session
-from ko_tui.backend.status import collect, schedule
+from ko_tui.backend.status import collect, pod_addresses, schedule
+from ko_tui.backend.trace.query import TraceQuery
 from ko_tui.backend.trace.request import TraceRequest
 from ko_tui.backend.views import Pod
+from ko_tui.render.endpoint import state_piece
 from ko_tui.render.glyphs import glyphs
 from ko_tui.render.lines import plain
+from ko_tui.render.reach import reach_state
 from ko_tui.render.status.health import health_sections
 from tests.lab.round_trips import PATIENT
 from tests.lab.running import RunningLab
-from tests.lab.topology import NODES, WORKER2
+from tests.lab.topology import NODES, WORKER, WORKER2
 
 pytestmark = pytest.mark.lab
 
@@ -56,7 +66,7 @@ def test_reach_queries_the_receiving_node_and_marks_the_other_nodes(session: Cou
     home = next(end.node for end in session.inventory().endpoints if end.key == "default/server")
     limit = NodeLimit(session, 1)
     limited = {result.source.key: result for result in reach(session, request, nodes=limit)}
-    for word in ("ovs/route/show", "connection-status", "link_state=down"):
+    for word in ("ovs/route/show", "connection-status", "type!=geneve"):
         assert session.nodes_that_ran(word) == [home]
     assert len(session.runs) + (node_limit.MAX_NODES - 1) * 3 <= 25
     others = sorted({result.node for result in limited.values()} - {home})
@@ -68,6 +78,8 @@ def test_reach_queries_the_receiving_node_and_marks_the_other_nodes(session: Cou
             assert (result.reached, result.key) == (None, "node_not_checked")
         else:
             assert (result.reached, result.key) == (full.reached, full.key)
+            assert not full.only_ovn
+            assert (glyphs().ok in reach_state(result)[0]) is bool(result.reached and result.node == home)
 
 
 def test_reach_reads_whole_kinds_and_probes_a_gateway_once(
@@ -147,3 +159,59 @@ def test_drops_reads_the_nodes_in_turns_and_names_the_others(session: CountingSe
     third = read_drop_counters(session, second, most=1)
     assert len(third.node_counters) == len(NODES)
     assert all(row.new is None for row in third.rows if row.node in third.left_out)
+
+
+@contextmanager
+def server_detached(lab: RunningLab) -> Iterator[None]:
+    """No interface has the port of default/server, and ovn-controller does not notice."""
+    run = lab.cluster.node_place(WORKER).run
+    port = "external_ids:iface-id=server.default"
+    name = run("ovs-vsctl", "--bare", "--columns=name", "find", "Interface", port).stdout.strip()
+    run("ovn-appctl", "-t", "ovn-controller", "debug/pause")
+    try:
+        run("ovs-vsctl", "remove", "Interface", name, "external_ids", "iface-id")
+        yield
+    finally:
+        run("ovs-vsctl", "set", "Interface", name, port)
+        run("ovn-appctl", "-t", "ovn-controller", "debug/resume")
+        lab.cluster.nbctl("--wait=hv", "sync")
+
+
+def test_a_bound_port_without_an_interface_gets_no_tick(
+    session: CountingSession, running_lab: RunningLab, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(reachability, "MIN_SOURCES_TO_GROUP", 1)
+    with server_detached(running_lab):
+        trace = TraceQuery(("default/client", "default/server")).run(session)
+        results = reach(session, TraceRequest("everybody", "default/client"))
+        (row,) = Pods("^default/server$").run(session).pods
+    assert trace.ok is False and "interface_lost" in [finding.key for finding in trace.findings]
+    assert [result.source.key for result in results if result.key == "interface_lost"] == ["default/server"]
+    assert row.check == "network.port.interface_lost"
+
+
+def test_an_interface_that_is_newer_than_the_cache_is_not_lost(
+    session: CountingSession, running_lab: RunningLab
+) -> None:
+    with session.question():
+        assert port_bindings(session).ports["server.default"].bound
+        with server_detached(running_lab):
+            assert "server.default" not in attached_ports(session, WORKER)
+        assert not lost_interfaces(session, WORKER)
+
+
+def test_a_pod_gets_a_tick_only_if_its_inside_was_read(
+    session: CountingSession, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    query = Pods("^default/server$")
+    assert state_piece(query.run(session).pods[0].state)[1] == "good"
+    monkeypatch.setattr(pod_addresses, "MAX_EXECS", 0)
+    result = query.run(session)
+    assert result.ok and state_piece(result.pods[0].state)[1] != "good"
+
+
+def test_reach_reads_no_fact_twice(session: CountingSession) -> None:
+    ReachQuery(("default/server",)).run(session)
+    assert not [run.argv for run in session.runs if "query" in run.argv]
+    assert session.nodes_that_ran("ovs-vsctl") == sorted(node.name for node in NODES)
+    assert sum(run.pod.container == "openvswitch" for run in session.runs) <= 4 * len(NODES)

@@ -186,6 +186,15 @@ class PortBindings:
                     names.append(port.name)
         return owners
 
+    @cached_property
+    def vifs_by_chassis(self) -> Mapping[str, list[str]]:
+        """The ports that need an interface on each chassis: not those of migrating VMs, or nested in another port."""
+        names: dict[str, list[str]] = {}
+        for port in self.ports.values():
+            if port.type == "" and port.bound and len(port.hosts) < 2 and not port.tag:
+                names.setdefault(port.chassis, []).append(port.name)
+        return names
+
     def _claims(self, port: PortBinding) -> list[tuple[str, str]]:
         """Return the switch and each address for which a port replies to ARP. For a virtual port, a parent does."""
         claims = []
@@ -324,17 +333,13 @@ def _list_option(options: Mapping[str, str], name: str) -> tuple[str, ...]:
 def _northbound_addresses(cluster: Cluster) -> dict[str, tuple[str, ...]]:
     """Return the addresses of each port in a saved northbound database, which ovn-northd may not have copied yet."""
     try:
-        rows = (
-            cluster.database("nb")
-            .table("Logical_Switch_Port")
-            .rows(("name", "addresses", "dynamic_addresses"))
-        )
-    except KoError:  # optional: a southbound file comes without a northbound database
+        table = cluster.database("nb").table("Logical_Switch_Port")
+        return {
+            str(row["name"]): _ip_addresses((*many(row["addresses"]), *many(row["dynamic_addresses"])))
+            for row in table.rows(("name", "addresses", "dynamic_addresses"))
+        }
+    except KoError:  # optional: the northbound database may be absent or damaged
         return {}
-    return {
-        str(row["name"]): _ip_addresses((*many(row["addresses"]), *many(row["dynamic_addresses"])))
-        for row in rows
-    }
 
 
 def _ip_addresses(entries: Sequence[object]) -> tuple[str, ...]:

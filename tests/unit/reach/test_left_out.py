@@ -3,15 +3,20 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
+from math import inf
 from pathlib import Path
 from typing import Any
 
 import pytest
 
+from ko_tui.backend.cluster import lost_interfaces
+from ko_tui.backend.cluster.lookup import NotTraceableError
 from ko_tui.backend.cluster.node_limit import NodeLimit
 from ko_tui.backend.cluster.options import SessionOptions
+from ko_tui.backend.cluster.port_bindings import port_bindings
 from ko_tui.backend.cluster.replica import Replica
 from ko_tui.backend.finding import Severity
+from ko_tui.backend.inventory import port_states
 from ko_tui.backend.inventory.pods import Pods
 from ko_tui.backend.query import Query, Result
 from ko_tui.backend.reach import baseline, reachability
@@ -20,7 +25,11 @@ from ko_tui.backend.reach.reach_query import ReachQuery
 from ko_tui.backend.session import Session, open_session
 from ko_tui.backend.snapshot.archive import FORMAT, SnapshotManifest, write_archive
 from ko_tui.backend.snapshot.save import _Saver
+from ko_tui.backend.source import Cancel, RequestCancelledError
 from ko_tui.backend.stale_copies import stale_findings
+from ko_tui.backend.trace.query import TraceQuery
+from ko_tui.errors import ClusterError
+from ko_tui.render.grid import cell_piece
 from ko_tui.render.status.problems import network_tests_finding
 from tests.changed_model import changed_model
 
@@ -148,3 +157,74 @@ def test_the_junit_report_of_a_stale_copy_does_not_pass(model: Session, tmp_path
     put_in_doubt(model)
     Check(tests=TO_SERVER, junit=str(report)).run(model)
     assert 'name="database.stale"' in report.read_text() and 'errors="1"' in report.read_text()
+
+
+@pytest.mark.usefixtures("queried")
+def test_the_grid_has_no_yes_through_a_node_that_was_left_out(model: Session) -> None:
+    result = ReachQuery(to="kube-dns$", sources="^default/client$").run(model)
+    assert cell_piece(result.columns[0].cells("pod")["default/client"]) == ("allowed", "dim")
+    assert result.services[0].groups["default/client"].only_ovn == 1
+
+
+def without_port(port: str) -> Session:
+    return changed_model(("sb", "Port_Binding", port, {"logical_port": "gone"}))
+
+
+def test_a_running_sender_without_a_port_cannot_connect() -> None:
+    session = without_port("client.default")
+    trace = TraceQuery(("default/client", "default/server")).run(session)
+    assert trace.ok is False and trace.findings[0].next_step.endswith("why default/client")
+    assert ReachQuery(("default/server",), sources="^default/client$").run(session).ok is False
+
+
+@pytest.mark.parametrize("doubt", ["new pod", "stale copy"])
+def test_a_port_that_may_be_newer_than_the_copy_is_unknown(
+    doubt: str, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    session = without_port("client.default")
+    if doubt == "new pod":
+        monkeypatch.setattr(lost_interfaces, "NEW_SECONDS", inf)
+    else:
+        put_in_doubt(session)
+    with pytest.raises(NotTraceableError, match="why default/client") as raised:
+        TraceQuery(("default/client", "default/server")).run(session)
+    assert raised.value.exit_code == 3
+    assert ReachQuery(("default/server",), sources="^default/client$").run(session).ok is None
+
+
+def test_an_endpoint_without_a_port_has_a_next_step() -> None:
+    report = TraceQuery(("default/client", "svc/kube-system/kube-dns", "udp", "53")).run(
+        without_port("coredns-7d9c4-abcde.kube-system")
+    )
+    assert any("why kube-system/coredns-7d9c4-abcde" in finding.next_step for finding in report.findings)
+
+
+@pytest.mark.parametrize(("method", "name"), [("list", "networkpolicies"), ("database", "nb")])
+def test_reach_reports_a_failed_comparison(
+    model: Session, monkeypatch: pytest.MonkeyPatch, method: str, name: str
+) -> None:
+    read = getattr(model.source.uncached, method)
+
+    def fail(what: Any, **options: Any) -> Any:
+        if getattr(what, "plural", what) == name:
+            raise ClusterError("Timed out.")
+        return read(what, **options)
+
+    monkeypatch.setattr(model.source.uncached, method, fail)
+    assert "policies.uncompared" in keys(
+        ReachQuery(("default/server",), sources="^default/client$").run(model)
+    )
+
+
+def test_cancelled_pods_are_not_called_unreadable(model: Session, monkeypatch: pytest.MonkeyPatch) -> None:
+    def interrupt(_: object, cancel: Cancel) -> None:
+        cancel.cancel()
+        raise RequestCancelledError("Stopped.")
+
+    monkeypatch.setattr(port_states, "collect_health", interrupt)
+    assert keys(Pods("^default/client$").run(model)) == {"network.cancelled"}
+
+
+def test_bindings_are_read_despite_a_damaged_northbound_port() -> None:
+    session = changed_model(("nb", "Logical_Switch_Port", "client.default", {"addresses": ["set", 1]}))
+    assert port_bindings(session).ports["client.default"].addresses
