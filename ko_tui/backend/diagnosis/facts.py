@@ -11,6 +11,7 @@ from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.controller import controller_flags
 from ko_tui.backend.cluster.endpoints import Endpoint
 from ko_tui.backend.cluster.health_checks import OfflineEndpoints, offline_endpoints
+from ko_tui.backend.cluster.lost_interfaces import lost_interfaces
 from ko_tui.backend.cluster.node_limit import may_query
 from ko_tui.backend.cluster.port_bindings import PortBindings, port_bindings
 from ko_tui.backend.cluster.switch_ports import interface_of
@@ -220,3 +221,10 @@ class NoFacts(ClusterFacts):
 
     def names(self, source: Endpoint, destination: Endpoint) -> ObjectNames:
         return lookup.cached_names(self.cluster, source, destination)
+
+
+def pods_without_interface(facts: ClusterFacts, node: str) -> Mapping[str, Endpoint]:
+    """Return the running pods whose ports are bound to a node without an interface, by port."""
+    if not facts.bindings.ports or facts.node_names is None:
+        return {}
+    return facts.read(f"Pod ({node})", lambda: lost_interfaces(facts.cluster, node)) or {}

@@ -13,12 +13,13 @@ from ko_tui.backend.cluster.endpoints import Endpoint, by_address
 from ko_tui.backend.cluster.node_state import TunnelState, interfaces_down
 from ko_tui.backend.cluster.unchecked_policies import unchecked_policies
 from ko_tui.backend.diagnosis.cause import rules_selecting
-from ko_tui.backend.diagnosis.facts import ClusterFacts
+from ko_tui.backend.diagnosis.facts import ClusterFacts, pods_without_interface
 from ko_tui.backend.diagnosis.nat_gateway import treats_alike
 from ko_tui.backend.finding import Finding
 from ko_tui.backend.progress import check_cancelled, step
 from ko_tui.backend.trace.connection_check import ConnectionCheck
 from ko_tui.backend.trace.request import TraceRequest
+from ko_tui.backend.trace.sender_port import needs_port
 from ko_tui.backend.trace.simulator_cache import SIMULATOR_LOCK
 from ko_tui.i18n import N_
 from ko_tui.ovn.simulate.equivalence import EquivalenceClasses
@@ -157,6 +158,7 @@ def _members(cluster: Cluster, endpoints: Sequence[Endpoint]) -> list[Member]:
             (endpoint.kind, endpoint.vpc, endpoint.switch, endpoint.gateway, endpoint.cidr, endpoint.vlan),
             (endpoint.security_groups, tuple(nic.cidr for nic in endpoint.attached)),
             settings(endpoint.node) if claimant == endpoint.node else (endpoint.node, claimant),
+            endpoint.lsp not in ports and needs_port(cluster, endpoint),
             endpoint.lsp in in_conflict and endpoint.lsp,
             endpoint.lsp in ports and ports[endpoint.lsp].mac not in ("", endpoint.mac) and endpoint.lsp,
             facts.read("NetworkPolicy", partial(unchecked_policies, cluster, endpoint)),
@@ -185,7 +187,7 @@ def node_condition(cluster: Cluster) -> Callable[[Endpoint], Hashable]:
 
     @cache
     def of_node(node: str) -> tuple[str, frozenset[str]] | None:
-        down = frozenset(interfaces_down(cluster, node).values())
+        down = frozenset(interfaces_down(cluster, node).values()).union(pods_without_interface(facts, node))
         is_special = down or facts.node_fault(node, by_tunnel=True) or node in with_broken_tunnels()
         return (node, down) if is_special else None
 
