@@ -204,7 +204,7 @@ class EquivalenceClasses:
 
 
 def is_comparable(match: str) -> bool:
-    """Return whether the addresses that a match treats alike can be told from its text and its sets."""
+    """Return whether the addresses that a match treats alike follow from its text and its sets."""
     return not (_UNSUPPORTED_COMPARISON.search(match) or (names_set(match) and "^" in match))
 
 

@@ -1,4 +1,4 @@
-"""Collect the address prefixes that flows compare with, to tell which of them separate two addresses."""
+"""Collect the address prefixes that flows compare with, to find which of them separate two addresses."""
 
 from __future__ import annotations
 
