@@ -94,7 +94,9 @@ def two_nodes(monkeypatch: pytest.MonkeyPatch) -> None:
         on_packets(list(PcapStream().feed(b64decode(cluster.case[pod.name]["pcap"]))))
 
     monkeypatch.setattr(health, "collect_health", lambda *_, **__: Health(0.0))
-    monkeypatch.setattr(chassis, "_tunnel_endpoints", lambda _: [("172.18.0.3", "a"), ("172.18.0.4", "b")])
+    monkeypatch.setattr(
+        chassis, "_encaps", lambda *_: {"a": [{"ip": "172.18.0.3"}], "b": [{"ip": "172.18.0.4"}]}
+    )
     monkeypatch.setattr(recorder, "run_tcpdump", replay_capture)
 
 
