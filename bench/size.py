@@ -43,6 +43,7 @@ class Command(NamedTuple):
     round_trip_time: float = 0.0
     keeps_cache: bool = False  # of the command before it
     only_size: int = 0
+    other_exit_code: int | None = None  # also right, at some sizes
 
 
 class Goal(NamedTuple):
@@ -60,7 +61,8 @@ COMMANDS = {
     "trace": Command(TRACE, round_trip_time=REMOTE),
     "trace_again": Command(TRACE, round_trip_time=REMOTE, keeps_cache=True),
     "trace_service": Command("trace default/client {service} tcp 80", round_trip_time=REMOTE),
-    "status": Command("status", exit_code=1),  # a source route of the small lab keeps default/web-0 from DNS
+    # A source route of the small lab keeps default/web-0 from DNS. In a large cluster, that is not traced.
+    "status": Command("status", exit_code=1, other_exit_code=0),
     "whois": Command("whois {open_ip}"),
     "why": Command("why default/client"),  # the added pods have no network namespace to look into
     "why_blocked": Command("why {blocked}", exit_code=1),
@@ -119,7 +121,7 @@ class SizeBench:
     def measure(self, commands: list[str]) -> None:
         for name in commands:
             cost = self._run(Program.ko_tui("now", ROOT), name)
-            if cost.exit_code != COMMANDS[name].exit_code:
+            if cost.exit_code not in (COMMANDS[name].exit_code, COMMANDS[name].other_exit_code):
                 print("#", *self.meter.output.read_text().splitlines()[-1:])
                 line(
                     f"size.{name}_{self.size}_exit_code",
