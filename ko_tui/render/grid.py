@@ -200,7 +200,8 @@ def reason_lines(columns: Sequence[GridColumn]) -> list[Line]:
     for why, _ in counts.most_common(_MAX_REASONS):
         lines.append([(f"  {named(titles[why], _MAX_NAMED_SERVICES)}: ", "name"), (visible(why), "")])
     if len(counts) > _MAX_REASONS:
-        lines.append([(f"  {tr('{count} more reasons', count=len(counts) - _MAX_REASONS)}", "dim")])
+        more = tr("{count} more reasons. To list all: -o json", count=len(counts) - _MAX_REASONS)
+        lines.append([(f"  {more}", "dim")])
     return lines
 
 

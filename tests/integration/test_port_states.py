@@ -11,7 +11,8 @@ import pytest
 from ko_tui.backend.cluster.replica import Replica
 from ko_tui.backend.finding import Finding
 from ko_tui.backend.inventory import port_states
-from ko_tui.backend.inventory.port_states import NetworkFacts, read_connections, read_findings, read_ports
+from ko_tui.backend.inventory.network_facts import NetworkFacts
+from ko_tui.backend.inventory.port_states import read_connections, read_findings, read_ports
 from ko_tui.backend.session import Session
 from ko_tui.cli.entry import main
 from tests.changed_model import NO_NODE, changed_model
@@ -92,4 +93,6 @@ def test_unchanged_tables_keep_traces_current_during_the_pause(monkeypatch: pyte
     database = session.database("sb")
     assert is_confirmed_by(Replica(database))
     assert not is_confirmed_by(Replica(database, doubt="No leader."))
+    assert not facts.is_outdated
     assert not is_confirmed_by(Replica(database.changed([("Logical_Flow", "new", {})])))
+    assert facts.is_outdated

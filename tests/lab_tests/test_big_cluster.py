@@ -148,3 +148,17 @@ def test_cluster_is_healthy_and_its_policies_apply() -> None:
         ):
             done = ko_tui(*words)
             assert done.returncode == exit_code, done.stdout + done.stderr
+
+        # A load balancer that lacks an endpoint, and a route that discards the replies to one pod.
+        app = policy.namespace.apps[5]
+        backends = ",".join(f"{pod.ip}:8080" for pod in app.pods[1:])
+        lab.cluster.nbctl(
+            "--may-exist", "lb-add", "cluster-tcp-loadbalancer", f"{app.cluster_ip}:80", backends
+        )
+        lab.cluster.nbctl("--wait=sb", "lr-route-add", "ovn-cluster", "10.16.0.11/32", "discard")
+        service = (f"svc/{policy.namespace.name}/{app.name}", "tcp", "80")
+        assert f"lacks {app.pods[0].ip}:8080" in " ".join(
+            ko_tui("trace", "default/client", *service).stdout.split()
+        )
+        lost = ko_tui("trace", "default/server", *service, "--json").stdout
+        assert json.loads(lost)["verdict"] == "dropped" and "10.16.0.11/32 on ovn-cluster" in lost

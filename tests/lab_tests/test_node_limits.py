@@ -203,11 +203,11 @@ def test_an_interface_that_is_newer_than_the_cache_is_not_lost(
 def test_a_pod_gets_a_tick_only_if_its_inside_was_read(
     session: CountingSession, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    query = Pods("^default/server$")
-    assert state_piece(query.run(session).pods[0].state)[1] == "good"
+    query = Pods("^default/multi($|@)")  # a pod and its second NIC
+    assert [state_piece(row.state)[1] for row in query.run(session).pods] == ["good", "good"]
     monkeypatch.setattr(pod_addresses, "MAX_EXECS", 0)
     result = query.run(session)
-    assert result.ok and state_piece(result.pods[0].state)[1] != "good"
+    assert result.ok and "good" not in [state_piece(row.state)[1] for row in result.pods]
 
 
 def test_reach_reads_no_fact_twice(session: CountingSession) -> None:

@@ -156,6 +156,8 @@ class _CauseSearch(Struct, frozen=True):
             return self._route_to(trace.unresolved_hop) if trace.unresolved_hop else None
         if outcome.reason == MISROUTED or self._is_dropped_at_other_port():
             return self._route_to("")
+        if outcome.reason == "route" and outcome.decided is not None:
+            return self._discard_route(outcome.decided)
         if outcome.reason == "no_route" and (unused := self._unused_route()):
             return unused
         if (
@@ -174,6 +176,15 @@ class _CauseSearch(Struct, frozen=True):
             and bool(port)
             and self.trace.destination.lsp not in ("", port)
         )
+
+    def _discard_route(self, stage: Stage) -> Finding | None:
+        route = _ROUTE.search(stage.match)
+        if route is None:
+            return None
+        router = self.outcome.datapath
+        prefix = route[2] if route[1] == "dst" else f"src-ip {route[2]}"
+        text = tr("Static route {prefix} on {router} discards the packet.", prefix=prefix, router=router)
+        return _cause("discard_route", text, self._route_object(stage, router))
 
     def _unused_route(self) -> Finding | None:
         router = self.outcome.datapath

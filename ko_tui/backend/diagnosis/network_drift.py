@@ -14,6 +14,7 @@ from msgspec.structs import replace
 from ko_tui.backend.cluster.listing import list_objects
 from ko_tui.backend.diagnosis.facts import ClusterFacts
 from ko_tui.backend.diagnosis.model import Diagnosis
+from ko_tui.backend.diagnosis.service_rules import has_unused_endpoints
 from ko_tui.backend.diagnosis.traced_packet import WORKLOAD_KINDS, TracedPacket
 from ko_tui.backend.drift.compare import drift_of
 from ko_tui.backend.drift.difference import Difference, owner_ref
@@ -85,7 +86,9 @@ class _Way:
     def _suspects(self) -> Iterator[ObjectRef]:
         trace = self._trace
         lacks_balancer = trace.misses_load_balancer and self._facts.flags.enable_lb is not False
-        if trace.is_service_request and (lacks_balancer or self._is_lost):
+        if trace.is_service_request and (
+            lacks_balancer or self._is_lost or has_unused_endpoints(trace, self._facts)
+        ):
             yield ObjectRef("Service", trace.destination.name, namespace=trace.destination.namespace)
         is_detour = (
             self._leaves and trace.destination.kind in WORKLOAD_KINDS and not trace.destination.host_network

@@ -2,13 +2,15 @@
 
 from __future__ import annotations
 
+from functools import partial
+
 from msgspec.structs import replace
 
 from ko_tui.backend.cluster.addresses import in_networks
 from ko_tui.backend.cluster.endpoints import Endpoint
 from ko_tui.backend.cluster.lookup import ServedPort, service_ports
 from ko_tui.backend.cluster.packet_findings import packet_finding
-from ko_tui.backend.cluster.services import host_of, load_balancer_backends
+from ko_tui.backend.cluster.services import host_of, load_balancer_backends, ready_endpoints
 from ko_tui.backend.diagnosis.facts import ClusterFacts
 from ko_tui.backend.diagnosis.route_rules import router_with_own_next_hop
 from ko_tui.backend.diagnosis.traced_packet import WORKLOAD_KINDS, TracedPacket, translates_destination
@@ -117,6 +119,16 @@ def without_endpoints(trace: TracedPacket, facts: ClusterFacts) -> Finding | Non
     if port is None or not facts.lacks_ready_endpoint(service, port.name, trace.packet.family):
         return None
     return no_endpoint_finding(service)
+
+
+def has_unused_endpoints(trace: TracedPacket, facts: ClusterFacts) -> bool:
+    """Return whether a Service has more ready endpoints than the load balancer on the path has backends."""
+    backends = load_balancer_backends(trace.flows.trace)
+    port = _served_port(trace)
+    if not backends or port is None:
+        return False
+    read = partial(ready_endpoints, facts.cluster, trace.destination, port.name, trace.packet.family)
+    return len(facts.read("EndpointSlice", read) or ()) > len(backends)
 
 
 def no_endpoint_finding(service: Endpoint) -> Finding:

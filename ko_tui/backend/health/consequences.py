@@ -38,7 +38,8 @@ class Roots:
             if finding.cause is None and not finding.key.startswith(_FAULT_FAMILIES):
                 continue
             names = _names_in(finding)
-            if finding.severity in (Severity.CRITICAL, Severity.WARNING):
+            is_acl = finding.cause is not None and finding.cause.kind == "ACL"  # explains only what it drops
+            if finding.severity in (Severity.CRITICAL, Severity.WARNING) and not is_acl:
                 self._by_name = dict.fromkeys(names, finding) | self._by_name
             if finding.cause is not None:
                 paths = {

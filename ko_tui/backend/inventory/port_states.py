@@ -13,15 +13,13 @@ from functools import partial
 from itertools import count
 from operator import is_
 
-from msgspec import Struct
-
 from ko_tui.backend import progress
 from ko_tui.backend.cluster.background import background_work
 from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.database_size import is_large
 from ko_tui.backend.cluster.endpoints import NODE_PORT, Endpoint
 from ko_tui.backend.cluster.lookup import endpoints_on
-from ko_tui.backend.cluster.port_bindings import MAX_AGE, PortBindings, port_bindings
+from ko_tui.backend.cluster.port_bindings import MAX_AGE, port_bindings
 from ko_tui.backend.drift.compare import pod_drift
 from ko_tui.backend.finding import PASSED, RANK, Finding, make_finding
 from ko_tui.backend.guard.modes import STRICT
@@ -29,6 +27,7 @@ from ko_tui.backend.health.connections import PAUSE_FACTOR, limit_to_faulty_node
 from ko_tui.backend.health.consequences import Roots, pod_state, unverified_states, without_false_intent
 from ko_tui.backend.health.tracing import deciding_tables, trace_connections
 from ko_tui.backend.inventory.endpoint_faults import FaultsByObject, differences_by_name, faults_by_object
+from ko_tui.backend.inventory.network_facts import NetworkFacts
 from ko_tui.backend.inventory.pod_peers import with_filtered_senders, with_target_backends
 from ko_tui.backend.inventory.policy_check import PolicyCheck
 from ko_tui.backend.reach.classes import has_own_port
@@ -37,7 +36,6 @@ from ko_tui.backend.source import PODS, Cancel, ExecCancelledError, RequestCance
 from ko_tui.backend.stale_copies import stale_findings
 from ko_tui.backend.status.clock import scheduled_seconds
 from ko_tui.backend.status.collect import collect_health
-from ko_tui.backend.status.connections import PodConnections
 from ko_tui.backend.status.drift import with_pod_drift
 from ko_tui.backend.status.model import DRIFT, PORTS, Health
 from ko_tui.backend.status.pod_addresses import has_inside
@@ -48,7 +46,6 @@ from ko_tui.backend.views import Pod
 from ko_tui.catalog import has_text
 from ko_tui.errors import KoError
 from ko_tui.i18n import N_
-from ko_tui.ovn.ovsdb.database import Table
 from ko_tui.util.clock import now
 
 HEALTH_MAX_AGE = 9.0  # seconds for which the findings of the status are cached
@@ -67,40 +64,6 @@ _AFTER_TRACING = frozenset({"network.well", "network.node_unqueried", "network.i
 
 NetworkStates = dict[str, Finding]
 """By the key of the endpoint."""
-
-
-class NetworkFacts(Struct):
-    """What the states are derived from. None means "not read yet", or "could not be read" once ``complete`` is set."""
-
-    bindings: PortBindings | None = None
-    health: Health | None = None
-    missing_steps: Mapping[str, Finding] = {}  # endpoint -> the first missing step to its network
-    differences: Mapping[str, Sequence[Finding]] = {}  # endpoint or port -> its rows that differ
-    connections: PodConnections = PodConnections()
-    unreached: Mapping[str, Sequence[Finding]] = {}  # endpoint -> its failed connections
-    unverified: Mapping[str, Finding] = {}  # endpoint -> its connections that OVN does not decide
-    blocked: dict[str, Finding] = {}  # endpoint -> the policy that blocks connections to it
-    traced: dict[str, str] = {}  # endpoint whose connections were traced -> the UID that it had
-    visible: Sequence[str] = ()  # the endpoints to trace first; another thread may replace them
-    complete: bool = False
-    tracing_done: bool = False  # the connections were traced, or will not be
-    trace_failed: bool = False  # the last attempt to trace them could not read the cluster
-    traced_on: Sequence[object] = ()  # the endpoints and tables of the last trace
-    pause_until: float = 0.0  # time.monotonic() before which they are not traced again
-    endpoints: Sequence[Endpoint] = ()
-    only: Collection[str] | None = None  # the keys of the endpoints whose states are needed; None for all
-    nics: Sequence[Endpoint] = ()  # if all needed endpoints are of one pod: only what concerns it is read
-    without_network: Sequence[Endpoint] = ()
-    bindings_table: Table | None = None  # the source of the bindings, if the database is followed
-    started: frozenset[str] | None = None  # the endpoints that ran when cached bindings were read
-    is_past: bool = False  # an earlier time, of which only OVN's databases are known
-    is_saved: bool = False
-    is_stale: bool = False  # a copy of a database may lack the latest changes
-    read_at: dict[str, float] = {}  # when each of the three parts was last confirmed (clock.now)
-
-    def needs(self, key: str) -> bool:
-        """Return whether the state of an endpoint is needed."""
-        return self.only is None or key in self.only
 
 
 def read_states(
@@ -416,7 +379,8 @@ def _confirm_traces(cluster: Cluster, facts: NetworkFacts) -> None:
     replica = cluster.cache.peek(("replica", "sb"))
     if replica is not None and not replica.value.doubt:
         inputs = (facts.endpoints, *deciding_tables(replica.value.database))
-        if all(map(is_, inputs, facts.traced_on)):
+        facts.is_outdated = not all(map(is_, inputs, facts.traced_on))
+        if not facts.is_outdated:
             facts.read_at["connections"] = replica.taken_at
 
 
@@ -429,7 +393,8 @@ def _trace_connections(
         facts.is_stale = not facts.is_stale
         yield port_states(facts.endpoints, facts)
     inputs = (facts.endpoints, *deciding_tables(flows.value.southbound.database))
-    if facts.traced_on and all(map(is_, inputs, facts.traced_on)):
+    facts.is_outdated = not all(map(is_, inputs, facts.traced_on))
+    if facts.traced_on and not facts.is_outdated:
         facts.read_at["connections"] = flows.taken_at
         return
     cpu_before = time.thread_time()
@@ -447,6 +412,7 @@ def _trace_connections(
         tracer = new_tracer(endpoints=with_filtered_senders(cluster, facts.nics, facts.endpoints, cancel))
     yield from _check_policies(PolicyCheck(cluster, tracer), facts)
     facts.traced_on = inputs
+    facts.is_outdated = False
     facts.read_at["connections"] = flows.taken_at
     facts.tracing_done = True
     facts.pause_until = time.monotonic() + PAUSE_FACTOR * (time.thread_time() - cpu_before)

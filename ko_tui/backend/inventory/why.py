@@ -16,8 +16,9 @@ from ko_tui.backend.cluster.pods import OVS_LABELS
 from ko_tui.backend.finding import PASSED, RANK, Finding, Report, Severity, make_finding
 from ko_tui.backend.health.diagnose import DiagnoseScope, diagnose
 from ko_tui.backend.inventory.empty_service import explain_empty_service
+from ko_tui.backend.inventory.network_facts import NetworkFacts
 from ko_tui.backend.inventory.pod_prefetch import prefetch_for_pod
-from ko_tui.backend.inventory.port_states import NetworkFacts, endpoint_problems, read_facts, read_states
+from ko_tui.backend.inventory.port_states import endpoint_problems, read_facts, read_states
 from ko_tui.backend.inventory.whois import Whois, WhoisResult, whois
 from ko_tui.backend.query import Frontend, Query, argument, connection_argument, option
 from ko_tui.backend.reach.reach_query import ReachQuery, ReachResult

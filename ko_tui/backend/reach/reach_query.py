@@ -62,7 +62,8 @@ class ReachResult(Result, frozen=True):
 class ReachQuery(Query[ReachResult], frozen=True):
     """Trace the same packet from every pod, VM and node, and show which sources cannot connect, and why. For a
     Service every endpoint is tried. Exit status 0: all sources can connect; 1: some cannot; 3: some are unknown.
-    Without a destination: a table of all Services and how many pods of each namespace can connect.
+    Without a destination: a table of all Services and how many pods of each namespace can connect. It exits
+    with 0 unless something is unknown.
     """
 
     cluster_options = ("--namespace", "--at")

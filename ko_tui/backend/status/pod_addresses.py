@@ -35,7 +35,7 @@ class _Checked(NamedTuple):
     faults: Mapping[str, Finding]
     errors: Mapping[str, str]
     skipped: int
-    passed: Sequence[str]  # the pods that have their addresses
+    passed: Sequence[str]  # the NICs that have their addresses
 
 
 def add_address_faults(cluster: Cluster, health: Health, cancel: Cancel | None) -> None:
@@ -68,7 +68,7 @@ def address_states(
     well = {
         key: make_finding("network.well")
         for key in checked.passed
-        if states[key].key == "network.inside_skipped"
+        if key in states and states[key].key == "network.inside_skipped"
     }
     return {**well, **unread, **checked.faults}, checked.skipped
 
@@ -81,12 +81,17 @@ def choose_pods(pods: Sequence[Endpoint]) -> Sequence[Endpoint]:
 
 
 def has_inside(pod: Endpoint) -> bool:
-    """Return whether an endpoint is a running pod with its own network namespace in OVN."""
-    return pod.kind == "pod" and pod.phase == "Running" and bool(pod.lsp) and not pod.host_network
+    """Return whether an endpoint is a NIC of a running pod with its own network namespace in OVN."""
+    return (
+        pod.kind in ("pod", "attachment")
+        and pod.phase == "Running"
+        and bool(pod.lsp)
+        and not pod.host_network
+    )
 
 
 def _running_pods(endpoints: Iterable[Endpoint]) -> list[Endpoint]:
-    return list(filter(has_inside, endpoints))
+    return [pod for pod in endpoints if pod.kind == "pod" and has_inside(pod)]
 
 
 def _check_pods(cluster: Cluster, pods: Sequence[Endpoint], cancel: Cancel | None) -> _Checked:
@@ -104,7 +109,7 @@ def _check_pods(cluster: Cluster, pods: Sequence[Endpoint], cancel: Cancel | Non
         elif outcome.severity is not Severity.OK:
             faults[pod.key] = outcome
         else:
-            passed.append(pod.key)
+            passed += (nic.key for nic in (pod, *pod.attached))
     return _Checked(faults, errors, skipped, passed)
 
 

@@ -246,7 +246,8 @@ def _with_summary(cluster: Cluster, result: TraceResult, problems: Problems, hea
     responding = [endpoint for endpoint, problem in problems.items() if not problem]
     verdict = diagnosis.verdict
     if len(responding) < len(problems):
-        verdict = Verdict.PARTLY
+        may_work = responding or len(problems) < len(result.service_endpoints)
+        verdict = Verdict.PARTLY if may_work else Verdict.DROPPED
         diagnosis = _with_failures(cluster, service, diagnosis, problems)
     if responding:
         text = tr("Reachable: {endpoints}.", endpoints=_name_endpoints(cluster, service, responding))

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Sequence
 from functools import partial
+from math import inf
 from typing import TYPE_CHECKING
 
 from ko_tui.i18n import tr
@@ -12,17 +13,19 @@ from ko_tui.screens.age import age_piece, is_old
 from ko_tui.screens.pacing import busy_seconds, is_shown
 from ko_tui.screens.tasks import short_switch_interval
 from ko_tui.screens.worker import WorkerScreen
+from ko_tui.util.clock import now
 from ko_tui.widgets.bars import age_text
 
 if TYPE_CHECKING:
     from ko_tui.backend.finding import Finding
-    from ko_tui.backend.inventory.port_states import NetworkFacts
+    from ko_tui.backend.inventory.network_facts import NetworkFacts
     from ko_tui.backend.session import Session
     from ko_tui.backend.source import Cancel
 
 # The parts that decide a state, in the order of their first reading, with the seconds between two readings.
 INTERVALS = {"ports": 0.5, "findings": 10.0, "connections": 1.0}
 RETRY_SECONDS = 60.0
+OUTDATED_SECONDS = 5.0  # a small cluster is traced again sooner, so its rows do not flicker
 
 
 class StateReader:
@@ -102,10 +105,17 @@ class StateReader:
         """Show the states again if their age has changed. It is that of the oldest part."""
         times = list(self.network_facts.read_at.values()) if self.network_facts is not None else []
         read_at = min(times, default=0.0)
-        age = age_text(read_at) if is_old(self._screen.session, read_at) else ""
+        age = age_text(read_at) if is_old(self._screen.session, read_at) or self._awaits_traces() else ""
         if age != self._age:
             self._age = age
             self._show()
+
+    def _awaits_traces(self) -> bool:
+        """Return whether a change in the cluster has not been traced for a while."""
+        facts = self.network_facts
+        if facts is None or not facts.is_outdated:
+            return False
+        return now() - facts.read_at.get("connections", inf) > OUTDATED_SECONDS
 
     def _show(self) -> None:
         from ko_tui.backend.inventory.port_states import with_age  # as above

@@ -8,7 +8,8 @@ from ko_tui.backend.cluster.port_bindings import port_bindings
 from ko_tui.backend.finding import Finding
 from ko_tui.backend.health.connections import check_connections
 from ko_tui.backend.history.past_state import cluster_at
-from ko_tui.backend.inventory.port_states import NetworkFacts, port_states, read_states, with_age
+from ko_tui.backend.inventory.network_facts import NetworkFacts
+from ko_tui.backend.inventory.port_states import port_states, read_states, with_age
 from ko_tui.backend.session import Session
 from ko_tui.backend.status.faults import make_fault
 from ko_tui.backend.status.model import ChassisHealth, Health

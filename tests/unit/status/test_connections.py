@@ -18,7 +18,8 @@ from ko_tui.backend.finding import Finding, Severity, caused_by, causes_first, i
 from ko_tui.backend.health import connections as traced
 from ko_tui.backend.health.consequences import Roots, connection_findings, without_false_intent
 from ko_tui.backend.health.query import Status
-from ko_tui.backend.inventory.port_states import NetworkFacts, _state_without_faults, read_states
+from ko_tui.backend.inventory.network_facts import NetworkFacts
+from ko_tui.backend.inventory.port_states import _state_without_faults, read_states
 from ko_tui.backend.inventory.why import Why
 from ko_tui.backend.source import ENDPOINT_SLICES
 from ko_tui.backend.status.connections import FailedPodConnection, PodConnections, TargetCheck
@@ -85,6 +86,11 @@ def test_a_policy_with_missing_rows_intends_nothing_for_its_pods() -> None:
     connections = without_false_intent(PodConnections([TargetCheck("dns", 9, failures=failures)]), roots)
     (finding,) = connection_findings(connections, roots)
     assert (finding.facts["objects"], finding.facts["caused_by"]) == (["a/1"], "drift.x")
+
+
+def test_an_acl_does_not_explain_another_loss_of_its_pods() -> None:
+    acl = Finding(Severity.WARNING, "drift.x", "", facts={"affected": ["a/1"]}, cause=ObjectRef("ACL", "1"))
+    assert Roots([acl]).of(FailedPodConnection("a/1", "gateway", "no_route", "", involved=("a/1",))) is None
 
 
 def test_a_root_is_as_serious_as_its_consequences_and_comes_before_them() -> None:

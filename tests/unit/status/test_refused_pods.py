@@ -12,7 +12,8 @@ from ko_tui.backend.cluster.lookup import find_destination
 from ko_tui.backend.cluster.options import SessionOptions
 from ko_tui.backend.finding import PASSED, Severity
 from ko_tui.backend.health.connections import check_connections
-from ko_tui.backend.inventory.port_states import NetworkFacts, read_ports
+from ko_tui.backend.inventory.network_facts import NetworkFacts
+from ko_tui.backend.inventory.port_states import read_ports
 from ko_tui.backend.session import Session, open_session
 from ko_tui.backend.source import PODS as POD_RESOURCE
 from ko_tui.backend.status.pod_messages import failed_attempt
