@@ -97,7 +97,7 @@ def _running_pods(endpoints: Iterable[Endpoint]) -> list[Endpoint]:
 def _check_pods(cluster: Cluster, pods: Sequence[Endpoint], cancel: Cancel | None) -> _Checked:
     faults = {}
     errors = {}
-    passed = []
+    passed: list[str] = []
     skipped = len(pods)
     chosen = () if cancel is not None and cancel.cancelled else choose_pods(pods)
     for pod, outcome in map_parallel(chosen, partial(_check_pod, cluster), parallel=_PARALLEL, cancel=cancel):

@@ -70,9 +70,12 @@ class StateReader:
             self.network_facts.visible = keys
 
     def _read_in_thread(self, part: str, session: Session, cancel: Cancel) -> None:
-        from ko_tui.backend.inventory import port_states  # the first paint must not wait for the backend
+        from ko_tui.backend.inventory import (  # the first paint must not wait for the backend
+            network_facts,
+            port_states,
+        )
 
-        facts = self.network_facts = self.network_facts or port_states.NetworkFacts()
+        facts = self.network_facts = self.network_facts or network_facts.NetworkFacts()
         facts.visible = self._visible
         with short_switch_interval():
             if part == "ports":

@@ -12,7 +12,7 @@ from ko_tui.backend.cluster.options import SessionOptions
 from ko_tui.backend.cluster.pods import ComponentNotFoundError, OvsNotReadyError
 from ko_tui.backend.finding import Severity, make_finding
 from ko_tui.backend.flows.owners import flow_objects
-from ko_tui.backend.inventory import port_states
+from ko_tui.backend.inventory import network_facts, port_states
 from ko_tui.backend.progress import tracking
 from ko_tui.backend.source import Cancel
 from ko_tui.backend.status.pod_network import pod_network
@@ -108,7 +108,7 @@ def test_pods_whose_connections_cannot_be_traced_are_unknown(monkeypatch: pytest
 
 def test_visible_pods_are_traced_first_and_the_others_get_no_tick() -> None:
     session = changed_model()
-    facts = port_states.NetworkFacts(visible=["vpc2/tenant-a"])
+    facts = network_facts.NetworkFacts(visible=["vpc2/tenant-a"])
     for read in (port_states.read_ports, port_states.read_findings):
         list(read(session, facts))
     cancel = Cancel()

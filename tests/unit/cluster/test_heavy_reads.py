@@ -12,7 +12,7 @@ from ko_tui.backend.cluster.background import background_work
 from ko_tui.backend.cluster.heavy_reads import ReadPausedError
 from ko_tui.backend.flows.logical import flow_counts
 from ko_tui.backend.flows.openflow import dump_flows
-from ko_tui.backend.inventory import port_states
+from ko_tui.backend.inventory import network_facts, port_states
 from ko_tui.backend.session import Session
 from ko_tui.backend.source import ExecInterruptedError, ExecResult, ExecTimeoutError
 from ko_tui.backend.status.collect import collect_health
@@ -56,7 +56,7 @@ def test_no_server_counts_flows() -> None:
 @pytest.mark.parametrize("cells", [LARGE, SMALL])
 def test_pods_pauses_after_a_copy_has_failed(cells: int, monkeypatch: pytest.MonkeyPatch) -> None:
     session, source = with_cells(cells)
-    known = port_states.NetworkFacts()
+    known = network_facts.NetworkFacts()
     list(port_states.read_ports(session, known))
     session.cache.forget(("replica", "sb"))
     monkeypatch.setattr(session, "has_saved_databases", False)  # the copy is then empty, which is an error
