@@ -8,7 +8,7 @@ from typing import Any
 
 import pytest
 
-from ko_tui.backend.cluster import node_limit
+from ko_tui.backend.cluster import node_limit, node_state
 from ko_tui.backend.cluster.lost_interfaces import lost_interfaces
 from ko_tui.backend.cluster.node_limit import NodeLimit
 from ko_tui.backend.cluster.node_state import attached_ports
@@ -215,3 +215,12 @@ def test_reach_reads_no_fact_twice(session: CountingSession) -> None:
     assert not [run.argv for run in session.runs if "query" in run.argv]
     assert session.nodes_that_ran("ovs-vsctl") == sorted(node.name for node in NODES)
     assert sum(run.pod.container == "openvswitch" for run in session.runs) <= 4 * len(NODES)
+
+
+def test_reach_gives_no_tick_if_the_interfaces_could_not_be_read(
+    session: CountingSession, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    failing = (*node_state._FIND_INTERFACES, "no_such_column=1")
+    monkeypatch.setattr(node_state, "_FIND_INTERFACES", failing)
+    results = reach(session, TraceRequest("everybody", "default/server"))
+    assert {result.only_ovn for result in results if result.reached} == {True}

@@ -98,9 +98,13 @@ def node_error(cluster: Cluster, node: str) -> KoError | None:
 
 
 def checked_senders(cluster: Cluster, queried: Iterable[str], receivers: Iterable[str]) -> frozenset[str]:
-    """Return the ``queried`` nodes on which commands could run; none unless all ``receivers`` are among them."""
-    checked = frozenset(node for node in queried if not node_error(cluster, node))
+    """Return the ``queried`` nodes whose state could be read; none unless all ``receivers`` are among them."""
+    checked = frozenset(node for node in queried if not cluster.live or _was_read(cluster, node))
     return checked if checked.issuperset(filter(None, receivers)) else frozenset()
+
+
+def _was_read(cluster: Cluster, node: str) -> bool:
+    return not node_error(cluster, node) and attached_ports(cluster, node) is not None
 
 
 def unresponsive_controllers(cluster: Cluster, nodes: Iterable[str]) -> list[str]:
