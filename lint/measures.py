@@ -15,13 +15,8 @@ from radon.visitors import ComplexityVisitor
 MAX_COMPLEXITY = 20
 HIGH_COMPLEXITY = 10
 MAX_HIGH_COMPLEXITY_SHARE = 0.05
-MAX_METHODS = 30
-MAX_LINES = 500
-MAX_LOCAL_IMPORTS = 99
 
 _BANNER = re.compile(r"^# -- ", re.MULTILINE)
-_TYPE_NAME = re.compile(r"[A-Z][A-Za-z0-9]*[a-z]")
-_FUNCTIONS = (ast.FunctionDef, ast.AsyncFunctionDef)
 
 Values = dict[str, int]
 
@@ -72,51 +67,9 @@ def high_complexity_count(modules: Sequence[Module]) -> Values:
     return {"total": count} if count > MAX_HIGH_COMPLEXITY_SHARE * len(complexities) else {}
 
 
-def large_classes(modules: Sequence[Module]) -> Values:
-    """Return the number of methods of each class with more than MAX_METHODS."""
-    counts = {
-        f"{module.name}:{node.name}": sum(isinstance(member, _FUNCTIONS) for member in node.body)
-        for module in modules
-        for node in module.nodes
-        if isinstance(node, ast.ClassDef)
-    }
-    return {name: count for name, count in counts.items() if count > MAX_METHODS}
-
-
-def long_modules(modules: Sequence[Module]) -> Values:
-    """Return the number of lines of each module with more than MAX_LINES."""
-    counts = {module.name: module.text.count("\n") for module in modules}
-    return {name: count for name, count in counts.items() if count > MAX_LINES}
-
-
 def banners(modules: Sequence[Module]) -> Values:
     """Return the number of ``# -- topic --`` comments between the top-level statements of each module."""
     return dict(Counter(module.name for module in modules for _ in _BANNER.finditer(module.text)))
-
-
-def duplicate_type_names(modules: Sequence[Module]) -> Values:
-    """Return the number of modules that define a public class or type alias, for each name that several define."""
-    counts = Counter(name for module in modules for name in set(_type_names(module)))
-    return {name: count for name, count in counts.items() if count > 1}
-
-
-def _type_names(module: Module) -> Iterator[str]:
-    for node in module.tree.body:
-        match node:
-            case ast.ClassDef(name=name) | ast.Assign(targets=[ast.Name(id=name)]) if _TYPE_NAME.match(name):
-                yield name
-
-
-def local_imports(modules: Sequence[Module]) -> Values:
-    """Return the number of imports inside functions, if it is above MAX_LOCAL_IMPORTS."""
-    count = sum(len(set(_imports_in_functions(module))) for module in modules)
-    return {"total": count} if count > MAX_LOCAL_IMPORTS else {}
-
-
-def _imports_in_functions(module: Module) -> Iterator[ast.AST]:
-    for function in module.nodes:
-        if isinstance(function, _FUNCTIONS):
-            yield from (node for node in ast.walk(function) if isinstance(node, ast.Import | ast.ImportFrom))
 
 
 def count_nodes(is_counted: Callable[[ast.AST], bool], modules: Sequence[Module]) -> Values:
@@ -159,9 +112,5 @@ LIMITS = {
     "nested-conditionals": Limit(partial(count_nodes, is_nested_conditional), "Use if statements."),
     "conditional-loops": Limit(partial(count_nodes, is_conditional_loop), "Put the loop under an if."),
     "parallel-assignments": Limit(partial(count_nodes, is_parallel_assignment), "Assign one name per line."),
-    "methods": Limit(large_classes, f"Split the class into classes of at most {MAX_METHODS} methods."),
-    "lines": Limit(long_modules, f"Move a topic to its own module; the limit is {MAX_LINES} lines."),
     "banners": Limit(banners, "Move the topic to its own module."),
-    "duplicate-type-names": Limit(duplicate_type_names, "Give each type its own name."),
-    "local-imports": Limit(local_imports, "Import at the top of the module."),
 }

@@ -12,35 +12,22 @@ def branches(count: int) -> str:
     return "def decide(x):\n" + "    if x: x()\n" * count
 
 
-def methods(count: int) -> str:
-    return "class Wide:\n" + "".join(f"    def m{number}(self): ...\n" for number in range(count))
-
-
-def imports(count: int) -> str:
-    return "def load():\n" + "    import os\n" * count
-
-
 CASES = {
     "complexity": (branches(19), branches(20), {"m.py:decide": 21}),
     "high-complexity": (branches(9), branches(10), {"total": 1}),
     "nested-conditionals": ("a if x else b", "a if x else b if y else c", {"m.py": 1}),
     "conditional-loops": ("for a in b: ...", "for a in b if c else (): ...", {"m.py": 1}),
     "parallel-assignments": ("a, b = b, a", "a, b = x, y", {"m.py": 1}),
-    "methods": (methods(30), methods(31), {"m.py:Wide": 31}),
-    "lines": ("\n" * 500, "\n" * 501, {"m.py": 501}),
     "banners": ("# a comment\n", "# -- a topic --\n", {"m.py": 1}),
-    "duplicate-type-names": ("class _Row: ...\nROW = 1", "Row = dict[str, int]", {"Row": 2}),
-    "local-imports": (imports(99), imports(100), {"total": 100}),
 }
 """Limit -> code that keeps it, code that exceeds it, and what is measured then."""
-OTHER = Module("other.py", "class Row: ...\nclass _Row: ...\nROW = 1")
 
 
 @pytest.mark.parametrize("name", LIMITS)
 def test_a_measure_begins_at_its_limit(name: str) -> None:
     within, beyond, expected = CASES[name]
-    assert LIMITS[name].measure([Module("m.py", within), OTHER]) == {}
-    assert LIMITS[name].measure([Module("m.py", beyond), OTHER]) == expected
+    assert LIMITS[name].measure([Module("m.py", within)]) == {}
+    assert LIMITS[name].measure([Module("m.py", beyond)]) == expected
 
 
 @pytest.mark.parametrize(
@@ -48,10 +35,10 @@ def test_a_measure_begins_at_its_limit(name: str) -> None:
     [({"a.py": 600}, 0), ({"a.py": 601}, 1), ({"a.py": 599}, 1), ({}, 1), ({"a.py": 600, "b.py": 501}, 1)],
 )
 def test_only_the_listed_value_passes(measured: dict[str, int], count: int) -> None:
-    assert len(list(violations({"lines": measured}, {"lines": {"a.py": 600}}))) == count
+    assert len(list(violations({"complexity": measured}, {"complexity": {"a.py": 600}}))) == count
 
 
 def test_shrinking_never_adds_or_raises_an_exception() -> None:
-    allowed = {"lines": {"grown.py": 600, "shorter.py": 600, "split.py": 600}}
-    measured = {"lines": {"grown.py": 700, "shorter.py": 550, "new.py": 501}}
-    assert shrunk(measured, allowed) == {"lines": {"grown.py": 600, "shorter.py": 550}}
+    allowed = {"complexity": {"grown.py": 600, "shorter.py": 600, "split.py": 600}}
+    measured = {"complexity": {"grown.py": 700, "shorter.py": 550, "new.py": 501}}
+    assert shrunk(measured, allowed) == {"complexity": {"grown.py": 600, "shorter.py": 550}}
