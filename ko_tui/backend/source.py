@@ -323,7 +323,6 @@ class SourceInfo(Struct, frozen=True):
     namespace: str = ""  # that of the context, or "default"
     taken_at: str = ""  # ISO time of a snapshot
     warning: str = ""  # why a saved cluster is incomplete
-    is_redacted: bool = False
 
 
 class Source(Protocol):

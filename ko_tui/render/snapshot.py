@@ -21,17 +21,27 @@ MAX_NAMED = 5  # parts for each reason why some were not saved; a hundred nodes 
 
 def render_snapshot(result: SnapshotResult, query: SnapshotQuery, page: Page) -> Iterator[Block]:
     match result:
-        case SavedSnapshot(path, size, manifest):
+        case SavedSnapshot(path, size, manifest, replacements_file):
             count = len(manifest.members)
             yield text_block(
                 [tr("Saved {path}: {size:.1f} MB, {count} parts.", path=path, size=size / 1e6, count=count)]
             )
+            if replacements_file:
+                yield text_block(_redaction_texts(replacements_file))
             yield from (Note(text, bare=True) for text in failure_texts(manifest))
         case SnapshotContents(label, manifest):
             yield text_block([*_manifest_texts(label, manifest), *failure_texts(manifest)])
         case DatabaseContents(label, name, version, rows):
             tables = (f"  {table:<24} {count:>9}" for table, count in rows.items())
             yield text_block([f"{label}: {name} {version}", *tables])
+
+
+def _redaction_texts(replacements_file: str) -> list[str]:
+    return [
+        tr("Names and addresses were replaced. Common words and short numbers were kept."),
+        tr("Look up the replacements in this file, and keep it private:"),
+        f"  {replacements_file}",
+    ]
 
 
 def _manifest_texts(label: str, manifest: SnapshotManifest) -> Iterator[str]:

@@ -2,9 +2,6 @@
 
 from __future__ import annotations
 
-import gzip
-import re
-from collections import Counter
 from collections.abc import Iterator
 from contextlib import closing
 from pathlib import Path
@@ -14,14 +11,10 @@ import pytest
 from ko_tui.backend.cluster.databases import DatabaseName
 from ko_tui.backend.cluster.options import SessionOptions
 from ko_tui.backend.database_log.log import read_database_log
-from ko_tui.backend.flows.openflow import dump_flows
 from ko_tui.backend.operations.daemon_logs import read_daemon_logs
 from ko_tui.backend.session import Session, open_session
-from ko_tui.backend.snapshot.archive import LOGS
 from ko_tui.backend.snapshot.save import save_snapshot
 from ko_tui.backend.snapshot.source import open_snapshot
-from ko_tui.backend.source import PODS
-from ko_tui.backend.status.collect import collect_health
 from ko_tui.backend.trace.request import parse_line
 from ko_tui.ovn.simulate.random_choices import strip_flow_line
 from ko_tui.ovn.verdict import Verdict
@@ -84,57 +77,6 @@ def test_the_history_is_saved(sessions: tuple[Session, Session], database: Datab
     assert saved.since == live.since and len(saved.transactions) > 10
     times = [each.time for each in live.transactions[: len(saved.transactions)]]
     assert [each.time for each in saved.transactions] == times
-
-
-@pytest.mark.slow
-def test_a_redacted_snapshot_is_still_a_kube_ovn_cluster(
-    sessions: tuple[Session, Session], tmp_path: Path
-) -> None:
-    """Its own words stand: its parts are found, attachment NICs too, and everything works as on a plain one."""
-    plain = sessions[1]
-    save_snapshot(sessions[0], tmp_path / "redacted.kosnap", redact=True)
-    redacted = Session(open_snapshot(tmp_path / "redacted.kosnap"))
-    try:
-        one, other = (Counter(e.kind for e in s.inventory().endpoints) for s in (plain, redacted))
-        assert one == other and len(one) > 3
-        one_health, other_health = collect_health(plain), collect_health(redacted)
-        assert [f.key for f in other_health.findings] == [f.key for f in one_health.findings]
-        assert [c.name for c in other_health.components] == [c.name for c in one_health.components]
-        assert other_health.partial == one_health.partial
-        roles, other_roles = (
-            {d: sorted(m.status.role for m in members) for d, members in h.members.items()}
-            for h in (one_health, other_health)
-        )
-        assert roles == other_roles and len(roles["nb"]) == 3
-        flows = dump_flows(redacted, "kube-ovn-worker")
-        assert len(flows.flows) > 1000 and set(flows.stages.values()) == set(
-            dump_flows(plain, "kube-ovn-worker").stages.values()
-        )
-    finally:
-        redacted.close()
-
-
-def test_a_redacted_snapshot_holds_no_name_of_a_pod(
-    sessions: tuple[Session, Session], tmp_path: Path
-) -> None:
-    live = sessions[0]
-    file = tmp_path / "redacted.kosnap"
-    save_snapshot(live, file, redact=True)
-    source = open_snapshot(file)
-    assert source.archive is not None
-    assert not any(run.argv == LOGS for run in source.archive.manifest.runs), "logs name former pods"
-    parts = map(source.archive.read, source.archive.manifest.members)
-    content = b"".join(gzip.decompress(part) if part.startswith(b"\x1f\x8b") else part for part in parts)
-    assert b"OVSDB CLUSTER" in content
-    names = {
-        p.name for p in live.source.list(PODS).items if p.namespace not in ("kube-system", live.namespace)
-    }
-    assert len(names) > 5
-    # A name that is a word too ("client") may stand within a longer word, such as clientIP.
-    standing = re.compile(
-        rb"(?<![A-Za-z0-9])(" + b"|".join(map(re.escape, (n.encode() for n in names))) + rb")(?![A-Za-z0-9])"
-    )
-    assert not set(standing.findall(content))
 
 
 @pytest.mark.slow

@@ -21,6 +21,7 @@ from ko_tui.backend.finding import Severity
 from ko_tui.backend.health.diagnose import diagnose
 from ko_tui.backend.kube import api_client
 from ko_tui.backend.session import Session, open_session
+from ko_tui.backend.snapshot.query import SnapshotQuery
 from ko_tui.backend.snapshot.save import save_snapshot
 from ko_tui.backend.snapshot.source import open_snapshot
 from ko_tui.backend.source import PodRef
@@ -621,7 +622,7 @@ def test_the_previous_log_is_read_once_and_saved(broken: RunningLab, tmp_path: P
         assert [pod.message_key for pod in collect_health(session).failed_pods] == ["networks_overlap"]
         for redact in (False, True):
             file = tmp_path / f"{redact}.kosnap"
-            save_snapshot(session, file, redact=redact)
+            SnapshotQuery("save", str(file), redact=redact).run(session)
             saved = Session(open_snapshot(file))
             health = collect_health(saved)
             (failed,) = health.failed_pods

@@ -2,10 +2,14 @@
 
 from __future__ import annotations
 
+from pathlib import Path
+
 import pytest
 
+from ko_tui.ovn.ovsdb.file import DEMO
 from tests.outputs.commands import WITH_NORTHD
-from tests.outputs.recording import Compare, cases, compare
+from tests.outputs.recording import INPUTS, Compare, cases, compare
+from tests.redaction import redact, translated, verdicts
 
 __all__ = ["compare"]
 
@@ -13,3 +17,12 @@ __all__ = ["compare"]
 @pytest.mark.parametrize("line", cases(WITH_NORTHD, with_json=True))
 def test_output(compare: Compare, line: str) -> None:
     compare(line)
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("line", WITH_NORTHD.values())
+def test_same_verdicts_after_redaction(line: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    redacted = tmp_path / "redacted.kosnap"
+    words = translated(line, redact(DEMO, redacted)).split()
+    monkeypatch.chdir(INPUTS)
+    assert verdicts(redacted, [*words, "--json"]) == verdicts(DEMO, [*line.split(), "--json"])

@@ -9,7 +9,6 @@ from collections.abc import Iterator, Sequence
 from pathlib import Path
 from typing import Any
 
-import msgspec
 import pytest
 from msgspec.structs import replace as replace_struct
 
@@ -33,6 +32,7 @@ from ko_tui.backend.source import (
 from ko_tui.errors import UsageError
 from ko_tui.ovn.simulate.simulator import Simulator
 from tests.differential.ovn import ScratchOvn
+from tests.redaction import all_text, redact
 from tests.unit.snapshot.test_snapshot import pod
 
 needs_ovn = pytest.mark.skipif(shutil.which("ovn-northd") is None, reason="OVN is not installed here")
@@ -93,7 +93,7 @@ def saved(tmp_path_factory: pytest.TempPathFactory) -> Iterator[tuple[Path, Path
         session = Session(LocalCluster(ovn))  # type: ignore[arg-type]
         plain, redacted = directory / "plain.kosnap", directory / "redacted.kosnap"
         save_snapshot(session, plain)
-        save_snapshot(session, redacted, redact=True)
+        redact(plain, redacted)
         session.close()
     yield plain, redacted
 
@@ -108,10 +108,12 @@ def test_redaction_covers_what_could_not_be_saved(tmp_path: Path) -> None:
         cluster = LocalCluster(ovn)
         cluster.pods.append(replace_struct(pod("ovs-ovn-1", "ovs"), status={"phase": "Pending"}))
         session = Session(cluster)  # type: ignore[arg-type]
-        manifests = [save_snapshot(session, tmp_path / "a", redact=redact) for redact in (False, True)]
+        save_snapshot(session, tmp_path / "plain")
         session.close()
-    plain, redacted = (msgspec.json.encode(manifest.failed) for manifest in manifests)
-    assert b"Open vSwitch of node-one" in plain and b"node-one" not in redacted
+    redact(tmp_path / "plain", tmp_path / "redacted")
+    assert "open vswitch of node-acme" in all_text(tmp_path / "plain")
+    assert "open vswitch of node-" in all_text(tmp_path / "redacted")
+    assert "acme" not in all_text(tmp_path / "redacted")
 
 
 @needs_ovn
@@ -160,7 +162,7 @@ class TestSaved:
                 return b"".join(archive.read(name) for name in archive.namelist())
 
         plain, content = map(content_of, saved)
-        for secret in (b"client", b"payments", b"node-one", b"10.1.0.1", b"0a:00:00:00:00:01", b"acme"):
+        for secret in (b"payments", b"node-acme", b"10.1.0.1", b"0a:00:00:00:00:01", b"acme"):
             assert secret in plain and secret not in content, secret
         source = open_snapshot(saved[1])
         simulator = Simulator(source.database("sb"))
@@ -172,7 +174,10 @@ class TestSaved:
         (client, (mac, address)), (server, (other, to)) = sorted(rows.items(), key=lambda r: "server" in r[0])
         ethernet = f'inport == "{client}" && eth.src == {mac} && eth.dst == {other}'
         microflow = f"{ethernet} && ip4.src == {address} && ip4.dst == {to}"
-        assert f'/* output to "{server}"' in simulator.run("sw", microflow).text
+        [switch] = (
+            row for row in source.database("nb").table("Logical_Switch").rows() if len(row["ports"]) > 1
+        )
+        assert f'/* output to "{server}"' in simulator.run(switch["name"], microflow).text
 
     def test_a_saved_cluster_is_not_saved_again(self, saved: tuple[Path, Path], tmp_path: Path) -> None:
         with pytest.raises(UsageError):

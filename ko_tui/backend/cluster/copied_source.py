@@ -37,7 +37,6 @@ class CopiedSource:
             objects.info.label,
             taken_at=taken_at,
             namespace=objects.info.namespace,
-            is_redacted=objects.info.is_redacted,
         )
 
     def list(self, resource: Resource, **options: Any) -> Listing:

@@ -73,8 +73,6 @@ def drift_of(cluster: Cluster, subjects: Iterable[ObjectRef], *, cancel: Cancel 
     It reads the copy of the northbound database, and only the objects that these need. It does not wait: a difference
     is in progress only if one of its objects has just changed. Raises ClusterError.
     """
-    if cluster.info.is_redacted:
-        return _of_redacted_snapshot()
     keys = dict.fromkeys((ref.kind, ref.path if ref.kind in KINDS else ref.uuid) for ref in subjects)
     try:
         state = ClusterState(cluster, cluster.database("nb", cancel=cancel), is_narrow=True)
@@ -128,8 +126,6 @@ def _run_in_scope(comparison: Comparison, state: ClusterState, scope: PodScope) 
 def _drift(
     cluster: Cluster, compare: _Compare, sightings: Sightings, waits: bool, cancel: Cancel | None
 ) -> Drift:
-    if cluster.info.is_redacted:
-        return _of_redacted_snapshot()
     try:
         database = cluster.database("nb", cancel=cancel)
     except NotInSnapshotError as error:
@@ -201,9 +197,3 @@ def _sort_outcomes(
 
 def _without_database(error: NotInSnapshotError) -> Drift:
     return Drift(unchecked=[Unchecked("OVN_Northbound", error.what)])
-
-
-def _of_redacted_snapshot() -> Drift:
-    """Return that nothing was compared: a name such as POD.NAMESPACE is replaced as a whole, not part by part."""
-    reason = tr("In a redacted snapshot, the names of rows do not match those of their objects.")
-    return Drift(unchecked=[Unchecked("OVN_Northbound", reason)])

@@ -12,8 +12,8 @@ import itertools
 import threading
 import zipfile
 import zlib
-from collections.abc import Callable, Iterator
-from contextlib import contextmanager
+from collections.abc import Iterator
+from contextlib import closing, contextmanager
 from pathlib import Path
 from typing import IO, Any, BinaryIO
 
@@ -43,9 +43,6 @@ SPOOL_BYTES = 4 << 20  # a larger member is kept in a temporary file until it is
 CHUNK = 1 << 20
 _MEMBER_NAME = regex(r"(?:db/(?:nb|sb)\.db|objects/\d{1,6}\.json|exec/\d{1,6}\.(?:out|err))")
 _ZIP_ERRORS = (OSError, zipfile.BadZipFile, zlib.error, EOFError, NotImplementedError, RuntimeError)
-
-Rewrite = Callable[[str, IO[bytes]], Iterator[bytes]]
-"""Gets the name and content of a member, and yields its new content."""
 
 
 class SnapshotError(KoError):
@@ -122,12 +119,12 @@ class SnapshotManifest(msgspec.Struct, frozen=True):
 
 
 class Archive:
-    """An open .kosnap file. Every method raises SnapshotError if the file is invalid."""
+    """An open .kosnap file, read from ``content`` if given. Every method raises SnapshotError if it is invalid."""
 
-    def __init__(self, path: Path) -> None:
+    def __init__(self, path: Path, content: IO[bytes] | None = None) -> None:
         self.name = path.name
         try:
-            self._zip = zipfile.ZipFile(path)
+            self._zip = zipfile.ZipFile(content or path)
             self._infos = self._checked_infos()
             self.manifest = self._read_manifest()
         except _ZIP_ERRORS as error:
@@ -261,14 +258,11 @@ class _HashingReader(io.RawIOBase):
 
 
 class ArchiveWriter:
-    """Collects members from several threads; ``rewrite`` transforms the content of each."""
+    """Collects members from several threads."""
 
-    def __init__(
-        self, stream: IO[bytes], rewrite: Rewrite | None = None, spool_directory: str | None = None
-    ) -> None:
+    def __init__(self, stream: IO[bytes], spool_directory: str | None = None) -> None:
         self._spool_directory = spool_directory  # not /tmp, which can be in memory
         self._zip = zipfile.ZipFile(stream, "w", zipfile.ZIP_DEFLATED, compresslevel=6)
-        self._rewrite = rewrite
         self._lock = threading.Lock()
         self._members: dict[str, ArchiveMember] = {}
         self.numbers = itertools.count(1)  # for the names of members
@@ -293,13 +287,12 @@ class ArchiveWriter:
     def add_file(self, name: str, content: IO[bytes]) -> None:
         """Add a member with all that a file has."""
         content.seek(0)
-        chunks = self._rewrite(name, content) if self._rewrite else iter(lambda: content.read(CHUNK), b"")
         digest = hashlib.sha256()
         size = 0
         info = zipfile.ZipInfo(name)
         info.compress_type = zipfile.ZIP_DEFLATED
         with self._lock, self._zip.open(info, "w", force_zip64=True) as target:
-            for chunk in chunks:
+            while chunk := content.read(CHUNK):
                 digest.update(chunk)
                 size += len(chunk)
                 target.write(chunk)
@@ -336,16 +329,19 @@ class ArchiveWriter:
 
 
 @contextmanager
-def write_archive(path: Path, rewrite: Rewrite | None = None) -> Iterator[ArchiveWriter]:
+def write_archive(path: Path) -> Iterator[ArchiveWriter]:
     """Yield a writer for ``path``, which appears when the block ends without an error. Raises SnapshotError."""
+    with reporting_write_errors(path), NewFile(path) as new:
+        with closing(ArchiveWriter(new.out, str(path.parent))) as writer:
+            yield writer
+        new.finish()
+
+
+@contextmanager
+def reporting_write_errors(path: Path) -> Iterator[None]:
+    """Raise SnapshotError for an OSError while ``path`` is written."""
     try:
-        with NewFile(path) as new:
-            writer = ArchiveWriter(new.out, rewrite, str(path.parent))
-            try:
-                yield writer
-            finally:
-                writer.close()
-            new.finish()
+        yield
     except OSError as error:
         raise SnapshotError(
             tr("{path} cannot be written: {reason}.", path=path, reason=error.strerror or error),

@@ -5,28 +5,36 @@ from __future__ import annotations
 import shlex
 from collections.abc import Mapping
 from contextlib import closing
+from datetime import datetime
 from pathlib import Path
 from typing import Annotated, ClassVar, Literal
+
+from msgspec.structs import replace
 
 from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.options import SessionOptions
 from ko_tui.backend.query import Frontend, Query, Result, argument, option
-from ko_tui.backend.snapshot.archive import SnapshotManifest
-from ko_tui.backend.snapshot.save import save_snapshot
-from ko_tui.backend.snapshot.source import open_snapshot
+from ko_tui.backend.snapshot.archive import Archive, SnapshotManifest
+from ko_tui.backend.snapshot.redaction.copy import redact_snapshot
+from ko_tui.backend.snapshot.save import save_snapshot, temporary_snapshot
+from ko_tui.backend.snapshot.source import demo_path, open_snapshot
 from ko_tui.backend.source import Cancel
 from ko_tui.errors import UsageError
 from ko_tui.i18n import tr
-from ko_tui.util.files import check_free
+from ko_tui.util.files import check_free, replace_file, short_path, state_path
 from ko_tui.util.suggestions import did_you_mean, most_similar
 
 
 class SavedSnapshot(Result, frozen=True):
-    """A snapshot that was written, with its ``size`` in bytes. ``ok`` is None if a part could not be saved."""
+    """A snapshot that was written, with its ``size`` in bytes. ``ok`` is None if a part could not be saved.
+
+    ``replacements_file`` lists the real names and addresses of a redacted snapshot.
+    """
 
     path: str
     size: int
     manifest: SnapshotManifest
+    replacements_file: str | None = None
 
 
 class SnapshotContents(Result, frozen=True):
@@ -54,7 +62,7 @@ class SnapshotQuery(Query[SnapshotResult], frozen=True):
 
     action: Annotated[Literal["save", "show"], argument("")]
     file: Annotated[str, argument("", metavar="FILE.kosnap")]
-    redact: Annotated[bool, option("replace names and addresses consistently")] = False
+    redact: Annotated[bool, option("replace names and addresses; also works on a --snapshot")] = False
     nodes: Annotated[
         str,
         option("always save these nodes; others are added until there are 20", metavar="NODE,..."),
@@ -87,15 +95,28 @@ class SnapshotQuery(Query[SnapshotResult], frozen=True):
             check_free(Path(self.file), force=self.force)
 
     def uses_cluster(self, options: SessionOptions) -> bool:
-        return self.action == "save"
+        return self.action == "save" and not (self.redact and (options.snapshot or options.demo))
 
     def execute(self, cluster: Cluster, cancel: Cancel, frontend: Frontend) -> SavedSnapshot:
         path = Path(self.file)
         nodes = [node for node in self.nodes.split(",") if node]
-        manifest = save_snapshot(cluster, path, redact=self.redact, nodes=nodes)
-        return SavedSnapshot(str(path), path.stat().st_size, manifest, ok=None if manifest.failed else True)
+        if not self.redact:
+            return _saved(path, save_snapshot(cluster, path, nodes=nodes))
+        with temporary_snapshot(cluster, path, nodes=nodes) as archive:
+            return _redact(archive, path, frontend)
 
     def execute_offline(self, options: SessionOptions, cancel: Cancel, frontend: Frontend) -> SnapshotResult:
+        if self.action == "show":
+            return self._show(frontend)
+        with closing(open_snapshot(options.snapshot or demo_path())) as source:
+            if source.archive is None:
+                raise UsageError(
+                    tr("{name} is a database file. Only a snapshot can be redacted.", name=source.path.name),
+                    tr("Specify a .kosnap file."),
+                )
+            return _redact(source.archive, Path(self.file), frontend)
+
+    def _show(self, frontend: Frontend) -> SnapshotContents | DatabaseContents:
         with closing(open_snapshot(self.file)) as source:
             if source.info.warning:
                 frontend.note(source.info.warning)
@@ -107,3 +128,21 @@ class SnapshotQuery(Query[SnapshotResult], frozen=True):
             for name in archive.manifest.members:
                 archive.read(name)  # verifies its checksum
             return SnapshotContents(source.info.label, archive.manifest, ok=True)
+
+
+def _saved(path: Path, manifest: SnapshotManifest) -> SavedSnapshot:
+    return SavedSnapshot(str(path), path.stat().st_size, manifest, ok=None if manifest.failed else True)
+
+
+def _redact(archive: Archive, path: Path, frontend: Frontend) -> SavedSnapshot:
+    """Write a redacted copy. The list of replacements goes to ko-tui's own folder, so that it is not shared with it."""
+    manifest, replacements = redact_snapshot(archive, path)
+    saved = _saved(path, replace(manifest, failed=archive.manifest.failed))  # its owner may see the reasons
+    listing = state_path() / "redacted" / f"{datetime.now():%Y%m%d-%H%M%S}-{path.stem}.tsv"
+    lines = [f"{original}\t{replacement}\n" for original, replacement in sorted(replacements.items())]
+    try:
+        replace_file(listing, "".join(lines).encode())
+    except OSError as error:
+        frontend.note(tr("{path} cannot be written: {reason}.", path=listing, reason=error.strerror))
+        return saved
+    return replace(saved, replacements_file=short_path(listing))

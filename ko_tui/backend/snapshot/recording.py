@@ -10,7 +10,6 @@ from typing import IO, Any
 from msgspec.structs import replace
 
 from ko_tui.backend.snapshot.archive import LOGS, PREVIOUS_LOGS, ArchiveWriter, SavedRun
-from ko_tui.backend.snapshot.log_redaction import with_known_words
 from ko_tui.backend.source import ExecResult, OnBytes, PodRef, Source
 
 MAX_SAVED_OUTPUT = 256 << 20  # bytes; a command with more output fails
@@ -18,13 +17,9 @@ _SUCCESS = ExecResult(b"", b"", 0, 0.0)
 
 
 class RecordingSource:
-    """Passes all calls to ``source``, and writes logs and the first result of each command to ``writer``.
+    """Passes all calls to ``source``, and writes logs and the first result of each command to ``writer``."""
 
-    With ``redact``, only the known words of a log are written.
-    """
-
-    def __init__(self, source: Source, writer: ArchiveWriter, *, redact: bool = False) -> None:
-        self._redact = redact
+    def __init__(self, source: Source, writer: ArchiveWriter) -> None:
         self._source = source
         self._writer = writer
         self._seen: set[tuple[PodRef, tuple[str, ...]]] = set()
@@ -62,8 +57,7 @@ class RecordingSource:
 
     def logs(self, pod: PodRef, **options: Any) -> bytes:
         log = self._source.logs(pod, **options)
-        saved = with_known_words(log.decode("utf-8", "replace")).encode() if self._redact else log
-        save_run(self._writer, pod, PREVIOUS_LOGS if options.get("previous") else LOGS, io.BytesIO(saved))
+        save_run(self._writer, pod, PREVIOUS_LOGS if options.get("previous") else LOGS, io.BytesIO(log))
         return log
 
 

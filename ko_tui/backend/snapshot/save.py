@@ -8,16 +8,16 @@ kube-ovn-controller are.
 
 from __future__ import annotations
 
-import gzip
 import io
 import time
 from collections.abc import Callable, Collection, Iterator, Sequence
 from concurrent.futures import Future, ThreadPoolExecutor, wait
-from contextlib import suppress
+from contextlib import closing, contextmanager, suppress
 from functools import partial
 from math import inf
 from pathlib import Path
-from typing import Any, BinaryIO, cast
+from tempfile import TemporaryFile
+from typing import Any, cast
 
 import msgspec
 from msgspec import Struct, field
@@ -27,7 +27,7 @@ from ko_tui import __version__
 from ko_tui.backend.cluster.all_nodes import UnresponsiveNodes
 from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.controller import controller_container
-from ko_tui.backend.cluster.databases import SCHEMA, DatabaseName, database_path
+from ko_tui.backend.cluster.databases import SCHEMA, DatabaseName
 from ko_tui.backend.cluster.kinds import CLUSTER_POLICY_KINDS, CUSTOM_GROUPS, LAST_APPLIED
 from ko_tui.backend.cluster.node_limit import NodeLimit
 from ko_tui.backend.cluster.pods import CENTRAL, CONTROLLER, OVS_LABELS, node_ips
@@ -48,16 +48,15 @@ from ko_tui.backend.snapshot.archive import (
     FORMAT,
     LATEST_CHANGES,
     NO_SUCH_KIND,
+    Archive,
     ArchiveWriter,
     SavedObjects,
     SaveFailure,
     SnapshotManifest,
+    reporting_write_errors,
     write_archive,
 )
-from ko_tui.backend.snapshot.log_redaction import with_known_words
 from ko_tui.backend.snapshot.recording import RecordingSource, save_run
-from ko_tui.backend.snapshot.redaction import Redactor
-from ko_tui.backend.snapshot.row_names import live_names
 from ko_tui.backend.source import (
     CRDS,
     DEPLOYMENTS,
@@ -112,9 +111,7 @@ _OnPage = Callable[[Sequence[KubeObject]], None]
 _Job = tuple[str, Callable[[], object]]  # its name in progress and failures, and its function
 
 
-def save_snapshot(
-    cluster: Cluster, path: Path, *, redact: bool = False, nodes: Collection[str] = ()
-) -> SnapshotManifest:
+def save_snapshot(cluster: Cluster, path: Path, *, nodes: Collection[str] = ()) -> SnapshotManifest:
     """Save a cluster to ``path``. Return the manifest, whose ``failed`` lists what was not read.
 
     Open vSwitch is saved for the ``nodes``, and for others up to MAX_NODES.
@@ -122,86 +119,53 @@ def save_snapshot(
     Raises UsageError for a saved cluster, SnapshotError if the file cannot be written, and ClusterError if the pods
     cannot be listed.
     """
+    with write_archive(path) as writer:
+        return _write_snapshot(cluster, writer, nodes)
+
+
+@contextmanager
+def temporary_snapshot(cluster: Cluster, beside: Path, *, nodes: Collection[str] = ()) -> Iterator[Archive]:
+    """Yield a snapshot like that of :func:`save_snapshot`. Its file has no name, so even a crash leaves no copy."""
+    folder = str(beside.parent)
+    with reporting_write_errors(beside), TemporaryFile(dir=folder) as file:
+        with closing(ArchiveWriter(file, folder)) as writer:
+            _write_snapshot(cluster, writer, nodes)
+        with closing(Archive(beside, file)) as archive:
+            yield archive
+
+
+def _write_snapshot(cluster: Cluster, writer: ArchiveWriter, nodes: Collection[str]) -> SnapshotManifest:
     if not cluster.live:
-        advice = tr("Copy its file.")
-        if redact:
-            advice = tr(
-                "A snapshot cannot be redacted later. Save a new one from the live cluster with --redact."
-            )
-        raise UsageError(tr("This is already a snapshot."), advice)
+        raise UsageError(tr("This is already a snapshot."), tr("Copy its file, or add --redact."))
     for node in nodes:
         cluster.ovs(node)  # fails for a wrong name, before anything is saved
     started = time.time()
     for database in DATABASES:
         with suppress(KoError):  # the jobs of this database record the failure
             prefer_longest_log(cluster, database)
-    redactor, log_error = _prepare_redaction(cluster) if redact else (None, None)
-    with write_archive(path, redactor.rewrite if redactor else None) as writer:
-        recorded = _recording_cluster(cluster, writer, redact=redact)
-        try:
-            _Saver(cluster, recorded, writer, with_pod_logs=not redact, log_error=log_error).run(nodes)
-        finally:
-            recorded.pool.shutdown(wait=False, cancel_futures=True)
-        manifest = SnapshotManifest(
-            FORMAT,
-            utc_time(started + cluster.source.clock_ahead),
-            program=f"ko-tui {__version__}",
-            cluster=cluster.info.cluster,
-            server=cluster.info.server,
-            user=cluster.info.user,
-            namespace=cluster.namespace,
-        )
-        if redactor:
-            _redact_entries(writer, redactor)
-            manifest = replace(manifest, cluster="redacted", server="", user="", redacted=True)
-        return writer.finish(manifest)
+    recorded = _recording_cluster(cluster, writer)
+    try:
+        _Saver(cluster, recorded, writer).run(nodes)
+    finally:
+        recorded.pool.shutdown(wait=False, cancel_futures=True)
+    manifest = SnapshotManifest(
+        FORMAT,
+        utc_time(started + cluster.source.clock_ahead),
+        program=f"ko-tui {__version__}",
+        cluster=cluster.info.cluster,
+        server=cluster.info.server,
+        user=cluster.info.user,
+        namespace=cluster.namespace,
+    )
+    return writer.finish(manifest)
 
 
-def _recording_cluster(cluster: Cluster, writer: ArchiveWriter, *, redact: bool) -> Cluster:
+def _recording_cluster(cluster: Cluster, writer: ArchiveWriter) -> Cluster:
     """Return a view of a cluster with its own cache, whose commands are also written to the archive."""
-    source = cast(Source, RecordingSource(cluster.source, writer, redact=redact))
+    source = cast(Source, RecordingSource(cluster.source, writer))
     recorded = Cluster(source, cluster.options)
     recorded.runner = cluster.runner.with_source(source)
     return recorded
-
-
-def _prepare_redaction(cluster: Cluster) -> tuple[Redactor, KoError | None]:
-    """Return a redactor for all names in a cluster, and the error if the logs of its databases cannot be read.
-
-    The logs have the names of deleted objects. Without these names, the logs must not be saved.
-    """
-    redactor = Redactor(_named_objects(cluster))
-    log_error = None
-    try:
-        for database in ("nb", "sb"):  # the northbound log shows which parts of a name are objects
-            compressed = fetch_log(cluster, database, limit=inf).packed
-            with gzip.open(io.BytesIO(compressed)) as content:
-                redactor.learn_file(database_path(database), cast(BinaryIO, content))
-    except KoError as error:
-        log_error = error
-    redactor.learn(live_names(cluster))
-    return redactor, log_error
-
-
-def _named_objects(cluster: Cluster) -> list[KubeObject]:
-    """Return the objects whose names are redacted. Raises ClusterError if the pods cannot be listed."""
-    objects = list(cluster.source.list(PODS).items)
-    for kind in SAVED_KINDS:
-        if kind not in (PODS, EVENTS, LEASES):
-            try:
-                objects += cluster.source.list(kind).items
-            except KoError:
-                continue  # the job that saves this kind records the failure
-    return objects
-
-
-def _redact_entries(writer: ArchiveWriter, redactor: Redactor) -> None:
-    """Redact the entries of the manifest."""
-    writer.runs = [redactor.run(run) for run in writer.runs]
-    writer.failed = [
-        SaveFailure(redactor.text(failure.what), redactor.text(failure.reason)) for failure in writer.failed
-    ]
-    writer.objects = [replace(kind, reason=redactor.text(kind.reason)) for kind in writer.objects]
 
 
 class _Nodes(Struct, frozen=True):
@@ -217,8 +181,6 @@ class _Saver(Struct):
     cluster: Cluster
     recorded: Cluster
     writer: ArchiveWriter
-    with_pod_logs: bool  # these can name deleted pods, which redaction would miss
-    log_error: KoError | None  # why the logs of the databases must not be saved
     cancel: Cancel = field(default_factory=Cancel)
     unresponsive: UnresponsiveNodes = field(default_factory=UnresponsiveNodes)
 
@@ -261,8 +223,7 @@ class _Saver(Struct):
     def _cluster_jobs(self, nodes: _Nodes) -> Iterator[_Job]:
         """Yield the other jobs that concern no single node."""
         yield from ((kind.plural, partial(self._save_objects, kind)) for kind in SAVED_KINDS)
-        if self.with_pod_logs:  # redaction would rename their fields
-            yield CRDS.plural, self._save_definitions
+        yield CRDS.plural, self._save_definitions
         yield from ((f"leader of {name}", partial(self.recorded.leader, name)) for name in DATABASES)
         yield "health", partial(self._save_health, nodes)
         yield "gateways", partial(record_gateways, self.recorded, self.cancel)
@@ -294,8 +255,7 @@ class _Saver(Struct):
         for tool, arguments in _NODE_TOOLS:
             yield self._tool_job((tool, node, *arguments))
         yield f"interfaces of {node}", partial(self._run_on_node, node, LIST_INTERFACES)
-        if self.with_pod_logs:
-            yield f"logs of {node}", partial(read_daemon_logs, self.recorded, node)
+        yield f"logs of {node}", partial(read_daemon_logs, self.recorded, node)
         yield f"groups of {node}", partial(self._run_on_node, node, DUMP_GROUPS)
         yield f"OpenFlow of {node}", partial(self._save_flows, node)
 
@@ -322,7 +282,7 @@ class _Saver(Struct):
     def _save_health(self, nodes: _Nodes) -> None:
         only = () if nodes.are_all else nodes.chosen
         health = collect_health(
-            self.recorded, all_nodes=nodes.are_all, nodes=only, logs=self.with_pod_logs, cancel=self.cancel
+            self.recorded, all_nodes=nodes.are_all, nodes=only, logs=True, cancel=self.cancel
         )
         for database, members in health.members.items():
             if unreached := describe_unreached(members):
@@ -336,8 +296,6 @@ class _Saver(Struct):
             self.writer.failed.append(SaveFailure(LATEST_CHANGES[name], replica.doubt))
 
     def _save_log(self, name: DatabaseName) -> None:
-        if self.log_error is not None:
-            raise self.log_error
         file = fetch_log(self.cluster, name, limit=inf, cancel=self.cancel)
         save_run(self.writer, file.pod, size_argv(name), io.BytesIO(b"%d\n" % file.size))
         save_run(self.writer, file.pod, content_argv(name), io.BytesIO(file.packed))
@@ -374,8 +332,7 @@ class _Saver(Struct):
     def _event_to_save(self, event: KubeObject) -> KubeObject:
         """Return an event without its message, except an error of Kube-OVN, or why a pod of it does not start."""
         message = self._message_to_save(event, event.message) if event.reason in POD_EVENT_REASONS else ""
-        if not message and (error := Event(event).webhook_error or Event(event).plugin_error):
-            message = error if self.with_pod_logs else with_known_words(error)
+        message = message or Event(event).webhook_error or Event(event).plugin_error
         return replace(without_secrets(event), message=message)
 
     def _pod_to_save(self, pod: KubeObject) -> KubeObject:
@@ -386,14 +343,14 @@ class _Saver(Struct):
             if key in _CONTAINER_STATUSES
         }
         saved = replace(_to_save(PODS, pod), status={**pod.status, **containers})
-        if self.with_pod_logs and (subnets := applied_subnets(pod)):  # these may no longer exist
+        if subnets := applied_subnets(pod):
             return _with_applied_record(saved, {"metadata": {"annotations": subnets}})
         return saved
 
     def _message_to_save(self, item: KubeObject, message: str) -> str:
         if item.namespace != self.cluster.namespace or not item.name.startswith(COMPONENT_NAMES):
             return ""
-        return message if self.with_pod_logs else with_known_words(message)
+        return message
 
     def _write_objects(self, kind: Resource, read: Callable[[_OnPage], Listing]) -> None:
         """Save a list page by page, since a large one would fill the memory."""

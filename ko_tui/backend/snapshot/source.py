@@ -128,7 +128,6 @@ class SnapshotSource:
             server=saved.server,
             user=saved.user,
             taken_at=saved.taken_at,
-            is_redacted=saved.redacted,
         )
 
     def database(self, name: DatabaseName) -> Database:

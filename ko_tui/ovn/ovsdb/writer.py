@@ -9,6 +9,7 @@ from itertools import islice
 import msgspec
 
 from ko_tui.ovn.ovsdb.database import Database
+from ko_tui.ovn.ovsdb.records import Magic
 
 _ROWS_PER_RECORD = 2000
 
@@ -19,7 +20,7 @@ def standalone_file(database: Database) -> list[bytes]:
     for name, table in database.tables.items():
         if len(table):
             rows += (b",", msgspec.json.encode(name), b":", table.json())
-    return [*_record([msgspec.json.encode(database.schema), b"\n"]), *_record([*rows, b"}\n"])]
+    return [*file_record([msgspec.json.encode(database.schema), b"\n"]), *file_record([*rows, b"}\n"])]
 
 
 def small_records(database: Database) -> Iterator[bytes]:
@@ -27,15 +28,16 @@ def small_records(database: Database) -> Iterator[bytes]:
 
     ovsdb-server would reject it, since a row can refer to one in a later record.
     """
-    yield from _record([msgspec.json.encode(database.schema), b"\n"])
+    yield from file_record([msgspec.json.encode(database.schema), b"\n"])
     for name, table in database.tables.items():
         uuids = iter(table)
         while rows := {uuid: msgspec.Raw(table.raw(uuid)) for uuid in islice(uuids, _ROWS_PER_RECORD)}:
-            yield from _record([msgspec.json.encode({name: rows}), b"\n"])
+            yield from file_record([msgspec.json.encode({name: rows}), b"\n"])
 
 
-def _record(body: Sequence[bytes]) -> list[bytes]:
+def file_record(body: Sequence[bytes], magic: Magic = "JSON") -> list[bytes]:
+    """Return the parts of a record: its header, then ``body``."""
     checksum = hashlib.sha1(usedforsecurity=False)
     for part in body:
         checksum.update(part)
-    return [f"OVSDB JSON {sum(map(len, body))} {checksum.hexdigest()}\n".encode(), *body]
+    return [f"OVSDB {magic} {sum(map(len, body))} {checksum.hexdigest()}\n".encode(), *body]

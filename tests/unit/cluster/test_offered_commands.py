@@ -2,41 +2,39 @@
 
 from __future__ import annotations
 
+import io
 import json
 import re
 import shlex
-from collections.abc import Iterator
 from pathlib import Path
-from typing import IO
 
 import pytest
 
 from ko_tui.backend.snapshot.archive import Archive, write_archive
-from ko_tui.backend.snapshot.redaction import Redactor
 from ko_tui.cli.entry import main
 from ko_tui.i18n import tr
+from ko_tui.ovn.ovsdb.records import records
+from ko_tui.ovn.ovsdb.writer import file_record
 from ko_tui.util.templates import fill
 from tests.saved import MODEL_FILE
 
 HOSTILE = "-a'; touch x; $(touch y) `z` \"b\\\n&END"
 
 
-class Renamed(Redactor):
-    """Gives a pod another name, in the databases and the objects."""
-
-    def text(self, text: str) -> str:
-        return re.sub(r'(?<=["/])tenant-b(?=\.vpc2|")', lambda _: json.dumps(HOSTILE)[1:-1], text)
-
-    def rewrite(self, name: str, content: IO[bytes]) -> Iterator[bytes]:
-        return iter([content.read()]) if name.startswith("exec/") else super().rewrite(name, content)
+def renamed(content: bytes) -> bytes:
+    """Return objects or a database in which a pod has another name."""
+    if content.startswith(b"OVSDB "):
+        bodies = (renamed(body) for _, body in records(io.BytesIO(content), "db"))
+        return b"".join(part for body in bodies for part in file_record([body]))
+    return re.sub(rb'(?<=["/])tenant-b(?=\.vpc2|")', lambda _: json.dumps(HOSTILE)[1:-1].encode(), content)
 
 
 def test_a_name_in_a_saved_cluster(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
     model, saved = Archive(Path(MODEL_FILE)), tmp_path / "renamed.kosnap"
-    with write_archive(saved, Renamed([]).rewrite) as writer:
+    with write_archive(saved) as writer:
         writer.objects, writer.runs = list(model.manifest.objects), list(model.manifest.runs)
         for name in model.manifest.members:
-            writer.add(name, model.read(name))
+            writer.add(name, model.read(name) if name.startswith("exec/") else renamed(model.read(name)))
         writer.finish(model.manifest)
     for language in ("en", "zh"):
         main(["--lang", language, "--snapshot", str(saved), "status"])

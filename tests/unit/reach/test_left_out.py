@@ -142,8 +142,8 @@ def test_a_pod_gets_no_tick_from_a_stale_copy(model: Session) -> None:
 def test_a_snapshot_keeps_the_doubt(model: Session, tmp_path: Path) -> None:
     put_in_doubt(model)
     path = tmp_path / "stale.kosnap"
-    with write_archive(path, None) as writer:
-        _Saver(model, model, writer, with_pod_logs=False, log_error=None)._save_database("sb")
+    with write_archive(path) as writer:
+        _Saver(model, model, writer)._save_database("sb")
         manifest = writer.finish(SnapshotManifest(FORMAT, "2026-01-01T00:00:00Z"))
     assert [failure.reason for failure in manifest.failed] == [DOUBT]
     saved = open_session(SessionOptions(snapshot=str(path)))

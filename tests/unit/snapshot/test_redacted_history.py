@@ -5,14 +5,14 @@ fixtures/history/record-deleted.sh recorded it.
 
 from __future__ import annotations
 
-import gzip
 import io
-import json
 from functools import cache
+from random import Random
 
 import pytest
 
-from ko_tui.backend.snapshot.redaction import Redactor, without_comments
+from ko_tui.backend.snapshot.redaction.databases import redact_database, without_comments
+from ko_tui.backend.snapshot.redaction.text import TextRedactor
 from ko_tui.ovn.explain.changes import find_changes
 from tests.unit.history.test_history import history, recorded, rewritten
 
@@ -26,8 +26,7 @@ PRIVATE = [
 
 @cache
 def redacted(log: bytes) -> bytes:
-    packed = Redactor([], key=b"fixed").rewrite("exec/1.out", io.BytesIO(gzip.compress(log)))
-    return gzip.decompress(b"".join(packed))
+    return b"".join(redact_database(TextRedactor(Random(1)), io.BytesIO(log), "log"))
 
 
 @pytest.mark.parametrize("word", PRIVATE)
@@ -63,12 +62,7 @@ def test_the_header_of_a_log_is_no_schema_when_it_begins_with_its_name() -> None
     ],
 )
 def test_comments_in_a_match_are_emptied(match: str, kept: str) -> None:
-    assert json.loads(without_comments(f'{{"match":{json.dumps(match)}}}')) == {"match": kept}
-
-
-def test_a_comment_in_the_acl_of_a_subnet_is_emptied() -> None:
-    subnet = json.dumps([{"spec": {"acls": [{"match": "ip4 /* mallory */"}]}}]).encode()
-    assert b"mallory" not in b"".join(Redactor([]).rewrite("objects/1.json", io.BytesIO(subnet)))
+    assert without_comments(match) == kept
 
 
 def test_the_multicast_groups_of_ovn_keep_their_names() -> None:
@@ -76,6 +70,9 @@ def test_the_multicast_groups_of_ovn_keep_their_names() -> None:
     assert "_MC_flood" in {row["name"] for row in groups.rows()}
 
 
-def test_a_uuid_within_a_name_stays_a_uuid() -> None:
-    uuid = "2c1b7a44-93d0-4be6-8a7e-6f0d1e5b9c22"
-    assert Redactor([], [f"uplink-{uuid}"]).text(uuid) == uuid
+def test_transactions_keep_their_time_and_program_but_not_their_arguments() -> None:
+    before, after = (history(log).transactions for log in (recorded("nb"), redacted(recorded("nb"))))
+    assert [transaction.time for transaction in before] == [transaction.time for transaction in after]
+    assert any("acl-add" in transaction.comment for transaction in before)
+    assert not any("acl-add" in transaction.comment for transaction in after)
+    assert any(transaction.comment.startswith("ovn-nbctl: ") for transaction in after)

@@ -18,17 +18,16 @@ MESSAGE = "failed hunter2"
 
 
 @pytest.mark.parametrize(
-    ("name", "namespace", "redact", "kept"),
+    ("name", "namespace", "kept"),
     [
-        ("kube-ovn-cni-a", "kube-system", False, MESSAGE),
-        ("kube-ovn-cni-a", "kube-system", True, "failed x"),
-        ("kube-ovn-cni-a", "shop", False, ""),
-        ("web", "kube-system", True, ""),
+        ("kube-ovn-cni-a", "kube-system", MESSAGE),
+        ("kube-ovn-cni-a", "shop", ""),
+        ("web", "kube-system", ""),
     ],
 )
-def test_messages_are_kept_only_for_kube_ovn(name: str, namespace: str, redact: bool, kept: str) -> None:
+def test_messages_are_kept_only_for_kube_ovn(name: str, namespace: str, kept: str) -> None:
     cluster = changed_model()
-    saver = _Saver(cluster, cluster, None, with_pod_logs=not redact, log_error=None)  # type: ignore[arg-type]
+    saver = _Saver(cluster, cluster, None)  # type: ignore[arg-type]
     ended = {"terminated": {"exitCode": 1, "message": MESSAGE}}
     statuses = [{"name": "c", "state": ended, "lastState": ended}]
     metadata = Metadata(name, namespace=namespace)
@@ -64,20 +63,19 @@ def test_the_bgp_password_of_a_nat_gateway_is_not_saved() -> None:
 )
 def test_an_event_of_any_object_keeps_only_an_error_of_kube_ovn(error: str, is_kept: bool) -> None:
     cluster = changed_model()
-    saver = _Saver(cluster, cluster, None, with_pod_logs=True, log_error=None)  # type: ignore[arg-type]
+    saver = _Saver(cluster, cluster, None)  # type: ignore[arg-type]
     event = KubeObject(
         Metadata("web", namespace="shop"), reason="FailedCreate", message=f"{MESSAGE}: {error}"
     )
     assert saver._event_to_save(event).message == error * is_kept
 
 
-@pytest.mark.parametrize("redact", [False, True])
-def test_a_pod_keeps_only_the_subnets_of_its_manifest(redact: bool) -> None:
+def test_a_pod_keeps_only_the_subnets_of_its_manifest() -> None:
     cluster = changed_model()
-    saver = _Saver(cluster, cluster, None, with_pod_logs=not redact, log_error=None)  # type: ignore[arg-type]
+    saver = _Saver(cluster, cluster, None)  # type: ignore[arg-type]
     subnets = {"ovn.kubernetes.io/logical_switch": "net1"}
     manifest = {"metadata": {"annotations": {**subnets, "token": "hunter2"}}, "spec": {"hostname": "hunter2"}}
     pod = KubeObject(Metadata("web", annotations={LAST_APPLIED: msgspec.json.encode(manifest).decode()}))
     saved = saver._pod_to_save(pod)
-    assert applied_subnets(saved) == ({} if redact else subnets)
+    assert applied_subnets(saved) == subnets
     assert b"hunter2" not in msgspec.json.encode(saved)

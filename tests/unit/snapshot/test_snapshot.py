@@ -2,12 +2,9 @@
 
 from __future__ import annotations
 
-import gzip
 import io
 import json
-import lzma
 import os
-import re
 import zipfile
 from pathlib import Path
 from typing import Any
@@ -20,14 +17,10 @@ from ko_tui.backend.operations.backup import backup
 from ko_tui.backend.operations.daemon_logs import read_daemon_logs
 from ko_tui.backend.session import Session
 from ko_tui.backend.snapshot.archive import FORMAT, Archive, SnapshotError, write_archive
-from ko_tui.backend.snapshot.redaction import Redactor
 from ko_tui.backend.snapshot.source import SnapshotSource, open_snapshot
 from ko_tui.backend.source import PODS, SERVICES, NotInSnapshotError
 from ko_tui.cli.entry import main
 from ko_tui.errors import KoError, UsageError
-from ko_tui.ovn.ovsdb.file import loads
-from ko_tui.ovn.ovsdb.history import read_history
-from ko_tui.ovn.simulate.simulator import Simulator
 from tests.saved import MODEL_FILE, ON_MODEL
 from tests.unit.ovn.test_simulate_recorded import member
 
@@ -39,7 +32,9 @@ def pod(name: str, app: str, namespace: str = "kube-system", **spec: Any) -> Kub
     metadata = Metadata(name=name, namespace=namespace, labels=labels, annotations={"a": "10.1.0.10"})
     containers = [{"name": app, "env": [{"name": "PASSWORD", "value": "hunter2"}]}]
     return KubeObject(
-        metadata, spec={"nodeName": "node-one", "containers": containers, **spec}, status={"phase": "Running"}
+        metadata,
+        spec={"nodeName": "node-acme", "containers": containers, **spec},
+        status={"phase": "Running"},
     )
 
 
@@ -163,98 +158,6 @@ def test_a_pipe_is_not_waited_for(tmp_path: Path) -> None:
     os.mkfifo(tmp_path / "pipe.kosnap")
     with pytest.raises(SnapshotError, match="is a pipe"):
         open_snapshot(tmp_path / "pipe.kosnap")
-
-
-# -- redaction --------------------------------------------------------------------------------------------------
-
-
-@pytest.mark.parametrize("word", ["router", "match", "tcp", "leader", "table", "external", "options", "name"])
-def test_an_object_that_is_called_like_a_word_of_ovn_does_no_harm(word: str) -> None:
-    redactor = Redactor([pod(word, "shop", "default")])
-    for text in (
-        '{"match":"tcp.dst == 80","external_ids":["map",[["router","x"]]]}',
-        "table=0, Role: leader",
-    ):
-        assert redactor.text(text) == text
-
-
-def test_names_of_ovn_itself_are_replaced_where_no_object_accounts_for_them() -> None:
-    redactor = Redactor(
-        [pod("web-1", "shop", "default")], ["web-1.shop", "acme_gw", "shop-uplink", "cluster-tcp-lb"]
-    )
-    made = redactor.text('"web-1.shop" "acme_gw" "shop-uplink" "cluster-tcp-lb" @web.1.shop_ip4')
-    assert not re.search("web|shop|acme|uplink", made)
-    assert "cluster-tcp-" in made
-    port = re.match(r'"(n\w+)\.(n\w+)"', made)
-    assert port is not None and f"@{port[1]}.{port[2]}_ip4" in made, "one name, whichever way it is written"
-
-
-@pytest.mark.parametrize(
-    ("text", "kept"),
-    [
-        ('"other_config":["map",[["n","a]]b"],["is-remote","true"]]]', '"other_config":["map",[["is-remote","true"]]]'),
-        ('"options":["map",[["psk","x"],["peer","b"]]]', '"options":["map",[["peer","b"]]]'),
-        ('"external_ids":["map",[["note","hunter2"],["vendor","kube-ovn"]]]',
-         '"external_ids":["map",[["vendor","kube-ovn"]]]'),
-        ('{"data":[["eth0",["map",[["pod_name","a"],["api","hunter2"]]]]],"headings":["name","external_ids"]}',
-         '{"data":[["eth0",["map",[["pod_name","a"]]]]],"headings":["name","external_ids"]}'),
-        ('"records":["map",[["a.example","127.0.0.1"]]]', '"records":["map",[["a.example","127.0.0.1"]]]'),
-        ("external_ids : {login=hunter2, ls=a}", "external_ids : {ls=a}"),
-        ('options: {csum="true", key=flow, psk="a, \\"b}", ttl=5}', 'options: {csum="true", key=flow, ttl=5}'),
-        ("other_config        : {vendor-note=swordfish}", "other_config        : {}"),
-    ],
-)  # fmt: skip
-def test_redaction_keeps_no_secret_and_no_setting_of_others(text: str, kept: str) -> None:
-    assert b"".join(Redactor([]).rewrite("exec/1.out", io.BytesIO(text.encode()))) == kept.encode()
-
-
-def test_redaction_keeps_only_annotations_that_ko_tui_uses() -> None:
-    ours = ("ovn.kubernetes.io/cidr", "net1.default.ovn.kubernetes.io/vlan_id", "k8s.v1.cni.cncf.io/networks")
-    notes = dict.fromkeys((*ours, "example.com/note", "vault.hashicorp.com/role", "a.kubernetes.io/x"), "v")
-    template = {"template": {"metadata": {"annotations": dict(notes)}}}
-    item = KubeObject(Metadata(name="web", annotations=notes), spec=template)
-    content = b"".join(Redactor([]).rewrite("objects/1.json", io.BytesIO(msgspec.json.encode([item]))))
-    (redacted,) = msgspec.json.decode(content, type=list[KubeObject])
-    assert set(redacted.annotations) == set(ours)
-    assert redacted.spec["template"]["metadata"]["annotations"].keys() == set(ours)
-
-
-def test_redacted_addresses_keep_their_subnets() -> None:
-    redactor = Redactor([], key=b"k")
-    text = redactor.text(
-        "10.16.0.9 10.16.0.10 10.16.0.0/16 10.17.0.1 224.0.0.1 fd00:10:16::b fd00:10:16::/64 fe80::1"
-    )
-    nine, ten, net, other, multicast, six, prefix, local = text.split()
-    assert nine.split(".")[:2] == ten.split(".")[:2] == net.split(".")[:2] != other.split(".")[:2]
-    assert net.endswith(".0.0/16")
-    assert (multicast, local) == ("224.0.0.1", "fe80::1")
-    assert six.startswith(prefix.removesuffix("::/64"))
-    assert nine != "10.16.0.9"
-    assert redactor.text("10.16.0.9") == nine
-    assert redactor.text("10.16.0.9/16") == f"{nine}/16"
-
-
-def test_redacting_a_recorded_database_keeps_it_a_database() -> None:
-    redactor = Redactor([pod("web-1", "web", "default")])
-    content = member("25.03.3", "ovnsb.db")
-    made = b"".join(redactor.rewrite("db/sb.db", io.BytesIO(content)))
-    before, after = loads(content, "a"), loads(made, "b")
-    assert {n: len(t) for n, t in before.tables.items()} == {n: len(t) for n, t in after.tables.items()}
-    assert b"web-1" not in made
-    Simulator(after)
-
-
-def test_redacting_the_log_of_a_database_keeps_its_history() -> None:
-    """What a person typed is left out: it may be anything."""
-    file = Path(__file__).parents[2] / "fixtures" / "history" / "nb.db.xz"
-    content = lzma.decompress(file.read_bytes())
-    redactor = Redactor([pod("web-0", "web", "default"), pod("np1", "np1", "prod")])
-    packed = b"".join(redactor.rewrite("exec/1.out", io.BytesIO(gzip.compress(content))))
-    made = gzip.decompress(packed)
-    before, after = (read_history(io.BytesIO(each), "nb") for each in (content, made))
-    assert [each.time for each in before.transactions] == [each.time for each in after.transactions]
-    assert b"web-0" in content and b"acl-add" in content and b"10.16.0.12" in content
-    assert not re.search(rb"web-0|acl-add|10\.16\.0\.12", made)
 
 
 def test_a_manifest_survives_encoding(tmp_path: Path) -> None:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 from contextlib import nullcontext
+from random import Random
 from typing import Any
 
 import msgspec
@@ -13,8 +14,7 @@ from ko_tui.backend.cluster.clock import cluster_now
 from ko_tui.backend.cluster.node_state import node_fault
 from ko_tui.backend.finding import Finding, Severity
 from ko_tui.backend.objects import KubeObject, Metadata
-from ko_tui.backend.snapshot.log_redaction import with_known_words
-from ko_tui.backend.snapshot.redaction import Redactor
+from ko_tui.backend.snapshot.redaction.text import TextRedactor
 from ko_tui.backend.source import EVENTS, ApiUnavailableError, ForbiddenError, Listing, PodRef, Resource
 from ko_tui.backend.status.components import component_pods, read_components
 from ko_tui.backend.status.failed_pods import MAX_PODS, read_failed_pods
@@ -153,22 +153,7 @@ def cause_of(log: str) -> str:
 @pytest.mark.parametrize(("name", "key"), CAUSES.items())
 def test_the_cause_in_a_recorded_log_is_found_also_after_redaction(name: str, key: str) -> None:
     assert cause_of(RECORDS[name]) == key
-    assert cause_of(with_known_words(RECORDS[name])) == key
-
-
-def test_redaction_keeps_no_unknown_word() -> None:
-    line = (
-        'E0112 07:00:30.000000 7 klog.go:10] "failed to get pod" err="payroll/ledger-0 at api.acme.test 名字"'
-    )
-    masked = with_known_words(line)
-    assert masked.startswith('E0112 07:00:30.000000 7 klog.go:10] "failed to get pod"')
-    assert not any(word in masked for word in ("payroll", "ledger", "acme", "名字"))
-
-
-@pytest.mark.parametrize("text", ["tcp:172.18.40.2:6642", "tcp:[172.18.40.2]:6642", "node ip-172-18-40-2"])
-def test_redaction_keeps_no_address_of_a_log(text: str) -> None:
-    redacted = Redactor([], key=b"fixed").text(with_known_words(text))
-    assert "18.40.2" not in redacted.replace("-", ".")
+    assert cause_of(TextRedactor(Random(1)).text(RECORDS[name])) == key
 
 
 def test_an_error_long_before_the_end_is_no_cause() -> None:

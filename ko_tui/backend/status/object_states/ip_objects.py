@@ -140,9 +140,9 @@ def counter_faults(objects: ObjectLists) -> Iterator[Finding]:
 def leak_faults(objects: ObjectLists) -> Iterator[Finding]:
     """Yield the subnets whose ranges of used addresses have many that no object has.
 
-    These ranges come from the controller's memory, and its counters from the objects. Redaction garbles a range.
+    These ranges come from the controller's memory, and its counters from the objects.
     """
-    if objects.cluster.info.is_redacted or not objects.has_all([*ADDRESS_FIELDS, "Pod"]):
+    if not objects.has_all([*ADDRESS_FIELDS, "Pod"]):
         return
     for subnet in accepted_subnets(objects):
         for version in (4, 6):
