@@ -19,6 +19,8 @@ from ko_tui.backend.snapshot.redaction.vocabulary import public_list
 from ko_tui.backend.status.failed_pods import POD_EVENT_REASONS
 from ko_tui.ovn.row_names import PolicyNames, gateway_group
 
+LIVE_ONLY = ("kube", "restore")  # packages that never read a snapshot
+
 
 def redactor_for(text: str = "", seed: int = 1) -> TextRedactor:
     redactor = TextRedactor(Random(seed))
@@ -165,9 +167,7 @@ def test_unknown_fields_annotations_and_comments_are_left_out() -> None:
 
 def test_the_fields_and_annotations_that_the_code_reads_are_public() -> None:
     modules = Path(ko_tui.backend.__file__).parent.rglob("*.py")
-    source = "".join(
-        path.read_text() for path in modules if path.parent.name != "kube"
-    )  # it reads credentials
+    source = "".join(path.read_text() for path in modules if path.parent.name not in LIVE_ONLY)
     fields = re.findall(r'(?:(?:spec|status)\.get\(|_field\([\w.]*(?:spec|status), )"(\w+)"', source)
     annotations = " ".join(re.findall(r'kubernetes\.io/([\w.-]+)"', source))
     assert len(set(fields)) > 100

@@ -6,7 +6,7 @@ share one (Xu, Fan, Ammar and Moon, "Prefix-Preserving IP Address Anonymization"
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+from collections.abc import Container, Iterable
 from ipaddress import ip_network
 from random import Random
 
@@ -70,18 +70,19 @@ class PrefixMap:
 
 
 class _MacHalves:
-    """A random permutation of 24-bit values that does not change the ``kept`` bits."""
+    """Gives each 24-bit value its own replacement, with the same ``kept`` bits and not among the ``reserved`` ones."""
 
-    def __init__(self, random: Random, kept: int = 0) -> None:
+    def __init__(self, random: Random, reserved: Container[int], kept: int = 0) -> None:
+        self._reserved = reserved
         self._random = random
         self._kept = kept
         self._replacements: dict[int, int] = {}
-        self._used = {0, *_PUBLIC_MAC_HEADS}
+        self._used: set[int] = set()
 
     def replace(self, half: int) -> int:
         while half not in self._replacements:
             candidate = self._random.getrandbits(24) & ~self._kept | half & self._kept
-            if candidate not in self._used:
+            if candidate not in self._used and candidate not in self._reserved:
                 self._used.add(candidate)
                 self._replacements[half] = candidate
         return self._replacements[half]
@@ -97,10 +98,10 @@ class AddressMap:
     def __init__(self, random: Random) -> None:
         self.ipv4 = PrefixMap(random, 32, range(24), _PUBLIC_IPV4)
         self.ipv6 = PrefixMap(random, 128, range(8, 104), _PUBLIC_IPV6)
-        self._heads = _MacHalves(random, _MAC_FLAGS)
-        self._tails = _MacHalves(random)
         self._mac_tails: set[int] = set()
         self._ipv6_tails: set[int] = set()
+        self._heads = _MacHalves(random, (0, _SOLICITED_NODE_MAC, *_PUBLIC_MAC_HEADS), _MAC_FLAGS)
+        self._tails = _MacHalves(random, self._mac_tails)
 
     def add_mac(self, address: int) -> None:
         """Record that the cluster has a MAC address."""

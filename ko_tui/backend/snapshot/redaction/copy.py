@@ -14,7 +14,7 @@ from typing import IO, BinaryIO, NamedTuple, cast
 import msgspec
 from msgspec.structs import replace
 
-from ko_tui.backend.cluster.databases import SCHEMA, database_path
+from ko_tui.backend.cluster.databases import DatabaseName, database_path
 from ko_tui.backend.database_log.files import content_argv, size_argv
 from ko_tui.backend.objects import KubeObject, Metadata
 from ko_tui.backend.progress import check_cancelled, counted
@@ -42,6 +42,7 @@ from ko_tui.ovn.ovsdb.database import DECODE_ERRORS
 from ko_tui.util.decoders import json_decoder
 
 NOT_RECORDED = "the reason is not recorded in a redacted snapshot"
+_DATABASES: tuple[DatabaseName, ...] = ("nb", "sb")
 _raw_objects = json_decoder(list[msgspec.Raw])
 _objects = json_decoder(list[KubeObject])
 
@@ -94,12 +95,12 @@ class _Copier:
         for kind in self._archive.manifest.objects:
             yield _Part(kind.member, partial(self._redact_objects, kind))
         redact_rows = partial(redact_database, self._redactor, name=self._archive.name)
-        for database in sorted(SCHEMA):
+        for database in _DATABASES:
             yield _Part(f"db/{database}.db", redact_rows)
             histories = (run for run in self._runs if run.argv == content_argv(database))
             yield from (_Part(run.out, redact_rows, is_compressed=True) for run in histories)
         for run in sorted(self._runs, key=lambda run: is_log(run.argv)):
-            if run.argv not in map(content_argv, SCHEMA):
+            if run.argv not in map(content_argv, _DATABASES):
                 yield _Part(run.out, partial(self._redact_lines, line_redactor(run.argv)))
             yield _Part(run.err, partial(self._redact_lines, TextRedactor.text))
 
@@ -197,7 +198,7 @@ def _prints_part_of_database(run: SavedRun) -> bool:
     """Return whether a command prints bytes of a database file that cannot be split into records."""
     return any(
         database_path(database) in run.argv and run.argv not in (size_argv(database), content_argv(database))
-        for database in SCHEMA
+        for database in _DATABASES
     )
 
 
