@@ -57,13 +57,14 @@ from contextlib import AbstractContextManager, contextmanager, nullcontext
 from typing import TYPE_CHECKING, Any, ClassVar, Generic, Literal, TextIO, TypeVar
 
 from msgspec import UNSET, Struct, to_builtins
+from msgspec.structs import replace
 
 from ko_tui import JSON_SCHEMA
 from ko_tui.backend.cluster.options import SessionOptions
 from ko_tui.backend.cluster.question import fresh_facts, question
-from ko_tui.backend.finding import PASSED, Finding
+from ko_tui.backend.finding import PASSED, Finding, Severity
 from ko_tui.backend.progress import step
-from ko_tui.backend.source import Cancel
+from ko_tui.backend.source import Cancel, SourceInfo
 from ko_tui.errors import KoError, NotConfirmed, PolicyRefusal, UsageError
 from ko_tui.i18n import N_, english, tr
 
@@ -283,6 +284,7 @@ def _struct_to_json(struct: Struct) -> dict[str, Any]:
     return {key: to_json(value) for key, value in values.items() if value is not UNSET}
 
 
+R = TypeVar("R", bound=Result)
 R_co = TypeVar("R_co", bound=Result, covariant=True)
 ClusterOption = Literal["--namespace", "--at", "--large", "--continue-in"]
 
@@ -370,7 +372,14 @@ class Query(Struct, Generic[R_co], frozen=True, kw_only=True):
         if cluster is None:
             raise TypeError(f"{type(self).__name__}.run() needs a cluster")
         with fresh_facts() if self.observes_changes else question():
-            return self.execute(cluster, cancel or Cancel(), frontend or Frontend())
+            result = self.execute(cluster, cancel or Cancel(), frontend or Frontend())
+        return with_file_warnings(result, cluster.info)
+
+
+def with_file_warnings(result: R, info: SourceInfo) -> R:
+    """Return a result with a finding for each warning about the database file that it comes from."""
+    findings = [Finding(Severity.WARNING, warning.key, warning.text) for warning in info.warnings]
+    return replace(result, findings=[*result.findings, *findings]) if findings else result
 
 
 def check_query(query: Query[Result], options: SessionOptions) -> None:

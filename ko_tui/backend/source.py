@@ -312,6 +312,14 @@ class ExecOptions(TypedDict, total=False):
     max_output: int
 
 
+class FileWarning(Struct, frozen=True):
+    """Why a database file may differ from what its cluster had. ``label`` is the short form, for the title line."""
+
+    key: str
+    label: str
+    text: str
+
+
 class SourceInfo(Struct, frozen=True):
     """The cluster and the user, for the title line and the audit log."""
 
@@ -322,7 +330,7 @@ class SourceInfo(Struct, frozen=True):
     user: str = ""
     namespace: str = ""  # that of the context, or "default"
     taken_at: str = ""  # ISO time of a snapshot
-    warning: str = ""  # why a saved cluster is incomplete
+    warnings: tuple[FileWarning, ...] = ()
 
 
 class Source(Protocol):

@@ -18,9 +18,9 @@ from ko_tui.util.memory import limit_heap
 
 @contextmanager
 def noting_gaps(cluster: Cluster, frontend: Frontend) -> Iterator[None]:
-    """Note before the block if a snapshot is incomplete, and after it if the inventory is."""
-    if cluster.info.warning:
-        frontend.note(cluster.info.warning)
+    """Note the warnings of a database file before the block, and an incomplete inventory after it."""
+    for warning in cluster.info.warnings:
+        frontend.note(warning.text)
     yield
     inventory = cluster.cache.peek("inventory") if cluster.live else None
     if inventory is not None and inventory.value.problems:

@@ -80,7 +80,7 @@ def confirm(effect: str, *, target: str, given: str = "") -> None:
 
     ``given`` is the value of ``--yes``, which replaces the question and must equal ``target``.
     """
-    detail(f"{tr('This will change the cluster:')}\n  {tr(effect)}")
+    detail("\n  ".join([tr("This will change the cluster:"), *tr(effect).split("\n")]))
     if given:
         if given != target:
             raise NotConfirmed(

@@ -99,7 +99,7 @@ class TitleLine:
         """Return a fact for each problem of the session, and show its full text once."""
         problems = (
             (session.runner.audit_problem, tr("not logged")),
-            (session.info.warning, tr("incomplete file")),
+            *((warning.text, warning.label) for warning in session.info.warnings),
         )
         facts: list[Piece] = []
         for problem, fact in problems:

@@ -2,11 +2,13 @@
 
 from __future__ import annotations
 
+import json
+import shutil
 import signal
 import subprocess
 import sys
 from collections.abc import Iterator
-from contextlib import nullcontext
+from contextlib import closing, nullcontext
 from pathlib import Path
 
 import pytest
@@ -16,6 +18,7 @@ from ko_tui.backend.guard.rbac import rbac_objects
 from ko_tui.backend.kube.client import open_live
 from ko_tui.backend.operations.backup import backup
 from ko_tui.backend.operations.restore.journal import STEPS, RestoreJournal, load
+from ko_tui.backend.operations.restore.plan import plan_restore
 from ko_tui.backend.operations.temporary.leftovers import find_leftovers
 from ko_tui.backend.session import Session, open_session
 from ko_tui.backend.status.collect import collect_health
@@ -26,6 +29,7 @@ from tests.lab.api.store import Entry
 from tests.lab.places import end, until
 from tests.lab.running import RunningLab
 from tests.lab.topology import NAMESPACE, NODES
+from tests.unit.restore_model import record, uuid
 
 pytestmark = pytest.mark.lab
 NB = "/etc/ovn/ovnnb_db.db"
@@ -162,7 +166,7 @@ def test_a_broken_database_is_restored_from_a_backup(
         assert (done.kept / f"{node.name}-ovnnb_db.db").read_bytes() == JUNK
         place = lab.cluster.central_place(index)
         assert place.path(f"{NB}.ko-{done.stamp}").read_bytes() == JUNK
-        assert not list(place.path("/etc/ovn").glob("ko-restore-*"))
+        assert not list(place.path("/etc/ovn").glob("*ko-restore-*"))
     assert str(done.kept) in said.out and f"*.ko-{done.stamp}" in said.out
     until(lambda: not own_pods(lab), "ko-tui's pods to go")
     assert main(words(lab, "--status")) == 0
@@ -200,16 +204,16 @@ def test_it_goes_on_after_sigkill_in_every_step(
         assert set(now.done) >= set(STEPS[:number])
         assert main(words(lab, "--status")) == 1
         assert "--resume" in capsys.readouterr().out
-        if step == "prepare":
+        if step == "set aside":
             session = opened(lab)
             first, second = collect_health(session, deep=False).findings[:2]
             assert (first.key, second.key) == ("restore.stopped", "central.stopped")
-            assert "'prepare'" in first.title and "--resume" in first.next_step
+            assert "'set aside'" in first.title and "--resume" in first.next_step
             with monkeypatch.context() as elsewhere:
                 elsewhere.setenv("XDG_STATE_HOME", str(state / "of-another-machine"))
                 assert "restore.under_way" in [f.key for f in collect_health(session, deep=False).findings]
             assert main(["explain", "--match", "ip4", "--check"]) == 0
-            assert "stopped at 'prepare'" in capsys.readouterr().err, "every command tells of it"
+            assert "stopped at 'set aside'" in capsys.readouterr().err, "every command tells of it"
             left = [found for found in find_leftovers(session) if found.operation == "restore"]
             session.close()
             assert len(left) == 1 and len(left[0].objects) == 3, (
@@ -266,3 +270,48 @@ def test_what_cannot_be_done_is_refused_before_anything_is_touched(
     )
     until(lambda: not own_pods(lab), "ko-tui's pods to go")
     assert lab.get("Deployment", "ovn-central", NAMESPACE)["spec"]["replicas"] == 3
+
+
+def test_file_that_ovsdb_rejects_leaves_central_running(lab: RunningLab, state: Path, tmp_path: Path) -> None:
+    file = saved(lab, tmp_path / "nb.backup")
+    dangling = {"Logical_Switch": {uuid(1): {"name": "dangling", "ports": ["uuid", uuid(2)]}}}
+    file.write_bytes(file.read_bytes() + record("JSON", dangling))
+    servers = [lab.cluster.member_pid(index, "nb") for index in range(3)]
+    assert main(words(lab, str(file))) == 3
+    assert journal(state).following == "prepare"
+    assert main(words(lab, "--abort")) == 0
+    assert [lab.cluster.member_pid(index, "nb") for index in range(3)] == servers
+
+
+def discard_write(lab: RunningLab, command: str, folder: Path) -> tuple[Path, Path]:
+    """Write without a quorum. Return the leader's file right after that, and after a new leader replaced the entry."""
+    cluster = lab.cluster
+    leader = cluster.leader("nb")
+    followers = [index for index in range(3) if index != leader]
+    place = cluster.central_place(leader)
+    end([cluster.member_pid(index, "nb") for index in followers])
+    assert place.run("ovn-nbctl", "--timeout=2", *command.split(), check=False).returncode
+    cluster.kill_raft_member(leader, "nb")
+    pending = Path(shutil.copy(place.path(NB), folder / "pending.db"))
+    for index in followers:
+        cluster.start_raft_member(index, "nb")
+    cluster.nbctl("ls-add", folder.name)
+    cluster.start_raft_member(leader, "nb")
+    until(lambda: folder.name.encode() in place.path(NB).read_bytes(), "the old leader to catch up")
+    return pending, Path(shutil.copy(place.path(NB), folder / "replaced.db"))
+
+
+@pytest.mark.parametrize("command", ["lsp-set-enabled server.default disabled", "lsp-del server.default"])
+def test_discarded_write_is_not_restored(
+    lab: RunningLab, state: Path, tmp_path: Path, capsys: pytest.CaptureFixture[str], command: str
+) -> None:
+    pending, replaced = discard_write(lab, command, tmp_path)
+    assert command.encode() in replaced.read_bytes()
+    assert main(words(lab, str(replaced))) == 0
+    assert lab.cluster.nbctl("lsp-get-enabled", "server.default").strip() == "enabled"
+    works(lab, f"after-{tmp_path.name}")
+    capsys.readouterr()
+    main(["--snapshot", str(pending), "changes", "--json"])
+    assert json.loads(capsys.readouterr().out)["changes"][0]["maybe_uncommitted"]
+    with closing(opened(lab)) as session:
+        assert "committed" in plan_restore(session, pending).effect

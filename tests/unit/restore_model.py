@@ -7,6 +7,8 @@ import hashlib
 import json
 
 from ko_tui.errors import ClusterError
+from ko_tui.ovn.ovsdb.database import Database
+from ko_tui.ovn.ovsdb.file import loads
 
 RAFT = "OVSDB CLUSTER"
 COLUMNS = {"columns": {"name": {"type": "string"}}}
@@ -111,12 +113,9 @@ class ModelCentral:
             self._node(node)[name] = content
         self._end(dying)
 
-    def to_standalone(self, node: str, name: str, new: str) -> None:
+    def compact(self, node: str, name: str) -> None:
         dying = self._ask()
-        count = self._node(node)[name].count(b'"eid"')
-        if new in self._node(node):
-            raise ClusterError(f"{new} is there")
-        self._node(node)[new] = standalone(count)
+        assert name in self._node(node)
         self._end(dying)
 
     def move(self, node: str, name: str, new: str) -> None:
@@ -170,12 +169,12 @@ class ModelCentral:
             for name in ("ovnnb_db.db", "ovnsb_db.db"):
                 each.setdefault(name, first.get(name, b"a new member"))
 
-    def wait_serving(self, members: int) -> dict[str, int]:
+    def wait_serving(self, members: int) -> Database:
         dying = self._ask()
         assert members == len(self.pods)
         content = next(iter(self.files.values()))["ovnnb_db.db"]
         self._end(dying)
-        return {"Logical_Switch": content.count(b'"switch'), "ACL": 0}
+        return loads(content.removeprefix(b"cluster of "), "served")
 
     def restart_ovs(self, mark: str) -> None:
         dying = self._ask()

@@ -116,13 +116,14 @@ def _read_member_file(
             tr("The log of {pod} is incomplete: {error}", pod=file.pod.name, error=error),
             tr("Run the command again."),
         ) from None
-    log = DatabaseLog(history, file.pod.name, unverified=not file.is_current, size=file.size)
+    # The copy of the database, live or saved, has only the committed entries too.
+    log = DatabaseLog(history.committed(), file.pod.name, unverified=not file.is_current, size=file.size)
     return log if cluster.live else _verified(cluster, database, log)
 
 
 def _prepend(snapshot: Cluster, cluster: Cluster, database: DatabaseName, history: History) -> History:
     """Return the history of an earlier snapshot, continued by ``history``. Raises NoHistory if they do not fit."""
-    older = read_database_log(snapshot, database, limit=inf).history
+    older = read_database_log(snapshot, database, limit=inf).history.committed()
     # The UUID of the one row in NB_Global or SB_Global identifies the database.
     roots = {uuid for part in (older, history) for uuid in part.at(1).table(f"{database.upper()}_Global")}
     if len(roots) > 1 or cluster_time(snapshot) > cluster_time(cluster):

@@ -156,7 +156,7 @@ class Drops(Query[DropsResult | Result], frozen=True):
 
     def _list_packets(self, cluster: Cluster, cancel: Cancel, frontend: Frontend) -> Result:
         plan = plan_sampling(cluster, self.node)
-        frontend.confirm(plan.effect.replace("\n", "\n  "), target=plan.target)
+        frontend.confirm(plan.effect, target=plan.target)
         endpoints = cluster.inventory().endpoints
         seconds = int(parse_duration(self.duration)) if self.duration else MAX_SECONDS
         listed = 0

@@ -108,7 +108,7 @@ def _check_ctl_operands(tool: str, command: str, operands: Sequence[str], write:
     for operand in operands:
         if operand.startswith("-") and not (write and _NEGATIVE_NUMBER.fullmatch(operand)):
             _refuse_late_option(tool, command, operand)
-    if command in _TABLE_COMMANDS and not (operands and re.fullmatch(tables.NAME, operands[0])):
+    if command in _TABLE_COMMANDS and not (operands and re.fullmatch(tables.CTL_TABLE, operands[0])):
         raise NeverAllowedError(tr("{tool} {command} needs the name of a table.", tool=tool, command=command))
     if command == "get" and any(operand.startswith("@") for operand in operands):
         raise RefusedError(tr("A name with @ is a row that another command creates."))

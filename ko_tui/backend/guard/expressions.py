@@ -87,7 +87,7 @@ def _with_operands(commands: Sequence[str]) -> list[str]:
     for command in commands:
         if command in _TABLE_COMMANDS:
             operand = r"[^\x1f@-][^\x1f]*" if command == "get" else _OPERAND
-            expressions.append(f"{_SEP}{command}{_SEP}{tables.NAME}({_SEP}{operand})*")
+            expressions.append(f"{_SEP}{command}{_SEP}{tables.CTL_TABLE}({_SEP}{operand})*")
     return expressions
 
 

@@ -31,6 +31,7 @@ def _read_options(table: str) -> dict[str, str | None]:
 
 # Patterns of operands.
 NAME: str = _ALLOWED["operands"]["name"]
+CTL_TABLE: str = _ALLOWED["operands"]["ctl_table"]
 BRIDGE: str = _ALLOWED["operands"]["bridge"]
 DATAPATH: str = _ALLOWED["operands"]["datapath"]
 INTERFACE: str = _ALLOWED["operands"]["interface"]

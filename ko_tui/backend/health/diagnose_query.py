@@ -56,6 +56,6 @@ class Diagnose(Query[ReportResult], frozen=True):
 
     def _run_with_objects(self, cluster: Cluster, cancel: Cancel, frontend: Frontend) -> Report:
         plan = plan_probe(cluster, self.scope, self.target)
-        frontend.confirm(plan.effect.replace("\n", "\n  "), target=plan.target)
+        frontend.confirm(plan.effect, target=plan.target)
         with frontend.interruptible(tr("stopping; removing the created objects")):
             return diagnose_with_probes(cluster, plan, on_text=frontend.note, cancel=cancel)

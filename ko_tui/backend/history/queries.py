@@ -40,6 +40,7 @@ class ChangeEntry(Struct, frozen=True):
     text: Sequence[str]  # one phrase for each difference
     commands: Sequence[str]  # of ovn-nbctl, if it was changed by hand
     writer: str
+    maybe_uncommitted: bool  # it follows the last commit in a database file, and may never have taken effect
     effect: NetworkComparison | UnsetType | None = UNSET
 
 
@@ -214,6 +215,7 @@ def _change_entry(change: ObjectChange, effect: NetworkComparison | UnsetType | 
         text=change.parts,
         commands=change.commands,
         writer=change.writer,
+        maybe_uncommitted=change.maybe_uncommitted,
         effect=effect,
     )
 

@@ -27,6 +27,7 @@ from ko_tui.backend.snapshot.archive import (
     SavedRun,
     SnapshotError,
 )
+from ko_tui.backend.snapshot.file_warnings import file_warnings
 from ko_tui.backend.source import (
     ExecOptions,
     ExecResult,
@@ -43,7 +44,7 @@ from ko_tui.errors import UsageError, reason_of
 from ko_tui.i18n import tr
 from ko_tui.ovn.ovsdb.database import DECODE_ERRORS, Database
 from ko_tui.ovn.ovsdb.file import DEMO, load, read
-from ko_tui.ovn.ovsdb.records import truncation_warning
+from ko_tui.ovn.ovsdb.query import normalize_name
 from ko_tui.util.decoders import json_decoder
 
 _LONG_NAMES = {"nb": "northbound", "sb": "southbound"}
@@ -87,10 +88,17 @@ def open_snapshot(path: str | Path) -> SnapshotSource:
     )
 
 
-def _without_neutral_options(argv: tuple[str, ...]) -> tuple[str, ...]:
-    """Return a command without the options that do not affect its output. --no-names is the default in a pipe."""
+def _normalize_argv(argv: tuple[str, ...]) -> tuple[str, ...]:
+    """Return a command with one spelling of its table, and without options that do not affect its output.
+
+    --no-names is the default in a pipe.
+    """
     ignored = ("--timeout=", "--read-only", "--dry-run", "--no-names")
-    return tuple(argument for argument in argv if not argument.startswith(ignored))
+    match [argument for argument in argv if not argument.startswith(ignored)]:
+        case ["ovs-vsctl", "list" | "find" | "get" as command, table, *operands]:
+            return "ovs-vsctl", command, normalize_name(table), *operands
+        case arguments:
+            return tuple(arguments)
 
 
 class SnapshotSource:
@@ -102,7 +110,7 @@ class SnapshotSource:
     def __init__(self, path: Path, archive: Archive | None) -> None:
         self.path = path
         self.archive = archive
-        self._missing_end = truncation_warning(path) if archive is None else ""
+        self._warnings = tuple(file_warnings(path)) if archive is None else ()
         self._lock = threading.RLock()
         self._databases: dict[str, Database] = {}
         # Kept as JSON, since decoded objects take several times as much memory.
@@ -114,13 +122,13 @@ class SnapshotSource:
             runs = [(PodRef(run.namespace, run.pod, run.container), run) for run in archive.manifest.runs]
             self._runs = {(pod, run.argv): run for pod, run in runs}
             for pod, run in runs:
-                self._runs.setdefault((pod, _without_neutral_options(run.argv)), run)
+                self._runs.setdefault((pod, _normalize_argv(run.argv)), run)
 
     @cached_property
     def info(self) -> SourceInfo:
         info = SourceInfo("snapshot", self.path.name, cluster=self.path.name, namespace="default")
         if self.archive is None:
-            return replace(info, warning=self._missing_end)
+            return replace(info, warnings=self._warnings)
         saved = self.archive.manifest
         return replace(
             info,
@@ -306,7 +314,7 @@ class SnapshotSource:
     def _saved_result(self, pod: PodRef, argv: tuple[str, ...]) -> ExecResult | None:
         if self.archive is None:
             return None
-        plain_argv = _without_neutral_options(argv)
+        plain_argv = _normalize_argv(argv)
         if run := self._runs.get((pod, argv)) or self._runs.get((pod, plain_argv)):
             return ExecResult(
                 self.archive.read(run.out), self.archive.read(run.err), run.exit_code, run.duration_ms
@@ -355,10 +363,12 @@ def _deliver(output: bytes, callback: OnBytes | None) -> bytes:
 
 def _find_records(listing: str, condition: str) -> str | None:
     """Return the output of ``ovs-vsctl find`` from that of ``list``; None unless the condition is COLUMN:KEY=VALUE."""
-    parts = re.fullmatch(r"(\w+):([\w-]+)=(.+)", condition)
+    parts = re.fullmatch(r"([\w-]+):([\w-]+)=(.+)", condition)
     if parts is None:
         return None
     column, key, value = parts.groups()
-    pattern = re.compile(rf'^{column} *: .*[{{ ]{re.escape(key)}="?{re.escape(value)}"?[,}}]', re.MULTILINE)
+    pattern = re.compile(
+        rf'^{normalize_name(column)} *: .*[{{ ]{re.escape(key)}="?{re.escape(value)}"?[,}}]', re.MULTILINE
+    )
     records = listing.rstrip("\n").split("\n\n")
     return "\n".join(f"{record}\n" for record in records if pattern.search(record))

@@ -57,6 +57,7 @@ class ObjectChange(Struct):
     writer: str = ""  # the program that changed the object in Kubernetes
     started: float = 0.0  # the time of the first transaction
     existence: int = 0  # positive if the object was created, negative if deleted; that is then its first part
+    maybe_uncommitted: bool = False  # see Transaction
 
     @property
     def by(self) -> list[str]:
@@ -64,6 +65,11 @@ class ObjectChange(Struct):
         if self.commands or not self.writer:
             return self.commands
         return [self.writer]
+
+    @property
+    def caveats(self) -> list[str]:
+        """The phrases to show with the change if it may not have taken effect."""
+        return [tr("may be uncommitted")] if self.maybe_uncommitted else []
 
 
 class PossibleCause(ObjectChange):
@@ -266,6 +272,7 @@ def _to_change(delta: Delta) -> ObjectChange:
         [*(change.describe() for change in delta.fact_changes()), *_deletion_note(delta)],
         started=first.time,
         existence=existence(delta.balance),
+        maybe_uncommitted=delta.maybe_uncommitted,
     )
 
 

@@ -46,7 +46,17 @@ class Delta(Struct):
         details = {fact: count for fact, count in self.details.items() if count}
         return summarize(self.balance) or summarize(details)
 
-    def hides(self, other: Delta) -> bool:
+    @property
+    def maybe_uncommitted(self) -> bool:
+        return self.transactions[-1].maybe_uncommitted
+
+    def can_merge(self, other: Delta) -> bool:
+        """Return whether a merge would hide neither an edit by hand, nor which part may be uncommitted."""
+        if self.maybe_uncommitted != other.maybe_uncommitted:
+            return False
+        return not self._hides(other) and not other._hides(self)
+
+    def _hides(self, other: Delta) -> bool:
         """Return whether an edit by hand would not be listed if it were merged with this delta."""
         is_by_hand = any(transaction.comment.startswith(NBCTL) for transaction in other.transactions)
         return is_by_hand and not existence(self.balance) and self._rank() > other._rank()
@@ -101,7 +111,7 @@ class _Run(Struct):
         self.steps.append(step)
 
     def is_continued_by(self, step: Delta) -> bool:
-        if self.total.hides(step) or step.hides(self.total):
+        if not self.total.can_merge(step):
             return False
         seconds = UNFINISHED_SECONDS if _lacks_rules(self.total) else MERGE_SECONDS
         return bool(self.total.balance) and _gap(self.total, step) <= seconds and not step.undoes(self.total)
@@ -138,7 +148,7 @@ def _join_continuations(deltas: Sequence[Delta]) -> Iterator[Delta]:
 
 
 def _continues(earlier: Delta, later: Delta) -> bool:
-    if _reverses(later, earlier) or earlier.hides(later) or later.hides(earlier):
+    if _reverses(later, earlier) or not earlier.can_merge(later):
         return False
     is_by_controller = not any(transaction.comment for transaction in later.transactions)
     if (

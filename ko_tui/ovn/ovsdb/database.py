@@ -101,6 +101,15 @@ class Table:
         difference._rows = {uuid: row for uuid, row in unshared if row != other_row(uuid)}
         return difference
 
+    def differing_rows(self, other: Table) -> set[str]:
+        """Return the UUIDs of the rows that only one table has, or whose values differ. Notation does not count."""
+        candidates = {*self.without(other), *other.without(self)}
+        return {uuid for uuid in candidates if self._unordered(uuid) != other._unordered(uuid)}
+
+    def _unordered(self, uuid: str) -> Row:
+        row = self.get(uuid) or {}
+        return {name: set(value) if isinstance(value, tuple) else value for name, value in row.items()}
+
     def structs(self, row_type: type[T]) -> Iterator[tuple[str, T]]:
         """Yield the UUID and contents of every row, decoded as a msgspec type in file notation."""
         decode = json_decoder(row_type).decode
@@ -205,6 +214,14 @@ class Database:
         """Return a table; an empty one when this release's schema does not have it."""
         table = self.tables.get(name)
         return Table(name, {}) if table is None else table
+
+    def differences(self, other: Database) -> dict[str, int]:
+        """Return the number of differing rows by table; empty if both databases have the same contents."""
+        return {
+            name: len(uuids)
+            for name in sorted({*self.tables, *other.tables})
+            if (uuids := self.table(name).differing_rows(other.table(name)))
+        }
 
     def after(self, transactions: Iterable[msgspec.Raw], only: Sequence[str] = ()) -> Database:
         """Return the database after the transactions. Unchanged tables are shared.

@@ -1,4 +1,8 @@
-"""Load OVSDB database files, standalone and clustered. Sources: ovsdb(5), ovsdb/file.c, ovsdb/raft-private.c."""
+"""Load OVSDB database files, standalone and clustered. Sources: ovsdb(5), ovsdb/file.c, ovsdb/raft-private.c.
+
+A clustered file is read as its server would serve it after winning an election: without the entries that a later leader
+replaced, and with those after the last ``commit_index``. The file does not show whether a quorum received the latter.
+"""
 
 from __future__ import annotations
 
@@ -80,18 +84,34 @@ def read_log(stream: BinaryIO, name: str) -> tuple[Database, list[LogEntry]]:
         return empty, [entry for entry in entries[start:] if entry.data != NULL]
 
 
+def count_maybe_uncommitted(path: Path) -> int:
+    """Return the number of transactions after the last commit in a file. Raises DatabaseFileError and OSError."""
+    with path.open("rb") as stream:
+        if not stream.peek().startswith(b"OVSDB CLUSTER "):
+            return 0
+        _, entries = read_log(stream, path.name)
+    return sum(entry.maybe_uncommitted for entry in entries)
+
+
 def _read_entries(stream: BinaryIO, name: str) -> tuple[Any, list[LogEntry]]:
     """Return the schema of a standalone file (None for a clustered one) and all log entries."""
     schema: Any = None
     entries: list[LogEntry] = []
+    commit_index = 0
     for number, (magic, body) in enumerate(records(stream, name)):
         if magic == "CLUSTER":
-            _add_raft_record(body, entries, is_first=number == 0)
+            record = RAW_OBJECT.decode(body)
+            _add_raft_record(record, entries, is_first=number == 0)
+            committed = record.get("prev_index" if number == 0 else "commit_index", b"0")
+            commit_index = max(commit_index, int(bytes(committed)))
         elif schema is None:
             schema = msgspec.json.decode(body)
         else:
             entries.append(LogEntry(number, None, msgspec.Raw(body)))
-    return schema, entries
+            commit_index = number
+    return schema, [
+        entry._replace(maybe_uncommitted=True) if entry.number > commit_index else entry for entry in entries
+    ]
 
 
 @contextmanager
@@ -111,14 +131,14 @@ class LogEntry(NamedTuple):
     number: int
     schema: Any
     data: msgspec.Raw
+    maybe_uncommitted: bool = False
 
 
-def _add_raft_record(body: bytes, entries: list[LogEntry], *, is_first: bool) -> None:
+def _add_raft_record(record: dict[str, msgspec.Raw], entries: list[LogEntry], *, is_first: bool) -> None:
     """Append the entry of a Raft record, if it has one.
 
     A repeated index means that the log was truncated: the entries from that index on are removed.
     """
-    record = RAW_OBJECT.decode(body)
     number = record.get("prev_index" if is_first else "index")
     if number is None:
         return  # a vote, a new leader or a commit

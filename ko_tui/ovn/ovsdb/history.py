@@ -30,17 +30,19 @@ _METADATA = json_decoder(_Metadata)
 
 
 class Transaction(Struct, frozen=True):
-    """A committed transaction.
+    """A transaction of a log.
 
     ``number`` is its index in the Raft log, the same on all members, or its position in a standalone file. ``time`` is
     in seconds since the epoch by the committing server's clock, 0 if unknown. ``comment`` is from the client:
     ovn-nbctl writes its command line, ovn-northd its name, kube-ovn-controller nothing.
+    ``maybe_uncommitted`` is set after the last commit that the file records: the cluster may have discarded it.
     """
 
     number: int
     time: float
     comment: str
     data: msgspec.Raw
+    maybe_uncommitted: bool = False
 
     def rows(self, only: Sequence[str] = ()) -> Iterator[tuple[str, str, msgspec.Raw]]:
         """Yield the table, UUID and raw change of each changed row, in all tables or ``only`` these."""
@@ -61,6 +63,11 @@ class History(Struct, frozen=True, dict=True):
     def at(self, count: int | None = None) -> Database:
         """Return the database after the first ``count`` transactions, or after all."""
         return self.begin.after(transaction.data for transaction in self.transactions[:count])
+
+    def committed(self) -> History:
+        """Return the history without the transactions that may be uncommitted."""
+        kept = [transaction for transaction in self.transactions if not transaction.maybe_uncommitted]
+        return replace(self, transactions=kept)
 
     def count_until(self, time: float) -> int:
         """Return the number of transactions before the first that is newer than ``time``."""
@@ -121,12 +128,12 @@ def read_history(stream: BinaryIO, name: str) -> History:
     """Read the history of a database file. Raises DatabaseFileError."""
     empty, entries = read_log(stream, name)
     transactions: list[Transaction] = []
-    for number, _, data in entries:
+    for number, _, data, maybe_uncommitted in entries:
         metadata = _METADATA.decode(data)
         time = metadata.date / 1000 if metadata.date > _MILLISECONDS else float(metadata.date)
         if transactions and not time:  # a conversion has no time of its own
             time = transactions[-1].time
-        transactions.append(Transaction(number, time, metadata.comment, data))
+        transactions.append(Transaction(number, time, metadata.comment, data, maybe_uncommitted))
     since = next((transaction.time for transaction in transactions if transaction.time), 0.0)
     return History(empty.after(transaction.data for transaction in transactions[:1]), since, transactions[1:])
 
@@ -145,7 +152,4 @@ def _difference(old: Database, new: Database) -> dict[str, Any]:
 
 def _changed_rows(old: Table, new: Table) -> dict[str, msgspec.Raw]:
     """Return the new contents of the rows that differ, with null for deleted rows."""
-    differing = {*old.without(new), *new.without(old)}
-    return {
-        uuid: msgspec.Raw(new.raw(uuid) or b"null") for uuid in differing if old.get(uuid) != new.get(uuid)
-    }
+    return {uuid: msgspec.Raw(new.raw(uuid) or b"null") for uuid in old.differing_rows(new)}

@@ -103,15 +103,16 @@ def match_name(name: str, candidates: Iterable[str]) -> list[str]:
     candidates = list(candidates)
     if name in candidates:
         return [name]
-    normalized = _normalize(name)
-    if equal := [candidate for candidate in candidates if _normalize(candidate) == normalized]:
+    normalized = normalize_name(name)
+    if equal := [candidate for candidate in candidates if normalize_name(candidate) == normalized]:
         return equal
     return sorted(
-        candidate for candidate in candidates if name and _normalize(candidate).startswith(normalized)
+        candidate for candidate in candidates if name and normalize_name(candidate).startswith(normalized)
     )
 
 
-def _normalize(name: str) -> str:
+def normalize_name(name: str) -> str:
+    """Return the name of a table or column as the ctl tools compare it (lib/db-ctl-base.c)."""
     return name.lower().replace("-", "_")
 
 

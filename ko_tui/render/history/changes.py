@@ -34,7 +34,13 @@ def render_changes(result: ChangesResult, query: Changes, page: Page) -> list[Li
 def detail_lines(change: ObjectChange, now: float) -> list[Line]:
     """Return a change in full."""
     time_and_object = change_line(change, now)[:2]
-    return [time_and_object, *text_lines(*change.parts), *text_lines(*change.by, tone="dim"), BLANK]
+    return [
+        time_and_object,
+        *text_lines(*change.caveats, tone="warn"),
+        *text_lines(*change.parts),
+        *text_lines(*change.by, tone="dim"),
+        BLANK,
+    ]
 
 
 def effect_lines(effect: NetworkComparison | None) -> list[Line]:

@@ -33,6 +33,7 @@ def change_line(change: ObjectChange, now: float) -> Line:
         (f"{moment_text(change.time, now)}  {number}", "dim"),
         (one_line(f"{change.object.kind} {change.object.path}".strip()), "name"),
         (one_line(_predicate(change)), ""),
+        *((f" ({caveat})", "warn") for caveat in change.caveats),
         *((f"  [{shortened(one_line(author))}]", author_tone) for author in change.by),
     ]
 

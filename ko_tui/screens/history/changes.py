@@ -89,7 +89,9 @@ class ChangesScreen(DetailsScreen["ObjectChange"]):
                 44,
                 middle=True,
             ),
-            Column(N_("CHANGE"), lambda row: join("; ", row.parts), "", 20, 120, is_answer=True),
+            Column(
+                N_("CHANGE"), lambda row: join("; ", row.caveats + row.parts), "", 20, 120, is_answer=True
+            ),
             Column(N_("BY"), lambda row: "; ".join(row.by).replace("ovn-nbctl ", ""), "dim", 8, 40, rank=6),
         ]
         return self.panes(TimeLine(*columns), SidePane(id="details", title=tr("Effect")), HEADING)

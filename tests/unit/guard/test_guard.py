@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 import shlex
 from pathlib import Path
 
@@ -14,7 +15,7 @@ from ko_tui.backend.follow.kernel_counters import READ_COUNTERS
 from ko_tui.backend.guard import tables
 from ko_tui.backend.guard.check import check, check_argv, guard_for
 from ko_tui.backend.guard.checkers import CHECKERS
-from ko_tui.backend.guard.modes import ALLOW_WRITE, STRICT
+from ko_tui.backend.guard.modes import ALLOW_WRITE, READ_ONLY, STRICT
 from ko_tui.backend.guard.tables import DROPPING, FIXED, find_fixed
 from ko_tui.errors import PolicyRefusal
 
@@ -440,3 +441,13 @@ def test_no_argv_breaks_the_policy(tool: str, words: list[str]) -> None:
 def test_a_refusal_for_every_mode_is_not_lifted_by_allow_write() -> None:
     decision = check("ovsdb-tool", ["db-name", "not-a-database"], mode=ALLOW_WRITE)
     assert not decision.allowed
+
+
+def test_spelling_of_tables_and_columns_changes_no_decision() -> None:
+    for tool, *arguments in (*ALLOWED, *REFUSED):
+        if tool not in tables.CTL:
+            continue
+        respelled = [re.sub(r"(?<=[a-zA-Z])_(?=[A-Z]|ids|vSwitch)", "-", word) for word in arguments]
+        for mode in (STRICT, READ_ONLY, ALLOW_WRITE):
+            before, after = check(tool, arguments, mode=mode), check(tool, respelled, mode=mode)
+            assert (after.allowed, after.writes) == (before.allowed, before.writes), respelled

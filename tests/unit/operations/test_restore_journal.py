@@ -38,7 +38,7 @@ journals = st.builds(
     RestoreJournal,
     path=st.just(""), context=st.text(max_size=20), server=st.text(max_size=20), stamp=st.text(max_size=14),
     namespace=st.text(max_size=10), replicas=st.integers(0, 5), members=members, source=st.text(max_size=10),
-    given=st.text(max_size=10), rows=st.dictionaries(st.text(max_size=5), st.integers(0, 9), max_size=3),
+    given=st.text(max_size=10),
     events=st.lists(events, max_size=12),
     ended=st.sampled_from(["", "restored", "put back"]),
 )  # fmt: skip

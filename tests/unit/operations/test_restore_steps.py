@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import copy
 import os
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from pathlib import Path
 
 import pytest
@@ -13,7 +13,8 @@ from ko_tui.backend.operations.restore.journal import STEPS, CentralNode, Restor
 from ko_tui.backend.operations.restore.member_files import DATABASE_FILES
 from ko_tui.backend.operations.restore.steps import Restore, RestoreStoppedError
 from ko_tui.errors import ClusterError, UsageError
-from tests.unit.restore_model import Killed, ModelCentral, member, standalone
+from ko_tui.ovn.ovsdb.file import loads
+from tests.unit.restore_model import Killed, ModelCentral, member, record, standalone, uuid
 
 NODES = ("one", "two", "three")
 BROKEN = b"inconsistent data"
@@ -79,7 +80,8 @@ def again(journal: RestoreJournal) -> RestoreJournal:
 def restored(case: Case, central: ModelCentral, journal: RestoreJournal) -> None:
     assert journal.ended == "restored" and journal.done == list(STEPS)
     assert central.replicas == 3 and len(central.pods) == 3 and not central.hands_made
-    assert central.files["one"]["ovnnb_db.db"] == b"cluster of " + standalone(case.rows)
+    served = loads(central.files["one"]["ovnnb_db.db"].removeprefix(b"cluster of "), "served")
+    assert served.find("Logical_Switch") == loads(standalone(case.rows), "expected").find("Logical_Switch")
     for node, before in case.files.items():
         after = central.files[node]
         for name, content in before.items():
@@ -242,17 +244,36 @@ def test_servers_that_somebody_started_are_stopped_again_before_files_are_moved(
     restored(CASES[0], central, again(journal))
 
 
-def test_a_conversion_that_loses_rows_is_not_restored(tmp_path: Path) -> None:
+def test_changed_value_is_found_before_central_stops(tmp_path: Path) -> None:
     central, journal = begin(CASES[2], tmp_path)
 
-    def losing(node: str, name: str, new: str) -> None:
-        central.files[node][new] = standalone(6)
+    def rename_switch(node: str, name: str) -> None:
+        central.files[node][name] += record("JSON", {"Logical_Switch": {uuid(0): {"name": "other"}}})
 
-    central.to_standalone = losing  # type: ignore[method-assign]
-    with pytest.raises(RestoreStoppedError, match="differs from its source"):
+    central.compact = rename_switch  # type: ignore[method-assign]
+    with pytest.raises(RestoreStoppedError, match="Logical_Switch 1"):
         run(central, journal)
+    assert central.replicas == 3
     run(central, again(journal), undo=True)
     undone(CASES[2], central, again(journal))
+
+
+def test_writes_between_prepare_and_stop_are_restored(tmp_path: Path) -> None:
+    central, journal = begin(CASES[2], tmp_path)
+    die_in("stop", central, journal)
+    central.files["one"]["ovnnb_db.db"] = member(9)
+    run(central, again(journal))
+    assert len(central.wait_serving(3).table("Logical_Switch")) == 9
+
+
+def test_verify_fails_on_other_rows_of_the_same_number(tmp_path: Path) -> None:
+    central, journal = begin(replace(CASES[0], given=1), tmp_path)
+    die_in("verify", central, journal)
+    other = record("JSON", {"Logical_Switch": {uuid(99): {"name": "switch0"}}})
+    central.files["one"]["ovnnb_db.db"] = standalone(0) + other
+    with pytest.raises(RestoreStoppedError):
+        run(central, again(journal))
+    assert again(journal).following == "verify"
 
 
 def test_a_file_that_is_cut_on_its_way_is_not_restored(tmp_path: Path) -> None:

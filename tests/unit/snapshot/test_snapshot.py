@@ -196,3 +196,11 @@ def test_the_model_shows_why_a_port_has_no_node(capfd: pytest.CaptureFixture[str
     session.close()
     released = next(line for line in logs["ovn-controller"] if "Releasing lport tenant-b.vpc2" in line.text)
     assert released.formatted().startswith("01:07:41 "), "when it happened, not when the runtime read it"
+
+
+def test_saved_vsctl_accepts_hyphens_in_names(capsys: pytest.CaptureFixture[str]) -> None:
+    vsctl = ["--demo", "vsctl", "kube-ovn-worker2"]
+    assert main([*vsctl, "list", "open-vswitch"]) == 0
+    assert "ovn-encap-ip" in capsys.readouterr().out
+    assert main([*vsctl, "find", "interface", "external-ids:iface-id=node-kube-ovn-worker2"]) == 0
+    assert "ovn0" in capsys.readouterr().out

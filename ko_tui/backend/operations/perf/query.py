@@ -74,7 +74,7 @@ class Perf(Query[PerfOutcome], frozen=True):
             seconds=self.seconds,
             kill_leaders=self.kill_leaders,
         )
-        frontend.confirm(plan.effect.replace("\n", "\n  "), target=plan.target)
+        frontend.confirm(plan.effect, target=plan.target)
         with frontend.interruptible(tr("stopping; removing the created objects")):
             on_row = partial(_note_row, frontend)
             run = run_perf(cluster, plan, on_text=frontend.note, on_row=on_row, cancel=cancel)

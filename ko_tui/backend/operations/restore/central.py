@@ -31,6 +31,7 @@ from ko_tui.backend.source import DAEMONSETS, DEPLOYMENTS, PODS, Cancel, JsonObj
 from ko_tui.backend.views import Pod
 from ko_tui.errors import ClusterError, UsageError
 from ko_tui.i18n import tr
+from ko_tui.ovn.ovsdb.database import Database
 
 DATABASE_DIRECTORY = "/etc/ovn"
 LIFE_SECONDS = 3600
@@ -90,15 +91,9 @@ class Central:
         )
         self._run(node, "dd", f"of={DATABASE_DIRECTORY}/{name}", *options, stdin=content)
 
-    def to_standalone(self, node: str, name: str, new: str) -> None:
-        """Convert the clustered file ``name`` to the standalone file ``new``."""
-        self._run(
-            node,
-            "ovsdb-tool",
-            "cluster-to-standalone",
-            f"{DATABASE_DIRECTORY}/{new}",
-            f"{DATABASE_DIRECTORY}/{name}",
-        )
+    def compact(self, node: str, name: str) -> None:
+        """Have ovsdb-tool read a standalone file and write it again. It checks types, references and indexes."""
+        self._run(node, "ovsdb-tool", "compact", f"{DATABASE_DIRECTORY}/{name}")
 
     def move(self, node: str, name: str, new: str) -> None:
         """Rename a file. Raises a ClusterError if ``new`` exists."""
@@ -194,21 +189,18 @@ class Central:
     def wait_started(self, replicas: int) -> None:
         self._waiter.rollout(DEPLOYMENTS, CENTRAL, replicas)
 
-    def wait_serving(self, members: int) -> dict[str, int]:
+    def wait_serving(self, members: int) -> Database:
         """Wait until both databases have a leader and all members, and ovn-northd has filled the southbound database.
 
-        Returns the number of rows by northbound table.
+        Returns the northbound database that the cluster serves.
         """
-        counts: dict[str, int] = {}
 
         def pending() -> str:
             self.cluster.cache.forget()
             for database in ("nb", "sb"):
                 if text := self._missing_members(database, members):
                     return text
-            for table in ("Logical_Switch", "Logical_Router", "Logical_Switch_Port", "ACL", "Load_Balancer"):
-                counts[table] = self._count_rows("nb", table)
-            expected = counts["Logical_Switch"] + counts["Logical_Router"]
+            expected = self._count_rows("nb", "Logical_Switch") + self._count_rows("nb", "Logical_Router")
             datapaths = self._count_rows("sb", "Datapath_Binding")
             if datapaths >= expected:
                 return ""
@@ -219,7 +211,7 @@ class Central:
             )
 
         self._wait(pending)
-        return counts
+        return self.cluster.database("nb", cancel=self._cancel, max_age=0.0)
 
     def _missing_members(self, database: DatabaseName, members: int) -> str:
         states = probe_members(self.cluster, database)

@@ -20,7 +20,7 @@ from ko_tui.util.escaping import utc_time
 from ko_tui.util.files import locked, replace_file, state_path, writable
 
 HELPER_APP = "ko-tui-restore"  # the label of the pods that a restore creates
-STEPS = ("reach", "keep", "stop", "prepare", "set aside", "place", "start", "verify", "restart ovs")
+STEPS = ("reach", "keep", "prepare", "stop", "set aside", "place", "start", "verify", "restart ovs")
 PUT_BACK = "put back"
 StepState = Literal["begun", "done", "failed"]
 
@@ -46,7 +46,7 @@ class RestoreJournal(msgspec.Struct):
     """One restore. ``members`` are in the order of NODE_IPS: the first creates the new cluster, the others join it.
 
     The data comes from the local file ``given``, or else from the node ``source``. ``file`` is the name of the prepared
-    database on the first node; ``sha256`` and ``rows`` (by table) are used to verify it.
+    database on the first node, and ``sha256`` its digest.
     """
 
     path: str
@@ -60,7 +60,6 @@ class RestoreJournal(msgspec.Struct):
     given: str = ""
     file: str = ""
     sha256: str = ""
-    rows: dict[str, int] = {}
     events: list[StepEvent] = []
     ended: Literal["", "restored", "put back"] = ""
 

@@ -10,8 +10,9 @@ import msgspec
 from msgspec import Struct, field
 from msgspec.structs import replace
 
-from ko_tui.i18n import tr
-from ko_tui.ovn.ovsdb.file import loads
+from ko_tui.i18n import plural, tr
+from ko_tui.ovn.ovsdb.database import Database
+from ko_tui.ovn.ovsdb.file import loads, read_log
 from ko_tui.ovn.ovsdb.records import DatabaseFileError, records
 from ko_tui.util.decoders import json_decoder
 
@@ -26,7 +27,8 @@ class MemberFile(Struct, frozen=True):
     """A database file of ``size`` bytes. The first ``good`` bytes are valid, and hold ``rows`` rows by table.
 
     ``term`` and ``index`` are those of its last Raft entry: a higher pair means more recent data. ``problem`` is why
-    the rest of the file, or all of it, cannot be read.
+    the rest of the file, or all of it, cannot be read. ``maybe_uncommitted`` counts the transactions after its last
+    commit. They are restored, as an election of this member would commit them: a client may have been told of success.
     """
 
     node: str
@@ -37,6 +39,7 @@ class MemberFile(Struct, frozen=True):
     index: int = 0
     rows: dict[str, int] = field(default_factory=dict)
     problem: str = ""
+    maybe_uncommitted: int = 0
 
     @property
     def whole(self) -> bool:
@@ -60,6 +63,19 @@ class MemberFile(Struct, frozen=True):
             "{node}: {where}{total} rows{lost}", node=self.node, where=position, total=total, lost=damage
         )
 
+    @property
+    def warnings(self) -> list[str]:
+        """What the user must know before this file is restored."""
+        if not self.maybe_uncommitted:
+            return []
+        return [
+            plural(
+                self.maybe_uncommitted,
+                "The file's last transaction is restored too, but may never have been committed.",
+                "The file's last {count:,} transactions are restored too, but may never have been committed.",
+            )
+        ]
+
 
 class _RaftRecord(Struct):
     """The position of a record in the Raft log. The first record has that of the snapshot before it (ovsdb(5))."""
@@ -77,7 +93,17 @@ def examine(node: str, content: bytes, database: str) -> MemberFile:
         rows = _count_rows(file, content, database)
     except DatabaseFileError as error:
         return MemberFile(node, "unusable", len(content), problem=error.what)
-    return replace(file, rows=rows)
+    _, entries = read_log(io.BytesIO(content[: file.good]), node)
+    return replace(file, rows=rows, maybe_uncommitted=sum(entry.maybe_uncommitted for entry in entries))
+
+
+def restorable_data(file: MemberFile, content: bytes) -> Database:
+    """Return the database in the valid part of an examined file. Raises DatabaseFileError.
+
+    ``ovsdb-tool cluster-to-standalone`` cannot do this: it also applies the entries that a later leader replaced
+    (Open vSwitch 3.1 to 4.0).
+    """
+    return loads(content[: file.good], file.node)
 
 
 def _scan_records(node: str, content: bytes) -> MemberFile:
@@ -126,4 +152,6 @@ def _count_rows(file: MemberFile, content: bytes, database: str) -> dict[str, in
 def most_recent(files: Sequence[MemberFile]) -> MemberFile | None:
     """Return the clustered file with the latest data, or None. Of two equal ones, an undamaged one wins."""
     usable = [file for file in files if file.kind == "clustered"]
-    return max(usable, key=lambda file: (file.term, file.index, file.whole), default=None)
+    return max(
+        usable, key=lambda file: (file.term, file.index, file.whole, -file.maybe_uncommitted), default=None
+    )

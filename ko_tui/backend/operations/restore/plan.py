@@ -34,7 +34,7 @@ from ko_tui.backend.operations.restore.steps import Restore
 from ko_tui.backend.source import DAEMONSETS, DEPLOYMENTS, NODES, PODS, Cancel, NotFoundError
 from ko_tui.backend.views import Pod
 from ko_tui.errors import KoError, UsageError
-from ko_tui.i18n import tr
+from ko_tui.i18n import join, tr
 from ko_tui.util.files import replace_file, writable
 
 
@@ -95,9 +95,12 @@ def plan_restore(cluster: Cluster, file: Path | None) -> RestorePlan:
     if given is not None and file is not None:
         content, examined = given
         what: str = tr("{file} ({total} rows)", file=file, total=sum(examined.rows.values()))
+        warnings = examined.warnings
     else:
-        what = _describe_source(cluster, journal)
-    return RestorePlan(journal, _describe_restore(journal, what, notes), journal.context, content)
+        what, warnings = _describe_source(cluster, journal)
+    return RestorePlan(
+        journal, _describe_restore(journal, what, [*warnings, *notes]), journal.context, content
+    )
 
 
 def resume_plan(cluster: Cluster, *, undo: bool = False) -> RestorePlan:
@@ -123,6 +126,8 @@ def resume_plan(cluster: Cluster, *, undo: bool = False) -> RestorePlan:
             progress=progress,
             following=journal.following,
         )
+    if not undo or journal.begun("start"):
+        effect = join("\n", [effect, _traffic_warning()])
     return RestorePlan(journal, effect, journal.context, resumed=True, undo=undo)
 
 
@@ -192,7 +197,7 @@ def is_in_progress(cluster: Cluster) -> bool:
 
 
 def progress_text(journal: RestoreJournal) -> str:
-    """Return the progress in words: ``done: keep, stop; it stopped at 'prepare'``."""
+    """Return the progress in words: ``done: reach, keep; it stopped at 'prepare'``."""
     last = journal.events[-1] if journal.events else None
     broken = (
         tr("; it stopped at {step!r}", step=last.step) if last is not None and last.what != "done" else ""
@@ -310,24 +315,26 @@ def _canonical(address: str) -> str:
         return address
 
 
-def _describe_source(cluster: Cluster, journal: RestoreJournal) -> str:
-    """Return which member will probably be restored. The final choice is made when all have stopped.
+def _describe_source(cluster: Cluster, journal: RestoreJournal) -> tuple[str, list[str]]:
+    """Return which member will probably be restored, and its warnings. The final choice follows the stop.
 
     Raises UsageError if every file was read and none can be used.
     """
     files, unseen = _examine_running_members(cluster, journal)
     details = "; ".join([*map(str, files), *(tr("{node}: not seen yet", node=node) for node in unseen)])
-    if unseen:
-        return tr("the member with the latest data once all are stopped ({details})", details=details)
     latest = most_recent(files)
+    if unseen:
+        what = tr("the member with the latest data once all are stopped ({details})", details=details)
+        return what, [tr("Its last transactions are restored even if they were never committed.")]
     if latest is None:
         raise UsageError(
             tr("No member's file can be used: {details}.", details=details),
             tr("Specify a backup: ko-tui --allow-write nb restore FILE."),
         )
-    return tr(
+    what = tr(
         "the member on {node}, which has the latest data ({details})", node=latest.node, details=details
     )
+    return what, latest.warnings
 
 
 def _examine_running_members(cluster: Cluster, journal: RestoreJournal) -> tuple[list[MemberFile], list[str]]:
@@ -395,25 +402,18 @@ def _node_names(journal: RestoreJournal) -> str:
 
 
 def _describe_restore(journal: RestoreJournal, what: str, notes: list[str]) -> str:
-    head = " ".join(
-        [
-            tr(
-                "Restore the northbound database of {context} from {what}.",
-                context=journal.context,
-                what=what,
-            ),
-            *notes,
-        ]
-    )
-    return tr(
-        "{head} First, every file is copied to {kept} through a temporary pod on each of "
-        "{nodes}. Then ovn-central stops; both databases' files are renamed to *.ko-{stamp}; "
-        "{node} creates a new cluster from the restored file and the others join; ovn-northd "
-        "rebuilds the SB database; every ovs pod restarts. Until then the network cannot be "
-        "changed, and connections may be interrupted while the ovs pods restart.",
-        head=head,
-        kept=journal.kept,
-        nodes=_node_names(journal),
+    head = tr("Restore the northbound database of {context} from {what}.", context=journal.context, what=what)
+    steps = tr(
+        "Temporary pods copy all files to this machine and check the data. Then ovn-central stops, its files are "
+        "renamed to *.ko-{stamp}, both databases are rebuilt, and every ovs pod restarts. Until then the network "
+        "cannot be changed.",
         stamp=journal.stamp,
-        node=journal.members[0].node,
+    )
+    return join("\n", [head, _traffic_warning(), *notes, steps])
+
+
+def _traffic_warning() -> str:
+    """Return the warning of an outage: each ovn-controller accepts the new SB database at a different time."""
+    return tr(
+        "Expect traffic loss between nodes from the start of ovn-central until all ovs pods have restarted."
     )

@@ -1,8 +1,9 @@
 """The steps of ``kubectl ko nb restore``. Old files are renamed and never deleted, so a restore can be undone.
 
-The order is that of dist/images/kubectl-ko, with a check after each step. Kube-OVN's start-db.sh turns a standalone
-file on the first node of NODE_IPS into a new cluster, and the other nodes join it. Newer releases rebuild a missing
-file from its ``*.hdr`` file, which would bring the old cluster back, so those files are renamed too.
+The order is that of dist/images/kubectl-ko, but the data is prepared and checked while ovn-central still runs.
+Kube-OVN's start-db.sh turns a standalone file on the first node of NODE_IPS into a new cluster, and the other nodes
+join it. Newer releases rebuild a missing file from its ``*.hdr`` file, which would bring the old cluster back, so those
+files are renamed too.
 
 Every step is idempotent: after an interruption it is run again from its start.
 """
@@ -27,11 +28,17 @@ from ko_tui.backend.operations.restore.member_files import (
     MemberFile,
     examine,
     most_recent,
+    restorable_data,
 )
 from ko_tui.backend.operations.restore.progress import next_steps, restore_command
 from ko_tui.errors import ClusterError, KoError, UsageError
-from ko_tui.i18n import N_, tr
+from ko_tui.i18n import N_, join, tr
+from ko_tui.ovn.ovsdb.database import Database
+from ko_tui.ovn.ovsdb.file import load, loads
+from ko_tui.ovn.ovsdb.writer import standalone_file
 from ko_tui.util.files import replace_file
+
+PREPARED_COPY = "restored.db"  # in the local folder of the restore
 
 
 class RestoreStoppedError(ClusterError):
@@ -65,8 +72,8 @@ class Restore:
         actions = {
             "reach": self._reach,
             "keep": self._keep,
-            "stop": self._stop,
             "prepare": self._prepare,
+            "stop": self._stop_and_catch_up,
             "set aside": self._set_aside,
             "place": self._place,
             "start": self._start,
@@ -149,39 +156,45 @@ class Restore:
             node: self.central.fetch(node, name) for node in self._nodes if name in self.central.names(node)
         }
 
-    def _stop(self) -> str:
+    def _stop(self) -> None:
         self.central.scale(0)
         self.central.wait_stopped()
-        return tr("no ovn-central pod is left")
+
+    def _stop_and_catch_up(self) -> str:
+        """Stop ovn-central. A member's data is then prepared again, with what was written since the first time."""
+        self._stop()
+        stopped = tr("no ovn-central pod is left")
+        return stopped if self.journal.given else join("; ", [stopped, self._prepare()])
 
     def _prepare(self) -> str:
-        """Put the file to restore on the first node, read it back and compare it."""
+        """Put the data to restore on the first node, and record its file in the journal."""
         journal = self.journal
-        content, expected = self._read_given_file() if journal.given else self._read_latest_member_file()
-        # Each attempt uses new names, since a command of a killed ko-tui may still write to the old ones.
-        number = 2 * sum(event.step == "prepare" and event.what == "begun" for event in journal.events)
-        name = f"{self._file_prefix}{number}.db"
-        if expected.kind == "clustered":
-            clustered = f"{self._file_prefix}{number + 1}.db"
-            self._upload(clustered, content)
-            self.central.to_standalone(self._first_node, clustered, name)
-        else:
-            self._upload(name, content)
-        read_back = self.central.fetch(self._first_node, name)
-        prepared = examine(self._first_node, read_back, NB_SCHEMA)
-        if prepared.kind != "standalone" or prepared.problem or prepared.rows != expected.rows:
-            raise RestoreStoppedError(
-                tr("The prepared file differs from its source: {prepared}.", prepared=prepared)
-            )
-        self._keep_locally("restored.db", read_back)
-        journal.sha256 = hashlib.sha256(read_back).hexdigest()
-        journal.rows = prepared.rows
+        content, source = self._read_given_file() if journal.given else self._read_latest_member_file()
+        # Each attempt uses a new name, since a command of a killed ko-tui may still write to the old one.
+        attempt = sum(event.what == "begun" for event in journal.events)
+        name = f"{self._file_prefix}{attempt}.db"
+        prepared = self._write_verified(name, restorable_data(source, content))
+        self._keep_locally(PREPARED_COPY, prepared)
+        journal.sha256 = hashlib.sha256(prepared).hexdigest()
         journal.file = name
-        return tr(
-            "{total} rows from {source}, read back and compared",
-            total=sum(prepared.rows.values()),
-            source=journal.source or tr("the given file"),
+        outcome = tr(
+            "{total} rows from {source}, loaded by ovsdb-tool and compared by content",
+            total=sum(source.rows.values()),
+            source=source.node,
         )
+        return join(". ", [outcome, *source.warnings])
+
+    def _write_verified(self, name: str, database: Database) -> bytes:
+        """Write a database on the first node, check that OVSDB reads the same contents, and return the file."""
+        self._remove_own_files()
+        self._upload(name, b"".join(standalone_file(database)))
+        self.central.compact(self._first_node, name)
+        content = self.central.fetch(self._first_node, name)
+        if differences := database.differences(loads(content, name)):
+            raise RestoreStoppedError(
+                tr("The prepared file differs from its source: {prepared}.", prepared=_by_table(differences))
+            )
+        return content
 
     def _upload(self, name: str, content: bytes) -> None:
         self.central.send(self._first_node, name, content)
@@ -199,16 +212,14 @@ class Restore:
                     problem=examined.problem,
                 )
             )
-        return content[: examined.good], examined
+        return content, examined
 
     def _read_latest_member_file(self) -> tuple[bytes, MemberFile]:
-        """Return the most recent of the files that the stopped servers left."""
+        """Return the most recent of the members' files."""
         contents = self._fetch_all(NB_FILE)
-        if not contents and self.journal.begun("set aside"):
-            raise RestoreStoppedError(tr("No member still has its file."))
         files = [examine(node, content, NB_SCHEMA) for node, content in contents.items()]
         for file in files:
-            self._keep_locally(f"{file.node}-stopped-{NB_FILE}", contents[file.node])
+            self._keep_locally(f"{file.node}-latest-{NB_FILE}", contents[file.node])
             self._on_text(f"  {file}")
         chosen = most_recent(files)
         if chosen is None:
@@ -216,7 +227,7 @@ class Restore:
                 tr("No member's file can be used."), tr("Undo it, and restore from a backup FILE.")
             )
         self.journal.source = chosen.node
-        return contents[chosen.node][: chosen.good], chosen
+        return contents[chosen.node], chosen
 
     def _set_aside(self) -> str:
         """Rename the database files on every node."""
@@ -266,28 +277,21 @@ class Restore:
         return tr("{replicas} ovn-central pods are ready", replicas=self.journal.replicas)
 
     def _verify(self) -> str:
-        """Wait until the new cluster works, and compare its row counts with those of the restored file."""
-        counts = self.central.wait_serving(min(len(self._nodes), self.journal.replicas))
-        fewer = []
-        for table, rows in counts.items():
-            expected = self.journal.rows.get(table, 0)
-            if expected and not rows:
-                raise RestoreStoppedError(
-                    tr(
-                        "{table} is empty, but the restored file had {expected} rows.",
-                        table=table,
-                        expected=expected,
-                    )
-                )
-            if rows < expected:
-                fewer.append(tr("{table} {rows} of {expected}", table=table, rows=rows, expected=expected))
-        # Fewer rows are expected: kube-ovn-controller runs again, and removes rows of deleted objects.
-        note = tr("; since removed by kube-ovn-controller: {names}", names=", ".join(fewer)) if fewer else ""
-        summary = ", ".join(f"{table} {rows}" for table, rows in counts.items())
+        """Wait until the new cluster works, and compare its contents with the prepared file.
+
+        Differences are only reported: ovn-northd and kube-ovn-controller write as soon as the cluster starts.
+        """
+        served = self.central.wait_serving(min(len(self._nodes), self.journal.replicas))
+        prepared = load(self.journal.kept / PREPARED_COPY).converted(served.schema)
+        switches = set(prepared.table("Logical_Switch"))
+        if switches and switches.isdisjoint(served.table("Logical_Switch")):
+            raise RestoreStoppedError(tr("The new cluster has none of the restored logical switches."))
+        comparison = tr("all rows match the restored file")
+        if differences := prepared.differences(served):
+            comparison = tr("rows changed since the start: {tables}", tables=_by_table(differences))
         return tr(
-            "all members have joined, both databases have a leader, ovn-northd is working: {summary}{note}",
-            summary=summary,
-            note=note,
+            "all members have joined, both databases have a leader, ovn-northd is working; {comparison}",
+            comparison=comparison,
         )
 
     def _restart_ovs(self) -> str:
@@ -299,6 +303,9 @@ class Restore:
     def _undo(self) -> str:
         journal = self.journal
         if not journal.begun("stop"):
+            if journal.begun("prepare"):
+                with contextlib.suppress(KoError):  # A lost node must not block this undo.
+                    self._remove_own_files()
             self.central.remove_helpers()
             return tr("no changes had been made")
         # An interrupted stop may still be in progress. Finish it, so that no server has the files open.
@@ -341,7 +348,7 @@ class Restore:
     def _remove_own_files(self) -> None:
         """Remove the files that this restore created on the first node."""
         for name in sorted(self.central.names(self._first_node)):
-            if name.startswith(self._file_prefix):
+            if name.removeprefix(".").startswith(self._file_prefix):  # ovsdb-tool leaves .NAME.~lock~
                 self.central.remove(self._first_node, name)
 
     def _ensure_stopped(self) -> None:
@@ -351,3 +358,7 @@ class Restore:
 
     def _keep_locally(self, name: str, content: bytes) -> None:
         replace_file(self.journal.kept / name.replace("/", "_"), content, lasting=True)
+
+
+def _by_table(counts: dict[str, int]) -> str:
+    return ", ".join(f"{table} {count}" for table, count in counts.items())
