@@ -373,10 +373,10 @@ class Query(Struct, Generic[R_co], frozen=True, kw_only=True):
             raise TypeError(f"{type(self).__name__}.run() needs a cluster")
         with fresh_facts() if self.observes_changes else question():
             result = self.execute(cluster, cancel or Cancel(), frontend or Frontend())
-        return with_file_warnings(result, cluster.info)
+        return _with_file_warnings(result, cluster.info)
 
 
-def with_file_warnings(result: R, info: SourceInfo) -> R:
+def _with_file_warnings(result: R, info: SourceInfo) -> R:
     """Return a result with a finding for each warning about the database file that it comes from."""
     findings = [Finding(Severity.WARNING, warning.key, warning.text) for warning in info.warnings]
     return replace(result, findings=[*result.findings, *findings]) if findings else result

@@ -8,6 +8,7 @@ from typing import TypeVar
 from textual.app import ComposeResult
 from textual.await_complete import AwaitComplete
 from textual.binding import Binding
+from textual.containers import VerticalScroll
 from textual.screen import ModalScreen
 from textual.widgets import Static
 
@@ -20,6 +21,7 @@ from ko_tui.widgets.panel import Panel
 from ko_tui.widgets.textual_compat import bind_key
 
 T = TypeVar("T")
+_FIXED_ROWS = 8  # of a window: its frame, a last line of up to two rows, and an input
 
 
 class Modal(ModalScreen[T]):
@@ -33,9 +35,17 @@ class Modal(ModalScreen[T]):
 
 
 class Window(Modal[bool]):
-    """A dialog with lines of text. Its result is True for Enter, and False for Esc."""
+    """A dialog with lines of text. Its result is True for Enter, and False for Esc.
 
-    BINDINGS = [Binding("escape", "close(False)", "Close"), Binding("enter", "close(True)", "Close")]
+    A long text scrolls. Its last line, the instruction, stays visible.
+    """
+
+    BINDINGS = [
+        Binding("escape", "close(False)", "Close"),
+        Binding("enter", "close(True)", "Close"),
+        Binding("up", "scroll_text(-1)"),
+        Binding("down", "scroll_text(1)"),
+    ]
 
     def __init__(self, lines: Sequence[Line]) -> None:
         super().__init__()
@@ -43,12 +53,20 @@ class Window(Modal[bool]):
 
     def compose(self) -> ComposeResult:
         with Panel(title=tr("Confirm"), classes="window"):
-            yield Static(FoldedText(self.lines), markup=False)
+            with VerticalScroll(can_focus=False):
+                yield Static(FoldedText(self.lines[:-1]), markup=False)
+            yield Static(FoldedText(self.lines[-1:]), markup=False)
             yield from self.inputs()
 
     def inputs(self) -> ComposeResult:
         """Yield the widgets below the text."""
         return iter(())
+
+    def on_resize(self) -> None:
+        self.query_one(VerticalScroll).styles.max_height = max(1, self.size.height - _FIXED_ROWS)
+
+    def action_scroll_text(self, rows: int) -> None:
+        self.query_one(VerticalScroll).scroll_relative(y=rows, animate=False)
 
     def action_close(self, confirmed: bool) -> None:
         self.dismiss(confirmed)

@@ -27,7 +27,7 @@ async def test_a_restore_is_explained_and_given_up(
         kubeconfig = str(running_lab.kubeconfig)
         return open_session(SessionOptions(kubeconfig=kubeconfig, context="admin", mode="allow-write"))
 
-    async with running((120, 40), open_session=opened, settings=STARTS, settle=False) as driven:
+    async with running((80, 24), open_session=opened, settings=STARTS, settle=False) as driven:
         await driven.until(lambda: driven.app.session_holder.opened)
         await driven.sees("read-write")
         await driven.command("operations restore undo")
@@ -37,7 +37,7 @@ async def test_a_restore_is_explained_and_given_up(
         await driven.sees("file:")
         await driven.press("enter")
         await driven.until(lambda: isinstance(driven.app.screen, TypedConfirmation))
-        await driven.sees("Restore the northbound database of admin", "renamed to")
+        await driven.sees("Restore the northbound database of admin", "traffic loss", "Type admin")
         await driven.paste("yes")
         await driven.press("enter")
         await driven.sees("type admin to confirm")

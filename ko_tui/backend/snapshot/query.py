@@ -13,7 +13,7 @@ from msgspec.structs import replace
 
 from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.options import SessionOptions
-from ko_tui.backend.query import Frontend, Query, Result, argument, option, with_file_warnings
+from ko_tui.backend.query import Frontend, Query, Result, argument, option
 from ko_tui.backend.snapshot.archive import Archive, SnapshotManifest
 from ko_tui.backend.snapshot.redaction.copy import redact_snapshot
 from ko_tui.backend.snapshot.save import save_snapshot, temporary_snapshot
@@ -124,8 +124,7 @@ class SnapshotQuery(Query[SnapshotResult], frozen=True):
             if archive is None:
                 database = source.database(source.sole_database())
                 rows = {name: len(table) for name, table in sorted(database.tables.items()) if len(table)}
-                contents = DatabaseContents(source.info.label, database.name, database.version, rows, ok=True)
-                return with_file_warnings(contents, source.info)
+                return DatabaseContents(source.info.label, database.name, database.version, rows, ok=True)
             for name in archive.manifest.members:
                 archive.read(name)  # verifies its checksum
             return SnapshotContents(source.info.label, archive.manifest, ok=True)

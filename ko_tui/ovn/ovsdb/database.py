@@ -7,6 +7,7 @@ memory than its file. "File notation" is the JSON of RFC 7047, section 5.1. Sour
 from __future__ import annotations
 
 import re
+from collections import Counter
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from functools import cache
 from itertools import compress
@@ -105,6 +106,16 @@ class Table:
         """Return the UUIDs of the rows that only one table has, or whose values differ. Notation does not count."""
         candidates = {*self.without(other), *other.without(self)}
         return {uuid for uuid in candidates if self._unordered(uuid) != other._unordered(uuid)}
+
+    def differences(self, other: Table) -> Iterator[str]:
+        """Yield ``TABLE`` for each row that only one table has, and ``TABLE.COLUMN`` for each value that differs."""
+        for uuid in self.differing_rows(other):
+            row = self._unordered(uuid)
+            other_row = other._unordered(uuid)
+            if row.keys() != other_row.keys():
+                yield self.name
+            else:
+                yield from (f"{self.name}.{name}" for name in row if row[name] != other_row[name])
 
     def _unordered(self, uuid: str) -> Row:
         row = self.get(uuid) or {}
@@ -215,13 +226,12 @@ class Database:
         table = self.tables.get(name)
         return Table(name, {}) if table is None else table
 
-    def differences(self, other: Database) -> dict[str, int]:
-        """Return the number of differing rows by table; empty if both databases have the same contents."""
-        return {
-            name: len(uuids)
-            for name in sorted({*self.tables, *other.tables})
-            if (uuids := self.table(name).differing_rows(other.table(name)))
-        }
+    def differences(self, other: Database) -> Counter[str]:
+        """Count the :meth:`Table.differences` of all tables; empty if both databases have the same contents."""
+        counts = Counter[str]()
+        for name in {*self.tables, *other.tables}:
+            counts.update(self.table(name).differences(other.table(name)))
+        return counts
 
     def after(self, transactions: Iterable[msgspec.Raw], only: Sequence[str] = ()) -> Database:
         """Return the database after the transactions. Unchanged tables are shared.

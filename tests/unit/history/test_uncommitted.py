@@ -49,12 +49,6 @@ def test_tool_warns_of_pending_entry(
     assert bool(capsys.readouterr().err) is is_pending
 
 
-def test_snapshot_show_has_finding(capsys: pytest.CaptureFixture[str]) -> None:
-    main(["snapshot", "show", str(PENDING), "--json"])
-    (finding,) = json.loads(capsys.readouterr().out)["findings"]
-    assert finding["key"] == "file.maybe_uncommitted"
-
-
 def test_history_of_cluster_omits_pending_entry(monkeypatch: pytest.MonkeyPatch) -> None:
     with closing(open_model()) as session:
         saved = fetch_log(session, "nb")

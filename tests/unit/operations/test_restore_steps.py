@@ -251,7 +251,7 @@ def test_changed_value_is_found_before_central_stops(tmp_path: Path) -> None:
         central.files[node][name] += record("JSON", {"Logical_Switch": {uuid(0): {"name": "other"}}})
 
     central.compact = rename_switch  # type: ignore[method-assign]
-    with pytest.raises(RestoreStoppedError, match="Logical_Switch 1"):
+    with pytest.raises(RestoreStoppedError, match=r"Logical_Switch\.name 1"):
         run(central, journal)
     assert central.replicas == 3
     run(central, again(journal), undo=True)

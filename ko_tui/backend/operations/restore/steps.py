@@ -192,7 +192,10 @@ class Restore:
         content = self.central.fetch(self._first_node, name)
         if differences := database.differences(loads(content, name)):
             raise RestoreStoppedError(
-                tr("The prepared file differs from its source: {prepared}.", prepared=_by_table(differences))
+                tr(
+                    "The prepared file differs from its source: {prepared}.",
+                    prepared=_list_counts(differences),
+                )
             )
         return content
 
@@ -288,7 +291,7 @@ class Restore:
             raise RestoreStoppedError(tr("The new cluster has none of the restored logical switches."))
         comparison = tr("all rows match the restored file")
         if differences := prepared.differences(served):
-            comparison = tr("rows changed since the start: {tables}", tables=_by_table(differences))
+            comparison = tr("rows changed since the start: {tables}", tables=_list_counts(differences))
         return tr(
             "all members have joined, both databases have a leader, ovn-northd is working; {comparison}",
             comparison=comparison,
@@ -360,5 +363,5 @@ class Restore:
         replace_file(self.journal.kept / name.replace("/", "_"), content, lasting=True)
 
 
-def _by_table(counts: dict[str, int]) -> str:
-    return ", ".join(f"{table} {count}" for table, count in counts.items())
+def _list_counts(counts: dict[str, int]) -> str:
+    return ", ".join(f"{name} {count}" for name, count in sorted(counts.items()))
