@@ -311,7 +311,7 @@ def test_discarded_write_is_not_restored(
     assert lab.cluster.nbctl("lsp-get-enabled", "server.default").strip() == "enabled"
     works(lab, f"after-{tmp_path.name}")
     capsys.readouterr()
-    main(["--snapshot", str(pending), "changes", "--json"])
+    main(["--snapshot", str(pending), "changes", "--all", "--json"])
     assert json.loads(capsys.readouterr().out)["changes"][0]["maybe_uncommitted"]
     with closing(opened(lab)) as session:
         assert "committed" in plan_restore(session, pending).effect

@@ -28,7 +28,7 @@ class MemberFile(Struct, frozen=True):
 
     ``term`` and ``index`` are those of its last Raft entry: a higher pair means more recent data. ``problem`` is why
     the rest of the file, or all of it, cannot be read. ``maybe_uncommitted`` counts the transactions after its last
-    commit. They are restored, as an election of this member would commit them: a client may have been told of success.
+    commit. They are restored, as an election of this member would commit them: a client may have seen them succeed.
     """
 
     node: str
