@@ -23,13 +23,14 @@ from hypothesis import HealthCheck, settings
 import ko_tui
 from ko_tui import errors
 from ko_tui.i18n import ENGLISH, set_language
+from tests.crash_check import crashed_checks, no_crashed_checks
 from tests.exec_check import checked_execs, only_permitted_execs
 
 if TYPE_CHECKING:
     from tests.lab.handle import ApiOnlyLab
     from tests.lab.running import RunningLab
 
-__all__ = ["checked_execs", "only_permitted_execs"]
+__all__ = ["checked_execs", "crashed_checks", "no_crashed_checks", "only_permitted_execs"]
 
 settings.register_profile(
     "any machine", deadline=None, derandomize=True, suppress_health_check=[HealthCheck.too_slow]

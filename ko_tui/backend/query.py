@@ -57,10 +57,17 @@ from contextlib import AbstractContextManager, contextmanager, nullcontext
 from typing import TYPE_CHECKING, Any, ClassVar, Generic, Literal, TextIO, TypeVar
 
 from msgspec import UNSET, Struct, to_builtins
+from msgspec.structs import replace
 
 from ko_tui import JSON_SCHEMA
 from ko_tui.backend.cluster.options import SessionOptions
 from ko_tui.backend.cluster.question import fresh_facts, question
+from ko_tui.backend.crashes import (
+    CRASHED,
+    Crash,
+    collecting_crashes,
+    without_repeated_crashes,
+)
 from ko_tui.backend.finding import PASSED, Finding
 from ko_tui.backend.progress import step
 from ko_tui.backend.source import Cancel
@@ -283,6 +290,7 @@ def _struct_to_json(struct: Struct) -> dict[str, Any]:
     return {key: to_json(value) for key, value in values.items() if value is not UNSET}
 
 
+R = TypeVar("R", bound=Result)
 R_co = TypeVar("R_co", bound=Result, covariant=True)
 ClusterOption = Literal["--namespace", "--at", "--large", "--continue-in"]
 
@@ -369,8 +377,19 @@ class Query(Struct, Generic[R_co], frozen=True, kw_only=True):
             return self.execute_offline(options, cancel or Cancel(), frontend or Frontend())
         if cluster is None:
             raise TypeError(f"{type(self).__name__}.run() needs a cluster")
-        with fresh_facts() if self.observes_changes else question():
-            return self.execute(cluster, cancel or Cancel(), frontend or Frontend())
+        with fresh_facts() if self.observes_changes else question(), collecting_crashes() as crashes:
+            result = self.execute(cluster, cancel or Cancel(), frontend or Frontend())
+        return _with_crashes(result, crashes, frontend or Frontend()) if crashes else result
+
+
+def _with_crashes(result: R, crashes: Sequence[Crash], frontend: Frontend) -> R:
+    """Return a result that is not a yes. Crashes that it lacks are added, and shown as notes."""
+    known = {finding.evidence for finding in result.findings if finding.key == CRASHED}
+    missing = [crash for crash in crashes if crash.evidence not in known]
+    for crash in missing:
+        frontend.note(crash.title)
+    findings = without_repeated_crashes([*result.findings, *missing])
+    return replace(result, ok=None if result.ok else result.ok, findings=findings)
 
 
 def check_query(query: Query[Result], options: SessionOptions) -> None:

@@ -58,6 +58,10 @@ class Progress(TaskMessage):
         return self.latest and is_report
 
 
+class CheckCrashed(TaskMessage):
+    """``value`` is the title of the finding for a check of the task that crashed."""
+
+
 class Activity(TaskMessage):
     """``value`` is the text of the task's lasting steps (see ``backend.progress``), or ""."""
 

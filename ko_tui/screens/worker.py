@@ -14,6 +14,7 @@ from ko_tui.screens.registry import make_screen
 from ko_tui.screens.tasks import (
     Activity,
     BackgroundTask,
+    CheckCrashed,
     Progress,
     TaskMessage,
     TaskResult,
@@ -123,7 +124,9 @@ class WorkerScreen(CompatScreen):
         holder: SessionHolder,
         progress_delay: float,
     ) -> None:
-        from ko_tui.backend.progress import tracking  # the first paint must not wait for the backend
+        # The first paint must not wait for the backend.
+        from ko_tui.backend.crashes import collecting_crashes
+        from ko_tui.backend.progress import tracking
 
         def show(text: str) -> None:
             self.post_message(Activity(task.topic, task.id, text))
@@ -133,9 +136,11 @@ class WorkerScreen(CompatScreen):
         if task.stopping:  # cancelled before the thread started
             cancel.cancel()
         try:
-            with tracking(cancel, show, delay=progress_delay):
+            with tracking(cancel, show, delay=progress_delay), collecting_crashes() as crashes:
                 outcome = task.outcome(lambda: _ask(holder.session(), task, function, cancel))
             self.post_message(outcome)
+            if crashes and task.label:  # not every result has a place for findings
+                self.post_message(CheckCrashed(task.topic, task.id, crashes[0].title))
         finally:
             holder.running.discard(task)
             task.done.set()
@@ -209,6 +214,10 @@ class WorkerScreen(CompatScreen):
             self.tasks_changed()
         if task.on_progress is not None:
             task.on_progress(message.value)
+
+    def on_check_crashed(self, message: CheckCrashed) -> None:
+        message.stop()
+        self.notices.warn(message.value)
 
     def on_activity(self, message: Activity) -> None:
         message.stop()

@@ -5,7 +5,15 @@ from __future__ import annotations
 from collections.abc import Sequence
 from contextlib import suppress
 from functools import lru_cache
-from ipaddress import IPv4Network, IPv6Network, ip_address, ip_network
+from ipaddress import IPv4Address, IPv4Network, IPv6Address, IPv6Network, ip_address, ip_network
+
+
+def parse_address(text: str) -> IPv4Address | IPv6Address | None:
+    """Return an address from a row or an object; None if the text is not exactly one address."""
+    try:
+        return ip_address(text)
+    except ValueError:
+        return None
 
 
 def split_addresses(text: str) -> tuple[str, ...]:
@@ -26,9 +34,7 @@ def parse_networks(cidrs: str) -> Sequence[IPv4Network | IPv6Network]:
 
 
 def in_networks(address: str, cidrs: str) -> bool:
-    """Return whether an address is in one of the networks of a list."""
+    """Return whether an address is in one of the networks of a list. A malformed address is in none."""
     networks = parse_networks(cidrs)
-    if not networks:
-        return False
-    parsed = ip_address(address)
-    return any(parsed in network for network in networks)
+    parsed = parse_address(address) if networks else None
+    return parsed is not None and any(parsed in network for network in networks)

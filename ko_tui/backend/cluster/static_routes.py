@@ -13,6 +13,7 @@ from ko_tui.backend.cluster.addresses import in_networks, parse_networks
 from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.row_query import RowQuery
 from ko_tui.catalog import text_for
+from ko_tui.ovn.address_columns import is_plain_address, is_route_hop
 from ko_tui.ovn.explain.model import ExplainedStage
 from ko_tui.ovn.ovsdb.rows import Row, many
 
@@ -49,6 +50,11 @@ class UnusedRoute(NamedTuple):
     rank: int
     by: str = "dst"
 
+    @property
+    def has_valid_hop(self) -> bool:
+        """Whether ovn-northd can parse the next hop."""
+        return is_plain_address(self.hop) if self.why == "policy" else is_route_hop(self.hop)
+
     def matches(self, **addresses: str) -> bool:
         """Return whether it applies to a packet from ``src`` to ``dst``. Of a policy, only the addresses count."""
         terms = [(self.by, self.prefix)]
@@ -60,7 +66,8 @@ class UnusedRoute(NamedTuple):
 
     def text(self) -> str:
         """Return why it has no effect."""
-        return text_for(f"cause.route_{self.why}", prefix=self.prefix, hop=self.hop)
+        why = self.why if self.has_valid_hop else "invalid"
+        return text_for(f"cause.route_{why}", prefix=self.prefix, hop=self.hop)
 
 
 class LoopingPolicy(NamedTuple):
@@ -81,7 +88,7 @@ class _Router(NamedTuple):
     detached_networks: str
 
     def lacks_network_for(self, hop: str) -> bool:
-        return self.has_ports and bool(parse_networks(hop)) and not in_networks(hop, self.networks)
+        return self.has_ports and hop not in ("", "discard") and not in_networks(hop, self.networks)
 
 
 def unused_routes(cluster: Cluster) -> Sequence[UnusedRoute]:
@@ -136,7 +143,7 @@ def _unused_static_routes(
     for route in routes:
         if why := _why_unused(router, route, sessions_up):
             prefix = str(route["ip_prefix"])
-            length = int(prefix.partition("/")[2] or 128)
+            length = max((network.prefixlen for network in parse_networks(prefix)), default=0)
             by = "src" if "src-ip" in many(route["policy"]) else "dst"
             yield UnusedRoute(router.name, prefix, str(route["nexthop"]), why, length, by)
 
@@ -146,7 +153,7 @@ def _why_unused(router: _Router, route: Row, sessions_up: set[str]) -> str:
     hop = str(route["nexthop"])
     if router.lacks_network_for(hop) and not many(route["output_port"]):
         return "network"
-    if parse_networks(hop) and in_networks(hop, router.detached_networks):
+    if in_networks(hop, router.detached_networks):
         return "transit" if "ic-learned-route" in (route["external_ids"] or {}) else "switch"
     return "" if sessions_up.issuperset(many(route["bfd"])) else "bfd"
 

@@ -11,6 +11,10 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable, Iterator
 
 from ko_tui.backend.cluster.packet_findings import verdict_finding
+from ko_tui.backend.crashes import (
+    CRASHED,
+    run_check,
+)
 from ko_tui.backend.diagnosis import (
     endpoint_rules,
     gateway_rules,
@@ -132,9 +136,12 @@ def diagnose(trace: TracedPacket, facts: ClusterFacts) -> Diagnosis:
 def apply_rules(
     rules: Iterable[DiagnosisRule], trace: TracedPacket, facts: ClusterFacts
 ) -> Iterator[Finding]:
-    """Yield the findings of the rules up to the first with a verdict. Later rules do not run, so they read nothing."""
+    """Yield the findings of the rules up to the first with a verdict. Later rules do not run, so they read nothing.
+
+    A rule that crashes gives a note. The caller must not trust a delivery then: see ``collecting_crashes``.
+    """
     for rule in rules:
-        finding = rule(trace, facts)
+        finding = run_check(rule, trace, facts)
         if finding is None:
             continue
         yield finding
@@ -144,4 +151,4 @@ def apply_rules(
 
 def endpoints_decide(trace: TracedPacket, facts: NoFacts) -> bool:
     """Return whether the two endpoints alone decide about a packet that has not been traced."""
-    return any(apply_rules(_RULES_WITHOUT_FLOWS, trace, facts))
+    return any(finding.key != CRASHED for finding in apply_rules(_RULES_WITHOUT_FLOWS, trace, facts))

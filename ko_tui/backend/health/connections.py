@@ -16,6 +16,10 @@ from ko_tui.backend.cluster.database_size import LARGE_FLOWS
 from ko_tui.backend.cluster.endpoints import Endpoint
 from ko_tui.backend.cluster.node_limit import MAX_NODES, NodeLimit
 from ko_tui.backend.cluster.question import fresh_facts, question
+from ko_tui.backend.crashes import (
+    Crash,
+    run_check,
+)
 from ko_tui.backend.guard.modes import STRICT
 from ko_tui.backend.health.consequences import Roots
 from ko_tui.backend.health.tracing import deciding_tables, trace_connections
@@ -78,13 +82,15 @@ def check_connections(
         traced = (
             _Traced(PodConnections(not_checked=why), now())
             if why
-            else _settled(cluster, health, last, is_source, cancel)
+            else run_check(_settled, cluster, health, last, is_source, cancel)
         )
     except (RequestCancelledError, ExecCancelledError):
         raise
     except KoError as error:
         is_error = cluster.live and not isinstance(error, NotInSnapshotError)
         traced = _Traced(PodConnections(not_checked=error.what, is_error=is_error), now())
+    if isinstance(traced, Crash):
+        traced = _Traced(PodConnections(not_checked=traced.title, is_error=True, crashes=[traced]), now())
     if is_whole:
         cluster.cache.put(_KEY, traced)
     return traced.connections
@@ -133,7 +139,7 @@ def _without_new_failures(traced: _Traced, before: PodConnections) -> _Traced:
         )
     if checks == traced.connections.checks:
         return traced
-    return replace(traced, connections=PodConnections(checks), tables=())
+    return replace(traced, connections=replace(traced.connections, checks=checks), tables=())
 
 
 def _current(

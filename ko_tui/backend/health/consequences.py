@@ -7,6 +7,11 @@ from collections.abc import Hashable, Iterable, Sequence
 from msgspec.structs import replace
 
 from ko_tui.backend.cluster.connection import Cluster
+from ko_tui.backend.crashes import (
+    Crash,
+    findings_of,
+    without_repeated_crashes,
+)
 from ko_tui.backend.finding import Finding, Severity, caused_by, causes_first, make_finding
 from ko_tui.backend.health.tracing import NO_VPC_DNS
 from ko_tui.backend.status.connections import (
@@ -82,11 +87,12 @@ def with_connections(cluster: Cluster, health: Health, connections: PodConnectio
     add_flags = cluster.options.add_cluster_flags_to_advice
     added = [
         replace(finding, next_step=add_flags(finding.next_step))
-        for finding in connection_findings(connections, roots)
+        for finding in findings_of(connection_findings, connections, roots)
     ]
-    findings = causes_first([*health.findings, *added])
+    findings = causes_first(without_repeated_crashes([*health.findings, *added, *connections.crashes]))
+    crashes = [finding for finding in findings if isinstance(finding, Crash)]
     connections = replace(connections, not_checked=add_flags(connections.not_checked))
-    return replace(health, connections=connections, findings=findings, unread=unread)
+    return replace(health, connections=connections, findings=findings, unread=unread, crashes=crashes)
 
 
 def without_false_intent(connections: PodConnections, roots: Roots) -> PodConnections:

@@ -12,6 +12,10 @@ from ko_tui.backend.cluster.endpoints import Endpoint, by_address
 from ko_tui.backend.cluster.kinds import CLUSTER_POLICY_KINDS, list_optional
 from ko_tui.backend.cluster.lookup import service_ports
 from ko_tui.backend.cluster.services import host_of
+from ko_tui.backend.crashes import (
+    collecting_crashes,
+    run_check,
+)
 from ko_tui.backend.diagnosis.model import LOST_REPLY
 from ko_tui.backend.objects import KubeObject
 from ko_tui.backend.progress import step
@@ -61,8 +65,10 @@ def trace_connections(
         if is_source(endpoint)
     ]
     targets = _Targets(cluster, tracer, pods)
-    checks = (targets.gateways(), targets.dns(), targets.api_server())
-    return PodConnections([check for check in checks if check.traced])
+    with collecting_crashes() as crashes:
+        outcomes = [run_check(trace) for trace in (targets.gateways, targets.dns, targets.api_server)]
+    checks = [check for check in outcomes if isinstance(check, TargetCheck) and check.traced]
+    return PodConnections(checks, crashes=crashes)
 
 
 class _Targets:

@@ -3,13 +3,16 @@
 from __future__ import annotations
 
 from collections import defaultdict
-from collections.abc import Iterator, Sequence
+from collections.abc import Callable, Iterator, Sequence
 
 from ko_tui.backend.cluster.all_nodes import map_parallel
 from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.endpoints import Endpoint
 from ko_tui.backend.cluster.kinds import KINDS
 from ko_tui.backend.cluster.port_bindings import port_bindings
+from ko_tui.backend.crashes import (
+    run_check,
+)
 from ko_tui.backend.drift.compare import drift_of
 from ko_tui.backend.drift.difference import Difference
 from ko_tui.backend.drift.findings import difference_findings
@@ -20,6 +23,7 @@ from ko_tui.backend.objects import KubeObject
 from ko_tui.backend.source import Cancel, NotFoundError, NotInSnapshotError
 from ko_tui.backend.status.bfd import bfd_faults
 from ko_tui.backend.status.custom_resources import add_objects
+from ko_tui.backend.status.invalid_rows import invalid_row_faults
 from ko_tui.backend.status.model import Health, UnreadyObject
 from ko_tui.backend.status.routing import routing_faults
 from ko_tui.errors import KoError
@@ -59,17 +63,20 @@ class MapFacts:
         self.unread: list[Finding] = []
         """What could not be checked."""
         self._add_endpoints(cluster.inventory(cancel=cancel).endpoints)
-        self._add_object_states(cluster, cancel)
+        objects = tr("Kube-OVN objects")
+        self._check(objects, lambda: self._add_object_states(cluster, cancel))
+        self._check(objects, lambda: self._add_routing_faults(routing_faults(cluster, cancel)))
+        self._check(objects, lambda: self._add_differences(cluster))
+        self._check(objects, lambda: self._add_invalid_rows(cluster))
+        self._check(tr("ports"), lambda: self._add_port_problems(cluster))
+
+    def _check(self, part: str, add_problems: Callable[[], None]) -> None:
         try:
-            self._add_routing_faults(routing_faults(cluster, cancel))
-            self._add_differences(cluster)
+            failure: Finding | None = run_check(add_problems)
         except KoError as error:
-            self._add_unread(tr("Kube-OVN objects"), error)
-        try:
-            for kind, problem in _port_problems(cluster):
-                self.problems[kind, problem.object].append(problem)
-        except KoError as error:
-            self._add_unread(tr("ports"), error)
+            failure = _unread(part, error)
+        if failure is not None and failure not in self.unread:
+            self.unread.append(failure)
 
     def _add_endpoints(self, endpoints: Sequence[Endpoint]) -> None:
         for endpoint in endpoints:
@@ -83,7 +90,7 @@ class MapFacts:
         try:
             add_objects(cluster, health, cancel)
         except NotInSnapshotError as error:
-            self._add_unread(tr("Kube-OVN objects"), error)
+            self.unread.append(_unread(tr("Kube-OVN objects"), error))
         for item in health.unready:
             self.problems[item.kind, item.name].append(
                 map_problem("object.not_ready", item.name, _unready_text(item))
@@ -113,9 +120,20 @@ class MapFacts:
                     map_problem(finding.key, name, finding.evidence, finding.severity)
                 )
 
-    def _add_unread(self, part: str, error: KoError) -> None:
-        title = tr("{name}: {text}", name=tr("Could not read: {names}", names=part), text=error.what)
-        self.unread.append(Finding(Severity.UNKNOWN, "unread", title, next_step=error.next_step))
+    def _add_invalid_rows(self, cluster: Cluster) -> None:
+        for fault in invalid_row_faults(cluster):
+            if fault.cause is not None and (owner := fault.cause.owner) is not None:
+                text = tr("{name}: {text}", name=fault.title, text=fault.evidence)
+                self.problems[owner.kind, owner.path].append(map_problem(fault.key, owner.path, text))
+
+    def _add_port_problems(self, cluster: Cluster) -> None:
+        for kind, problem in _port_problems(cluster):
+            self.problems[kind, problem.object].append(problem)
+
+
+def _unread(part: str, error: KoError) -> Finding:
+    title = tr("{name}: {text}", name=tr("Could not read: {names}", names=part), text=error.what)
+    return Finding(Severity.UNKNOWN, "unread", title, next_step=error.next_step)
 
 
 def _list_objects(cluster: Cluster, cancel: Cancel | None) -> dict[str, dict[str, KubeObject]]:

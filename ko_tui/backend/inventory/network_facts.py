@@ -8,6 +8,9 @@ from msgspec import Struct
 
 from ko_tui.backend.cluster.endpoints import Endpoint
 from ko_tui.backend.cluster.port_bindings import PortBindings
+from ko_tui.backend.crashes import (
+    Crash,
+)
 from ko_tui.backend.finding import Finding
 from ko_tui.backend.status.connections import PodConnections
 from ko_tui.backend.status.model import Health
@@ -30,6 +33,7 @@ class NetworkFacts(Struct):
     complete: bool = False
     tracing_done: bool = False  # the connections were traced, or will not be
     trace_failed: bool = False  # the last attempt to trace them could not read the cluster
+    trace_crashes: Sequence[Crash] = ()  # of the last traces
     traced_on: Sequence[object] = ()  # the endpoints and tables of the last trace
     pause_until: float = 0.0  # time.monotonic() before which they are not traced again
     endpoints: Sequence[Endpoint] = ()
@@ -43,6 +47,11 @@ class NetworkFacts(Struct):
     is_stale: bool = False  # a copy of a database may lack the latest changes
     is_outdated: bool = False  # the flows or the endpoints have changed since the last traces
     read_at: dict[str, float] = {}  # when each of the three parts was last confirmed (clock.now)
+
+    @property
+    def crashes(self) -> list[Crash]:
+        """The checks that crashed. Each may have missed a problem of any endpoint."""
+        return [*(self.health.crashes if self.health else ()), *self.trace_crashes]
 
     def needs(self, key: str) -> bool:
         """Return whether the state of an endpoint is needed."""

@@ -13,6 +13,10 @@ from ko_tui.backend.cluster.endpoints import Endpoint
 from ko_tui.backend.cluster.label_selectors import parse_label_selector
 from ko_tui.backend.cluster.options import SessionOptions
 from ko_tui.backend.cluster.selection import EmptySelectionError, compile_pattern, empty_namespace, pod_filter
+from ko_tui.backend.crashes import (
+    Crash,
+    without_repeated_crashes,
+)
 from ko_tui.backend.finding import PASSED, RANK, Finding, Severity, make_finding
 from ko_tui.backend.inventory.pod_groups import PodGroup, group_pods
 from ko_tui.backend.inventory.port_states import read_states
@@ -119,8 +123,11 @@ class Pods(Query[PodsResult], frozen=True):
             return PodsResult(ok=True)
         ok = all_ok(_is_ok(state) for _, state in states)
         findings = [
-            replace(state, object=endpoint.key) for endpoint, state in states if state.severity not in PASSED
+            state if isinstance(state, Crash) else replace(state, object=endpoint.key)
+            for endpoint, state in states
+            if state.severity not in PASSED
         ]
+        findings = without_repeated_crashes(findings)
         if self.by == "pod":
             result = PodsResult(pods=[_endpoint_row(*pair) for pair in states], ok=ok, findings=findings)
         else:

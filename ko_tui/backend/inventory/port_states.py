@@ -20,6 +20,11 @@ from ko_tui.backend.cluster.database_size import is_large
 from ko_tui.backend.cluster.endpoints import NODE_PORT, Endpoint
 from ko_tui.backend.cluster.lookup import endpoints_on
 from ko_tui.backend.cluster.port_bindings import MAX_AGE, port_bindings
+from ko_tui.backend.crashes import (
+    Crash,
+    collecting_crashes,
+    run_check,
+)
 from ko_tui.backend.drift.compare import pod_drift
 from ko_tui.backend.finding import PASSED, RANK, Finding, make_finding
 from ko_tui.backend.guard.modes import STRICT
@@ -186,6 +191,8 @@ def _state_without_port(endpoint: Endpoint, facts: NetworkFacts) -> Finding:
 
 def _state_without_faults(facts: NetworkFacts) -> Finding | None:
     """Return the state of an endpoint for which no fault was found; None while the first reads are under way."""
+    if facts.crashes:
+        return facts.crashes[0]
     if facts.is_past and facts.bindings is not None:
         return make_finding("network.unrecorded")
     is_read = (
@@ -282,12 +289,12 @@ def _missing_steps(cluster: Cluster, endpoints: Iterable[Endpoint]) -> dict[str,
     skipped = (endpoint.key for endpoint in ordered[MAX_EXPLAINED:] if endpoint.phase == "Pending")
     steps = dict.fromkeys(skipped, make_finding("network.unexplained"))
     for endpoint in ordered[:MAX_EXPLAINED]:
-        read = partial(_first_missing_step, cluster, endpoint)
+        read = partial(run_check, _first_missing_step, cluster, endpoint)
         try:
             step = cluster.cache.get(("step", endpoint), read, max_age=STEP_MAX_AGE).value
         except KoError:
             continue  # the endpoint keeps its less specific state, which is already a problem
-        if step is not None:
+        if step is not None and not isinstance(step, Crash):
             steps[endpoint.key] = step
     return steps
 
@@ -345,9 +352,13 @@ def _read_health(cluster: Cluster, nics: Sequence[Endpoint], cancel: Cancel | No
     """Return the status; with the ``nics`` of a pod, only what their packets pass through."""
     if not nics:
         return collect_health(cluster, cancel=cancel)
-    drift = cluster.pool.submit(pod_drift, cluster, nics, cancel=cancel)
+    drift = cluster.pool.submit(lambda: run_check(pod_drift, cluster, nics, cancel=cancel))
     health = collect_health(cluster, nodes=[nics[0].node], packets=True, cancel=cancel)
-    return with_pod_drift(cluster, health, drift.result())
+    outcome = drift.result()
+    if isinstance(outcome, Crash):
+        health.crashes.append(outcome)
+        return health
+    return with_pod_drift(cluster, health, outcome)
 
 
 def read_connections(
@@ -360,7 +371,7 @@ def read_connections(
     failed_before = facts.trace_failed
     try:
         if facts.bindings is not None and facts.bindings.ports and time.monotonic() >= facts.pause_until:
-            yield from _trace_connections(cluster, facts, cancel)
+            yield from _noting_crashes(_trace_connections(cluster, facts, cancel), facts)
             facts.trace_failed = False
         elif facts.traced_on and not facts.trace_failed and is_followed(cluster):
             _confirm_traces(cluster, facts)
@@ -372,6 +383,20 @@ def read_connections(
     if not facts.tracing_done or facts.trace_failed != failed_before:
         facts.tracing_done = True
         yield port_states(facts.endpoints, facts)
+
+
+def _noting_crashes(updates: Iterator[NetworkStates], facts: NetworkFacts) -> Iterator[NetworkStates]:
+    """Yield the updates of a trace. After a crash, endpoints without a problem are unknown until the next trace."""
+    while True:
+        with collecting_crashes() as crashes:
+            states = run_check(lambda: next(updates, None))
+        if isinstance(states, Crash) or crashes:
+            facts.trace_crashes = crashes
+            facts.pause_until = time.monotonic() + RETRY_SECONDS
+            states = port_states(facts.endpoints, facts)
+        if states is None:
+            return
+        yield states
 
 
 def _confirm_traces(cluster: Cluster, facts: NetworkFacts) -> None:
@@ -397,6 +422,7 @@ def _trace_connections(
     if facts.traced_on and not facts.is_outdated:
         facts.read_at["connections"] = flows.taken_at
         return
+    facts.trace_crashes = ()
     cpu_before = time.thread_time()
     new_tracer = partial(
         Reachability,

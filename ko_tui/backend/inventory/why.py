@@ -13,6 +13,12 @@ from ko_tui.backend.cluster.lookup import find_subject
 from ko_tui.backend.cluster.names import describing_command, is_name, join_kinds, kind_of, split_destination
 from ko_tui.backend.cluster.pod_lookup import workload_pods
 from ko_tui.backend.cluster.pods import OVS_LABELS
+from ko_tui.backend.crashes import (
+    CRASHED,
+    findings_of,
+    run_check,
+    without_repeated_crashes,
+)
 from ko_tui.backend.finding import PASSED, RANK, Finding, Report, Severity, make_finding
 from ko_tui.backend.health.diagnose import DiagnoseScope, diagnose
 from ko_tui.backend.inventory.empty_service import explain_empty_service
@@ -111,7 +117,7 @@ def _explain_service(cluster: Cluster, service: Endpoint, cancel: Cancel, fronte
     result = ReachQuery((service.key,)).execute(cluster, cancel, frontend)
     if all(reach.key != "no_ready_endpoint" for reach in result.sources):
         return result
-    cause = _with_cluster_flags(cluster, explain_empty_service(cluster, service))
+    cause = _with_cluster_flags(cluster, run_check(explain_empty_service, cluster, service))
     return replace(result, findings=[cause, *result.findings])
 
 
@@ -172,22 +178,23 @@ def explain_network(cluster: Cluster, nic: Endpoint, cancel: Cancel | None = Non
         prefetch_for_pod(cluster, nic, cancel)
     report = pod_network(cluster, nic, *nic.attached, ahead=True)
     if RANK[report.worst] >= RANK[Severity.INFO]:
-        later = _check_running(cluster, (nic, *nic.attached), cancel)
+        later = findings_of(_check_running, cluster, (nic, *nic.attached), cancel)
         report = Report(_title(nic, later) or report.title, [*report.checks, *later])
     return Report(report.title, [_with_cluster_flags(cluster, check) for check in report.checks])
 
 
 def _check_running(cluster: Cluster, nics: Sequence[Endpoint], cancel: Cancel | None) -> list[Finding]:
     """Return what works for a pod that has been set up, and then its problems, causes first."""
-    inside = cluster.pool.submit(check_inside_pod, cluster, nics)
+    inside = cluster.pool.submit(lambda: findings_of(check_inside_pod, cluster, nics))
     facts = read_facts(cluster, cancel, only={nic.key for nic in nics}, nics=nics)
     problems = (problem for nic in nics for problem in endpoint_problems(nic, facts))
     checks = [
         *inside.result(),
-        *other_subnet_faults(cluster.source.get(PODS, nics[0].namespace, nics[0].name)),
+        *findings_of(other_subnet_faults, cluster.source.get(PODS, nics[0].namespace, nics[0].name)),
         *dict.fromkeys(problem for problem in problems if problem.key not in _SHOWN_AS_STEPS),
     ]
-    if not any(check.key in _INSIDE_POD and check.severity not in PASSED for check in checks):
+    checks = without_repeated_crashes([*checks, *facts.crashes])
+    if not any(check.key in (*_INSIDE_POD, CRASHED) and check.severity not in PASSED for check in checks):
         checks += _path_steps(nics[0], facts)  # the traces take addresses and routes for granted
     return sorted(checks, key=lambda check: check.severity not in PASSED)
 

@@ -17,7 +17,14 @@ from ko_tui.backend.cluster.lookup import NotTraceableError
 from ko_tui.backend.cluster.node_state import prefetch_node_state
 from ko_tui.backend.cluster.pods import ComponentNotFoundError
 from ko_tui.backend.cluster.services import host_of, stale_endpoints
+from ko_tui.backend.crashes import (
+    CRASHED,
+    Crash,
+    collecting_crashes,
+    run_check,
+)
 from ko_tui.backend.diagnosis.endpoint_rules import check_pod_runs
+from ko_tui.backend.finding import Finding
 from ko_tui.backend.progress import check_cancelled
 from ko_tui.backend.reach.backend_traces import BackendTrace, PoolBackend, PoolTraces, TracesByKind
 from ko_tui.backend.reach.classes import EndpointClasses, node_condition
@@ -93,6 +100,13 @@ class DestinationTracer:
         Only sources of the same ``group`` share the traces to a backend.
         """
         check = self._new_check()
+        with collecting_crashes() as crashes:
+            traced = run_check(self._trace_source, source, check, group)
+        if isinstance(traced, Crash) or crashes:
+            return SourceTrace(Reach.undecided(source, CRASHED, crashes[0].title), check)
+        return traced
+
+    def _trace_source(self, source: Endpoint, check: ConnectionCheck, group: Hashable) -> SourceTrace:
         try:
             traced = self._trace_nic(source.nic_to(self._destination.ips), check, group)
         except NoSenderPortError as error:
@@ -243,7 +257,10 @@ class DestinationTracer:
             check.verdicts += of_source.verdicts
             if first.diagnosis.verdict is Verdict.PARTLY:
                 check.partial = first.diagnosis.deciding
-        result = check.check_backend(first, backend.address, backend.pod)
+        with collecting_crashes() as crashes:
+            result = check.check_backend(first, backend.address, backend.pod)
+        if crash := next(iter(crashes), None) or _crash_in(first):  # other sources share this result
+            result = BackendCheck(crash, is_open=True)
         of_source.last_lost = check.last_lost or of_source.last_lost
         footprint = None
         if self._classes is not None and self._number_of(source) is not None:
@@ -281,6 +298,10 @@ class DestinationTracer:
         if self._classes is not None:
             return self._classes.owners
         return by_address(self._endpoints.values())
+
+
+def _crash_in(first: TraceResult | TracePlan) -> Finding | None:
+    return first.diagnosis.find({CRASHED}) if isinstance(first, TraceResult) else None
 
 
 def _blocking_object(check: ConnectionCheck) -> ObjectRef | None:

@@ -36,6 +36,10 @@ from ko_tui.backend.cluster.tool_calls import prepare_call
 from ko_tui.backend.cluster.tool_errors import require_success
 from ko_tui.backend.cluster.tools import run_tool
 from ko_tui.backend.controller_flags import arguments_to_save
+from ko_tui.backend.crashes import (
+    collecting_crashes,
+    run_check,
+)
 from ko_tui.backend.database_log.files import content_argv, fetch_log, prefer_longest_log, size_argv
 from ko_tui.backend.diagnosis.nat_gateway import record_gateways
 from ko_tui.backend.events import Event
@@ -264,8 +268,11 @@ class _Saver(Struct):
         if self.with_pod_logs:  # redaction would rename their fields
             yield CRDS.plural, self._save_definitions
         yield from ((f"leader of {name}", partial(self.recorded.leader, name)) for name in DATABASES)
-        yield "health", partial(self._save_health, nodes)
-        yield "gateways", partial(record_gateways, self.recorded, self.cancel)
+        yield "health", partial(self._record_check, "health", partial(self._save_health, nodes))
+        yield (
+            "gateways",
+            partial(self._record_check, "gateways", partial(record_gateways, self.recorded, self.cancel)),
+        )
         yield "OVN version", self._save_ovn_version
 
     def _node_jobs(self, nodes: Sequence[str]) -> Iterator[_Job]:
@@ -318,6 +325,12 @@ class _Saver(Struct):
 
     def _save_ovn_version(self) -> None:
         self.recorded.run(self.recorded.leader("nb").pod, ("ovn-nbctl", "--version"), cancel=self.cancel)
+
+    def _record_check(self, name: str, check: Callable[[], object]) -> None:
+        """Run a check for the output of its commands. After a crash, some of that may be missing."""
+        with collecting_crashes() as crashes:
+            run_check(check)
+        self.writer.failed += [SaveFailure(name, crash.evidence) for crash in crashes]
 
     def _save_health(self, nodes: _Nodes) -> None:
         only = () if nodes.are_all else nodes.chosen

@@ -6,6 +6,9 @@ from collections.abc import Callable, Sequence
 from typing import NamedTuple
 
 from ko_tui.backend.cluster.all_nodes import map_parallel
+from ko_tui.backend.crashes import (
+    findings_of,
+)
 from ko_tui.backend.finding import Finding, OnFindings, unread
 from ko_tui.backend.source import Cancel, NotInSnapshotError
 from ko_tui.errors import KoError
@@ -28,7 +31,7 @@ def run_groups(
     """
     checks: dict[CheckGroup, list[Finding]] = {}
     not_saved: set[str] = set()
-    for group, outcome in map_parallel(groups, lambda group: group.run(), cancel=cancel):
+    for group, outcome in map_parallel(groups, lambda group: findings_of(group.run), cancel=cancel):
         if isinstance(outcome, NotInSnapshotError):
             not_saved.add(group.name)
             continue

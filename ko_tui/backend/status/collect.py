@@ -17,6 +17,10 @@ from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.database_size import SIZE_AGE
 from ko_tui.backend.cluster.pods import CENTRAL
 from ko_tui.backend.cluster.question import question
+from ko_tui.backend.crashes import (
+    Crash,
+    run_check,
+)
 from ko_tui.backend.finding import RANK, Severity
 from ko_tui.backend.objects import KubeObject
 from ko_tui.backend.source import Cancel
@@ -32,9 +36,18 @@ from ko_tui.backend.status.failed_pods import read_failed_pods
 from ko_tui.backend.status.health_check_sources import health_check_faults
 from ko_tui.backend.status.held_back import read_held_back
 from ko_tui.backend.status.interfaces import add_interface_faults
+from ko_tui.backend.status.invalid_rows import invalid_row_faults
 from ko_tui.backend.status.load_balancer_pods import pending_load_balancers
 from ko_tui.backend.status.lost_endpoints import add_lost_endpoints
-from ko_tui.backend.status.model import CHASSIS, DRIFT, LOAD_BALANCERS, NODE_CONDITIONS, PORTS, Health
+from ko_tui.backend.status.model import (
+    CHASSIS,
+    DRIFT,
+    LOAD_BALANCERS,
+    NODE_CONDITIONS,
+    PORTS,
+    TUNNELS,
+    Health,
+)
 from ko_tui.backend.status.nat_gateways import GATEWAYS, add_gateway_faults
 from ko_tui.backend.status.node_logs import rejected_flow_faults, repeated_messages
 from ko_tui.backend.status.nodes import (
@@ -148,7 +161,10 @@ def collect_health(
             [_Part(POD_ADDRESSES, partial(add_address_faults, cluster, health, cancel))], health, cancel
         )
     if not packets:  # last, since they depend on the faults of pods and on the comparison
-        last = [_Part("EndpointSlices", partial(add_lost_endpoints, cluster, health, cancel))]
+        last = [
+            _Part("EndpointSlices", partial(add_lost_endpoints, cluster, health, cancel)),
+            _Part("OVN_Northbound", partial(_add_invalid_rows, cluster, health)),
+        ]
         if deep and not nodes:
             gateways = partial(
                 add_gateway_faults, cluster, health, cancel, every=all_nodes, repeated=is_repeated
@@ -166,9 +182,19 @@ def collect_health(
 
 
 def _read_parts(parts: Sequence[_Part], health: Health, cancel: Cancel | None) -> None:
-    for part, outcome in map_parallel(parts, lambda part: part.read(), parallel=len(parts), cancel=cancel):
+    for part, outcome in map_parallel(
+        parts, lambda part: run_check(part.read), parallel=len(parts), cancel=cancel
+    ):
         if isinstance(outcome, KoError):
             health.unread[part.name] = outcome.what
+        elif isinstance(outcome, Crash):
+            health.unread[part.name] = outcome.title
+            health.crashes.append(outcome)
+
+
+def _add_invalid_rows(cluster: Cluster, health: Health) -> None:
+    if DRIFT not in health.unread or health.crashes:  # a download that has failed is not repeated
+        health.faults.extend(invalid_row_faults(cluster))
 
 
 def _add_nodes(
@@ -187,7 +213,7 @@ def _add_nodes(
 
     parts = [_Part(CHASSIS, lambda: health.chassis.extend(read_chassis(cluster, nodes, choice, cancel)))]
     if choice.nodes:
-        parts.append(_Part("tunnels", add_interfaces))
+        parts.append(_Part(TUNNELS, add_interfaces))
         parts.append(
             _Part(N_("BFD sessions"), lambda: health.faults.extend(stale_sessions(cluster, choice, cancel)))
         )
@@ -305,5 +331,6 @@ def _add_findings(cluster: Cluster, health: Health, nodes: Collection[str], subn
         replace(finding, next_step=cluster.options.add_cluster_flags_to_advice(finding.next_step))
         for finding in evaluate_health(health, trends)
     ]
+    health.crashes = [finding for finding in health.findings if isinstance(finding, Crash)]
     counts["findings"] = len(health.findings)
     health.series = trends.all_series()

@@ -7,6 +7,9 @@ from typing import Any, ClassVar, Literal
 
 from msgspec import Struct
 
+from ko_tui.backend.crashes import (
+    Crash,
+)
 from ko_tui.i18n import N_, join, tr
 from ko_tui.ovn.object_ref import ObjectRef
 from ko_tui.util.escaping import one_line
@@ -106,8 +109,9 @@ class PodConnections(Struct, frozen=True):
     checks: Sequence[TargetCheck] = ()
     not_checked: str = ""
     is_error: bool = False
+    crashes: Sequence[Crash] = ()
 
-    not_in_json: ClassVar = ("is_error",)
+    not_in_json: ClassVar = ("is_error", "crashes")
 
     def check(self, target: Target) -> TargetCheck:
         """Return the check of a target; one without traces if there is none."""

@@ -9,6 +9,9 @@ from msgspec import Struct, field
 
 from ko_tui.backend.cluster.databases import DatabaseName
 from ko_tui.backend.containers import image_tag
+from ko_tui.backend.crashes import (
+    Crash,
+)
 from ko_tui.backend.drift.difference import Drift
 from ko_tui.backend.finding import RANK, Finding, Severity, is_consequence
 from ko_tui.backend.operations.members import RaftMember, describe_unreached
@@ -22,6 +25,7 @@ if TYPE_CHECKING:
 CONNECTED = "connected"  # ovn-controller's connection-status while it has the southbound database
 
 # The parts of the state that other code looks up in Health.unread.
+TUNNELS = "tunnels"
 CHASSIS = "chassis"
 NODE_CONDITIONS = "nodes"
 PORTS = "ports"
@@ -297,6 +301,7 @@ class Health(Struct):
     flows_estimated: bool = False  # logical_flows is an upper bound
     findings: list[Finding] = field(default_factory=list)
     unread: dict[str, str] = field(default_factory=dict)  # the English name of a part -> why it was not read
+    crashes: list[Crash] = field(default_factory=list)  # a part that crashed is also ``unread``
     not_queried: int = 0  # nodes on which no command ran, because the cluster is large
     pods_not_read: int | None = None  # running pods whose addresses were not read inside them; None for all
     doubt: str = ""  # why the copy of a database, which an open screen reads, may be stale
@@ -322,14 +327,18 @@ class Health(Struct):
         """Whether something that could not be read may be worse than the findings."""
         if self.severity is Severity.CRITICAL:
             return False
-        return self.databases_unknown or (bool(self.unread) and self.severity is not Severity.WARNING)
+        return self.databases_unknown or (
+            bool(self.unread or self.crashes) and self.severity is not Severity.WARNING
+        )
 
     @property
     def not_read(self) -> list[tuple[str, str]]:
         """The names of the parts that could not be read, joined for each distinct reason, with that reason."""
         parts_by_reason: dict[str, list[str]] = {}
+        in_findings = {crash.title for crash in self.crashes}
         for part, reason in sorted(self.unread.items()):
-            parts_by_reason.setdefault(reason, []).append(tr(part))
+            if reason not in in_findings:
+                parts_by_reason.setdefault(reason, []).append(tr(part))
         pairs = [(join(", ", parts), reason) for reason, parts in parts_by_reason.items()]
         return sorted(pairs, key=lambda pair: english(pair[0]))
 
@@ -380,6 +389,7 @@ class Health(Struct):
             reasons = [
                 *map(describe_unreached, self.members.values()),
                 *(join(": ", pair) for pair in self.not_read),
+                *(crash.title for crash in self.crashes),
             ]
             why = next(filter(None, reasons), tr("the databases could not be read"))
             return tr("unknown: {why}", why=why)

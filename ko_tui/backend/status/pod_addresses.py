@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Mapping, Sequence
-from functools import partial
 from typing import NamedTuple
 
 from msgspec.structs import replace
@@ -13,6 +12,7 @@ from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.endpoints import Endpoint
 from ko_tui.backend.cluster.object_cache import whole_object
 from ko_tui.backend.cluster.switch_ports import switch_ports
+from ko_tui.backend.crashes import Crash, run_check
 from ko_tui.backend.finding import RANK, Finding, Severity, make_finding
 from ko_tui.backend.source import PODS, Cancel, ForbiddenError, NotFoundError
 from ko_tui.backend.status.faults import make_fault
@@ -48,7 +48,10 @@ def add_address_faults(cluster: Cluster, health: Health, cancel: Cancel | None) 
     if checked.errors:
         health.unread[POD_ADDRESSES] = checked.errors[min(checked.errors)]
     for pod in reachable:
-        if step := checked.faults.get(pod.key):
+        step = checked.faults.get(pod.key)
+        if isinstance(step, Crash):
+            health.crashes.append(step)
+        elif step is not None:
             fault = make_fault("port.inside", pod.key, step.title)
             health.faults.append(replace(fault, cause=ObjectRef("Pod", pod.name, namespace=pod.namespace)))
 
@@ -100,7 +103,9 @@ def _check_pods(cluster: Cluster, pods: Sequence[Endpoint], cancel: Cancel | Non
     passed: list[str] = []
     skipped = len(pods)
     chosen = () if cancel is not None and cancel.cancelled else choose_pods(pods)
-    for pod, outcome in map_parallel(chosen, partial(_check_pod, cluster), parallel=_PARALLEL, cancel=cancel):
+    for pod, outcome in map_parallel(
+        chosen, lambda pod: run_check(_check_pod, cluster, pod), parallel=_PARALLEL, cancel=cancel
+    ):
         if outcome is None:
             continue
         skipped -= 1

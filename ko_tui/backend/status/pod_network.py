@@ -17,6 +17,11 @@ from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.endpoints import Endpoint, logical_port
 from ko_tui.backend.cluster.pods import CNI, CONTROLLER, OvsNotReadyError, why_not_running
 from ko_tui.backend.cluster.switch_ports import interface_of
+from ko_tui.backend.crashes import (
+    Crash,
+    findings_of,
+    run_check,
+)
 from ko_tui.backend.events import Event
 from ko_tui.backend.finding import Finding, Report, Severity, make_finding
 from ko_tui.backend.source import KUBE_OVN_KINDS, NAMESPACES, NODES, PODS, SUBNETS, NotFoundError
@@ -52,9 +57,10 @@ def pod_network(cluster: Cluster, nic: Endpoint, *other_nics: Endpoint, ahead: b
     try:
         for component, step in _steps(cluster, pod, (_with_port(pod, nic), *other_nics), ahead=ahead):
             if step.severity is not Severity.OK:
-                failed = (
-                    _explained(cluster, pod, component, step, messages[component]) if component else [step]
-                )
+                failed = [step]
+                if component and not isinstance(step, Crash):
+                    explained = run_check(_explained, cluster, pod, component, step, messages[component])
+                    failed = [step, explained] if isinstance(explained, Crash) else explained
                 cause = _rated_for_pod(failed[0])
                 return Report(
                     _title(nic, cause), [*_without_blamed_subnet(done.values(), cause), cause, *failed[1:]]
@@ -129,7 +135,7 @@ def _steps(
         cluster.pool.submit(node_names, cluster)
         readers = [(component, cluster.pool.submit(read).result) for component, read in readers]
     for component, read in readers:
-        yield from ((component, step) for step in read())
+        yield from ((component, step) for step in findings_of(read))
 
 
 def _step_readers(cluster: Cluster, pod: Pod, nics: Sequence[Endpoint]) -> Iterator[tuple[str, _StepReader]]:

@@ -53,7 +53,7 @@ def routing_faults(cluster: Cluster, cancel: Cancel | None = None) -> list[Findi
 
 def _route_faults(cluster: Cluster) -> Iterator[Finding]:
     for route in unused_routes(cluster):
-        if route.why != "bfd":  # the BFD session has its own fault
+        if route.why != "bfd" and route.has_valid_hop:  # the others have their own faults
             seen = tr(_UNUSED_ROUTE_TEXTS[route.why], prefix=route.prefix, hop=route.hop)
             case = "transit" if route.why == "transit" else ""
             yield make_fault("route.unused", route.router, seen, case=case, hop=route.hop)

@@ -7,6 +7,12 @@ from collections.abc import Callable, Iterator
 from msgspec.structs import replace
 
 from ko_tui.backend.cluster.databases import SCHEMA
+from ko_tui.backend.crashes import (
+    Crash,
+    findings_of,
+    run_check,
+    without_repeated_crashes,
+)
 from ko_tui.backend.finding import Finding, Severity, causes_first, make_finding
 from ko_tui.backend.status import (
     central_rules,
@@ -62,18 +68,27 @@ RULES: tuple[Callable[[Health], Iterator[Finding]], ...] = (
 
 def evaluate_health(health: Health, trends: HealthTrends | None = None) -> list[Finding]:
     """Return the findings of all rules, the most serious first. ``trends`` must include ``health``."""
-    findings = [finding for rule in RULES for finding in rule(health)]
-    findings = startup_rules.with_failed_causes(health, findings)
-    findings = stopped_controller.with_stopped_controller(health, findings)
-    findings = root_causes.with_root_causes(health, findings)
+    findings = [finding for rule in RULES for finding in findings_of(rule, health)]
+    for add_causes in (
+        startup_rules.with_failed_causes,
+        stopped_controller.with_stopped_controller,
+        root_causes.with_root_causes,
+    ):
+        outcome = run_check(add_causes, health, findings)
+        findings = [*findings, outcome] if isinstance(outcome, Crash) else outcome
     if trends is not None:
-        findings += growth_rules.check_growth(health, trends)
-        findings += growth_rules.check_elections(health, trends)
-    return causes_first(findings)
+        findings += findings_of(growth_rules.check_growth, health, trends)
+        findings += findings_of(growth_rules.check_elections, health, trends)
+    return causes_first(without_repeated_crashes([*findings, *health.crashes]))
 
 
 def passed_checks(health: Health) -> Iterator[Finding]:
-    """Yield a finding of severity OK for each part that is healthy, for a list of all checks."""
+    """Yield a finding of severity OK for each part that is healthy, for a list of all checks.
+
+    After a crash there are none, since most of them only state that no check has found a fault.
+    """
+    if health.crashes:
+        return
     faulty = {pod.component for pod in health.failed_pods} | {item.component for item in health.omitted}
     working = health.working_nodes()
     for component in health.components:

@@ -16,6 +16,7 @@ from ko_tui.backend.cluster.packet_findings import info_note
 from ko_tui.backend.cluster.tool_errors import require_success
 from ko_tui.backend.flows.openflow import DUMP_GROUPS
 from ko_tui.backend.source import Cancel, ExecCancelledError, RequestCancelledError
+from ko_tui.backend.trace.crashed_checks import trace_check
 from ko_tui.backend.trace.model import TraceResult
 from ko_tui.errors import KoError
 from ko_tui.i18n import tr
@@ -28,6 +29,7 @@ _ADDRESS_FIELDS = {"ip_src", "ipv6_src", "ip_dst", "ipv6_dst"}  # the same in al
 _HASH_FIELDS = regex(r'\bct_lb\w*\(.*hash_fields="([^"]*)"')
 
 
+@trace_check
 def with_selection_note(
     cluster: Cluster, result: TraceResult, *, cancel: Cancel | None = None
 ) -> TraceResult:

@@ -12,6 +12,7 @@ from ko_tui.backend.cluster.packet_findings import verdict_finding
 from ko_tui.backend.diagnosis.model import NextStep
 from ko_tui.backend.query import Frontend
 from ko_tui.backend.source import PODS, Cancel, ExecCancelledError, RequestCancelledError
+from ko_tui.backend.trace.crashed_checks import trace_check
 from ko_tui.backend.trace.model import TraceResult
 from ko_tui.backend.trace.plan import make_plan
 from ko_tui.backend.trace.request import TraceRequest
@@ -25,6 +26,7 @@ NOT_CHECKED = N_("the DNS lookup is not checked. To check it for a client: ko-tu
 _DNS_SERVICE = "svc/kube-system/kube-dns"
 
 
+@trace_check
 def with_name_lookup(
     cluster: Cluster, result: TraceResult, cancel: Cancel, frontend: Frontend
 ) -> TraceResult:

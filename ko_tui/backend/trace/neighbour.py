@@ -12,6 +12,7 @@ from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.diagnosis.bindings import place_on_nodes
 from ko_tui.backend.diagnosis.traced_packet import TracedPacket
 from ko_tui.backend.source import Cancel
+from ko_tui.backend.trace.crashed_checks import trace_check
 from ko_tui.backend.trace.local import run_local
 from ko_tui.backend.trace.model import TraceResult
 from ko_tui.backend.trace.simulator_cache import southbound_is_cached
@@ -25,6 +26,7 @@ from ko_tui.ovn.simulate.options import ASSUMED_MAC
 from ko_tui.ovn.verdict import Verdict
 
 
+@trace_check
 def with_path_after_reply(
     cluster: Cluster, result: TraceResult, *, cancel: Cancel | None = None
 ) -> TraceResult:

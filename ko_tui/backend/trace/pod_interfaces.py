@@ -12,11 +12,13 @@ from ko_tui.backend.cluster.packet_findings import verdict_finding
 from ko_tui.backend.diagnosis.model import POD_INTERFACE, NextStep
 from ko_tui.backend.finding import PASSED, Finding, Severity
 from ko_tui.backend.status.pod_interface import check_inside_pod
+from ko_tui.backend.trace.crashed_checks import trace_check
 from ko_tui.backend.trace.model import TracePlan, TraceResult
 from ko_tui.i18n import tr
 from ko_tui.ovn.verdict import Verdict
 
 
+@trace_check
 def with_pod_interfaces(cluster: Cluster, result: TraceResult) -> TraceResult:
     """Return the trace of a working connection with its :func:`interface_findings`; any other trace as it is."""
     if not result.works:

@@ -8,6 +8,10 @@ from msgspec.structs import replace
 
 from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.lookup import find_endpoint
+from ko_tui.backend.crashes import (
+    Crash,
+    run_check,
+)
 from ko_tui.backend.diagnosis.bindings import place_on_nodes
 from ko_tui.backend.diagnosis.details import diagnose_in_detail
 from ko_tui.backend.diagnosis.gateway_rules import describe_dnat
@@ -84,7 +88,9 @@ def _with_details(cluster: Cluster, result: TraceResult) -> TraceResult:
 
         age = cluster.pool.submit(flow_since, cluster, uuid)
     trace = result.plan.traced(flows, result.observed)
-    diagnosis = diagnose_in_detail(trace, result.facts, _fix_args(result.plan.request))
+    diagnosis = run_check(diagnose_in_detail, trace, result.facts, _fix_args(result.plan.request))
+    if isinstance(diagnosis, Crash):
+        diagnosis = result.packet_diagnosis.followed_by(diagnosis)
     if age is not None:
         since, is_older = age.result()
         flows = replace(flows, decided_since=since, decided_earlier=is_older)

@@ -22,6 +22,7 @@ from ko_tui.backend.finding import Finding, Severity
 from ko_tui.backend.progress import counted
 from ko_tui.backend.source import Cancel, ExecCancelledError, RequestCancelledError
 from ko_tui.backend.trace.connection_check import ConnectionCheck
+from ko_tui.backend.trace.crashed_checks import trace_check
 from ko_tui.backend.trace.deciding_packet import SECOND_PACKET
 from ko_tui.backend.trace.local import simulate_verdict
 from ko_tui.backend.trace.model import ServiceEndpoint, TracePlan, TraceResult
@@ -41,6 +42,7 @@ Problems = Mapping[str, str]
 """Why each endpoint does not respond; "" if it does. An endpoint for which that is not known is left out."""
 
 
+@trace_check
 def with_endpoints(cluster: Cluster, result: TraceResult, *, cancel: Cancel | None = None) -> TraceResult:
     """Return a trace to a Service with the verdict on all of its endpoints, their replies included.
 
@@ -73,6 +75,7 @@ def with_endpoints(cluster: Cluster, result: TraceResult, *, cancel: Cancel | No
     return replace(result, flows=flows, packet_diagnosis=diagnosis, choices=choices)
 
 
+@trace_check
 def with_endpoint(
     cluster: Cluster, result: TraceResult, endpoint: str, *, cancel: Cancel | None = None
 ) -> TraceResult:

@@ -6,7 +6,9 @@ from msgspec.structs import replace
 
 from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.packet_findings import verdict_finding
+from ko_tui.backend.crashes import collecting_crashes
 from ko_tui.backend.source import Cancel, ExecCancelledError, RequestCancelledError
+from ko_tui.backend.trace.crashed_checks import trace_check, with_crashes
 from ko_tui.backend.trace.endpoint_selection import with_selection_note
 from ko_tui.backend.trace.model import ReturnPath, TracePlan, TraceResult
 from ko_tui.backend.trace.neighbour import with_path_after_reply
@@ -34,11 +36,14 @@ def trace_whole_path(
 
     A reply meets the ``connections`` of its request. Raises ClusterError; a dropped packet is a result.
     """
-    result = run_trace(cluster, plan, cancel=cancel, connections=connections)
-    result = with_endpoints(cluster, result, cancel=cancel)
-    result = with_selection_note(cluster, result, cancel=cancel)
-    result = with_path_after_reply(cluster, result, cancel=cancel)
-    return result if other is None else continue_trace(cluster, other, result, cancel=cancel)
+    with collecting_crashes() as crashes:
+        result = run_trace(cluster, plan, cancel=cancel, connections=connections)
+        result = with_endpoints(cluster, result, cancel=cancel)
+        result = with_selection_note(cluster, result, cancel=cancel)
+        result = with_path_after_reply(cluster, result, cancel=cancel)
+        if other is not None:
+            result = continue_trace(cluster, other, result, cancel=cancel)
+    return with_crashes(result, crashes)
 
 
 def trace_whole_reply(
@@ -62,6 +67,7 @@ def check_return_path(
     return trace_return_path(cluster, result, cancel=cancel)
 
 
+@trace_check
 def with_return_path(cluster: Cluster, result: TraceResult, *, cancel: Cancel | None = None) -> TraceResult:
     """Return a trace with :func:`check_return_path`. If that fails, the verdict is unknown."""
     try:

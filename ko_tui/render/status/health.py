@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING, NamedTuple
 from rich.cells import cell_len
 
 from ko_tui.backend.status.drift import drift_notes
+from ko_tui.backend.status.model import TUNNELS
 from ko_tui.i18n import N_, join, tr
 from ko_tui.render.finding import finding_lines
 from ko_tui.render.folding import wrapped
@@ -102,7 +103,9 @@ def _health_sign(is_healthy: bool) -> Piece:
     return (f" {glyphs().ok} ", "good") if is_healthy else (f" {glyphs().bad} ", "bad")
 
 
-def _node_sign(chassis: ChassisHealth, *, works: bool) -> Piece:
+def _node_sign(chassis: ChassisHealth, health: Health, *, works: bool) -> Piece:
+    if works and TUNNELS in health.unread:
+        return f" {glyphs().unknown} ", "warn"
     if chassis.is_healthy and not chassis.was_queried:
         return f" {glyphs().dot} ", "dim"
     return _health_sign(works)
@@ -147,7 +150,7 @@ def _node_table(health: Health, width: int) -> list[Line]:
         flows = "" if chassis.flows is None else f"{chassis.flows:>9,}"
         trend = sparkline(health.series.get(f"openflow/{chassis.node}", ()), width - name_width - 52)
         cells = row_cells(columns, *_node_cells(chassis, name_width))
-        sign = _node_sign(chassis, works=chassis.node in working)
+        sign = _node_sign(chassis, health, works=chassis.node in working)
         lines.append([sign, *cells, (flows, "dim"), (f"  {trend}", "accent")])
         if chassis.problem:
             lines += problem_lines(chassis.problem, 5, width)

@@ -17,7 +17,7 @@ from ko_tui.backend.finding import is_consequence
 from ko_tui.backend.health.consequences import UNREACHABLE
 from ko_tui.backend.status.faults import fault_name
 from ko_tui.backend.status.lost_endpoints import LOST_ENDPOINTS
-from ko_tui.backend.status.model import LOAD_BALANCERS, NODE_CONDITIONS, PORTS
+from ko_tui.backend.status.model import LOAD_BALANCERS, NODE_CONDITIONS, PORTS, TUNNELS
 from ko_tui.backend.status.node_rules import MAX_NB_CFG_LAG
 from ko_tui.backend.status.raft_state import is_unknown, leads
 from ko_tui.backend.status.services import EMPTY_SERVICE
@@ -237,6 +237,8 @@ def _node_state(node: ChassisHealth, health: Health, *, faulty: bool) -> tuple[s
         return "warning", tr("lag {count:,}", count=node.lag)
     if faulty:
         return "warning", tr("fault")
+    if TUNNELS in health.unread:
+        return "unknown", tr("unknown")
     return ("ok", tr("connected")) if node.was_queried else ("info", tr("not queried"))
 
 

@@ -7,7 +7,6 @@ from functools import partial
 from typing import TYPE_CHECKING
 
 from msgspec import Struct
-from msgspec.structs import replace
 
 from ko_tui.backend.cluster.background import background_work
 from ko_tui.backend.cluster.services import backend_pods
@@ -140,4 +139,4 @@ def _trace(session: Session, plan: TracePlan, cancel: Cancel) -> TraceResult | N
         return trace_by_flows(session, plan)
     result = session.trace(plan, cancel=cancel)
     has_replies = bool(result.explained.endpoints)  # the verdict on a Service includes them
-    return result if has_replies else replace(result, return_path=session.return_path(result, cancel=cancel))
+    return result if has_replies else session.with_return_path(result, cancel=cancel)

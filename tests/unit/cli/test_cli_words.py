@@ -6,9 +6,10 @@ from pathlib import Path
 
 import pytest
 
-from ko_tui.cli.crash import MAX_LOG_BYTES, report_crash
+from ko_tui.cli.crash import report_crash
 from ko_tui.cli.entry import main
 from ko_tui.queries import QUERIES
+from ko_tui.util.crash_log import MAX_LOG_BYTES
 
 
 def ended(*words: str) -> int:

@@ -1,0 +1,180 @@
+"""A check that raises gives one unknown finding with its report, and the other checks still answer."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from pathlib import Path
+from typing import NoReturn
+
+import pytest
+
+from ko_tui.backend.crashes import CRASHED, Crash, run_check
+from ko_tui.backend.diagnosis import rules as trace_rules
+from ko_tui.backend.finding import Finding, Severity
+from ko_tui.backend.health.overview import read_overview
+from ko_tui.backend.inventory.port_states import read_states
+from ko_tui.backend.query import Result, to_json
+from ko_tui.backend.reach.reach_query import ReachResult
+from ko_tui.backend.status import collect
+from ko_tui.backend.status import rules as status_rules
+from ko_tui.errors import ClusterError
+from ko_tui.render.status.observations import StatusObservations
+from ko_tui.render.status.problems import assess
+from ko_tui.util.crash_log import crash_log_path
+from tests.crash_check import recording_crashes
+from tests.odd_values.demo import EditableDemo, run
+
+PING = "trace default/client default/server icmp"
+TO_SERVICE = "trace default/client svc/default/web tcp 80"
+
+
+def fail(*_: object, **__: object) -> NoReturn:
+    raise ValueError("private text")
+
+
+@pytest.fixture(scope="module")
+def demo() -> EditableDemo:
+    return EditableDemo()
+
+
+@pytest.fixture(autouse=True)
+def errors() -> Iterator[list[Exception]]:
+    with recording_crashes() as recorded:
+        yield recorded
+
+
+def assert_one_crash(result: Result) -> None:
+    (crash,) = [finding for finding in result.findings if finding.key == CRASHED]
+    assert crash.severity is Severity.UNKNOWN
+    assert Path(crash.facts["report"]).read_text().count("ValueError: private text") == 1
+    assert "private text" not in str(to_json(result))
+
+
+def keys(findings: list[Finding]) -> set[str]:
+    return {finding.key for finding in findings}
+
+
+@pytest.mark.parametrize(
+    ("command", "function"),
+    [
+        ("map", "status.routing._route_faults"),
+        ("pods dhcp-pod", "status.routing._route_faults"),
+        ("pods dhcp-pod", "inventory.port_states._trace_targets"),
+        ("why default/client", "status.routing._route_faults"),
+        ("why default/client", "inventory.port_states.pod_drift"),
+        ("why default/client", "inventory.why.check_inside_pod"),
+        ("why default/client", "reach.tracer.plan_between"),
+        (PING, "diagnosis.details.find_policy_drift"),
+        (PING, "trace.whole.trace_return_path"),
+        (TO_SERVICE, "trace.service._check_endpoints"),
+        ("reach default/server icmp", "reach.tracer.plan_between"),
+    ],
+)
+def test_the_answer_is_unknown(
+    demo: EditableDemo, monkeypatch: pytest.MonkeyPatch, command: str, function: str
+) -> None:
+    monkeypatch.setattr(f"ko_tui.backend.{function}", fail)
+    result = run(demo.open(), command)
+    assert_one_crash(result)
+    assert result.exit_status == 3
+
+
+@pytest.mark.parametrize("command", ["status", "diagnose"])
+@pytest.mark.parametrize("function", ["health.connections._current", "reach.tracer.plan_between"])
+def test_other_checks_still_answer(
+    demo: EditableDemo, monkeypatch: pytest.MonkeyPatch, command: str, function: str
+) -> None:
+    monkeypatch.setattr(f"ko_tui.backend.{function}", fail)
+    result = run(demo.open(), command)
+    assert_one_crash(result)
+    assert "port.unbound" in keys(list(result.findings))
+
+
+@pytest.mark.parametrize(
+    ("command", "verdict"),
+    [(PING, "unknown"), (TO_SERVICE, "unknown"), ("trace default/server prod/api tcp 80", "dropped")],
+)
+def test_a_trace_keeps_only_a_loss(
+    demo: EditableDemo, monkeypatch: pytest.MonkeyPatch, command: str, verdict: str
+) -> None:
+    monkeypatch.setattr(trace_rules, "RULES", (fail, *trace_rules.RULES))
+    result = run(demo.open(), command)
+    assert_one_crash(result)
+    assert to_json(result)["verdict"] == verdict
+
+
+def test_no_source_reaches_a_service_by_a_crashed_trace(
+    demo: EditableDemo, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(trace_rules, "RULES", (fail, *trace_rules.RULES))
+    result = run(demo.open(), "reach svc/default/web tcp 80")
+    assert_one_crash(result)
+    assert isinstance(result, ReachResult)
+    assert not any(source.reached for source in result.sources)
+
+
+def test_no_pod_has_a_tick(demo: EditableDemo, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(collect, "routing_faults", fail)
+    states = read_states(demo.open(), only={"default/dhcp-pod", "vpc2/tenant-b"})
+    assert states["default/dhcp-pod"].key == CRASHED
+    assert states["vpc2/tenant-b"].severity is Severity.CRITICAL
+
+
+@pytest.mark.parametrize(
+    "part",
+    [
+        "central.add_northd",
+        "central.add_members",
+        "central.add_leader_endpoints",
+        "read_components",
+        "read_leases",
+        "read_chassis",
+        "add_interface_faults",
+        "add_drift",
+    ],
+)
+def test_a_missing_part_is_not_taken_for_a_fault(
+    demo: EditableDemo, monkeypatch: pytest.MonkeyPatch, part: str
+) -> None:
+    before = keys(collect.collect_health(demo.open()).findings)
+    monkeypatch.setattr(f"{collect.__name__}.{part}", fail)
+    health = collect.collect_health(demo.open())
+    assert keys(health.findings) - before == {CRASHED}
+    assert not health.not_read
+
+
+def test_a_status_without_other_findings_is_unknown(
+    demo: EditableDemo, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(status_rules, "RULES", (fail,))
+    health = collect.collect_health(demo.open())
+    assert health.exit_code == 3
+    assert not list(status_rules.passed_checks(health))
+
+
+def test_refreshes_write_one_report(
+    demo: EditableDemo, monkeypatch: pytest.MonkeyPatch, errors: list[Exception]
+) -> None:
+    monkeypatch.setattr(collect, "routing_faults", fail)
+    session = demo.open()
+    for _ in range(3):
+        entries = assess(read_overview(session), StatusObservations()).entries
+        assert [entry.check.key for entry in entries if entry.check.severity is Severity.UNKNOWN] == [CRASHED]
+    assert len(errors) == 3
+    assert crash_log_path().read_text().count("Traceback") == 1
+
+
+def test_a_report_that_cannot_be_written_is_not_named() -> None:
+    crash_log_path().mkdir(parents=True)
+    crash = run_check(lambda: int("x"))
+    assert isinstance(crash, Crash)
+    assert crash.facts["report"] == ""
+
+
+@pytest.mark.parametrize("error", [ClusterError("timeout"), OSError("disk full")])
+def test_expected_errors_are_raised(error: Exception) -> None:
+    def check() -> None:
+        raise error
+
+    with pytest.raises(type(error)):
+        run_check(check)
