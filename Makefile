@@ -26,7 +26,7 @@ RELEASE     := tests/release
 # Runs alone: beside other tests, the captures in the guest time out.
 IN_QEMU     := tests/release/test_kernel_lab.py
 # The tests that depend most on the OVN release.
-BY_RELEASE  := tests/release/test_faults.py $(addprefix tests/lab_tests/test_,drops.py trace_ovs.py saved_rows.py)
+BY_RELEASE  := tests/ovn_tools/test_invalid_values.py tests/release/test_faults.py $(addprefix tests/lab_tests/test_,drops.py trace_ovs.py saved_rows.py)
 # The given folders with ARGS; ARGS alone when it names tests.
 tests = $(if $(filter tests/%,$(ARGS)),,$(1)) $(ARGS)
 

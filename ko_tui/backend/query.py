@@ -388,7 +388,9 @@ def _with_crashes(result: R, crashes: Sequence[Crash], frontend: Frontend) -> R:
     missing = [crash for crash in crashes if crash.evidence not in known]
     for crash in missing:
         frontend.note(crash.title)
-    findings = without_repeated_crashes([*result.findings, *missing])
+    # A result of many traces has only the key and the title of a crash, for each source.
+    others = [finding for finding in result.findings if finding.key != CRASHED or isinstance(finding, Crash)]
+    findings = without_repeated_crashes([*others, *missing])
     return replace(result, ok=None if result.ok else result.ok, findings=findings)
 
 

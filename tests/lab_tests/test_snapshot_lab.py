@@ -25,6 +25,7 @@ from ko_tui.backend.status.collect import collect_health
 from ko_tui.backend.trace.request import parse_line
 from ko_tui.ovn.simulate.random_choices import strip_flow_line
 from ko_tui.ovn.verdict import Verdict
+from tests.crash_check import recording_crashes
 from tests.lab.running import RunningLab
 from tests.lab.topology import NODES
 
@@ -153,3 +154,17 @@ def test_nodes_beyond_the_limit_are_not_read_and_are_named(
     assert [failure.what for failure in manifest.failed] == [
         f"Open vSwitch of {node}" for node in sorted(others)
     ]
+
+
+@pytest.mark.slow
+def test_a_snapshot_is_saved_although_checks_crash(
+    sessions: tuple[Session, Session], tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    with recording_crashes(), monkeypatch.context() as patch:
+        patch.setenv("XDG_STATE_HOME", str(tmp_path))
+        patch.setattr("ko_tui.backend.status.collect.routing_faults", None)
+        patch.setattr("ko_tui.backend.status.collect.evaluate_health", None)
+        manifest = save_snapshot(sessions[0], tmp_path / "lab.kosnap")
+    assert [failure.what for failure in manifest.failed] == ["health", "health"]
+    with closing(Session(open_snapshot(tmp_path / "lab.kosnap"))) as saved:
+        assert not collect_health(saved).unread

@@ -15,6 +15,8 @@ from tests.crash_check import recording_crashes
 from tests.odd_values.demo import EditableDemo, run
 from tests.odd_values.edits import Edit, FieldPath
 
+BATCH = 9  # from its tenth example on, Hypothesis mostly varies earlier ones
+
 
 def crashes(demo: EditableDemo, command: str, edits: Sequence[Edit]) -> list[Exception]:
     """Return the unexpected exceptions of a command, and of the checks of ``status`` that need no trace."""
@@ -31,9 +33,14 @@ def for_states(
     demo: EditableDemo, command: str, count: int, seed: int, check: Callable[[str, list[Edit]], None]
 ) -> None:
     """Call ``check`` with ``count`` states, which differ for each command and seed."""
+    for start in range(0, count, BATCH):
+        _for_batch(demo, min(BATCH, count - start), f"{command} {seed} {start}", partial(check, command))
+
+
+def _for_batch(demo: EditableDemo, count: int, seed: str, check: Callable[[list[Edit]], None]) -> None:
     earlier: list[set[FieldPath]] = [set()]
 
-    @hypothesis.seed(f"{command} {seed}")
+    @hypothesis.seed(seed)
     @hypothesis.settings(
         max_examples=count,
         deadline=None,
@@ -47,6 +54,6 @@ def for_states(
         paths = {edit.path for edit in edits}
         hypothesis.assume(all(len(paths - other) > len(edits) // 2 for other in earlier))
         earlier.append(paths)
-        check(command, edits)
+        check(edits)
 
     check_state()

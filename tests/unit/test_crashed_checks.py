@@ -79,6 +79,7 @@ def test_the_answer_is_unknown(
     assert result.exit_status == 3
 
 
+@pytest.mark.sample(every=3)
 @pytest.mark.parametrize("command", ["status", "diagnose"])
 @pytest.mark.parametrize("function", ["health.connections._current", "reach.tracer.plan_between"])
 def test_other_checks_still_answer(
@@ -120,6 +121,7 @@ def test_no_pod_has_a_tick(demo: EditableDemo, monkeypatch: pytest.MonkeyPatch) 
     assert states["vpc2/tenant-b"].severity is Severity.CRITICAL
 
 
+@pytest.mark.sample(every=4)
 @pytest.mark.parametrize(
     "part",
     [

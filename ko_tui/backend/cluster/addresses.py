@@ -1,9 +1,8 @@
-"""Comma-separated lists of addresses and networks, as Kube-OVN writes them for dual-stack."""
+"""Addresses, networks and their comma-separated lists. Rows and annotations can hold any text, so nothing raises."""
 
 from __future__ import annotations
 
 from collections.abc import Sequence
-from contextlib import suppress
 from functools import lru_cache
 from ipaddress import IPv4Address, IPv4Network, IPv6Address, IPv6Network, ip_address, ip_network
 
@@ -12,6 +11,15 @@ def parse_address(text: str) -> IPv4Address | IPv6Address | None:
     """Return an address from a row or an object; None if the text is not exactly one address."""
     try:
         return ip_address(text)
+    except ValueError:
+        return None
+
+
+@lru_cache(1000)
+def parse_network(text: str) -> IPv4Network | IPv6Network | None:
+    """Return the network of a CIDR or an address, without host bits; None if the text is not exactly one."""
+    try:
+        return ip_network(text, strict=False)
     except ValueError:
         return None
 
@@ -26,11 +34,7 @@ def split_addresses(text: str) -> tuple[str, ...]:
 @lru_cache(1000)
 def parse_networks(cidrs: str) -> Sequence[IPv4Network | IPv6Network]:
     """Return the networks of a list. Malformed ones are skipped."""
-    networks = []
-    for cidr in cidrs.split(","):
-        with suppress(ValueError):
-            networks.append(ip_network(cidr.strip(), strict=False))
-    return networks
+    return [network for cidr in cidrs.split(",") if (network := parse_network(cidr.strip())) is not None]
 
 
 def in_networks(address: str, cidrs: str) -> bool:

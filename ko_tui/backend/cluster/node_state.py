@@ -10,9 +10,10 @@ from __future__ import annotations
 import re
 from collections.abc import Iterable, Mapping
 from functools import lru_cache, partial
-from ipaddress import ip_address, ip_network
+from ipaddress import ip_network
 from typing import NamedTuple
 
+from ko_tui.backend.cluster.addresses import parse_address
 from ko_tui.backend.cluster.all_nodes import map_parallel
 from ko_tui.backend.cluster.chassis import in_userspace, tunnel_addresses, tunnel_addresses_by_node
 from ko_tui.backend.cluster.connection import Cluster
@@ -209,8 +210,8 @@ def device_to(cluster: Cluster, node: str, address: str) -> str | None:
     ovn0. Raises ClusterError if that fails.
     """
     routes = _routes(cluster, node)
-    target = ip_address(address)
-    if not routes:
+    target = parse_address(address)
+    if not routes or target is None:
         return None
     matching = [
         (network.prefixlen, route.device)

@@ -3,11 +3,11 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Mapping
-from ipaddress import ip_interface
 from typing import NamedTuple
 
 from msgspec.structs import replace
 
+from ko_tui.backend.cluster.addresses import parse_network
 from ko_tui.backend.cluster.endpoints import NODE_PORT, Endpoint
 from ko_tui.backend.cluster.inventory import Inventory
 from ko_tui.i18n import tr
@@ -85,7 +85,7 @@ def _endpoint(binding: Row, switch: str, gateway: _Gateway, node: str) -> Endpoi
         node=node,
         lsp=port,
         gateway=",".join(address.partition("/")[0] for address in gateway.addresses),
-        cidr=",".join(str(ip_interface(address).network) for address in gateway.addresses),
+        cidr=",".join(str(network) for network in map(parse_network, gateway.addresses) if network),
     )
     mac, ips = _mac_and_addresses(binding)
     if mac.count(":") == 5 and ips:

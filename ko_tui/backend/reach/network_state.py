@@ -4,11 +4,10 @@ from __future__ import annotations
 
 from collections.abc import Callable, Hashable, Iterable, Iterator, Mapping, Sequence
 from functools import cached_property
-from ipaddress import ip_address
 from types import MappingProxyType
 from typing import Any, NamedTuple
 
-from ko_tui.backend.cluster.addresses import parse_networks
+from ko_tui.backend.cluster.addresses import parse_address, parse_networks
 from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.copied_source import ChangedObjects, CopiedSource
 from ko_tui.backend.cluster.databases import DatabaseName
@@ -179,10 +178,9 @@ class NetworkState:
     def snat_address(self, endpoint: Endpoint, family: int) -> str:
         """Return the source address that an endpoint's packets have on a physical network; "" without SNAT."""
         rules = self._snat_rules.get((endpoint.vpc, family))
-        if not rules or not endpoint.ip(family):
+        if not rules or (address := parse_address(endpoint.ip(family))) is None:
             return ""
-        address = int(ip_address(endpoint.ip(family)))
-        matching = (rules[mask].get(address & mask) for mask in sorted(rules, reverse=True))
+        matching = (rules[mask].get(int(address) & mask) for mask in sorted(rules, reverse=True))
         return next(filter(None, matching), "")
 
     @cached_property

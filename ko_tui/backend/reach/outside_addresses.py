@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Collection, Iterable, Iterator, Sequence
 from ipaddress import IPv4Address, IPv4Network, IPv6Address, IPv6Network, ip_address, ip_network
 
-from ko_tui.backend.cluster.addresses import parse_networks
+from ko_tui.backend.cluster.addresses import parse_address, parse_networks
 from ko_tui.backend.cluster.endpoints import Endpoint
 
 _Network = IPv4Network | IPv6Network
@@ -28,7 +28,11 @@ def outside_destinations(prefixes: Iterable[str], endpoints: Sequence[Endpoint])
     """
     subnets = {network for endpoint in endpoints for network in parse_networks(endpoint.cidr)}
     service_ips = [
-        ip_address(ip) for endpoint in endpoints if endpoint.kind == "service" for ip in endpoint.ips
+        ip
+        for endpoint in endpoints
+        if endpoint.kind == "service"
+        for ip in map(parse_address, endpoint.ips)
+        if ip
     ]
     networks = {ip_network(prefix, strict=False) for prefix in (*prefixes, *_ANY_CIDR.values())}
     for network in sorted(networks - subnets, key=str):

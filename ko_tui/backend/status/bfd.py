@@ -10,7 +10,7 @@ from functools import partial
 from ipaddress import ip_interface
 from typing import NamedTuple
 
-from ko_tui.backend.cluster.addresses import in_networks, parse_networks
+from ko_tui.backend.cluster.addresses import in_networks, parse_network
 from ko_tui.backend.cluster.all_nodes import map_parallel
 from ko_tui.backend.cluster.chassis import node_names
 from ko_tui.backend.cluster.connection import Cluster
@@ -64,7 +64,7 @@ def _sessions(cluster: Cluster) -> list[Row]:
 def _networks(port: PortBinding, hop: str) -> list[str]:
     """Return the networks of a router port in the family of a next hop, in the order of the database."""
     return [
-        network for network in port.addresses if (":" in network) == (":" in hop) and parse_networks(network)
+        network for network in port.addresses if (":" in network) == (":" in hop) and parse_network(network)
     ]
 
 

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 from ipaddress import ip_address
 
+from ko_tui.backend.cluster.addresses import parse_address
 from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.endpoints import Endpoint
 from ko_tui.backend.cluster.object_cache import whole_object
@@ -74,9 +75,10 @@ def _needs_default_route(cluster: Cluster, pod: KubeObject, nic: Endpoint) -> bo
 
 def _check_default_route(cluster: Cluster, nic: Endpoint, netns: str) -> list[Finding]:
     """Return a finding if the pod has no route to an outside address of its first family. Raises ClusterError."""
+    address = parse_address(nic.ips[0]) if nic.ips else None
     if (
-        not nic.ips
-        or route_to(cluster, cluster.cni(nic.node), _OUTSIDE[ip_address(nic.ips[0]).version], netns=netns).hop
+        address is None
+        or route_to(cluster, cluster.cni(nic.node), _OUTSIDE[address.version], netns=netns).hop
     ):
         return []
     return [make_finding("pod.no_default_route")]
@@ -90,7 +92,7 @@ def compare_interfaces(listing: str, nics: Sequence[Endpoint]) -> Finding:
         for address in filter(is_address, _ADDRESS.findall(block))
     }
     for nic in nics:
-        for address in filter(is_address, nic.ips if nic.lsp else ()):
+        for address in filter(parse_address, nic.ips if nic.lsp else ()):
             block = blocks.get(ip_address(address))
             if block is None:
                 return make_finding("pod.inside", address=address)

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Collection, Iterator, Sequence
 
-from ko_tui.backend.cluster.addresses import in_networks, parse_networks
+from ko_tui.backend.cluster.addresses import in_networks, parse_address
 from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.controller import controller_flags, controller_release
 from ko_tui.backend.cluster.row_query import RowQuery
@@ -85,7 +85,7 @@ def _vips_without_policy(cluster: Cluster, ports: Sequence[Row]) -> list[str]:
     vips: set[str] = set()
     for port in ports:
         extra = _addresses(port, "port_security") - _addresses(port, "addresses")
-        vips.update(address for address in extra if "/" not in address and parse_networks(address))
+        vips.update(address for address in extra if parse_address(address))
     if vips:
         for address_set in cluster.rows("sb", "Address_Set", ("addresses",), max_age=ROWS_MAX_AGE).value:
             vips.difference_update(many(address_set["addresses"]))

@@ -38,6 +38,12 @@ class TraceFailedError(ClusterError):
     title = N_("ovn-trace returned no trace")
 
 
+class InvalidAddressError(TraceFailedError):
+    """An annotation or a row has no valid address for the packet. The real packet may still arrive."""
+
+    title = N_("Invalid address")
+
+
 class FieldReason(Struct, frozen=True):
     """Why a field of the packet has its value. ``field`` is an English label, such as ``dst MAC``."""
 

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import ipaddress
-from collections.abc import Sequence
+from collections.abc import Callable, Iterable, Sequence
 
 from msgspec.structs import replace
 
@@ -33,19 +33,21 @@ from ko_tui.backend.diagnosis.rules import endpoints_decide
 from ko_tui.backend.diagnosis.traced_packet import WORKLOAD_KINDS
 from ko_tui.backend.source import Cancel
 from ko_tui.backend.trace.entrance import find_entrance
-from ko_tui.backend.trace.model import FieldReason, TracePlan
+from ko_tui.backend.trace.model import FieldReason, InvalidAddressError, TracePlan
 from ko_tui.backend.trace.name_errors import reporting_both_names
 from ko_tui.backend.trace.next_hop import ChosenMac, NoDestinationMacError, choose_mac
 from ko_tui.backend.trace.request import TraceRequest, check_request
 from ko_tui.catalog import text_for
 from ko_tui.errors import UsageError
 from ko_tui.i18n import N_, tr
+from ko_tui.ovn.address_columns import is_plain_address
 from ko_tui.ovn.explain.model import ExplainedTrace
 from ko_tui.ovn.output.trace_model import Trace
 from ko_tui.ovn.ovsdb.rows import many
 from ko_tui.ovn.packet import (
     DEFAULT_SOURCE_PORT,
     IP_PROTOCOLS,
+    MAC,
     PORT_PROTOCOLS,
     Packet,
     Protocol,
@@ -150,6 +152,9 @@ class _Planner:
     def plan(self) -> TracePlan:
         if self.source.kind == "address":
             self._enter_from_outside()
+        _require_valid(self.source.key, self.source.ips, is_plain_address)
+        _require_valid(self.destination.key, self.destination.ips, is_plain_address)
+        _require_valid(self.source.key, [self.request.src_mac or self.source.mac], MAC.fullmatch)
         packet = self._through_proxy(self._packet_without_next_hop())
         try:
             next_hop = choose_mac(self.cluster, self.request, self.source, self.destination, packet.ip_dst)
@@ -159,6 +164,7 @@ class _Planner:
             if endpoints_decide(plan.traced(no_flows), NoFacts(self.cluster)):
                 return plan  # their verdict is more useful than the error
             raise
+        _require_valid(tr("the next hop"), [next_hop.mac], MAC.fullmatch)
         return self._finish(packet, next_hop)
 
     def _because(self, field: str, value: object, why: str) -> None:
@@ -420,6 +426,15 @@ def _balanced_backend(cluster: Cluster, packet: Packet, host: str) -> str:
             if backend and host_of(backend) == host:
                 return backend
     return with_port(host, "")
+
+
+def _require_valid(owner: str, addresses: Iterable[str], is_valid: Callable[[str], object]) -> None:
+    for address in addresses:
+        if not is_valid(address):
+            raise InvalidAddressError(
+                tr("The address {address!r} of {owner} is invalid.", address=address, owner=owner),
+                tr("Check the Kube-OVN annotations and the logical ports of both ends."),
+            )
 
 
 def _require_address(role: str, endpoint: Endpoint, address: str, family: int) -> str:

@@ -5,8 +5,10 @@ from __future__ import annotations
 from msgspec.structs import replace
 
 from ko_tui.backend.cluster.connection import Cluster
+from ko_tui.backend.crashes import collecting_crashes
 from ko_tui.backend.diagnosis.bindings import stop_at_unbound_ports
 from ko_tui.backend.diagnosis.facts import NoFacts
+from ko_tui.backend.trace.crashed_checks import with_crashes
 from ko_tui.backend.trace.deciding_packet import trace_deciding_packet, trace_worst_next_hop
 from ko_tui.backend.trace.local import check_simulation, simulator_options
 from ko_tui.backend.trace.model import TracePlan, TraceResult
@@ -54,7 +56,9 @@ def trace_by_flows(cluster: Cluster, plan: TracePlan) -> TraceResult | None:
     def simulate(plan: TracePlan, connections: Tracker | None = None) -> TraceResult:
         return _simulate(cluster, plan, connections)
 
-    return trace_deciding_packet(trace_worst_next_hop(simulate(plan), simulate), simulate)
+    with collecting_crashes() as crashes:
+        result = trace_deciding_packet(trace_worst_next_hop(simulate(plan), simulate), simulate)
+    return with_crashes(result, crashes)
 
 
 def _simulate(cluster: Cluster, plan: TracePlan, connections: Tracker | None) -> TraceResult:

@@ -4,11 +4,11 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from functools import cached_property
-from ipaddress import ip_network
 from typing import Any, Literal
 
 from msgspec import Struct
 
+from ko_tui.backend.cluster.addresses import parse_network
 from ko_tui.backend.cluster.endpoints import Endpoint
 from ko_tui.backend.finding import Finding
 from ko_tui.ovn.ovsdb.database import Database
@@ -223,7 +223,7 @@ class NorthboundTransaction:
 
 def without_host_bits(address: str) -> str:
     """Return an address or CIDR as an address set has it."""
-    return str(ip_network(address, strict=False)) if "/" in address else address
+    return str(parse_network(address) or address) if "/" in address else address
 
 
 def _encode_value(shape: str, value: Any) -> Any:

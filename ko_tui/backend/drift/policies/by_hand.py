@@ -6,9 +6,9 @@ Source: ovn-nb(5), table ACL. Lower tiers come first, then higher priorities.
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator
-from ipaddress import ip_address
 from zlib import crc32
 
+from ko_tui.backend.cluster.addresses import parse_address
 from ko_tui.backend.cluster.endpoints import Endpoint
 from ko_tui.backend.drift.difference import Difference
 from ko_tui.backend.drift.policies.acls import AclRule, acl_rows, is_by_hand
@@ -114,7 +114,9 @@ def _matcher(rule: AclRule) -> Callable[[Endpoint], bool]:
 
     def may_match(nic: Endpoint) -> bool:
         port = {**EMPTY, direction.port_field: _port_number(nic.lsp)}
-        families = ((ip_field(address), int(ip_address(address))) for address in nic.ips)
+        families = (
+            (ip_field(address), int(parsed)) for address in nic.ips if (parsed := parse_address(address))
+        )
         return any(
             test(port | {"eth.type": _ETHERNET_TYPES[ip], keys[ip]: address}) for ip, address in families
         )

@@ -333,10 +333,7 @@ def _key_of_use(match: str, action: str, name: str) -> str:
 
 
 def _normalized(addresses: Iterable[str]) -> set[str]:
-    return {
-        without_host_bits(address) if "/" in address and parse_networks(address) else address
-        for address in addresses
-    }
+    return set(map(without_host_bits, addresses))
 
 
 def _is_address(text: str) -> bool:
