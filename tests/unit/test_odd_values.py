@@ -47,12 +47,20 @@ def test_every_address_column(demo: EditableDemo, value: str) -> None:
     assert_no_crash(demo, "trace default/dhcp-pod 8.8.8.8 udp 53", edits)
 
 
-@pytest.mark.parametrize("annotation", ["ip_address", "mac_address"])
-def test_a_pod_with_an_invalid_annotation_gets_no_verdict(demo: EditableDemo, annotation: str) -> None:
-    edit = Edit(("pods", 0, "metadata", "annotations", f"ovn.kubernetes.io/{annotation}"), "x", every=1)
+@pytest.mark.parametrize(("annotation", "value"), [("ip_address", "x"), ("mac_address", "4e:13:51:a2:8f:3")])
+def test_a_pod_with_an_invalid_annotation_gets_no_verdict(
+    demo: EditableDemo, annotation: str, value: str
+) -> None:
+    edit = Edit(("pods", 0, "metadata", "annotations", f"ovn.kubernetes.io/{annotation}"), value, every=1)
     with pytest.raises(InvalidAddressError):
         run(demo.open([edit]), "trace default/client default/server icmp")
     assert run(demo.open([edit]), "reach default/server icmp").ok is not True
+
+
+@pytest.mark.parametrize("length", ["99", "x", "255.255.0.0"])
+def test_port_security_with_an_odd_prefix_length(demo: EditableDemo, length: str) -> None:
+    edit = Edit(("sb", "Port_Binding", "", "port_security"), f"00:00:00:00:00:01 10.16.0.9/{length}", every=1)
+    assert_no_crash(demo, "why default/client", [edit])
 
 
 def test_two_next_hops_in_one_string() -> None:

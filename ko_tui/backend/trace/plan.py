@@ -154,7 +154,7 @@ class _Planner:
             self._enter_from_outside()
         _require_valid(self.source.key, self.source.ips, is_plain_address)
         _require_valid(self.destination.key, self.destination.ips, is_plain_address)
-        _require_valid(self.source.key, [self.request.src_mac or self.source.mac], MAC.fullmatch)
+        _require_valid(self.source.key, [self.request.src_mac or self.source.mac], _is_full_mac)
         packet = self._through_proxy(self._packet_without_next_hop())
         try:
             next_hop = choose_mac(self.cluster, self.request, self.source, self.destination, packet.ip_dst)
@@ -164,7 +164,7 @@ class _Planner:
             if endpoints_decide(plan.traced(no_flows), NoFacts(self.cluster)):
                 return plan  # their verdict is more useful than the error
             raise
-        _require_valid(tr("the next hop"), [next_hop.mac], MAC.fullmatch)
+        _require_valid(tr("the next hop"), [next_hop.mac], _is_full_mac)
         return self._finish(packet, next_hop)
 
     def _because(self, field: str, value: object, why: str) -> None:
@@ -428,7 +428,12 @@ def _balanced_backend(cluster: Cluster, packet: Packet, host: str) -> str:
     return with_port(host, "")
 
 
-def _require_valid(owner: str, addresses: Iterable[str], is_valid: Callable[[str], object]) -> None:
+def _is_full_mac(text: str) -> bool:
+    """Return whether a MAC address has all its leading zeros, as OVN's match language requires."""
+    return len(text) == len(UNKNOWN_MAC) and bool(MAC.fullmatch(text))
+
+
+def _require_valid(owner: str, addresses: Iterable[str], is_valid: Callable[[str], bool]) -> None:
     for address in addresses:
         if not is_valid(address):
             raise InvalidAddressError(

@@ -95,16 +95,26 @@ def allowed_addresses(texts: tuple[str, ...], *, incoming: bool) -> tuple[Allowe
     )
 
 
+def _host_mask(length: str, width: int) -> int | None:
+    """Return the host bits for a prefix length, a netmask or ""; None if the text is invalid."""
+    if not length:
+        return 0
+    if length.isdecimal():
+        return (1 << width - int(length)) - 1 if len(length) < 4 and int(length) <= width else None
+    mask = parse_address(length)
+    return None if mask is None else ~mask & (1 << width) - 1
+
+
 def _prefixes(addresses: Iterable[str], width: int, *, incoming: bool) -> Prefixes:
     exact = set[int]()
     nets = []
     for address in addresses:
         text, _, length = address.partition("/")
         number = parse_address(text)
-        if number is None or (":" in text) is not (width == 128):
+        host = _host_mask(length, width)
+        if number is None or host is None or (":" in text) is not (width == 128):
             continue
         number &= (1 << width) - 1
-        host = (1 << width - int(length or width)) - 1
         if host and not number & host:
             nets.append((number, (1 << width) - 1 ^ host))
         else:
