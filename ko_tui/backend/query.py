@@ -68,9 +68,9 @@ from ko_tui.backend.crashes import (
     collecting_crashes,
     without_repeated_crashes,
 )
-from ko_tui.backend.finding import PASSED, Finding
+from ko_tui.backend.finding import PASSED, Finding, Severity
 from ko_tui.backend.progress import step
-from ko_tui.backend.source import Cancel
+from ko_tui.backend.source import Cancel, SourceInfo
 from ko_tui.errors import KoError, NotConfirmed, PolicyRefusal, UsageError
 from ko_tui.i18n import N_, english, tr
 
@@ -379,6 +379,7 @@ class Query(Struct, Generic[R_co], frozen=True, kw_only=True):
             raise TypeError(f"{type(self).__name__}.run() needs a cluster")
         with fresh_facts() if self.observes_changes else question(), collecting_crashes() as crashes:
             result = self.execute(cluster, cancel or Cancel(), frontend or Frontend())
+        result = with_file_warnings(result, cluster.info)
         return _with_crashes(result, crashes, frontend or Frontend()) if crashes else result
 
 
@@ -392,6 +393,12 @@ def _with_crashes(result: R, crashes: Sequence[Crash], frontend: Frontend) -> R:
     others = [finding for finding in result.findings if finding.key != CRASHED or isinstance(finding, Crash)]
     findings = without_repeated_crashes([*others, *missing])
     return replace(result, ok=None if result.ok else result.ok, findings=findings)
+
+
+def with_file_warnings(result: R, info: SourceInfo) -> R:
+    """Return a result with a finding for each warning about the database file that it comes from."""
+    findings = [Finding(Severity.WARNING, warning.key, warning.text) for warning in info.warnings]
+    return replace(result, findings=[*result.findings, *findings]) if findings else result
 
 
 def check_query(query: Query[Result], options: SessionOptions) -> None:
