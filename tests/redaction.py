@@ -71,7 +71,7 @@ def _private_spellings(text: str) -> Iterator[str]:
 
 def _ip_spellings(address: IPv4Address | IPv6Address) -> Iterator[str]:
     is_special = address.is_multicast or address.is_loopback or address.is_link_local or address.is_reserved
-    if is_special or not any(address.packed[1:]) or str(address).startswith(("0.", "8.8.8.", "1.1.1.")):
+    if is_special or not any(address.packed[1:]) or str(address).startswith(("0.", "8.8.8.")):
         return
     yield from (address.exploded, address.reverse_pointer, *_as_bytes(address.packed))
     yield from (re.sub("[.:]", separator, str(address)) for separator in ".:-_")

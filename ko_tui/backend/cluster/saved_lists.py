@@ -10,6 +10,7 @@ from itertools import groupby
 from operator import itemgetter
 from typing import Any, NamedTuple
 
+from ko_tui.backend.cluster.addresses import parse_network
 from ko_tui.backend.cluster.saved_tables import ToolOptions, only_row
 from ko_tui.ovn.ovsdb.database import Database
 from ko_tui.ovn.ovsdb.order import row_order
@@ -143,7 +144,8 @@ def _route_order(route: Row) -> tuple[Any, ...]:
 
 
 def _format_routes(routes: Sequence[Row]) -> Iterator[str]:
-    """Yield the routes by family and table, the longest prefix first."""
+    """Yield the routes by family and table, the longest prefix first. Like ovn-nbctl, it skips invalid prefixes."""
+    routes = [route for route in routes if parse_network(route["ip_prefix"])]
     route_counts = Counter(map(_destination, routes))
     previous_family = None
     for (family, table), group in groupby(

@@ -114,6 +114,14 @@ class SnapshotQuery(Query[SnapshotResult], frozen=True):
                     tr("{name} is a database file. Only a snapshot can be redacted.", name=source.path.name),
                     tr("Specify a .kosnap file."),
                 )
+            if Path(self.file).resolve() == source.path.resolve():
+                raise UsageError(
+                    tr(
+                        "{path} is the original, which cannot be recovered from a redacted copy.",
+                        path=self.file,
+                    ),
+                    tr("Choose another name."),
+                )
             return _redact(source.archive, Path(self.file), frontend)
 
     def _show(self, frontend: Frontend) -> SnapshotContents | DatabaseContents:
@@ -138,7 +146,8 @@ def _saved(path: Path, manifest: SnapshotManifest) -> SavedSnapshot:
 def _redact(archive: Archive, path: Path, frontend: Frontend) -> SavedSnapshot:
     """Write a redacted copy. The list of replacements goes to ko-tui's own folder, so that it is not shared with it."""
     manifest, replacements = redact_snapshot(archive, path)
-    saved = _saved(path, replace(manifest, failed=archive.manifest.failed))  # its owner may see the reasons
+    with_reasons = archive.manifest.failed  # its owner may see them
+    saved = _saved(path, replace(manifest, failed=with_reasons + manifest.failed[len(with_reasons) :]))
     listing = state_path() / "redacted" / f"{datetime.now():%Y%m%d-%H%M%S}-{path.stem}.tsv"
     lines = [f"{original}\t{replacement}\n" for original, replacement in sorted(replacements.items())]
     try:

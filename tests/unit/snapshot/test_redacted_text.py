@@ -54,6 +54,8 @@ def test_public_text_stays(text: str) -> None:
         ("subscriptions/2c1b7a44-93d0-4be6-8a7e-6f0d1e5b9c22", "2c1b7a44|93d0|6f0d1e5b9c22"),
         ("tcp:[172.18.40.2]:6642 172.18.40.2.80 172.18.40.x", r"18\.40"),
         ("ip-172-18-40-2 node172_18_40_2", "18.40"),
+        ("net_2001_470_1234__5 2001:470:1234:1 ff3e:40:2001:470:1234:1:0:1", "470.1234"),
+        ("7391-8264-5501 3cfd.fe12.3458 34:5e:4d:0b", "8264|3458|5e:4d"),
         ("2.40.18.172.in-addr.arpa", r"40\.18"),
         ("::ffff:172.18.40.2 64:ff9b::ac12:2802", r"18\.40|ac12"),
         ("0xac122802 ac122802 2886871042", "ac1228|28868710"),
@@ -131,6 +133,18 @@ def test_addresses_derived_from_a_mac_address_follow_it() -> None:
 )
 def test_openflow_keeps_counters_and_flags_but_no_encoded_address(line: str, expected: str) -> None:
     assert line_redactor(["ovs-ofctl"])(redactor_for(line), line) == expected
+
+
+def test_an_address_in_decimal_gets_the_same_replacement_also_in_a_flow() -> None:
+    text = redactor_for("10.16.0.10").text
+    assert int(text("168820746")) == int(ip_address(text("10.16.0.10")))
+    assert text("168820746", has_counters=True) == text("168820746")
+
+
+def test_a_match_on_bits_of_an_address_loses_its_value_and_is_reported() -> None:
+    redactor = redactor_for()
+    assert redact_object(redactor, {"match": "ip4.src[16..23] == 16"}) == {"match": "ip4.src[16..23] == 0"}
+    assert redactor.has_altered_match
 
 
 def test_an_address_in_a_register_gets_the_same_replacement() -> None:

@@ -209,3 +209,10 @@ def test_a_member_that_cannot_be_redacted_leaves_no_file(tmp_path: Path) -> None
         main(["--snapshot", str(tmp_path / "odd.kosnap"), "snapshot", "save", str(target), "--redact"]) == 2
     )
     assert not target.exists()
+
+
+def test_the_original_is_never_replaced_by_its_redacted_copy(tmp_path: Path) -> None:
+    file = tmp_path / "incident.kosnap"
+    file.write_bytes(DEMO.read_bytes())
+    assert main(["--snapshot", str(file), "snapshot", "save", str(file), "--redact", "--force"]) == 2
+    assert file.read_bytes() == DEMO.read_bytes()

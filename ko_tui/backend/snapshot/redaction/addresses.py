@@ -10,12 +10,11 @@ from collections.abc import Container, Iterable
 from ipaddress import ip_network
 from random import Random
 
-_PUBLIC_IPV4 = (
-    *("0.0.0.0/8", "127.0.0.0/8", "169.254.0.0/16", "224.0.0.0/3"),
-    *("1.1.1.0/24", "8.8.8.0/24", "114.114.114.0/24"),  # resolvers that people use as "any address outside"
-)
+# 8.8.8.8 stands for any address outside, for people and for ko-tui.
+_PUBLIC_IPV4 = ("0.0.0.0/8", "127.0.0.0/8", "169.254.0.0/16", "224.0.0.0/3", "8.8.8.0/24")
 _PUBLIC_IPV6 = ("::/104", "fe80::/104", "ff00::/8")
 _PREFIXES_OF_IPV4 = (0xFFFF, 0x0064_FF9B << 64)  # ::ffff:0:0/96 and 64:ff9b::/96
+_GROUPS_WITH_PREFIX = (0xFF3, 0xFF7)  # multicast addresses that contain a unicast /64 (RFC 3306)
 _SOLICITED_NODE = 0xFF02 << 88 | 0x1FF  # ff02::1:ff00:0/104
 _SOLICITED_NODE_MAC = 0x3333FF
 _PUBLIC_MAC_HEADS = (0x010000, 0x01005E, 0x0180C2, 0x333300, 0xFFFFFF)  # multicast groups and masks
@@ -129,11 +128,17 @@ class AddressMap:
             return self._replace_solicited_node(address)
         if address >> 32 in _PREFIXES_OF_IPV4:
             return address >> 32 << 32 | self.ipv4.replace(address & 0xFFFF_FFFF)
+        if address >> 116 in _GROUPS_WITH_PREFIX:
+            prefix = address >> 32 & (1 << 64) - 1
+            return address ^ (prefix ^ self._replace_prefix(prefix)) << 32
         if not _is_eui64(address):
             return self.ipv6.replace(address)
-        network = self.ipv6.replace(address >> 64 << 64) >> 64
+        network = self._replace_prefix(address >> 64)
         head = self._heads.replace(address >> 40 & _HALF ^ _LOCAL_BIT) ^ _LOCAL_BIT
         return network << 64 | head << 40 | 0xFFFE << 24 | self._tails.replace(address & _HALF)
+
+    def _replace_prefix(self, first_half: int) -> int:
+        return self.ipv6.replace(first_half << 64) >> 64
 
     def _replace_solicited_node(self, address: int) -> int:
         tail = address & _HALF

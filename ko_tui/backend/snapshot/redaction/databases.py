@@ -26,6 +26,7 @@ _MAX_ACL_NAME = 63  # ovn-nb(5)
 _PROGRAM = regex(r"[\w-]*")
 # The groups are kept: a quoted string, or the delimiters of a comment (ovn-sb(5)).
 _COMMENT = regex(rf"({QUOTED})|(//).*|(/\*)(?:.*?(\*/)|.*)")
+_ADDRESS_BITS = regex(r"((?:ip[46]\.(?:src|dst)|arp\.[st]pa)\[[\d.]+\] *[=!<>]=? *)(?:\{[^}]*\}|[\w.:/]+)")
 _schema_and_rows = json_decoder(tuple[Raw, Raw])
 
 
@@ -101,7 +102,7 @@ def redact_cell(redactor: TextRedactor, table: str, column: str, cell: Any) -> A
 
 def _redact_string(redactor: TextRedactor, table: str, column: str, text: str) -> str:
     if column == "match":
-        text = without_comments(text)
+        text = shareable_match(redactor, text)
     redacted = redactor.text(text, has_counters=table == "Logical_Flow")
     return redacted[:_MAX_ACL_NAME] if (table, column) == ("ACL", "name") else redacted
 
@@ -111,6 +112,14 @@ def redact_setting(redactor: TextRedactor, key: str, value: str) -> tuple[str, s
     if key in public_list("settings") or value in ("", "true", "false"):
         return redactor.text(key), redactor.text(value, has_counters=value.isdigit())
     return redactor.text(key), redactor.words.opaque(value)
+
+
+def shareable_match(redactor: TextRedactor, match: str) -> str:
+    """Return a match without comments, and without values for some bits of an address, which have no replacement."""
+    shareable, count = _ADDRESS_BITS.subn(r"\g<1>0", without_comments(match))
+    if count:
+        redactor.has_altered_match = True
+    return shareable
 
 
 def without_comments(match: str) -> str:

@@ -20,7 +20,7 @@ def _ipv6_pattern(colon: str) -> str:
 
 
 _PLAIN_IPV6 = _ipv6_pattern(":") + r"(?![0-9]*\.[0-9]+\.[0-9])"  # without an IPv4 address at its end
-_IPV6_IN_NAME = r"(?=[2f][0-9a-f]{3}[-.][0-9a-f])" + any_of(_ipv6_pattern("-"), _ipv6_pattern(r"\."))
+_IPV6_IN_NAME = r"(?=[2f][0-9a-f]{3}[-._][0-9a-f])" + any_of(*map(_ipv6_pattern, ("-", r"\.", "_")))
 IPV6 = any_of(_PLAIN_IPV6, _IPV6_IN_NAME)
 MAC = any_of(r"[0-9a-fA-F]{1,2}(?::[0-9a-fA-F]{1,2}){5}", r"[0-9a-fA-F]{2}(?:-[0-9a-fA-F]{2}){5}")
 _IP = any_of(r"[0-9]{1,3}(?:\.[0-9]{1,3}){3}", _PLAIN_IPV6)
@@ -29,7 +29,7 @@ _RANGE = regex(rf"(?<![0-9A-Za-z])({_IP})(?:\.\.|-)({_IP})")
 _NUMBERS = regex(r"(?<![0-9])[0-9]{1,3}(?:[-._][0-9]{1,3}){2,}(?![0-9])")
 _EVENLY_SEPARATED = [regex(rf"[0-9]+(?:[{separator}][0-9]+){{3,}}") for separator in ".-_"]
 _SEPARATOR = regex(r"([-._:])")
-_REVERSE_ZONE = ".in-addr"
+_REVERSE_ZONES = (".in-addr", ".bc.googleusercontent")
 _SMALLEST_IPV4 = 1 << 24
 
 
@@ -147,7 +147,7 @@ class AddressNotations:
 
 def _forwards(match: re.Match[str], numbers: str) -> str:
     """Return numbers in reverse order if ``match`` is in a name of reverse DNS."""
-    is_reversed = match.string.startswith(_REVERSE_ZONE, match.end())
+    is_reversed = match.string.startswith(_REVERSE_ZONES, match.end())
     return "".join(reversed(_SEPARATOR.split(numbers))) if is_reversed else numbers
 
 

@@ -7,7 +7,7 @@ from collections.abc import Mapping
 from typing import Any
 
 from ko_tui.backend.controller_flags import ControllerFlags
-from ko_tui.backend.snapshot.redaction.databases import without_comments
+from ko_tui.backend.snapshot.redaction.databases import shareable_match
 from ko_tui.backend.snapshot.redaction.text import TextRedactor
 from ko_tui.backend.snapshot.redaction.vocabulary import public_list
 from ko_tui.util.regex import regex
@@ -50,7 +50,7 @@ def _has_free_key(parent: str, key: str, value: Any) -> bool:
 
 def _redact_string(redactor: TextRedactor, text: str, field: str) -> str:
     if field == "match":
-        return redactor.text(without_comments(text))
+        return redactor.text(shareable_match(redactor, text))
     if (document := _embedded_json(text)) is not None:
         return json.dumps(redact_object(redactor, document), separators=(",", ":"))
     return redactor.text(text, has_counters=field == "resourceVersion")

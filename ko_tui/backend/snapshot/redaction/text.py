@@ -17,12 +17,15 @@ _VALUES = {
     "mac": MAC,
     "time": r"(?:\d{4}-\d\d-\d\dT)?\d\d:\d\d:\d\d(?:\.\d{1,9})?Z?",
     "hex": r"0[xX][0-9a-fA-F]+",
-    "bytes": r"[0-9a-fA-F]{1,2}(?:\.[0-9a-fA-F]{1,2})+(?=\.ip6\.arpa)",
+    "reversed_ipv6": r"[0-9a-fA-F](?:\.[0-9a-fA-F])+(?=\.ip6\.arpa)",
+    "part_of_address": r"[0-9a-fA-F]{2,4}(?::[0-9a-fA-F]{1,4}){3,}(?!\.\d)",
+    "grouped_number": r"[0-9a-fA-F]{4}(?:[-.][0-9a-fA-F]{4}){2,}",  # an account, or a MAC address on a switch
 }
 _VALUE = regex(rf"(?<![0-9A-Za-z]){any_of(*named_groups(_VALUES))}(?![0-9A-Za-z])", re.ASCII)
 _WORD = regex(r"(?:[0-9A-Za-z]|[^\x00-\x7f])+")
 # A token is what lies between spaces, quotes, brackets, and the escapes of quoted strings. No address spans two.
 _TOKEN = regex(r"\\(?:[\\nrt]|u00[0-7][0-9a-f])|[^\s,;=(){}\[\]\"'|\\]+", re.ASCII)
+_DECIMAL = regex(r"[0-9]{8,39}")
 _COUNTER = regex(r"(?:[A-Za-z_-]+:)?([0-9]+)(?:\.[0-9]{3}s)?")
 # The random UUIDs of rows, objects and Raft. Others can identify an account or a machine.
 _RANDOM_UUID = regex(rf'"({_UUID})":(?:\{{|null)|"(?:uid|eid|server_id|cluster_id)":"({_UUID})"')
@@ -37,6 +40,7 @@ class TextRedactor:
     def __init__(self, random: Random) -> None:
         self.words = Pseudonyms(random)
         self.addresses = AddressNotations(random)
+        self.has_altered_match = False  # whether a rule now matches other packets
         self._survey_token = lru_cache(_CACHED_TOKENS)(self._add_addresses)
         self._token = lru_cache(_CACHED_TOKENS)(self._redact_token)
 
@@ -71,6 +75,8 @@ class TextRedactor:
     def _redact_token(self, token: str) -> str:
         if token.startswith("\\"):
             return token
+        if _DECIMAL.fullmatch(token) and (address := self.addresses.number(int(token))) is not None:
+            self.words.assign(token, str(address))
         redacted = ""
         position = 0
         for value in _VALUE.finditer(token):
@@ -92,6 +98,8 @@ class TextRedactor:
                 return self.addresses.mac(text)
             case "ipv6":
                 return self.addresses.ipv6(text) or self.words.opaque(text)
+            case "grouped_number":  # in a port group, a name has dots for its hyphens
+                return self.words.opaque(text.replace(".", "-")).replace("-", text[4])
             case "hex":
                 return self._hex_number(text)
         return self.words.opaque(text)
