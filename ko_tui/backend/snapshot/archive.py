@@ -111,6 +111,7 @@ class SnapshotManifest(msgspec.Struct, frozen=True):
     objects: tuple[SavedObjects, ...] = ()
     runs: tuple[SavedRun, ...] = ()
     failed: tuple[SaveFailure, ...] = ()
+    has_altered_match: bool = False  # by redaction
 
     def referenced_members(self) -> set[str]:
         """Return the members that ``objects`` and ``runs`` refer to."""

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 from pathlib import Path
 
+from ko_tui.backend.snapshot.archive import SnapshotManifest
 from ko_tui.backend.source import FileWarning
 from ko_tui.i18n import plural, tr
 from ko_tui.ovn.ovsdb.file import count_maybe_uncommitted
@@ -26,3 +27,12 @@ def file_warnings(path: Path) -> Iterator[FileWarning]:
             "The file's last {count:,} transactions are shown, but may never have been committed.",
         )
         yield FileWarning("file.maybe_uncommitted", tr("may be uncommitted"), text)
+
+
+def redaction_warnings(manifest: SnapshotManifest) -> Iterator[FileWarning]:
+    """Yield why a redacted snapshot may give other verdicts than its original."""
+    if manifest.has_altered_match:
+        text = tr(
+            "Verdicts may be wrong: a match on some bits of an address is not recorded after redaction."
+        )
+        yield FileWarning("file.altered_match", tr("match not recorded"), text)

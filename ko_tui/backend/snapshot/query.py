@@ -15,6 +15,7 @@ from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.options import SessionOptions
 from ko_tui.backend.query import Frontend, Query, Result, argument, option, with_file_warnings
 from ko_tui.backend.snapshot.archive import Archive, SnapshotManifest
+from ko_tui.backend.snapshot.file_warnings import redaction_warnings
 from ko_tui.backend.snapshot.redaction.copy import redact_snapshot
 from ko_tui.backend.snapshot.save import save_snapshot, temporary_snapshot
 from ko_tui.backend.snapshot.source import demo_path, open_snapshot
@@ -146,8 +147,9 @@ def _saved(path: Path, manifest: SnapshotManifest) -> SavedSnapshot:
 def _redact(archive: Archive, path: Path, frontend: Frontend) -> SavedSnapshot:
     """Write a redacted copy. The list of replacements goes to ko-tui's own folder, so that it is not shared with it."""
     manifest, replacements = redact_snapshot(archive, path)
-    with_reasons = archive.manifest.failed  # its owner may see them
-    saved = _saved(path, replace(manifest, failed=with_reasons + manifest.failed[len(with_reasons) :]))
+    for warning in redaction_warnings(manifest):
+        frontend.note(warning.text)
+    saved = _saved(path, replace(manifest, failed=archive.manifest.failed))  # its owner may see the reasons
     listing = state_path() / "redacted" / f"{datetime.now():%Y%m%d-%H%M%S}-{path.stem}.tsv"
     lines = [f"{original}\t{replacement}\n" for original, replacement in sorted(replacements.items())]
     try:

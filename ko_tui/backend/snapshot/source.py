@@ -27,7 +27,7 @@ from ko_tui.backend.snapshot.archive import (
     SavedRun,
     SnapshotError,
 )
-from ko_tui.backend.snapshot.file_warnings import file_warnings
+from ko_tui.backend.snapshot.file_warnings import file_warnings, redaction_warnings
 from ko_tui.backend.source import (
     ExecOptions,
     ExecResult,
@@ -136,6 +136,7 @@ class SnapshotSource:
             server=saved.server,
             user=saved.user,
             taken_at=saved.taken_at,
+            warnings=tuple(redaction_warnings(saved)),
         )
 
     def database(self, name: DatabaseName) -> Database:

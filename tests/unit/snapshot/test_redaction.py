@@ -24,6 +24,7 @@ from ko_tui.backend.snapshot.archive import (
     write_archive,
 )
 from ko_tui.backend.snapshot.save import SAVED_KINDS
+from ko_tui.backend.snapshot.source import open_snapshot
 from ko_tui.cli.entry import main
 from ko_tui.ovn.ovsdb.file import DEMO
 from ko_tui.ovn.ovsdb.records import records
@@ -216,3 +217,15 @@ def test_the_original_is_never_replaced_by_its_redacted_copy(tmp_path: Path) -> 
     file.write_bytes(DEMO.read_bytes())
     assert main(["--snapshot", str(file), "snapshot", "save", str(file), "--redact", "--force"]) == 2
     assert file.read_bytes() == DEMO.read_bytes()
+
+
+def test_a_snapshot_with_an_altered_match_has_a_warning(tmp_path: Path) -> None:
+    subnets = msgspec.json.encode([{"spec": {"acls": [{"match": "ip4.src[24..31] == 10"}]}}])
+    with write_archive(tmp_path / "plain") as writer:
+        writer.objects.append(
+            SavedObjects("kubeovn.io", "v1", "subnets", member=writer.add("objects/1.json", subnets))
+        )
+        writer.finish(SnapshotManifest(FORMAT, "2027-01-01T00:00:00Z"))
+    redact(tmp_path / "plain", tmp_path / "redacted")
+    with closing(open_snapshot(tmp_path / "redacted")) as source:
+        assert [warning.key for warning in source.info.warnings] == ["file.altered_match"]

@@ -20,7 +20,6 @@ from ko_tui.backend.objects import KubeObject, Metadata
 from ko_tui.backend.progress import check_cancelled, counted
 from ko_tui.backend.snapshot.archive import (
     CHUNK,
-    LATEST_CHANGES,
     NO_SUCH_KIND,
     Archive,
     ArchiveWriter,
@@ -43,10 +42,6 @@ from ko_tui.ovn.ovsdb.database import DECODE_ERRORS
 from ko_tui.util.decoders import json_decoder
 
 NOT_RECORDED = "the reason is not recorded in a redacted snapshot"
-_ALTERED_MATCH = SaveFailure(
-    LATEST_CHANGES["sb"],
-    "A match on some bits of an address is not recorded after redaction. Verdicts may differ.",
-)
 _DATABASES: tuple[DatabaseName, ...] = ("nb", "sb")
 _raw_objects = json_decoder(list[msgspec.Raw])
 _objects = json_decoder(list[KubeObject])
@@ -181,8 +176,6 @@ class _Copier:
         self._writer.runs = [self._redact_run(run) for run in self._runs]
         self._writer.objects = [_without_reason(kind) for kind in original.objects]
         self._writer.failed = [SaveFailure(text(failure.what), NOT_RECORDED) for failure in original.failed]
-        if self._redactor.has_altered_match:
-            self._writer.failed.append(_ALTERED_MATCH)
         manifest = SnapshotManifest(
             original.format,
             original.taken_at,
@@ -190,6 +183,7 @@ class _Copier:
             cluster="redacted",
             namespace=text(original.namespace),
             redacted=True,
+            has_altered_match=self._redactor.has_altered_match,
         )
         return self._writer.finish(manifest)
 
