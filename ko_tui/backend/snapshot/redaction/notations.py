@@ -119,7 +119,8 @@ class AddressNotations:
         parts = _SEPARATOR.split(text)
         numbers = parts[::2]
         is_reverse_zone = text != match[0]
-        for start in [0] if is_reverse_zone else self._address_starts(text, numbers):
+        starts = [0] if is_reverse_zone else self._address_starts(text, numbers)
+        for start in starts:
             numbers[start : start + 4] = self._replace_octets(numbers[start : start + 4])
         parts[::2] = numbers
         return _forwards(match, "".join(parts))
