@@ -62,6 +62,12 @@ from msgspec.structs import replace
 from ko_tui import JSON_SCHEMA
 from ko_tui.backend.cluster.options import SessionOptions
 from ko_tui.backend.cluster.question import fresh_facts, question
+from ko_tui.backend.crashes import (
+    CRASHED,
+    Crash,
+    collecting_crashes,
+    without_repeated_crashes,
+)
 from ko_tui.backend.finding import PASSED, Finding, Severity
 from ko_tui.backend.progress import step
 from ko_tui.backend.source import Cancel, SourceInfo
@@ -371,9 +377,22 @@ class Query(Struct, Generic[R_co], frozen=True, kw_only=True):
             return self.execute_offline(options, cancel or Cancel(), frontend or Frontend())
         if cluster is None:
             raise TypeError(f"{type(self).__name__}.run() needs a cluster")
-        with fresh_facts() if self.observes_changes else question():
+        with fresh_facts() if self.observes_changes else question(), collecting_crashes() as crashes:
             result = self.execute(cluster, cancel or Cancel(), frontend or Frontend())
-        return _with_file_warnings(result, cluster.info)
+        result = _with_file_warnings(result, cluster.info)
+        return _with_crashes(result, crashes, frontend or Frontend()) if crashes else result
+
+
+def _with_crashes(result: R, crashes: Sequence[Crash], frontend: Frontend) -> R:
+    """Return a result that is not a yes. Crashes that it lacks are added, and shown as notes."""
+    known = {finding.evidence for finding in result.findings if finding.key == CRASHED}
+    missing = [crash for crash in crashes if crash.evidence not in known]
+    for crash in missing:
+        frontend.note(crash.title)
+    # A result of many traces has only the key and the title of a crash, for each source.
+    others = [finding for finding in result.findings if finding.key != CRASHED or isinstance(finding, Crash)]
+    findings = without_repeated_crashes([*others, *missing])
+    return replace(result, ok=None if result.ok else result.ok, findings=findings)
 
 
 def _with_file_warnings(result: R, info: SourceInfo) -> R:

@@ -15,6 +15,7 @@ from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.options import SessionOptions
 from ko_tui.backend.query import Frontend, Query, Result, argument, option
 from ko_tui.backend.snapshot.archive import Archive, SnapshotManifest
+from ko_tui.backend.snapshot.file_warnings import redaction_warnings
 from ko_tui.backend.snapshot.redaction.copy import redact_snapshot
 from ko_tui.backend.snapshot.save import save_snapshot, temporary_snapshot
 from ko_tui.backend.snapshot.source import demo_path, open_snapshot
@@ -114,6 +115,14 @@ class SnapshotQuery(Query[SnapshotResult], frozen=True):
                     tr("{name} is a database file. Only a snapshot can be redacted.", name=source.path.name),
                     tr("Specify a .kosnap file."),
                 )
+            if Path(self.file).resolve() == source.path.resolve():
+                raise UsageError(
+                    tr(
+                        "{path} is the original, which cannot be recovered from a redacted copy.",
+                        path=self.file,
+                    ),
+                    tr("Choose another name."),
+                )
             return _redact(source.archive, Path(self.file), frontend)
 
     def _show(self, frontend: Frontend) -> SnapshotContents | DatabaseContents:
@@ -137,6 +146,8 @@ def _saved(path: Path, manifest: SnapshotManifest) -> SavedSnapshot:
 def _redact(archive: Archive, path: Path, frontend: Frontend) -> SavedSnapshot:
     """Write a redacted copy. The list of replacements goes to ko-tui's own folder, so that it is not shared with it."""
     manifest, replacements = redact_snapshot(archive, path)
+    for warning in redaction_warnings(manifest):
+        frontend.note(warning.text)
     saved = _saved(path, replace(manifest, failed=archive.manifest.failed))  # its owner may see the reasons
     listing = state_path() / "redacted" / f"{datetime.now():%Y%m%d-%H%M%S}-{path.stem}.tsv"
     lines = [f"{original}\t{replacement}\n" for original, replacement in sorted(replacements.items())]

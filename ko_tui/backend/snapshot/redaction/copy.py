@@ -183,6 +183,7 @@ class _Copier:
             cluster="redacted",
             namespace=text(original.namespace),
             redacted=True,
+            has_altered_match=self._redactor.has_altered_match,
         )
         return self._writer.finish(manifest)
 
