@@ -39,7 +39,7 @@ from ko_tui.backend.writers.egress_gateways import egress_group_name
 from ko_tui.errors import reason_of
 from ko_tui.i18n import N_, tr
 from ko_tui.ovn.ovsdb.database import DECODE_ERRORS
-from ko_tui.util.decoders import json_decoder
+from ko_tui.util.decoders import convert, json_decoder
 
 NOT_RECORDED = "the reason is not recorded in a redacted snapshot"
 _DATABASES: tuple[DatabaseName, ...] = ("nb", "sb")
@@ -160,7 +160,7 @@ class _Copier:
             item = msgspec.json.decode(encoded)
             yield (b",\n" if number else b"") + msgspec.json.encode(redact(self._redactor, item))
             if kind.plural not in (CRDS.plural, EVENTS.plural):
-                key = msgspec.convert(item, KubeObject).key
+                key = convert(item, KubeObject).key
                 self._names[key] = self._redactor.text(key)
         yield b"]"
 

@@ -17,7 +17,7 @@ from ko_tui.ovn.ovsdb.writer import file_record
 from ko_tui.util.decoders import json_decoder
 from ko_tui.util.regex import regex
 
-QUOTED = r'"(?:[^"\\]|\\.)*+"'
+QUOTED = r'"(?>(?:[^"\\]|\\.)*)"'
 SETTINGS_COLUMNS = ("external_ids", "options", "other_config")
 """The maps in which any program can keep its own settings and notes."""
 _RAFT_DATA = ("prev_data", "data")
