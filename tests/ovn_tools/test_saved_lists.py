@@ -10,6 +10,7 @@ import pytest
 
 from ko_tui.backend.cluster.saved_tools import tool_output
 from ko_tui.errors import KoError
+from ko_tui.ovn.ovsdb.database import Database
 from ko_tui.ovn.ovsdb.file import loads
 from tests.differential.ovn import ScratchOvn
 
@@ -99,14 +100,31 @@ lr-policy-list r0
 """
 
 
+def saved_northbound(ovn: ScratchOvn) -> Database:
+    backup = subprocess.run(
+        ["ovsdb-client", "backup", ovn.remote("nb"), "OVN_Northbound"], capture_output=True, check=True
+    )
+    return loads(backup.stdout, "northbound")
+
+
+def test_a_route_with_an_invalid_prefix_is_named_above_the_list() -> None:
+    """ovn-nbctl 23.03 leaves it out of the list, and names it on stderr."""
+    prefix = "10.0.0.0/8,11.0.0.0/8"
+    with ScratchOvn() as ovn:
+        ovn.nbctl("lr-add", "r1", "--", "lr-route-add", "r1", "10.5.0.0/16", "172.16.0.1")
+        create = f'--id=@r create Logical_Router_Static_Route ip_prefix="{prefix}" nexthop=172.16.0.1'
+        ovn.nbctl(*f"{create} -- add Logical_Router r1 static_routes @r".split())
+        real = ovn.nbctl("lr-route-list", "r1") or ""
+        first, rest = tool_output(saved_northbound(ovn), ["lr-route-list", "r1"]).split("\n", 1)
+    assert prefix in first
+    assert rest.split() == real.split()
+
+
 def test_every_list_is_that_of_the_tool() -> None:
     with ScratchOvn() as ovn:
         refused = [line for line in MADE.strip().splitlines() if ovn.nbctl(*shlex.split(line)) is None]
         assert not refused
-        backup = subprocess.run(
-            ["ovsdb-client", "backup", ovn.remote("nb"), "OVN_Northbound"], capture_output=True, check=True
-        )
-        saved = loads(backup.stdout, "northbound")
+        saved = saved_northbound(ovn)
         for line in LISTS.strip().splitlines():
             real = subprocess.run(
                 ["ovn-nbctl", f"--db={ovn.remote('nb')}", *line.split()], capture_output=True, text=True

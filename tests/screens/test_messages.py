@@ -8,10 +8,13 @@ import pytest
 
 from ko_tui.backend.source import ApiUnavailableError
 from ko_tui.config import Settings
+from ko_tui.screens.tasks import CheckCrashed
 from ko_tui.screens.trace.result import TraceScreen
+from ko_tui.util.crash_log import crash_log_path
 from ko_tui.widgets.bars import age_text
+from tests.crash_check import recording_crashes
 from tests.saved import open_model
-from tests.screens.conftest import Running
+from tests.screens.conftest import Running, open_demo
 
 
 @pytest.mark.parametrize("width", [60, 80])
@@ -29,6 +32,17 @@ async def test_a_long_message_is_read_whole_and_gives_its_room_back(running: Run
         await driven.until(lambda: driven.app.screen.table.size.height == height - 2, "three lines at most")
         await driven.press("slash")
         await driven.until(lambda: driven.app.screen.table.size.height == height, "one line to type in")
+
+
+async def test_a_crashed_check_is_reported_with_the_path_of_its_report(
+    running: Running, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    async with running((200, 24), open_session=open_demo) as driven:
+        monkeypatch.setattr("ko_tui.backend.status.routing._route_faults", lambda *_, **__: int("x"))
+        with recording_crashes():
+            await driven.command("map")
+            await driven.until(lambda: driven.heard(CheckCrashed))
+            await driven.sees("ovn-default", crash_log_path().name)
 
 
 async def test_an_error_goes_with_the_next_screen(running: Running) -> None:

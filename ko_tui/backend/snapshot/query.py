@@ -92,6 +92,11 @@ class SnapshotQuery(Query[SnapshotResult], frozen=True):
         raise UsageError(problem, did_you_mean(shlex.join(["ko-tui", "snapshot", *words])))
 
     def validate(self, options: SessionOptions) -> None:
+        if self.redact and self.action == "show":
+            line = ["ko-tui", "--snapshot", self.file, "snapshot", "save", "--redact", "public.kosnap"]
+            raise UsageError(tr("snapshot show does not redact."), did_you_mean(shlex.join(line)))
+        if self.nodes and not self.uses_cluster(options):
+            raise UsageError(tr("--nodes has no effect on a saved file."), tr("Remove the option."))
         if self.action == "save":
             check_free(Path(self.file), force=self.force)
 

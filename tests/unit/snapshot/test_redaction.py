@@ -219,6 +219,13 @@ def test_the_original_is_never_replaced_by_its_redacted_copy(tmp_path: Path) -> 
     assert file.read_bytes() == DEMO.read_bytes()
 
 
+def test_options_without_an_effect_are_rejected(tmp_path: Path) -> None:
+    target = tmp_path / "public.kosnap"
+    assert main(["snapshot", "show", str(DEMO), "--redact"]) == 2
+    assert main(["--demo", "snapshot", "save", str(target), "--redact", "--nodes", "kube-ovn-worker"]) == 2
+    assert not target.exists()
+
+
 def test_a_snapshot_with_an_altered_match_has_a_warning(tmp_path: Path) -> None:
     subnets = msgspec.json.encode([{"spec": {"acls": [{"match": "ip4.src[24..31] == 10"}]}}])
     with write_archive(tmp_path / "plain") as writer:
