@@ -67,4 +67,4 @@ def port_group_of(kind: str, namespace: str, name: str) -> str:
 
 def may_have_prefix(name: str) -> bool:
     """Return whether the name of a row may be that of a policy whose own name starts with a digit."""
-    return any(name.startswith(key) and name[len(key) :][:1].isdigit() for key in ("np", "anp", "cnp"))
+    return any(name.startswith(key) and name[len(key) :][:1].isdecimal() for key in ("np", "anp", "cnp"))

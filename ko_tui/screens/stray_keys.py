@@ -43,7 +43,7 @@ def _why_no_effect(screen: WorkerScreen, event: Key) -> str:
         return tr("Pause needs a live cluster: a snapshot does not change.")
     if disabled_actions and screen.ko.dashboard:
         return tr("{key} is turned off on the dashboard. Start ko-tui without --dashboard.", key=key)
-    if key.isdigit():
+    if key.isdecimal():
         return tr(
             "No tab {key}. The tabs are 1 to {last}.",
             key=key,

@@ -61,7 +61,7 @@ def _key_problem(name: str, key: str) -> str:
 
 def _is_key(key: str) -> bool:
     base = key.rpartition("+")[2] or "+"
-    if len(base) == 1 or base in _NAMED or (base[0] == "f" and base[1:].isdigit()):
+    if len(base) == 1 or base in _NAMED or (base[0] == "f" and base[1:].isdecimal()):
         return True
     try:
         return bool(unicodedata.lookup(base.replace("_", " ").upper()))

@@ -63,6 +63,11 @@ def test_port_security_with_an_odd_prefix_length(demo: EditableDemo, length: str
     assert_no_crash(demo, "why default/client", [edit])
 
 
+def test_an_address_set_with_a_digit_that_is_not_decimal(demo: EditableDemo) -> None:
+    edit = Edit(("sb", "Address_Set", "", "addresses"), ["set", ["fd00::1", "²"]], every=1)
+    assert_no_crash(demo, "trace default/server prod/api tcp 80", [edit])
+
+
 def test_two_next_hops_in_one_string() -> None:
     with closing(open_session(SessionOptions(snapshot=str(TWO_HOPS)))) as session:
         (finding,) = collect_health(session).findings

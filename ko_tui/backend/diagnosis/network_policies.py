@@ -216,7 +216,7 @@ def matches_port(entry: Spec, peer: Peer) -> bool | None:
     port = entry.get("port")
     if port is None:
         return True
-    if not str(port).isdigit() or not peer.port.isdigit():
+    if not str(port).isdecimal() or not peer.port.isdecimal():
         return None
     return int(port) <= int(peer.port) <= int(entry.get("endPort") or port)
 

@@ -47,7 +47,7 @@ def check_conntrack_table(cluster: Cluster, node: str) -> Finding | None:
     """Return a finding if the conntrack table of a node's kernel is full."""
     kernel = Kernel.of_node(cluster, node)
     values = [kernel.sysctl(cluster, f"net.netfilter.nf_conntrack_{name}") for name in ("count", "max")]
-    used, limit = (int(value) if value and value.isdigit() else 0 for value in values)
+    used, limit = (int(value) if value and value.isdecimal() else 0 for value in values)
     return cause("conntrack_full", node=node, used=used, limit=limit) if 0 < limit <= used else None
 
 

@@ -185,7 +185,7 @@ def _fits(actual: str, value: str) -> bool:
     """Return whether an address or a port fits a condition, such as ``!10.0.0.0/8`` or ``80,6000:6100``."""
     if value.startswith("!"):
         return value != "!=" and not _fits(actual, value[1:])
-    if not actual.isdigit():
+    if not actual.isdecimal():
         return actual == value or in_networks(actual, value)
     ranges = (match.groups() for match in map(_PORT_RANGE.match, value.split(",")) if match)
     return actual in value.split(",") or any(int(low) <= int(actual) <= int(high) for low, high in ranges)

@@ -143,12 +143,12 @@ def _parse_protocol_counters(text: str, family: int) -> dict[KernelCounter, int]
     """
     values: dict[str, str] = {}
     for line, next_line in pairwise([*map(str.split, text.splitlines()), []]):
-        if len(line) == 2 and line[1].isdigit():
+        if len(line) == 2 and line[1].isdecimal():
             values[line[0]] = line[1]
         elif line[:1] == next_line[:1]:
             for name, value in zip(line[1:], next_line[1:], strict=False):
                 values[f"{line[0].removesuffix(':')}.{name}"] = value
-    numbers = {name: int(value) for name, value in values.items() if value.isdigit()}
+    numbers = {name: int(value) for name, value in values.items() if value.isdecimal()}
     counts = {KernelCounter("protocol", name): numbers[name] for name in PROTOCOL_CAUSES if name in numbers}
     return counts | _delivery_counters(numbers, ("Ip6",) if family == 6 else ("Ip.", "IpExt."))
 

@@ -216,7 +216,7 @@ class PathCapture(Struct):
     def server_ports(self) -> set[int]:
         """Return the destination ports that a request has along its path."""
         ports = [*self._values_of(f"{self.packet.protocol}.dst"), split_port(self.endpoint)[1]]
-        return {self.packet.dst_port, *(int(port) for port in ports if port.isdigit())}
+        return {self.packet.dst_port, *(int(port) for port in ports if port.isdecimal())}
 
     @contextmanager
     def recording_unread(self, name: str, node: str = "") -> Iterator[None]:

@@ -49,7 +49,7 @@ def exit_code(status_json: bytes) -> int:
         return 0
     for cause in (status.details or {}).get("causes") or ():
         code = str(cause.get("message", ""))
-        if cause.get("reason") == "ExitCode" and code.lstrip("-").isdigit():
+        if cause.get("reason") == "ExitCode" and code.lstrip("-").isdecimal():
             return int(code)
     raise runtime_error(status.message or status.reason or tr("no reason was given"))
 

@@ -101,7 +101,7 @@ def _checksum_errors(snmp: CommandRun, node: str) -> Finding:
         protocol = names.partition(":")[0]
         if values.startswith(f"{protocol}:"):
             count = dict(zip(names.split()[1:], values.split()[1:], strict=False)).get("InCsumErrors", "0")
-            if count.isdigit():
+            if count.isdecimal():
                 counts[protocol] = int(count)
     if not counts:
         return make_finding("checksum.errors", "unknown", about=node)

@@ -167,7 +167,7 @@ def _group_ports(group: KubeObject) -> set[_Port]:
 def _numbered(ports: Iterable[tuple[object, object]]) -> set[_Port]:
     """Return those of the (protocol, port) pairs whose port is a number."""
     return {
-        (Protocol(str(protocol).lower()), int(str(port))) for protocol, port in ports if str(port).isdigit()
+        (Protocol(str(protocol).lower()), int(str(port))) for protocol, port in ports if str(port).isdecimal()
     }
 
 

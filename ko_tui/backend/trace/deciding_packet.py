@@ -93,7 +93,7 @@ def _retransmission(result: TraceResult, trace: TraceFunction) -> TraceResult:
     fields = packet_at(outcome, result.flows.stages) if outcome is not None else {}
     address = fields.get(f"ip{plan.packet.family}.dst", "")
     port = fields.get(f"{plan.packet.protocol}.dst", "")
-    if not address or not port.isdigit():
+    if not address or not port.isdecimal():
         return result
     if address in plan.source.ips:
         return _as_hairpin(result)

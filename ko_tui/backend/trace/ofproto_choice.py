@@ -33,7 +33,9 @@ def _to_named_backend(packet: Packet, backend: str) -> Packet | None:
     if not is_address(address):
         return None
     return replace(
-        packet, ip_dst=address, dst_port=int(port) if port.isdigit() and packet.dst_port else packet.dst_port
+        packet,
+        ip_dst=address,
+        dst_port=int(port) if port.isdecimal() and packet.dst_port else packet.dst_port,
     )
 
 
@@ -48,7 +50,7 @@ def _to_traced_backend(
     if address in ("", packet.ip_src):  # a hairpin packet takes another path than a packet to oneself
         return None
     port = stages[-1].packet.get(f"{packet.protocol}.dst", "")
-    has_port = packet.protocol in PORT_PROTOCOLS and port.isdigit()
+    has_port = packet.protocol in PORT_PROTOCOLS and port.isdecimal()
     return replace(packet, ip_dst=address, dst_port=int(port) if has_port else packet.dst_port)
 
 

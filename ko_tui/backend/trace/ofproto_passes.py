@@ -157,5 +157,5 @@ def _output_labels(lookups: Iterable[TableLookup], ports: SwitchPorts) -> list[s
     """Return the ports of br-int that these lookups send the packet to, in order and each once."""
     actions = (action for lookup in lookups if lookup.bridge == BRIDGE for action in lookup.rule.actions)
     targets = (action.removeprefix("output:") for action in actions if action.startswith("output:"))
-    numbers = dict.fromkeys(map(int, filter(str.isdigit, targets)))
+    numbers = dict.fromkeys(map(int, filter(str.isdecimal, targets)))
     return [ports.by_number[number].label if number in ports.by_number else str(number) for number in numbers]

@@ -257,7 +257,7 @@ def _with_port(request: TraceRequest, port: str) -> TraceRequest:
     given = str(request.dst_port or request.port_name)
     if given and given.lstrip("0") != port.lstrip("0"):
         raise _conflict(tr("port {port}", port=given), tr("port {port}", port=port))
-    return replace(request, dst_port=int(port)) if port.isdigit() else replace(request, port_name=port)
+    return replace(request, dst_port=int(port)) if port.isdecimal() else replace(request, port_name=port)
 
 
 def _with_protocol(request: TraceRequest, words: list[str]) -> TraceRequest:

@@ -225,7 +225,7 @@ def _responder_port(plan: TracePlan, delivered_to: str) -> int:
         port.target for port in ports if (port.number, port.protocol) == (packet.dst_port, packet.protocol)
     )
     candidates = (translated, split_port(plan.lb_dst)[1], next(targets, ""))
-    return next((int(port) for port in candidates if port.isdigit()), packet.dst_port)
+    return next((int(port) for port in candidates if port.isdecimal()), packet.dst_port)
 
 
 def plan_reply(

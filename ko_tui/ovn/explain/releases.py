@@ -30,7 +30,7 @@ class Release(Struct, frozen=True):
     @property
     def is_upstream(self) -> bool:
         """Whether this is a numbered build of OVN itself, without Kube-OVN's patches."""
-        return self.build[:2].isdigit() and "-ko" not in self.build
+        return self.build[:2].isdecimal() and "-ko" not in self.build
 
 
 @cache

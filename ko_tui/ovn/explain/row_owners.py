@@ -133,7 +133,7 @@ class RowOwners:
         """Return a policy with the name of its object. Most rows have it in a changed form, but one has it as it is."""
         if owner.kind == "ClusterNetworkPolicy":
             return replace(owner, name=self._cluster_policy_names.get(owner.name, owner.name))
-        if owner.kind == "NetworkPolicy" and owner.name.startswith("np") and owner.name[2:3].isdigit():
+        if owner.kind == "NetworkPolicy" and owner.name.startswith("np") and owner.name[2:3].isdecimal():
             unprefixed = replace(owner, name=owner.name.removeprefix("np"))
             return unprefixed if self.rows.by_text("ACL", "name", unprefixed.path) else owner
         return owner

@@ -204,7 +204,7 @@ def prefix_mask(length: int, width: int) -> int:
 
 def _plain(text: str) -> Number | str:
     """Return a number without a mask, or an error message."""
-    if text.isdigit():
+    if text.isdecimal():
         return _decimal(text)
     if len(text) == 17 and _ETHERNET.match(text):
         return _ethernet(text)

@@ -88,7 +88,7 @@ def _split_head(line: str) -> tuple[dict[str, str], str]:
 
 def _table_number(table: str) -> int | None:
     """Return None for a table that is printed by its name."""
-    return int(table) if table.isdigit() else None
+    return int(table) if table.isdecimal() else None
 
 
 def parse_dump(text: str) -> Iterator[OpenFlow]:

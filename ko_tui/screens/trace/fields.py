@@ -148,7 +148,7 @@ def _parse_port(text: str, protocol: Protocol, destination: str) -> tuple[int, s
             tr("{protocol} needs a port.", protocol=str(protocol)),
             tr("Type a number, or the Service port's name."),
         )
-    if text.isdigit():
+    if text.isdecimal():
         return int(text), ""
     if destination.startswith(("svc/", "service/")):
         return 0, text

@@ -35,7 +35,7 @@ def find_policy(text: str, direction: str, source: str, target: str, port: int) 
             policies.append(
                 XfrmPolicy(
                     heading.partition("\n")[0].strip(),
-                    int(priority) if priority.isdigit() else 0,
+                    int(priority) if priority.isdecimal() else 0,
                     blocks=fields.get("action") == "block",
                     requires_ipsec=bool(templates) and "level use" not in templates,
                 )

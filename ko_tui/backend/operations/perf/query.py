@@ -118,7 +118,7 @@ def parse_sizes(text: str) -> tuple[int, ...]:
     sizes = []
     for word in text.lower().split(","):
         number = word.removesuffix("k")
-        if not (number.isascii() and number.isdigit()):
+        if not (number.isascii() and number.isdecimal()):
             raise UsageError(tr("{word!r} is not a size in bytes.", word=word), tr("For example: 64,512,1k."))
         sizes.append(int(number) * (1024 if word.endswith("k") else 1))
     return tuple(dict.fromkeys(sizes))

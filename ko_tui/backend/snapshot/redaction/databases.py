@@ -110,7 +110,7 @@ def _redact_string(redactor: TextRedactor, table: str, column: str, text: str) -
 def redact_setting(redactor: TextRedactor, key: str, value: str) -> tuple[str, str]:
     """Return a redacted entry of one of the SETTINGS_COLUMNS. The value of an unknown key is replaced as a whole."""
     if key in public_list("settings") or value in ("", "true", "false"):
-        return redactor.text(key), redactor.text(value, has_counters=value.isdigit())
+        return redactor.text(key), redactor.text(value, has_counters=value.isdecimal())
     return redactor.text(key), redactor.words.opaque(value)
 
 
