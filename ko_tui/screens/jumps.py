@@ -10,8 +10,12 @@ from ko_tui.screens.base import BaseScreen
 from ko_tui.screens.registry import make_screen
 
 if TYPE_CHECKING:
+    from collections.abc import Sequence
+
+    from ko_tui.backend.flows.logical import DatapathInfo
     from ko_tui.backend.session import Session
     from ko_tui.backend.trace.request import TraceRequest
+    from ko_tui.ovn.explain.model import ExplainedStage
 
 
 def open_trace(screen: BaseScreen, request: TraceRequest) -> None:
@@ -21,6 +25,27 @@ def open_trace(screen: BaseScreen, request: TraceRequest) -> None:
         lambda session, cancel: session.trace(session.plan(request), cancel=cancel),
         lambda result: screen.app.push_screen(make_screen("trace result", result)),
         label=tr("tracing"),
+        opens_screen=True,
+    )
+
+
+def open_traced_flows(screen: BaseScreen, selected: ExplainedStage, stages: Sequence[ExplainedStage]) -> None:
+    """Open the datapath of a stage on its flow, with all flows marked that the packet matched there."""
+    place = selected.cluster, selected.datapath
+    taken = [stage.stage.uuid for stage in (selected, *stages) if (stage.cluster, stage.datapath) == place]
+
+    def show(datapaths: Sequence[DatapathInfo]) -> None:
+        for datapath in datapaths:
+            if selected.datapath in (datapath.name, datapath.uuid):
+                screen.app.push_screen(make_screen("flows", datapath, selected.stage.name, taken=taken))
+                return
+        screen.notices.warn(tr("The datapath of this flow is not known."))
+
+    screen.run_task(
+        "jump",
+        lambda session, _cancel: session.datapaths().value,
+        show,
+        label=tr("looking for its datapath"),
         opens_screen=True,
     )
 

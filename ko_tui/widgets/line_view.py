@@ -45,7 +45,20 @@ MOVES: tuple[Command, ...] = (
     Command("list.previous", "N", N_("Previous match"), action="match(-1)"),
     Command("list.choose", "enter", N_("Open the selected line"), action="choose"),
 )
-_TONES = ("dim", "name", "good", "bad", "warn", "accent", "head", "strong", "match", "code", "change")
+_TONES = (
+    "dim",
+    "name",
+    "good",
+    "bad",
+    "warn",
+    "accent",
+    "head",
+    "strong",
+    "match",
+    "code",
+    "change",
+    "marked",
+)
 VERDICT_TONES = frozenset({"good", "bad", "warn", "change"})
 
 

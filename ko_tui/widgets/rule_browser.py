@@ -4,34 +4,37 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 from functools import partial
+from typing import Generic, TypeVar
 
 from textual.app import ComposeResult
 from textual.containers import Horizontal, Vertical
 
 from ko_tui.backend.flows.logical import DatapathInfo
-from ko_tui.backend.flows.owners import FlowOwners
-from ko_tui.backend.flows.pipeline import Pipelines, RuleTable
+from ko_tui.backend.flows.pipeline import RuleTable
 from ko_tui.i18n import plural, tr
-from ko_tui.render.flows.pipeline import rule_details, rule_heading, rule_row, table_details, table_title
-from ko_tui.render.glyphs import glyphs
+from ko_tui.render.flows.rows import TableRows
+from ko_tui.render.flows.tables import RuleRenderer, dotted, table_details, table_name
 from ko_tui.widgets.line_view import LineView
 from ko_tui.widgets.panel import Panel
 from ko_tui.widgets.rule_lists import DetailLines, PaneList, RuleList, TableList
 
+R = TypeVar("R")
 
-class RuleBrowser(Vertical):
+
+class RuleBrowser(Vertical, Generic[R]):
     """The details are those of the selected rule while the rules have the focus, else those of the table."""
 
-    def __init__(self) -> None:
+    def __init__(self, renderer: RuleRenderer[R]) -> None:
         super().__init__()
-        self.pipelines = Pipelines()
-        self.owners = FlowOwners()
+        self.renderer = renderer
         self.tables = TableList(id="tables")
-        self.rules = RuleList(lambda twins: rule_row(twins, self.pipelines, self.owners), id="rules")
+        self.rules = RuleList[R](id="rules")
         self.details = DetailLines(id="details")
+        self.followed = ""  # the reference that is marked in every rule that has it
         self._tables_panel = Panel(self.tables, title=tr("Tables"), id="tables-panel")
         self._rules_panel = Panel(self.rules, id="rules-panel")
         self._details_panel = Panel(self.details, id="details-panel")
+        self._listed: RuleTable[R] | None = None
         self._empty = ""
 
     def compose(self) -> ComposeResult:
@@ -39,63 +42,76 @@ class RuleBrowser(Vertical):
         yield self._details_panel
 
     @property
-    def table(self) -> RuleTable | None:
-        """Return the selected table."""
+    def table(self) -> RuleTable[R] | None:
+        """The selected table."""
         entry = self.tables.current
         return entry if isinstance(entry, RuleTable) else None
 
+    @property
+    def marked(self) -> str:
+        """The marked register, port group or address set of the selected rule; "" if it has none."""
+        references = self._references()
+        return self.followed if self.followed in references else next(iter(references), "")
+
+    def mark_next(self) -> None:
+        """Mark the next reference of the selected rule."""
+        if references := self._references():
+            self.followed = references[(references.index(self.marked) + 1) % len(references)]
+            self._show_details()
+
+    def _references(self) -> Sequence[str]:
+        rule = self.rules.current
+        return () if rule is None else self.renderer.references(rule)
+
     def show(
         self,
-        tables: Sequence[RuleTable],
+        tables: Sequence[RuleTable[R]],
         others: Sequence[DatapathInfo] = (),
         *,
+        total: int = 0,
         stage: str = "",
         empty: str = "",
     ) -> None:
-        """Show these tables of ``pipelines``, or ``empty`` if there is none, and select ``stage``."""
+        """Show some of ``total`` tables, or ``empty`` if there is none, and select ``stage``."""
         self._empty = "" if tables else empty
         self.tables.show(tables, others, stage)
-        total = len(self.pipelines.tables)
-        count = (
-            tr("{count:,} of {total:,}", count=len(tables), total=total)
-            if len(tables) < total
-            else str(total)
-        )
-        self._tables_panel.set_titles(tr("Tables"), count if total else "")
+        count = tr("{count:,} of {total:,}", count=len(tables), total=total)
+        self._tables_panel.set_titles(tr("Tables"), count if len(tables) < total else "")
         self.show_rules()
 
     def show_rules(self) -> None:
-        """Show the rules of the selected table."""
-        table = self.table
+        """Show the rules of the selected table. If it has the same size as before, the cursor and the folds stay."""
+        before = self._listed
+        table = self._listed = self.table
+        rows = TableRows(table.groups if table else (), self.renderer.row)
         if table is None:
-            self.rules.show((), self._empty or tr("Press Enter to open it with the same filter."))
+            self.rules.show(rows, empty=self._empty or tr("Press Enter to open it with the same filter."))
             self._rules_panel.set_titles(tr("Rules"))
+        elif before is not None and _outline(before) == _outline(table):
+            self.rules.update_rows(rows)
         else:
-            self.rules.show(table.rules)
-            counts = (
-                plural(len(table.rules), "{count:,} rule", "{count:,} rules"),
-                plural(table.count, "{count:,} flow", "{count:,} flows"),
-            )
-            self._rules_panel.set_titles(_dotted(table.stage, table_title(table.stage)), _dotted(*counts))
+            self.rules.show(rows, selected=table.taken[0] if table.taken else 0)
+            count = plural(table.count, "{count:,} flow", "{count:,} flows")
+            self._rules_panel.set_titles(dotted(table_name(table.stage), table.stage), count)
         self._show_details()
 
     def _show_details(self) -> None:
         table = self.table
-        twins = self.rules.current
+        rule = self.rules.current
         if table is None:
             self._details_panel.set_titles("")
-            self.details.show(lambda _width: ())
-        elif twins is not None and not self.tables.has_focus:
-            self._details_panel.set_titles(rule_heading(twins), tr("enter: all"))
-            self.details.show(partial(rule_details, twins, self.pipelines, self.owners))
+            self.details.show(lambda _width, _height: ())
+        elif rule is not None and not self.tables.has_focus:
+            count = len(self.rules.selected)
+            footer = tr("first of {count:,} rules", count=count) if count > 1 else ""
+            self._details_panel.set_titles(self.renderer.heading(rule), footer)
+            self.details.show(lambda width, height: self.renderer.card(rule, width, height, self.marked))
         else:
-            place = tr("{pipeline} table {number}", pipeline=table.pipeline, number=table.number)
-            self._details_panel.set_titles(_dotted(table_title(table.stage), place))
+            self._details_panel.set_titles(table_name(table.stage))
             self.details.show(partial(table_details, table.stage))
 
     def on_line_view_moved(self, event: LineView.Moved) -> None:
-        table = self.table
-        if table is None or table.rules is not self.rules.rules:
+        if self.table is not self._listed:
             self.show_rules()
         elif event.view is self.rules:
             self._show_details()
@@ -108,5 +124,5 @@ class RuleBrowser(Vertical):
         self.screen.set_focus(self.rules if event.right else self.tables)
 
 
-def _dotted(*parts: str) -> str:
-    return f" {glyphs().dot} ".join(map(tr, dict.fromkeys(parts)))
+def _outline(table: RuleTable[R]) -> object:
+    return table.stage, table.count, [len(group.rules) for group in table.groups]

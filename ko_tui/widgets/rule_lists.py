@@ -2,26 +2,40 @@
 
 from __future__ import annotations
 
+from bisect import bisect_right
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass
-from itertools import groupby
+from itertools import accumulate, groupby, islice
+from typing import Any, Generic, TypeVar
 
 from textual import events
 from textual.geometry import Size
 from textual.message import Message
+from textual.strip import Strip
 from textual.widget import Widget
 
 from ko_tui.backend.flows.logical import DatapathInfo
 from ko_tui.backend.flows.pipeline import RuleTable
-from ko_tui.i18n import tr
-from ko_tui.ovn.explain.rules import Twins
-from ko_tui.render.flows.pipeline import RuleRow, rule_columns, table_row
+from ko_tui.i18n import N_, tr
+from ko_tui.ovn.explain.rule_groups import RuleGroup
+from ko_tui.render.flows.rows import Position, TableRows
+from ko_tui.render.flows.tables import table_row
 from ko_tui.render.folding import with_ellipsis, wrapped
 from ko_tui.render.lines import Line, cut
 from ko_tui.widgets.line_view import LineView
 
-HEADINGS = {"ingress": tr("INGRESS"), "egress": tr("EGRESS")}
-SAMPLE_RULES = 60  # rules that decide the widths of the columns
+R = TypeVar("R")
+
+HEADINGS = {
+    "ingress": N_("INGRESS"),
+    "egress": N_("EGRESS"),
+    "node": N_("NODE"),
+    "ls_in": N_("SWITCH INGRESS"),
+    "ls_out": N_("SWITCH EGRESS"),
+    "lr_in": N_("ROUTER INGRESS"),
+    "lr_out": N_("ROUTER EGRESS"),
+    "output": N_("OUTPUT AND LOOKUPS"),
+}
 
 
 class PaneList(LineView):
@@ -42,10 +56,10 @@ class TableList(PaneList):
 
     def __init__(self, *, id: str) -> None:
         super().__init__(id=id)
-        self.entries: list[str | RuleTable | DatapathInfo] = []
+        self.entries: list[str | RuleTable[Any] | DatapathInfo] = []
         self._count_width = 0
 
-    def show(self, tables: Sequence[RuleTable], others: Sequence[DatapathInfo], stage: str) -> None:
+    def show(self, tables: Sequence[RuleTable[Any]], others: Sequence[DatapathInfo], stage: str) -> None:
         """Show these tables, with the cursor on ``stage`` or else on the first."""
         self.entries = []
         for pipeline, group in groupby(tables, key=lambda table: table.pipeline):
@@ -57,7 +71,7 @@ class TableList(PaneList):
         self.lines_changed(cursor=stages.index(stage) if stage in stages else 1)
 
     @property
-    def current(self) -> str | RuleTable | DatapathInfo:
+    def current(self) -> str | RuleTable[Any] | DatapathInfo:
         """Return what is under the cursor; "" in an empty list."""
         return self.entries[self.cursor] if self.cursor < len(self.entries) else ""
 
@@ -82,93 +96,153 @@ class TableList(PaneList):
         return table_row(entry, width, count_width=self._count_width)
 
 
-class RuleList(PaneList):
-    """Rules, each described only when it becomes visible. If all of them fit, their conditions wrap."""
+class RuleList(PaneList, Generic[R]):
+    """Rows of several lines; the cursor and scroll position count rows. Groups start unfolded if all rules fit."""
 
-    header_rows = 1
-
-    def __init__(self, describe: Callable[[Twins], RuleRow], *, id: str) -> None:
+    def __init__(self, *, id: str) -> None:
         super().__init__(id=id)
-        self.describe = describe
-        self.rules: Sequence[Twins] = ()
-        self.empty = ""  # shown in place of rules
-        self._columns = rule_columns((), 0)
-        self._lines: list[Line] = []  # of wrapped rules, or of ``empty``
-        self._rule_of_line: list[int] = []  # an index into ``rules`` for each wrapped line
+        self._rows: TableRows[R] | None = None
+        self._groups: Sequence[RuleGroup[R]] = ()
+        self._empty = ""  # shown in place of rules
+        self._unfolded: set[int] = set()  # indexes of groups
+        self._starts = [0]  # the row of each group, and the number of rows
+        self._lines: dict[int, list[Line]] = {}  # by row
 
-    def show(self, rules: Sequence[Twins], empty: str = "") -> None:
-        """Show these rules; the cursor stays on its rule if that is among the first."""
-        current = self.current
-        first = rules[:SAMPLE_RULES]
-        rule_index = self._rule_index if rules is self.rules else 0
-        self.rules = rules
-        self.empty = empty
-        self._lay_out(first.index(current) if current in first else rule_index)
+    def show(self, rows: TableRows[R], *, selected: int = 0, empty: str = "") -> None:
+        """Show the rows of a table, with the cursor on the group at the index ``selected``."""
+        self._rows = rows
+        self._groups = rows.groups
+        self._empty = empty
+        self.scroll_to(y=0, animate=False, force=True)
+        size = sum(len(group.rules) + bool(group.examples) for group in self._groups)
+        self._fold(self._foldable() if size <= self.page else set(), selected)
+
+    def update_rows(self, rows: TableRows[R]) -> None:
+        """Show new texts for groups of the same sizes."""
+        self._rows = rows
+        self._groups = rows.groups
+        self.lines_changed()
+
+    @property
+    def selected(self) -> Sequence[R]:
+        """The rule under the cursor, or all rules of the group under it."""
+        if not self._groups:
+            return ()
+        group, member = self._position(self.cursor)
+        rules = self._groups[group].rules
+        return rules if member is None else [rules[member]]
+
+    @property
+    def current(self) -> R | None:
+        """The first of the selected rules."""
+        return next(iter(self.selected), None)
+
+    def toggle_group(self) -> None:
+        """Unfold or fold the group under the cursor, and scroll so that its rules are visible."""
+        group = self._position(self.cursor).group
+        self._fold(self._unfolded ^ {group}, group)
+        if self._first_row_above(self._starts[group + 1] - 1, self.page) > self.scroll_y:
+            self.scroll_to(y=self.cursor, animate=False, force=True)
+
+    def toggle_all(self) -> None:
+        """Fold all groups if any is unfolded, else unfold them."""
+        self._fold(set() if self._unfolded else self._foldable(), self._position(self.cursor).group)
+
+    def select(self, group: int) -> None:
+        """Move the cursor to the group at this index."""
+        self.move_to(self._starts[group])
+
+    def _foldable(self) -> set[int]:
+        return {index for index, group in enumerate(self._groups) if group.examples}
+
+    def _fold(self, unfolded: set[int], selected: int) -> None:
+        self._unfolded = unfolded
+        sizes = [1] * len(self._groups)
+        for index in unfolded:
+            sizes[index] += len(self._groups[index].rules)
+        self._starts = [0, *accumulate(sizes)]
+        self.lines_changed(cursor=self._starts[selected])
+
+    def _position(self, row: int) -> Position:
+        group = bisect_right(self._starts, row) - 1
+        offset = row - self._starts[group]
+        return Position(group, offset - 1 if offset else None)
+
+    def _row_lines(self, row: int) -> list[Line]:
+        if row not in self._lines and self._rows is not None:
+            position = self._position(row)
+            self._lines[row] = self._rows.lines(
+                position, self._width, is_unfolded=position.group in self._unfolded
+            )
+        return self._lines[row]
+
+    @property
+    def _width(self) -> int:
+        return max(1, self.outer_size.width - self.styles.scrollbar_size_vertical)
+
+    def _visible_lines(self) -> list[tuple[int, Line]]:
+        rows = range(round(self.scroll_y), self.line_count())
+        return list(islice(((row, line) for row in rows for line in self._row_lines(row)), self.page))
+
+    def _first_row_above(self, last: int, height: int) -> int:
+        """Return the first of the rows up to ``last`` that fit in ``height`` lines."""
+        for row in range(last, -1, -1):
+            height -= len(self._row_lines(row))
+            if height < 0:
+                return min(row + 1, last)
+        return 0
+
+    def lines_changed(self, *, cursor: int | None = None) -> None:
+        self._lines.clear()
+        super().lines_changed(cursor=cursor)
 
     def on_resize(self, _: events.Resize) -> None:
-        self._lay_out(self._rule_index)
-
-    def _lay_out(self, rule_index: int) -> None:
-        """Fit the rules to the size, with the cursor on the rule at ``rule_index``."""
-        scrolls = len(self.rules) > self.page
-        width = max(1, self.outer_size.width - self.styles.scrollbar_size_vertical)
-        rows = [self.describe(twins) for twins in self.rules[:SAMPLE_RULES]]
-        self._columns = rule_columns(rows, width)
-        self._rule_of_line = []
-        self._lines = []
-        if not rows:
-            self._lines = [[(text, "dim")] for text in wrapped(tr(self.empty), width)]
-        elif not scrolls and len(rows) == len(self.rules):
-            self._wrap(rows)
-        self.lines_changed(
-            cursor=self._rule_of_line.index(rule_index) if rule_index in self._rule_of_line else rule_index
-        )
+        self.lines_changed()
 
     def _set_height(self, height: int) -> None:
-        """Set the number of rows without a new layout: the scroll bar keeps its column."""
+        """Set how far the list scrolls, without a new layout: the scroll bar keeps its column."""
+        height = self._first_row_above(height - 1, self.page) + self.page
         self.set_reactive(Widget.virtual_size, Size(0, height))
         self.vertical_scrollbar.window_virtual_size = height
         self.scroll_to(y=min(self.scroll_y, self.max_scroll_y), animate=False, force=True)
 
-    def _wrap(self, rows: Sequence[RuleRow]) -> None:
-        """Wrap the conditions of as many rules as the free lines allow."""
-        free = self.page - len(rows)
-        for rule_index, row in enumerate(rows):
-            lines = self._columns.lines(row, wrap=True)
-            if len(lines) - 1 > free:
-                lines = self._columns.lines(row)
-            free -= len(lines) - 1
-            self._lines += lines
-            self._rule_of_line += [rule_index] * len(lines)
+    def keep_cursor_in_sight(self) -> None:
+        if not self._groups or not self.size.height:
+            return
+        if not self._first_row_above(self.cursor, self.page) <= self.scroll_y <= self.cursor:
+            self.scroll_to(y=self._first_row_above(self.cursor, self.page // 2), animate=False, force=True)
 
-    @property
-    def _rule_index(self) -> int:
-        return self._rule_of_line[self.cursor] if self.cursor < len(self._rule_of_line) else self.cursor
+    def action_page(self, pages: float) -> None:
+        visible = {row for row, _ in self._visible_lines()}
+        rows = round(max(1, len(visible) - 1) * pages)
+        self.scroll_to(y=self.scroll_y + rows, animate=False, force=True)
+        self.move_to(self.cursor + rows)
 
-    @property
-    def current(self) -> Twins | None:
-        """Return the rule under the cursor."""
-        return self.rules[self._rule_index] if self._rule_index < len(self.rules) else None
+    def render_line(self, y: int) -> Strip:
+        lines = self._visible_lines()
+        if not self._groups:
+            lines = [(-1, [(text, "dim")]) for text in wrapped(tr(self._empty), self._width)]
+        return self.row_strip(*lines[y]) if y < len(lines) else Strip.blank(self.size.width, self.rich_style)
+
+    def refresh_lines(self, y_start: int, line_count: int = 1) -> None:
+        """Redraw the lines of the row ``y_start``."""
+        for y, (row, _) in enumerate(self._visible_lines()):
+            if row == y_start:
+                super().refresh_lines(round(self.scroll_y) + y)
+
+    def row_at(self, y: int) -> int | None:
+        lines = self._visible_lines()
+        return lines[y][0] if y < len(lines) else None
 
     @property
     def shows_cursor(self) -> bool:
-        return bool(self.rules) and self.has_focus
+        return self.has_focus
 
     def line_count(self) -> int:
-        return len(self._lines) or len(self.rules)
-
-    def selectable(self, index: int) -> bool:
-        return (
-            not self._rule_of_line or not index or self._rule_of_line[index] != self._rule_of_line[index - 1]
-        )
-
-    def header(self, row: int) -> Line:
-        return self._columns.header() if self.rules else ()
+        return self._starts[-1]
 
     def line(self, index: int) -> Line:
-        if self._lines:
-            return self._lines[index]
-        return self._columns.lines(self.describe(self.rules[index]))[0]
+        return self._row_lines(index)[0]
 
 
 class DetailLines(LineView, can_focus=False):
@@ -176,14 +250,14 @@ class DetailLines(LineView, can_focus=False):
 
     def __init__(self, *, id: str) -> None:
         super().__init__(id=id)
-        self._make: Callable[[int], Sequence[Line]] = lambda _width: ()
+        self._make: Callable[[int, int], Sequence[Line]] = lambda _width, _height: ()
         self._lines: Sequence[Line] = ()
 
-    def show(self, make: Callable[[int], Sequence[Line]]) -> None:
-        """Show the lines that ``make`` returns for a width."""
+    def show(self, make: Callable[[int, int], Sequence[Line]]) -> None:
+        """Show the lines that ``make`` returns for a width and height."""
         self._make = make
         width, height = self.size
-        lines = list(make(width)) if width else []
+        lines = list(make(width, height)) if width else []
         if len(lines) > height > 0:
             lines[height - 1] = with_ellipsis(lines[height - 1], width)
         self._lines = lines[:height]

@@ -18,7 +18,6 @@ from ko_tui.backend.source import Cancel, ContainerNotFoundError
 from ko_tui.errors import KoError
 from ko_tui.i18n import tr
 from ko_tui.ovn.explain.openflow_release import release_of_stages
-from ko_tui.ovn.explain.openflow_tables import openflow_table
 from ko_tui.ovn.explain.releases import infer_version
 from ko_tui.ovn.output.dump_flows import OpenFlow, parse_dump
 from ko_tui.ovn.ovsdb.rows import Row
@@ -47,7 +46,6 @@ class NodeFlows(Struct, frozen=True):
 
     flows: tuple[OpenFlow, ...]
     taken_at: float  # by clock.now()
-    stages: dict[int, str] = field(default_factory=dict)  # table -> its logical stages, or its purpose
     by_cookie: dict[str, tuple[str, str]] = field(
         default_factory=dict
     )  # the stage and match of each logical flow
@@ -93,22 +91,6 @@ def southbound_rows(cluster: Cluster) -> dict[str, str]:
     return descriptions
 
 
-def table_stages(
-    flows: Sequence[OpenFlow], by_cookie: Mapping[str, tuple[str, str]], version: OvnVersion | None = DEFAULT
-) -> dict[int, str]:
-    """Return the stages or the purpose of each OpenFlow table. A switch's and a router's stage may share a table."""
-    stages: dict[int, set[str]] = {}
-    for flow in flows:
-        if flow.table is not None:
-            names = stages.setdefault(flow.table, set())
-            if flow.cookie in by_cookie:
-                names.add(by_cookie[flow.cookie][0])
-    return {
-        table: " / ".join(sorted(names)) or openflow_table(table, version).key
-        for table, names in sorted(stages.items())
-    }
-
-
 def port_names(cluster: Cluster, all_datapaths: Sequence[DatapathInfo]) -> dict[tuple[int, int], str]:
     """Return the logical ports by the tunnel keys of their datapath and of themselves."""
     keys = {datapath.uuid: datapath.tunnel_key for datapath in all_datapaths}
@@ -131,7 +113,6 @@ def _with_names(cluster: Cluster, dump: NodeFlows) -> NodeFlows:
     version = release_of_stages(tables, logical_version)
     return replace(
         dump,
-        stages=table_stages(dump.flows, by_cookie, version),
         by_cookie=by_cookie,
         version=version,
         datapaths={datapath.tunnel_key: f"{datapath.kind} {datapath.name}" for datapath in all_datapaths},

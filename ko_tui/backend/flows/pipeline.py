@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Mapping, Sequence
+from typing import Generic, TypeVar
 
 from msgspec import Struct, field
 from msgspec.structs import replace
@@ -13,62 +14,89 @@ from ko_tui.backend.cluster.trace_names import trace_names
 from ko_tui.errors import KoError
 from ko_tui.ovn.explain.objects import ObjectNames
 from ko_tui.ovn.explain.releases import infer_version
-from ko_tui.ovn.explain.rules import Twins, merge_twins
+from ko_tui.ovn.explain.rule_groups import RuleGroup, RuleShape, group_rules
+from ko_tui.ovn.explain.rules import Twins, merge_twins, rule_shape
 from ko_tui.ovn.object_ref import ObjectRef
 from ko_tui.ovn.output.lflow_list import StageFlows
 from ko_tui.ovn.versions import DEFAULT, OvnVersion
 
+R = TypeVar("R")
 
-class RuleTable(Struct, frozen=True):
-    """One table with its rules, the highest priority first. ``count`` is the number of their flows."""
+_UUID = slice(9, 17)  # of a line that starts with "  uuid=0x"
+
+
+class RuleTable(Struct, Generic[R], frozen=True):
+    """One table with its rules, the highest priority first. ``count`` is the number of their flows.
+
+    ``taken`` has the indexes of the groups that a traced packet matched; each of them is a single rule.
+    """
 
     pipeline: str
-    number: int
+    number: int | None
     stage: str
-    rules: Sequence[Twins]
+    groups: Sequence[RuleGroup[R]]
     count: int
+    taken: Sequence[int] = ()
+    is_idle: bool = False  # it only continues to the next table
 
-    def keeping(self, predicate: Callable[[bytes], object]) -> RuleTable:
-        """Return the table with only the flows whose line satisfies ``predicate``."""
-        rules = [kept for twins in self.rules if (kept := tuple(filter(predicate, twins)))]
-        return replace(self, rules=rules, count=sum(map(len, rules)))
+    @property
+    def rules(self) -> list[R]:
+        return [rule for group in self.groups for rule in group.rules]
 
 
 class Pipelines(Struct, frozen=True):
-    """The tables of a datapath, ingress first. ``version`` is the OVN release that made them."""
+    """The tables of a datapath, ingress first.
 
-    tables: Sequence[RuleTable] = ()
+    ``version`` is the OVN release that made them. ``taken`` has the UUIDs of the flows that a traced packet matched.
+    """
+
+    tables: Sequence[RuleTable[Twins]] = ()
     version: OvnVersion = DEFAULT
     names: ObjectNames = field(default_factory=ObjectNames)
+    taken: frozenset[str] = frozenset()
 
     @property
     def count(self) -> int:
         """The number of flows."""
         return sum(table.count for table in self.tables)
 
+    def matching(self, test: Callable[[bytes], object]) -> list[RuleTable[Twins]]:
+        """Return the tables with only the flows whose lines pass a test, and without those that become empty."""
+        tables = []
+        for table in self.tables:
+            if rules := [kept for twins in table.rules if (kept := tuple(filter(test, twins)))]:
+                tables.append(_with_rules(table, rules, self.taken))
+        return tables
+
+
+def _with_rules(table: RuleTable[Twins], rules: Sequence[Twins], taken: frozenset[str]) -> RuleTable[Twins]:
+    uuids = {uuid.encode() for uuid in taken}
+    marked = {twins for twins in rules for line in twins if line[_UUID] in uuids}
+    groups = group_rules(
+        rules, lambda twins: RuleShape((), (), twins) if twins in marked else rule_shape(twins)
+    )
+    indexes = [index for index, group in enumerate(groups) if group.rules[0] in marked]
+    return replace(table, groups=groups, count=sum(map(len, rules)), taken=indexes)
+
 
 def build_pipelines(
     stages: Sequence[StageFlows],
     endpoints: Sequence[Endpoint] = (),
     policies: Mapping[str, ObjectRef] | None = None,
+    taken: frozenset[str] = frozenset(),
 ) -> Pipelines:
     """Return the tables of these stages. ``endpoints`` provide the names of ports and addresses.
 
     ``policies`` are the owners of port groups.
     """
     version = infer_version((stage.stage, stage.table) for stage in stages) or DEFAULT
-    names = _names_in_flows(endpoints, policies or {})
-    tables = [
-        RuleTable(
-            stage.pipeline,
-            stage.table,
-            stage.stage,
-            merge_twins(stage.stage, stage.lines, version, names),
-            stage.count,
-        )
-        for stage in stages
-    ]
-    return Pipelines(tables, version, names)
+    names = names_in_flows(endpoints, policies or {})
+    tables = []
+    for stage in stages:
+        is_idle = all(line.endswith(b"action=(next;)") for line in stage.lines)
+        table = RuleTable[Twins](stage.pipeline, stage.table, stage.stage, (), 0, is_idle=is_idle)
+        tables.append(_with_rules(table, merge_twins(stage.stage, stage.lines, version, names), taken))
+    return Pipelines(tables, version, names, taken)
 
 
 def cached_endpoints(cluster: Cluster) -> Sequence[Endpoint]:
@@ -82,7 +110,7 @@ def cached_endpoints(cluster: Cluster) -> Sequence[Endpoint]:
         return ()
 
 
-def _names_in_flows(endpoints: Sequence[Endpoint], policies: Mapping[str, ObjectRef]) -> ObjectNames:
+def names_in_flows(endpoints: Sequence[Endpoint], policies: Mapping[str, ObjectRef]) -> ObjectNames:
     """Return the names of ports and IP addresses, and also of MAC addresses and of the policies' port groups."""
     names = trace_names(endpoints)
     macs = {

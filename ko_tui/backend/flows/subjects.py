@@ -13,6 +13,7 @@ from ko_tui.ovn.ovsdb.rows import many
 _MIN_PREFIX = 3  # characters from which the start of a name finds a pod
 _MAX_ENDPOINTS = 200
 _GROUPS_MAX_AGE = 60  # seconds
+_MEMBERS_MAX_AGE = 5
 
 
 class Subjects(Struct, frozen=True):
@@ -80,3 +81,18 @@ def _with_groups(cluster: Cluster, identifiers: set[str]) -> list[str]:
     # In the southbound database, the name of a port group starts with the key of its datapath.
     port_groups = [f"@{name.partition('_')[2]}" for name in containing("Port_Group", "ports")]
     return [*sorted(identifiers), *address_sets, *port_groups]
+
+
+def set_members(cluster: Cluster, name: str, tunnel_key: int) -> list[str] | None:
+    """Return the addresses of ``$NAME``, or the ports that ``@NAME`` has in the datapath with this key.
+
+    Returns None if the southbound database has no such set. Raises ClusterError.
+    """
+    if name.startswith("$"):
+        return _members(cluster, "Address_Set", "addresses", name[1:])
+    return _members(cluster, "Port_Group", "ports", f"{tunnel_key}_{name[1:]}")
+
+
+def _members(cluster: Cluster, table: str, column: str, name: str) -> list[str] | None:
+    rows = cluster.rows("sb", table, ("name", column), max_age=_MEMBERS_MAX_AGE).value
+    return next((sorted(many(row[column])) for row in rows if row["name"] == name), None)

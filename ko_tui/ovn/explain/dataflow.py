@@ -40,6 +40,16 @@ def registers_read(match: str, actions: tuple[str, ...]) -> tuple[str, ...]:
     return tuple(sorted(dict.fromkeys(_REGISTER.findall(operands)), key=lambda name: name == _ACL_TIER))
 
 
+def registers_written(actions: str) -> list[str]:
+    """Return the registers that the actions of a flow assign."""
+    return [assigned.removesuffix(" = ") for assigned in _ASSIGNED.findall(_STRING.sub("", actions))]
+
+
+def share_bits(name: str, other: str) -> bool:
+    """Return whether two registers are the same, or overlap."""
+    return name == other or bool(register_bits(name) & register_bits(other))
+
+
 def registers_set(stage: ExplainedStage) -> list[RegisterValue]:
     """Return the registers that a stage writes, without the header fields."""
     return [register for register in stage.registers if is_register(register.name)]
@@ -54,8 +64,7 @@ def values_first(stage: ExplainedStage) -> list[RegisterValue]:
 
 def overlaps(name: str, registers: Iterable[RegisterValue]) -> bool:
     """Return whether any of the registers shares a bit with ``name``."""
-    bits = register_bits(name)
-    return any(other.name == name or bits & register_bits(other.name) for other in registers)
+    return any(share_bits(name, other.name) for other in registers)
 
 
 def earlier_stages(stages: Sequence[ExplainedStage], index: int) -> Iterator[int]:

@@ -11,7 +11,7 @@ from msgspec import Struct
 
 from ko_tui.catalog import text_for
 from ko_tui.i18n import tr
-from ko_tui.ovn.explain.catalogue import section_text
+from ko_tui.ovn.explain.catalogue import meaning_of, section_text
 from ko_tui.ovn.explain.dataflow import registers_set
 from ko_tui.ovn.explain.labels import address_label, port_label
 from ko_tui.ovn.explain.model import ExplainedStage, StageEffect, Weight
@@ -30,6 +30,7 @@ from ko_tui.util.regex import regex
 _NORTHD_PRIORITY = 34000  # from here up, the flows of an ACL stage are northd's own
 _ACL_STAGE = regex(r"ls_(?:in|out)_acl(?:_after_lb)?(?:_eval)?")
 _ROUTE = regex(r"\bip[46]\.(src|dst) == ([\da-f.:]+/\d+)")
+_CALL = regex(r"(\w+) ?[({;]")
 _CONNTRACK = ("ct_next", "ct_lb", "ct_dnat", "ct_snat")
 _ACL_VERDICTS = {"reg8[16] = 1;": "allowed", "reg8[17] = 1;": "denied", "reg8[18] = 1;": "rejected"}
 _POLICY_KINDS = ("NetworkPolicy", "SecurityGroup")
@@ -61,8 +62,18 @@ def add_effects(stages: Sequence[ExplainedStage], outcomes: Sequence[Outcome], n
     outcome_at = {id(outcome.stage): outcome for outcome in reversed(outcomes)}
     following = {index - stages[index].distance: stages[index] for index in reversed(range(len(stages)))}
     for index, stage in enumerate(stages):
-        visit = _Visit(stage, following.get(index), outcome_at.get(id(stage.stage)), names)
-        stage.effect = next(filter(None, (rule(visit) for rule in _RULES)))
+        stage.effect = stage_effect(stage, names, following.get(index), outcome_at.get(id(stage.stage)))
+
+
+def stage_effect(
+    stage: ExplainedStage,
+    names: ObjectNames,
+    following: ExplainedStage | None = None,
+    outcome: Outcome | None = None,
+) -> StageEffect:
+    """Return what a stage does. In a trace it has a ``following`` stage, or an ``outcome`` if the packet ends in it."""
+    visit = _Visit(stage, following, outcome, names)
+    return next(filter(None, (rule(visit) for rule in _RULES)))
 
 
 def sets_next_hop(stage: ExplainedStage) -> bool:
@@ -110,7 +121,7 @@ def _translation(visit: _Visit) -> StageEffect | None:
     before = RunningPacket(visit.explained.packet_before)
     after = RunningPacket(visit.explained.packet)
     if before.endpoint("dst") != after.endpoint("dst"):
-        target = _named_endpoint(after.endpoint("dst"), visit.names)
+        target = named_endpoint(after.endpoint("dst"), visit.names)
         return _rewrite("new_destination", Weight.MAJOR, before=before.endpoint("dst"), after=target)
     if before.endpoint("src") != after.endpoint("src"):
         addresses = [split_port(packet.endpoint("src"))[0] for packet in (before, after)]
@@ -118,7 +129,7 @@ def _translation(visit: _Visit) -> StageEffect | None:
     return None
 
 
-def _named_endpoint(endpoint: str, names: ObjectNames) -> str:
+def named_endpoint(endpoint: str, names: ObjectNames) -> str:
     """Return ``web-1:8080`` for the address and port of a pod."""
     if UNKNOWN in endpoint:
         return tr("one of its endpoints")
@@ -142,8 +153,8 @@ def _acl(visit: _Visit) -> StageEffect | None:
 
 def _no_acl_matches(visit: _Visit) -> StageEffect:
     """Return the default of an ACL stage. With tiers, OVN evaluates the stage once for each of them."""
-    verdict_stage = visit.following if visit.name.endswith("_eval") else None
-    if verdict_stage is not None and "next;" not in verdict_stage.stage.actions:
+    is_applied = visit.following is not None and "next;" in visit.following.stage.actions
+    if visit.name.endswith("_eval") and not is_applied:
         return _effect("no_rule_in_tier", Weight.DETAIL)
     return _effect("no_rule", Weight.MAJOR)
 
@@ -270,7 +281,7 @@ def _fixed_step(visit: _Visit) -> StageEffect | None:
     if visit.name.endswith(("_pre_acl", "_pre_lb")) and visit.explained.quiet:
         return _effect("skips_conntrack", Weight.DETAIL)
     if visit.runs("clone"):
-        return _effect("copied", Weight.MINOR)
+        return _effect("looped" if visit.name == "lr_out_egr_loop" else "copied", Weight.MINOR)
     if visit.runs("put_arp", "put_nd", "put_fdb"):
         return _effect("mac_learned", Weight.MINOR)
     if visit.runs("mac_cache_use"):
@@ -295,11 +306,18 @@ def _registers(visit: _Visit) -> StageEffect | None:
 
 def _other(visit: _Visit) -> StageEffect:
     stage = visit.explained
-    if stage.quiet or not stage.actions:
+    if stage.quiet or not stage.stage.actions:
         return _effect("unchanged", Weight.DETAIL)
     if not stage.known:
         return StageEffect("unknown_stage", " ".join(stage.stage.actions), Weight.MAJOR, "doubt")
-    return StageEffect("action", " ".join(stage.stage.actions), Weight.DETAIL)
+    actions = [_action_title(action) for action in stage.stage.actions if action != "next;"]
+    return StageEffect("action", tr("; ").join(actions), Weight.DETAIL)
+
+
+def _action_title(action: str) -> str:
+    call = _CALL.match(action)
+    meaning = meaning_of("actions", call[1]) if call else None
+    return meaning.title if meaning else action.removesuffix(";")
 
 
 _RULES: tuple[Callable[[_Visit], StageEffect | None], ...] = (

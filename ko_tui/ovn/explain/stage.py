@@ -190,10 +190,11 @@ def register_values(
     names: Iterable[str], packet: RunningPacket, context: MatchContext
 ) -> list[RegisterValue]:
     """Return the value and the meaning of each register or field, each once."""
-    return [_register_value(name, packet.read(name), context) for name in dict.fromkeys(names)]
+    return [register_value(name, packet.read(name), context) for name in dict.fromkeys(names)]
 
 
-def _register_value(name: str, value: str, context: MatchContext) -> RegisterValue:
+def register_value(name: str, value: str, context: MatchContext) -> RegisterValue:
+    """Return a register or field with the meaning of its value."""
     register = context.register(name)
     meaning = meaning_of("registers", register.key) if register else None
     meaning = meaning or meaning_of("fields", name)

@@ -6,6 +6,7 @@ from collections.abc import Sequence
 
 from ko_tui.i18n import N_, tr
 from ko_tui.ovn.explain.catalogue import meaning_of
+from ko_tui.ovn.explain.labels import address_label, object_label, port_label
 from ko_tui.ovn.explain.match import MatchContext
 from ko_tui.ovn.explain.objects import ObjectNames
 from ko_tui.ovn.explain.values import describe_value
@@ -28,6 +29,7 @@ from ko_tui.ovn.language.match import (
 )
 from ko_tui.ovn.object_ref import ObjectRef
 from ko_tui.ovn.packet import TRANSPORTS
+from ko_tui.render.flows.rows import Condition
 from ko_tui.util.regex import regex
 
 _DIRECTIONS = {
@@ -40,12 +42,24 @@ _WHOLE_TERMS = {
     'outport == "none"': N_("unknown destination"),
     "arp.op == 1": N_("ARP request"),
     "arp.op == 2": N_("ARP reply"),
+    "eth.dst == ff:ff:ff:ff:ff:ff": N_("broadcast"),
+    "eth.dst == 00:00:00:00:00:00": N_("MAC unknown"),
+    "eth.dst == $svc_monitor_mac": N_("to the health checker"),
+    "eth.src == $svc_monitor_mac": N_("from the health checker"),
+    "eth.src[40]": N_("multicast source MAC"),
+    "eth.dst == 01:00:00:00:00:00/01:00:00:00:00:00": N_("multicast"),
+    "icmp4.type == 8": "ping",
+    "icmp6.type == 128": "ping",
+    "(ip4 && icmp4.type == 3 && icmp4.code == 4) || (ip6 && icmp6.type == 2 && icmp6.code == 0)": N_(
+        "ICMP too big"
+    ),
     "ip.proto == 112": "VRRP",
 }
 _SHORT_NAMES = {
     "ip": "IP",
     "nd": "ND",
     "nd_ns": "NS",
+    "nd_ns_mcast": N_("multicast NS"),
     "nd_na": "NA",
     "nd_rs": "RS",
     "nd_ra": "RA",
@@ -65,41 +79,55 @@ _IMPLIED_BY = {
     "ip4": ("ip4.", "icmp4"),
     "ip6": ("ip6.", "icmp6", "nd"),
     **{name: (f"{name}.",) for name in (*TRANSPORTS, "icmp4", "icmp6", "arp")},
+    "icmp4.code == 0": ("icmp4.type",),
+    "icmp6.code == 0": ("icmp6.type",),
     "ct.trk": ("ct.new", "ct.est"),
     "!ct.est": ("ct.new",),
     "!ct.new": ("ct.est",),
 }
 _POLICY_SET = regex(r".+\.(?:ingress|egress)\.(allow|except)\.IPv[46]\.(\d+)")
-_PREFIXES = {"Service": "svc/", "Node": "node/", "SecurityGroup": "sg/"}
 
 
-def match_summary(match: Expression, context: MatchContext, *, both_families: bool = False) -> str:
+def match_conditions(
+    match: Expression, context: MatchContext, *, both_families: bool = False
+) -> list[Condition]:
     """Return the conditions of a match: protocol and ports first, the port group that it applies to last.
 
     With ``both_families`` the match stands for its twin of the other IP version too.
     """
     all_terms = [_any_family(term) if both_families else term for term in terms(match)]
     kept = sorted((term for term in all_terms if not _is_implied(term, all_terms)), key=_rank)
-    return ", ".join(_summarize_term(term, context, alone=len(kept) == 1) for term in kept)
+    return [
+        Condition(_summarize_term(term, context, alone=len(kept) == 1), *_counted(term, context))
+        for term in kept
+    ]
 
 
-def object_label(reference: ObjectRef) -> str:
-    """Return the short name of an object: ``default/web-0``, ``svc/default/web``, ``node/worker``."""
-    if reference.kind == "Subnet" and reference.owner is not None:
-        return f"{reference.name}@{reference.owner.name}"
-    return _PREFIXES.get(reference.kind, "") + reference.path
+def _counted(term: Expression, context: MatchContext) -> tuple[str, str]:
+    """Return the field of a test for equality, and the words for several of its values: ``to {count} networks``."""
+    if not isinstance(term, Compare) or term.op != "==":
+        return "", ""
+    name = str(term.field)
+    if name.startswith(TRANSPORTS):
+        return name, tr("{protocol} to {{count:,}} ports", protocol=name.partition(".")[0].upper())
+    if isinstance(term.value, PortGroup | AddressSet):
+        values = N_("{count:,} groups")
+    elif name in _PORT_DIRECTIONS or context.kind(name) == "port":
+        values = N_("{count:,} ports")
+    elif name.startswith("eth."):
+        values = N_("{count:,} MACs")
+    else:
+        values = N_("{count:,} networks") if "/" in str(term.value) else N_("{count:,} addresses")
+    if name in _DIRECTIONS:
+        return name, tr(_DIRECTIONS[name], peer=str(tr(values)))
+    return name, f"{context.short_title(name)}: {tr(values)}"
 
 
-def _address_label(address: str, names: ObjectNames) -> str:
-    """Return the owner of an IP or MAC address; the address if that is not known."""
-    reference = names.addresses.get(address)
-    return object_label(reference) if reference else address
-
-
-def port_label(port: str, names: ObjectNames) -> str:
-    """Return the pod or node of a logical port; of other ports the name."""
-    reference = names.port(port)
-    return object_label(reference) if reference and reference.kind in ("Pod", "Node") else port
+def _group_label(owner: ObjectRef) -> str:
+    """Return the short name of the owner of a port group: ``prod/np1``, ``sg/web``, ``node/worker``."""
+    if owner.kind == "Subnet" and owner.owner is not None:
+        return f"{owner.name}@{owner.owner.name}"
+    return f"sg/{owner.name}" if owner.kind == "SecurityGroup" else object_label(owner) or owner.path
 
 
 def _any_family(term: Expression) -> Expression:
@@ -111,6 +139,8 @@ def _is_implied(term: Expression, others: Sequence[Expression]) -> bool:
     if isinstance(term, Compare) and term.op == "!=" and isinstance(term.value, AddressSet):
         # The exceptions of a policy rule count as a part of its peers.
         return _POLICY_SET.fullmatch(term.value.name) is not None
+    if _field_name(term) == "ip6.dst" and "nd.target" in map(_field_name, others):
+        return True  # the solicited-node address of the target
     prefixes = _IMPLIED_BY.get(str(term), ())
     return any(_field_name(other).startswith(prefixes) for other in others if other != term)
 
@@ -133,6 +163,8 @@ def _rank(term: Expression) -> int:
 
 
 def _summarize_term(term: Expression, context: MatchContext, *, alone: bool = False) -> str:
+    if str(term) in _WHOLE_TERMS:
+        return tr(_WHOLE_TERMS[str(term)])
     match term:
         case Boolean(value):
             return tr("any packet") if value else tr("no packet")
@@ -154,7 +186,7 @@ def _summarize_term(term: Expression, context: MatchContext, *, alone: bool = Fa
 
 def _summarize_group(group: And | Or, context: MatchContext) -> str:
     if isinstance(group, And):
-        return match_summary(group, context)
+        return ", ".join(condition.text for condition in match_conditions(group, context))
     return f" {tr('or')} ".join(_summarize_term(term, context) for term in group.terms)
 
 
@@ -178,8 +210,6 @@ def _summarize_range(term: Range, context: MatchContext) -> str:
 
 def _summarize_comparison(term: Compare, context: MatchContext) -> str:
     name = str(term.field)
-    if str(term) in _WHOLE_TERMS:
-        return tr(_WHOLE_TERMS[str(term)])
     if term.op not in ("==", "!="):
         return f"{context.short_title(name)} {term.op} {term.value}"
     if context.kind(name) == "bool" and str(term.value) in ("0", "1"):
@@ -213,15 +243,17 @@ def _summarize_value(value: Value, field: str, context: MatchContext) -> str:
             return _group_members(group, context.names) or str(value)
         case AddressSet():
             return _set_members(value, context.names) or str(value)
+    if field.startswith("eth.") and str(value) in context.names.addresses:
+        return tr("the MAC of {owner}", owner=address_label(str(value), context.names))
     kind = context.kind(field)
     return (
-        describe_value(kind, str(value)) if kind == "protocol" else _address_label(str(value), context.names)
+        describe_value(kind, str(value)) if kind == "protocol" else address_label(str(value), context.names)
     )
 
 
 def _group_members(group: str, names: ObjectNames) -> str:
     owner = names.port_group(group)
-    return tr("pods of {owner}", owner=object_label(owner)) if owner else ""
+    return tr("pods of {owner}", owner=_group_label(owner)) if owner else ""
 
 
 def _set_members(addresses: AddressSet, names: ObjectNames) -> str:

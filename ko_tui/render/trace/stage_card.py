@@ -27,7 +27,9 @@ TALL_LABEL_CELLS = 10
 TALL = 9  # rows from which a card has the notes on its table
 
 
-class _Entry(NamedTuple):
+class CardEntry(NamedTuple):
+    """A label of a card, with the items beside it."""
+
     label: str
     items: Sequence[Line]
 
@@ -38,14 +40,14 @@ class _Columns(NamedTuple):
     label_cells: int
     width: int
 
-    def listed(self, entry: _Entry) -> list[Line]:
+    def listed(self, entry: CardEntry) -> list[Line]:
         """Return an entry with each item on a row of its own."""
         labels = chain([entry.label], repeat(""))
         return [
             row for label, item in zip(labels, entry.items, strict=False) for row in self._rows(label, item)
         ]
 
-    def joined(self, entry: _Entry) -> list[Line]:
+    def joined(self, entry: CardEntry) -> list[Line]:
         """Return an entry with its items one after the other."""
         separator: Piece = (f" {glyphs().dot} ", "dim")
         pieces = [piece for item in entry.items for piece in (separator, *item)][1:]
@@ -73,7 +75,7 @@ def stage_card(
     stage = stages[index]
     columns = _Columns(TALL_LABEL_CELLS if height >= TALL else LABEL_CELLS, width)
     entries = _main_entries(stages, index, selected, brief=False)
-    packet = _Entry(tr("Packet"), changed_fields(stage))
+    packet = CardEntry(tr("Packet"), changed_fields(stage))
     roomy = [row for entry in (*entries, packet) for row in columns.listed(entry)]
     if len(roomy) <= height:
         extras = [*_flow_entries(stage), *(_table_notes(stage) if height >= TALL else ())]
@@ -82,6 +84,31 @@ def stage_card(
         entries = _main_entries(stages, index, selected, brief=True)
     rows = _squeezed([columns.joined(entry) for entry in entries], width, height)
     return _filled(rows, [columns.joined(packet)], height)  # the packet strip has the same changes
+
+
+def flow_card(stage: ExplainedStage, width: int, height: int, selected: str) -> list[Line]:
+    """Return the card of a flow without a packet. ``selected`` is a register, port group or address set to mark."""
+    match: Line = [(text, "marked" if text == selected else tone) for text, tone in _match(stage)]
+    action, *owner = _flow_entries(stage)
+    entries = [
+        CardEntry(tr("Match"), [match]),
+        action,
+        CardEntry(tr("Reads"), [register_pieces(register, selected) for register in stage.reads]),
+        CardEntry(tr("Sets"), [register_pieces(register, selected) for register in values_first(stage)]),
+    ]
+    return fitted_card(entries, [*owner, _table_entry(stage)], width, height)
+
+
+def fitted_card(
+    entries: Sequence[CardEntry], extras: Sequence[CardEntry], width: int, height: int
+) -> list[Line]:
+    """Return the entries, cut if necessary, followed by the ``extras`` that have room."""
+    columns = _Columns(TALL_LABEL_CELLS if height >= TALL else LABEL_CELLS, width)
+    rows = [row for entry in (*entries, *extras) for row in columns.listed(entry)]
+    if len(rows) <= height:
+        return rows
+    rows = _squeezed([columns.joined(entry) for entry in entries], width, height)
+    return _filled(rows, map(columns.joined, extras), height)
 
 
 def read_items(
@@ -93,7 +120,7 @@ def read_items(
     """
     items: list[Line] = []
     for register in stages[index].reads:
-        pieces = list(_register_pieces(register, selected, brief=brief))
+        pieces = list(register_pieces(register, selected, brief=brief))
         if not brief or register.name == selected:
             pieces.append((f" ({_origin(stages, index, register.name)})", "dim"))
         items.append(pieces)
@@ -110,7 +137,7 @@ def _origin(stages: Sequence[ExplainedStage], index: int, name: str) -> str:
     return tr("set in ingress table {table}", table=table)
 
 
-def _register_pieces(register: RegisterValue, selected: str, *, brief: bool) -> Line:
+def register_pieces(register: RegisterValue, selected: str, *, brief: bool = False) -> Line:
     """Return ``reg0[9]=1 an ACL may drop it``. In ``brief``, flags and cleared registers have no meaning."""
     value = port_label(register.value, ObjectNames()) if register.name == OUTPORT else register.value
     meaning = register.fact or register.title
@@ -119,29 +146,31 @@ def _register_pieces(register: RegisterValue, selected: str, *, brief: bool) -> 
         meaning = ""
     return [
         (one_line(register.name), "marked" if register.name == selected else "name"),
-        (f"={one_line(value)}", "code"),
+        (f"={one_line(value)}" if value else "", "code"),
         (f" {one_line(meaning)}" if meaning else "", ""),
     ]
 
 
 def _main_entries(
     stages: Sequence[ExplainedStage], index: int, selected: str, *, brief: bool
-) -> list[_Entry]:
+) -> list[CardEntry]:
     stage = stages[index]
-    meaning = meaning_of("stages", stage.stage.name)
     entries = (
-        _Entry(
-            tr("Table"),
-            [[(meaning.summary if meaning else tr("Unknown stage: its flow is shown as is."), "")]],
-        ),
-        _Entry(tr("Match"), [_match(stage)]),
-        _Entry(tr("Reads"), read_items(stages, index, selected, brief=brief)),
-        _Entry(
+        _table_entry(stage),
+        CardEntry(tr("Match"), [_match(stage)]),
+        CardEntry(tr("Reads"), read_items(stages, index, selected, brief=brief)),
+        CardEntry(
             tr("Sets"),
-            [_register_pieces(register, selected, brief=brief) for register in values_first(stage)],
+            [register_pieces(register, selected, brief=brief) for register in values_first(stage)],
         ),
     )
     return [entry for entry in entries if entry.items]
+
+
+def _table_entry(stage: ExplainedStage) -> CardEntry:
+    meaning = meaning_of("stages", stage.stage.name)
+    summary = meaning.summary if meaning else tr("Unknown stage: its flow is shown as is.")
+    return CardEntry(tr("Table"), [[(summary, "")]])
 
 
 def _match(stage: ExplainedStage) -> Line:
@@ -152,18 +181,18 @@ def _match(stage: ExplainedStage) -> Line:
     return highlight(one_line(stage.stage.match), "match")
 
 
-def _flow_entries(stage: ExplainedStage) -> Iterator[_Entry]:
+def _flow_entries(stage: ExplainedStage) -> Iterator[CardEntry]:
     if stage.stage.actions:
-        yield _Entry(tr("Action"), [highlight(one_line(" ".join(stage.stage.actions)), "actions")])
+        yield CardEntry(tr("Action"), [highlight(one_line(" ".join(stage.stage.actions)), "actions")])
     owners = [*(owner_label(owner) for owner in stage.objects), stage.use]
-    yield _Entry(tr("Owner"), [[(one_line(owner), "")] for owner in dict.fromkeys(owners) if owner])
+    yield CardEntry(tr("Owner"), [[(one_line(owner), "")] for owner in dict.fromkeys(owners) if owner])
 
 
-def _table_notes(stage: ExplainedStage) -> Iterator[_Entry]:
-    yield _Entry(tr("Assumed"), [[(one_line(text), "dim")] for text in stage.assumptions])
+def _table_notes(stage: ExplainedStage) -> Iterator[CardEntry]:
+    yield CardEntry(tr("Assumed"), [[(one_line(text), "dim")] for text in stage.assumptions])
     if (meaning := meaning_of("stages", stage.stage.name)) is not None:
-        yield _Entry("Kube-OVN", [[(meaning.kube_ovn, "dim")]])
-        yield _Entry(tr("Pitfall"), [[(meaning.trouble, "dim")]])
+        yield CardEntry("Kube-OVN", [[(meaning.kube_ovn, "dim")]])
+        yield CardEntry(tr("Pitfall"), [[(meaning.trouble, "dim")]])
 
 
 def _filled(rows: list[Line], extras: Iterable[list[Line]], height: int) -> list[Line]:

@@ -6,23 +6,27 @@ from collections.abc import Iterable, Sequence
 from functools import partial
 from typing import TYPE_CHECKING, ClassVar, NamedTuple
 
-from textual.widget import Widget
-
 from ko_tui.backend.cluster.port_group_owners import policy_port_groups
 from ko_tui.backend.flows.logical import DatapathInfo
 from ko_tui.backend.flows.owners import FlowOwners, find_owners
 from ko_tui.backend.flows.pipeline import Pipelines, RuleTable, build_pipelines, cached_endpoints
-from ko_tui.i18n import N_, plural, tr
+from ko_tui.backend.flows.subjects import Subjects, find_subjects, set_members
+from ko_tui.i18n import N_, tr
+from ko_tui.ovn.explain.dataflow import OUTPORT, is_register
+from ko_tui.ovn.explain.labels import object_label
 from ko_tui.ovn.explain.objects import owner_label
-from ko_tui.render.flows.pipeline import flows_of, rule_explanation, rule_row, table_title
-from ko_tui.render.lines import Piece, named
-from ko_tui.screens.base import BaseScreen
+from ko_tui.ovn.explain.rules import Twins, holds_acls
+from ko_tui.render.flows.pipeline import LogicalRules, flows_of
+from ko_tui.render.flows.rows import Position, TableRows
+from ko_tui.render.flows.tables import table_name
+from ko_tui.render.lines import Piece, named, table_lines
 from ko_tui.screens.completion_names import request_names
+from ko_tui.screens.flows.browser import BROWSER_COMMANDS, BrowserScreen
 from ko_tui.screens.flows.datapath_links import datapath_object, sbctl_command
-from ko_tui.screens.flows.logical_filter import MAX_DESCRIBED_FLOWS, FlowFilter
-from ko_tui.widgets.bars import KeyBar
-from ko_tui.widgets.commands import Command, object_command
-from ko_tui.widgets.rule_browser import RuleBrowser
+from ko_tui.screens.flows.logical_filter import flow_test
+from ko_tui.screens.tasks import TYPING_PAUSE
+from ko_tui.widgets.commands import Command
+from ko_tui.widgets.filters import read_filter
 
 if TYPE_CHECKING:
     from ko_tui.backend.session import Session
@@ -30,9 +34,11 @@ if TYPE_CHECKING:
     from ko_tui.ovn.object_ref import ObjectRef
     from ko_tui.ovn.output.lflow_list import Flow
     from ko_tui.screens.links import ObjectLookup
-    from ko_tui.widgets.line_view import LineView
 
-NO_FLOW = N_("Select a flow first.")
+MAX_DESCRIBED_FLOWS = (
+    2000  # of a datapath; with more, the filter searches only the raw flows, and in a thread
+)
+MAX_COOKIES = 50  # rules of a group whose OpenFlow flows can be shown together
 NODE_SIGN = "node: "
 MAX_OWNER_LOOKUPS = 500  # flows of a table whose objects are looked up automatically
 
@@ -40,135 +46,173 @@ MAX_OWNER_LOOKUPS = 500  # flows of a table whose objects are looked up automati
 class LoadedFlows(NamedTuple):
     """The flows of a datapath, their objects as far as known, and the text shown for each line of lflow-list."""
 
-    pipelines: Pipelines
-    owners: FlowOwners
+    rules: LogicalRules
     row_texts: dict[bytes, str]
     taken_at: float
 
 
-class FlowsScreen(BaseScreen):
-    """Rules in the order in which OVN evaluates them. It opens on the table ``stage``, filtered by ``text``."""
+class FlowsScreen(BrowserScreen[Twins]):
+    """``taken`` has the UUIDs of the flows that a traced packet matched; the first of them gets the cursor."""
 
     mode = "pipeline"
     topic = "flows"
-    AUTO_FOCUS = ""
     commands: ClassVar[tuple[Command, ...]] = (
-        Command("flows.pane", "tab", N_("Switch between tables and rules"), N_("pane"), action="other_pane"),
-        Command(
-            "flows.filter",
-            "slash",
-            N_("Filter: port=80, a pod, ip4.dst=10.96.0.10, or any text"),
-            N_("/filter"),
-        ),
-        object_command("flows"),
+        *BROWSER_COMMANDS,
         Command(
             "flows.openflow", "F", N_("Show its OpenFlow flows on a node"), N_("OpenFlow"), action="on_node"
         ),
-        Command("flows.details", "d", N_("Explain the selected rule in full")),
         Command(
-            "stages.flows", "A", N_("Show all flows: clear the filter"), N_("all flows"), action="all_flows"
+            "stages.setter",
+            "less_than_sign",
+            N_("List the flows that set the marked register"),
+            action="follow('sets')",
         ),
+        Command(
+            "stages.reader",
+            "greater_than_sign",
+            N_("List the flows that read it, or the members of a set"),
+            action="follow('reads')",
+        ),
+        Command("stages.register", "x", N_("Mark the next register, port group or address set")),
     )
 
-    def __init__(self, datapath: DatapathInfo, stage: str = "", text: str = "") -> None:
-        super().__init__()
+    def __init__(
+        self, datapath: DatapathInfo, stage: str = "", text: str = "", *, taken: Sequence[str] = ()
+    ) -> None:
+        self.loaded = LoadedFlows(LogicalRules(), {}, 0.0)
+        super().__init__(self.loaded.rules, stage, text)
         self.datapath = datapath
         self.activity = tr("fetching the flows of {name}", name=datapath.name)
-        self.browser = RuleBrowser()
-        self.flow_filter = FlowFilter(self, self.browser, datapath.name, stage, text)
-        self.in_rules = bool(stage or text)  # the rules have the focus, not the tables
-        self._entered_rules = False  # by Enter, so Esc returns to the tables
+        self._taken = taken
         self._looked_up: set[str] = set()  # UUIDs of the flows whose objects were requested
+        self._subjects_by_text: dict[str, Subjects] = {}
 
-    def body(self) -> Iterable[Widget]:
-        yield self.browser
+    @property
+    def pipelines(self) -> Pipelines:
+        return self.loaded.rules.pipelines
 
-    def set_up(self) -> None:
-        self.focus_list()
+    @property
+    def subjects(self) -> Subjects:
+        """The pods that the filter names, as far as they are known yet."""
+        return self._subjects_by_text.get(self.text, Subjects())
 
-    def list_view(self) -> LineView:
-        return self.browser.rules if self.in_rules else self.browser.tables
+    def shown_flows(self) -> list[Flow]:
+        """Return the matching flows of the selected table."""
+        return _flows(self.browser.table.rules if self.browser.table else ())
 
     def hints(self) -> Sequence[tuple[str, str]]:
-        return (("enter", tr("explain") if self.in_rules else tr("open")),)
+        if not self.in_rules:
+            return super().hints()
+        keys = self.first_keys()
+        follow = f"{keys.get('stages.setter', '')} {keys.get('stages.reader', '')}"
+        return (*super().hints(), (keys.get("stages.register", ""), tr("mark")), (follow, tr("follow")))
 
     def crumbs(self) -> Sequence[str]:
-        pods = [endpoint.short_key for endpoint in self.flow_filter.subjects.endpoints]
-        return (self.datapath.name, named(pods, 1) if pods != [self.flow_filter.text] else "")
+        pods = [endpoint.short_key for endpoint in self.subjects.endpoints]
+        return (self.datapath.name, named(pods, 1) if pods != [self.text] else "")
 
     def facts(self) -> list[Piece]:
-        if not self.taken_at:
-            return []
-        total = self.browser.pipelines.count
-        if not self.flow_filter.text:
-            return [(plural(total, "{count:,} flow", "{count:,} flows"), "")]
-        shown = sum(table.count for table in self.flow_filter.shown)
-        facts: list[Piece] = [(tr("{shown:,} of {total:,} flows", shown=shown, total=total), "")]
-        return [*facts, (tr("descriptions not searched"), "dim")] if total > MAX_DESCRIBED_FLOWS else facts
+        if self.text and self.total > MAX_DESCRIBED_FLOWS:
+            return [*super().facts(), (tr("descriptions not searched"), "dim")]
+        return super().facts()
 
     def fetch(self, session: Session, cancel: Cancel, *, fresh: bool) -> LoadedFlows:
+        if self.is_jump and not fresh:
+            return self.loaded
         flows = session.flows(self.datapath.name, refresh=fresh, cancel=cancel)
         stages = flows.value.stages(self.datapath.uuid) or flows.value.stages(self.datapath.name)
         acls = "".join(str(stage.lines) for stage in stages if "_acl" in stage.stage)
-        pipelines = build_pipelines(stages, cached_endpoints(session), policy_port_groups(session, acls))
+        policies = policy_port_groups(session, acls)
+        pipelines = build_pipelines(stages, cached_endpoints(session), policies, frozenset(self._taken))
+        rules = LogicalRules(pipelines)
         if pipelines.count > MAX_DESCRIBED_FLOWS:
-            return LoadedFlows(pipelines, FlowOwners(), {}, flows.taken_at)
-        owners = FlowOwners() if session.live else find_owners(session, _uuids(pipelines.tables), cancel)
-        return LoadedFlows(pipelines, owners, _row_texts(pipelines, owners), flows.taken_at)
+            return LoadedFlows(rules, {}, flows.taken_at)
+        if not session.live:
+            rules.owners = find_owners(session, _uuids(pipelines.tables), cancel)
+        return LoadedFlows(rules, _row_texts(rules), flows.taken_at)
 
     def show_result(self, result: LoadedFlows) -> None:
-        self._looked_up = set(result.owners.rows)
-        self.browser.pipelines = result.pipelines
-        self.browser.owners = result.owners
-        stages = [table.stage for table in result.pipelines.tables]
+        self.keep_table()
+        self.loaded = result
+        self.browser.renderer = result.rules
+        self.total = self.pipelines.count
+        self._looked_up = set(result.rules.owners.rows)
+        self._subjects_by_text.clear()
+        stages = [table.stage for table in self.pipelines.tables]
         self.ko.completion_names[f"stage {self.datapath.name}"] = stages
         self.mark_loaded("", result.taken_at)
-        requested = self.flow_filter.stage
+        requested = self.stage
         warning = ""
         if requested and requested not in stages:
-            self.flow_filter.stage = next((stage for stage in stages if requested in stage), "")
+            self.stage = next((stage for stage in stages if requested in stage), "")
             self.set_focus(self.browser.tables)
             warning = tr("Table {name!r} not found. Choose one from the list.", name=requested)
-        self.flow_filter.reset(result.row_texts)
+        self.apply_filter()
         self.notices.warn(warning)
+        self._select_traced_flow()
 
-    def show_load_error(self, paragraphs: Sequence[str]) -> bool:
-        if self.taken_at:
-            return False
-        self.browser.show((), empty="\n\n".join(paragraphs))
-        return True
+    def _select_traced_flow(self) -> None:
+        table = self.browser.table
+        if table is None:
+            return
+        for index in table.taken:
+            if any(flow.uuid == self._taken[0] for flow in _flows(table.groups[index].rules)):
+                self.browser.rules.select(index)
 
-    def action_refresh(self) -> None:
-        self.flow_filter.keep_table()
-        self.loader.action_refresh()
+    def apply_filter(self) -> None:
+        """Show the flows that contain the text at once, and add those of the pods it names once they are known."""
+        self.cancel_task("subjects")
+        if self.text and self.text not in self._subjects_by_text:
+            find = partial(_find_subjects, self.text, TYPING_PAUSE if self.typing else 0)
+            self.run_task("subjects", find, partial(self._add_subjects, self.text))
+        self._search()
 
-    def filter_text(self) -> str:
-        return self.flow_filter.text
+    def _add_subjects(self, text: str, subjects: Subjects) -> None:
+        self._subjects_by_text[text] = subjects
+        if subjects.names:
+            self._search()
 
-    hiding_filter = filter_text
-
-    def filter_changed(self, text: str) -> None:
-        self.flow_filter.apply(text)
-
-    def action_filter(self) -> None:
-        if self.in_rules:
-            self.flow_filter.keep_table()
+    def _search(self) -> None:
+        self.cancel_task("filter")
+        parsed = read_filter(self.text)
+        self.prompt.show_filter_status(parsed.problem)
+        self.browser.rules.pattern = parsed.pattern
+        if is_register(self.text):
+            self.browser.followed = self.text
+        search = partial(
+            self.pipelines.matching, flow_test(self.text, self.subjects.names, self.loaded.row_texts)
+        )
+        if not parsed.words:
+            self._show(self.pipelines.tables)
+        elif self.total <= MAX_DESCRIBED_FLOWS:
+            self._show(search())
         else:
-            self.flow_filter.stage = ""
-        self.list_search.action_filter()
+            self.run_task(
+                "filter", lambda _, cancel: [] if cancel.wait(TYPING_PAUSE) else search(), self._show
+            )
 
-    def action_all_flows(self) -> None:
-        if self.filter_text():
-            self.filter_changed("")
-        else:
-            self.notices.show(tr("All flows are shown. Press / to filter them."))
+    def _show(self, tables: Sequence[RuleTable[Twins]]) -> None:
+        self.shown = tables
+        empty = tr("This switch or router has no flows.")
+        if self.text:
+            empty = tr("No match for {text!r}. Esc clears the filter.", text=self.text)
+        stages = [table.stage for table in tables]
+        stage = next(
+            (stage for stage in (self.text, self.stage) if stage in stages), _stage_of_policies(stages)
+        )
+        self.browser.show(
+            tables, self._other_datapaths(), total=len(self.pipelines.tables), stage=stage, empty=empty
+        )
+        self.update_title()
+        self.show_details()
 
-    def on_descendant_focus(self) -> None:
-        if self.focused in (self.browser.rules, self.browser.tables):
-            self.in_rules = self.focused is self.browser.rules
-            self._entered_rules = self._entered_rules and self.in_rules
-            self.query_one(KeyBar).lay_out()
-            self.show_details()
+    def _other_datapaths(self) -> list[DatapathInfo]:
+        """Return the other switches and routers of the pods that the filter names."""
+        cached = self.session.cache.peek("datapaths") if self.session is not None else None
+        if cached is None:
+            return []
+        names = self.subjects.datapaths - {self.datapath.name}
+        return [datapath for datapath in cached.value if datapath.name in names]
 
     def show_details(self) -> None:
         """Look up the objects of a table's flows once its rules have the focus. Browsing tables reads nothing."""
@@ -183,12 +227,12 @@ class FlowsScreen(BaseScreen):
                 partial(self._add_owners, table),
             )
 
-    def _add_owners(self, table: RuleTable, added: FlowOwners) -> None:
+    def _add_owners(self, table: RuleTable[Twins], added: FlowOwners) -> None:
         """Show the objects of a table's flows, and let the filter find the flows by them."""
-        owners = self.browser.owners
+        owners = self.loaded.rules.owners
         owners.rows |= added.rows
         owners.services |= added.services
-        row_texts = self.flow_filter.row_texts
+        row_texts = self.loaded.row_texts
         for rule in table.rules:
             for line, flow in zip(rule, flows_of(rule), strict=True):
                 row_texts[line] = f"{row_texts.get(line, '')} {owner_label(owners.of(flow))}"
@@ -199,31 +243,62 @@ class FlowsScreen(BaseScreen):
         entry = self.browser.tables.current
         if isinstance(entry, DatapathInfo):
             self.app.push_screen(FlowsScreen(entry, text=self.filter_text()))
-        elif self.in_rules:
-            self.action_details()
         else:
-            self._entered_rules = True
-            self.set_focus(self.browser.rules)
+            super().activate_line()
 
-    def action_details(self) -> None:
-        browser = self.browser
-        if browser.table is None or browser.rules.current is None:
-            self.notices.warn(tr(NO_FLOW))
-            return
-        lines = rule_explanation(browser.rules.current, browser.pipelines, browser.owners)
-        self.show_text(browser.table.stage, lines=lines)
+    def explain_rule(self, rule: Twins) -> None:
+        self.show_text(flows_of(rule)[0].stage, lines=self.loaded.rules.explanation(rule))
 
-    def action_other_pane(self) -> None:
-        self.set_focus(self.browser.tables if self.in_rules else self.browser.rules)
+    def _marked(self) -> str:
+        """Return the marked reference. If there is none, show a message."""
+        if self.selected_rule() is None:
+            return ""
+        if not self.browser.marked:
+            self.notices.explain_key(tr("This flow uses no register, port group or address set."))
+        return self.browser.marked
 
-    async def action_back(self) -> None:
-        if self._entered_rules and not (self.filter_text() and self.filter_typed):
-            self.set_focus(self.browser.tables)
+    def action_register(self) -> None:
+        if self._marked():
+            self.browser.mark_next()
+            self.notices.show(tr("Marked: {name}", name=self.browser.marked))
+
+    def action_follow(self, use: str) -> None:
+        """Open the members of the marked set, or the flows that use the marked register: ``sets`` or ``reads``."""
+        name = self._marked()
+        if name.startswith(("$", "@")):
+            self.run_task(
+                "members",
+                lambda session, _cancel: set_members(session, name, self.datapath.tunnel_key),
+                partial(self._show_members, name),
+                label=tr("reading {name}", name=name),
+                opens_screen=True,
+            )
+        elif name and self.browser.table is not None:
+            pipeline = (
+                "" if name == OUTPORT else self.browser.table.pipeline
+            )  # only outport survives its pipeline
+            screen = FlowsScreen(self.datapath, text=f"{pipeline} {use}:{name}".strip(), taken=self._taken)
+            screen.is_jump = True
+            screen.loaded = self.loaded
+            screen.browser.followed = name
+            self.app.push_screen(screen)
+
+    def _show_members(self, name: str, members: list[str] | None) -> None:
+        names = self.pipelines.names
+        if members is None:
+            self.notices.warn(tr("{name} is not in the southbound database.", name=name))
+        elif not members:
+            self.notices.show(tr("{name} has no members.", name=name))
         else:
-            await super().action_back()
+            rows = [
+                (member, object_label(names.addresses.get(member) or names.ports.get(member)))
+                for member in members
+            ]
+            self.show_text(name, lines=table_lines((tr("MEMBER"), tr("OBJECT")), rows))
 
     def current_object(self) -> ObjectLookup:
-        flow = next(iter(_selected_flows(self.browser)), None) if self.in_rules else None
+        rule = self.browser.rules.current
+        flow = flows_of(rule)[0] if self.in_rules and rule else None
 
         def find(session: Session) -> ObjectRef | None:
             owner = find_owners(session, [flow.uuid]).of(flow) if flow is not None and flow.uuid else None
@@ -233,8 +308,10 @@ class FlowsScreen(BaseScreen):
 
     def action_on_node(self) -> None:
         """Prompt for the node on which to show the OpenFlow flows of the selected rule."""
-        if not self.in_rules or not _selected_flows(self.browser):
-            self.notices.warn(tr(NO_FLOW))
+        if self.selected_rule() is None:
+            return
+        if len(self.browser.rules.selected) > MAX_COOKIES:
+            self.notices.explain_key(tr("Press Enter to unfold these rules, and select one."))
             return
         request_names(self, "node")
         names = self.ko.completion_names
@@ -255,27 +332,35 @@ class FlowsScreen(BaseScreen):
                 tr("Unknown node: {node}. Nodes: {nodes}", node=node, nodes=", ".join(nodes[:5]))
             )
             return
-        cookies = " or ".join(f"cookie=0x{flow.uuid}" for flow in _selected_flows(self.browser))
+        cookies = " or ".join(f"cookie=0x{flow.uuid}" for flow in _flows(self.browser.rules.selected))
         self.navigator.begin_visit("openflow", f"{node} {cookies}")
 
     def copy_text(self) -> str:
-        return _lflow_list(_selected_flows(self.browser) if self.in_rules else self.flow_filter.shown_flows())
+        return _lflow_list(_flows(self.browser.rules.selected) if self.in_rules else self.shown_flows())
 
     def save_text(self) -> str:
         """Return the matching flows of all tables."""
-        lines = (line for table in self.flow_filter.shown for rule in table.rules for line in rule)
+        lines = (line for table in self.shown for rule in table.rules for line in rule)
         return "".join(f"{line.decode(errors='replace').strip()}\n" for line in lines)
 
     def raw_text(self) -> tuple[str, str]:
-        return _lflow_list(self.flow_filter.shown_flows()), "flow"
+        return _lflow_list(self.shown_flows()), "flow"
 
     def exact_commands(self) -> list[str]:
         return sbctl_command(self.session, "--uuid", "lflow-list", self.datapath.name)
 
 
-def _selected_flows(browser: RuleBrowser) -> list[Flow]:
-    """Return the flows of the selected rule."""
-    return flows_of(browser.rules.current or ())
+def _flows(rules: Iterable[Twins]) -> list[Flow]:
+    return [flow for rule in rules for flow in flows_of(rule)]
+
+
+def _stage_of_policies(stages: Sequence[str]) -> str:
+    """Return the table with the user's own rules: the last with ACLs, or that of router policies; else ""."""
+    return next((stage for stage in reversed(stages) if holds_acls(stage) or stage == "lr_in_policy"), "")
+
+
+def _find_subjects(text: str, pause: float, session: Session, cancel: Cancel) -> Subjects:
+    return Subjects() if cancel.wait(pause) else find_subjects(session, text)
 
 
 def _lflow_list(flows: Iterable[Flow]) -> str:
@@ -287,17 +372,19 @@ def _lflow_list(flows: Iterable[Flow]) -> str:
     )
 
 
-def _uuids(tables: Iterable[RuleTable]) -> list[str]:
+def _uuids(tables: Iterable[RuleTable[Twins]]) -> list[str]:
     flows = (flow for table in tables for rule in table.rules for flow in flows_of(rule))
     return sorted({flow.uuid for flow in flows if flow.uuid})
 
 
-def _row_texts(pipelines: Pipelines, owners: FlowOwners) -> dict[bytes, str]:
-    """Return what the screen shows for each line of lflow-list."""
+def _row_texts(rules: LogicalRules) -> dict[bytes, str]:
+    """Return what the screen shows for each line of lflow-list: its table, the row of its group, and its own row."""
     texts: dict[bytes, str] = {}
-    for table in pipelines.tables:
-        for rule in table.rules:
-            texts |= dict.fromkeys(
-                rule, f"{table_title(table.stage)} {rule_row(rule, pipelines, owners).text}"
-            )
+    for table in rules.pipelines.tables:
+        rows = TableRows(table.groups, rules.row)
+        for index, group in enumerate(table.groups):
+            heading = f"{table_name(table.stage)} {rows.row(Position(index)).text}"
+            for member, rule in enumerate(group.rules):
+                own = rows.row(Position(index, member)).text if group.examples else ""
+                texts |= dict.fromkeys(rule, f"{heading} {own}")
     return texts

@@ -2,28 +2,27 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Sequence
+from collections.abc import Callable, Sequence
 from contextlib import suppress
 from functools import partial
-from typing import TYPE_CHECKING, ClassVar
-
-from textual.widget import Widget
+from typing import TYPE_CHECKING, ClassVar, NamedTuple
 
 from ko_tui.backend.flows.openflow import NodeFlows, dump_flows, southbound_rows
+from ko_tui.backend.flows.openflow_tables import busiest_table, openflow_tables, stage_of
+from ko_tui.backend.flows.pipeline import RuleTable, names_in_flows
 from ko_tui.errors import KoError
 from ko_tui.i18n import N_, tr
+from ko_tui.ovn.explain.objects import ObjectNames
 from ko_tui.ovn.explain.openflow_tables import openflow_table
-from ko_tui.ovn.output.dump_flows import Rate, decode, logical_keys, rates
-from ko_tui.render.columns import Column
+from ko_tui.ovn.output.dump_flows import OpenFlow, Rate, decode, rates
 from ko_tui.render.flows.openflow import openflow_lines
-from ko_tui.screens.flows.openflow_filter import filter_flows, match_fields
+from ko_tui.render.flows.openflow_rules import OpenFlowRules
+from ko_tui.screens.flows.browser import BROWSER_COMMANDS, BrowserScreen
+from ko_tui.screens.flows.openflow_filter import filter_flows
 from ko_tui.screens.jumps import open_logical_flow
 from ko_tui.screens.links import flow_object
-from ko_tui.screens.table import DetailsScreen, pane_command
-from ko_tui.util.regex import regex
-from ko_tui.widgets.commands import Command, logs_command, object_command
-from ko_tui.widgets.line_table import LineTable
-from ko_tui.widgets.side_pane import SidePane
+from ko_tui.screens.tasks import TYPING_PAUSE
+from ko_tui.widgets.commands import Command, logs_command
 
 if TYPE_CHECKING:
     from ko_tui.backend.session import Session
@@ -31,51 +30,55 @@ if TYPE_CHECKING:
     from ko_tui.screens.links import ObjectLookup
 
 MIN_REFRESH_SECONDS = 5
-_QUOTED = regex(r'"([^"]+)"')
+MAX_DESCRIBED_FLOWS = 10_000  # with more, the filter searches only the raw flows and the names in them
 
 
-class NodeFlowsScreen(DetailsScreen[Rate]):
+class LoadedDump(NamedTuple):
+    """The flows of a node. ``texts`` caches what the filter searches besides the raw flow, by that flow."""
+
+    rules: OpenFlowRules
+    rates: Sequence[Rate]
+    tables: Sequence[RuleTable[Rate]]
+    texts: dict[str, str]
+
+    def matching(self, text: str) -> list[RuleTable[Rate]]:
+        """Return the tables with the flows that match a filter."""
+        dump = self.rules.dump
+        matches = filter_flows(self.rates, text, lambda rate: stage_of(dump, rate.flow), self._text)
+        return openflow_tables(dump, matches)
+
+    def _text(self, rate: Rate) -> str:
+        raw = rate.flow.raw
+        if raw not in self.texts:
+            row = self.rules.row(rate).text if len(self.rates) <= MAX_DESCRIBED_FLOWS else ""
+            self.texts[raw] = " ".join([row, *self.rules.names_in(rate.flow)])
+        return self.texts[raw]
+
+
+class NodeFlowsScreen(BrowserScreen[Rate]):
     """The flows of a node, filtered by ``text`` at first. From the second dump on they have rates."""
 
     mode = "openflow"
-    enter_hint = N_("decode")
     topic = "dump"
     commands: ClassVar[tuple[Command, ...]] = (
-        Command("openflow.details", "d", N_("Toggle: decode the selected flow")),
-        Command("openflow.hot", "H", N_("Sort by rate or by table"), N_("top flows")),
+        *BROWSER_COMMANDS,
         Command("openflow.logical", "P", N_("Open its logical flow"), N_("flow")),
-        object_command("openflow"),
         logs_command("openflow"),
-        pane_command("openflow"),
-        Command(
-            "openflow.words",
-            "slash",
-            N_("Filter: port=80, a pod, table=12, n_packets>0, or any text"),
-            N_("/filter"),
-            action="filter",
-        ),
     )
 
     def __init__(self, node: str = "", text: str = "") -> None:
-        super().__init__()
+        self.loaded = LoadedDump(OpenFlowRules(NodeFlows((), 0.0), ObjectNames()), (), (), {})
+        super().__init__(self.loaded.rules, "", text)
         self.node = node
         self.activity = tr("dumping the flows of {node}", node=node)
-        self._initial_filter = text
-        self.dump: NodeFlows | None = None
-        self.rates: Sequence[Rate] = ()
-        self.source_rows: dict[str, str] | None = None  # southbound rows by cookie; None until requested
-        self.sorts_by_rate = False
-        self._pod_keys: dict[str, str] = {}  # by address and by logical port
 
-    def body(self) -> Iterable[Widget]:
-        table = LineTable(
-            _columns(self._stage),
-            identity=lambda rate: rate.flow.key,
-            empty=N_("Waiting for the flows of this node."),
-            id="openflow",
-        )
-        table.typed = self._initial_filter
-        return self.panes(table, SidePane(id="details", title=tr("Details")), tr("OpenFlow flows of br-int"))
+    @property
+    def dump(self) -> NodeFlows:
+        return self.loaded.rules.dump
+
+    def shown_flows(self) -> list[OpenFlow]:
+        """Return the matching flows of all tables."""
+        return [rate.flow for table in self.shown for rate in table.rules]
 
     def crumbs(self) -> Sequence[str]:
         return (self.node,)
@@ -84,145 +87,88 @@ class NodeFlowsScreen(DetailsScreen[Rate]):
         seconds = self.ko.settings.openflow_seconds
         return max(MIN_REFRESH_SECONDS, seconds) if seconds else 0
 
-    def fetch(self, session: Session, cancel: Cancel, *, fresh: bool) -> tuple[NodeFlows, list[Rate]]:
+    def fetch(self, session: Session, cancel: Cancel, *, fresh: bool) -> LoadedDump:
         previous = self.dump
         dump = dump_flows(session, self.node, cancel=cancel)
-        with suppress(KoError):  # an optional extra: only the filter uses the names of pods
-            endpoints = session.inventory(cancel=cancel).endpoints
-            self._pod_keys = {name: pod.key for pod in endpoints for name in (*pod.ips, pod.lsp) if name}
-        return dump, _rates_in_table_order(previous, dump)
+        names = ObjectNames()
+        with suppress(KoError):  # without pods, ports keep OVN's names
+            names = names_in_flows(session.inventory(cancel=cancel).endpoints, {})
+        flows = rates(previous.flows, dump.flows, dump.taken_at - previous.taken_at)
+        return LoadedDump(OpenFlowRules(dump, names), flows, openflow_tables(dump, flows), {})
 
-    def show_result(self, result: tuple[NodeFlows, Sequence[Rate]]) -> None:
-        self.dump, self.rates = result
-        self._show_rows()
-        self.mark_loaded(self._count_text(), self.dump.taken_at)
+    def show_result(self, result: LoadedDump) -> None:
+        self.keep_table()
+        self.loaded = result
+        self.browser.renderer = result.rules
+        self.total = len(result.rates)
+        self.mark_loaded("", self.dump.taken_at)
+        self.apply_filter()
         if self.dump.unnamed:
             self.notices.warn(tr("Stage names are missing: {unnamed}", unnamed=self.dump.unnamed))
-        elif hint := self._rate_hint():
-            self.notices.show(hint)
-        self.open_pane()
+        elif self.session is not None and self.session.live:
+            self.notices.show(_rate_hint(result.rates))
 
-    def _rate_hint(self) -> str:
-        if any(rate.per_second for rate in self.rates):
-            if self.sorts_by_rate:
-                return tr("Rates since last refresh.")
-            return tr("Rates since last refresh; H: sort by rate.")
-        if any(rate.per_second is not None for rate in self.rates):
-            return tr("No packets matched since last refresh.")
-        return "" if self.table.typed else tr("Press r again to show rates.")
-
-    def _show_rows(self) -> None:
-        pods_by_row: dict[int, str] = {}
-
-        def pods_of(rate: Rate) -> str:
-            if id(rate) not in pods_by_row:
-                pods_by_row[id(rate)] = self._pods_of(rate)
-            return pods_by_row[id(rate)]
-
-        rows = filter_flows(self.rates, self.table.typed, self._stage, pods_of)
-        if self.sorts_by_rate:
-            rows.sort(key=lambda rate: (-(rate.per_second or 0.0), -(rate.flow.packets or 0)))
-        if self.rates:
-            self.table.empty = tr("No match for {text!r}. Esc clears the filter.", text=self.table.typed)
-        self.table.show(rows)
-
-    def _stage(self, rate: Rate) -> str:
-        """Return the stage of a flow's logical flow; if that is unknown, the stages that its table serves."""
-        if self.dump is None:
-            return ""
-        logical = self.dump.by_cookie.get(rate.flow.cookie)
-        return logical[0] if logical is not None else self.dump.stages.get(rate.flow.table or 0, "")
-
-    def _pods_of(self, rate: Rate) -> str:
-        """Return the addresses and ports in a flow and in its logical flow, each followed by its pod."""
-        if self.dump is None:
-            return ""
-        names = [*match_fields(rate).values(), *_key_names(self.dump, rate.flow.match).values()]
-        if (logical := self.dump.by_cookie.get(rate.flow.cookie)) is not None:
-            names += _QUOTED.findall(logical[1])
-        return " ".join(f"{name} {self._pod_keys.get(name, '')}" for name in names)
-
-    def _count_text(self) -> str:
-        shown = len(self.table.rows)
-        total = len(self.rates)
-        if shown == total:
-            return tr("{total:,} flows", total=total)
-        return tr("{shown:,} of {total:,} flows", shown=shown, total=total)
-
-    def filter_changed(self, text: str) -> None:
-        self.table.typed = text
-        self._show_rows()
-        self.count_text = self._count_text()
-        self.update_title()
-        self.show_details()
-
-    def action_hot(self) -> None:
-        self.sorts_by_rate = not self.sorts_by_rate
-        self._show_rows()
-        self.table.move_to(0)
-
-    def show_details(self) -> None:
-        rate = self.table.current
-        dump = self.dump
-        if not self.pane.display or rate is None or dump is None:
-            self.pane.show_titled(())
+    def apply_filter(self) -> None:
+        self.cancel_task("filter")
+        if not self.text:
+            self._show(self.loaded.tables)
             return
+        search = partial(self.loaded.matching, self.text)
+        pause = TYPING_PAUSE if self.typing else 0
+        self.run_task("filter", lambda _, cancel: [] if cancel.wait(pause) else search(), self._show)
+
+    def _show(self, tables: Sequence[RuleTable[Rate]]) -> None:
+        self.shown = tables
+        busiest = busiest_table(self.loaded.rates)
+        listed = [busiest, *tables] if busiest.count and not self.text else tables
+        empty = tr("br-int has no flows on this node.")
+        if self.text:
+            empty = tr("No match for {text!r}. Esc clears the filter.", text=self.text)
+        stage = self.stage or next((table.stage for table in tables), "")
+        self.browser.show(listed, total=len(self.loaded.tables), stage=stage, empty=empty)
+        self.update_title()
+
+    def explain_rule(self, rule: Rate) -> None:
+        cookie = rule.flow.cookie
+        if cookie in self.dump.by_cookie or not cookie.strip("0"):
+            self._show_explanation(rule, "")
+            return
+        self.run_task(
+            "rows",
+            lambda session, _cancel: southbound_rows(session).get(cookie, ""),
+            partial(self._show_explanation, rule),
+            on_error=lambda _error: self._show_explanation(rule, ""),
+            opens_screen=True,
+        )
+
+    def _show_explanation(self, rate: Rate, row: str) -> None:
         flow = rate.flow
         try:
             decoded = decode(flow)
         except ValueError:
             decoded = None
-        logical = dump.by_cookie.get(flow.cookie)
-        if logical is None and flow.cookie.strip("0"):
-            self._load_source_rows()
-        lines = openflow_lines(
-            flow,
-            decoded,
-            self._table_title(dump, rate),
-            logical,
-            rate.per_second,
-            row=(self.source_rows or {}).get(flow.cookie, ""),
-            names=_key_names(dump, flow.match),
+        stage = stage_of(self.dump, flow)
+        title = openflow_table(flow.table or 0, self.dump.version, stage.startswith("lr_")).title
+        logical = self.dump.by_cookie.get(flow.cookie)
+        names = self.loaded.rules.key_names(flow)
+        self.show_text(
+            stage, lines=openflow_lines(flow, decoded, title, logical, rate.per_second, row=row, names=names)
         )
-        self.pane.show_titled(lines)
-
-    def _table_title(self, dump: NodeFlows, rate: Rate) -> str:
-        """Return the stage and purpose of a flow's table."""
-        logical = dump.by_cookie.get(rate.flow.cookie)
-        # A table serves both switches and routers. The stage of the logical flow shows which applies.
-        is_router = logical[0].startswith("lr_") if logical is not None and logical[0] else None
-        title = openflow_table(rate.flow.table or 0, dump.version, is_router).title
-        stage = self._stage(rate)
-        return f"{stage}: {title}" if stage and stage not in title else title
-
-    def _load_source_rows(self) -> None:
-        """Read, once, the rows behind flows without a logical flow: ports, addresses and multicast groups."""
-        if self.source_rows is not None:
-            return
-        self.source_rows = {}
-
-        def show(rows: dict[str, str]) -> None:
-            self.source_rows = rows
-            self.show_details()
-
-        self.run_task("rows", lambda session, _cancel: southbound_rows(session), show)
 
     def action_logical(self) -> None:
-        if (rate := self.selected_row()) is not None:
+        if (rate := self.selected_rule()) is not None:
             flow = rate.flow
             self._with_stage(
                 flow.cookie, lambda stage: open_logical_flow(self, flow.match, stage, flow.cookie)
             )
 
     def action_object(self) -> None:
-        if (rate := self.selected_row()) is not None:
+        if (rate := self.selected_rule()) is not None:
             self._with_stage(rate.flow.cookie, lambda _stage: self.inspector.action_object())
 
     def _with_stage(self, cookie: str, then: Callable[[str], None]) -> None:
         """Call ``then`` with the stage of a cookie's logical flow. If it has none, show where it comes from."""
         dump = self.dump
-        if dump is None:
-            return
 
         def show_origin(row: str) -> None:
             if row:
@@ -245,86 +191,31 @@ class NodeFlowsScreen(DetailsScreen[Rate]):
         else:
             show_origin("")
 
-    def object_of(self, row: Rate) -> ObjectLookup:
-        return partial(flow_object, uuid=row.flow.cookie)
+    def current_object(self) -> ObjectLookup:
+        rate = self.browser.rules.current
+        return partial(flow_object, uuid=rate.flow.cookie) if rate else None
 
     def current_node(self) -> str:
         return self.node
 
+    def copy_text(self) -> str:
+        table = self.browser.table
+        selected = table.rules if table and not self.in_rules else self.browser.rules.selected
+        return "\n".join(rate.flow.raw for rate in selected)
+
+    def save_text(self) -> str:
+        return "".join(f"{flow.raw}\n" for flow in self.shown_flows())
+
     def raw_text(self) -> tuple[str, str]:
-        return "\n".join(rate.flow.raw for rate in self.table.rows), "openflow"
+        return self.save_text(), "openflow"
 
     def exact_commands(self) -> list[str]:
-        return [self.dump.command] if self.dump is not None else []
+        return [self.dump.command] if self.dump.command else []
 
 
-def _columns(stage_of: Callable[[Rate], str]) -> list[Column[Rate]]:
-    return [
-        Column(
-            N_("TABLE"),
-            lambda row: str(row.flow.table),
-            "dim",
-            5,
-            5,
-            right=True,
-            key=lambda row: row.flow.table or 0,
-        ),
-        Column(N_("STAGE"), stage_of, "name", 14, 26, middle=True),
-        Column(
-            N_("PRIO"),
-            lambda row: str(row.flow.priority),
-            "dim",
-            5,
-            5,
-            right=True,
-            key=lambda row: -row.flow.priority,
-        ),
-        Column(
-            N_("PACKETS"),
-            lambda row: "" if row.flow.packets is None else f"{row.flow.packets:,}",
-            "",
-            8,
-            12,
-            right=True,
-            key=lambda row: -(row.flow.packets or 0),
-        ),
-        Column(
-            "/s",
-            lambda row: f"{row.per_second:.1f}" if row.per_second else "",
-            "strong",
-            5,
-            9,
-            right=True,
-            rank=1,
-            key=lambda row: -(row.per_second or 0),
-        ),
-        Column(
-            N_("MATCH"),
-            lambda row: row.flow.match if row.flow.known else row.flow.raw,
-            "",
-            18,
-            160,
-            language="openflow",
-            is_answer=True,
-        ),
-        Column(N_("ACTIONS"), lambda row: row.flow.actions, "", 14, 120, language="openflow"),
-    ]
-
-
-def _rates_in_table_order(previous: NodeFlows | None, dump: NodeFlows) -> list[Rate]:
-    """Return the flows by table and falling priority, with their rates since the ``previous`` dump."""
-    flows = sorted(dump.flows, key=lambda flow: (flow.table or 0, -flow.priority))
-    if previous is None:
-        return [Rate(flow, None) for flow in flows]
-    by_flow = {
-        id(rate.flow): rate for rate in rates(previous.flows, dump.flows, dump.taken_at - previous.taken_at)
-    }
-    return [by_flow[id(flow)] for flow in flows]
-
-
-def _key_names(dump: NodeFlows, match: str) -> dict[str, str]:
-    """Return the datapath and ports that the tunnel keys of a match stand for, by field (ovn-architecture(7))."""
-    keys = logical_keys(match)
-    datapath = keys.pop("metadata", -1)
-    ports = {field: dump.ports.get((datapath, key), "") for field, key in keys.items()}
-    return {"metadata": dump.datapaths.get(datapath, ""), **ports}
+def _rate_hint(flows: Sequence[Rate]) -> str:
+    if any(rate.per_second for rate in flows):
+        return tr("Rates since last refresh.")
+    if any(rate.per_second is not None for rate in flows):
+        return tr("No packets matched since last refresh.")
+    return tr("Press r again to show rates.")

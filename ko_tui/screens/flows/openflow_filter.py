@@ -4,13 +4,13 @@ from __future__ import annotations
 
 import ipaddress
 import operator
-import re
 from collections.abc import Callable, Sequence
 from contextlib import suppress
 from functools import partial
 from typing import TYPE_CHECKING
 
 from ko_tui.util.regex import regex
+from ko_tui.widgets.filters import read_filter
 
 if TYPE_CHECKING:
     from ko_tui.ovn.output.dump_flows import Rate
@@ -42,9 +42,9 @@ _SPACED_SIGN = regex(rf"(?<=\w)\s+({_SIGNS})\s+(?=\S)")  # ``n_packets > 0`` is 
 def filter_flows(
     rates: Sequence[Rate], text: str, stage_of: _Describe, names_of: _Describe = lambda _: ""
 ) -> list[Rate]:
-    """Return the flows that match a filter. Its terms are comparisons or regexes, joined by and, or and not.
+    """Return the flows that match a filter. Its terms are comparisons or texts, joined by and, or and not.
 
-    ``stage_of`` returns the logical stage of a flow. ``names_of`` returns the pods that a flow concerns, which a
+    ``stage_of`` returns the logical stage of a flow. ``names_of`` returns what the screen shows for a flow, which a
     term also searches.
     """
     alternatives = _parse(text, stage_of, names_of)
@@ -57,7 +57,7 @@ def filter_flows(
     ]
 
 
-def match_fields(rate: Rate) -> dict[str, str]:
+def _match_fields(rate: Rate) -> dict[str, str]:
     """Return the fields of a flow's match that have a value, with the values in lower case."""
     parts = (part.strip().partition("=") for part in rate.flow.match.split(","))
     return {name: value.lower() for name, sign, value in parts if sign}
@@ -85,21 +85,8 @@ def _parse(text: str, stage_of: _Describe, names_of: _Describe) -> list[list[tup
 
 
 def _text_search(text: str, names_of: _Describe) -> _FlowTest:
-    """Return the test for a regex, or for a copied part of a flow."""
-    ignore_case = text == text.lower()
-    try:
-        search = re.compile(text, re.IGNORECASE if ignore_case else re.NOFLAG).search
-    except re.error:
-        search = re.compile(re.escape(text), re.IGNORECASE).search
-
-    def contains(rate: Rate) -> bool:
-        # A copied action such as resubmit(,8) or reg0[3] is a valid regex that does not match itself.
-        raw = rate.flow.raw
-        return (
-            text in (raw.lower() if ignore_case else raw) or search(raw) is not None or text in names_of(rate)
-        )
-
-    return contains
+    test = read_filter(text).test or bool
+    return lambda rate: bool(test(rate.flow.raw) or test(names_of(rate)))
 
 
 def _comparison(term: str, stage_of: _Describe) -> _FlowTest | None:
@@ -132,7 +119,7 @@ def _numeric_comparison(number_of: Callable[[Rate], float], sign: str, value: st
 
 def _compare_match_field(name: str, sign: str, value: str, rate: Rate) -> bool:
     """Compare a field of the match as a number, else as text. ``~=`` applies the field's prefix or mask."""
-    field = match_fields(rate).get(name)
+    field = _match_fields(rate).get(name)
     if field is None:
         return False
     if sign == "~=":
@@ -145,7 +132,7 @@ def _compare_match_field(name: str, sign: str, value: str, rate: Rate) -> bool:
 
 
 def _has_port(rate: Rate, port: str) -> bool:
-    return any(_overlaps(value, port) for name, value in match_fields(rate).items() if name in _PORT_FIELDS)
+    return any(_overlaps(value, port) for name, value in _match_fields(rate).items() if name in _PORT_FIELDS)
 
 
 def _overlaps(field: str, value: str) -> bool:

@@ -22,6 +22,7 @@ from ko_tui.render.trace.stages import stage_lines
 from ko_tui.render.trace.why_not import stage_why_not_lines
 from ko_tui.screens.demo_guide import show_guide
 from ko_tui.screens.flows.datapath_links import datapath_object
+from ko_tui.screens.jumps import open_traced_flows
 from ko_tui.screens.links import flow_object
 from ko_tui.screens.registry import make_screen
 from ko_tui.screens.trace.counters import PacketCounters
@@ -273,12 +274,12 @@ class TraceScreen(VerdictScreen):
             opens_screen=True,
         )
 
-    async def action_logical(self) -> None:
+    def action_logical(self) -> None:
         stage = self.stages.current
         if stage is None or not stage.stage.uuid:
             self.notices.warn(tr("No flow matched here."))
         elif self._check_stage_is_here():
-            await self.navigator.visit("pipeline", f"{stage.datapath} {stage.stage.name} /{stage.stage.uuid}")
+            open_traced_flows(self, stage, self.stages.rail.stages)
 
     def action_object(self) -> None:
         if self._check_stage_is_here():

@@ -1,0 +1,77 @@
+"""The tables of the pipeline browser, and what it needs to know about their flows."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from typing import Any, Protocol, TypeVar
+
+from ko_tui.backend.flows.pipeline import RuleTable
+from ko_tui.i18n import tr
+from ko_tui.ovn.explain.catalogue import meaning_of, section_text
+from ko_tui.render.flows.logical import purpose_lines
+from ko_tui.render.flows.rows import RuleRow
+from ko_tui.render.folding import fold
+from ko_tui.render.glyphs import glyphs
+from ko_tui.render.lines import Line, cut, padded
+from ko_tui.util.escaping import one_line
+
+R_contra = TypeVar("R_contra", contravariant=True)
+
+NAME_CELLS = 15
+MIN_STAGE_CELLS = 12  # from which OVN's name of a table is shown beside ours
+WHOLE_PURPOSE_FROM = 100  # cells
+
+
+class RuleRenderer(Protocol[R_contra]):
+    """Describes the rules of one language: logical flows or OpenFlow."""
+
+    def row(self, rule: R_contra, /) -> RuleRow:
+        """Return the row of a rule."""
+
+    def heading(self, rule: R_contra, /) -> str:
+        """Return the title of its card."""
+
+    def card(self, rule: R_contra, width: int, height: int, marked: str, /) -> list[Line]:
+        """Return its details in the given size. ``marked`` is one of its references."""
+
+    def references(self, rule: R_contra, /) -> Sequence[str]:
+        """Return the registers, port groups and address sets that it uses."""
+
+
+def table_name(stage: str) -> str:
+    """Return the name that a table has in a trace; OVN's name if it has none."""
+    meaning = meaning_of("stages", stage)
+    return meaning.short if meaning else one_line(stage)
+
+
+def table_row(table: RuleTable[Any], width: int, *, count_width: int) -> Line:
+    """Return the number and name of a table, and its number of flows. A dot marks one that the packet passed."""
+    room = max(1, width - 4 - count_width)
+    name = table_name(table.stage)
+    stage = ""
+    if room > NAME_CELLS + MIN_STAGE_CELLS and name != table.stage:
+        stage = padded(cut(f" {table.stage}", room - NAME_CELLS, middle=True), room - NAME_CELLS)
+        room = NAME_CELLS
+    return [
+        (f"{'' if table.number is None else table.number:>2}", "dim"),
+        (glyphs().filled if table.taken else " ", "accent"),
+        (padded(cut(name, room), room), "dim" if table.is_idle else ""),
+        (f"{stage} {table.count:>{count_width},}", "dim"),
+    ]
+
+
+def table_details(stage: str, width: int, _height: int) -> list[Line]:
+    """Return the explanation of a table in rows of at most ``width`` cells: all of it if they are wide."""
+    meaning = meaning_of("stages", stage)
+    parts = purpose_lines(stage)
+    if purpose := section_text("oftables", stage):
+        parts = [[(purpose, "")]]
+    elif meaning is not None and width < WHOLE_PURPOSE_FROM:
+        parts = [[(meaning.summary, "")], [(tr("Kube-OVN: "), "dim"), (meaning.kube_ovn, "")]]
+    lines = [[(text.lstrip(" "), tone) for text, tone in part] for part in parts]
+    return [row for line in lines for row in fold(line, width, hanging=0)]
+
+
+def dotted(*parts: str) -> str:
+    """Return the distinct parts of a title with a dot between them."""
+    return f" {glyphs().dot} ".join(tr(part) for part in dict.fromkeys(parts) if part)

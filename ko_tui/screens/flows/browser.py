@@ -1,0 +1,140 @@
+"""What the screens of logical flows and of OpenFlow share: tables beside rules, and the keys for them."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Sequence
+from typing import Generic, TypeVar
+
+from textual.widget import Widget
+
+from ko_tui.backend.flows.pipeline import RuleTable
+from ko_tui.i18n import N_, plural, tr
+from ko_tui.render.flows.tables import RuleRenderer
+from ko_tui.render.lines import Piece
+from ko_tui.screens.base import BaseScreen
+from ko_tui.widgets.bars import KeyBar
+from ko_tui.widgets.commands import Command, object_command
+from ko_tui.widgets.line_view import LineView
+from ko_tui.widgets.rule_browser import RuleBrowser
+
+R = TypeVar("R")
+
+BROWSER_COMMANDS = (
+    Command("flows.pane", "tab", N_("Switch between tables and rules"), N_("pane"), action="other_pane"),
+    Command("flows.filter", "slash", N_("Filter: a pod, port=80, table=12, or any text"), N_("/filter")),
+    Command("stages.unfold", "z,v", N_("Unfold or fold similar rules")),
+    object_command("flows"),
+)
+
+
+class BrowserScreen(BaseScreen, Generic[R]):
+    """Rules in the order in which they are evaluated. It opens on the table ``stage``, filtered by ``text``."""
+
+    AUTO_FOCUS = ""
+    is_jump = False  # a cross reference opened it with its filter, so Esc returns at once
+
+    def __init__(self, renderer: RuleRenderer[R], stage: str, text: str) -> None:
+        super().__init__()
+        self.browser = RuleBrowser(renderer)
+        self.stage = stage  # the table to select when the filter changes
+        self.text = text
+        self.total = 0  # flows
+        self.shown: Sequence[RuleTable[R]] = ()
+        self.in_rules = bool(stage or text)  # the rules have the focus, not the tables
+        self._entered_rules = False  # by Enter, so Esc returns to the tables
+
+    def apply_filter(self) -> None:
+        """Show the loaded flows that match ``text``."""
+        raise NotImplementedError
+
+    def explain_rule(self, rule: R) -> None:
+        """Open all that is known about a rule."""
+        raise NotImplementedError
+
+    def body(self) -> Iterable[Widget]:
+        yield self.browser
+
+    def set_up(self) -> None:
+        self.focus_list()
+
+    def list_view(self) -> LineView:
+        return self.browser.rules if self.in_rules else self.browser.tables
+
+    def hints(self) -> Sequence[tuple[str, str]]:
+        return (("enter", tr("open")),)
+
+    def facts(self) -> list[Piece]:
+        if not self.taken_at:
+            return []
+        if not self.text:
+            return [(plural(self.total, "{count:,} flow", "{count:,} flows"), "")]
+        shown = sum(table.count for table in self.shown)
+        return [(tr("{shown:,} of {total:,} flows", shown=shown, total=self.total), "")]
+
+    def show_load_error(self, paragraphs: Sequence[str]) -> bool:
+        if self.taken_at:
+            return False
+        self.browser.show((), empty="\n\n".join(paragraphs))
+        return True
+
+    def keep_table(self) -> None:
+        """Keep the selected table selected when the flows or the filter change."""
+        if self.browser.table is not None:
+            self.stage = self.browser.table.stage
+
+    def filter_text(self) -> str:
+        return self.text
+
+    hiding_filter = filter_text
+
+    def filter_changed(self, text: str) -> None:
+        if self.text and not text and not self.typing:
+            self.keep_table()
+        self.text = text
+        if self.taken_at:
+            self.apply_filter()
+
+    def action_filter(self) -> None:
+        if self.in_rules:
+            self.keep_table()
+        else:
+            self.stage = ""
+        self.list_search.action_filter()
+
+    def selected_rule(self) -> R | None:
+        """Return the rule whose card is shown. If there is none, show a message."""
+        rule = self.browser.rules.current if self.in_rules else None
+        if rule is None:
+            self.notices.explain_key(tr("Select a flow first."))
+        return rule
+
+    def on_descendant_focus(self) -> None:
+        if self.focused in (self.browser.rules, self.browser.tables):
+            self.in_rules = self.focused is self.browser.rules
+            self._entered_rules = self._entered_rules and self.in_rules
+            self.query_one(KeyBar).lay_out()
+            self.show_details()
+
+    def activate_line(self) -> None:
+        rules = self.browser.rules
+        if not self.in_rules:
+            self._entered_rules = True
+            self.set_focus(rules)
+        elif len(rules.selected) > 1:
+            rules.toggle_group()
+        elif (rule := self.selected_rule()) is not None:
+            self.explain_rule(rule)
+
+    def action_unfold(self) -> None:
+        self.browser.rules.toggle_all()
+
+    def action_other_pane(self) -> None:
+        self.set_focus(self.browser.tables if self.in_rules else self.browser.rules)
+
+    async def action_back(self) -> None:
+        if self._entered_rules and not (self.text and self.filter_typed):
+            self.set_focus(self.browser.tables)
+        elif self.is_jump and not self.filter_typed:
+            await self.app.pop_screen()
+        else:
+            await super().action_back()
