@@ -22,6 +22,7 @@ from ko_tui.screens.inspector import Inspector
 from ko_tui.screens.list_search import FILTER_SIGN, ListSearch
 from ko_tui.screens.loader import Loader
 from ko_tui.screens.navigator import Navigator
+from ko_tui.screens.registry import keys_of
 from ko_tui.screens.title_line import TitleLine
 from ko_tui.util.clock import now
 from ko_tui.widgets.bars import Banner, CrumbBar, KeyBar, ModeBar
@@ -86,6 +87,10 @@ class BaseScreen(ContentScreen):
         if isinstance(self.focused, SidePane):
             return (("j k", tr("scroll")), ("tab", tr("back to the list")))
         return (("enter", self.enter_hint),) if self.enter_hint else ()
+
+    def first_keys(self) -> dict[str, str]:
+        """Return the first key of each command, by its id."""
+        return {name: keys[0] for name, keys in keys_of(self).items()}
 
     def typing_hints(self) -> Sequence[tuple[str, str]]:
         """Return the keys that replace all others in the key bar while the prompt is open."""

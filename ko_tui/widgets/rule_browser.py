@@ -90,7 +90,7 @@ class RuleBrowser(Vertical, Generic[R]):
         elif before is not None and _outline(before) == _outline(table):
             self.rules.update_rows(rows)
         else:
-            self.rules.show(rows, selected=table.taken[0] if table.taken else 0)
+            self.rules.show(rows, selected=table.taken[0] if table.taken else table.first_own)
             count = plural(table.count, "{count:,} flow", "{count:,} flows")
             self._rules_panel.set_titles(dotted(table_name(table.stage), table.stage), count)
         self._show_details()

@@ -113,9 +113,9 @@ class RuleList(PaneList, Generic[R]):
         self._rows = rows
         self._groups = rows.groups
         self._empty = empty
-        self.scroll_to(y=0, animate=False, force=True)
         size = sum(len(group.rules) + bool(group.examples) for group in self._groups)
         self._fold(self._foldable() if size <= self.page else set(), selected)
+        self.scroll_to(y=max(0, self.cursor - 1), animate=False, force=True)
 
     def update_rows(self, rows: TableRows[R]) -> None:
         """Show new texts for groups of the same sizes."""

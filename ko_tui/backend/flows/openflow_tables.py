@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Iterable, Sequence
 
 from ko_tui.backend.flows.openflow import NodeFlows
@@ -15,10 +16,12 @@ BUSIEST = "busiest"  # the stage of the list of the flows with the most packets
 MAX_BUSIEST = 100
 _SECTIONS = ("node", "ls_in", "ls_out", "lr_in", "lr_out", "output")
 _VALUE = regex(
-    r"(?<=[=:])("
-    r"(?:(?<=metadata=)|(?<=in_port=)|(?<=reg1[45]=)|(?<=_src.|_dst.|_[st]pa=)|(?<=target=|output:)|(?<=group:))[^,) ]+"
-    r"|0x[\da-f]{3,}(?![\da-f/])|0x[\da-f]+(?=/0xffff\b|->\w+\[(?:\]|0\.\.)|->tun)"
-    r")"
+    r"""(?<=[=:])(
+        (?:(?<=metadata=|userdata=)|(?<=in_port=)|(?<=reg1[45]=|group:)|(?<=target=|output:))[^,)\ ]+
+        | (?<=.src.|_dst.|_[st]pa=)[^,)\ ]+  # an address, or a port number
+        | 0x[\da-f]{3,}(?![\da-f/]) | 0x[\da-f]+(?=/0xffff\b|->\w+\[(?:\]|0\.\.)|->tun)  # the same in a register
+    )""",
+    re.VERBOSE,
 )
 
 

@@ -15,7 +15,7 @@ from ko_tui.errors import KoError
 from ko_tui.ovn.explain.objects import ObjectNames
 from ko_tui.ovn.explain.releases import infer_version
 from ko_tui.ovn.explain.rule_groups import RuleGroup, RuleShape, group_rules
-from ko_tui.ovn.explain.rules import Twins, merge_twins, rule_shape
+from ko_tui.ovn.explain.rules import Twins, holds_acls, is_own_acl, merge_twins, rule_shape
 from ko_tui.ovn.object_ref import ObjectRef
 from ko_tui.ovn.output.lflow_list import StageFlows
 from ko_tui.ovn.versions import DEFAULT, OvnVersion
@@ -37,6 +37,7 @@ class RuleTable(Struct, Generic[R], frozen=True):
     groups: Sequence[RuleGroup[R]]
     count: int
     taken: Sequence[int] = ()
+    first_own: int = 0  # the index of the first group that is not one of OVN's built-in ACLs
     is_idle: bool = False  # it only continues to the next table
 
     @property
@@ -76,7 +77,9 @@ def _with_rules(table: RuleTable[Twins], rules: Sequence[Twins], taken: frozense
         rules, lambda twins: RuleShape((), (), twins) if twins in marked else rule_shape(twins)
     )
     indexes = [index for index, group in enumerate(groups) if group.rules[0] in marked]
-    return replace(table, groups=groups, count=sum(map(len, rules)), taken=indexes)
+    own = (index for index, group in enumerate(groups) if is_own_acl(group.rules[0]))
+    first_own = next(own, 0) if holds_acls(table.stage) else 0
+    return replace(table, groups=groups, count=sum(map(len, rules)), taken=indexes, first_own=first_own)
 
 
 def build_pipelines(

@@ -17,7 +17,7 @@ from ko_tui.ovn.explain.labels import address_label, port_label
 from ko_tui.ovn.explain.model import ExplainedStage, StageEffect, Weight
 from ko_tui.ovn.explain.notes import RATE_LIMIT
 from ko_tui.ovn.explain.objects import ObjectNames
-from ko_tui.ovn.explain.priorities import ACL_OFFSET, acl_use, admin_tier
+from ko_tui.ovn.explain.priorities import ACL_OFFSET, NORTHD_PRIORITY, acl_use, admin_tier
 from ko_tui.ovn.explain.reasons import reason_text
 from ko_tui.ovn.explain.symbolic_packet import NO_MAC, UNKNOWN, RunningPacket
 from ko_tui.ovn.explain.trail import ROUTING_STAGES
@@ -27,7 +27,6 @@ from ko_tui.ovn.packet import split_port, with_port
 from ko_tui.ovn.verdict import Verdict
 from ko_tui.util.regex import regex
 
-_NORTHD_PRIORITY = 34000  # from here up, the flows of an ACL stage are northd's own
 _ACL_STAGE = regex(r"ls_(?:in|out)_acl(?:_after_lb)?(?:_eval)?")
 _ROUTE = regex(r"\bip[46]\.(src|dst) == ([\da-f.:]+/\d+)")
 _CALL = regex(r"(\w+) ?[({;]")
@@ -144,7 +143,7 @@ def _acl(visit: _Visit) -> StageEffect | None:
         return None
     if stage.priority < ACL_OFFSET:
         return _no_acl_matches(visit)
-    if stage.priority >= _NORTHD_PRIORITY:
+    if stage.priority >= NORTHD_PRIORITY:
         return _built_in_acl(visit)
     verdict = next((verdict for action, verdict in _ACL_VERDICTS.items() if action in stage.actions), None)
     verdict = verdict or ("passed" if stage.name.endswith("_eval") else "allowed")

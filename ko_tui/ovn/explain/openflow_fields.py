@@ -2,9 +2,11 @@
 
 from __future__ import annotations
 
-from ipaddress import IPv4Address
+import re
+from ipaddress import IPv4Address, IPv6Address
 
 from ko_tui.ovn.explain.match import MatchContext
+from ko_tui.ovn.ovs_flow import split_actions
 from ko_tui.util.regex import regex
 
 _FIELDS = {
@@ -32,6 +34,7 @@ _NUMBER = r"0x[\da-f]+|0"
 _REGISTER_TEST = regex(rf"(reg\d+|ct_mark)=({_NUMBER})(?:/({_NUMBER}))?")
 _LOAD = regex(rf"load:({_NUMBER})->[NO]XM_(?:NX|OF)_(|PKT_|XX)REG(\d+)\[(\d*)(?:\.\.(\d+))?\]")
 _WORDS = {"": 1, "PKT_": 2, "XX": 4}  # of 32 bits, in each kind of register
+_LOADED_HALVES = regex(rf"load:({_NUMBER})->(\w+XXREG\d)\[0\.\.63\],load:({_NUMBER})->\2\[64\.\.127\]")
 _CT_FLAG = regex(r"([+-])(\w+)")
 _SET_BITS = regex(r"1+")
 
@@ -63,6 +66,16 @@ def tested_registers(term: str, context: MatchContext) -> dict[str, str]:
     return tests
 
 
+def whole_actions(actions: str) -> list[str]:
+    """Return the actions of a flow, with one ``load`` for the two halves of an IPv6 address."""
+
+    def joined(halves: re.Match[str]) -> str:
+        low, register, high = halves.groups()
+        return f"load:{int(high, 16) << 64 | int(low, 16):#x}->{register}[]"
+
+    return split_actions(_LOADED_HALVES.sub(joined, actions))
+
+
 def loaded_register(action: str, context: MatchContext) -> tuple[str, str] | None:
     """Return the register and value of a ``load``: ``reg8[16]`` for ``OXM_OF_PKT_REG4[48]``; None for other actions."""
     load = _LOAD.fullmatch(action)
@@ -72,6 +85,8 @@ def loaded_register(action: str, context: MatchContext) -> tuple[str, str] | Non
     words = _WORDS[kind]
     low = int(first or 0)
     high = int(last or first or 32 * words - 1)
+    if (low, high) == (0, 127):
+        return f"xxreg{number}", str(IPv6Address(int(value, 16) % (1 << 128)))
     if low // 32 != high // 32:
         return f"{'x' * (words // 2)}reg{number}[{low}..{high}]", value
     name = _subfield(f"reg{(int(number) + 1) * words - 1 - low // 32}", low % 32, high % 32)
@@ -88,5 +103,5 @@ def _subfield(register: str, low: int, high: int) -> str:
 
 def _value(register: str, number: int, context: MatchContext) -> str:
     return (
-        str(IPv4Address(number)) if context.kind(register) == "ip4" and 0 < number < 1 << 32 else str(number)
+        str(IPv4Address(number)) if context.kind(register) == "ipv4" and 0 < number < 1 << 32 else str(number)
     )

@@ -13,6 +13,8 @@ from ko_tui.util.regex import regex
 
 ACL_OFFSET = 1000
 """What ovn-northd adds to the priority of an ACL for its flows (northd.c, OVN_ACL_PRI_OFFSET)."""
+NORTHD_PRIORITY = 34000
+"""From this priority up, the flows of an ACL stage are northd's own."""
 ACL_PURPOSES = tuple(map(tuple, read_data("purposes")["acls"]))
 """The lowest priority, highest priority and purpose of northbound ACLs. The first range that fits decides."""
 POLICY_PURPOSES: Mapping[int, str] = {

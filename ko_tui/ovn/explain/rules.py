@@ -13,6 +13,7 @@ from typing import Literal
 
 from ko_tui.ovn.explain.actions import parsed_actions
 from ko_tui.ovn.explain.objects import ObjectNames, describe_object
+from ko_tui.ovn.explain.priorities import ACL_OFFSET, NORTHD_PRIORITY
 from ko_tui.ovn.explain.registers import find_register
 from ko_tui.ovn.explain.rule_groups import RuleShape
 from ko_tui.ovn.language.actions import (
@@ -114,6 +115,11 @@ def holds_acls(stage: str) -> bool:
     """Return whether the flows of ACLs are in this table."""
     acl = _ACL_STAGE.fullmatch(stage)
     return acl is not None and acl[1] != "_action"
+
+
+def is_own_acl(twins: Twins) -> bool:
+    """Return whether a rule in a table of ACLs comes from a northbound ACL, and is not built in."""
+    return ACL_OFFSET <= parse_flow(twins[0].decode(errors="replace")).priority < NORTHD_PRIORITY
 
 
 def without_hint(flow: Flow) -> str:

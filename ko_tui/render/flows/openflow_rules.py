@@ -10,7 +10,7 @@ from ko_tui.i18n import N_, plural, tr
 from ko_tui.ovn.explain.labels import address_label, port_label
 from ko_tui.ovn.explain.match import MatchContext
 from ko_tui.ovn.explain.objects import ObjectNames
-from ko_tui.ovn.explain.openflow_fields import loaded_register, logical_term, tested_registers
+from ko_tui.ovn.explain.openflow_fields import loaded_register, logical_term, tested_registers, whole_actions
 from ko_tui.ovn.explain.openflow_syntax import describe_actions
 from ko_tui.ovn.explain.stage import register_value
 from ko_tui.ovn.language.match_parser import parse_or_none
@@ -33,7 +33,9 @@ MAX_PHRASES = 3  # of the actions in a row
 _ENTERS = regex(r"load:(0x[\da-f]+)->OXM_OF_METADATA\[\],load:(0x[\da-f]+)->NXM_NX_REG14\[\]")
 _IN_PORT = regex(r"\bin_port=(\d+)")
 _FROM_TUNNEL = "move:NXM_NX_TUN_ID"
-_BOOKKEEPING = regex(r"(?:push|pop|move):|.*->(?:NXM_NX_REG1[123]|NXM_NX_TUN|tun_|NXM_OF_IN_PORT)[^()]*$")
+_BOOKKEEPING = regex(
+    r"(?:push|pop|move):|load:0(?:x0)?->|.*->(?:NXM_NX_REG1[123]|NXM_NX_TUN|tun_|NXM_OF_IN_PORT)[^()]*$"
+)
 _KEY_FIELDS = {
     "metadata": (N_("in {peer}"), N_("in {count:,} datapaths")),
     "in_port": (N_("from {peer}"), N_("from {count:,} ports")),
@@ -68,7 +70,7 @@ class OpenFlowRules:
         flow = rate.flow
         context = self._context(flow)
         tested = [item for term in flow.match.split(",") for item in tested_registers(term, context).items()]
-        loaded = filter(None, (loaded_register(action, context) for action in split_actions(flow.actions)))
+        loaded = filter(None, (loaded_register(action, context) for action in whole_actions(flow.actions)))
         entries = [
             CardEntry(tr("Match"), [highlight(one_line(flow.match or tr("any packet")), "openflow")]),
             CardEntry(tr("Action"), [highlight(one_line(flow.actions), "openflow")]),
@@ -144,8 +146,10 @@ class OpenFlowRules:
             if field in names:
                 one, many = _KEY_FIELDS[field]
                 conditions.append(Condition(tr(one, peer=names[field]), field, tr(many)))
-            elif term != transport or "tp_dst" not in flow.match:
+            elif term not in (transport, f"{transport}6") or "tp_dst" not in flow.match:
                 conditions += _term_conditions(term, transport, context)
+            elif term != transport:
+                conditions.append(Condition("IPv6"))
         return conditions
 
     def _action(self, flow: OpenFlow) -> tuple[str, str]:
@@ -156,10 +160,10 @@ class OpenFlowRules:
             )
         if flow.actions.startswith(_FROM_TUNNEL):
             return tr("datapath and ports from the tunnel header"), ""
-        actions = split_actions(flow.actions)
+        actions = whole_actions(flow.actions)
         main = [action for action in actions if not _BOOKKEEPING.match(action)] or actions
-        main = [action for action in main if not action.startswith(("resubmit", "load:0->"))] or main[-2:]
-        main.sort(key=lambda action: action.startswith(("load:", "mod_")))
+        if len(main) > 1 and main[-1].startswith("resubmit"):
+            main.pop()
         phrases = [self._phrase(flow, action) for action in main[:MAX_PHRASES]]
         more = ["…"] if len(main) > MAX_PHRASES else []
         texts = [*(text for text, _ in phrases), *more]
@@ -175,13 +179,15 @@ class OpenFlowRules:
         load = loaded_register(action, context)
         if load is None:
             text = ", ".join(describe_actions(action))
-            return text, tr("new MAC") if verb.startswith("mod_dl") else text
+            return text, tr("rewrites an address") if verb.startswith(
+                "mod_"
+            ) or "nat(src=" in action else text
         if load[0] == "reg15":
             port = self._port(logical_keys(flow.match).get("metadata", -1), int(load[1]))
             return tr("to {peer}", peer=port), tr("each to its port")
         register = register_value(*load, context)
-        if not _has_registers(context):
-            return "=".join(load), tr("stores the {titles}", titles=register.name)
+        if not _has_registers(context) or register.title == register.name:
+            return "=".join(load), f"{register.name}=…"
         general = register.fact or tr("stores the {titles}", titles=register.title)
         return register.fact or tr("{title}: {value}", title=register.title, value=register.value), general
 

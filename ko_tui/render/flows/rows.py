@@ -178,7 +178,8 @@ def _row_lines(row: RuleRow, width: int, column: int) -> list[Line]:
     free = width - cell_len(plain(last) + note)
     if note and free >= 2 and note.rpartition(" ")[2] not in row.when:
         last += [(" " * free, ""), (note, "dim")]
-    return [*([(text, "")] for text in above), last]
+    lines: list[Line] = [[(text, "")] for text in above]
+    return [*lines, last]
 
 
 def _condition_lines(conditions: Sequence[Condition], width: int) -> list[str]:

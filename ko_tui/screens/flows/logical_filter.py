@@ -34,7 +34,12 @@ def flow_test(
     """
     reference = _REFERENCE.fullmatch(text)
     if reference and is_register(reference["register"]):
-        return partial(_uses_register, **reference.groupdict(""))
+        return partial(
+            _uses_register,
+            pipeline=reference["pipeline"],
+            use=reference["use"],
+            register=reference["register"],
+        )
     test = _text_test(text, names)
     texts = row_texts or {}
     return lambda line: test(f"{line.decode(errors='replace')} {texts.get(line, '')}")
@@ -61,7 +66,7 @@ def _field_pattern(field: str, sign: str, value: str) -> str:
     return rf"(?<![\w.]){name}{signs}(?:\{{(?:[^}}]*[ ,])?)?\"?{re.escape(value)}(?![\w.:])"
 
 
-def _uses_register(line: bytes, *, pipeline: str, use: str, register: str) -> bool:
+def _uses_register(line: bytes, *, pipeline: str | None, use: str, register: str) -> bool:
     flow = parse_flow(line.decode(errors="replace"))
     if pipeline and (pipeline == "egress") != flow.stage.startswith(("ls_out_", "lr_out_")):
         return False

@@ -21,7 +21,6 @@ from ko_tui.render.trace import export
 from ko_tui.render.trace.commands import shell_commands
 from ko_tui.render.trace.head import head_lines
 from ko_tui.screens.base import BaseScreen
-from ko_tui.screens.registry import keys_of
 from ko_tui.screens.trace.recent import remember_trace
 from ko_tui.util.clock import to_record
 from ko_tui.util.escaping import visible
@@ -48,10 +47,6 @@ class VerdictScreen(BaseScreen):
         super().__init__()
         self.result = result
         self.previous_result: TraceResult | None = None  # before the trace was repeated
-
-    def first_keys(self) -> dict[str, str]:
-        """Return the first key of each command, by its id."""
-        return {name: keys[0] for name, keys in keys_of(self).items()}
 
     def show_verdict(self) -> None:
         """Draw the verdict for the size of the terminal."""
