@@ -4,7 +4,9 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
+from ko_tui.backend.flows.pipeline import TracedFlows
 from ko_tui.i18n import tr
+from ko_tui.ovn.explain.dataflow import omitted_tables
 from ko_tui.ovn.output.dump_flows import logical_keys
 from ko_tui.screens.base import BaseScreen
 from ko_tui.screens.registry import make_screen
@@ -32,12 +34,18 @@ def open_trace(screen: BaseScreen, request: TraceRequest) -> None:
 def open_traced_flows(screen: BaseScreen, selected: ExplainedStage, stages: Sequence[ExplainedStage]) -> None:
     """Open the datapath of a stage on its flow, with all flows marked that the packet matched there."""
     place = selected.cluster, selected.datapath
-    taken = [stage.stage.uuid for stage in (selected, *stages) if (stage.cluster, stage.datapath) == place]
+    uuids = [selected.stage.uuid]
+    omitted: set[tuple[str, int]] = set()
+    for index, stage in enumerate(stages):
+        if (stage.cluster, stage.datapath) == place:
+            uuids.append(stage.stage.uuid)
+            omitted.update((stage.pipeline, table) for table in omitted_tables(stages, index))
+    traced = TracedFlows(uuids, omitted)
 
     def show(datapaths: Sequence[DatapathInfo]) -> None:
         for datapath in datapaths:
             if selected.datapath in (datapath.name, datapath.uuid):
-                screen.app.push_screen(make_screen("flows", datapath, selected.stage.name, taken=taken))
+                screen.app.push_screen(make_screen("flows", datapath, selected.stage.name, traced=traced))
                 return
         screen.notices.warn(tr("The datapath of this flow is not known."))
 

@@ -146,11 +146,11 @@ async def test_from_a_flow_to_its_logical_flow_and_back(running: Running, runnin
         await driven.until(lambda: driven.app.screen is tree)
         await driven.press("F")
         await driven.until(lambda: isinstance(driven.app.screen, NodeFlowsScreen))
-        await driven.until(lambda: driven.app.screen.rates)
+        await driven.until(lambda: driven.app.screen.shown)
         await driven.settled()
         flows = driven.app.screen
         assert flows.node == "kube-ovn-worker"
-        assert {r.flow.cookie for r in flows.table.rows} == {acl.uuid}
+        assert {flow.cookie for flow in flows.shown_flows()} == {acl.uuid}
         await driven.press("P")
         await logical_flow(driven, acl.uuid)
         await driven.press("3", "escape")
@@ -164,7 +164,7 @@ async def logical_flow(driven: Driven, uuid: str) -> None:
         lambda: isinstance(driven.app.screen, FlowsScreen) and driven.app.screen.taken_at, "Pipeline"
     )
     await driven.settled()
-    assert [f.uuid for f in driven.app.screen.flow_filter.shown_flows()] == [uuid]
+    assert [f.uuid for f in driven.app.screen.shown_flows()] == [uuid]
 
 
 @pytest.mark.slow
@@ -185,7 +185,7 @@ async def test_the_object_behind_a_flow_as_yaml(running: Running, running_lab: R
         await driven.until(lambda: isinstance(driven.app.screen, TextScreen))
         assert driven.app.screen.text == first
         driven.app.screen.run_line(f"openflow kube-ovn-worker2 cookie=0x{uuid}")
-        await driven.until(lambda: isinstance(driven.app.screen, NodeFlowsScreen) and driven.app.screen.rates)
+        await driven.until(lambda: isinstance(driven.app.screen, NodeFlowsScreen) and driven.app.screen.shown)
         await driven.settled()
         await driven.press("Y")
         await driven.until(lambda: isinstance(driven.app.screen, TextScreen))

@@ -10,6 +10,7 @@ import pytest
 from ko_tui.backend.cluster.options import SessionOptions
 from ko_tui.backend.flows import openflow as node_flows
 from ko_tui.backend.flows.openflow import southbound_rows
+from ko_tui.backend.flows.openflow_tables import stage_of
 from ko_tui.backend.session import Session, open_session
 from ko_tui.backend.views import Pod
 from ko_tui.errors import ClusterError
@@ -33,12 +34,12 @@ def test_every_table_has_a_name(session: Session) -> None:
     dump = node_flows.dump_flows(session, NODE)
     tables = table_keys(RELEASE)
     assert dump.version is not None and table_keys(dump.version) == tables
-    assert set(dump.stages) == {flow.table for flow in dump.flows}
-    assert dump.stages[8].startswith("lr_in_admission / ls_in_check_port_sec")
-    own = {tables[number]: name for number, name in dump.stages.items() if number in tables}
+    numbers = {stage_of(dump, flow): flow.table for flow in dump.flows}
+    assert numbers["lr_in_admission"] == numbers["ls_in_check_port_sec"] == 8
+    own = {tables[number]: name for name, number in numbers.items() if number in tables}
     assert {own[key] == key for key in ("phy_to_log", "log_to_phy", "remote_output")} == {True}, own
-    assert all(dump.stages.values()), dump.stages
-    assert "ls_out_apply_port_sec" in " ".join(dump.stages.values())
+    assert not [name for name in numbers if name.startswith("table=")]
+    assert "ls_out_apply_port_sec" in numbers
     assert "switch ovn-default" in dump.datapaths.values()
     assert "client.default" in dump.ports.values()
     assert {dump.datapaths[datapath] for datapath, _ in dump.ports} == set(dump.datapaths.values())
@@ -52,7 +53,7 @@ def test_a_node_is_looked_at_while_the_southbound_database_is_down(
 
     monkeypatch.setattr(session, "rows", gone)
     dump = node_flows.dump_flows(session, NODE)
-    assert len(dump.flows) > 1000 and not dump.stages and dump.unnamed == "No server answers."
+    assert len(dump.flows) > 1000 and not dump.by_cookie and dump.unnamed == "No server answers."
     assert dump.command.endswith("-- ovs-ofctl --timeout=60 --no-names dump-flows br-int")
 
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 
 from ko_tui.screens.flows.logical import FlowsScreen
-from ko_tui.screens.flows.logical_filter import field_filter
+from ko_tui.screens.flows.logical_filter import flow_test
 from ko_tui.screens.flows.openflow_filter import filter_flows
 from ko_tui.widgets.commands import BY_MODE
 from tests.saved import open_model
@@ -33,7 +33,7 @@ async def test_a_pod_finds_flows_whose_sets_and_groups_have_it(running: Running)
         driven.app.screen.run_line("lflow ovn-default ls_out_acl")
         await driven.until(lambda: isinstance(driven.app.screen, FlowsScreen))
         await driven.settled()
-        shown = driven.app.screen.flow_filter.shown_flows
+        shown = driven.app.screen.shown_flows
         for name, found in (
             ("prod/api-6b9f7", "@np1.prod"),
             ("10.16.0.10", "$np1.prod.ingress.allow.IPv4.0"),
@@ -60,9 +60,7 @@ async def test_a_pod_finds_flows_whose_sets_and_groups_have_it(running: Running)
     ],
 )
 def test_filter_by_field(typed: str, match: str, fits: bool) -> None:
-    from ko_tui.widgets.filters import read_filter
-
-    assert bool(read_filter(field_filter(typed)).keep([match])) is fits
+    assert bool(flow_test(typed)(match.encode())) is fits
 
 
 @pytest.mark.parametrize(

@@ -199,7 +199,7 @@ async def test_hostile_flows_are_shown_and_not_obeyed(running: Running) -> None:
         driven.app.push_screen(FlowsScreen(DatapathInfo("[/foo]", uuid, "switch", 1)))
         await driven.sees("9 flows")
         await driven.settled()
-        rows = sum(table.count for table in driven.app.screen.flow_filter.shown)
+        rows = sum(table.count for table in driven.app.screen.shown)
         assert rows >= len(NAMES) - 1, "what cannot be read is shown as it is"
         for key in ("right", "left", "j") * rows:
             await driven.press(key)

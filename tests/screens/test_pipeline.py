@@ -15,7 +15,7 @@ from ko_tui.screens.tasks import TaskResult
 from ko_tui.widgets.line_view import LineView
 from ko_tui.widgets.prompt import PromptLine
 from tests.saved import open_model
-from tests.screens.conftest import Driven, Running
+from tests.screens.conftest import Driven, Running, open_demo
 from tests.screens.driving import drives
 
 
@@ -39,7 +39,7 @@ async def test_from_the_datapaths_to_the_tables_and_the_flows(running: Running) 
         await driven.press("G")
         assert driven.heard(LineView.Moved)[-1].index == 8
         await driven.press("enter")
-        await driven.sees("› vpc2", "lr_in_admission")
+        await driven.sees("› vpc2", "lr_in_policy")
         assert driven.heard(LineView.Chosen)[-1].index == 8
         await driven.press("slash")
         await driven.paste("lr_in_policy")
@@ -73,11 +73,10 @@ async def test_an_address_is_found_in_the_flows_of_all_datapaths(running: Runnin
         await driven.press("enter")
         await driven.until(lambda: isinstance(driven.app.screen, FlowsScreen) and driven.app.screen.taken_at)
         await driven.settled()
-        count = sum(table.count for table in driven.app.screen.flow_filter.shown)
+        count = sum(table.count for table in driven.app.screen.shown)
         await driven.sees(f"{count} of 225 flows", "203.0.113.10")
 
 
-@drives("stages.flows")
 async def test_the_filter_looks_in_all_tables(running: Running) -> None:
     async with pipeline(running, line="lflow ovn-default", screen=FlowsScreen) as driven:
         screen = driven.app.screen
@@ -85,11 +84,11 @@ async def test_the_filter_looks_in_all_tables(running: Running) -> None:
         await driven.paste("ip4.dst=10.96.0.10")
         await driven.press("enter")
         await driven.sees("› /ip4.dst=10.96.0.10", "6 of 268 flows", "2 of 37")
-        assert [table.stage for table in screen.flow_filter.shown] == ["ls_in_pre_stateful", "ls_in_lb"]
+        assert [table.stage for table in screen.shown] == ["ls_in_pre_stateful", "ls_in_lb"]
         await driven.press("slash")  # as it was typed, to be changed
         assert screen.query_one(PromptLine).field.value == "ip4.dst=10.96.0.10"
-        await driven.press("enter", "j", "A")
-        assert len(screen.flow_filter.shown) == 37
+        await driven.press("enter", "j", "escape")
+        assert len(screen.shown) == 37
         assert screen.browser.table.stage == "ls_in_lb", "the table stays selected"
 
 
@@ -126,17 +125,17 @@ async def test_stages_are_completed(running: Running) -> None:
         assert "lr_in_policy" not in shown, "a switch that was opened has its own stages"
 
 
-@drives("flows.details", "flows.pane", "flows.filter", "list.down")
+@drives("flows.pane", "flows.filter", "list.down")
 async def test_a_rule_is_explained_below_the_lists(running: Running) -> None:
     async with pipeline(running, line="lflow ovn-default ls_in_acl", screen=FlowsScreen) as driven:
         browser = driven.app.screen.browser
-        await driven.press("j")
-        await driven.sees("(ct.est && ct.rpl && ct_mark.blocked == 1)", "DROP")
-        await driven.press("d")
+        await driven.press("g", "j")
+        await driven.sees("(ct.est && ct.rpl && ct_mark.blocked == 1)", "dropped")
+        await driven.press("enter")
         await driven.sees("Egress policy: ACLs", "When")
         await driven.press("escape", "tab")
         assert driven.app.focused is browser.tables
-        await driven.sees("ingress table 8")
+        await driven.sees("Kube-OVN:")
         await driven.press("right")
         assert driven.app.focused is browser.rules
         await driven.press("slash")
@@ -161,20 +160,20 @@ async def test_flows_are_found_by_field_and_by_priority(running: Running) -> Non
             await driven.paste(typed)
             await driven.press("enter")
             await driven.sees(" of 268 flows")
-            found = {flow.priority for flow in driven.app.screen.flow_filter.shown_flows()}
+            found = {flow.priority for flow in driven.app.screen.shown_flows()}
             assert (0 not in found and len(found) > 3) if priorities is None else found == priorities, typed
 
 
 @drives("flows.filter")
 async def test_flows_are_found_by_their_object(running: Running) -> None:
     async with pipeline(running, (160, 48), "lflow ovn-default ls_out_acl", FlowsScreen) as driven:
-        await driven.sees("FROM", "prod/np1")
+        await driven.sees("prod/np1")
         await driven.press("slash")
         await driven.paste("NetworkPolicy prod")
         await driven.press("enter")
-        await driven.sees("Origin NetworkPolicy prod/np1")
-        found = driven.app.screen.flow_filter.shown_flows()
-        assert found and all(driven.app.screen.browser.owners.of(f).owner.name == "np1" for f in found)
+        await driven.sees("Owner NetworkPolicy prod/np1")
+        found = driven.app.screen.shown_flows()
+        assert found and all(driven.app.screen.loaded.rules.owners.of(f).owner.name == "np1" for f in found)
 
 
 async def test_flows_of_a_load_balancer_name_their_service(running: Running) -> None:
@@ -184,9 +183,7 @@ async def test_flows_of_a_load_balancer_name_their_service(running: Running) -> 
         await driven.paste("kube-dns")
         await driven.press("enter")
         await driven.sees(" of 268 flows")
-        assert all(
-            "10.96.0.10" in f.match or "ip6" in f.match for f in driven.app.screen.flow_filter.shown_flows()
-        )
+        assert all("10.96.0.10" in f.match or "ip6" in f.match for f in driven.app.screen.shown_flows())
         await driven.press("enter")
         await driven.sees("Load_Balancer cluster-", "created from Service kube-system/kube-dns")
         await driven.press("escape", "Y")
@@ -231,7 +228,7 @@ async def test_the_commands_behind_it_its_text_and_its_age(running: Running, tmp
     async with pipeline(running, (120, 40), "lflow ovn-cluster", FlowsScreen) as driven:
         await driven.press("e")
         await driven.sees("read from model-1.12.kosnap", "ovn-sbctl --uuid lflow-list ovn-cluster")
-        await driven.press("escape", "enter")
+        await driven.press("escape", "g", "enter")
         await driven.sees("lr_in_admission", " 12 flows")
         await driven.press("R")
         await driven.sees("raw", "table=0 (lr_in_admission), priority=")
@@ -269,9 +266,9 @@ async def test_the_line_takes_datapath_stage_and_filter(running: Running) -> Non
         await driven.command("lflow ovn-default /acl")
         await driven.until(lambda: isinstance(driven.app.screen, FlowsScreen))
         await driven.sees(" of 268 flows", "ls_out_acl")
-        assert all("acl" in f.raw for f in driven.app.screen.flow_filter.shown_flows())
+        assert all("acl" in f.raw for f in driven.app.screen.shown_flows())
         await driven.command("lflow vpc2 lr_in_ip_routing")
-        await driven.sees("› vpc2", "─ lr_in_ip_routing")
+        await driven.sees("› vpc2", "· lr_in_ip_routing")
         await driven.command("lflow nowhere")
         await driven.sees("router 'nowhere' not found. All names:", "ovn-default")
         await driven.command("lflow vpc")
@@ -290,3 +287,41 @@ async def test_a_prompt_shows_its_whole_sign_and_its_own_keys(
         assert "tab complete" in shown and "esc back" in shown and "/filter" not in shown
         await driven.press("escape")
         assert "esc back" not in await driven.sees("o object")
+
+
+async def opened(driven: Driven, *keys: str) -> FlowsScreen:
+    before = driven.app.screen
+    await driven.press(*keys)
+    await driven.until(lambda: driven.app.screen is not before and driven.app.screen.taken_at)
+    await driven.settled()
+    return driven.app.screen
+
+
+async def test_from_a_trace_along_the_cross_references_and_back(running: Running) -> None:
+    async with running(open_session=open_demo) as driven:
+        trace = await driven.traced("server prod/api tcp 80")
+        flows = await opened(driven, "P")
+        egress = [table.number for table in flows.shown if table.taken and table.pipeline == "egress"]
+        assert egress == list(range(9)), "also the tables that the trace omits, and none after the drop"
+        assert flows.browser.marked == "reg0[9]"
+        setters = await opened(driven, "<")
+        assert setters.browser.table.stage == "ls_out_acl_hint"
+        readers = await opened(driven, ">")
+        assert [table.stage for table in readers.shown] == ["ls_out_acl_eval"]
+        await driven.press("escape", "escape", "x", ">")
+        await driven.sees("api-6b9f7.prod")
+        await driven.press("escape", "escape")
+        assert driven.app.screen is trace
+
+
+async def test_a_group_unfolds_and_every_row_can_be_reached(running: Running) -> None:
+    async with pipeline(running, line="lflow ovn-default ls_in_arp_rsp", screen=FlowsScreen) as driven:
+        browser = driven.app.screen.browser
+        rules = browser.rules
+        folded = rules.line_count()
+        await driven.press("enter")
+        assert rules.line_count() == folded + len(rules.selected)
+        await driven.press("z", "z")
+        for key in ("G", "pageup", *"kkkkkkkk", "g", "pagedown", *"jjjjjjjj"):
+            await driven.press(key)
+            assert rules.cursor in map(rules.row_at, range(rules.size.height)), key

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Collection, Mapping, Sequence
 from typing import Generic, TypeVar
 
 from msgspec import Struct, field
@@ -80,6 +80,25 @@ def _with_rules(table: RuleTable[Twins], rules: Sequence[Twins], taken: frozense
     own = (index for index, group in enumerate(groups) if is_own_acl(group.rules[0]))
     first_own = next(own, 0) if holds_acls(table.stage) else 0
     return replace(table, groups=groups, count=sum(map(len, rules)), taken=indexes, first_own=first_own)
+
+
+class TracedFlows(Struct, frozen=True):
+    """The way of a packet through a datapath.
+
+    ``uuids`` are of the flows in its trace. ``omitted`` has the pipeline and number of the other tables that it passed.
+    """
+
+    uuids: Sequence[str] = ()
+    omitted: Collection[tuple[str, int]] = ()
+
+    def all_uuids(self, stages: Sequence[StageFlows]) -> frozenset[str]:
+        """Return the UUIDs of all flows that the packet matched."""
+        uuids = set(self.uuids)
+        for stage in stages:
+            if (stage.pipeline, stage.table) in self.omitted:
+                defaults = [line for line in stage.lines if line.endswith(b"match=(1), action=(next;)")]
+                uuids.update(line[_UUID].decode() for line in defaults[:1])
+        return frozenset(uuids - {""})
 
 
 def build_pipelines(

@@ -21,6 +21,7 @@ _NAME = r"(?:x{0,2}reg\d+(?:\[[\d.]+\])?|flags(?:\.\w+|\[[\d.]+\])|outport)"
 _REGISTER = regex(rf"(?<![\w.$@]){_NAME}(?![\w.\[])")
 _ASSIGNED = regex(rf"{_NAME} = ")
 _STRING = regex(r'"(?:[^"\\]|\\.)*"')
+_JUMP = regex(r"\bnext\(")
 _NUMBER = regex(r"\d+")
 
 
@@ -71,6 +72,20 @@ def earlier_stages(stages: Sequence[ExplainedStage], index: int) -> Iterator[int
     """Yield the stages that this copy of the packet passed before stage ``index``, the latest first."""
     while (index := index - stages[index].distance) >= 0:
         yield index
+
+
+def omitted_tables(stages: Sequence[ExplainedStage], index: int) -> range:
+    """Return the tables that the packet passed just before a stage, but that the trace does not show.
+
+    ovn-trace omits a table whose flow is ``1`` with ``next;`` (may_omit_stage).
+    """
+    stage = stages[index]
+    previous = next((stages[earlier] for earlier in earlier_stages(stages, index)), None)
+    if previous is None:
+        return range(stage.stage.table)
+    if _JUMP.search(" ".join(previous.stage.actions)):
+        return range(0)
+    return range(previous.stage.table + 1 if previous.block is stage.block else 0, stage.stage.table)
 
 
 def find_setter(stages: Sequence[ExplainedStage], index: int, name: str) -> int | None:

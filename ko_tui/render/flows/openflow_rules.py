@@ -33,9 +33,7 @@ MAX_PHRASES = 3  # of the actions in a row
 _ENTERS = regex(r"load:(0x[\da-f]+)->OXM_OF_METADATA\[\],load:(0x[\da-f]+)->NXM_NX_REG14\[\]")
 _IN_PORT = regex(r"\bin_port=(\d+)")
 _FROM_TUNNEL = "move:NXM_NX_TUN_ID"
-_BOOKKEEPING = regex(
-    r"(?:push|pop|move):|load:0(?:x0)?->|.*->(?:NXM_NX_REG1[123]|NXM_NX_TUN|tun_|NXM_OF_IN_PORT)[^()]*$"
-)
+_BOOKKEEPING = regex(r"(?:push|pop|move):|.*->(?:NXM_NX_REG1[123]|NXM_NX_TUN|tun_|NXM_OF_IN_PORT)[^()]*$")
 _KEY_FIELDS = {
     "metadata": (N_("in {peer}"), N_("in {count:,} datapaths")),
     "in_port": (N_("from {peer}"), N_("from {count:,} ports")),
@@ -141,7 +139,7 @@ class OpenFlowRules:
             (term.removesuffix("6") for term in terms if term.removesuffix("6") in TRANSPORTS), ""
         )
         conditions = []
-        for term in sorted(terms, key=lambda term: term.startswith(("metadata", "ct_")) or "/0x" in term):
+        for term in sorted(terms, key=_rank):
             field = term.partition("=")[0]
             if field in names:
                 one, many = _KEY_FIELDS[field]
@@ -164,6 +162,7 @@ class OpenFlowRules:
         main = [action for action in actions if not _BOOKKEEPING.match(action)] or actions
         if len(main) > 1 and main[-1].startswith("resubmit"):
             main.pop()
+        main = [action for action in main if not action.startswith("load:0->")] or main
         phrases = [self._phrase(flow, action) for action in main[:MAX_PHRASES]]
         more = ["…"] if len(main) > MAX_PHRASES else []
         texts = [*(text for text, _ in phrases), *more]
@@ -190,6 +189,13 @@ class OpenFlowRules:
             return "=".join(load), f"{register.name}=…"
         general = register.fact or tr("stores the {titles}", titles=register.title)
         return register.fact or tr("{title}: {value}", title=register.title, value=register.value), general
+
+
+def _rank(term: str) -> int:
+    """Sort the protocol and its ports first, and the datapath, conntrack and single bits last."""
+    if "=" not in term or term.startswith("tp_"):
+        return 0
+    return 2 if term.startswith(("metadata", "ct_")) or "/0x" in term else 1
 
 
 def _has_registers(context: MatchContext) -> bool:

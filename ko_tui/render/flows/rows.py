@@ -17,12 +17,12 @@ from ko_tui.render.folding import wrapped
 from ko_tui.render.glyphs import adapt_glyphs, glyphs
 from ko_tui.render.lines import Line, Piece, Tone, cut, plain
 from ko_tui.util.escaping import one_line
+from ko_tui.util.regex import regex
 
 R = TypeVar("R")
 
 GUTTER = 7  # cells for the priority and a sign
 NEIGHBOURS = 3  # rows on each side with which a row is compared
-SAMPLE_ROWS = 12  # that decide where the actions start
 MIN_TEXT = 10  # cells
 
 
@@ -34,6 +34,7 @@ class Condition(NamedTuple):
     many: str = ""
 
 
+_END_OF_MAC = regex(r"(?<= \w\w:\w\w)(?::\w\w){4}(?= )")
 _MORE = Condition("…")
 _IPV6 = Condition("IPv6")
 
@@ -97,21 +98,19 @@ class TableRows(Generic[R]):
         row = self.row(position)
         sign = row.sign
         if position.member is not None:
-            sign = (glyphs().down, "dim")
+            sign = (glyphs().tee, "dim")
         elif self.groups[position.group].examples:
             sign = (glyphs().open if is_unfolded else glyphs().closed, "accent")
         priority = row.priority if position.member is None else ""
         room = max(MIN_TEXT, width - GUTTER)
-        first, *rest = _row_lines(row, room, self._action_column(room))
-        below: Piece = (" ", "") if position.member is None else sign
+        if row.when == row.answer and cell_len(row.answer) > room:
+            row = replace(row, conditions=[Condition(_END_OF_MAC.sub(":…", row.answer))])
+        first, *rest = _row_lines(row, room)
+        below: Piece = (" " if position.member is None else glyphs().down, "dim")
         return [
             [(f"{priority:>5}", "dim"), sign, (" ", ""), *first],
             *([(" " * 5, ""), below, (" ", ""), *line] for line in rest),
         ]
-
-    def _action_column(self, room: int) -> int:
-        rows = [self._described(Position(index)) for index in range(min(len(self.groups), SAMPLE_ROWS))]
-        return min(max(cell_len(row.when) + 1 for row in rows), room // 2)
 
     def _described(self, position: Position) -> RuleRow:
         if position not in self._rows:
@@ -164,15 +163,15 @@ def _distinct_first(row: RuleRow, neighbours: Sequence[RuleRow]) -> RuleRow:
     )
 
 
-def _row_lines(row: RuleRow, width: int, column: int) -> list[Line]:
-    """Return the conditions, and then the action as near to ``column`` as it fits."""
+def _row_lines(row: RuleRow, width: int) -> list[Line]:
+    """Return the conditions, and then the action as near to the middle as it fits."""
     *above, when = _condition_lines(row.conditions, width)
     action = adapt_glyphs(one_line(f"{glyphs().arrow} {row.action}")) if row.action else ""
     action = cut(action, width - 1)
     if cell_len(f"{when} {action}".rstrip()) > width:
         above.append(when)
         when = ""
-    gap = max(1, min(column, width - cell_len(action)) - cell_len(when)) if action else 0
+    gap = max(1, min(width // 2, width - cell_len(action)) - cell_len(when)) if action else 0
     last: list[Piece] = [(when, ""), (" " * gap, ""), (action, row.tone)]
     note = one_line(row.note)
     free = width - cell_len(plain(last) + note)

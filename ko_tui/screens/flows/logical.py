@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING, ClassVar, NamedTuple
 from ko_tui.backend.cluster.port_group_owners import policy_port_groups
 from ko_tui.backend.flows.logical import DatapathInfo
 from ko_tui.backend.flows.owners import FlowOwners, find_owners
-from ko_tui.backend.flows.pipeline import Pipelines, RuleTable, build_pipelines, cached_endpoints
+from ko_tui.backend.flows.pipeline import Pipelines, RuleTable, TracedFlows, build_pipelines, cached_endpoints
 from ko_tui.backend.flows.subjects import Subjects, find_subjects, set_members
 from ko_tui.i18n import N_, tr
 from ko_tui.ovn.explain.dataflow import OUTPORT, is_register
@@ -52,7 +52,7 @@ class LoadedFlows(NamedTuple):
 
 
 class FlowsScreen(BrowserScreen[Twins]):
-    """``taken`` has the UUIDs of the flows that a traced packet matched; the first of them gets the cursor."""
+    """The ``traced`` flows are marked, and the first of them gets the cursor."""
 
     mode = "pipeline"
     topic = "flows"
@@ -77,13 +77,13 @@ class FlowsScreen(BrowserScreen[Twins]):
     )
 
     def __init__(
-        self, datapath: DatapathInfo, stage: str = "", text: str = "", *, taken: Sequence[str] = ()
+        self, datapath: DatapathInfo, stage: str = "", text: str = "", *, traced: TracedFlows | None = None
     ) -> None:
         self.loaded = LoadedFlows(LogicalRules(), {}, 0.0)
         super().__init__(self.loaded.rules, stage, text)
         self.datapath = datapath
         self.activity = tr("fetching the flows of {name}", name=datapath.name)
-        self._taken = taken
+        self._traced = traced or TracedFlows()
         self._looked_up: set[str] = set()  # UUIDs of the flows whose objects were requested
         self._subjects_by_text: dict[str, Subjects] = {}
 
@@ -123,7 +123,9 @@ class FlowsScreen(BrowserScreen[Twins]):
         stages = flows.value.stages(self.datapath.uuid) or flows.value.stages(self.datapath.name)
         acls = "".join(str(stage.lines) for stage in stages if "_acl" in stage.stage)
         policies = policy_port_groups(session, acls)
-        pipelines = build_pipelines(stages, cached_endpoints(session), policies, frozenset(self._taken))
+        pipelines = build_pipelines(
+            stages, cached_endpoints(session), policies, self._traced.all_uuids(stages)
+        )
         rules = LogicalRules(pipelines)
         if pipelines.count > MAX_DESCRIBED_FLOWS:
             return LoadedFlows(rules, {}, flows.taken_at)
@@ -156,7 +158,7 @@ class FlowsScreen(BrowserScreen[Twins]):
         if table is None:
             return
         for index in table.taken:
-            if any(flow.uuid == self._taken[0] for flow in _flows(table.groups[index].rules)):
+            if any(flow.uuid == self._traced.uuids[0] for flow in _flows(table.groups[index].rules)):
                 self.browser.rules.select(index)
 
     def apply_filter(self) -> None:
@@ -277,7 +279,7 @@ class FlowsScreen(BrowserScreen[Twins]):
             pipeline = (
                 "" if name == OUTPORT else self.browser.table.pipeline
             )  # only outport survives its pipeline
-            screen = FlowsScreen(self.datapath, text=f"{pipeline} {use}:{name}".strip(), taken=self._taken)
+            screen = FlowsScreen(self.datapath, text=f"{pipeline} {use}:{name}".strip(), traced=self._traced)
             screen.is_jump = True
             screen.loaded = self.loaded
             screen.browser.followed = name

@@ -2,20 +2,47 @@
 
 from __future__ import annotations
 
+import lzma
+import re
+from collections import Counter
+from contextlib import closing
+from pathlib import Path
+from typing import Any
+
 import pytest
 from rich.cells import cell_len
 
-from ko_tui.backend.flows.owners import FlowOwners
-from ko_tui.backend.flows.pipeline import Pipelines, RuleTable, build_pipelines, cached_endpoints
+from ko_tui.backend.cluster.options import SessionOptions
+from ko_tui.backend.flows.openflow import dump_flows
+from ko_tui.backend.flows.openflow_tables import openflow_tables
+from ko_tui.backend.flows.pipeline import (
+    Pipelines,
+    RuleTable,
+    build_pipelines,
+    cached_endpoints,
+    names_in_flows,
+)
 from ko_tui.backend.flows.subjects import find_subjects
-from ko_tui.backend.session import Session
+from ko_tui.backend.session import Session, open_session
+from ko_tui.backend.snapshot.source import demo_path
+from ko_tui.ovn.explain.flow_effect import flow_as_stage
+from ko_tui.ovn.explain.match import MatchContext
 from ko_tui.ovn.explain.objects import ObjectNames
-from ko_tui.ovn.explain.rules import effect_of, merge_twins
+from ko_tui.ovn.explain.openflow_fields import loaded_register, whole_actions
+from ko_tui.ovn.explain.rules import Twins, merge_twins
+from ko_tui.ovn.output.dump_flows import rates
+from ko_tui.ovn.output.lflow_list import Flow, FlowStore, StageFlows, parse_flows
 from ko_tui.ovn.versions import DEFAULT
-from ko_tui.render.flows.pipeline import flows_of, rule_columns, rule_details, rule_row
+from ko_tui.render.flows.openflow_rules import OpenFlowRules
+from ko_tui.render.flows.pipeline import LogicalRules, flows_of
+from ko_tui.render.flows.rows import Position, TableRows
 from ko_tui.render.lines import plain
-from ko_tui.screens.flows.logical_filter import field_filter, flow_test, matching_tables
+from ko_tui.screens.flows.logical_filter import flow_test
 from tests.saved import open_model
+
+FIXTURES = Path(__file__).parents[2] / "fixtures"
+SNAPSHOTS = [Path(demo_path()), *sorted(FIXTURES.rglob("*.kosnap"))]
+WIDTH = 53  # cells of a row in a terminal of 80 columns
 
 
 @pytest.fixture(scope="module")
@@ -28,7 +55,7 @@ def switch(model: Session) -> Pipelines:
     return build_pipelines(model.flows("ovn-default").value.stages("ovn-default"), cached_endpoints(model))
 
 
-def table_of(pipelines: Pipelines, stage: str) -> RuleTable:
+def table_of(pipelines: Pipelines, stage: str) -> RuleTable[Twins]:
     return next(table for table in pipelines.tables if table.stage == stage)
 
 
@@ -41,23 +68,24 @@ def line(match: str, actions: str, priority: int = 3001) -> bytes:
     [
         ("ls_out_acl", "/* drop */", "drop"),
         ("ls_out_acl", "ct_commit { ct_mark.blocked = 1; }; /* drop */", "drop"),
-        ("ls_out_acl", "reg0[1] = 1; next;", "allow"),
-        ("ls_out_acl_eval", "reg8[17] = 1; ct_commit { ct_mark.blocked = 1; }; next;", "drop"),
-        ("ls_out_acl_eval", "reg8[18] = 1; next;", "reject"),
-        ("ls_out_acl_eval", "reg8[16] = 1; next;", "allow"),
-        ("ls_out_acl_eval", "next;", "next"),
+        ("ls_out_acl", "reg0[1] = 1; next;", "allowed"),
+        ("ls_out_acl_eval", "reg8[17] = 1; ct_commit { ct_mark.blocked = 1; }; next;", "denied"),
+        ("ls_out_acl_eval", "reg8[18] = 1; next;", "rejected"),
+        ("ls_out_acl_eval", "reg8[16] = 1; next;", "allowed"),
+        ("ls_out_acl_eval", "next;", "passed"),
         ("ls_out_acl_action", "reg8[16] = 0; reg8[17] = 0; /* drop */", "drop"),
-        ("ls_in_lb", "ct_lb_mark(backends=10.16.0.4:53);", "balance"),
-        ("ls_in_pre_stateful", "ct_next;", "track"),
-        ("ls_in_l2_lkup", 'outport = "web-0.default"; output;', "output"),
-        ("ls_in_hairpin", "outport = inport; output;", "reply"),
+        ("ls_in_lb", "ct_lb_mark(backends=10.16.0.4:53);", "backend"),
+        ("ls_in_pre_stateful", "ct_next;", "tracked.unknown"),
+        ("ls_in_l2_lkup", 'outport = "web-0.default"; output;', "to_port"),
+        ("ls_in_hairpin", "outport = inport; output;", "returned"),
         ("lr_out_snat", "ct_snat(203.0.113.10);", "snat"),
-        ("lr_in_arp_resolve", "eth.dst = 00:00:00:00:00:01; next;", "rewrite"),
-        ("ls_out_acl", "a_later_action(1);", "unknown"),
+        ("lr_in_arp_resolve", "eth.dst = 00:00:00:00:00:01; next;", "mac_of"),
+        ("ls_out_acl", "a_later_action(1);", "unknown_action"),
     ],
 )
 def test_the_effect_of_a_flow(stage: str, actions: str, kind: str) -> None:
-    assert effect_of(stage, actions, DEFAULT).kind == kind
+    flow = Flow("", "", 0, stage, 3001, "ip", actions)
+    assert flow_as_stage(flow, MatchContext(DEFAULT, stage)).effect.key == kind
 
 
 TIER = "reg8[30..31] == 2 && "
@@ -85,30 +113,116 @@ def test_no_flow_is_lost(switch: Pipelines) -> None:
 
 
 def test_a_policy_has_one_row_for_each_rule(switch: Pipelines) -> None:
-    [table] = matching_tables([table_of(switch, "ls_out_acl")], flow_test("@np1.prod"))
-    rows = [rule_row(twins, switch, FlowOwners()) for twins in table.rules]
+    [table] = switch.matching(flow_test("@np1.prod"))
+    rows = map(LogicalRules(switch).row, table.rules)
     assert [len(twins) for twins in table.rules] == [4, 2]
-    assert [(row.priority, row.tone) for row in rows] == [("3001", "good"), ("3000", "bad")]
-    assert {row.owner.path for row in rows if row.owner} == {"prod/np1"}
+    assert [(row.priority, row.action) for row in rows] == [(3001, "allowed"), (3000, "dropped")]
 
 
-def test_the_details_have_the_whole_match(switch: Pipelines) -> None:
-    for twins in table_of(switch, "ls_out_acl").rules:
-        box = " ".join(map(plain, rule_details(twins, switch, FlowOwners(), 76)[:6]))
-        assert " ".join(flows_of(twins)[0].match.split()) in " ".join(box.split())
+def test_5000_similar_flows_are_one_row_that_hides_no_difference() -> None:
+    ports = ["a.default"] * 5000
+    ports[1234] = "b.default"
+    lines = [
+        line(f"ip4.dst == 10.0.{index // 250}.{index % 250}", f'outport = "{port}"; output;')
+        for index, port in enumerate(ports)
+    ]
+    lines = [text.replace(b"ls_out_acl_eval", b"ls_in_l2_lkup") for text in lines]
+    pipelines = build_pipelines([StageFlows("ingress", 4, "ls_in_l2_lkup", lines)])
+    [group] = pipelines.tables[0].groups
+    row = TableRows([group], LogicalRules(pipelines).row).row(Position(0))
+    assert (row.when, row.action) == ("to 5,000 addresses", "each to its port")
 
 
-@pytest.mark.parametrize("width", [40, 54, 105])
-def test_rows_fit_their_panel(switch: Pipelines, width: int) -> None:
-    for table in switch.tables:
-        rows = [rule_row(twins, switch, FlowOwners()) for twins in table.rules]
-        columns = rule_columns(rows, width)
-        lines = [part for row in rows for part in columns.lines(row, wrap=True)]
-        assert max(cell_len(plain(part).rstrip()) for part in lines) <= width, table.stage
+def repeated_rows(rows: TableRows[Any]) -> list[str]:
+    """Return the rows that read like another row of the table, or of their group."""
+    texts = Counter[tuple[int | None, str]]()
+    for index, group in enumerate(rows.groups):
+        for member in (None, *range(len(group.rules) if group.examples else 0)):
+            lines = list(map(plain, rows.lines(Position(index, member), WIDTH)))
+            assert max(map(cell_len, lines)) <= WIDTH
+            texts[None if member is None else index, " ".join(" ".join(lines).split())] += 1
+    return [text for (_, text), count in texts.items() if count > 1]
+
+
+@pytest.mark.parametrize("snapshot", SNAPSHOTS, ids=lambda path: path.stem)
+def test_rows_are_distinct_and_have_their_values(snapshot: Path) -> None:
+    with closing(open_session(SessionOptions(snapshot=str(snapshot)))) as session:
+        store = session.flows("").value
+        endpoints = cached_endpoints(session)
+        datapaths = session.datapaths().value
+    assert_readable([build_pipelines(store.stages(datapath.uuid), endpoints) for datapath in datapaths])
+
+
+@pytest.mark.parametrize("file", sorted((FIXTURES / "flows").glob("*.xz")), ids=lambda path: path.stem)
+def test_rows_of_other_releases_are_distinct_and_have_their_values(file: Path) -> None:
+    printed = lzma.decompress(file.read_bytes())
+    store = FlowStore()
+    store.feed(printed)
+    store.finish()
+    datapaths = {flow.datapath for flow in parse_flows(printed.decode())}
+    assert_readable([build_pipelines(store.stages(datapath)) for datapath in datapaths])
+
+
+def assert_readable(datapaths: list[Pipelines]) -> None:
+    assert any(pipelines.count for pipelines in datapaths)
+    repeated = set()
+    for rules in map(LogicalRules, datapaths):
+        for table in rules.pipelines.tables:
+            repeated.update(repeated_rows(TableRows(table.groups, rules.row)))
+            for twins in table.rules:
+                assert_has_value(flows_of(twins)[0], rules.row(twins).action)
+    assert not repeated
+
+
+def assert_has_value(flow: Flow, action: str) -> None:
+    assert action.strip(" :") not in ("", "set", "route")
+    assert not action.endswith((" ", "?")), flow.raw
+    if flow.stage.startswith(("lr_in_ip_routing", "lr_in_policy")):
+        hop = re.search(r"reg0 = ([\da-f.:]+);", flow.actions)
+        assert hop is None or hop[1] in action
+
+
+def test_openflow_rows_are_distinct_and_name_their_pods() -> None:
+    with closing(open_session(SessionOptions(demo=True))) as session:
+        dump = dump_flows(session, "kube-ovn-worker2")
+        rules = OpenFlowRules(dump, names_in_flows(cached_endpoints(session), {}))
+    tables = openflow_tables(dump, rates((), dump.flows, 0))
+    assert sum(table.count for table in tables) == len(dump.flows)
+    assert "from default/web-0" in [rules.row(rate).when for rate in tables[0].rules]
+    assert not [text for table in tables for text in repeated_rows(TableRows(table.groups, rules.row))]
+
+
+def test_openflow_registers_have_the_names_and_values_of_their_logical_flows() -> None:
+    """ovn-controller made these flows from the logical ones."""
+    with closing(open_session(SessionOptions(demo=True))) as session:
+        dump = dump_flows(session, "kube-ovn-worker2")
+        logical = {flow.uuid: flow for flow in session.flows("").value.flows("ovn-cluster", "lr_in_policy")}
+    context = MatchContext(dump.version or DEFAULT, "lr_in_policy")
+    names = set()
+    for flow in (flow for flow in dump.flows if flow.cookie in logical):
+        for name, value in filter(
+            None, (loaded_register(action, context) for action in whole_actions(flow.actions))
+        ):
+            assert name == "reg15" or f"{name} = {value};" in logical[flow.cookie].actions
+            names.add(name)
+    assert {"reg0", "xxreg0", "reg8[0..15]", "reg9[9]", "flags.loopback"} <= names
+
+
+@pytest.mark.parametrize(
+    ("text", "stages"),
+    [
+        ("ingress sets:reg0[2]", ["ls_in_pre_lb"]),
+        ("egress reads:reg0[2]", ["ls_out_pre_stateful"]),
+        ("reads:reg0[2]", ["ls_in_pre_stateful", "ls_out_pre_stateful"]),
+        ("reg0[2] = 1", ["ls_in_pre_lb", "ls_out_pre_lb"]),
+    ],
+)
+def test_the_flows_that_use_a_register(switch: Pipelines, text: str, stages: list[str]) -> None:
+    assert [table.stage for table in switch.matching(flow_test(text))] == stages
 
 
 @pytest.mark.parametrize("text", ["api", "prod/api", "api-6b9f7", "prod/api-6b9f7"])
 def test_a_part_of_its_name_finds_the_flows_of_a_pod(model: Session, switch: Pipelines, text: str) -> None:
-    test = flow_test(field_filter(text, find_subjects(model, text).names))
-    counts = {table.stage: table.count for table in matching_tables(switch.tables, test)}
+    test = flow_test(text, find_subjects(model, text).names)
+    counts = {table.stage: table.count for table in switch.matching(test)}
     assert counts == {"ls_in_acl_after_lb": 2, "ls_in_arp_rsp": 4, "ls_in_l2_lkup": 1, "ls_out_acl": 8}

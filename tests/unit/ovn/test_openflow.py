@@ -12,7 +12,8 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from ko_tui.backend.flows.openflow import table_stages
+from ko_tui.backend.flows.openflow import NodeFlows
+from ko_tui.backend.flows.openflow_tables import stage_of
 from ko_tui.ovn.explain.openflow import explain_openflow
 from ko_tui.ovn.explain.openflow_release import (
     guess_release,
@@ -107,10 +108,10 @@ def test_tables_are_named_by_their_cookies() -> None:
     version = infer_version((flow.stage, flow.table) for flow in logical)
     assert version == "25.03"
     flows = list(parse_dump(lzma.decompress((FIXTURES / "dump-flows-25.03.3.xz").read_bytes()).decode()))
-    named = table_stages(flows, {flow.uuid: (flow.stage, flow.match) for flow in logical}, version)
-    assert set(named) == {flow.table for flow in flows} and all(named.values())
-    assert named[45] == "ls_out_lookup_fdb" and named[8] == "lr_in_admission / ls_in_check_port_sec"
-    assert (named[0], named[42], named[65]) == ("phy_to_log", "remote_output", "log_to_phy")
+    dump = NodeFlows(tuple(flows), 0, {flow.uuid: (flow.stage, flow.match) for flow in logical}, version)
+    named = {stage_of(dump, flow): flow.table for flow in flows}
+    assert (named["lr_in_admission"], named["ls_in_check_port_sec"], named["ls_out_lookup_fdb"]) == (8, 8, 45)
+    assert (named["phy_to_log"], named["remote_output"], named["log_to_phy"]) == (0, 42, 65)
 
 
 def test_the_hot_come_first() -> None:
