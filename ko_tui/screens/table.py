@@ -22,7 +22,7 @@ R = TypeVar("R")  # the type of a row
 BORDER_LINES = 2  # of a panel
 
 
-def filter_command(prefix: str, summary: str = N_("Filter (regex); ! inverts")) -> Command:
+def filter_command(prefix: str, summary: str = N_("Filter: text, ~regex or !text")) -> Command:
     """Return the command ``PREFIX.filter``, which filters the table of a screen."""
     return Command(f"{prefix}.filter", "slash", summary, N_("/filter"))
 

@@ -1,4 +1,4 @@
-"""The filter behind /: a regular expression, inverted by a leading !."""
+"""The filter behind /: a literal text, or a regular expression after ``~``. A leading ``!`` inverts it."""
 
 from __future__ import annotations
 
@@ -6,7 +6,12 @@ import re
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 
-_SPECIAL = frozenset("\\.^$*+?{}[]|()")
+from ko_tui.util.regex import regex
+
+REGEX_SIGN = "~"
+_NEGATED_FIELD = regex(
+    r"!(?:(?:ct|ip|eth|flags)\.[a-z]|is_chassis_resident|reg\d)"
+)  # as in OVN's own matches
 
 
 @dataclass(frozen=True, slots=True)
@@ -68,9 +73,10 @@ class Filter:
 
 def read_filter(text: str) -> Filter:
     """Return the filter for what was typed behind the slash."""
-    inverted = text.startswith("!")
+    inverted = text.startswith("!") and not _NEGATED_FIELD.match(text)
     words = text[1:] if inverted else text
-    literal = _SPECIAL.isdisjoint(words)
+    literal = not words.startswith(REGEX_SIGN)
+    words = words.removeprefix(REGEX_SIGN)
     problem = ""
     if not literal:
         try:

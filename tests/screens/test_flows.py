@@ -23,7 +23,7 @@ async def test_from_a_datapath_to_a_flow_explained(running: Running) -> None:
         await driven.until(lambda: "10.16.0.4:53" in driven.text())
         shown = driven.text()
         assert "10.96.99.10" not in shown
-        assert "Load balancing" in shown and "balance" in shown
+        assert "ls_in_lb" in shown
         driven.app.screen.run_line("lflow ovn-default ls_in_acl_eval")
         await driven.sees("ls_in_acl_eval", "324 flows")
 

@@ -74,9 +74,11 @@ def test_the_picture_fits_whatever_the_names_are(width: int, boxes: bool) -> Non
     [
         ("web", [0, 2]),
         ("!web", [1]),
-        ("^web", [0]),
+        ("~^web", [0]),
         ("WEB", []),
-        ("web|db", [0, 1, 2]),
+        ("~web|db", [0, 1, 2]),
+        ("w.b", []),
+        ("!ct.est", []),
         ("([", []),
         ("", [0, 1, 2]),
     ],
@@ -86,8 +88,8 @@ def test_filters(typed: str, kept: list[int]) -> None:
 
 
 def test_a_wrong_expression_is_taken_as_text_and_said() -> None:
-    assert read_filter("([").problem
-    assert read_filter("([").keep(["a ([ b", "c"]) == [0]
+    assert read_filter("~([").problem
+    assert read_filter("~([").keep(["a ([ b", "c"]) == [0]
 
 
 def test_signs_follow_the_terminal() -> None:

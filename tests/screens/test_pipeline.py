@@ -192,13 +192,13 @@ async def test_flows_of_a_load_balancer_name_their_service(running: Running) -> 
 
 async def test_registers_mean_what_they_do_in_the_release_that_made_the_flows(running: Running) -> None:
     async with pipeline(running, (160, 48), "lflow ovn-default ls_in_lb", FlowsScreen) as driven:
-        await driven.sees("reg4 remembered backend")
+        await driven.sees("reg4=10.16.0.12 remembered backend")
 
 
 @drives("flows.object")
 async def test_the_object_behind_a_flow_is_found(running: Running) -> None:
     async with pipeline(running, (160, 48), "lflow ovn-default ls_in_acl", FlowsScreen) as driven:
-        await driven.press("o")  # a built-in flow is the switch's own
+        await driven.press("g", "o")  # a built-in flow is the switch's own
         await driven.sees("kind: Subnet")
         await driven.press("escape")
         await driven.press("slash")
@@ -286,7 +286,7 @@ async def test_a_prompt_shows_its_whole_sign_and_its_own_keys(
         shown = await driven.sees("node:")
         assert "tab complete" in shown and "esc back" in shown and "/filter" not in shown
         await driven.press("escape")
-        assert "esc back" not in await driven.sees("o object")
+        assert "esc back" not in await driven.sees("/filter")
 
 
 async def opened(driven: Driven, *keys: str) -> FlowsScreen:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import ipaddress
+import re
 import shlex
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass
@@ -11,6 +12,7 @@ from typing import TYPE_CHECKING
 
 from ko_tui.i18n import N_, tr
 from ko_tui.util.regex import regex
+from ko_tui.widgets.filters import REGEX_SIGN, read_filter
 
 if TYPE_CHECKING:
     from ko_tui.backend.cluster.endpoints import Endpoint
@@ -79,13 +81,17 @@ def parse_pod_filter(text: str) -> PodFilter:
     return PodFilter(namespace, selector, kind, text, "--problems" in options, by)
 
 
-def row_pattern(pattern: str) -> str:
-    """Convert a regex for ``NAMESPACE/NAME`` to one for a row, whose text is ``KIND NAMESPACE NAME ...``."""
+def row_pattern(text: str) -> str:
+    """Convert a filter for ``NAMESPACE/NAME`` to one for a row, whose text is ``KIND NAMESPACE NAME ...``."""
+    parsed = read_filter(text)
+    if parsed.literal and "/" not in text:
+        return text
+    pattern = re.escape(parsed.words) if parsed.literal else parsed.words
     if pattern.startswith("^"):
         pattern = rf"^(?:\w+\s+)?{pattern[1:]}"
     if pattern.endswith("$") and not pattern.endswith("\\$"):
         pattern = rf"{pattern[:-1]}(?:\s|$)"
-    return pattern.replace("/", "[/ ]")
+    return ("!" if parsed.inverted else "") + REGEX_SIGN + pattern.replace("/", "[/ ]")
 
 
 class PodTableFilter:

@@ -97,7 +97,7 @@ class PodsScreen(DetailsScreen["Endpoint"]):
         logs_command("pods"),
         object_command("pods"),
         Command("pods.details", "d", N_("Toggle details pane")),
-        filter_command("pods", N_("Filter: -n NAMESPACE, -l LABELS, then text (regex); ! inverts")),
+        filter_command("pods", N_("Filter: -n NAMESPACE, -l LABELS, then text, ~regex or !text")),
         pane_command("pods"),
         Command(
             "pods.columns",

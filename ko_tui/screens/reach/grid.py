@@ -82,7 +82,7 @@ class GridScreen(BaseScreen):
     file_suffixes = (".csv", ".html", ".json", ".txt")
     commands: ClassVar[tuple[Command, ...]] = (
         Command("grid.by", "B", N_("Group sources by namespace, subnet, node or pod"), N_("group by")),
-        filter_command("grid", N_("Filter rows and columns (regex)")),
+        filter_command("grid"),
     )
 
     def __init__(self, args: str = "") -> None:

@@ -17,7 +17,7 @@ def _finding(lines: list[str], text: str, start: int = 0) -> LineSearch:
     return LineSearch(test, lines.__getitem__, len(lines), start)
 
 
-@given(lines=LINES, text=st.sampled_from(["a", "!a", "a.", "[", "!["]), data=st.data())
+@given(lines=LINES, text=st.sampled_from(["a", "!a", "~a.", "[", "!["]), data=st.data())
 def test_the_next_and_the_one_before(lines: list[str], text: str, data: st.DataObject) -> None:
     start = data.draw(st.integers(0, len(lines) - 1))
     finding = _finding(lines, text, start)
