@@ -31,6 +31,7 @@ EXAMPLES: Mapping[str, Mapping[str, str]] = {
         "default/server prod/api tcp 80 --manifest 1": N_("Print the first repair as a manifest"),
     },
     "explain": {
+        "'reg0[2]'": N_("Look up a table, register, field or action"),
         "ovn-controller.log": N_("Explain a log or saved output; without a file, read standard input"),
         "--match 'ip4 && reg0[7] == 1'": N_("Explain the match of a logical flow"),
     },

@@ -202,7 +202,7 @@ QUERIES: dict[str, CommandEntry] = {
         "ko_tui.render.drops:render_acl_sample",
     ),
     "explain": CommandEntry(
-        N_("explain pasted logs, traces and tool output, offline"),
+        N_("explain a term of OVN, or pasted logs and output"),
         "ko_tui.backend.explain.query:Explain",
         "ko_tui.render.explain.command:render_explain",
         tools=(

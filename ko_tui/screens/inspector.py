@@ -61,13 +61,25 @@ class Inspector:
     def action_explain(self) -> None:
         open_command_prompt(self._screen, "explain ")
 
-    def take_explain(self, file_name: str) -> None:
-        """Explain the text of a file."""
+    def take_explain(self, argument: str) -> None:
+        """Explain a term of OVN, or the text of a file."""
+        # The first paint must not wait for the backend.
+        from ko_tui.backend.explain.terms import is_term, unreadable_error
+
+        term = argument.strip("'\"")
+        if is_term(term):
+            self._screen.run_task(
+                "explain",
+                partial(_term_lines, term),
+                lambda lines: self._screen.show_text(term, lines=lines),
+                on_error=lambda _error: self._screen.show_text(term, lines=_term_lines(term, None, None)),
+                opens_screen=True,
+            )
+            return
         try:
-            self.explain(Path(expand_home(file_name)).read_text("utf-8", "replace"))
+            self.explain(Path(expand_home(argument)).read_text("utf-8", "replace"))
         except OSError as error:
-            problem = tr("Cannot read {name}: {problem}", name=file_name, problem=error.strerror or "")
-            self._screen.notices.show(problem, "bad")
+            self._screen.notices.show_error(unreadable_error(argument, error))
 
     def explain(self, text: str) -> None:
         """Explain output of OVN, Open vSwitch or a node, with the names of this cluster."""
@@ -103,3 +115,9 @@ def _explain(
     from ko_tui.screens.flows.output_explainer import explain_output  # as above
 
     return explain_output(session, text, width)
+
+
+def _term_lines(term: str, session: Session | None, _cancel: Cancel | None) -> list[Line]:
+    from ko_tui.screens.flows.output_explainer import explain_term_in  # as above
+
+    return explain_term_in(session, term)

@@ -240,9 +240,9 @@ EVERYWHERE: tuple[Command, ...] = (
     Command(
         "app.explain",
         "",
-        N_("Explain a file or pasted text"),
+        N_("Explain a term of OVN, a file or pasted text"),
         colon=("explain",),
-        usage="FILE",
+        usage="TERM|FILE",
         complete="file",
     ),
     Command(

@@ -208,4 +208,9 @@ class RailView(LineView, inherit_bindings=False):
         weights = [weight for weight in Weight if self._unfolded is None or weight >= Weight.MINOR]
         opening = {self.rail.deciding_stage()}
         fitting = (weight for weight in weights if len(self.rail.rows(weight, opening)) <= self.size.height)
-        return self.rail.rows(next(fitting, Weight.CRUCIAL), self._revealed)
+        least = next(fitting, Weight.CRUCIAL)
+        free = self.size.height - len(self.rail.rows(least, opening))
+        fills = self._unfolded is None and least is Weight.MINOR
+        return self.rail.rows(
+            least, self._revealed | set(self.rail.register_setters()[:free] if fills else ())
+        )

@@ -11,6 +11,7 @@ from typing import TYPE_CHECKING, Annotated
 
 from ko_tui.backend.cluster.options import SessionOptions
 from ko_tui.backend.explain.result import ExplainResult
+from ko_tui.backend.explain.terms import explain_term, is_term, unreadable_error
 from ko_tui.backend.query import Frontend, Query, argument, option
 from ko_tui.backend.source import Cancel, ExecCancelledError
 from ko_tui.errors import UsageError
@@ -26,16 +27,16 @@ PART_BYTES = 2_000_000  # of a file that are read at a time
 
 
 class Explain(Query[ExplainResult], frozen=True):
-    """Explain traces, flows, lists and logs of Kube-OVN, OVN and Open vSwitch, the output of kubectl,
-    tcpdump, ping, conntrack, iptables, nft and ip, or a single match or action. Reads a file, a log folder or
-    standard input, and works offline."""
+    """Explain a table, register, field or action of OVN; with --context or a snapshot, for that cluster's release.
+    Also explains traces, flows, lists and logs of Kube-OVN, OVN and Open vSwitch, and the output of kubectl, tcpdump,
+    ping, conntrack, iptables, nft and ip. Works offline."""
 
     file: Annotated[
         str,
         argument(
-            "a log, a log folder or archive, saved output of kubectl or another tool, or a quoted message "
+            "a term such as reg0[2], a log, a log folder or archive, saved output, or a quoted message "
             "(default: standard input)",
-            metavar="FILE",
+            metavar="TERM|FILE",
         ),
     ] = ""
     text: Annotated[
@@ -100,17 +101,26 @@ class Explain(Query[ExplainResult], frozen=True):
             )
 
     def uses_cluster(self, options: SessionOptions) -> bool:
-        """Return whether a saved cluster was given that can name the objects in the text."""
+        """Return whether a cluster was given that can name the objects in the text, or the release."""
+        if self._term:
+            return not self.version and bool(
+                options.demo or options.snapshot or options.context or options.kubeconfig
+            )
         explains_text = not (self.streams or self.expression is not None or self.compare or self._is_archive)
         return explains_text and bool(options.demo or options.snapshot)
 
     def execute(self, cluster: Cluster, cancel: Cancel, frontend: Frontend) -> ExplainResult:
+        from ko_tui.backend.cluster.northd import ovn_version
         from ko_tui.backend.explain.cluster_names import explain_with_names  # loads the code for clusters
 
+        if self._term:
+            return explain_term(self._term, ovn_version(cluster))
         return explain_with_names(cluster, "".join(self._read_input(cancel, frontend)), version=self.version)
 
     def execute_offline(self, options: SessionOptions, cancel: Cancel, frontend: Frontend) -> ExplainResult:
         version = self.version or DEFAULT
+        if self._term:
+            return explain_term(self._term, version)
         if self.check:
             from ko_tui.backend.explain.check import run_check  # loads the parsers of OVN's language
 
@@ -145,6 +155,12 @@ class Explain(Query[ExplainResult], frozen=True):
         return inputs.explain_parts(self._read_input(cancel, frontend), self.version)
 
     @property
+    def _term(self) -> str:
+        """The term of OVN that is to be explained, or "". A file of the same name takes precedence."""
+        text = self.text or ("" if os.path.lexists(self.file) else self.file)
+        return text if not self.streams and self.expression is None and is_term(text) else ""
+
+    @property
     def _is_archive(self) -> bool:
         """Whether the input is a folder or an archive. The name decides, never the content."""
         return self.file not in ("", STDIN) and (self.file.endswith(_ARCHIVES) or os.path.isdir(self.file))  # noqa: PTH112 (never raises)
@@ -168,7 +184,4 @@ def _read_file(name: str, cancel: Cancel, frontend: Frontend) -> Iterator[str]:
                 else:
                     yield data.decode("utf-8-sig", "replace")
     except OSError as error:
-        raise UsageError(
-            tr("{name} cannot be read: {strerror}.", name=name, strerror=error.strerror),
-            tr("Specify a file, - for standard input, or a message with --text."),
-        ) from error
+        raise unreadable_error(name, error) from error

@@ -15,17 +15,20 @@ from ko_tui.ovn.object_ref import ObjectRef
 if TYPE_CHECKING:  # ``explain --help`` and ``--check`` do not load the explanations
     from ko_tui.backend.explain.sections import ExplainedSection
     from ko_tui.ovn.explain.comparison import TraceComparison
+    from ko_tui.ovn.explain.glossary import Term
 
 
 class ExplainResult(Result, frozen=True):
-    """What ``explain`` found. At most one of ``sections``, ``sentences``, ``logs`` and ``comparison`` is set.
+    """What ``explain`` found. It has one of ``sections``, ``terms``, ``sentences``, ``logs`` and ``comparison``.
 
     ``ok`` is False if nothing could be explained, if compared traces diverge, or if a checked text is invalid.
     The findings are ``explain.disagreement`` for outputs that contradict each other, and ``explain.skipped`` for text
     that could not be read. ``explain.first_failure`` is the earliest failure or warning in a folder or archive.
+    ``explain.other_release`` means that the release lacks the term.
     """
 
     sections: Sequence[ExplainedSection] = ()
+    terms: Sequence[Term] | UnsetType = UNSET
     sentences: Sequence[Sentence] | UnsetType = UNSET  # of --match or --action
     logs: Mapping[str, ExplainedState] | UnsetType = UNSET  # of an archive, by file name
     comparison: TraceComparison | UnsetType = UNSET

@@ -64,6 +64,11 @@ class Rail(Struct, frozen=True):
             decisive = self._stopping_stage()
         return decisive if decisive is not None else self._first_rewrite()
 
+    def register_setters(self) -> list[int]:
+        """Return the bookkeeping stages of the path that give a register a value, other than the tier of ACLs."""
+        details = (index for index in self.path if self._weight(index) is Weight.DETAIL)
+        return [index for index in details if self.stages[index].effect.key != "next_tier"]
+
     def crosses_tunnel(self, index: int) -> bool:
         """Return whether the packet reaches a stage from another node."""
         stage = self.stages[index]

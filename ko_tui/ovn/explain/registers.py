@@ -50,7 +50,7 @@ def find_register(
     if scope == "both":
         scope = scope_of_stage(stage)
     general: RegisterField | None = None
-    for field in _fields_by_location().get(_canonical(name), ()):
+    for field in _fields_by_location().get(canonical_location(name), ()):
         in_scope = scope == "both" or field.scope in ("both", scope)
         if not in_scope or not field.holds_in(version):
             continue
@@ -61,7 +61,7 @@ def find_register(
     return general
 
 
-def _canonical(name: str) -> str:
+def canonical_location(name: str) -> str:
     """Return one spelling of a location: ``flags[4]`` for ``reg10[4]``, ``reg2[0..15]`` for ``reg2[0 .. 15]``."""
     name = re.sub(r"\s+", "", name)
     name = re.sub(r"^reg10\[", "flags[", name)
@@ -89,5 +89,5 @@ def all_fields() -> tuple[RegisterField, ...]:
 def _fields_by_location() -> dict[str, list[RegisterField]]:
     fields = defaultdict(list)
     for field in all_fields():
-        fields[_canonical(field.location)].append(field)
+        fields[canonical_location(field.location)].append(field)
     return dict(fields)

@@ -11,6 +11,7 @@ from ko_tui.backend.explain.result import ExplainResult
 from ko_tui.i18n import tr
 from ko_tui.render.explain.sections import section_lines, skipped_notes
 from ko_tui.render.explain.state import archive_lines
+from ko_tui.render.explain.terms import term_lines
 from ko_tui.render.flows.logical import clause_lines
 from ko_tui.render.page import Block, Note, Page
 from ko_tui.render.trace.comparison import comparison_lines
@@ -18,7 +19,9 @@ from ko_tui.render.trace.comparison import comparison_lines
 
 def render_explain(result: ExplainResult, query: Explain, page: Page) -> Iterator[Block]:
     """Yield the explanation, with notes about what could not be read."""
-    if result.sentences is not UNSET:
+    if result.terms is not UNSET:
+        yield from term_lines(result)
+    elif result.sentences is not UNSET:
         yield from clause_lines(result.sentences)
         if len(result.sentences) == 1 and not result.sentences[0].is_recognized:
             yield Note(tr("--check shows where the syntax is wrong."))

@@ -83,9 +83,9 @@ def _explained_output(result: TraceResult, query: TraceOptions, page: Page) -> I
     yield from entry_point_lines(result)
     yield from note_lines(explained)
     if is_verbose:
-        from ko_tui.render.trace.stages import verbose_path_lines  # a plain trace lists no stages
+        from ko_tui.render.trace.stages import trace_lines  # a plain trace lists no stages
 
-        yield from verbose_path_lines(explained, page.width)
+        yield from trace_lines(explained, page.width)
     else:
         yield from path_lines(explained, page.width)
     if result.datapath is not None:

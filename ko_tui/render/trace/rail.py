@@ -2,21 +2,26 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Sequence
+from functools import partial
+from itertools import groupby
 from typing import TYPE_CHECKING
 
+from msgspec.structs import replace
 from rich.cells import cell_len
 
+from ko_tui.catalog import text_for
 from ko_tui.i18n import plural, tr
 from ko_tui.ovn.explain.catalogue import meaning_of
 from ko_tui.ovn.explain.dataflow import values_first
 from ko_tui.ovn.explain.labels import port_label
-from ko_tui.ovn.explain.model import Weight
+from ko_tui.ovn.explain.model import StageEffect, Weight
 from ko_tui.ovn.explain.objects import ObjectNames
 from ko_tui.ovn.explain.symbolic_packet import RunningPacket
 from ko_tui.ovn.verdict import Verdict
 from ko_tui.render.glyphs import adapt_glyphs, glyphs
 from ko_tui.render.lines import Line, Piece, Tone, cut, padded, plain
+from ko_tui.render.trace.stage_card import printed_card
 from ko_tui.util.escaping import one_line
 
 if TYPE_CHECKING:
@@ -26,6 +31,7 @@ if TYPE_CHECKING:
 TABLE_CELLS = 13  # for the short name of a table
 LEAD_CELLS = TABLE_CELLS + 7  # before the effect
 MAX_CELLS = 120  # of a printed row
+CARD_INDENT = 7
 MIN_SETS_CELLS = 8  # cells that a long effect leaves to the registers
 _EFFECT_TONES: dict[str, Tone] = {"rewrite": "change", "drop": "bad", "doubt": "warn"}
 
@@ -44,31 +50,37 @@ def rail_lines(rail: Rail, width: int, least: Weight) -> list[Line]:
 
 
 def verbose_rail_lines(rail: Rail, width: int) -> list[Line]:
-    """Return all rows. Below each stage that is more than bookkeeping are its flow and what is known about it."""
+    """Return all rows, each stage with its card below it. A walk through ACL tiers without a match is one row."""
+    width = min(width, MAX_CELLS)
     lines: list[Line] = []
-    for row in rail.rows(Weight.IDLE):
-        row_width = min(width, MAX_CELLS)
-        lines.append(row_line(rail, row, row_width))
-        if row.kind == "stage":
-            for text in _flow_facts(rail.stages[row.stage], row_width):
-                lines.append([(f"{glyphs().down}    {one_line(text)}", "dim")])
+    for is_walk, rows in groupby(rail.rows(Weight.IDLE), partial(_is_tier_walk, rail)):
+        if is_walk:
+            lines.append(_tier_walk_line([rail.stages[row.stage] for row in rows], width))
+            continue
+        for row in rows:
+            lines += (
+                _verbose_stage_lines(rail.stages[row.stage], width)
+                if row.kind == "stage"
+                else [row_line(rail, row, width)]
+            )
     return lines
 
 
-def _flow_facts(stage: ExplainedStage, width: int) -> Iterator[str]:
-    """Yield what the row of a stage lacks: its effect if that was cut, its flow, and its owners."""
-    flow = stage.stage
-    effect_cells = cell_len(_effect_text(stage))
-    room = width - LEAD_CELLS
-    if effect_cells + cell_len(plain(_sets_column(stage, room, effect_cells))) > room:
-        yield stage.effect.text
-    if stage.effect.weight is Weight.MAJOR and not flow.no_match:
-        yield tr(
-            "{table}, priority {priority}: {match}", table=flow.name, priority=flow.priority, match=flow.match
-        )
-        yield from stage.assumptions
-    for kind, name in dict.fromkeys((owner.kind, owner.path) for owner in stage.objects):
-        yield tr("created by {kind} {name}", kind=kind, name=name)
+def _is_tier_walk(rail: Rail, row: RailRow) -> bool:
+    return row.kind == "stage" and rail.stages[row.stage].effect.key in ("no_rule_in_tier", "next_tier")
+
+
+def _tier_walk_line(stages: Sequence[ExplainedStage], width: int) -> Line:
+    tier = stages[-1].packet.get("reg8[30..31]", "0")
+    effect = StageEffect(text=text_for("effect.next_tier", tier=tier))
+    return _stage_line(replace(stages[0], effect=effect, registers=[]), width, ())
+
+
+def _verbose_stage_lines(stage: ExplainedStage, width: int) -> list[Line]:
+    is_cut = cell_len(_effect_text(stage)) > width - LEAD_CELLS
+    indent: Piece = (padded(glyphs().down, CARD_INDENT), "dim")
+    card = printed_card(stage, width - CARD_INDENT, with_effect=is_cut)
+    return [_stage_line(replace(stage, registers=[]), width, ()), *([indent, *line] for line in card)]
 
 
 def table_name(stage: ExplainedStage) -> str:

@@ -10,12 +10,13 @@ from ko_tui.i18n import tr
 from ko_tui.ovn.explain.catalogue import meaning_of
 from ko_tui.ovn.explain.dataflow import OUTPORT, find_setter, values_first
 from ko_tui.ovn.explain.labels import port_label
+from ko_tui.ovn.explain.model import Weight
 from ko_tui.ovn.explain.objects import ObjectNames, owner_label
 from ko_tui.render.flows.logical import priority_label
 from ko_tui.render.folding import fold, with_ellipsis
 from ko_tui.render.glyphs import adapt_glyphs, glyphs
 from ko_tui.render.highlight import highlight
-from ko_tui.render.lines import Line, Piece, padded
+from ko_tui.render.lines import Line, Piece, padded, text_lines
 from ko_tui.render.trace.packet import changed_fields
 from ko_tui.util.escaping import one_line
 
@@ -84,6 +85,21 @@ def stage_card(
         entries = _main_entries(stages, index, selected, brief=True)
     rows = _squeezed([columns.joined(entry) for entry in entries], width, height)
     return _filled(rows, [columns.joined(packet)], height)  # the packet strip has the same changes
+
+
+def printed_card(stage: ExplainedStage, width: int, *, with_effect: bool) -> list[Line]:
+    """Return the table of a stage and what it sets. A stage that decides something also has its match and owner."""
+    [purpose] = _table_entry(stage).items
+    entries = [CardEntry(tr("Table"), [[(f"{one_line(stage.stage.name)}: ", "dim"), *purpose]])]
+    if with_effect:
+        entries.append(CardEntry(tr("Effect"), [[(one_line(stage.effect.text), "")]]))
+    if stage.effect.weight is Weight.MAJOR:
+        priority = text_lines(priority_label(stage.stage.priority), tone="dim")
+        entries.append(CardEntry(tr("Match"), [_match(stage), *priority]))
+        entries.append(CardEntry(tr("Note"), text_lines(*stage.assumptions, tone="dim")))
+    entries.append(CardEntry(tr("Sets"), [register_pieces(register, "") for register in values_first(stage)]))
+    entries += [CardEntry(tr("Packet"), changed_fields(stage)), _owner_entry(stage)]
+    return [row for entry in entries for row in _Columns(LABEL_CELLS, width).joined(entry)]
 
 
 def flow_card(stage: ExplainedStage, width: int, height: int, selected: str) -> list[Line]:
@@ -184,8 +200,12 @@ def _match(stage: ExplainedStage) -> Line:
 def _flow_entries(stage: ExplainedStage) -> Iterator[CardEntry]:
     if stage.stage.actions:
         yield CardEntry(tr("Action"), [highlight(one_line(" ".join(stage.stage.actions)), "actions")])
+    yield _owner_entry(stage)
+
+
+def _owner_entry(stage: ExplainedStage) -> CardEntry:
     owners = [*(owner_label(owner) for owner in stage.objects), stage.use]
-    yield CardEntry(tr("Owner"), [[(one_line(owner), "")] for owner in dict.fromkeys(owners) if owner])
+    return CardEntry(tr("Owner"), [[(one_line(owner), "")] for owner in dict.fromkeys(owners) if owner])
 
 
 def _table_notes(stage: ExplainedStage) -> Iterator[CardEntry]:

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
-from itertools import groupby
 
 from msgspec import Struct
 
@@ -11,7 +10,6 @@ from ko_tui.catalog import text_for
 from ko_tui.i18n import N_, tr
 from ko_tui.ovn.explain.model import ExplainedStage, ExplainedTrace
 from ko_tui.ovn.explain.rail import make_rail
-from ko_tui.ovn.explain.symbolic_packet import UNKNOWN, register_bits
 from ko_tui.ovn.output.trace_model import Outcome
 from ko_tui.ovn.verdict import Verdict
 from ko_tui.render.flows.logical import (
@@ -19,12 +17,11 @@ from ko_tui.render.flows.logical import (
     owner_lines,
     priority_label,
     purpose_lines,
-    rule_lines,
     sentence_lines,
 )
 from ko_tui.render.glyphs import glyphs
 from ko_tui.render.highlight import code_line
-from ko_tui.render.lines import BLANK, Line, Piece, Tone, points, section, spaced, text_lines
+from ko_tui.render.lines import BLANK, Line, Piece, points, section, spaced, text_lines
 from ko_tui.render.trace.packet import state_lines
 from ko_tui.render.trace.path import picture, without_repeated_notes
 from ko_tui.render.trace.rail import datapath_label, verbose_rail_lines
@@ -58,17 +55,12 @@ def explained_trace_lines(explained: ExplainedTrace, width: int, *, everything: 
     ]
 
 
-def verbose_path_lines(trace: ExplainedTrace, width: int) -> list[Line]:
-    """Return the path of the packet as its whole rail, for ``width`` cells."""
-    return section(tr("Stages"), verbose_rail_lines(make_rail(trace), width))
-
-
 def trace_lines(trace: ExplainedTrace, width: int, *, everything: bool = False) -> list[Line]:
-    """Return the path for ``width`` cells, then the stages: in brief, or in full with ``everything``."""
-    lines = section(
-        tr("Path"), picture(without_repeated_notes(trace.hops, trace.headline), width, nodes=trace.nodes)
-    )
-    return lines + section(tr("Stages"), _full_stage_list(trace) if everything else _brief_stage_list(trace))
+    """Return the rail with a card for each stage, in ``width`` cells; with ``everything``, the stages in full."""
+    if not everything:
+        return section(tr("Stages"), verbose_rail_lines(make_rail(trace), width))
+    path = picture(without_repeated_notes(trace.hops, trace.headline), width, nodes=trace.nodes)
+    return [*section(tr("Path"), path), *section(tr("Stages"), _full_stage_list(trace))]
 
 
 def _full_stage_list(trace: ExplainedTrace) -> Iterator[Line]:
@@ -78,18 +70,6 @@ def _full_stage_list(trace: ExplainedTrace) -> Iterator[Line]:
             yield [(f"=== {title}", "accent")]
         yield BLANK
         yield from stage_lines(trace, index)
-
-
-def _brief_stage_list(trace: ExplainedTrace) -> Iterator[Line]:
-    """Yield each pipeline with its stages. Those without effect are only counted."""
-    for _, pipeline in groupby(trace.stages, key=_group_key):
-        stages = list(pipeline)
-        yield from text_lines(group_title(stages[0]), tone="accent")
-        for is_quiet, run in groupby(stages, key=lambda stage: stage.quiet):
-            if is_quiet:
-                yield [(f"     {tr('{count} more table(s) without effect', count=len(list(run)))}", "dim")]
-            else:
-                yield from (line for stage in run for line in _brief_lines(stage))
 
 
 def sections(trace: ExplainedTrace) -> list[tuple[str, int]]:
@@ -114,31 +94,6 @@ def group_title(stage: ExplainedStage) -> str:
     kind = "" if stage.block.kind in ("ingress", "egress") else stage.block.kind
     ports = tr(" to ").join(filter(None, (stage.block.inport, stage.block.outport)))
     return f"{title}  {tr('branch')} {kind} {one_line(ports)}".rstrip()
-
-
-def _brief_lines(stage: ExplainedStage) -> Iterator[Line]:
-    """Yield when the flow of a stage matches, what it does and changes, and which objects own it."""
-    yield [
-        (f"{stage.stage.table:>4} ", "dim"),
-        (one_line(stage.stage.name), "name"),
-        (f"  {visible(stage.title)}", "strong" if stage.known else "warn"),
-    ]
-    yield from rule_lines(stage)
-    if changes := _field_changes(stage):
-        yield _labelled(text_for("ui.now"), ", ".join(changes), "change")
-    for owner in stage.objects:
-        yield _labelled(tr("created by"), f"{owner.kind} {owner.path}", "name")
-    for assumption in stage.assumptions:
-        yield _labelled(tr("assumed"), assumption, "dim")
-
-
-def _field_changes(stage: ExplainedStage) -> list[str]:
-    fields = (name for name in stage.changed if not register_bits(name) and name not in ("outport", "inport"))
-    return [f"{name} = {stage.packet[name]}" for name in fields if stage.packet.get(name, UNKNOWN) != UNKNOWN]
-
-
-def _labelled(label: str, text: str, tone: Tone) -> Line:
-    return [(f"     {label} ", "dim"), (visible(text), tone)]
 
 
 def stage_lines(trace: ExplainedTrace, index: int) -> list[Line]:

@@ -5,8 +5,12 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import TYPE_CHECKING
 
+from ko_tui.backend.cluster.northd import ovn_version
 from ko_tui.backend.explain.cluster_names import explain_with_names
+from ko_tui.backend.explain.terms import explain_term
+from ko_tui.ovn.versions import DEFAULT
 from ko_tui.render.explain.sections import explanation_lines
+from ko_tui.render.explain.terms import term_lines
 from ko_tui.render.lines import Line
 
 if TYPE_CHECKING:
@@ -23,3 +27,8 @@ def explain_output(
     """
     result = explain_with_names(session, text, command)
     return explanation_lines(result, width), result.objects
+
+
+def explain_term_in(session: Session | None, term: str) -> list[Line]:
+    """Return the meanings of a term in the release of a cluster; without one, in the default release."""
+    return term_lines(explain_term(term, ovn_version(session) if session else DEFAULT))

@@ -1,4 +1,4 @@
-"""The provider that finds cluster objects by name or address in the command palette."""
+"""The provider that finds terms of OVN and cluster objects in the command palette."""
 
 from __future__ import annotations
 
@@ -8,27 +8,36 @@ from functools import partial
 from textual.command import Hit, Hits, Provider
 from textual.content import Content
 
+from ko_tui.backend.explain.terms import is_term
 from ko_tui.backend.inventory.owners import Owner
 from ko_tui.backend.inventory.policies import POLICIES
 from ko_tui.backend.inventory.whois import WhoisResult, whois
 from ko_tui.errors import KoError
 from ko_tui.i18n import tr
+from ko_tui.ovn.explain.glossary import term_names
 from ko_tui.render.whois import owner_details, whois_lines
 from ko_tui.screens.base import BaseScreen
 from ko_tui.screens.help import palette_rows
 
 MIN_QUERY_LENGTH = 3
 MAX_OBJECTS = 30
+MAX_TERMS = 6
 
 
 class ObjectSearch(Provider):
-    """Finds objects by name or address."""
+    """Finds terms of OVN, and objects by name or address."""
 
     async def search(self, query: str) -> Hits:
-        """Yield the matching objects, then a search of all flows."""
+        """Yield the matching terms and objects, then a search of all flows."""
         screen = self.screen
         if not isinstance(screen, BaseScreen) or screen.ko.dashboard or len(query) < MIN_QUERY_LENGTH:
             return
+        is_command = any(query.lower() in row.title.lower() for row in palette_rows(screen))
+        for name in _matching_terms(query):
+            score = 2.0 if name == query and not is_command else 0.02
+            yield Hit(
+                score, Content(tr("Explain {term}", term=name)), partial(screen.inspector.take_explain, name)
+            )
         result = await asyncio.to_thread(_look_up, screen, query)
         for owner in result.owners[:MAX_OBJECTS]:
             title = Content(f"{tr(owner.title)} {owner.name}  {', '.join(owner.addresses)}".rstrip())
@@ -37,9 +46,13 @@ class ObjectSearch(Provider):
             title = Content("  ".join(text for line in whois_lines(result) for text, _ in line))
             yield Hit(0.5, title, partial(screen.run_line, f"whois {query}"))
         # If the query matches a command, the user probably wants that.
-        if not any(query.lower() in row.title.lower() for row in palette_rows(screen)):
+        if not is_command:
             title = Content(tr("Search all flows for {text}", text=query))
             yield Hit(0.01, title, partial(screen.navigator.begin_visit, "pipeline", f"/{query}"))
+
+
+def _matching_terms(query: str) -> list[str]:
+    return [query] if is_term(query) else [name for name in term_names() if query in name][:MAX_TERMS]
 
 
 def _look_up(screen: BaseScreen, text: str) -> WhoisResult:

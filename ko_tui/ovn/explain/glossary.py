@@ -1,0 +1,169 @@
+"""Look up a term of OVN by its name: a table, register, field or action."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Iterator, Mapping, Sequence
+from functools import cache
+from typing import Literal
+
+from msgspec import Struct
+
+from ko_tui.catalog import read_texts
+from ko_tui.i18n import tr
+from ko_tui.ovn.explain.catalogue import meaning_of, section_text
+from ko_tui.ovn.explain.dataflow import share_bits
+from ko_tui.ovn.explain.openflow_tables import table_numbers
+from ko_tui.ovn.explain.registers import RegisterField, all_fields, canonical_location
+from ko_tui.ovn.explain.releases import stage_names, stage_position
+from ko_tui.ovn.language import symbols
+from ko_tui.ovn.versions import KNOWN, OvnVersion
+from ko_tui.util.regex import regex
+
+_SPELLINGS = {"<->": "exchange", "=": "assignment"}
+_BITS = regex(r"([\w.]+)\[(\d{1,3})(?:\.\.(\d{1,3}))?\]")
+_OPERAND = regex(r"(?<=[\w\]])\s*(?:\(\))?;$|\(\)$|(?<=[\w\]])\s*==?\s*[\w.:]+;?$")
+
+
+class Term(Struct, frozen=True):
+    """One meaning of a name in the OVN release ``version``.
+
+    ``place`` is where it has this meaning, or "". ``facts`` are further texts by key, such as ``set_by``.
+    """
+
+    name: str
+    kind: Literal["table", "register", "field", "action"]
+    version: OvnVersion
+    title: str
+    meaning: str
+    place: str = ""
+    facts: Mapping[str, str] = {}
+
+
+def look_up(text: str, version: OvnVersion) -> list[Term]:
+    """Return the meanings of a term in a release, else in the nearest release that has it; none for other text.
+
+    The term can be copied from a flow: ``reg0[2] == 1``, ``!ct.est``, ``ct_lb_mark;``.
+    """
+    name = canonical_location(_OPERAND.sub("", text.strip().lower().removeprefix("!").replace("…", "..")))
+    if name.partition("[")[0] not in _base_names() or not _has_valid_bits(name):
+        return []
+    for release in sorted(KNOWN, key=lambda other: abs(KNOWN.index(other) - KNOWN.index(version))):
+        terms = [
+            *_tables(name, release),
+            *_fields(name, release),
+            *_registers(name, release),
+            *_actions(name, release),
+        ]
+        if terms:
+            return terms
+    return []
+
+
+@cache
+def term_names() -> Sequence[str]:
+    """Return the terms of all releases, for completion and suggestions."""
+    fields = read_texts("ovn/fields")
+    registers = (field.location for field in all_fields())
+    tables = (name for version in KNOWN for name in table_numbers(version) if section_text("oftables", name))
+    return sorted({*stage_names(), *tables, *fields, *registers, *read_texts("ovn/actions")})
+
+
+@cache
+def _base_names() -> frozenset[str]:
+    keys = (field.key.lower() for field in all_fields())
+    return frozenset({*term_names(), *symbols.table(KNOWN[-1]), *keys, *_SPELLINGS})
+
+
+def _has_valid_bits(name: str) -> bool:
+    bits = _BITS.fullmatch(name)
+    if bits is None:
+        return "[" not in name
+    symbol = symbols.table(KNOWN[-1]).get(bits[1])
+    return symbol is not None and int(bits[2]) <= int(bits[3] or bits[2]) < symbol.width
+
+
+def _tables(name: str, version: OvnVersion) -> Iterator[Term]:
+    meaning = meaning_of("stages", name)
+    position = stage_position(version, name)
+    if meaning and position:
+        datapath = tr("router") if name.startswith("lr_") else tr("switch")
+        place = tr(
+            "{datapath}, {pipeline} table {number}",
+            datapath=datapath,
+            pipeline=position[0],
+            number=position[1],
+        )
+        facts = _given(
+            reads=meaning.reads,
+            sets=meaning.sets,
+            kube_ovn=meaning.kube_ovn,
+            pitfall=meaning.trouble,
+            releases=_span(release for release in KNOWN if stage_position(release, name)),
+        )
+        yield Term(name, "table", version, meaning.title, meaning.decides, place, facts)
+    purpose = section_text("oftables", name)
+    if purpose and name in table_numbers(version):
+        yield Term(
+            name,
+            "table",
+            version,
+            tr("OpenFlow table {number}", number=table_numbers(version)[name]),
+            purpose,
+        )
+
+
+def _fields(name: str, version: OvnVersion) -> Iterator[Term]:
+    """Yield the field with this name. For bits without a meaning of their own, yield the whole field."""
+    whole, bracket, _ = name.partition("[")
+    symbol = symbols.table(version).get(name)
+    meaning = meaning_of("fields", name)
+    if meaning is None and bracket and not any(_registers(name, version)):
+        named = (other.name for other in symbols.table(version).values() if other.expansion == name)
+        yield from _fields(next(named, whole), version)
+    if meaning is None or (symbol is None and any(name in symbols.table(other) for other in KNOWN)):
+        return
+    facts = _given(if_set=meaning.yes, if_clear=meaning.no)
+    if symbol:
+        width = str(symbol.width) if symbol.width > 1 else ""
+        facts |= _given(same_as=symbol.expansion, implies=symbol.prerequisites, bits=width)
+    yield Term(name, "field", version, meaning.title, meaning.meaning, facts=facts)
+
+
+def _registers(name: str, version: OvnVersion) -> Iterator[Term]:
+    """Yield the values at exactly these bits, or else those that overlap them. A whole register has all its parts."""
+    fields = [field for field in all_fields() if field.holds_in(version)]
+    found = [field for field in fields if name in (field.location, field.key.lower())]
+    found += [field for field in fields if field.location.startswith(f"{name}[")]
+    if not found:
+        found = [field for field in fields if share_bits(name, field.location)]
+    for field in found:
+        if meaning := meaning_of("registers", field.key):
+            facts = _given(
+                if_set=meaning.yes,
+                if_clear=meaning.no,
+                set_by=meaning.set_by,
+                read_by=meaning.read_by,
+                releases=_span(filter(field.holds_in, KNOWN)),
+            )
+            yield Term(
+                field.location, "register", version, meaning.title, meaning.meaning, _scope(field), facts
+            )
+
+
+def _scope(field: RegisterField) -> str:
+    return "" if field.scope == "both" else tr(field.scope)
+
+
+def _actions(name: str, version: OvnVersion) -> Iterator[Term]:
+    if meaning := meaning_of("actions", _SPELLINGS.get(name, name)):
+        yield Term(name, "action", version, meaning.title, meaning.meaning)
+
+
+def _given(**facts: str) -> dict[str, str]:
+    return {key: text for key, text in facts.items() if text}
+
+
+def _span(releases: Iterable[OvnVersion]) -> str:
+    """Return ``22.03-23.03``; "" for all known releases."""
+    listed = list(releases)
+    return "" if len(listed) == len(KNOWN) else "-".join(dict.fromkeys([listed[0], listed[-1]]))
