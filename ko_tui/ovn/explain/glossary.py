@@ -14,12 +14,16 @@ from ko_tui.ovn.explain.catalogue import meaning_of, section_text
 from ko_tui.ovn.explain.dataflow import share_bits
 from ko_tui.ovn.explain.openflow_tables import table_numbers
 from ko_tui.ovn.explain.registers import RegisterField, all_fields, canonical_location
-from ko_tui.ovn.explain.releases import stage_names, stage_position
+from ko_tui.ovn.explain.releases import stage_position
 from ko_tui.ovn.language import symbols
+from ko_tui.ovn.packet import openflow_name
 from ko_tui.ovn.versions import KNOWN, OvnVersion
 from ko_tui.util.regex import regex
 
 _SPELLINGS = {"<->": "exchange", "=": "assignment"}
+_OPENFLOW_ONLY = {"nw_tos": "ip.dscp", "tp_src": "tcp.src", "tp_dst": "tcp.dst"}
+_UNNUMBERED_TABLES = {"ls_in_after_lb": "22.03"}  # of builds whose other tables are not recorded
+_OPENFLOW_REGISTERS = [f"{'x' * size}reg{number}" for size in range(3) for number in range(16 >> size)]
 _BITS = regex(r"([\w.]+)\[(\d{1,3})(?:\.\.(\d{1,3}))?\]")
 _OPERAND = regex(r"(?<=[\w\]])\s*(?:\(\))?;$|\(\)$|(?<=[\w\]])\s*==?\s*[\w.:]+;?$")
 
@@ -45,6 +49,7 @@ def look_up(text: str, version: OvnVersion) -> list[Term]:
     The term can be copied from a flow: ``reg0[2] == 1``, ``!ct.est``, ``ct_lb_mark;``.
     """
     name = canonical_location(_OPERAND.sub("", text.strip().lower().removeprefix("!").replace("…", "..")))
+    name = _other_names().get(name, name)
     if name.partition("[")[0] not in _base_names() or not _has_valid_bits(name):
         return []
     for release in sorted(KNOWN, key=lambda other: abs(KNOWN.index(other) - KNOWN.index(version))):
@@ -65,13 +70,24 @@ def term_names() -> Sequence[str]:
     fields = read_texts("ovn/fields")
     registers = (field.location for field in all_fields())
     tables = (name for version in KNOWN for name in table_numbers(version) if section_text("oftables", name))
-    return sorted({*stage_names(), *tables, *fields, *registers, *read_texts("ovn/actions")})
+    return sorted({*read_texts("ovn/stages"), *tables, *fields, *registers, *read_texts("ovn/actions")})
 
 
 @cache
 def _base_names() -> frozenset[str]:
     keys = (field.key.lower() for field in all_fields())
-    return frozenset({*term_names(), *symbols.table(KNOWN[-1]), *keys, *_SPELLINGS})
+    return frozenset({*term_names(), *symbols.table(KNOWN[-1]), *keys, *_SPELLINGS, *_OPENFLOW_REGISTERS})
+
+
+@cache
+def _other_names() -> dict[str, str]:
+    """Return OVN's fields by their names in OpenFlow, and flags by their last part."""
+    fields = symbols.table(KNOWN[-1])
+    names = {openflow_name(name): name for name in fields if not name.startswith(("ct", "rarp"))}
+    names |= {
+        name.removeprefix("flags."): name for name in fields if name.startswith("flags.") and "_" in name
+    }
+    return {alias: name for alias, name in (names | _OPENFLOW_ONLY).items() if alias not in _base_names()}
 
 
 def _has_valid_bits(name: str) -> bool:
@@ -85,14 +101,15 @@ def _has_valid_bits(name: str) -> bool:
 def _tables(name: str, version: OvnVersion) -> Iterator[Term]:
     meaning = meaning_of("stages", name)
     position = stage_position(version, name)
-    if meaning and position:
-        datapath = tr("router") if name.startswith("lr_") else tr("switch")
-        place = tr(
-            "{datapath}, {pipeline} table {number}",
-            datapath=datapath,
-            pipeline=position[0],
-            number=position[1],
-        )
+    if meaning and (position or _UNNUMBERED_TABLES.get(name) == version):
+        place = tr("router") if name.startswith("lr_") else tr("switch")
+        if position:
+            place = tr(
+                "{datapath}, {pipeline} table {number}",
+                datapath=place,
+                pipeline=position[0],
+                number=position[1],
+            )
         facts = _given(
             reads=meaning.reads,
             sets=meaning.sets,
@@ -166,4 +183,4 @@ def _given(**facts: str) -> dict[str, str]:
 def _span(releases: Iterable[OvnVersion]) -> str:
     """Return ``22.03-23.03``; "" for all known releases."""
     listed = list(releases)
-    return "" if len(listed) == len(KNOWN) else "-".join(dict.fromkeys([listed[0], listed[-1]]))
+    return "" if len(listed) == len(KNOWN) else "-".join(dict.fromkeys([*listed[:1], *listed[-1:]]))
