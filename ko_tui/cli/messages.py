@@ -53,9 +53,12 @@ def progress(text: str = "") -> None:
             _line.is_shown = bool(text)
 
 
+def _columns() -> int:
+    return os.get_terminal_size(sys.stderr.fileno()).columns or 80
+
+
 def _cut_to_row(text: str) -> str:
-    columns = os.get_terminal_size(sys.stderr.fileno()).columns or 80
-    return text[: (columns - 1) // (1 if text.isascii() else 2)]
+    return text[: (_columns() - 1) // (1 if text.isascii() else 2)]
 
 
 @contextmanager
@@ -80,7 +83,10 @@ def confirm(effect: str, *, target: str, given: str = "") -> None:
 
     ``given`` is the value of ``--yes``, which replaces the question and must equal ``target``.
     """
-    detail("\n  ".join([tr("This will change the cluster:"), *tr(effect).split("\n")]))
+    from ko_tui.render.folding import wrapped  # Rich is slow to import.
+
+    lines = wrapped(tr(effect), _columns() - 3) if sys.stderr.isatty() else tr(effect).split("\n")
+    detail("\n  ".join([tr("This will change the cluster:"), *lines]))
     if given:
         if given != target:
             raise NotConfirmed(

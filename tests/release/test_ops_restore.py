@@ -254,7 +254,7 @@ def test_what_cannot_be_done_is_refused_before_anything_is_touched(
     junk = tmp_path / "junk"
     junk.write_bytes(JUNK)
     assert main(words(lab, str(junk))) == 2
-    assert "not an NB database" in capsys.readouterr().err
+    assert "not a complete NB database" in capsys.readouterr().err
     cut = tmp_path / "cut"
     cut.write_bytes(file.read_bytes()[:-10])
     assert main(words(lab, str(cut))) == 2

@@ -1,7 +1,8 @@
 """Stream a database to a local file and verify it (``kubectl ko nb|sb backup``).
 
 ``ovsdb-client backup`` (ovsdb-client(1)) writes a standalone database from a running server, clustered or not. Unlike
-the method of kubectl-ko, it needs no temporary file in the pod.
+the method of kubectl-ko, it needs no temporary file in the pod. Without a leader, ovsdb-client can wait indefinitely
+(Open vSwitch 3.1), so the backup is made from the committed entries of a member's file.
 """
 
 from __future__ import annotations
@@ -18,11 +19,14 @@ from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.databases import SCHEMA, SOCKETS, DatabaseName
 from ko_tui.backend.cluster.heavy_reads import is_heavy
 from ko_tui.backend.cluster.leader import DatabaseLeader
+from ko_tui.backend.cluster.member_file import download
 from ko_tui.backend.cluster.runner import MAX_FILE_OUTPUT
 from ko_tui.backend.source import Cancel
 from ko_tui.errors import ClusterError
 from ko_tui.i18n import N_, tr
 from ko_tui.ovn.ovsdb.file import load
+from ko_tui.ovn.ovsdb.growing_log import read_start
+from ko_tui.ovn.ovsdb.writer import standalone_file
 from ko_tui.util.files import NewFile, check_free, writable
 
 SECONDS = 600.0
@@ -106,6 +110,12 @@ def _stream(
     cancel: Cancel | None,
 ) -> tuple[DatabaseLeader, bool]:
     """Stream a database. Return the member that sent it, and whether that member lost the leadership meanwhile."""
+    leader = cluster.leader(database)
+    if not leader.certain:
+        _, content = download(cluster, database, leader.pod, cancel)
+        committed, _ = read_start(content, SCHEMA[database])
+        write(b"".join(standalone_file(committed)))
+        return leader, False
     for _ in range(ATTEMPTS):
         run, leader = cluster.run_on_leader(
             database,

@@ -61,5 +61,7 @@ def change_notes(changes: ChangeSet, log: DatabaseLog, now: float) -> list[str]:
     if changes.quiet:
         notes.append(tr("Counter and state updates: {count:,}.", count=changes.quiet))
     if changes.without_moves:
-        notes.append(tr("Port binding changes are not listed: try --all."))
+        notes.append(
+            tr("Port binding changes are not listed: the SB log was not read. A large one needs --all.")
+        )
     return notes + origin_notes(log, now)

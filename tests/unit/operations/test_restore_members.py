@@ -20,16 +20,41 @@ def test_the_one_that_knows_most_is_taken() -> None:
         examine("b", member(4, term=2), NB),
         examine("c", b"inconsistent data", NB),
     ]
-    chosen = most_recent(files)
+    chosen = most_recent(files, 3)
     assert chosen is not None and chosen.node == "b", "a later term overrules a longer log"
     assert "not an OVSDB file" in str(files[2]) and "term 1, index 10, 9 rows" in str(files[0])
-    assert most_recent(files[2:]) is None
+    assert most_recent(files[2:], 3) is None
 
 
 def test_of_equals_the_whole_one_is_taken_then_the_first() -> None:
     whole, again = (MemberFile(n, "clustered", 9, 9, 1, 5, {"ACL": 1}) for n in "bc")
     cut = MemberFile("a", "clustered", 9, 8, 1, 5, {"ACL": 1}, "its end is damaged")
-    assert most_recent([cut, whole, again]) is whole
+    assert most_recent([cut, whole, again], 3) is whole
+
+
+@pytest.mark.parametrize(
+    ("indexes", "commit_index", "chosen"),
+    [((11, 10, 10), 10, 10), ((11, 11, 10), 10, 11), ((11, 10), 10, 11), ((12, 10, 10), 11, 12)],
+)
+def test_an_entry_is_left_out_only_if_a_quorum_lacks_it(
+    indexes: tuple[int, ...], commit_index: int, chosen: int
+) -> None:
+    files = [
+        MemberFile(
+            "a",
+            "clustered",
+            term=1,
+            index=index,
+            maybe_uncommitted=max(0, index - commit_index),
+            commit_index=min(index, commit_index),
+        )
+        for index in indexes
+    ]
+    assert most_recent(files, 3) == files[indexes.index(chosen)]
+
+
+def test_a_backup_that_is_cut_in_its_rows_is_reported_as_cut() -> None:
+    assert examine("a", standalone(1)[:-5], NB).problem != examine("a", standalone(0), NB).problem
 
 
 @given(st.integers(1, 12), st.data())

@@ -40,6 +40,9 @@ class MemberFile(Struct, frozen=True):
     rows: dict[str, int] = field(default_factory=dict)
     problem: str = ""
     maybe_uncommitted: int = 0
+    commit_index: int = 0
+    cluster_id: str = ""
+    version: str = ""  # of its schema
 
     @property
     def whole(self) -> bool:
@@ -84,6 +87,8 @@ class _RaftRecord(Struct):
     term: int | None = None
     prev_index: int | None = None
     prev_term: int | None = None
+    commit_index: int = 0
+    cluster_id: str = ""
 
 
 def examine(node: str, content: bytes, database: str) -> MemberFile:
@@ -93,8 +98,13 @@ def examine(node: str, content: bytes, database: str) -> MemberFile:
         rows = _count_rows(file, content, database)
     except DatabaseFileError as error:
         return MemberFile(node, "unusable", len(content), problem=error.what)
-    _, entries = read_log(io.BytesIO(content[: file.good]), node)
-    return replace(file, rows=rows, maybe_uncommitted=sum(entry.maybe_uncommitted for entry in entries))
+    empty, entries = read_log(io.BytesIO(content[: file.good]), node)
+    return replace(
+        file,
+        rows=rows,
+        version=empty.version,
+        maybe_uncommitted=sum(entry.maybe_uncommitted for entry in entries),
+    )
 
 
 def restorable_data(file: MemberFile, content: bytes) -> Database:
@@ -109,14 +119,17 @@ def restorable_data(file: MemberFile, content: bytes) -> Database:
 def _scan_records(node: str, content: bytes) -> MemberFile:
     """Return the kind, the valid length and the Raft position of a file, without its rows."""
     kind: FileKind = "standalone"
-    good = term = index = 0
-    problem = ""
+    good = term = index = commit_index = 0
+    problem = cluster_id = ""
     stream = io.BytesIO(content)
     try:
         for magic, body in records(stream, tr("the file")):
             if magic == "CLUSTER":
                 kind = "clustered"
-                term, index = _advance(term, index, json_decoder(_RaftRecord).decode(body))
+                record = json_decoder(_RaftRecord).decode(body)
+                term, index = _advance(term, index, record)
+                commit_index = max(commit_index, record.commit_index, record.prev_index or 0)
+                cluster_id = cluster_id or record.cluster_id
             good = stream.tell()
     except DatabaseFileError as error:
         problem = error.what
@@ -124,7 +137,17 @@ def _scan_records(node: str, content: bytes) -> MemberFile:
         problem = tr("invalid record: {error}", error=error)
     if good < len(content) and not problem:
         problem = tr("its last record is truncated")
-    return MemberFile(node, kind, len(content), good, term, index, problem=problem)
+    return MemberFile(
+        node,
+        kind,
+        len(content),
+        good,
+        term,
+        index,
+        problem=problem,
+        commit_index=commit_index,
+        cluster_id=cluster_id,
+    )
 
 
 def _advance(term: int, index: int, record: _RaftRecord) -> tuple[int, int]:
@@ -145,13 +168,29 @@ def _count_rows(file: MemberFile, content: bytes, database: str) -> dict[str, in
         raise DatabaseFileError(tr("it contains {name}, not {database}", name=loaded.name, database=database))
     rows = {name: len(table) for name, table in loaded.tables.items() if len(table)}
     if not rows:
-        raise DatabaseFileError(tr("it contains no rows"))
+        raise DatabaseFileError(file.problem or tr("it contains no rows"))
     return rows
 
 
-def most_recent(files: Sequence[MemberFile]) -> MemberFile | None:
-    """Return the clustered file with the latest data, or None. Of two equal ones, an undamaged one wins."""
+def most_recent(files: Sequence[MemberFile], members: int) -> MemberFile | None:
+    """Return the clustered file with the latest data that can have been committed, or None.
+
+    A committed entry is in the files of a quorum of the ``members``. So an entry that the whole files of a quorum
+    lack was never committed, and the latest of these files is taken. Of two equal files, an undamaged one wins.
+    """
     usable = [file for file in files if file.kind == "clustered"]
-    return max(
-        usable, key=lambda file: (file.term, file.index, file.whole, -file.maybe_uncommitted), default=None
+    latest = max(usable, key=_recency, default=None)
+    if latest is None or not latest.maybe_uncommitted:
+        return latest
+    peers = sorted(
+        (file for file in usable if file.whole and file.cluster_id == latest.cluster_id), key=_recency
     )
+    of_quorum = peers[members // 2 :]
+    committed = max(file.commit_index for file in usable)
+    if of_quorum and committed <= of_quorum[0].index < latest.index and of_quorum[0].term == latest.term:
+        return of_quorum[0]
+    return latest
+
+
+def _recency(file: MemberFile) -> tuple[int, ...]:
+    return file.term, file.index, file.whole, -file.maybe_uncommitted

@@ -95,7 +95,7 @@ def plan_restore(cluster: Cluster, file: Path | None) -> RestorePlan:
     if given is not None and file is not None:
         content, examined = given
         what: str = tr("{file} ({total} rows)", file=file, total=sum(examined.rows.values()))
-        warnings = examined.warnings
+        warnings = [*examined.warnings, *_schema_warnings(cluster, journal, examined)]
     else:
         what, warnings = _describe_source(cluster, journal)
     return RestorePlan(
@@ -110,7 +110,11 @@ def resume_plan(cluster: Cluster, *, undo: bool = False) -> RestorePlan:
         raise UsageError(
             tr("No restore of this cluster is in progress."), tr("See ko-tui nb restore --status.")
         )
-    if undo:
+    if undo and not journal.begun("stop"):
+        effect = tr(
+            "End the restore of {context}, and remove its temporary files and pods.", context=journal.context
+        )
+    elif undo:
         effect = tr(
             "Undo the restore of {context} ({progress}): ovn-central stops on {nodes}, the files that were "
             "set aside are restored, and ovn-central starts.",
@@ -213,13 +217,13 @@ def _read_given(file: Path) -> tuple[bytes, MemberFile]:
             tr("{file} cannot be read: {strerror}.", file=file, strerror=error.strerror)
         ) from error
     examined = examine(str(file), content, NB_SCHEMA)
-    if examined.kind == "unusable":
-        raise UsageError(
-            tr("{file} is not an NB database: {value}.", file=file, value=examined.problem.rstrip("."))
-        )
     if examined.problem:
         raise UsageError(
-            tr("{file} is damaged: {examined}.", file=file, examined=examined),
+            tr(
+                "{file} is not a complete NB database: {problem}.",
+                file=file,
+                problem=examined.problem.rstrip("."),
+            ),
             tr("Take another backup, or restore from a member."),
         )
     if not examined.rows.get("Logical_Switch"):
@@ -322,7 +326,7 @@ def _describe_source(cluster: Cluster, journal: RestoreJournal) -> tuple[str, li
     """
     files, unseen = _examine_running_members(cluster, journal)
     details = "; ".join([*map(str, files), *(tr("{node}: not seen yet", node=node) for node in unseen)])
-    latest = most_recent(files)
+    latest = most_recent(files, len(journal.members))
     if unseen:
         what = tr("the member with the latest data once all are stopped ({details})", details=details)
         return what, [tr("Its last transactions are restored even if they were never committed.")]
@@ -335,6 +339,20 @@ def _describe_source(cluster: Cluster, journal: RestoreJournal) -> tuple[str, li
         "the member on {node}, which has the latest data ({details})", node=latest.node, details=details
     )
     return what, latest.warnings
+
+
+def _schema_warnings(cluster: Cluster, journal: RestoreJournal, given: MemberFile) -> list[str]:
+    files, _ = _examine_running_members(cluster, journal)
+    versions = sorted({file.version for file in files if file.version})
+    if given.version in versions:
+        return []
+    return [
+        tr(
+            "The file has schema version {version}; the cluster's is {current}. Check that it is the right backup.",
+            version=given.version,
+            current=", ".join(versions) or tr("unknown"),
+        )
+    ]
 
 
 def _examine_running_members(cluster: Cluster, journal: RestoreJournal) -> tuple[list[MemberFile], list[str]]:

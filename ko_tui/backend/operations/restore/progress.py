@@ -18,7 +18,13 @@ def next_steps(journal: RestoreJournal) -> str:
     """Return the state of an unfinished restore, and how to resume or undo it."""
     if journal.begun(PUT_BACK):
         return tr("Continue undoing with: {value}", value=restore_command(journal, "--abort"))
-    is_stopped = journal.begun("stop") and "start" not in journal.done
+    if not journal.begun("stop"):
+        return tr(
+            "ovn-central and its databases are unchanged. Resume with: {resume} - or end the restore with: {undo}",
+            resume=restore_command(journal, "--resume"),
+            undo=restore_command(journal, "--abort"),
+        )
+    is_stopped = "start" not in journal.done
     return tr(
         "{down}Resume with: {resume} - or undo with: {undo} - No files were deleted: see {kept} "
         "here and *.ko-{stamp} in /etc/ovn of the nodes.",

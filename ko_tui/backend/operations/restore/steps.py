@@ -190,7 +190,14 @@ class Restore:
         self._upload(name, b"".join(standalone_file(database)))
         self.central.compact(self._first_node, name)
         content = self.central.fetch(self._first_node, name)
-        if differences := database.differences(loads(content, name)):
+        loaded = loads(content, name)
+        if not any(
+            map(len, loaded.tables.values())
+        ):  # ovsdb-tool 3.1 drops an invalid transaction, and exits with 0
+            raise RestoreStoppedError(
+                tr("ovsdb-tool rejects the data: it violates its schema, for example with a duplicate name.")
+            )
+        if differences := database.differences(loaded):
             raise RestoreStoppedError(
                 tr(
                     "The prepared file differs from its source: {prepared}.",
@@ -224,7 +231,7 @@ class Restore:
         for file in files:
             self._keep_locally(f"{file.node}-latest-{NB_FILE}", contents[file.node])
             self._on_text(f"  {file}")
-        chosen = most_recent(files)
+        chosen = most_recent(files, len(self._nodes))
         if chosen is None:
             raise RestoreStoppedError(
                 tr("No member's file can be used."), tr("Undo it, and restore from a backup FILE.")
