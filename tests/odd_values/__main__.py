@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import gc
+import resource
 import sys
 import traceback
 from collections import Counter
@@ -11,6 +12,8 @@ from ko_tui.backend.crashes import place_of
 from tests.odd_values.demo import COMMANDS, EditableDemo
 from tests.odd_values.edits import Edit
 from tests.odd_values.search import crashes, for_states
+
+MAX_MEMORY = 4 << 30  # bytes; a state that needs more ends the run with a traceback
 
 
 def needed_edits(demo: EditableDemo, command: str, edits: list[Edit], place: str) -> list[Edit]:
@@ -24,6 +27,7 @@ def needed_edits(demo: EditableDemo, command: str, edits: list[Edit], place: str
 
 
 def main(states: int, seed: int = 0) -> int:
+    resource.setrlimit(resource.RLIMIT_DATA, (MAX_MEMORY, MAX_MEMORY))
     gc.set_threshold(200_000)
     demo = EditableDemo()
     places = Counter[str]()

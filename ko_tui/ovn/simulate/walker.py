@@ -106,26 +106,21 @@ class Walker:
         self, datapath: Datapath, state: State, table: int, pipeline: Pipeline, parent: OutputNode
     ) -> None:
         """Visit a table, unless the packet is in a loop."""
-        if table == 0 and pipeline == "ingress":
-            # The same packet at the same point of one path would loop forever.
-            arrival = (datapath.uuid, len(self.choices.states), tuple(state.values()))
-            if arrival in self.arrivals:
-                self.stop_loop(parent)
-                return
-            rounds = self.rounds.get(datapath.uuid, 0)
-            if rounds >= MAX_ROUNDS:
-                if self.stop_loops:
-                    self.stop_loop(parent)
-                    return
-                if len(self.steps) > max(MANY_TABLES, 4 * self.depth):
-                    raise PacketLoopError
-            self.arrivals.add(arrival)
-            self.rounds[datapath.uuid] = rounds + 1
-            self.visit(datapath, state, table, pipeline, parent)
-            self.rounds[datapath.uuid] = rounds
-            self.arrivals.discard(arrival)
-        else:
-            self.visit(datapath, state, table, pipeline, parent)
+        # The same packet at the same point of one path would loop forever.
+        arrival = (datapath.uuid, pipeline, table, len(self.choices.states), tuple(state.values()))
+        earlier_rounds = self.rounds.get(datapath.uuid, 0)
+        starts_round = table == 0 and pipeline == "ingress"
+        is_circling = starts_round and earlier_rounds >= MAX_ROUNDS
+        if arrival in self.arrivals or (is_circling and self.stop_loops):
+            self.stop_loop(parent)
+            return
+        if is_circling and len(self.steps) > max(MANY_TABLES, 4 * self.depth):
+            raise PacketLoopError
+        self.arrivals.add(arrival)
+        self.rounds[datapath.uuid] = earlier_rounds + starts_round
+        self.visit(datapath, state, table, pipeline, parent)
+        self.rounds[datapath.uuid] = earlier_rounds
+        self.arrivals.discard(arrival)
 
     def stop_loop(self, parent: OutputNode) -> None:
         """End the trace of a packet that is forwarded in a loop."""

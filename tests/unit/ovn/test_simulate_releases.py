@@ -139,6 +139,12 @@ def test_a_loop_ends() -> None:
     assert "*** stopped here: these flows send the packet in a loop" in made.text
 
 
+def test_a_loop_within_a_pipeline_ends_in_its_second_round() -> None:
+    simulation = run([("ingress", 0, "1", "reg0 = 1; next;"), ("ingress", 1, "1", "next(1);")], "23.03.1")
+    assert simulation.assumptions[-1] == "loop"
+    assert [step.table for step in simulation.steps] == [0, 1, 1]
+
+
 def test_a_long_way_leaves_the_recursion_limit_alone(monkeypatch: pytest.MonkeyPatch) -> None:
     """The limit applies to all threads. Python 3.11 also relies on it to keep decoders of JSON within the C stack."""
     limits: list[int] = []
