@@ -15,6 +15,8 @@ from ko_tui.backend.health.overview import read_overview
 from ko_tui.backend.inventory.port_states import read_states
 from ko_tui.backend.query import Result, to_json
 from ko_tui.backend.reach.reach_query import ReachResult
+from ko_tui.backend.snapshot.source import demo_path, open_snapshot
+from ko_tui.backend.source import RequestCancelledError
 from ko_tui.backend.status import collect
 from ko_tui.backend.status import rules as status_rules
 from ko_tui.errors import ClusterError
@@ -180,3 +182,10 @@ def test_expected_errors_are_raised(error: Exception) -> None:
 
     with pytest.raises(type(error)):
         run_check(check)
+
+
+def test_a_read_of_a_closed_snapshot_is_cancelled_and_is_not_a_crash() -> None:
+    source = open_snapshot(demo_path())
+    source.close()
+    with pytest.raises(RequestCancelledError):
+        run_check(source.database, "nb")

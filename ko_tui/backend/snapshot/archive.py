@@ -19,6 +19,7 @@ from typing import IO, Any, BinaryIO
 
 import msgspec
 
+from ko_tui.backend.source import RequestCancelledError
 from ko_tui.errors import KoError, reason_of
 from ko_tui.i18n import N_, encode_phrase, tr
 from ko_tui.ovn.ovsdb.database import DECODE_ERRORS
@@ -124,6 +125,7 @@ class Archive:
 
     def __init__(self, path: Path, content: IO[bytes] | None = None) -> None:
         self.name = path.name
+        self._closing = threading.Lock()
         try:
             self._zip = zipfile.ZipFile(content or path)
             self._infos = self._checked_infos()
@@ -133,7 +135,9 @@ class Archive:
         self._check_members()
 
     def close(self) -> None:
-        self._zip.close()
+        """Close the file. Threads can finish the members that they have open; then they get RequestCancelledError."""
+        with self._closing:
+            self._zip.close()
 
     def read(self, member: str) -> bytes:
         """Return a member's checked content; b"" for the name ""."""
@@ -150,7 +154,10 @@ class Archive:
         if expected is None:
             raise self._incomplete(tr("it has no member {member}", member=member))
         try:
-            inner = self._zip.open(self._infos[member])
+            with self._closing:
+                if self._zip.fp is None:
+                    raise RequestCancelledError(tr("The session is closed."))
+                inner = self._zip.open(self._infos[member])
         except _ZIP_ERRORS as error:
             raise self._incomplete(f"{member}: {error}") from None
         with inner, _HashingReader(inner, name) as hashed, io.BufferedReader(hashed, CHUNK) as stream:
