@@ -148,6 +148,14 @@ def test_a_backup_of_what_is_left(left: RunningLab, line: CommandLine, tmp_path:
     assert done.status == 0 and "verified" in done.out and "may be stale" in done.err
 
 
+def test_strict_mode_refuses_a_backup_without_a_leader_too(
+    left: RunningLab, line: CommandLine, tmp_path: Path
+) -> None:
+    file = tmp_path / "left.db"
+    assert line(left, "--read-only-strict", "nb", "backup", str(file)).status == 2
+    assert not file.exists()
+
+
 def test_conditions_and_records_mean_what_they_mean_to_the_tools(
     left: RunningLab, running_lab: RunningLab
 ) -> None:

@@ -9,7 +9,9 @@ from pathlib import Path
 from msgspec import Struct
 
 from ko_tui.backend.cluster.connection import Cluster
+from ko_tui.backend.cluster.databases import SOCKETS
 from ko_tui.backend.cluster.pods import CENTRAL, node_ips, tool_container
+from ko_tui.backend.cluster.tool_errors import require_success
 from ko_tui.backend.finding import OnText
 from ko_tui.backend.objects import KubeObject
 from ko_tui.backend.operations.members import describe_unreached, probe_members
@@ -95,7 +97,7 @@ def plan_restore(cluster: Cluster, file: Path | None) -> RestorePlan:
     if given is not None and file is not None:
         content, examined = given
         what: str = tr("{file} ({total} rows)", file=file, total=sum(examined.rows.values()))
-        warnings = [*examined.warnings, *_schema_warnings(cluster, journal, examined)]
+        warnings = [*examined.warnings, *_schema_warnings(cluster, examined)]
     else:
         what, warnings = _describe_source(cluster, journal)
     return RestorePlan(
@@ -335,22 +337,23 @@ def _describe_source(cluster: Cluster, journal: RestoreJournal) -> tuple[str, li
             tr("No member's file can be used: {details}.", details=details),
             tr("Specify a backup: ko-tui --allow-write nb restore FILE."),
         )
-    what = tr(
-        "the member on {node}, which has the latest data ({details})", node=latest.node, details=details
-    )
+    what = tr("the member on {node} ({details})", node=latest.node, details=details)
     return what, latest.warnings
 
 
-def _schema_warnings(cluster: Cluster, journal: RestoreJournal, given: MemberFile) -> list[str]:
-    files, _ = _examine_running_members(cluster, journal)
-    versions = sorted({file.version for file in files if file.version})
-    if given.version in versions:
+def _schema_warnings(cluster: Cluster, given: MemberFile) -> list[str]:
+    argv = ("ovsdb-client", "--timeout=5", "get-schema-version", SOCKETS["nb"], NB_SCHEMA)
+    try:
+        current = require_success(cluster.run(cluster.leader("nb").pod, argv)).stdout.strip()
+    except KoError:
+        current = tr("unknown")
+    if given.version == current:
         return []
     return [
         tr(
             "The file has schema version {version}; the cluster's is {current}. Check that it is the right backup.",
             version=given.version,
-            current=", ".join(versions) or tr("unknown"),
+            current=current,
         )
     ]
 

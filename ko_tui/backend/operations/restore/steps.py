@@ -191,9 +191,8 @@ class Restore:
         self.central.compact(self._first_node, name)
         content = self.central.fetch(self._first_node, name)
         loaded = loads(content, name)
-        if not any(
-            map(len, loaded.tables.values())
-        ):  # ovsdb-tool 3.1 drops an invalid transaction, and exits with 0
+        # ovsdb-tool 3.1 drops an invalid transaction, and exits with 0.
+        if not any(map(len, loaded.tables.values())):
             raise RestoreStoppedError(
                 tr("ovsdb-tool rejects the data: it violates its schema, for example with a duplicate name.")
             )
