@@ -9,7 +9,9 @@ from pathlib import Path
 from msgspec import Struct
 
 from ko_tui.backend.cluster.connection import Cluster
+from ko_tui.backend.cluster.databases import SOCKETS
 from ko_tui.backend.cluster.pods import CENTRAL, node_ips, tool_container
+from ko_tui.backend.cluster.tool_errors import require_success
 from ko_tui.backend.finding import OnText
 from ko_tui.backend.objects import KubeObject
 from ko_tui.backend.operations.members import describe_unreached, probe_members
@@ -95,7 +97,7 @@ def plan_restore(cluster: Cluster, file: Path | None) -> RestorePlan:
     if given is not None and file is not None:
         content, examined = given
         what: str = tr("{file} ({total} rows)", file=file, total=sum(examined.rows.values()))
-        warnings = examined.warnings
+        warnings = [*examined.warnings, *_schema_warnings(cluster, examined)]
     else:
         what, warnings = _describe_source(cluster, journal)
     return RestorePlan(
@@ -110,7 +112,11 @@ def resume_plan(cluster: Cluster, *, undo: bool = False) -> RestorePlan:
         raise UsageError(
             tr("No restore of this cluster is in progress."), tr("See ko-tui nb restore --status.")
         )
-    if undo:
+    if undo and not journal.begun("stop"):
+        effect = tr(
+            "End the restore of {context}, and remove its temporary files and pods.", context=journal.context
+        )
+    elif undo:
         effect = tr(
             "Undo the restore of {context} ({progress}): ovn-central stops on {nodes}, the files that were "
             "set aside are restored, and ovn-central starts.",
@@ -213,13 +219,13 @@ def _read_given(file: Path) -> tuple[bytes, MemberFile]:
             tr("{file} cannot be read: {strerror}.", file=file, strerror=error.strerror)
         ) from error
     examined = examine(str(file), content, NB_SCHEMA)
-    if examined.kind == "unusable":
-        raise UsageError(
-            tr("{file} is not an NB database: {value}.", file=file, value=examined.problem.rstrip("."))
-        )
     if examined.problem:
         raise UsageError(
-            tr("{file} is damaged: {examined}.", file=file, examined=examined),
+            tr(
+                "{file} is not a complete NB database: {problem}.",
+                file=file,
+                problem=examined.problem.rstrip("."),
+            ),
             tr("Take another backup, or restore from a member."),
         )
     if not examined.rows.get("Logical_Switch"):
@@ -322,7 +328,7 @@ def _describe_source(cluster: Cluster, journal: RestoreJournal) -> tuple[str, li
     """
     files, unseen = _examine_running_members(cluster, journal)
     details = "; ".join([*map(str, files), *(tr("{node}: not seen yet", node=node) for node in unseen)])
-    latest = most_recent(files)
+    latest = most_recent(files, len(journal.members))
     if unseen:
         what = tr("the member with the latest data once all are stopped ({details})", details=details)
         return what, [tr("Its last transactions are restored even if they were never committed.")]
@@ -331,10 +337,25 @@ def _describe_source(cluster: Cluster, journal: RestoreJournal) -> tuple[str, li
             tr("No member's file can be used: {details}.", details=details),
             tr("Specify a backup: ko-tui --allow-write nb restore FILE."),
         )
-    what = tr(
-        "the member on {node}, which has the latest data ({details})", node=latest.node, details=details
-    )
+    what = tr("the member on {node} ({details})", node=latest.node, details=details)
     return what, latest.warnings
+
+
+def _schema_warnings(cluster: Cluster, given: MemberFile) -> list[str]:
+    argv = ("ovsdb-client", "--timeout=5", "get-schema-version", SOCKETS["nb"], NB_SCHEMA)
+    try:
+        current = require_success(cluster.run(cluster.leader("nb").pod, argv)).stdout.strip()
+    except KoError:
+        current = tr("unknown")
+    if given.version == current:
+        return []
+    return [
+        tr(
+            "The file has schema version {version}; the cluster's is {current}. Check that it is the right backup.",
+            version=given.version,
+            current=current,
+        )
+    ]
 
 
 def _examine_running_members(cluster: Cluster, journal: RestoreJournal) -> tuple[list[MemberFile], list[str]]:
