@@ -112,7 +112,7 @@ def keys(lab: RunningLab) -> None:
             for key, shown in (
                 (b"", "10.16.0.10"),
                 (b"7", "drop packets"),
-                (b"m", "restored at the end"),
+                (b":packets\r", "restored at the end"),
                 (b"drops\r", "receiving from 3 of 3 nodes"),
             ):
                 terminal.press(key)

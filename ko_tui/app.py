@@ -31,7 +31,7 @@ from ko_tui.render.glyphs import use_glyphs
 from ko_tui.screens.base import BaseScreen
 from ko_tui.screens.dialogs import Choice
 from ko_tui.screens.help import palette_rows
-from ko_tui.screens.registry import MODES, every_command
+from ko_tui.screens.registry import MODES
 from ko_tui.screens.session_holder import SessionHolder
 from ko_tui.screens.shutdown import ShutdownWatcher
 from ko_tui.screens.stray_keys import handle_stray_key
@@ -148,12 +148,12 @@ class KoTuiApp(CompatApp, inherit_bindings=False):
         self.theme_changed_signal.subscribe(self, self._remember_theme)
         if self.settings.keys:
             self.set_keymap(textual_keymap(self.settings.keys))
-            self.set_timer(1.0, self._check_keymap)
+            self.call_after_refresh(self._check_keymap)
             self.call_after_refresh(self.screen.bindings_updated_signal.publish, self.screen)
 
     def _check_keymap(self) -> None:
-        """Warn of mistakes in ``[keys]``. This imports every screen, so it runs after the first paint."""
-        for problem in keymap_problems(self.settings.keys, every_command())[:MAX_KEYMAP_WARNINGS]:
+        """Warn of mistakes in ``[keys]``."""
+        for problem in keymap_problems(self.settings.keys)[:MAX_KEYMAP_WARNINGS]:
             self.notify(tr(problem), severity="warning", markup=False, timeout=15)
 
     def on_ready(self) -> None:

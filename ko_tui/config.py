@@ -60,7 +60,7 @@ class Settings(SimpleNamespace):
     ] = ""
     openflow_seconds: Annotated[
         int,
-        "Refresh interval of OpenFlow flows and trace counters, in seconds. 0: only when you press r or #.",
+        "Refresh interval of OpenFlow flows and trace counters, in seconds. 0: only when you refresh them.",
     ] = 0
     history_lines: Annotated[int, "Number of traces and commands to keep in the history. 0 disables it."] = (
         500
@@ -77,7 +77,7 @@ class Settings(SimpleNamespace):
     ] = {}
     keys: Annotated[
         Mapping[str, str],
-        'Key bindings, by the ID that ? shows: "trace.reply" = "B". Separate several keys with commas.',
+        'Key bindings, by the names of ko-tui config --keys: reply = "v". Separate several keys with commas.',
     ] = {}
 
 

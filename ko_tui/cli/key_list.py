@@ -6,16 +6,16 @@ from collections.abc import Mapping
 
 from ko_tui.backend.query import Frontend
 from ko_tui.i18n import tr
-from ko_tui.screens.registry import every_command
 from ko_tui.widgets.keymap import keymap_problems, textual_keymap
+from ko_tui.widgets.shortcuts import Shortcut
 
 
 def list_keys(configured: Mapping[str, str], frontend: Frontend) -> str:
-    """Return a line for each command of the screens, with its id and its key. Mistakes in ``[keys]`` are notes."""
-    for problem in keymap_problems(configured, every_command()):
+    """Return a line for each shortcut, with its name and its keys. Mistakes in ``[keys]`` are notes."""
+    for problem in keymap_problems(configured):
         frontend.note(problem)
     keymap = textual_keymap(configured)
     return "".join(
-        f"{command.id:<26} {keymap.get(command.id, command.key):<22} {tr(view)}: {tr(command.summary)}\n"
-        for view, command in every_command()
+        f"{shortcut.id:<16} {keymap.get(shortcut.id, shortcut.keys):<22} {tr(shortcut.meaning)}\n"
+        for shortcut in Shortcut
     )

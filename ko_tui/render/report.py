@@ -69,7 +69,7 @@ def report_lines(
 
 def _hidden_line(hidden: int, *, keys: bool) -> Line:
     if keys:
-        text = tr("{hidden} more passed (v: show them)", hidden=hidden)
+        text = tr("{hidden} more passed (z: show them)", hidden=hidden)
     else:
         text = tr("{hidden} more passed (--all lists them)", hidden=hidden)
     return [(f" {glyphs().ok} {text}", "good")]

@@ -29,7 +29,7 @@ class AppCommands:
         open_command_prompt(self._screen)
 
     def action_help(self) -> None:
-        self._screen.show_text("help", lines=help_lines(self._screen, self._screen.mode))
+        self._screen.show_text("help", lines=help_lines(self._screen))
 
     def action_test(self) -> None:
         if self._screen.ko.settings.network_tests:

@@ -89,7 +89,7 @@ class BaseScreen(ContentScreen):
         return (("enter", self.enter_hint),) if self.enter_hint else ()
 
     def first_keys(self) -> dict[str, str]:
-        """Return the first key of each command, by its id."""
+        """Return the first key of each active shortcut, by its id."""
         return {name: keys[0] for name, keys in keys_of(self).items()}
 
     def typing_hints(self) -> Sequence[tuple[str, str]]:
@@ -224,7 +224,7 @@ class BaseScreen(ContentScreen):
     def _filter_while_typing(self, event: PromptLine.Changed) -> None:
         event.stop()
         if event.sign == FILTER_SIGN:
-            self.filter_typed = True
+            self.is_own_filter = True
             self.filter_changed(event.text)
 
     @on(PromptLine.Submitted)

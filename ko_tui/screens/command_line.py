@@ -8,8 +8,10 @@ from ko_tui.backend.trace.request import check_request, parse_words
 from ko_tui.errors import UsageError
 from ko_tui.i18n import tr
 from ko_tui.render.folding import FRAME
+from ko_tui.render.lines import Line, plain
 from ko_tui.screens.command_routes import INLINE_COMMANDS, find_route
 from ko_tui.screens.command_words import SCREEN_FLAGS, GivenWords, read_words, split_words, trace_line
+from ko_tui.screens.demo_guide import GuidedScreen, note_results
 from ko_tui.screens.inline_query import run_inline
 from ko_tui.screens.registry import every_command, make_screen
 from ko_tui.widgets.commands import KINDS_BY_NAME, Command
@@ -22,25 +24,16 @@ if TYPE_CHECKING:
 
     from ko_tui.backend.session import Session
     from ko_tui.backend.source import Cancel
-    from ko_tui.render.lines import Line
-    from ko_tui.screens.app_state import AppState
     from ko_tui.screens.navigator import Navigator
-    from ko_tui.screens.notices import Notices
 
 
-class CommandHost(Protocol):
+class CommandHost(GuidedScreen, Protocol):
     """What a command needs of the screen where it was typed."""
 
     @property
     def app(self) -> App[Any]: ...
     @property
-    def ko(self) -> AppState: ...
-    @property
-    def session(self) -> Session | None: ...
-    @property
     def run_task(self) -> Callable[..., object]: ...
-    @property
-    def notices(self) -> Notices: ...
     @property
     def navigator(self) -> Navigator: ...
     def show_text(self, title: str, *, lines: Sequence[Line] | None = None) -> None: ...
@@ -93,13 +86,11 @@ def _show_inline(screen: CommandHost, name: str, text: str) -> None:
     def run(session: Session, cancel: Cancel) -> list[Line]:
         return run_inline(split_words(text), holder.present or session, columns, session, cancel)
 
-    screen.run_task(
-        "inline",
-        run,
-        lambda lines: screen.show_text(text, lines=lines),
-        label=name,
-        opens_screen=True,
-    )
+    def show(lines: list[Line]) -> None:
+        note_results(screen, [plain(line) for line in lines[:1]])
+        screen.show_text(text, lines=lines)
+
+    screen.run_task("inline", run, show, label=name, opens_screen=True)
 
 
 def _open_screen(screen: CommandHost, mode: str, name: str, words: str) -> None:

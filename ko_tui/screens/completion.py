@@ -11,6 +11,7 @@ from ko_tui.backend.query_fields import query_fields
 from ko_tui.backend.trace.request import SETTINGS
 from ko_tui.catalog import read_texts
 from ko_tui.i18n import tr
+from ko_tui.ovn.explain.glossary import term_names
 from ko_tui.ovn.packet import TRANSPORTS
 from ko_tui.queries import QUERIES
 from ko_tui.screens.command_routes import INLINE_COMMANDS, ROUTED_COMMANDS, find_route
@@ -57,7 +58,8 @@ def _complete(
         is_tool_call = find_route(text) == ("console", text)
         return complete_tool_call(text, screen.ko.completion_names) if is_tool_call else ()
     if command.complete == "file":
-        return [(f"{name} {file}", "file") for file in _files(command, args, file_suffixes)]
+        terms = [(f"{name} {term}", "term") for term in _terms(command, args)]
+        return terms + [(f"{name} {file}", "file") for file in _files(command, args, file_suffixes)]
     request_names(screen, command.complete)
     return [(f"{name} {rest}", kind) for rest, kind in _arguments(screen, command, args)]
 
@@ -86,6 +88,13 @@ def _options(name: str, command: Command | None, typed: str) -> list[str]:
         fields = (field for field in query_fields(QUERIES[name].load_query()) if not field.parameter.hidden)
         return [flag for field in fields for flag in field.flags if flag.startswith(typed)]
     return option_names(command.id.removeprefix("go."), typed) if command else []
+
+
+def _terms(command: Command, typed: str) -> list[str]:
+    """Return the terms of OVN that complete the argument of ``:explain``."""
+    if "explain" not in command.colon or not typed:
+        return []
+    return [term for term in term_names() if term.startswith(typed)]
 
 
 def _files(command: Command, args: str, suffixes: Sequence[str]) -> list[str]:

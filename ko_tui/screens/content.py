@@ -42,7 +42,7 @@ class ContentScreen(WorkerScreen):
         self.load_started = False
         self.came_from = ""  # the mode to which Esc returns
         self.opened_by_command = False  # a command in another mode opened it, with arguments
-        self.filter_typed = False  # the filter was typed here, so Esc clears it before going back
+        self.is_own_filter = False  # the filter is not that of the jump that led here
 
     def load(self, *, fresh: bool = False) -> None:
         """Start to load the content. ``fresh`` bypasses caches."""
@@ -131,6 +131,11 @@ class ContentScreen(WorkerScreen):
     def filter_changed(self, text: str) -> None:
         """Apply a filter; "" clears it."""
         raise NotImplementedError
+
+    def back_clears_filter(self) -> bool:
+        """Return whether Esc clears the filter. After a jump that found something, it undoes the jump instead."""
+        view = self.list_view()
+        return bool(self.filter_text()) and (self.is_own_filter or view is None or view.has_no_rows())
 
     def filter_text(self) -> str:
         """Return the current filter, as it was typed."""

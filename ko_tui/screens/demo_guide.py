@@ -3,43 +3,74 @@
 from __future__ import annotations
 
 import time
-from typing import TYPE_CHECKING, Literal
+from collections.abc import Collection
+from typing import TYPE_CHECKING, Protocol
 
 from ko_tui.i18n import N_
-from ko_tui.screens.worker import WorkerScreen
 
 if TYPE_CHECKING:  # the first paint does without the backend
+    from ko_tui.backend.session import Session
     from ko_tui.backend.trace.model import TracePlan
+    from ko_tui.screens.app_state import AppState
+    from ko_tui.screens.notices import Notices
 
-GuideStep = Literal["pods", "builder", "result", "status", "changes"]
 FIRST_POD = "default/server"  # the source of the first fault, where the cursor starts
 SECOND_TRACE = "trace default/web-0 svc/kube-system/kube-dns udp 53"
 _STARTED_AT = int(time.time())
-_TRACED_FAULTS = {(FIRST_POD, "prod/api-6b9f7"): 1, ("default/web-0", "svc/kube-system/kube-dns"): 2}
+_SUBJECTS = {
+    1: (FIRST_POD, "prod/api"),
+    2: ("default/web-0", "dns"),
+    3: ("vpc2/tenant-b",),
+    4: ("default/empty",),
+}
+"""A fault is found when a result is about all of these."""
 _HINTS = {
-    1: N_("Fault 1 of 4: default/server cannot connect to prod/api:80. Press t."),
+    1: N_("Fault 1 of 4: default/server cannot connect to prod/api:80. Press t on it."),
     2: N_("Fault 2 of 4: default/web-0 cannot resolve names. To trace: press : Up Enter"),
     3: N_("Fault 3 of 4: vpc2/tenant-b has no network. Press 1 for Status."),
     4: N_("Fault 4 of 4: svc/default/empty worked yesterday. Press 6 to see what changed."),
 }
 _BUILDER_HINT = N_("Fault 1 of 4: trace default/server to prod/api, port 80, TCP.")
-_LAST_HINT = N_("Enter shows the effect. Try next: :map, :what-if. Your own cluster: ko-tui")
+_LAST_HINT = N_("All 4 faults found. Try next: :flows, :map. Your own cluster: ko-tui")
 
 
-def show_guide(screen: WorkerScreen, step: GuideStep, plan: TracePlan | None = None) -> None:
-    """Note the fault that a screen shows, and hint at the next one; in the demo only. ``plan`` is the shown trace."""
+class GuidedScreen(Protocol):
+    """What the guide needs of a screen."""
+
+    @property
+    def ko(self) -> AppState: ...
+    @property
+    def session(self) -> Session | None: ...
+    @property
+    def notices(self) -> Notices: ...
+
+
+def show_hint(screen: GuidedScreen, *, in_form: bool = False) -> None:
+    """Hint at the first fault that is not found yet; in the demo only."""
+    if _is_demo(screen) and (fault := _next_fault(screen.ko.demo_faults_seen)):
+        screen.notices.show(_BUILDER_HINT if in_form and fault == 1 else _HINTS[fault], "accent")
+
+
+def note_results(screen: GuidedScreen, subjects: Collection[str]) -> None:
+    """Note the faults in the results on a screen, and hint at the next if one is new; in the demo only.
+
+    ``subjects`` has a text for each result, with the names of what it is about.
+    """
     if not _is_demo(screen):
         return
     seen = screen.ko.demo_faults_seen
-    if fault := _shown_fault(step, plan, _next_fault(seen)):
-        seen.add(fault)
-    elif step in ("result", "status"):
-        return
-    if hint := _hint(step, _next_fault(seen)):
-        screen.notices.show(hint, "accent")
+    for fault, names in _SUBJECTS.items():
+        if fault not in seen and any(all(name in text for name in names) for text in subjects):
+            seen.add(fault)
+            screen.notices.show(_HINTS.get(_next_fault(seen), _LAST_HINT), "accent")
 
 
-def suggested_commands(screen: WorkerScreen) -> list[str]:
+def note_trace(screen: GuidedScreen, plan: TracePlan) -> None:
+    """Note the fault that a trace shows."""
+    note_results(screen, [f"{plan.source.key} {plan.destination.key}"])
+
+
+def suggested_commands(screen: GuidedScreen) -> list[str]:
     """Return the lines that the demo adds to the command history.
 
     The trace of the second fault is offered before any command is typed, and when the guide reaches that fault.
@@ -56,20 +87,5 @@ def _next_fault(seen: set[int]) -> int:
     return min(_HINTS.keys() - seen, default=0)
 
 
-def _shown_fault(step: GuideStep, plan: TracePlan | None, next_fault: int) -> int:
-    """Return the fault that a screen shows, or 0. Status and Changes count once the guide has led to them."""
-    if plan is not None:
-        return _TRACED_FAULTS.get((plan.source.key, plan.destination.key), 0)
-    if step == "status" and next_fault >= 3:
-        return 3
-    return 4 if step == "changes" and next_fault == 4 else 0
-
-
-def _hint(step: GuideStep, next_fault: int) -> str:
-    if step == "changes":
-        return _LAST_HINT
-    return _BUILDER_HINT if step == "builder" and next_fault == 1 else _HINTS.get(next_fault, "")
-
-
-def _is_demo(screen: WorkerScreen) -> bool:
+def _is_demo(screen: GuidedScreen) -> bool:
     return screen.session is not None and screen.session.options.demo

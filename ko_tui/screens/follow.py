@@ -36,7 +36,7 @@ class FollowScreen(TextScreen):
 
     def action_refresh(self) -> None:
         if self._probe:  # each probe needs its own confirmation
-            self.notices.show(tr("To send packets again, go back and press X."))
+            self.notices.show(tr("To send packets again, go back and type :probe."))
         else:
             self._start()
 

@@ -2,68 +2,114 @@
 
 from __future__ import annotations
 
-from collections import defaultdict
-from collections.abc import Iterator
+import math
+from collections.abc import Iterator, Mapping, Sequence
 from functools import partial
 from typing import Any
 
 from rich.cells import cell_len
 from textual.app import SystemCommand
 from textual.screen import Screen
+from textual.widgets import Input
 
 from ko_tui.i18n import N_, tr
 from ko_tui.render.folding import FRAME
 from ko_tui.render.lines import BLANK, Line, plain
 from ko_tui.screens.registry import commands_here, keys_of
-from ko_tui.widgets.commands import BY_MODE, Command
+from ko_tui.widgets.commands import EVERYWHERE
+from ko_tui.widgets.line_view import MOVES
+from ko_tui.widgets.shortcuts import Shortcut
 
-MAX_WIDTH = 124  # in a wider text, the id at the right is hard to match with its line
-_OWN_SECTION = N_("This view")
-_SECTIONS = {"list": N_("Lists"), "table": N_("Lists"), "app": N_("All views"), "go": N_("Views")}
-"""By the first part of a command's id, in the order in which they follow the screen's own commands."""
+_FRAME_ROWS = 6  # the bars of a screen, and the border of its panel
+_KEY_WIDTH = 6
+_FIELD_KEYS = (
+    ("tab", N_("Next field or match")),
+    ("right", N_("Next choice of a field")),
+    ("enter", N_("Accept the selected match, or run")),
+)
+_GENERAL = (
+    ((Shortcut.DOWN, Shortcut.UP), N_("Move")),
+    ((Shortcut.TOP, Shortcut.BOTTOM), N_("First, last line")),
+    ((Shortcut.NEXT_MATCH, Shortcut.PREVIOUS_MATCH), N_("Other matches")),
+    *(
+        ((shortcut,), shortcut.meaning)
+        for shortcut in (
+            Shortcut.OPEN,
+            Shortcut.BACK,
+            Shortcut.QUIT,
+            Shortcut.REFRESH,
+            Shortcut.COPY,
+            Shortcut.SAVE,
+            Shortcut.RAW,
+            Shortcut.COMMAND,
+        )
+    ),
+)
 
 
 def palette_rows(screen: Screen[Any]) -> Iterator[SystemCommand]:
     """Yield a row of the palette for each command, with its current key. Cursor movements are left out."""
-    keys = keys_of(screen)
+    keys = _shortest_keys(screen)
     for node, command in commands_here(screen):
-        if command.id.startswith("list."):
+        if command in MOVES:
             continue
-        shortcuts = [*keys.get(command.id, [])[-1:], *(f":{name}" for name in command.colon[:1])]
+        names = [f":{name} {tr(command.usage)}".rstrip() for name in command.colon[:1]]
+        if command.shortcut in keys:
+            names.insert(0, keys[command.shortcut])
         run = partial(screen.app.run_action, command.does, default_namespace=node)
-        yield SystemCommand(tr(command.summary), "  ".join(shortcuts), run)
+        yield SystemCommand(tr(command.summary), "  ".join(names), run)
 
 
-def help_lines(screen: Screen[Any], mode: str) -> list[Line]:
-    """Return the help text: every command that is available on a screen, with its current keys."""
-    lines: list[Line] = []
-    if (screen_mode := BY_MODE.get(mode)) is not None:
-        lines += [
-            [(tr("{name}: {text}", name=tr(screen_mode.title), text=tr(screen_mode.summary)), "head")],
-            BLANK,
-        ]
-    width = min(screen.size.width, MAX_WIDTH) - FRAME
+def help_lines(screen: Screen[Any]) -> list[Line]:
+    """Return one page with the current keys of a screen.
+
+    Each key has the screen's own description if that fits, and otherwise its short meaning, in two columns.
+    """
+    keys = _shortest_keys(screen)
+    summaries = {
+        command.shortcut: command.summary
+        for _, command in commands_here(screen)
+        if command.shortcut in keys and command not in (*MOVES, *EVERYWHERE)
+    }
+    width = screen.size.width - FRAME
+    general = _general_lines(keys, width)
+    own = [_entry(keys[shortcut], summary) for shortcut, summary in summaries.items()]
+    if isinstance(screen.focused, Input):
+        own += [_entry(key, text) for key, text in _FIELD_KEYS]
+    if len(own) + len(general) > screen.size.height - _FRAME_ROWS:
+        own = _columns([_entry(keys[shortcut], shortcut.meaning) for shortcut in summaries], width)
+    return [*own, *general]
+
+
+def _shortest_keys(screen: Screen[Any]) -> dict[Shortcut, str]:
+    """Return one key for each active shortcut: the last of the shortest, which is ``j`` rather than an arrow."""
     keys = keys_of(screen)
-    rows: dict[str, list[Line]] = defaultdict(list)
-    for _, command in commands_here(screen):
-        section = _SECTIONS.get(command.id.partition(".")[0], _OWN_SECTION)
-        rows[section].append(_help_row(command, keys.get(command.id, []), width))
-    for section in dict.fromkeys([_OWN_SECTION, *_SECTIONS.values()]):
-        if section in rows:
-            lines += [[(tr(section), "head")], *rows[section], BLANK]
+    return {
+        shortcut: min(reversed(keys[shortcut.id]), key=len) for shortcut in Shortcut if shortcut.id in keys
+    }
+
+
+def _general_lines(keys: Mapping[Shortcut, str], width: int) -> list[Line]:
+    entries = [
+        _entry(" ".join(keys[shortcut] for shortcut in shortcuts), meaning)
+        for shortcuts, meaning in _GENERAL
+        if keys.keys() >= set(shortcuts)
+    ]
     return [
-        *lines,
-        [(tr("To rebind a key, add the ID on the right under [keys] in the configuration file"), "dim")],
-        [(tr("(ko-tui config --path prints its path)."), "dim")],
+        BLANK,
+        [(tr("All views"), "head")],
+        *_columns(entries, width),
+        _entry("ctrl+p", N_("Search all other actions, objects and OVN terms")),
     ]
 
 
-def _help_row(command: Command, keys: list[str], width: int) -> Line:
-    """Return the keys, summary and ``:`` name of a command, with its id right-aligned in ``width`` cells."""
-    usage = f":{command.colon[0]} {command.usage}".rstrip() if command.colon else ""
-    line: Line = [
-        (f"  {' '.join(dict.fromkeys(keys)):<14} ", "accent"),
-        (f"{tr(command.summary)}  ", ""),
-        (f"{usage}  " if usage else "", "name"),
-    ]
-    return [*line, (command.id.rjust(width - cell_len(plain(line))), "dim")]
+def _entry(key: str, text: str) -> Line:
+    return [(f"{key:>{_KEY_WIDTH}} ", "accent"), (tr(text), "")]
+
+
+def _columns(entries: Sequence[Line], width: int) -> list[Line]:
+    """Return the entries in as many columns as fit in ``width`` cells, to be read downwards."""
+    column_width = max((cell_len(plain(entry)) for entry in entries), default=0) + 1
+    row_count = math.ceil(len(entries) / max(width // column_width, 1))
+    padded = [[*entry, (" " * (column_width - cell_len(plain(entry))), "")] for entry in entries]
+    return [[piece for entry in padded[row::row_count] for piece in entry] for row in range(row_count)]

@@ -25,6 +25,8 @@ class Navigator:
             await app.pop_screen()
         if isinstance(first := app.screen_stack[0], ContentScreen):
             first.came_from = origin
+        if isinstance(app.screen, ContentScreen):
+            app.screen.is_own_filter = True
 
     def _top_covers(self, mode: str) -> bool:
         """Return whether the top screen hides the mode's own: it is transient, or belongs to another mode."""
@@ -49,7 +51,7 @@ class Navigator:
         target = app.screen
         if isinstance(target, ContentScreen):
             target.opened_by_command = origin != mode
-            target.filter_typed = False
+            target.is_own_filter = False
             key_order.hold(target)
             target.call_later(target.apply_args, args)  # another visit may still be building the screen
             target.call_later(target.release_keys)
@@ -70,12 +72,12 @@ class Navigator:
         screen.app.push_screen(target)
 
     async def back(self) -> None:
-        """Stop long work, or else clear a filter that was typed here, or else return to the previous screen."""
+        """Stop long work, or else clear a filter, or else return to the previous screen."""
         screen = self._screen
         app = screen.app
         if screen.stop_long_tasks():
             return
-        if screen.filter_text() and (screen.filter_typed or not screen.came_from):
+        if screen.back_clears_filter() or (screen.filter_text() and not screen.came_from):
             screen.filter_changed("")
         elif screen.came_from:
             mode = screen.came_from

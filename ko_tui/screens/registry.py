@@ -80,7 +80,7 @@ def commands_here(screen: Screen[Any]) -> list[tuple[DOMNode, Command]]:
 
 
 def keys_of(screen: Screen[Any]) -> dict[str, list[str]]:
-    """Return the current keys of each command, by its id."""
+    """Return the current keys of each active shortcut, by its id."""
     keys: dict[str, list[str]] = {}
     for active in screen.active_bindings.values():
         keys.setdefault(active.binding.id or "", []).append(screen.app.get_key_display(active.binding))

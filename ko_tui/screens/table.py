@@ -13,6 +13,7 @@ from ko_tui.screens.base import BaseScreen
 from ko_tui.widgets.commands import Command
 from ko_tui.widgets.line_table import LineTable
 from ko_tui.widgets.panel import ListPanel
+from ko_tui.widgets.shortcuts import Shortcut
 from ko_tui.widgets.side_pane import SidePane
 
 if TYPE_CHECKING:
@@ -24,12 +25,14 @@ BORDER_LINES = 2  # of a panel
 
 def filter_command(prefix: str, summary: str = N_("Filter: text, ~regex or !text")) -> Command:
     """Return the command ``PREFIX.filter``, which filters the table of a screen."""
-    return Command(f"{prefix}.filter", "slash", summary, N_("/filter"))
+    return Command(f"{prefix}.filter", Shortcut.FILTER, summary, N_("/filter"))
 
 
 def pane_command(prefix: str) -> Command:
     """Return the command ``PREFIX.pane``, which moves the focus between the table and its details."""
-    return Command(f"{prefix}.pane", "tab", N_("Switch between list and details"), action="other_pane")
+    return Command(
+        f"{prefix}.pane", Shortcut.PANE, N_("Switch between list and details"), action="other_pane"
+    )
 
 
 class TableScreen(BaseScreen, Generic[R]):

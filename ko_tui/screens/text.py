@@ -14,9 +14,10 @@ from ko_tui.render.lines import Line
 from ko_tui.screens.base import BaseScreen
 from ko_tui.widgets.commands import Command
 from ko_tui.widgets.panel import ListPanel
+from ko_tui.widgets.shortcuts import Shortcut
 from ko_tui.widgets.text_view import TextView
 
-FIND = Command("text.filter", "slash", N_("Find; n: next, N: previous"), N_("/find"), action="filter")
+FIND = Command("text.filter", Shortcut.FILTER, N_("Find; n: next, N: previous"), N_("/find"), action="filter")
 SCANNED_LINES = 1000  # a text can have millions of lines, so only this many are inspected
 _HEADINGS = {"help": N_("Keys and commands"), "raw": N_("Raw output")}  # by crumb
 

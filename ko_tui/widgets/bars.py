@@ -15,10 +15,11 @@ from ko_tui.render.glyphs import glyphs
 from ko_tui.render.lines import Line, Piece, plain
 from ko_tui.util.clock import now
 from ko_tui.util.escaping import one_line
-from ko_tui.widgets.commands import BY_MODE, SCREEN_MODES
+from ko_tui.widgets.commands import BY_MODE, EVERYWHERE, SCREEN_MODES
 from ko_tui.widgets.content import content
+from ko_tui.widgets.shortcuts import Shortcut
 
-HELP = "app.help"
+HELP = Shortcut.HELP.id
 CURRENT_TAB = "$block-cursor-foreground on $block-cursor-background bold"
 MIN_CRUMBS_WIDTH = 14
 MIN_CLUSTER_WIDTH = 12
@@ -242,11 +243,12 @@ class KeyBar(Bar):
 
     def _labelled_bindings(self) -> list[Binding]:
         """Return one binding for each action: those of the screen, then of its widgets, then of the app."""
-        order = [command.id for command in getattr(self.screen, "commands", ())]
+        order = [command.does for command in getattr(self.screen, "commands", ())]
+        general = {command.shortcut.id for command in EVERYWHERE if command.shortcut}
 
         def rank(binding: Binding) -> tuple[bool, int]:
-            position = order.index(binding.id) if binding.id in order else len(order)
-            return (binding.id or "").startswith("app."), position
+            position = order.index(binding.action) if binding.action in order else len(order)
+            return binding.id in general, position
 
         active = self.screen.active_bindings.values()
         by_action: dict[str, Binding] = {}

@@ -14,10 +14,11 @@ from ko_tui.util.escaping import one_line
 from ko_tui.widgets.commands import Command, bindings
 from ko_tui.widgets.filters import Filter, read_filter
 from ko_tui.widgets.line_view import MOVES, LineView
+from ko_tui.widgets.shortcuts import Shortcut
 
 SIDEWAYS: tuple[Command, ...] = (
-    Command("cells.left", "left,h", N_("Previous column"), action="sideways(-1)"),
-    Command("cells.right", "right,l", N_("Next column"), action="sideways(1)"),
+    Command("cells.left", Shortcut.LEFT, N_("Previous column"), action="sideways(-1)"),
+    Command("cells.right", Shortcut.RIGHT, N_("Next column"), action="sideways(1)"),
 )
 
 
@@ -108,6 +109,9 @@ class CellGrid(LineView):
 
     def _name_width(self) -> int:
         return name_width(self.names, "namespace") + 1
+
+    def has_no_rows(self) -> bool:
+        return not self._rows
 
     def line_count(self) -> int:
         return max(1, len(self._rows))

@@ -1,7 +1,7 @@
-"""Every command is declared once; binding, key bar, palette, ``:`` name, help row and keymap id come from that.
+"""Every command is declared once; its binding, key bar label, palette row, ``:`` name and help row come from that.
 
 A widget, screen or the app lists its commands in a class attribute ``commands`` and gives ``bindings(commands)`` to
-Textual. Keys that tmux (ctrl+b), screen (ctrl+a), flow control (ctrl+s, ctrl+q) and readline need stay free.
+Textual.
 """
 
 from __future__ import annotations
@@ -13,6 +13,7 @@ from typing import Literal
 from textual.binding import Binding, BindingType
 
 from ko_tui.i18n import N_, tr
+from ko_tui.widgets.shortcuts import Shortcut
 
 Completion = Literal[
     "", "endpoint", "trace", "datapath", "node", "tool", "context", "theme", "file", "namespace"
@@ -23,13 +24,13 @@ Completion = Literal[
 class Command:
     """A command of a screen or widget.
 
-    ``id`` is what a keymap names (``trace.reply``); ``key`` the default keys, comma separated; ``label`` the words in
+    ``id`` is unique (``trace.reply``); without a ``shortcut`` it is in the palette only; ``label`` is its text in
     the key bar ("" keeps it out of it); ``action`` the Textual action (default: the last part of the id);
     ``colon`` its names on the ``:`` line, ``usage`` the arguments it takes there and ``complete`` what they name.
     """
 
     id: str
-    key: str
+    shortcut: Shortcut | None
     summary: str
     label: str = ""
     action: str = ""
@@ -48,28 +49,30 @@ def bindings(commands: Iterable[Command]) -> list[BindingType]:
     """Return the Textual bindings of these commands; those without a key are in the palette and behind ``:``."""
     return [
         Binding(
-            command.key,
+            command.shortcut.keys,
             command.does,
             command.label or command.summary,
             show=bool(command.label),
-            id=command.id,
+            id=command.shortcut.id,
             tooltip=command.summary,
             priority=command.priority,
         )
         for command in commands
-        if command.key
+        if command.shortcut
     ]
 
 
 def object_command(id_prefix: str) -> Command:
     """Return the command of a screen that opens the object behind the current line."""
-    return Command(f"{id_prefix}.object", "o,Y", tr("Show the object behind this line as YAML"), N_("object"))
+    return Command(
+        f"{id_prefix}.object", Shortcut.OBJECT, tr("Show the object behind this line as YAML"), N_("object")
+    )
 
 
 def logs_command(id_prefix: str) -> Command:
     """Return the command of a screen that shows the logs of the current line's node."""
     summary = tr("Follow the logs of ovn-controller and kube-ovn-cni on its node")
-    return Command(f"{id_prefix}.logs", "L", summary, N_("logs"), colon=("logs",))
+    return Command(f"{id_prefix}.logs", Shortcut.LOGS, summary, N_("logs"), colon=("logs",))
 
 
 @dataclass(frozen=True, slots=True)
@@ -93,7 +96,7 @@ class ScreenMode:
     def command(self) -> Command:
         return Command(
             f"go.{self.mode}",
-            f"{self.key},f{self.key}" if self.key else "",
+            Shortcut[f"TAB_{self.key}"] if self.key else None,
             tr("Go to {heading}: {summary}", heading=tr(self.title), summary=tr(self.summary)),
             action=f"go('{self.mode}')",
             colon=self.colon,
@@ -220,18 +223,27 @@ BY_MODE = {screen_mode.mode: screen_mode for screen_mode in SCREEN_MODES}
 EVERYWHERE: tuple[Command, ...] = (
     *(screen_mode.command for screen_mode in SCREEN_MODES),
     Command(
-        "app.command", "colon", N_("Type a command with arguments"), N_(":command"), action="command_line"
+        "app.command",
+        Shortcut.COMMAND,
+        N_("Type a command with arguments"),
+        N_(":command"),
+        action="command_line",
     ),
-    Command("app.help", "question_mark", N_("Help: keys and commands"), N_("help")),
-    Command("app.copy", "y", N_("Copy the current line or the selection"), colon=("copy", "y")),
+    Command("app.help", Shortcut.HELP, N_("Help: keys and commands"), N_("help")),
+    Command("app.copy", Shortcut.COPY, N_("Copy the current line or the selection"), colon=("copy", "y")),
     Command(
-        "app.save", "s", N_("Save the view to a file"), colon=("save", "w"), usage="[FILE]", complete="file"
+        "app.save",
+        Shortcut.SAVE,
+        N_("Save the view to a file"),
+        colon=("save", "w"),
+        usage="[FILE]",
+        complete="file",
     ),
-    Command("app.exact", "e", N_("Show the commands behind this view"), N_("commands")),
-    Command("app.raw", "R", N_("Show raw output"), N_("raw")),
+    Command("app.exact", None, N_("Show the shell commands behind this view"), colon=("shell",)),
+    Command("app.raw", Shortcut.RAW, N_("Show raw output"), N_("raw")),
     Command(
         "app.test",
-        "",
+        None,
         N_("Run the connectivity tests in a file"),
         colon=("test",),
         usage="[FILE]",
@@ -239,7 +251,7 @@ EVERYWHERE: tuple[Command, ...] = (
     ),
     Command(
         "app.explain",
-        "",
+        None,
         N_("Explain a term of OVN, a file or pasted text"),
         colon=("explain",),
         usage="TERM|FILE",
@@ -247,19 +259,19 @@ EVERYWHERE: tuple[Command, ...] = (
     ),
     Command(
         "app.namespace",
-        "",
+        None,
         N_("Show the pods and Services of a namespace"),
         action="pick_namespace",
         colon=("ns", "namespace"),
         usage="[NAME]",
         complete="namespace",
     ),
-    Command("app.refresh", "r", N_("Refresh"), colon=("refresh",)),
-    Command("app.redraw", "ctrl+l", N_("Redraw the screen"), action="app.redraw"),
-    Command("app.back", "escape", N_("Back")),
+    Command("app.refresh", Shortcut.REFRESH, N_("Refresh"), colon=("refresh",)),
+    Command("app.redraw", Shortcut.REDRAW, N_("Redraw the screen"), action="app.redraw"),
+    Command("app.back", Shortcut.BACK, N_("Back")),
     Command(
         "app.theme",
-        "",
+        None,
         N_("Set theme"),
         action="pick_theme",
         colon=("theme",),
@@ -268,7 +280,7 @@ EVERYWHERE: tuple[Command, ...] = (
     ),
     Command(
         "app.context",
-        "",
+        None,
         N_("Open another cluster"),
         action="pick_context",
         colon=("ctx", "context"),
@@ -277,20 +289,20 @@ EVERYWHERE: tuple[Command, ...] = (
     ),
     Command(
         "app.at",
-        "",
+        None,
         N_("Show the cluster at an earlier time, or return to now"),
         colon=("at",),
         usage="14:03",
     ),
-    Command("app.mouse", "", N_("Toggle mouse support"), action="toggle_mouse", colon=("mouse",)),
+    Command("app.mouse", None, N_("Toggle mouse support"), action="toggle_mouse", colon=("mouse",)),
     Command(
         "app.suspend",
-        "ctrl+z",
+        Shortcut.SUSPEND,
         N_("Suspend to the shell; resume with fg"),
         action="app.suspend_process",
         colon=("suspend",),
     ),
-    Command("app.quit", "q", N_("Quit"), action="leave", colon=("q", "quit", "exit")),
+    Command("app.quit", Shortcut.QUIT, N_("Quit"), action="leave", colon=("q", "quit", "exit")),
 )
 
 

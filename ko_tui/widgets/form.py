@@ -13,15 +13,11 @@ from textual.events import Hide, Key, Paste
 from textual.message import Message
 from textual.widgets import Input, Static
 
-from ko_tui.i18n import N_, tr
+from ko_tui.i18n import tr
 from ko_tui.render.lines import padded
 from ko_tui.util.escaping import one_line
-from ko_tui.widgets.commands import SCREEN_MODES, Command
+from ko_tui.widgets.commands import SCREEN_MODES
 
-FIELD_KEYS: tuple[Command, ...] = (
-    Command("form.next", "tab,down", N_("Next field or match"), action="step(1)"),
-    Command("form.previous", "shift+tab,up", N_("Previous field or match"), action="step(-1)"),
-)
 LABEL = 12  # cells
 SCREEN_KEYS = frozenset(
     {*(screen_mode.key for screen_mode in SCREEN_MODES if screen_mode.key), "colon", "question_mark"}
@@ -55,7 +51,6 @@ class LineInput(Input):
 class FieldInput(LineInput):
     """An input that leaves up, down and tab to its form; left and right go through the field's choices."""
 
-    commands: ClassVar[tuple[Command, ...]] = FIELD_KEYS
     BINDINGS: ClassVar[list[Binding]] = [  # type: ignore[assignment]
         Binding("down", "step(1, 'down')", show=False),
         Binding("up", "step(-1, 'up')", show=False),

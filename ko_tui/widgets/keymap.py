@@ -3,13 +3,13 @@
 from __future__ import annotations
 
 import unicodedata
-from collections.abc import Iterable, Iterator, Mapping
+from collections.abc import Iterator, Mapping
 
 from textual.keys import KEY_TO_UNICODE_NAME, REPLACED_KEYS, Keys
 
 from ko_tui.i18n import N_, tr
 from ko_tui.util.suggestions import did_you_mean, most_similar
-from ko_tui.widgets.commands import Command
+from ko_tui.widgets.shortcuts import Shortcut
 from ko_tui.widgets.textual_compat import key_name
 
 RESERVED_KEYS = {
@@ -19,10 +19,7 @@ RESERVED_KEYS = {
     "ctrl+q": N_("the terminal's flow control"),
     "ctrl+c": N_("stopping the running task"),
 }
-_ANY_SCREEN = "everywhere"
-_ANY_LIST = "lists"
 _NAMED = {key.value for key in Keys} | set(KEY_TO_UNICODE_NAME) | set(REPLACED_KEYS)
-Placed = tuple[str, Command]  # a place and a command of it
 
 
 def textual_keymap(keys: Mapping[str, str]) -> dict[str, str]:
@@ -35,18 +32,16 @@ def split_keys(text: str) -> list[str]:
     return [key_name(key) if len(key) == 1 else key for key in map(str.strip, text.split(",")) if key]
 
 
-def keymap_problems(keys: Mapping[str, str], commands: Iterable[Placed]) -> list[str]:
-    """Return a sentence for each mistake in a keymap: unknown commands, invalid or reserved keys, and conflicts."""
-    placed = list(commands)
-    ids = {command.id for _, command in placed}
+def keymap_problems(keys: Mapping[str, str]) -> list[str]:
+    """Return a sentence for each mistake in a keymap: unknown names, invalid or reserved keys, and conflicts."""
+    ids = {shortcut.id for shortcut in Shortcut}
     problems: list[str] = []
     for name, text in keys.items():
         if name not in ids:
-            hint = did_you_mean(most_similar(name, ids)) or tr("See ko-tui config --keys.")
+            hint = did_you_mean(most_similar(name.rpartition(".")[2], ids)) or tr("See ko-tui config --keys.")
             problems.append(tr("Unknown command in [keys]: {name!r}. {hint}", name=name, hint=hint))
         problems += filter(None, (_key_problem(name, key) for key in split_keys(text)))
-    moved = {name: split_keys(text) for name, text in keys.items() if name in ids}
-    return [*problems, *dict.fromkeys(_clashes(moved, placed))]
+    return [*problems, *_conflicts(keys)]
 
 
 def _key_problem(name: str, key: str) -> str:
@@ -69,38 +64,15 @@ def _is_key(key: str) -> bool:
         return False
 
 
-def _clashes(moved: Mapping[str, list[str]], placed: list[Placed]) -> Iterator[str]:
-    for place, command in placed:
-        for key in moved.get(command.id, ()):
-            for other_place, other in placed:
-                meet = place == other_place or {_ANY_SCREEN, _ANY_LIST} & {place, other_place}
-                if meet and other.id != command.id and key in moved.get(other.id, split_keys(other.key)):
-                    yield _describe_clash(key, command, place, other, other_place, both=other.id in moved)
-
-
-def _describe_clash(
-    key: str, command: Command, place: str, other: Command, other_place: str, *, both: bool
-) -> str:
-    """Describe that ``command`` was given a key of ``other``. With ``both``, the keymap gave it to both."""
-    if (place == _ANY_LIST) != (other_place == _ANY_LIST):
-        winner, loser = (command, other) if place == _ANY_LIST else (other, command)
-        return tr(
-            "In lists, the key {key} runs {winner} instead of {loser}.",
-            key=key,
-            winner=winner.id,
-            loser=loser.id,
-        )
-    if both:
-        first, second = sorted((command.id, other.id))
-        return tr(
-            "The key {key} is assigned to {first} and {second}. Only one works.",
-            key=key,
-            first=first,
-            second=second,
-        )
-    return tr(
-        "The key {key} now runs {winner} instead of {loser}. See [keys] in the configuration file.",
-        key=key,
-        winner=command.id,
-        loser=other.id,
-    )
+def _conflicts(keys: Mapping[str, str]) -> Iterator[str]:
+    owners: dict[str, str] = {}
+    for shortcut in Shortcut:
+        for key in split_keys(keys.get(shortcut.id, shortcut.keys)):
+            owner = owners.setdefault(key, shortcut.id)
+            if owner != shortcut.id:
+                yield tr(
+                    "The key {key} is assigned to {first} and {second}. Only one works.",
+                    key=key,
+                    first=owner,
+                    second=shortcut.id,
+                )

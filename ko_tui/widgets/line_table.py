@@ -14,6 +14,7 @@ from ko_tui.util.escaping import one_line
 from ko_tui.widgets.commands import Command, bindings
 from ko_tui.widgets.filters import Filter, read_filter
 from ko_tui.widgets.line_view import MOVES
+from ko_tui.widgets.shortcuts import Shortcut
 from ko_tui.widgets.wrapping_view import WrappingView
 
 __all__ = ["SORTING", "Column", "LineTable", "haystack_of"]
@@ -23,8 +24,8 @@ SAMPLE_ROWS = 2000  # the first rows, which decide the column widths
 
 
 SORTING: tuple[Command, ...] = (
-    Command("table.sort", "S", N_("Sort by the next column"), action="sort"),
-    Command("table.reverse", "I", N_("Reverse sort order"), action="reverse"),
+    Command("table.sort", Shortcut.SORT, N_("Sort by the next column"), action="sort"),
+    Command("table.reverse", None, N_("Reverse sort order"), action="reverse", colon=("reverse",)),
 )
 
 
@@ -200,6 +201,9 @@ class LineTable(WrappingView, Generic[T]):
         self._layout_width = None
         self._narrow_again()
         self.lines_changed(cursor=self._line_of(current))
+
+    def has_no_rows(self) -> bool:
+        return not len(self.matching)
 
     def line_count(self) -> int:
         return len(self.matching) if len(self.matching) else len(self._empty_lines())

@@ -29,21 +29,22 @@ from ko_tui.util.escaping import one_line
 from ko_tui.widgets.commands import Command, bindings
 from ko_tui.widgets.filters import ALL, Filter, read_filter
 from ko_tui.widgets.search import LineSearch
+from ko_tui.widgets.shortcuts import Shortcut
 
 MOVES: tuple[Command, ...] = (
-    Command("list.down", "down,j", N_("Next line"), action="step(1)"),
-    Command("list.up", "up,k", N_("Previous line"), action="step(-1)"),
-    Command("list.page-down", "pagedown,ctrl+f,space", N_("Page down"), action="page(1)"),
-    Command("list.page-up", "pageup", N_("Page up"), action="page(-1)"),
-    Command("list.half-down", "ctrl+d", N_("Half page down"), action="page(0.5)"),
-    Command("list.half-up", "ctrl+u", N_("Half page up"), action="page(-0.5)"),
-    Command("list.top", "home,g", N_("First line"), action="edge(-1)"),
-    Command("list.bottom", "end,G", N_("Last line"), action="edge(1)"),
-    Command("list.left", "left,h", N_("Scroll left"), action="shift(-8)"),
-    Command("list.right", "right,l", N_("Scroll right"), action="shift(8)"),
-    Command("list.next", "n", N_("Next match"), action="match(1)"),
-    Command("list.previous", "N", N_("Previous match"), action="match(-1)"),
-    Command("list.choose", "enter", N_("Open the selected line"), action="choose"),
+    Command("list.down", Shortcut.DOWN, N_("Next line"), action="step(1)"),
+    Command("list.up", Shortcut.UP, N_("Previous line"), action="step(-1)"),
+    Command("list.page-down", Shortcut.PAGE_DOWN, N_("Page down"), action="page(1)"),
+    Command("list.page-up", Shortcut.PAGE_UP, N_("Page up"), action="page(-1)"),
+    Command("list.half-down", Shortcut.HALF_DOWN, N_("Half page down"), action="page(0.5)"),
+    Command("list.half-up", Shortcut.HALF_UP, N_("Half page up"), action="page(-0.5)"),
+    Command("list.top", Shortcut.TOP, N_("First line"), action="edge(-1)"),
+    Command("list.bottom", Shortcut.BOTTOM, N_("Last line"), action="edge(1)"),
+    Command("list.left", Shortcut.LEFT, N_("Scroll left"), action="shift(-8)"),
+    Command("list.right", Shortcut.RIGHT, N_("Scroll right"), action="shift(8)"),
+    Command("list.next", Shortcut.NEXT_MATCH, N_("Next match"), action="match(1)"),
+    Command("list.previous", Shortcut.PREVIOUS_MATCH, N_("Previous match"), action="match(-1)"),
+    Command("list.choose", Shortcut.OPEN, N_("Open the selected line"), action="choose"),
 )
 _TONES = (
     "dim",
@@ -98,6 +99,10 @@ class LineView(ScrollView, can_focus=True):
         self.filter: Filter = ALL
         self.pattern: re.Pattern[str] | None = None  # of the filter, for marking
         self.line_search: LineSearch | None = None
+
+    def has_no_rows(self) -> bool:
+        """Return whether there are no rows. A message may be shown in their place."""
+        return not self.line_count()
 
     def line_count(self) -> int:
         """Return the number of lines."""

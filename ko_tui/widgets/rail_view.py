@@ -16,6 +16,7 @@ from ko_tui.render.lines import Line, plain
 from ko_tui.render.trace.rail import row_line, set_register_names
 from ko_tui.widgets.commands import Command, bindings
 from ko_tui.widgets.line_view import MOVES, LineView
+from ko_tui.widgets.shortcuts import Shortcut
 from ko_tui.widgets.step_list import count_pieces
 
 if TYPE_CHECKING:
@@ -25,17 +26,18 @@ if TYPE_CHECKING:
     from ko_tui.widgets.filters import Filter
 
 STEPPING: tuple[Command, ...] = (
-    Command("stages.unfold", "z,v", N_("Unfold or fold the bookkeeping stages")),
-    Command("stages.setter", "less_than_sign", N_("Go to the stage that set the marked register")),
-    Command("stages.reader", "greater_than_sign", N_("Go to the next stage that reads the marked register")),
-    Command("stages.register", "x", N_("Mark the next register of this stage"), action="next_register"),
+    Command("stages.unfold", Shortcut.UNFOLD, N_("Unfold or fold the bookkeeping stages")),
+    Command("stages.setter", Shortcut.SETTER, N_("Go to the stage that set the marked register")),
+    Command("stages.reader", Shortcut.READER, N_("Go to the next stage that reads the marked register")),
     Command(
-        "stages.left",
-        "left,h",
-        N_("Show the previous endpoint of the Service"),
-        action="endpoint(-1)",
+        "stages.register", Shortcut.MARK, N_("Mark the next register of this stage"), action="next_register"
     ),
-    Command("stages.right", "right,l", N_("Show the next endpoint of the Service"), action="endpoint(1)"),
+    Command(
+        "stages.left", Shortcut.LEFT, N_("Show the previous endpoint of the Service"), action="endpoint(-1)"
+    ),
+    Command(
+        "stages.right", Shortcut.RIGHT, N_("Show the next endpoint of the Service"), action="endpoint(1)"
+    ),
 )
 _SIDEWAYS = ("list.left", "list.right")
 _KEYS = (*STEPPING, *(move for move in MOVES if move.id not in _SIDEWAYS))

@@ -15,6 +15,7 @@ from ko_tui.render.sparkline import sparkline
 from ko_tui.util.escaping import one_line, visible
 from ko_tui.widgets.commands import Command, bindings
 from ko_tui.widgets.line_view import MOVES, LineView
+from ko_tui.widgets.shortcuts import Shortcut
 
 if TYPE_CHECKING:
     from ko_tui.backend.trace.ofproto_counts import FlowCount
@@ -131,7 +132,11 @@ class FoldingList(LineView, Generic[RowKey]):
 
 QUIET: tuple[Command, ...] = (
     Command(
-        "steps.unfold", "z,v", N_("Expand or fold tables without effect"), N_("all stages"), action="unfold"
+        "steps.unfold",
+        Shortcut.UNFOLD,
+        N_("Expand or fold tables without effect"),
+        N_("all stages"),
+        action="unfold",
     ),
 )
 _FIT_TONES: dict[str, Tone] = {

@@ -14,6 +14,9 @@ from syrupy.assertion import SnapshotAssertion
 
 from ko_tui.backend.cluster.options import SessionOptions
 from ko_tui.backend.session import open_session
+from ko_tui.render.folding import FRAME
+from ko_tui.render.lines import plain
+from ko_tui.screens.help import help_lines
 from ko_tui.widgets.commands import SCREEN_MODES
 from tests.outputs.recording import NOW
 from tests.screens.conftest import TIMING, Driven, Running, open_demo, own_files, running
@@ -85,6 +88,9 @@ async def test_journey(running: Running, snapshot: SnapshotAssertion, name: str)
             await driven.until(lambda: type(driven.app.screen).__name__ == journey.screen, journey.screen)
             pictures = Pictures(driven, snapshot)
             await pictures.take(name)
+            help_page = [plain(line).rstrip() for line in help_lines(driven.app.screen)]
+    assert len(help_page) <= 18
+    assert max(map(len, help_page)) <= 80 - FRAME
     assert not pictures.differ, "Look at the picture; if it is right, run make record."
 
 
@@ -96,3 +102,24 @@ async def test_pods_opens_on_the_namespace_of_n(running: Running) -> None:
     session = open_session(SessionOptions(demo=True, namespace="prod"))
     async with running(open_session=lambda: session, timing=TIMING._replace(start_task=run_now)) as driven:
         assert {end.namespace for end in driven.app.screen.table.shown()} == {"prod"}
+
+
+@pytest.mark.parametrize(
+    "steps",
+    [
+        (":flows /no-such-word",),
+        (":flows /no-such-word", "2", "4"),
+        (":flows ovn-default /no-such-word",),
+        (":flows /10.96.0.10", "2", "4"),
+        (":map no-such-word",),
+    ],
+)
+async def test_escape_clears_the_filter_before_it_leaves(running: Running, steps: tuple[str, ...]) -> None:
+    async with running(open_session=open_demo, timing=TIMING._replace(start_task=run_now)) as driven:
+        for step in steps:
+            await take_step(driven, step)
+        screen = driven.app.screen
+        assert screen.filter_text()
+        await take_step(driven, "escape")
+        assert driven.app.screen is screen
+        assert not screen.filter_text()

@@ -42,11 +42,16 @@ def topics(driven: Driven) -> list[str]:
 
 
 @lab
-@drives("trace.openflow", "steps.unfold", "datapath.pane", "datapath.filter", "datapath.again")
+@drives(
+    "trace.openflow",
+    "steps.unfold",
+    "datapath.pane",
+    "datapath.filter",
+)
 async def test_the_openflow_of_a_trace_as_a_tree(running: Running, running_lab: RunningLab) -> None:
     async with running((160, 48), open_session=opening(running_lab), settings=START) as driven:
         await driven.traced(ACROSS)
-        await driven.press("O")
+        await driven.press("F")
         await driven.until(lambda: isinstance(driven.app.screen, DatapathScreen), "the tree")
         await driven.settled()
         screen = driven.app.screen
@@ -57,9 +62,9 @@ async def test_the_openflow_of_a_trace_as_a_tree(running: Running, running_lab: 
         assert "without effect: ls_in_apply_port_sec" in shown
         assert "The logical trace matches the same flow." in shown
         rows = len(screen.steps.rows)
-        await driven.press("v")
+        await driven.press("z")
         assert len(screen.steps.rows) > rows
-        await driven.press("v")
+        await driven.press("z")
         assert len(screen.steps.rows) == rows
         await driven.press("slash")
         await driven.paste("web-0.default")
@@ -70,7 +75,7 @@ async def test_the_openflow_of_a_trace_as_a_tree(running: Running, running_lab: 
         assert moved and moved[-1].index == screen.steps.cursor
         await driven.press("tab")
         assert driven.app.focused is screen.query_one("#explanation")
-        await driven.press("tab", "a")
+        await driven.press("tab", "r")
         await driven.until(lambda: topics(driven).count("datapath") == 2)
         assert "Refreshed." in driven.text()
         for form, words in (("txt", "=== OpenFlow"), ("md", "## OpenFlow"), ("html", "<h2>OpenFlow</h2>")):
@@ -80,7 +85,7 @@ async def test_the_openflow_of_a_trace_as_a_tree(running: Running, running_lab: 
         assert facts["openflow"]["agrees"] is True
         assert facts["traced"]["at"] == "1970-01-01T00:00:00Z" and facts["traced"]["microflow"]
         assert "kube-ovn-worker2  in via" in screen.save_text()
-        await driven.press("e")
+        await driven.command("shell")
         await driven.sees("ofproto/trace --ct-next trk,new")
         assert "tun_metadata0=" in driven.app.screen.save_text()
 
@@ -92,7 +97,7 @@ async def test_packets_are_counted_at_each_stage(running: Running, running_lab: 
     cluster = running_lab.cluster
     async with running((160, 48), open_session=opening(running_lab), settings=START) as driven:
         screen = await driven.traced(SAME_NODE)
-        await driven.press("number_sign")
+        await driven.command("counts")
         await driven.until(lambda: screen.counters.current is not None, "the first count")
         assert [t for t in topics(driven) if t in ("datapath", "counts")] == ["datapath", "counts"]
         number = next(
@@ -113,16 +118,16 @@ async def test_packets_are_counted_at_each_stage(running: Running, running_lab: 
             return sum(found) >= first.packets + 3
 
         until(counted, "the switch's own count")
-        await driven.press("number_sign")
+        await driven.command("counts")
         await driven.until(lambda: topics(driven).count("counts") == 2)
         assert (screen.counters.current.stages[number].grown or 0) >= 3
         await driven.sees("see +", f"+{screen.counters.current.stages[number].grown}")
         assert topics(driven).count("datapath") == 1
         await driven.command("no-counts")
         assert screen.counters.current is None and screen.stages.counts is None
-        await driven.press("O")
+        await driven.press("F")
         await driven.until(lambda: isinstance(driven.app.screen, DatapathScreen))
-        await driven.press("number_sign")
+        await driven.command("counts")
         await driven.until(lambda: topics(driven).count("counts") == 3)
         assert driven.app.screen.steps.counts
 
@@ -135,7 +140,7 @@ async def test_from_a_flow_to_its_logical_flow_and_back(running: Running, runnin
         screen = await driven.traced("default/client prod/db-0 tcp 80")
         acl = screen.stages.current.stage
         assert acl.name in ("ls_out_acl", "ls_out_acl_action")
-        await driven.press("O")
+        await driven.press("F")
         await driven.until(lambda: isinstance(driven.app.screen, DatapathScreen))
         await driven.settled()
         tree = driven.app.screen
@@ -174,11 +179,11 @@ async def test_the_object_behind_a_flow_as_yaml(running: Running, running_lab: R
     async with running((160, 48), open_session=opening(running_lab), settings=START) as driven:
         screen = await driven.traced("default/server prod/api tcp 80")
         uuid = screen.result.explained.outcomes[0].decided.uuid
-        await driven.press("Y")
+        await driven.press("o")
         await driven.until(lambda: isinstance(driven.app.screen, TextScreen))
         first = driven.app.screen.text
         assert "kind: NetworkPolicy" in first, first
-        await driven.press("escape", "O")
+        await driven.press("escape", "F")
         await driven.until(lambda: isinstance(driven.app.screen, DatapathScreen))
         await driven.settled()
         await driven.press("o")
@@ -187,12 +192,12 @@ async def test_the_object_behind_a_flow_as_yaml(running: Running, running_lab: R
         driven.app.screen.run_line(f"openflow kube-ovn-worker2 cookie=0x{uuid}")
         await driven.until(lambda: isinstance(driven.app.screen, NodeFlowsScreen) and driven.app.screen.shown)
         await driven.settled()
-        await driven.press("Y")
+        await driven.press("o")
         await driven.until(lambda: isinstance(driven.app.screen, TextScreen))
         assert driven.app.screen.text == first
         await driven.press("escape", "P")
         await logical_flow(driven, uuid)
-        await driven.press("Y")
+        await driven.press("o")
         await driven.until(lambda: isinstance(driven.app.screen, TextScreen))
         assert driven.app.screen.text == first
 
@@ -206,12 +211,12 @@ async def test_where_they_part_is_shown_first(running: Running, running_lab: Run
         screen = await driven.traced(SAME_NODE)
         switch.run("ovs-ofctl", "add-flow", "br-int", f"{match},actions=drop")
         try:
-            await driven.press("number_sign")
+            await driven.command("counts")
             await driven.until(lambda: screen.result.datapath is not None)
         finally:
             switch.run("ovs-ofctl", "--strict", "del-flows", "br-int", match)
         await driven.sees("The node's OpenFlow differs from the SB database")
-        await driven.press("O")
+        await driven.press("F")
         await driven.until(lambda: isinstance(driven.app.screen, DatapathScreen))
         assert driven.app.screen.steps.current[1].fit == "parts"
         await driven.sees("a flow in ls_in_l2_lkup that OVN did not create", "Paths diverge here.")
@@ -233,7 +238,8 @@ async def test_the_engine_is_proposed_and_switched(running: Running, running_lab
         ):
             builder.field(name).value = value
         await driven.sees("traced by", "ovn-trace, in an ovn-central pod", "is small", "The command")
-        await driven.press("alt+e", "alt+e")
+        await driven.choose("next engine")
+        await driven.choose("next engine")
         assert builder.field("engine").value == "local"
         await driven.sees("ko-tui, on a copy of the SB database", "Set manually.")
         assert "The command" not in driven.text()
@@ -257,7 +263,7 @@ async def test_a_big_cluster_is_traced_here(
         screen = await driven.traced(SAME_NODE)
         assert screen.result.engine == "local" and screen.result.plan.request.engine == "auto"
         await driven.sees("Traced by ko-tui on")
-        await driven.press("E")
+        await driven.press("e")
         await driven.until(lambda: hasattr(driven.app.screen, "engine") and driven.app.screen.engine.proposal)
         assert driven.app.screen.field("engine").value == "auto"
         await driven.sees("ko-tui, on a copy of the SB database", "would keep a database server busy")

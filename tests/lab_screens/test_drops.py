@@ -43,7 +43,7 @@ async def test_packets_one_by_one(
 
     async with running((160, 48), open_session=opened, settings=STARTS, settle=False) as driven:
         await driven.until(lambda: driven.app.session_holder.opened)
-        await driven.press("m")
+        await driven.command("packets")
         await driven.until(lambda: isinstance(driven.app.screen, TypedConfirmation))
         await driven.sees("Everything is restored at the end.")
         await driven.paste("drops")

@@ -38,7 +38,7 @@ async def test_a_diagnosis_of_the_real_cluster(
         await driven.sees("Diagnosis of subnet", "diagnose subnet ovn-default", " checks")
         assert driven.heard(Progress) or [m for m in driven.heard(TaskResult) if m.topic == "operation"]
         await driven.sees("more passed (v: show them)")
-        await driven.press("v")
+        await driven.press("z")
         await driven.until(lambda: "more passed" not in driven.text())
         assert any(" ok " in text for text in driven.app.screen.view.texts)
         await driven.command(f"save {tmp_path}/report.txt")

@@ -46,7 +46,7 @@ async def capturing(
         assert isinstance(screen, CaptureScreen)
         for name, value in values:
             screen.field(name).value = value
-        await driven.press("escape", "a")
+        await driven.press("escape", "r")
         wanted = len(screen.field("endpoint").value.split(","))
         await driven.until(lambda: driven.text().count(": listening.") == wanted, "the captures to run")
         yield driven, screen
@@ -60,7 +60,7 @@ async def test_a_packet_is_seen_looked_at_and_traced(
         assert running_lab.cluster.ping("default/client", "10.16.0.12", 1)
         await driven.until(lambda: "echo reply" in driven.text())
         assert "2 packets" in driven.text()
-        await driven.press("e")  # while it runs
+        await driven.command("shell")  # while it runs
         await driven.until(lambda: "nsenter" in driven.text() and "tcpdump -nn -U" in driven.text())
         await driven.press("escape")
         await driven.press("ctrl+c")

@@ -469,7 +469,7 @@ async def test_on_the_trace_screen(
         await driven.press("ctrl+c")  # nobody waits for packets that do not come
         await driven.until(lambda: "No packets from default/client to default/web-0" in driven.text())
         await driven.press("escape")
-        await driven.press("X")
+        await driven.command("probe")
         await driven.type("default/client")
         await driven.press("enter")
         await driven.until(lambda: "Packets to default/web-0 arrive: 30 of 30." in driven.text())

@@ -24,7 +24,7 @@ def test_a_trace_of_a_live_cluster_by_keys_alone(running_lab: RunningLab, tmp_pa
     environment = running_lab.environment(COLUMNS="80", LINES="24")
     with Terminal(PROGRAM, tmp_path, environment=environment) as terminal:
         compose(terminal)
-        terminal.keys("e")
+        terminal.keys(":shell", "Enter")
         terminal.wait("kubectl exec -n kube-system ovn-central")
         terminal.keys("Escape")
         terminal.wait("Delivered: 2 of 2 endpoints")

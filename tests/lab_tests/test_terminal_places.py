@@ -53,8 +53,8 @@ def test_a_dashboard_takes_no_acting_keys(running_lab: RunningLab, tmp_path: Pat
     command = [*PROGRAM, "--dashboard"]
     with Terminal(command, tmp_path, width=120, height=40, environment=running_lab.environment()) as terminal:
         terminal.wait("Databases", "NB 3/3", "Nodes")
-        terminal.keys("2", ":", "6", "U")
-        assert "Status" in terminal.wait("paused").splitlines()[0]
+        terminal.keys("2", ":", "6")
+        assert "Status" in terminal.wait("6 is turned off").splitlines()[0]
 
 
 def test_a_poor_terminal_gets_plain_signs(running_lab: RunningLab, tmp_path: Path) -> None:

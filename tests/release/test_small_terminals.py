@@ -38,7 +38,7 @@ async def test_every_screen_fits(running: Running) -> None:
             await driven.until(lambda kind=wanted: isinstance(driven.app.screen, kind))
             await driven.settled()
             fits(driven, size, line)
-            for key in ("d", "w", "z", "e"):
+            for key in ("d", "w", "z", "R"):
                 await driven.press(key)
                 await driven.settled()
                 fits(driven, size, f"{line}, {key}")

@@ -28,6 +28,7 @@ from ko_tui.backend.session import Session, open_session
 from ko_tui.config import Settings
 from ko_tui.i18n import set_language
 from ko_tui.render.glyphs import use_glyphs
+from ko_tui.screens.help import palette_rows
 from ko_tui.screens.timing import Timing
 from ko_tui.screens.trace.result import TraceScreen
 from ko_tui.widgets.bars import age_text
@@ -168,6 +169,12 @@ class Driven:
         await self.press("colon")
         await self.paste(line)
         await self.press("enter")
+
+    async def choose(self, summary: str) -> None:
+        """Run the command of the palette that has this text in its summary."""
+        (row,) = (row for row in palette_rows(self.app.screen) if summary in row.title)
+        self.app.call_later(row.callback)
+        await self.handled()
 
     async def traced(self, line: str) -> TraceScreen:
         """Trace what a line says; gives its result when nothing is asked any more."""

@@ -43,7 +43,7 @@ async def test_changes_with_their_effect(running: Running, size: tuple[int, int]
         assert not driven.app.screen.pane.display, "closed by one Esc"
         await driven.press("up", "o")
         await driven.sees("kind: NetworkPolicy")
-        await driven.press("escape", "escape", "v")
+        await driven.press("escape", "escape", "z")
         await driven.sees("job-1")
 
 

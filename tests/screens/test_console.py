@@ -63,7 +63,7 @@ async def give(driven: Driven, line: str, *, look: bool = True) -> None:
     """Type a line at the console's own sign, and go to its output."""
     screen = driven.app.screen
     if not screen.query_one(PromptLine).sign:
-        await driven.press("i")
+        await driven.press("e")
     await driven.paste(line)
     await driven.press("enter")
     if look and not line.startswith((":", "watch")):
@@ -109,7 +109,7 @@ async def test_the_output_is_explained_and_shown_again(running: Running) -> None
         await driven.sees("This output cannot be explained.")
 
 
-@drives("console.type", "console.again", "console.filter", "list.next", "list.previous")
+@drives("console.type", "console.filter", "list.next", "list.previous")
 async def test_a_line_is_run_searched_and_run_again(running: Running) -> None:
     said = "\n".join(f"line {n} {'here' if n in (3, 40) else ''}" for n in range(60))
     async with console(running, said) as (driven, source):
@@ -136,10 +136,10 @@ async def test_a_line_is_run_searched_and_run_again(running: Running) -> None:
         await driven.press("enter", "n")
         assert view.cursor == 5
         ran = len([w for w in source.ran if "ovn-nbctl" in w])
-        await driven.press("a")
+        await driven.press("r")
         await driven.until(lambda: len([w for w in source.ran if "ovn-nbctl" in w]) > ran)
         await driven.settled()
-        await driven.press("i")
+        await driven.press("e")
         await driven.sees("tab complete", "up history")
 
 
@@ -162,7 +162,7 @@ async def test_the_output_is_saved_and_its_command_shown(running: Running, tmp_p
         await give(driven, "nbctl show")
         shown = await driven.sees("1 line ", "switch [red]a")
         assert "\x1b" not in shown
-        await driven.press("e")
+        await driven.command("shell")
         await driven.sees("kubectl exec -n kube-system ovn-central-", "ovn-nbctl")
         await driven.press("escape", "R")
         await driven.sees("raw", "[red]a\\x1b[31m")

@@ -15,6 +15,6 @@ async def test_a_recorded_cluster_says_why_there_is_none(running: Running) -> No
         from tests.screens.recorded import CLIENT
 
         await driven.traced(f"{CLIENT} svc/kube-system/kube-dns udp 53")
-        await driven.press("O")
+        await driven.press("F")
         await driven.until(lambda: [m for m in driven.heard(TaskError) if m.topic == "datapath"])
         await driven.sees("ofproto/trace needs a live cluster", "snapshot")

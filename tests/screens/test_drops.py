@@ -31,7 +31,7 @@ async def test_the_table_hides_routine_drops_until_asked(running: Running) -> No
         screen = driven.app.screen
         assert isinstance(screen, DropsScreen) and not any(drop.routine for drop in screen.table.rows)
         few = len(screen.table.rows)
-        await driven.press("v")
+        await driven.press("z")
         await driven.sees("multicast relay is off")
         assert len(screen.table.rows) > few
         await driven.press("slash")
@@ -40,7 +40,7 @@ async def test_the_table_hides_routine_drops_until_asked(running: Running) -> No
         await driven.until(
             lambda: {drop.owner_label for drop in screen.table.shown()} == {"Pod default/multi-peer"}
         )
-        await driven.press("escape", "v")
+        await driven.press("escape", "z")
         await driven.until(lambda: len(screen.table.shown()) == few)
 
 
@@ -134,7 +134,7 @@ async def test_it_is_read_again_while_it_is_looked_at_and_no_longer(
     async with running((160, 48), open_session=open_model, settings=settings) as driven:
         await driven.until(lambda: drops_read(driven) > 3)
         await driven.sees("5.0/s", "▁█")
-        await driven.press("U")
+        await driven.command("pause")
         await driven.settled()
         await driven.sees("paused")
         looks = counting.looks
@@ -142,7 +142,7 @@ async def test_it_is_read_again_while_it_is_looked_at_and_no_longer(
         screen.loader.refresh()
         await driven.settled()
         assert counting.looks == looks
-        await driven.press("U")
+        await driven.command("pause")
         await driven.until(lambda: counting.looks > looks)
         await driven.press("2")
         await driven.until(lambda: driven.app.current_mode == "pods" and not screen.tasks)
@@ -155,14 +155,14 @@ async def test_it_is_read_again_while_it_is_looked_at_and_no_longer(
 
 async def test_packets_are_not_listed_on_a_snapshot(running: Running) -> None:
     async with running((120, 40), open_session=open_model, settings=STARTS) as driven:
-        await driven.press("m")
+        await driven.command("packets")
         await driven.sees("needs a live cluster, but this is a snapshot")
 
 
 async def test_packets_are_not_listed_in_read_only_mode(running: Running) -> None:
     async with running((120, 40), settings=STARTS) as driven:
         await driven.until(lambda: driven.app.session_holder.opened)
-        await driven.press("m")
+        await driven.command("packets")
         await driven.sees("changes the OVN configuration", "--allow-write")
 
 

@@ -11,8 +11,6 @@ import ko_tui.widgets
 from ko_tui.screens.registry import every_command
 from tests.screens.driving import DRIVEN
 
-# Tab and arrows between the fields of a form cannot be changed.
-FORMS = {"form.next", "form.previous"}
 # Given in a real terminal, or on a real cluster, where alone they do something.
 ELSEWHERE = {
     "app.suspend": ("tests.e2e.test_endings", "test_suspended_and_brought_back"),
@@ -24,13 +22,13 @@ ELSEWHERE = {
 
 
 def test_every_command_of_a_screen_or_widget_is_listed() -> None:
-    """What is not listed has no help outside its screen and no id for the configuration file."""
+    """The ``:`` line names the screen of a command only if it is listed."""
     listed = {command.id for _, command in every_command()}
     for package in (ko_tui.screens, ko_tui.widgets):
         for module in pkgutil.walk_packages(package.__path__, f"{package.__name__}."):
             for thing in vars(importlib.import_module(module.name)).values():
                 if isinstance(thing, type) and isinstance(getattr(thing, "commands", None), tuple):
-                    unlisted = {c.id for c in thing.commands} - listed - FORMS
+                    unlisted = {c.id for c in thing.commands} - listed
                     assert not unlisted, (thing.__name__, unlisted)
 
 

@@ -9,19 +9,15 @@ from textual.events import Paste
 
 from ko_tui.config import Settings
 from ko_tui.errors import UsageError
-from ko_tui.render.lines import plain
 from ko_tui.screens.command_routes import find_route
 from ko_tui.screens.inventory.pods import PodsScreen
-from ko_tui.screens.registry import every_command
 from ko_tui.screens.tasks import TaskResult
-from ko_tui.screens.text import TextScreen
 from ko_tui.widgets.bars import CrumbBar
-from ko_tui.widgets.commands import EVERYWHERE, SCREEN_MODES
-from ko_tui.widgets.keymap import keymap_problems, split_keys, textual_keymap
+from ko_tui.widgets.commands import SCREEN_MODES
+from ko_tui.widgets.keymap import keymap_problems, textual_keymap
 from ko_tui.widgets.line_table import LineTable
 from ko_tui.widgets.line_view import LineView
 from ko_tui.widgets.prompt import PromptLine
-from ko_tui.widgets.text_view import TextView
 from tests.e2e.terminal import PROGRAM, Terminal, why_unavailable
 from tests.lab.places import until
 from tests.saved import ON_MODEL, open_model
@@ -189,23 +185,13 @@ async def test_a_list_is_filtered_by_expression_inverted_and_let_go(running: Run
 
 
 @drives("app.help", "text.filter")
-async def test_help_lists_what_can_be_done_here_with_its_key(running: Running) -> None:
-    async with running(
-        (120, 40), open_session=open_model, settings=Settings(keys={"app.raw": "X"})
-    ) as driven:
+async def test_help_lists_the_current_keys(running: Running) -> None:
+    async with running((120, 40), open_session=open_model, settings=Settings(keys={"raw": "X"})) as driven:
         await driven.press("question_mark")
-        await driven.until(lambda: isinstance(driven.app.screen, TextScreen))
-        await driven.settled()
-        view = driven.app.screen.query_one(TextView)
-        lines = [plain(line) for line in view.unfolded or ()]
-        for command in (*PodsScreen.commands, *EVERYWHERE):
-            row = next(line for line in lines if line.endswith(command.id))
-            assert command.summary in row
-            assert not command.colon or f":{command.colon[0]}" in row
-        assert next(line for line in lines if "app.raw" in line).split()[0] == "X"
-        assert all(len(text) <= 120 for text in view.texts)
+        summaries = [command.summary for command in PodsScreen.commands if command.shortcut]
+        await driven.sees("X Raw output", *summaries)
         await driven.press("slash")
-        await driven.paste("Lists")
+        await driven.paste("All views")
         await driven.press("enter")
         await driven.sees("1 line matches")
 
@@ -318,54 +304,35 @@ async def test_commands_without_a_key_are_given_by_name(running: Running) -> Non
 
 # -- keys of one's own --------------------------------------------------------------------------------------------
 
-PLACED = list(every_command())
-
 
 @pytest.mark.parametrize(
-    ("keys", "told"),
+    ("keys", "expected"),
     [
-        ({"pods.capture": "f11"}, []),
-        ({"pods.capture": "t"}, ["The key t now runs pods.capture instead of pods.trace-from"]),
-        ({"pods.capture": "t", "pods.trace-from": "c"}, []),
-        ({"pods.capture": "X", "pods.details": "X"}, ["X is assigned to pods.capture and pods.details"]),
-        ({"pods.capture": "?"}, ["question_mark now runs pods.capture instead of app.help"]),
-        ({"pods.capture": "j"}, ["In lists, the key j runs list.down"]),
-        (
-            {"list.down": "t"},
-            [
-                "In lists, the key t runs list.down instead of pods.trace-from.",
-                "In lists, the key t runs list.down instead of map.trace.",
-                "In lists, the key t runs list.down instead of drops.trace.",
-                "In lists, the key t runs list.down instead of capture.trace.",
-                "In lists, the key t runs list.down instead of packets.trace.",
-                "In lists, the key t runs list.down instead of explanation.trace.",
-            ],
-        ),
-        ({"pods.captur": "K"}, ["'pods.captur'. Did you mean pods.capture?"]),
-        ({"pods.capture": "notakey"}, ["Unknown key for pods.capture in [keys]: 'notakey'"]),
-        ({"pods.capture": "ctrl+b"}, ["ctrl+b for pods.capture is reserved for tmux"]),
-        ({"status.pause": "t"}, []),
+        ({}, []),
+        ({"capture": "f11"}, []),
+        ({"capture": "t"}, ["t is assigned to trace and capture"]),
+        ({"capture": "t", "trace": "c"}, []),
+        ({"capture": "?"}, ["question_mark is assigned to help and capture"]),
+        ({"pods.capture": "K"}, ["'pods.capture'. Did you mean capture?"]),
+        ({"capture": "notakey"}, ["Unknown key for capture in [keys]: 'notakey'"]),
+        ({"capture": "ctrl+b"}, ["ctrl+b for capture is reserved for tmux"]),
     ],
 )
-def test_what_is_wrong_with_changed_keys_is_said(keys: dict[str, str], told: list[str]) -> None:
-    said = keymap_problems(keys, PLACED)
-    assert len(said) == len(told), said
-    for sentence, words in zip(said, told, strict=True):
-        assert words in sentence
+def test_keymap_problems(keys: dict[str, str], expected: list[str]) -> None:
+    for problem, text in zip(keymap_problems(keys), expected, strict=True):
+        assert text in problem
 
 
-def test_the_keys_as_they_are_clash_nowhere() -> None:
-    said = keymap_problems({command.id: command.key for _, command in PLACED if command.key}, PLACED)
-    assert not [words for words in said if "In lists" not in words]
+def test_keys_get_the_names_of_textual() -> None:
     assert textual_keymap({"a": "?, B,ctrl+k"}) == {"a": "question_mark,B,ctrl+k"}
 
 
 @drives("pods.capture")
 async def test_a_clash_is_told_on_the_screen(running: Running) -> None:
     async with running(
-        (120, 40), open_session=open_model, settings=Settings(keys={"pods.capture": "t"})
+        (120, 40), open_session=open_model, settings=Settings(keys={"capture": "t"})
     ) as driven:
-        await driven.until(lambda: [n for n in driven.app._notifications if "now runs" in n.message])
+        await driven.until(lambda: [n for n in driven.app._notifications if "is assigned" in n.message])
         await driven.press("t")
         await driven.until(lambda: driven.app.current_mode == "capture")
 
@@ -416,30 +383,6 @@ def test_the_mouse_is_left_to_the_terminal_when_that_is_wanted(tmp_path: Path) -
         terminal.keys("Enter")
         terminal.wait("Mouse support off: select text with the terminal.")
         until(lambda: terminal.flag("mouse_any_flag") == "0", "the mouse given")
-
-
-# Commands whose ids end differently but that do the same for what is shown.
-SAME = (
-    {"trace", "trace-from"},
-    {"again", "start"},
-    {"type", "field", "fields"},
-    {"unfold", "fold", "passed"},
-    {"details", "explain", "tables"},
-    {"openflow", "flow"},
-    {"by", "groups"},
-)
-
-
-def test_a_key_means_the_same_on_every_screen() -> None:
-    meanings: dict[str, set[str]] = {}
-    for _, command in every_command():
-        for key in split_keys(command.key):
-            if len(key) == 1 or key in ("equals_sign", "number_sign"):
-                tail = command.id.rpartition(".")[2]
-                same = next((words for words in SAME if tail in words), {tail})
-                meanings.setdefault(key, set()).add(min(same))
-    several = {key: sorted(tails) for key, tails in meanings.items() if len(tails) > 1}
-    assert not several
 
 
 async def test_the_trace_shows_its_best_keys_at_80_columns(running: Running) -> None:

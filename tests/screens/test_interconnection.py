@@ -13,7 +13,11 @@ from tests.screens.driving import drives
 from tests.unit.trace.test_interconnection import unpacked
 
 
-@drives("trace.object", "trace.why-not", "trace.reply", "trace.again")
+@drives(
+    "trace.object",
+    "trace.why-not",
+    "trace.reply",
+)
 async def test_the_other_cluster_follows_the_first(running: Running, tmp_path: Path) -> None:
     unpacked(tmp_path)
     options = SessionOptions(
@@ -32,5 +36,5 @@ async def test_the_other_cluster_follows_the_first(running: Running, tmp_path: P
         await driven.sees("ls_out_apply_port_sec, closest first")
         await driven.press("escape", "b")
         await driven.sees("In cluster az1-sb.db: Delivered to default/client")
-        await driven.press("a")
+        await driven.press("r")
         await driven.sees("This trace began in cluster az2-sb.db")

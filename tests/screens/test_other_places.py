@@ -82,17 +82,17 @@ async def test_the_builder_by_its_keys(running: Running) -> None:
         assert not more.display
         screen.field("source").value = "default/client"
         screen.field("destination").value = "default/server"
-        await driven.press("f10")
+        await driven.choose("Swap From")
         assert (screen.field("source").value, screen.field("destination").value) == (
             "default/server",
             "default/client",
         )
-        await driven.press("f12")
+        await driven.choose("Clear form")
         assert screen.field("source").value == "" and screen.field("destination").value == ""
         await driven.press("escape")
         assert screen.field("source").input.idle
         screen.choices.focus()
-        await driven.press("i")
+        await driven.press("e")
         assert driven.app.focused is screen.field("source").input
         screen.query_one("#packet").focus()
         await driven.press("enter")
@@ -177,13 +177,13 @@ async def test_a_result_by_its_keys(running: Running, tmp_path: Path) -> None:
 
 
 @pytest.mark.slow
-@drives("trace.reply", "trace.again", "trace.edit", "trace.object", "app.exact", "app.raw")
+@drives("trace.reply", "trace.edit", "trace.object", "app.exact", "app.raw")
 async def test_a_result_leads_on(running: Running) -> None:
     async with running((120, 40), open_session=open_model) as driven:
         first = await driven.traced(DELIVERED)
-        await driven.press("a")
+        await driven.press("r")
         await driven.sees("Traced again: same path.")
-        await driven.press("e")
+        await driven.command("shell")
         await driven.until(lambda: isinstance(driven.app.screen, TextScreen))
         await driven.sees("ovn-trace")
         await driven.press("escape", "R")
@@ -195,7 +195,7 @@ async def test_a_result_leads_on(running: Running) -> None:
         await driven.until(lambda: answered(driven, "trace") > before or len(driven.app.screen_stack) > 2)
         await driven.until(lambda: driven.app.screen is not first)
         await driven.sees("reply")
-        await driven.press("E")
+        await driven.press("e")
         await driven.until(lambda: isinstance(driven.app.screen, BuilderScreen))
         builder = driven.app.screen
         assert builder.field("destination").value
@@ -209,13 +209,13 @@ async def test_a_result_leads_on(running: Running) -> None:
         await driven.until(lambda: driven.app.screen is result)
 
 
-@drives("status.next-finding", "status.object", "status.filter", "app.raw", "app.exact")
+@drives("status.object", "status.filter", "app.raw", "app.exact")
 async def test_the_dashboard_by_its_keys(running: Running) -> None:
     async with running(open_session=open_model, settings=Settings(start="status")) as driven:
         board = driven.app.screen.board
-        await driven.press(*["u"] * (len(board.entries) - 1))
+        await driven.press(*["j"] * (len(board.entries) - 1))
         assert board.selected is board.entries[-1] is not board.entries[0]
-        await driven.press("u")  # from the last back to the first
+        await driven.press("g")
         assert board.selected.check.key == "port.unbound"
         await driven.press("o")
         await driven.sees("kind: Pod", "name: tenant-b")
@@ -230,7 +230,8 @@ async def test_the_dashboard_by_its_keys(running: Running) -> None:
         await driven.press("G")
         await driven.sees('"logical_flows": ')
         assert '"findings": [' in driven.app.screen.text
-        await driven.press("escape", "e")
+        await driven.press("escape")
+        await driven.command("shell")
         await driven.sees(f"{MODEL_COMMAND} status --json")
 
 
@@ -256,15 +257,15 @@ async def test_a_snapshot_says_below_the_form_that_it_cannot_capture(
         assert "capture" not in driven.app.screen.tasks
 
 
-@drives("capture.start", "capture.fields", "capture.filter", "app.back")
+@drives("capture.fields", "capture.filter", "app.back")
 async def test_capture_by_its_keys(running: Running) -> None:
     async with running(settings=Settings(start="capture")) as driven:
         await driven.press("escape")
         assert isinstance(driven.app.focused, LineView)
-        await driven.press("a")
+        await driven.press("r")
         await driven.sees("Enter a pod, VM or node first.")
         await driven.press("escape")
-        await driven.press("i")
+        await driven.press("e")
         assert driven.app.focused is driven.app.screen.field("endpoint").input
         await driven.press("escape", "slash")
         await driven.paste("headers")
@@ -337,7 +338,7 @@ async def test_the_logs_of_the_right_node_are_followed(
         await driven.press("escape")
         ovn.append("2026-01-01T07:08:10Z claiming lport web-0")
         await driven.sees("07:08:10 ovn-controller claiming lport web-0", "5 lines")
-        await driven.press("e")
+        await driven.command("shell")
         await driven.sees("kubectl logs -f -n kube-system ovs-ovn-")
         await driven.press("escape", "escape")
         await driven.go(BY_MODE["openflow"])

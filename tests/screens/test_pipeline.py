@@ -186,7 +186,7 @@ async def test_flows_of_a_load_balancer_name_their_service(running: Running) -> 
         assert all("10.96.0.10" in f.match or "ip6" in f.match for f in driven.app.screen.shown_flows())
         await driven.press("enter")
         await driven.sees("Load_Balancer cluster-", "created from Service kube-system/kube-dns")
-        await driven.press("escape", "Y")
+        await driven.press("escape", "o")
         await driven.sees("kind: Service", "name: kube-dns")
 
 
@@ -226,7 +226,7 @@ async def test_the_openflow_of_a_flow_is_asked_of_a_node(running: Running) -> No
 @drives("app.exact", "app.raw", "app.save", "app.refresh", "app.copy")
 async def test_the_commands_behind_it_its_text_and_its_age(running: Running, tmp_path: Any) -> None:
     async with pipeline(running, (120, 40), "lflow ovn-cluster", FlowsScreen) as driven:
-        await driven.press("e")
+        await driven.command("shell")
         await driven.sees("read from model-1.12.kosnap", "ovn-sbctl --uuid lflow-list ovn-cluster")
         await driven.press("escape", "g", "enter")
         await driven.sees("lr_in_admission", " 12 flows")
@@ -251,7 +251,7 @@ async def test_tables_are_sorted_by_any_column(running: Running) -> None:
         await driven.press("S", "S")
         await driven.sees("^NAME")
         assert [d.name for d in table.shown()] == sorted(names)
-        await driven.press("I")
+        await driven.command("reverse")
         await driven.sees("vNAME")
         assert [d.name for d in table.shown()] == sorted(names, reverse=True)
         await driven.press("S", "S")

@@ -10,7 +10,9 @@ from ko_tui.screens.inventory.pods import PodsScreen
 from ko_tui.screens.registry import every_command
 from ko_tui.screens.tasks import TaskResult
 from ko_tui.widgets.commands import EVERYWHERE, SCREEN_MODES, by_colon
+from ko_tui.widgets.keymap import keymap_problems
 from ko_tui.widgets.line_view import LineView
+from ko_tui.widgets.shortcuts import Shortcut
 from tests.screens.conftest import TIMING, Running
 
 
@@ -111,22 +113,20 @@ async def test_leaving_is_asked_about(running: Running) -> None:
         await driven.until(lambda: driven.app.return_value == 0)
 
 
-def test_ids_are_unique_and_no_key_of_tmux_screen_or_flow_control_is_taken() -> None:
-    seen: dict[str, str] = {}
-    taken = {"ctrl+a", "ctrl+b", "ctrl+s", "ctrl+q", "ctrl+z", "ctrl+j", "ctrl+o"}
-    for place, command in every_command():
-        known = seen.setdefault(command.id, command.summary)
-        assert known == command.summary, (place, command.id)
-        if command.id != "app.suspend":  # does what the terminal's own ctrl+z does
-            assert not taken & {key.strip() for key in command.key.split(",")}, command.id
+def test_command_ids_are_unique() -> None:
+    summaries: dict[str, str] = {}
+    for _, command in every_command():
+        assert summaries.setdefault(command.id, command.summary) == command.summary
 
 
-def test_keys_do_not_clash_within_a_place() -> None:
-    by_place: dict[str, dict[str, str]] = {}
-    for place, command in every_command():
-        keys = by_place.setdefault(place, {})
-        for key in filter(None, command.key.split(",")):
-            assert keys.setdefault(key, command.id) == command.id, (place, key)
+def test_default_keys_are_valid_and_not_reserved() -> None:
+    assert not keymap_problems({shortcut.id: shortcut.keys for shortcut in Shortcut})
+
+
+def test_each_shortcut_is_used_and_runs_one_command_per_screen() -> None:
+    used = [(screen, command.shortcut) for screen, command in every_command() if command.shortcut]
+    assert len(used) == len(set(used))
+    assert {shortcut for _, shortcut in used} == set(Shortcut)
 
 
 @pytest.mark.parametrize(

@@ -232,22 +232,11 @@ async def test_ids_are_found_whole_and_not_by_a_part(running: Running) -> None:
         await driven.until(lambda: [end.uid for end in screen.table.shown()] == [uid])
 
 
-@drives("pods.kind")
-async def test_one_kind_alone(running: Running) -> None:
-    async with running() as driven:
-        kinds = []
-        for _ in range(6):
-            await driven.press("K")
-            kinds.append({e.kind for e in screen_of(driven).table.shown()})
-        assert kinds[0] == {"pod"} and kinds[3] == {"node"} and kinds[4] == {"service"}
-        assert len(kinds[5]) > 2
-
-
 @pytest.mark.slow
 @drives("pods.columns")
 async def test_columns_are_chosen_moved_sorted_by_and_kept(running: Running) -> None:
     async with running(ROOM_FOR_KIND) as driven:
-        await driven.press("C")
+        await driven.command("columns")
         await driven.until(lambda: isinstance(driven.app.screen, ColumnChoice))
         columns = driven.app.screen.query_one(ColumnList)
         await driven.press("space", "j", "j", "J")
@@ -324,7 +313,8 @@ async def test_workloads_and_namespaces_have_the_worst_state_of_their_pods(runni
 
 async def test_sorting_in_the_window(running: Running) -> None:
     async with running(ROOM_FOR_KIND) as driven:
-        await driven.press("C", "j", "j", "s")
+        await driven.command("columns")
+        await driven.press("j", "j", "s")
         await driven.until(lambda: isinstance(driven.app.screen, PodsScreen))
         table = screen_of(driven).table
         assert table.columns[table.sorted_by].title == "NAME"

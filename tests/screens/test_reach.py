@@ -83,7 +83,8 @@ async def test_the_grid_of_all_services(running: Running, monkeypatch: pytest.Mo
 async def test_the_services_that_a_pod_reaches(running: Running) -> None:
     async with running((80, 24), open_session=open_model) as driven:
         await driven.type("2/default/client")
-        await driven.press("enter", "Z")
+        await driven.press("enter")
+        await driven.choose("Services it can connect")
         await driven.sees(
             "reachable from default/client", "web:80           yes", "no  The Service has no ready"
         )

@@ -50,7 +50,8 @@ async def test_the_object_of_a_line_is_shown_as_yaml(running: Running, kind: str
         await driven.press("R")
         await driven.until(lambda: isinstance(driven.app.screen, TextScreen))
         await driven.sees(f"kind: {kind}", f"name: {name}")
-        await driven.press("escape", "e")
+        await driven.press("escape")
+        await driven.command("shell")
         await driven.sees("No command was run")  # a snapshot was read
 
 

@@ -180,25 +180,25 @@ async def at_status(driven: Driven) -> StatusScreen:
     return driven.app.screen
 
 
-@drives("status.next-finding", "status.filter", "status.pause")
+@drives("status.filter", "status.pause")
 async def test_findings_are_walked_found_and_the_looking_paused(running: Running) -> None:
     looked = Looked()
     async with running((100, 30), open_session=looked.open) as driven:
         screen = await at_status(driven)
         assert [m for m in driven.heard(TaskResult) if m.topic == "health"]
         places = []
-        for _ in range(4):
-            await driven.press("u")
+        for _ in range(2):
+            await driven.press("j")
             places.append(screen.board.selected.check.key)
-        assert places == ["f1", "f2", "f0", "f1"]
+        assert places == ["f1", "f2"]
         await driven.press("slash")
         await driven.type("wrong")
         await driven.press("enter")
         await driven.sees(" match")
         assert driven.heard(PromptLine.Submitted)
-        await driven.press("U")
+        await driven.command("pause")
         await driven.sees("paused")
-        await driven.press("U")
+        await driven.command("pause")
         await driven.until(lambda: "paused" not in driven.text().splitlines()[1])
 
 
@@ -264,7 +264,7 @@ async def test_what_is_behind_it(running: Running, monkeypatch: pytest.MonkeyPat
     monkeypatch.setenv("HOME", str(tmp_path))
     async with running((100, 30), open_session=Looked().open) as driven:
         await at_status(driven)
-        await driven.press("e")
+        await driven.command("shell")
         await driven.sees("ko-tui --kube-ovn-namespace kube-system status --json")
         await driven.press("escape", "R")
         await driven.sees('"severity": "warning"')

@@ -18,7 +18,6 @@ from ko_tui.config import Settings
 from ko_tui.render.glyphs import glyphs
 from ko_tui.render.trace.commands import shell_commands, trace_command
 from ko_tui.render.trace.export import as_text
-from ko_tui.screens.demo_guide import SECOND_TRACE
 from ko_tui.screens.tasks import TaskResult
 from ko_tui.screens.trace.builder import BuilderScreen
 from ko_tui.screens.trace.result import TraceScreen
@@ -142,7 +141,7 @@ async def test_the_verdict_follows_the_form_and_esc_returns_to_the_trace(running
         await driven.press("enter")
         await driven.until(lambda: isinstance(driven.app.screen, TraceScreen))
         trace = driven.app.screen
-        await driven.press("E", "8", "1")
+        await driven.press("e", "8", "1")
         await driven.sees("edit trace", "NetworkPolicy prod/np1")
         await driven.press("escape")
         assert driven.app.screen is trace
@@ -215,7 +214,8 @@ async def test_raw_and_exact_commands_are_one_key_away(running: Running) -> None
         await driven.press("R")
         await driven.until(lambda: "raw" in driven.text().splitlines()[1])
         assert "ingress(dp=" in driven.text()
-        await driven.press("escape", "e")
+        await driven.press("escape")
+        await driven.command("shell")
         await driven.until(lambda: "commands" in driven.text().splitlines()[1])
         assert "kubectl exec" in driven.text() and "ovn-trace" in driven.text()
 
@@ -265,7 +265,7 @@ async def test_what_was_traced_is_offered_again(running: Running) -> None:
         driven.app.trace_history.add("default/stranger -> default/web-0 icmp", cluster="another")
         await driven.press("3")
         await driven.until(lambda: isinstance(driven.app.screen, BuilderScreen))
-        await driven.press("f12")
+        await driven.choose("Clear form")
         await driven.until(lambda: "dns from client" in driven.text())
         assert "stranger" not in driven.text()
 
@@ -523,7 +523,7 @@ async def test_an_answer_belongs_to_the_trace_that_it_was_asked_for(running: Run
         screen = await driven.traced("default/client default/server icmp")
         await driven.until(lambda: screen.result.return_path)
         asked = screen.result
-        await driven.press("a")
+        await driven.press("r")
         await driven.until(lambda: screen.result.explained is not asked.explained, "traced again")
         await driven.until(lambda: screen.result.return_path, "its own answer")
         assert screen.result.return_path is not asked.return_path
@@ -543,23 +543,23 @@ async def test_the_demo_leads_to_four_faults_in_few_keys_each(running: Running) 
             "The port of vpc2/tenant-b is not bound to any node", "why vpc2/tenant-b", "Fault 4 of 4"
         )
         await driven.command("changes")
-        await driven.sees("Try next: :map")
+        await driven.sees("All 4 faults found")
         await driven.press("d")
         await driven.sees("Service default/empty", "removed from the load balancer")
 
 
 @pytest.mark.slow
-async def test_the_demo_guide_skips_no_fault(running: Running) -> None:
+async def test_the_demo_guide_follows_the_faults_in_any_order(running: Running) -> None:
     async with running(open_session=open_demo) as driven:
         await driven.traced("default/client svc/kube-system/kube-dns udp 53")
         await driven.traced("default/client prod/api tcp 80")
-        await driven.go(BY_MODE["status"])
-        await driven.settled()
         assert driven.app.demo_faults_seen == set()
-        await driven.command(SECOND_TRACE)
+        await driven.command("why tenant-b -n vpc2")
+        await driven.until(lambda: driven.app.demo_faults_seen == {3})
+        await driven.traced("web-0 10.96.0.10 udp 53")
         await driven.sees("Fault 1 of 4")
         await driven.traced("default/server prod/api tcp 80")
-        await driven.sees("Fault 3 of 4")
+        await driven.sees("Fault 4 of 4")
 
 
 @pytest.mark.slow

@@ -25,7 +25,7 @@ async def said(driven: Driven) -> str:
 async def test_the_other_sender_is_prompted_for(running: Running) -> None:
     async with running((80, 24), open_session=open_model) as driven:
         await driven.traced(DROPPED)
-        await driven.press("=")
+        await driven.command("compare")
         await driven.sees(":compare")
         await driven.type("default/client")  # to the same destination and port
         await driven.press("enter")
@@ -39,13 +39,15 @@ async def test_the_other_sender_is_prompted_for(running: Running) -> None:
         assert "A priority 3000" in text and "B priority 3001" in text
 
 
-@drives("trace.compare", "trace.again")
+@drives(
+    "trace.compare",
+)
 async def test_a_trace_made_again_says_whether_the_way_changed(running: Running) -> None:
     async with running((80, 24), open_session=open_model) as driven:
         screen = await driven.traced(DROPPED)
         await driven.command("compare before")
         await driven.sees("No earlier trace")
-        await driven.press("a")
+        await driven.press("r")
         await driven.sees("same path")
         # As if it had been let through until now.
         allowed = screen.ko.session_holder.session().trace(

@@ -35,7 +35,7 @@ _ROW_NAMES = {"Logical_Router_Static_Route": N_("the route"), "Logical_Router_Po
 def head_lines(result: TraceResult, width: int, rows: int, keys: Mapping[str, str]) -> list[Line]:
     """Return the verdict, its cause and all doubts; advice and remarks follow as far as they fit in ``rows``.
 
-    ``keys`` are the keys of the screen's commands, by their ids.
+    ``keys`` are the keys of the screen's shortcuts, by their ids.
     """
     lines = [*_verdict_lines(result), *_endpoint_lines(result, width), *_doubt_lines(result, keys)]
     shown = [row for line in lines for row in fold(line, width, hanging=INDENT)]
@@ -62,8 +62,7 @@ def _doubt_lines(result: TraceResult, keys: Mapping[str, str]) -> list[Line]:
     doubts = [note for note in result.whole.notes if not isinstance(note, Remark)]
     lines = warnings(replace_options_with_keys(note, keys) for note in doubts[:MAX_WARNINGS])
     if (count := len(doubts) - MAX_WARNINGS) > 0:
-        key = keys.get("app.exact", "")
-        more = plural(count, "{count} more note: press {key}", "{count} more notes: press {key}", key=key)
+        more = plural(count, "{count} more note: type :shell", "{count} more notes: type :shell")
         lines += text_lines(more, tone="dim", indent="   ")
     lines += warnings(result.differences[:MAX_WARNINGS])
     return lines + (summary_lines(result.datapath)[:2] if result.datapath is not None else [])
@@ -85,7 +84,7 @@ def _optional_lines(result: TraceResult, keys: Mapping[str, str]) -> Iterator[Li
 def _advice(result: TraceResult, keys: Mapping[str, str]) -> str:
     """Return what to do next; "" where a named pod or Service gets the packet, since OVN has done its part."""
     explained = result.whole
-    if explained.cause_object is not None and "trace.object" in keys:
+    if explained.cause_object is not None and "object" in keys:
         return _advice_to_open(explained.cause_object, keys)
     is_named = result.plan.destination.kind not in ("address", "node")
     if not explained.next_steps or (is_named and explained.verdict is Verdict.DELIVERED):
@@ -94,7 +93,7 @@ def _advice(result: TraceResult, keys: Mapping[str, str]) -> str:
 
 
 def _advice_to_open(cause: ObjectRef, keys: Mapping[str, str]) -> str:
-    key = keys["trace.object"]
+    key = keys["object"]
     if "_" in cause.kind:  # a northbound row, which has no name of its own
         return tr(
             "Press {press} to open {name}.",
@@ -102,12 +101,12 @@ def _advice_to_open(cause: ObjectRef, keys: Mapping[str, str]) -> str:
             name=tr(_ROW_NAMES.get(cause.kind, N_("its database row"))),
         )
     name = f"{cause.kind} {cause.path}"
-    if "trace.fix" in keys:
+    if "fix" in keys:
         return tr(
             "Press {press} to open {name}, {fix} to see which change would allow it.",
             press=key,
             name=name,
-            fix=keys["trace.fix"],
+            fix=keys["fix"],
         )
     return tr("Press {press} to open {name}.", press=key, name=name)
 

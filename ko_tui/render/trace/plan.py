@@ -55,14 +55,12 @@ def packet_lines(plan: TracePlan) -> list[Line]:
     return lines
 
 
-def engine_lines(engine: Engine, proposal: EngineProposal | None, key: str, *, chosen: bool) -> list[Line]:
-    """Return the engine, the ``key`` that changes it, and why it is used: it was ``chosen``, or proposed."""
+def engine_lines(engine: Engine, proposal: EngineProposal | None, *, chosen: bool) -> list[Line]:
+    """Return the engine, and why it is used: it was ``chosen``, or proposed."""
     line: list[Piece] = [
         (padded(tr("traced by"), LABEL_CELLS), "dim"),
-        (f"{tr(_ENGINES[engine])}  ", "strong"),
+        (tr(_ENGINES[engine]), "strong"),
     ]
-    if key:
-        line += [(key, "head"), (tr(" changes it"), "dim")]
     reason = proposal.why if proposal is not None else ""
     return [
         line,

@@ -19,13 +19,13 @@ from ko_tui.util.regex import regex
 if TYPE_CHECKING:
     from ko_tui.backend.trace.model import ReturnPath, TraceResult
 
-_OPTION_COMMANDS = {  # the command of the trace screen that does the same as an option
-    "--backend": "trace.edit",
-    "--ovs": "trace.openflow",
-    "--reply": "trace.reply",
-    "--why-not": "trace.why-not",
+_OPTION_SHORTCUTS = {  # the shortcut of the trace screen that does the same as an option
+    "--backend": "edit",
+    "--ovs": "openflow",
+    "--reply": "reply",
+    "--why-not": "why",
 }
-_OPTION = regex(rf"(?:{'|'.join(_OPTION_COMMANDS)}|--ct)(?![\w-])|--engine ")
+_OPTION = regex(rf"(?:{'|'.join(_OPTION_SHORTCUTS)}|--ct)(?![\w-])|--engine ")
 
 
 def verdict_line(explained: ExplainedTrace, return_path: ReturnPath | None = None) -> Line:
@@ -106,9 +106,9 @@ def entry_point_lines(result: TraceResult) -> list[Line]:
 def replace_options_with_keys(text: str, keys: Mapping[str, str]) -> str:
     """Replace command-line options in a text with what does the same on the screen.
 
-    ``keys`` are by the ID of their command. An option whose command has no key stays.
+    ``keys`` are by the id of their shortcut. An option without a key stays.
     """
-    replacements = {option: keys.get(command, option) for option, command in _OPTION_COMMANDS.items()}
+    replacements = {option: keys.get(name, option) for option, name in _OPTION_SHORTCUTS.items()}
     replacements["--ct"] = "ct="  # it is typed into the form
     replacements["--engine "] = "engine="
     return _OPTION.sub(lambda option: replacements[option[0]], text)

@@ -27,6 +27,7 @@ from ko_tui.widgets.choice_list import ChoiceList, matches_title
 from ko_tui.widgets.commands import Command
 from ko_tui.widgets.form import Field, FieldInput
 from ko_tui.widgets.panel import ListPanel, Panel
+from ko_tui.widgets.shortcuts import Shortcut
 from ko_tui.widgets.text_view import TextView
 
 if TYPE_CHECKING:
@@ -54,10 +55,9 @@ class CaptureScreen(FormScreen):
 
     mode = "capture"
     commands: ClassVar[tuple[Command, ...]] = (
-        Command("capture.start", "a", N_("Start the capture"), N_("start")),
-        Command("capture.trace", "t", N_("Trace the packet under the cursor"), N_("trace it")),
-        Command("capture.fields", "i", N_("Edit fields"), N_("fields")),
-        Command("capture.filter", "slash", N_("Find in captured packets"), N_("/find")),
+        Command("capture.trace", Shortcut.TRACE, N_("Trace the packet under the cursor"), N_("trace it")),
+        Command("capture.fields", Shortcut.EDIT, N_("Edit fields"), N_("fields")),
+        Command("capture.filter", Shortcut.FILTER, N_("Find in captured packets"), N_("/find")),
     )
 
     def __init__(self) -> None:
@@ -121,7 +121,7 @@ class CaptureScreen(FormScreen):
                 self.field(name).value = given.value(option)
         self.field("count" if expression else "filter").input.focus()
         if expression or given.options:
-            self.action_start()
+            self.action_refresh()
 
     def on_input_changed(self, event: Input.Changed) -> None:
         event.stop()
@@ -158,7 +158,7 @@ class CaptureScreen(FormScreen):
             field.value = f"{earlier_names},{choice.value}" if earlier_names else choice.value
             self.offer_choices()
         else:
-            self.action_start()
+            self.action_refresh()
 
     def action_fields(self) -> None:
         self.field("endpoint").input.focus()
@@ -170,7 +170,8 @@ class CaptureScreen(FormScreen):
         else:
             await super().action_back()
 
-    def action_start(self) -> None:
+    def action_refresh(self) -> None:
+        """Start the capture."""
         if self.is_snapshot:
             self.notices.warn(tr(NOT_LIVE))
             return
@@ -258,7 +259,7 @@ class CaptureScreen(FormScreen):
         """Return the packet under the cursor. If there is none, show a warning and return None."""
         packet = self.packets.by_line.get(self.view.cursor)
         if packet is None:
-            self.notices.warn(tr("Select a packet first, or press a to start a capture."))
+            self.notices.warn(tr("Select a packet first, or press r to start a capture."))
         return packet
 
     def activate_line(self) -> None:

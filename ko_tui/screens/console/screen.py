@@ -22,6 +22,7 @@ from ko_tui.widgets.commands import SCREEN_MODES, Command, bindings
 from ko_tui.widgets.input_history import InputHistory
 from ko_tui.widgets.panel import ListPanel
 from ko_tui.widgets.prompt import PromptLine
+from ko_tui.widgets.shortcuts import Shortcut
 from ko_tui.widgets.text_view import TextView
 
 if TYPE_CHECKING:
@@ -40,7 +41,7 @@ WELCOME = (
     N_("  appctl NODE ofproto/trace br-int  daemons of a node"),
     N_("  watch COMMAND                     repeat a command and mark changes"),
     "",
-    N_("Changes need --allow-write. Press i to type, Esc to scroll the output."),
+    N_("Changes need --allow-write. Press e to type, Esc to scroll the output."),
 )
 
 
@@ -49,10 +50,14 @@ class ConsoleScreen(BaseScreen):
 
     mode = "console"
     commands: ClassVar[tuple[Command, ...]] = (
-        Command("console.type", "i", N_("Type a command"), N_("type")),
-        Command("console.again", "a", N_("Run the last command again"), N_("again")),
-        Command("console.explain", "d", N_("Explain the output, or show it as printed"), N_("explain")),
-        Command("console.filter", "slash", N_("Find in the output; n next, N previous"), N_("/find")),
+        Command("console.type", Shortcut.EDIT, N_("Type a command"), N_("type")),
+        Command(
+            "console.explain",
+            Shortcut.DETAILS,
+            N_("Explain the output, or show it as printed"),
+            N_("explain"),
+        ),
+        Command("console.filter", Shortcut.FILTER, N_("Find in the output; n next, N previous"), N_("/find")),
     )
     BINDINGS = [
         *bindings(commands),
@@ -85,6 +90,8 @@ class ConsoleScreen(BaseScreen):
                 request_names(self, kind)
         elif self.last:
             self._start(self.last)
+        else:
+            self.notices.explain_key(tr("No command has been run yet. Press e to type one."))
 
     def crumbs(self) -> Sequence[str]:
         return (self.last,)
@@ -156,12 +163,6 @@ class ConsoleScreen(BaseScreen):
         self.last = line
         self._runner.start(line)
         self.update_title()
-
-    def action_again(self) -> None:
-        if self.last:
-            self._start(self.last)
-        else:
-            self.notices.explain_key(tr("No command has been run yet. Press i to type one."))
 
     def action_explain(self) -> None:
         self._runner.toggle_explanation()

@@ -31,6 +31,7 @@ from ko_tui.util.escaping import json_text
 from ko_tui.widgets import bars
 from ko_tui.widgets.commands import Command, logs_command, object_command
 from ko_tui.widgets.line_table import LineTable
+from ko_tui.widgets.shortcuts import Shortcut
 from ko_tui.widgets.side_pane import SidePane
 
 if TYPE_CHECKING:
@@ -54,18 +55,18 @@ class DropsScreen(RuleScreen[RuleDrops]):
     topic = "drops"
     activity = N_("reading the counters of all nodes")
     commands: ClassVar[tuple[Command, ...]] = (
-        Command("drops.details", "d", N_("Toggle details of the selected drop")),
-        Command("drops.trace", "t", N_("Trace a packet that the rule drops"), N_("trace it")),
+        Command("drops.details", Shortcut.DETAILS, N_("Toggle details of the selected drop")),
+        Command("drops.trace", Shortcut.TRACE, N_("Trace a packet that the rule drops"), N_("trace it")),
         Command(
             "drops.unfold",
-            "v",
+            Shortcut.UNFOLD,
             N_("Show or hide routine drops (such as multicast)"),
             N_("all"),
             action="all",
         ),
-        Command("drops.packets", "m", N_("List each dropped packet in real time"), N_("packets")),
-        Command("drops.pause", "U", N_("Pause or resume automatic refresh"), N_("pause")),
-        Command("drops.logical", "P", N_("Open its logical flow"), N_("flow")),
+        Command("drops.packets", None, N_("List each dropped packet in real time"), colon=("packets",)),
+        Command("drops.pause", None, N_("Pause or resume automatic refresh"), colon=("pause",)),
+        Command("drops.logical", Shortcut.LOGICAL_FLOWS, N_("Open its logical flow"), N_("flow")),
         object_command("drops"),
         logs_command("drops"),
         pane_command("drops"),

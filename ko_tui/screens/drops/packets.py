@@ -21,6 +21,7 @@ from ko_tui.screens.table import filter_command, pane_command
 from ko_tui.util.escaping import json_text
 from ko_tui.widgets.commands import Command, object_command
 from ko_tui.widgets.line_table import LineTable, haystack_of
+from ko_tui.widgets.shortcuts import Shortcut
 from ko_tui.widgets.side_pane import SidePane
 
 if TYPE_CHECKING:
@@ -41,9 +42,9 @@ class PacketsScreen(RuleScreen[DroppedPacket]):
 
     crumb = N_("packets")
     commands: ClassVar[tuple[Command, ...]] = (
-        Command("packets.details", "d", N_("Toggle details of the selected packet")),
-        Command("packets.trace", "t", N_("Trace this packet"), N_("trace it")),
-        Command("packets.logical", "P", N_("Open its logical flow"), N_("flow")),
+        Command("packets.details", Shortcut.DETAILS, N_("Toggle details of the selected packet")),
+        Command("packets.trace", Shortcut.TRACE, N_("Trace this packet"), N_("trace it")),
+        Command("packets.logical", Shortcut.LOGICAL_FLOWS, N_("Open its logical flow"), N_("flow")),
         object_command("packets"),
         pane_command("packets"),
         filter_command("packets"),

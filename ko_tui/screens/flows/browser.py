@@ -16,13 +16,18 @@ from ko_tui.widgets.bars import KeyBar
 from ko_tui.widgets.commands import Command, object_command
 from ko_tui.widgets.line_view import LineView
 from ko_tui.widgets.rule_browser import RuleBrowser
+from ko_tui.widgets.shortcuts import Shortcut
 
 R = TypeVar("R")
 
 BROWSER_COMMANDS = (
-    Command("flows.pane", "tab", N_("Switch between tables and rules"), N_("pane"), action="other_pane"),
-    Command("flows.filter", "slash", N_("Filter: a pod, port=80, table=12, or any text"), N_("/filter")),
-    Command("stages.unfold", "z,v", N_("Unfold or fold similar rules")),
+    Command(
+        "flows.pane", Shortcut.PANE, N_("Switch between tables and rules"), N_("pane"), action="other_pane"
+    ),
+    Command(
+        "flows.filter", Shortcut.FILTER, N_("Filter: a pod, port=80, table=12, or any text"), N_("/filter")
+    ),
+    Command("flows.unfold", Shortcut.UNFOLD, N_("Unfold or fold similar rules")),
     object_command("flows"),
 )
 
@@ -132,9 +137,9 @@ class BrowserScreen(BaseScreen, Generic[R]):
         self.set_focus(self.browser.tables if self.in_rules else self.browser.rules)
 
     async def action_back(self) -> None:
-        if self._entered_rules and not (self.text and self.filter_typed):
+        if self._entered_rules and not self.back_clears_filter():
             self.set_focus(self.browser.tables)
-        elif self.is_jump and not self.filter_typed:
+        elif self.is_jump and not self.back_clears_filter():
             await self.app.pop_screen()
         else:
             await super().action_back()

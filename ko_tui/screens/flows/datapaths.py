@@ -21,6 +21,7 @@ from ko_tui.widgets.commands import Command, object_command
 from ko_tui.widgets.content import FoldedText
 from ko_tui.widgets.line_table import LineTable
 from ko_tui.widgets.panel import Panel
+from ko_tui.widgets.shortcuts import Shortcut
 
 if TYPE_CHECKING:
     from ko_tui.backend.cluster.cache import Cached
@@ -45,7 +46,7 @@ class PipelineScreen(TableScreen[DatapathInfo]):
     commands: ClassVar[tuple[Command, ...]] = (
         Command(
             "pipeline.openflow",
-            "F",
+            Shortcut.OPENFLOW,
             N_("Show the flows of the nodes"),
             N_("OpenFlow"),
             action="go('openflow')",

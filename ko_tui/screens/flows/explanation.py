@@ -13,6 +13,7 @@ from ko_tui.render.lines import Line
 from ko_tui.screens.text import FIND, SCANNED_LINES, TextScreen
 from ko_tui.util.regex import regex
 from ko_tui.widgets.commands import Command, object_command
+from ko_tui.widgets.shortcuts import Shortcut
 
 if TYPE_CHECKING:
     from ko_tui.ovn.object_ref import ObjectRef
@@ -26,7 +27,9 @@ class ExplanationScreen(TextScreen):
 
     commands: ClassVar[tuple[Command, ...]] = (
         object_command("explanation"),
-        Command("explanation.trace", "t", N_("Trace this packet"), N_("trace it"), action="trace_it"),
+        Command(
+            "explanation.trace", Shortcut.TRACE, N_("Trace this packet"), N_("trace it"), action="trace_it"
+        ),
         FIND,
     )
 

@@ -27,6 +27,7 @@ from ko_tui.screens.flows.logical_filter import flow_test
 from ko_tui.screens.tasks import TYPING_PAUSE
 from ko_tui.widgets.commands import Command
 from ko_tui.widgets.filters import read_filter
+from ko_tui.widgets.shortcuts import Shortcut
 
 if TYPE_CHECKING:
     from ko_tui.backend.session import Session
@@ -59,21 +60,25 @@ class FlowsScreen(BrowserScreen[Twins]):
     commands: ClassVar[tuple[Command, ...]] = (
         *BROWSER_COMMANDS,
         Command(
-            "flows.openflow", "F", N_("Show its OpenFlow flows on a node"), N_("OpenFlow"), action="on_node"
+            "flows.openflow",
+            Shortcut.OPENFLOW,
+            N_("Show its OpenFlow flows on a node"),
+            N_("OpenFlow"),
+            action="on_node",
         ),
         Command(
-            "stages.setter",
-            "less_than_sign",
+            "flows.setter",
+            Shortcut.SETTER,
             N_("List the flows that set the marked register"),
             action="follow('sets')",
         ),
         Command(
-            "stages.reader",
-            "greater_than_sign",
+            "flows.reader",
+            Shortcut.READER,
             N_("List the flows that read it, or the members of a set"),
             action="follow('reads')",
         ),
-        Command("stages.register", "x", N_("Mark the next register, port group or address set")),
+        Command("flows.register", Shortcut.MARK, N_("Mark the next register, port group or address set")),
     )
 
     def __init__(
@@ -104,8 +109,8 @@ class FlowsScreen(BrowserScreen[Twins]):
         if not self.in_rules:
             return super().hints()
         keys = self.first_keys()
-        follow = f"{keys.get('stages.setter', '')} {keys.get('stages.reader', '')}"
-        return (*super().hints(), (keys.get("stages.register", ""), tr("mark")), (follow, tr("follow")))
+        follow = f"{keys.get('setter', '')} {keys.get('reader', '')}"
+        return (*super().hints(), (keys.get("mark", ""), tr("mark")), (follow, tr("follow")))
 
     def crumbs(self) -> Sequence[str]:
         pods = [endpoint.short_key for endpoint in self.subjects.endpoints]

@@ -15,6 +15,7 @@ from ko_tui.screens.table import TableScreen, filter_command
 from ko_tui.widgets.commands import Command, logs_command, object_command
 from ko_tui.widgets.line_table import LineTable
 from ko_tui.widgets.panel import ListPanel
+from ko_tui.widgets.shortcuts import Shortcut
 
 if TYPE_CHECKING:
     from ko_tui.backend.cluster.endpoints import Endpoint
@@ -34,7 +35,7 @@ class OpenFlowScreen(TableScreen["Endpoint"]):
     commands: ClassVar[tuple[Command, ...]] = (
         Command(
             "nodes.logical",
-            "P",
+            Shortcut.LOGICAL_FLOWS,
             N_("Show switches, routers and their flows"),
             N_("flow"),
             action="go('pipeline')",

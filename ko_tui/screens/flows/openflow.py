@@ -23,6 +23,7 @@ from ko_tui.screens.jumps import open_logical_flow
 from ko_tui.screens.links import flow_object
 from ko_tui.screens.tasks import TYPING_PAUSE
 from ko_tui.widgets.commands import Command, logs_command
+from ko_tui.widgets.shortcuts import Shortcut
 
 if TYPE_CHECKING:
     from ko_tui.backend.session import Session
@@ -62,7 +63,7 @@ class NodeFlowsScreen(BrowserScreen[Rate]):
     topic = "dump"
     commands: ClassVar[tuple[Command, ...]] = (
         *BROWSER_COMMANDS,
-        Command("openflow.logical", "P", N_("Open its logical flow"), N_("flow")),
+        Command("openflow.logical", Shortcut.LOGICAL_FLOWS, N_("Open its logical flow"), N_("flow")),
         logs_command("openflow"),
     )
 

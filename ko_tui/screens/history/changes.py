@@ -19,12 +19,13 @@ from ko_tui.render.history.changes import detail_lines, effect_lines
 from ko_tui.render.history.log import log_caveats, moment_text
 from ko_tui.render.lines import Line, text_lines
 from ko_tui.screens.command_words import read_words, split_filter
-from ko_tui.screens.demo_guide import show_guide
+from ko_tui.screens.demo_guide import note_results
 from ko_tui.screens.history.timeline import TimeLine
 from ko_tui.screens.table import DetailsScreen, filter_command, pane_command
 from ko_tui.util.escaping import json_text
 from ko_tui.widgets.commands import Command, object_command
 from ko_tui.widgets.panel import ListPanel
+from ko_tui.widgets.shortcuts import Shortcut
 from ko_tui.widgets.side_pane import SidePane
 
 if TYPE_CHECKING:
@@ -54,10 +55,12 @@ class ChangesScreen(DetailsScreen["ObjectChange"]):
     topic = "changes"
     activity = N_("reading the log of the northbound database")
     commands: ClassVar[tuple[Command, ...]] = (
-        Command("changes.details", "d", N_("Show which connections this change broke or allowed")),
+        Command(
+            "changes.details", Shortcut.DETAILS, N_("Show which connections this change broke or allowed")
+        ),
         Command(
             "changes.unfold",
-            "v",
+            Shortcut.UNFOLD,
             N_("Show or hide pods that were created and deleted"),
             N_("pods"),
             action="pods",
@@ -152,7 +155,7 @@ class ChangesScreen(DetailsScreen["ObjectChange"]):
         self.mark_loaded(tr("{count} since {time}", count=count, time=since))
         self.query_one(ListPanel).set_titles(HEADING, tr(":at TIME shows the cluster as it was"))
         self.show_details()
-        show_guide(self, "changes")
+        note_results(self, [row.object.path for row in rows if row.object])
         if caveats := log_caveats(result.log, result.now):
             self.notices.warn(join(" ", caveats))
 

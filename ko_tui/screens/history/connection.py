@@ -18,6 +18,7 @@ from ko_tui.render.trace.stages import trace_lines
 from ko_tui.screens.history.timeline import TimeLine
 from ko_tui.screens.table import DetailsScreen
 from ko_tui.widgets.commands import Command
+from ko_tui.widgets.shortcuts import Shortcut
 from ko_tui.widgets.side_pane import SidePane
 
 if TYPE_CHECKING:
@@ -36,7 +37,11 @@ class HistoryScreen(DetailsScreen[StateChange]):
     counts_rows = False
     commands: ClassVar[tuple[Command, ...]] = (
         Command(
-            "history.pane", "tab", N_("Switch between list and details"), N_("trace"), action="other_pane"
+            "history.pane",
+            Shortcut.PANE,
+            N_("Switch between list and details"),
+            N_("trace"),
+            action="other_pane",
         ),
     )
 

@@ -22,6 +22,7 @@ from ko_tui.widgets.commands import Command, object_command
 from ko_tui.widgets.filters import Filter, read_filter
 from ko_tui.widgets.line_view import LineView
 from ko_tui.widgets.panel import ListPanel
+from ko_tui.widgets.shortcuts import Shortcut
 
 if TYPE_CHECKING:
     from ko_tui.backend.session import Session
@@ -94,6 +95,9 @@ class MapView(LineView):
         self._draw()
         self.move_to(next((index for index, row in enumerate(self._rows) if row.entry is current), 0))
 
+    def has_no_rows(self) -> bool:
+        return not self._rows
+
     def line_count(self) -> int:
         return max(1, len(self._rows))
 
@@ -115,10 +119,10 @@ class MapScreen(BaseScreen):
     activity = N_("reading VPCs and subnets")
     file_suffixes = (".txt", ".json")
     commands: ClassVar[tuple[Command, ...]] = (
-        Command("map.trace", "t", N_("Trace a packet from here"), N_("trace from")),
-        Command("map.pods", "M", N_("Show the pods of this subnet or VPC"), N_("pods")),
-        Command("map.fold", "v", N_("Collapse or expand this VPC"), N_("fold")),
-        Command("map.fold-all", "V", N_("Collapse or expand all VPCs")),
+        Command("map.trace", Shortcut.TRACE, N_("Trace a packet from here"), N_("trace from")),
+        Command("map.pods", None, N_("Show the pods of this subnet or VPC")),
+        Command("map.fold", Shortcut.UNFOLD, N_("Collapse or expand this VPC"), N_("fold")),
+        Command("map.fold-all", None, N_("Collapse or expand all VPCs")),
         object_command("map"),
         filter_command("map"),
     )

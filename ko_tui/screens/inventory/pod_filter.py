@@ -10,7 +10,7 @@ from dataclasses import dataclass
 from functools import partial
 from typing import TYPE_CHECKING
 
-from ko_tui.i18n import N_, tr
+from ko_tui.i18n import tr
 from ko_tui.util.regex import regex
 from ko_tui.widgets.filters import REGEX_SIGN, read_filter
 
@@ -22,14 +22,6 @@ if TYPE_CHECKING:
     from ko_tui.screens.inventory.pod_queries import ClosestRows
     from ko_tui.screens.table import TableScreen
 
-KIND_LABELS = {  # by the value of -k
-    "": N_("all kinds"),
-    "pod": N_("pods"),
-    "nic": N_("attachment NICs"),
-    "vm": N_("VMs"),
-    "node": N_("nodes"),
-    "svc": N_("Services"),
-}
 SHORT_KINDS = {  # the KIND column and the value of -k, by the kind of an endpoint
     "pod": "pod",
     "attachment": "nic",

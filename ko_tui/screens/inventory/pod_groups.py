@@ -16,6 +16,7 @@ from ko_tui.screens.table import TableScreen, filter_command
 from ko_tui.widgets.commands import Command
 from ko_tui.widgets.line_table import LineTable
 from ko_tui.widgets.panel import ListPanel
+from ko_tui.widgets.shortcuts import Shortcut
 
 if TYPE_CHECKING:
     from ko_tui.backend.cluster.endpoints import Endpoint
@@ -31,7 +32,9 @@ class PodGroupsScreen(TableScreen[PodGroup]):
     enter_hint = N_("pods")
     shows_screen_below = True
     commands: ClassVar[tuple[Command, ...]] = (
-        Command("groups.by", "B", N_("Group by namespace, then return to the pods"), N_("group by")),
+        Command(
+            "groups.by", Shortcut.GROUP, N_("Group by namespace, then return to the pods"), N_("group by")
+        ),
         filter_command("groups"),
     )
 

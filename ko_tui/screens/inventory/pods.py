@@ -12,12 +12,12 @@ from textual.widget import Widget
 from ko_tui.i18n import N_, plural, tr
 from ko_tui.render.endpoint import state_piece
 from ko_tui.render.lines import Piece
-from ko_tui.screens.demo_guide import FIRST_POD, show_guide
+from ko_tui.screens.demo_guide import FIRST_POD, show_hint
 from ko_tui.screens.inventory.column_commands import ColumnCommands
 from ko_tui.screens.inventory.pod_columns import default_columns, optional_columns
 from ko_tui.screens.inventory.pod_commands import EndpointCommands, shell_commands
 from ko_tui.screens.inventory.pod_details import EndpointDetails
-from ko_tui.screens.inventory.pod_filter import KIND_LABELS, PodTableFilter, parse_pod_filter
+from ko_tui.screens.inventory.pod_filter import PodTableFilter, parse_pod_filter
 from ko_tui.screens.inventory.pod_states import StateReader
 from ko_tui.screens.inventory.pod_updates import InventoryChanged, InventoryUpdates
 from ko_tui.screens.links import object_of_endpoint
@@ -28,6 +28,7 @@ from ko_tui.widgets.commands import Command, logs_command, object_command
 from ko_tui.widgets.line_table import SAMPLE_ROWS, haystack_of
 from ko_tui.widgets.live_table import LiveTable
 from ko_tui.widgets.panel import ListPanel
+from ko_tui.widgets.shortcuts import Shortcut
 
 if TYPE_CHECKING:
     from ko_tui.backend.cluster.endpoints import Endpoint
@@ -61,53 +62,51 @@ class PodsScreen(DetailsScreen["Endpoint"]):
     topic = "inventory"
     activity = N_("listing pods")
     commands: ClassVar[tuple[Command, ...]] = (
-        Command("pods.trace-from", "t", N_("Trace from this endpoint"), N_("trace from")),
-        Command("pods.trace-to", "T", N_("Trace to this endpoint"), N_("trace to")),
-        Command("pods.who", "W", N_("Show which sources can connect"), N_("reach"), action="reach_to"),
+        Command("pods.trace-from", Shortcut.TRACE, N_("Trace from this endpoint"), N_("trace from")),
+        Command("pods.trace-to", Shortcut.TRACE_TO, N_("Trace to this endpoint"), N_("trace to")),
         Command(
-            "pods.reaches",
-            "Z",
-            N_("Show which Services it can connect to"),
-            N_("reach from"),
-            action="reach_from",
+            "pods.who", Shortcut.REACH, N_("Show which sources can connect"), N_("reach"), action="reach_to"
         ),
+        Command("pods.reaches", None, N_("Show which Services it can connect to"), action="reach_from"),
         Command(
             "pods.why-not",
-            "w",
+            Shortcut.WHY,
             N_("Show its network setup steps, and the first that is missing"),
             N_("why"),
             action="why",
         ),
         Command(
-            "pods.problems",
-            "exclamation_mark",
-            N_("Sort by network state, problems first"),
-            N_("problems"),
+            "pods.problems", Shortcut.PROBLEMS, N_("Sort by network state, problems first"), N_("problems")
         ),
         Command(
             "pods.groups",
-            "B",
+            Shortcut.GROUP,
             N_("Group by workload or namespace, with the worst network state"),
             N_("groups"),
         ),
-        Command("pods.logical", "P", N_("Show its logical flows"), N_("flows")),
-        Command("pods.openflow", "F", N_("Show its OpenFlow flows on its node")),
-        Command("pods.capture", "c", N_("Capture its packets"), N_("capture")),
-        Command("pods.since", "J", N_("Show the changes that affect it"), N_("history"), action="changes"),
+        Command("pods.logical", Shortcut.LOGICAL_FLOWS, N_("Show its logical flows"), N_("flows")),
+        Command("pods.openflow", Shortcut.OPENFLOW, N_("Show its OpenFlow flows on its node")),
+        Command("pods.capture", Shortcut.CAPTURE, N_("Capture its packets"), N_("capture")),
+        Command(
+            "pods.since",
+            Shortcut.HISTORY,
+            N_("Show the changes that affect it"),
+            N_("history"),
+            action="changes",
+        ),
         logs_command("pods"),
         object_command("pods"),
-        Command("pods.details", "d", N_("Toggle details pane")),
+        Command("pods.details", Shortcut.DETAILS, N_("Toggle details pane")),
         filter_command("pods", N_("Filter: -n NAMESPACE, -l LABELS, then text, ~regex or !text")),
         pane_command("pods"),
         Command(
             "pods.columns",
-            "C",
+            None,
             N_("Choose, reorder and sort columns"),
             colon=("columns",),
             usage="[NAME,NAME... | auto]",
         ),
-        Command("pods.sort-by", "", N_("Sort by a column"), colon=("sort",), usage="COLUMN [down]"),
-        Command("pods.kind", "K", N_("Only pods, NICs, VMs, nodes, Services, or all")),
+        Command("pods.sort-by", None, N_("Sort by a column"), colon=("sort",), usage="COLUMN [down]"),
     )
 
     def __init__(self) -> None:
@@ -190,7 +189,7 @@ class PodsScreen(DetailsScreen["Endpoint"]):
         else:
             if self._notice_is_on_list:
                 self.notices.clear()
-            show_guide(self, "pods")
+            show_hint(self)
         self._notice_is_on_list = bool(result.warning)
         self._update_pane()
 
@@ -284,15 +283,6 @@ class PodsScreen(DetailsScreen["Endpoint"]):
 
         self.app.push_screen(make_screen("pod groups", current_states, by_workload=by != "namespace"))
 
-    def action_kind(self) -> None:
-        """Filter by the next kind of row."""
-        pod_filter = parse_pod_filter(self.filter_text())
-        kinds = list(KIND_LABELS)
-        current = kinds.index(pod_filter.kind) if pod_filter.kind in kinds else 0
-        kind = kinds[(current + 1) % len(kinds)]
-        self.filter_changed(str(replace(pod_filter, kind=kind)))
-        self.notices.show(tr("Shown: {kinds}.", kinds=tr(KIND_LABELS[kind])))
-
     def show_details(self) -> None:
         """Update the pane, and show a problem in full at the foot, because its column may be too narrow."""
         row = self.table.current
@@ -303,7 +293,7 @@ class PodsScreen(DetailsScreen["Endpoint"]):
         elif self._notice_is_on_row:
             self._notice_is_on_row = False
             self.notices.clear()
-            show_guide(self, "pods")
+            show_hint(self)
 
     def _update_pane(self) -> Finding | None:
         """Show the current row in the pane, and return the state of its network."""

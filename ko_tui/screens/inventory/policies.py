@@ -16,6 +16,7 @@ from ko_tui.render.lines import Line, points, section, text_lines
 from ko_tui.screens.table import DetailsScreen, filter_command, pane_command
 from ko_tui.widgets.commands import Command, object_command
 from ko_tui.widgets.line_table import LineTable
+from ko_tui.widgets.shortcuts import Shortcut
 from ko_tui.widgets.side_pane import SidePane
 
 if TYPE_CHECKING:
@@ -34,7 +35,7 @@ class PoliciesScreen(DetailsScreen["Owner"]):
     heading = N_("Policies, with what they select and allow")
     kinds: ClassVar[tuple[str, ...]] = POLICIES[:-1]
     commands: ClassVar[tuple[Command, ...]] = (
-        Command("policies.details", "d", N_("Toggle details pane")),
+        Command("policies.details", Shortcut.DETAILS, N_("Toggle details pane")),
         object_command("policies"),
         filter_command("policies"),
         pane_command("policies"),

@@ -19,6 +19,7 @@ from ko_tui.screens.text import TextScreen, line_count_text
 from ko_tui.util.clock import now
 from ko_tui.util.regex import regex
 from ko_tui.widgets.commands import Command
+from ko_tui.widgets.shortcuts import Shortcut
 from ko_tui.widgets.side_pane import SidePane
 
 if TYPE_CHECKING:
@@ -45,7 +46,7 @@ class NodeLogsScreen(TextScreen):
     topic = "logs"
     activity = N_("reading logs")
     commands: ClassVar[tuple[Command, ...]] = (
-        Command("logs.details", "d", N_("Explain the messages"), N_("explain")),
+        Command("logs.details", Shortcut.DETAILS, N_("Explain the messages"), N_("explain")),
     )
 
     def __init__(self, mode: str, node: str, port: str = "") -> None:

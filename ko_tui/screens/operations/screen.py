@@ -35,6 +35,7 @@ from ko_tui.widgets.commands import Command
 from ko_tui.widgets.line_table import LineTable
 from ko_tui.widgets.line_view import LineView
 from ko_tui.widgets.panel import ListPanel
+from ko_tui.widgets.shortcuts import Shortcut
 from ko_tui.widgets.text_view import TextView
 
 if TYPE_CHECKING:
@@ -50,19 +51,16 @@ class OperationsScreen(TableScreen[Operation]):
     counts_rows = False
     enter_hint = N_("start")
     commands: ClassVar[tuple[Command, ...]] = (
-        Command("operations.passed", "v", N_("Show or hide passed checks"), N_("show passed")),
+        Command("operations.passed", Shortcut.UNFOLD, N_("Show or hide passed checks"), N_("show passed")),
         Command(
             "operations.pane",
-            "tab",
+            Shortcut.PANE,
             N_("Switch between list and results"),
             N_("results"),
             action="other_pane",
         ),
         Command(
-            "operations.filter",
-            "slash",
-            N_("Filter the list, or find in the results"),
-            N_("/find"),
+            "operations.filter", Shortcut.FILTER, N_("Filter the list, or find in the results"), N_("/find")
         ),
     )
 

@@ -43,6 +43,7 @@ from ko_tui.util.escaping import json_text
 from ko_tui.widgets.cell_grid import CellGrid
 from ko_tui.widgets.commands import Command
 from ko_tui.widgets.panel import ListPanel
+from ko_tui.widgets.shortcuts import Shortcut
 from ko_tui.widgets.text_view import TextView
 
 if TYPE_CHECKING:
@@ -81,7 +82,9 @@ class GridScreen(BaseScreen):
     activity = N_("tracing to all Services")
     file_suffixes = (".csv", ".html", ".json", ".txt")
     commands: ClassVar[tuple[Command, ...]] = (
-        Command("grid.by", "B", N_("Group sources by namespace, subnet, node or pod"), N_("group by")),
+        Command(
+            "grid.by", Shortcut.GROUP, N_("Group sources by namespace, subnet, node or pod"), N_("group by")
+        ),
         filter_command("grid"),
     )
 

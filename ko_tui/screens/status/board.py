@@ -71,16 +71,6 @@ class Board(Vertical):
         block = self.problems.block
         return self.entries[block] if block is not None else None
 
-    def select_next(self) -> bool:
-        """Select the next problem, wrapping around, and return whether there is one."""
-        starts = self.problems.starts
-        if starts:
-            self.problems.focus()
-            self.problems.move_to(
-                next((start for start in starts if start > self.problems.cursor), starts[0])
-            )
-        return bool(starts)
-
     def on_status_part_left(self, message: StatusPart.Left) -> None:
         """Move the focus: sideways through the tiles, up and down between them, the problems and the last hour."""
         message.stop()

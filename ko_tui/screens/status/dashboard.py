@@ -14,7 +14,7 @@ from ko_tui.render.finding import finding_page, finding_text
 from ko_tui.render.lines import plain
 from ko_tui.render.status.health import health_lines
 from ko_tui.screens.age import is_old
-from ko_tui.screens.demo_guide import show_guide
+from ko_tui.screens.demo_guide import note_results
 from ko_tui.screens.links import object_named_in
 from ko_tui.screens.status.board import CHECKING, Board
 from ko_tui.screens.status.tables import FIND, PAUSE, OverviewScreen, StatusTablesScreen
@@ -22,6 +22,7 @@ from ko_tui.util.clock import now
 from ko_tui.widgets.bars import age_text
 from ko_tui.widgets.commands import Command, object_command
 from ko_tui.widgets.line_view import LineView
+from ko_tui.widgets.shortcuts import Shortcut
 from ko_tui.widgets.text_view import TextView
 
 if TYPE_CHECKING:
@@ -42,14 +43,22 @@ class StatusScreen(OverviewScreen):
     VERTICAL_BREAKPOINTS = [(0, "-tiny"), (14, "-short"), (23, "-medium"), (32, "-roomy"), (44, "-tall")]
     enter_hint = N_("open")
     commands: ClassVar[tuple[Command, ...]] = (
-        Command("status.tables", "d", N_("Show the tables of databases, components and nodes"), N_("tables")),
-        Command("status.pane", "tab", N_("Next tile or panel"), N_("tiles"), action="app.focus_next"),
+        Command(
+            "status.tables",
+            Shortcut.DETAILS,
+            N_("Show the tables of databases, components and nodes"),
+            N_("tables"),
+        ),
+        Command("status.pane", Shortcut.PANE, N_("Next tile or panel"), N_("tiles"), action="app.focus_next"),
         PAUSE,
         object_command("status"),
         Command(
-            "status.logs", "L", N_("Follow the logs of the affected component"), N_("logs"), colon=("logs",)
+            "status.logs",
+            Shortcut.LOGS,
+            N_("Follow the logs of the affected component"),
+            N_("logs"),
+            colon=("logs",),
         ),
-        Command("status.next-finding", "u", N_("Next problem")),
         FIND,
     )
 
@@ -106,7 +115,7 @@ class StatusScreen(OverviewScreen):
             self._load_changes()  # a write has probably caused or ended one
         self.trace_connections(self._show_traced)
         self._show_overview(result)
-        show_guide(self, "status")
+        note_results(self, [entry.check.object for entry in self.board.entries])
 
     def _show_overview(self, overview: Overview) -> None:
         self.overview = overview
@@ -166,14 +175,6 @@ class StatusScreen(OverviewScreen):
             self.app.push_screen(StatusTablesScreen(self, section, self._show_overview))
         else:
             self.notices.warn(tr("Not recorded for this time.") if self.overview else tr("No result yet."))
-
-    def action_next_finding(self) -> None:
-        if self.board.select_next():
-            return
-        if self.health:
-            self.notices.show(tr("No problems found"), "good")
-        else:
-            self.notices.warn(tr("No result yet."))
 
     def current_object(self) -> ObjectLookup:
         """Return a function that finds the object of the selected problem."""

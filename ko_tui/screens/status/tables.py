@@ -14,6 +14,7 @@ from ko_tui.screens.base import BaseScreen
 from ko_tui.screens.tasks import short_switch_interval
 from ko_tui.util.escaping import json_text
 from ko_tui.widgets.commands import Command
+from ko_tui.widgets.shortcuts import Shortcut
 from ko_tui.widgets.text_view import TextView
 
 if TYPE_CHECKING:
@@ -23,8 +24,8 @@ if TYPE_CHECKING:
     from ko_tui.backend.status.model import Health
 
 MIN_REFRESH_SECONDS = 5
-PAUSE = Command("status.pause", "U", N_("Pause or resume automatic refresh"), N_("pause"))
-FIND = Command("status.filter", "slash", N_("Find; n: next, N: previous"), N_("/find"))
+PAUSE = Command("status.pause", None, N_("Pause or resume automatic refresh"), colon=("pause",))
+FIND = Command("status.filter", Shortcut.FILTER, N_("Find; n: next, N: previous"), N_("/find"))
 
 
 class OverviewScreen(BaseScreen):

@@ -18,7 +18,7 @@ from ko_tui.i18n import N_, tr
 from ko_tui.render.trace.commands import trace_command
 from ko_tui.screens.command_prompt import open_command_prompt
 from ko_tui.screens.content import paragraph_lines
-from ko_tui.screens.demo_guide import show_guide
+from ko_tui.screens.demo_guide import show_hint
 from ko_tui.screens.form import FormScreen
 from ko_tui.screens.trace.engine_choice import EngineChoice
 from ko_tui.screens.trace.fields import ENDPOINT_FIELDS, FieldError, field_problem, request_of
@@ -31,6 +31,7 @@ from ko_tui.widgets.choice_list import ChoiceList, matches_title
 from ko_tui.widgets.commands import Command
 from ko_tui.widgets.form import Field, FieldInput
 from ko_tui.widgets.panel import Panel
+from ko_tui.widgets.shortcuts import Shortcut
 from ko_tui.widgets.side_pane import SidePane
 
 if TYPE_CHECKING:
@@ -52,26 +53,28 @@ class BuilderScreen(FormScreen):
     commands: ClassVar[tuple[Command, ...]] = (
         Command(
             "builder.run",
-            "enter",
+            Shortcut.OPEN,
             N_("Trace the packet, or accept the selected match"),
             N_("trace"),
             action="run_trace",
         ),
         Command(
-            "builder.more", "alt+a", N_("Show or hide all packet fields"), N_("all fields"), priority=True
-        ),
-        Command("builder.field", "i", N_("Edit fields"), N_("fields"), action="fields"),
-        Command("builder.swap", "f10", N_("Swap From and To"), N_("swap ends")),
-        Command(
-            "builder.engine",
-            "alt+e",
-            N_("Trace with the next engine: auto, ovn-trace, local, both"),
-            N_("engine"),
-            colon=("engine",),
-            usage="auto|ovn-trace|local|both",
+            "builder.more",
+            Shortcut.ALL_FIELDS,
+            N_("Show or hide all packet fields"),
+            N_("all fields"),
             priority=True,
         ),
-        Command("builder.clear", "f12", N_("Clear form"), colon=("clear",)),
+        Command("builder.field", Shortcut.EDIT, N_("Edit fields"), N_("fields"), action="fields"),
+        Command("builder.swap", None, N_("Swap From and To")),
+        Command(
+            "builder.engine",
+            None,
+            N_("Trace with the next engine: auto, ovn-trace, local, both"),
+            colon=("engine",),
+            usage="auto|ovn-trace|local|both",
+        ),
+        Command("builder.clear", None, N_("Clear form"), colon=("clear",)),
     )
 
     def __init__(self, edited: TraceRequest | None = None) -> None:
@@ -99,7 +102,7 @@ class BuilderScreen(FormScreen):
         self.previewer.show_waiting(tr(EMPTY_FORM_HINT))
         self.set_focus(self.field("source").input)
         if self.edited is None:
-            show_guide(self, "builder")
+            show_hint(self, in_form=True)
         else:
             self.form.fill(self.edited)
             self._update_preview()

@@ -59,7 +59,7 @@ class PacketCounters:
 def _summary(counts: LiveCounts) -> str:
     nodes = ", ".join(counts.nodes)
     if counts.seconds is None:
-        return tr("Counted on {nodes}. Press # again for the delta.", nodes=nodes)
+        return tr("Counted on {nodes}. Type :counts again for the delta.", nodes=nodes)
     if counts.grown:
         return tr("Delta over {seconds:.0f} s on {nodes}: see +.", seconds=counts.seconds, nodes=nodes)
     return tr("No packets in {seconds:.0f} s (counters update about once a second).", seconds=counts.seconds)

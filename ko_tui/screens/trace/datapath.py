@@ -21,6 +21,7 @@ from ko_tui.screens.trace.counters import PacketCounters
 from ko_tui.widgets.commands import Command, object_command
 from ko_tui.widgets.content import FoldedText
 from ko_tui.widgets.panel import Panel
+from ko_tui.widgets.shortcuts import Shortcut
 from ko_tui.widgets.side_pane import SidePane
 from ko_tui.widgets.step_list import StepList
 
@@ -38,19 +39,20 @@ class DatapathScreen(BaseScreen):
     mode = "trace"
     enter_hint = N_("explain")
     commands: ClassVar[tuple[Command, ...]] = (
-        Command("datapath.counts", "number_sign", N_("Show packet counters (again: delta)"), N_("counts")),
-        Command("datapath.logical", "P", N_("Open its logical flow"), N_("flow")),
+        Command("datapath.counts", None, N_("Show packet counters (again: delta)"), colon=("counts",)),
+        Command("datapath.logical", Shortcut.LOGICAL_FLOWS, N_("Open its logical flow"), N_("flow")),
         object_command("datapath"),
         Command(
-            "datapath.flow", "F", N_("Show this flow among the node's OpenFlow flows"), N_("on the node")
+            "datapath.flow",
+            Shortcut.OPENFLOW,
+            N_("Show this flow among the node's OpenFlow flows"),
+            N_("on the node"),
         ),
-        Command("datapath.again", "a", N_("Refresh from the nodes")),
-        Command("datapath.pane", "tab", N_("Switch between list and explanation"), action="other_pane"),
         Command(
-            "datapath.filter",
-            "slash",
-            N_("Find in the tables; n next, N previous"),
-            N_("/find"),
+            "datapath.pane", Shortcut.PANE, N_("Switch between list and explanation"), action="other_pane"
+        ),
+        Command(
+            "datapath.filter", Shortcut.FILTER, N_("Find in the tables; n next, N previous"), N_("/find")
         ),
     )
 
@@ -85,7 +87,7 @@ class DatapathScreen(BaseScreen):
 
     def load(self, *, fresh: bool = False) -> None:
         if fresh:
-            self.action_again()
+            self._trace_again()
 
     def _show(self, stage: int = -1) -> None:
         trace = self.trace
@@ -150,7 +152,7 @@ class DatapathScreen(BaseScreen):
         self.steps.show_counts(self.counters.current.steps if self.counters.current is not None else None)
         self.show_details(stay=True)
 
-    def action_again(self) -> None:
+    def _trace_again(self) -> None:
         result = self.result
 
         def show(trace: DatapathTrace) -> None:

@@ -9,7 +9,6 @@ from ko_tui.i18n import tr
 from ko_tui.render.lines import Line
 from ko_tui.render.trace.plan import engine_lines
 from ko_tui.screens.form import FormScreen
-from ko_tui.screens.registry import keys_of
 from ko_tui.screens.trace.fields import BY_NAME
 
 if TYPE_CHECKING:
@@ -35,9 +34,8 @@ class EngineChoice:
         return self.auto if request.engine == "auto" else request.engine
 
     def describe(self, request: TraceRequest) -> list[Line]:
-        """Return the lines of the preview about the engine of a request, and how to choose another."""
-        key = keys_of(self._screen).get("builder.engine", [":engine"])[-1]
-        return engine_lines(self.engine_of(request), self.proposal, key, chosen=request.engine != "auto")
+        """Return the lines of the preview about the engine of a request."""
+        return engine_lines(self.engine_of(request), self.proposal, chosen=request.engine != "auto")
 
     def action_engine(self) -> None:
         """Choose the next engine."""

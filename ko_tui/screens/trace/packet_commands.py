@@ -135,7 +135,7 @@ class PacketCommands:
 
     def _compare_with_previous(self) -> None:
         if (previous := self._screen.previous_result) is None:
-            self._notices.warn(tr("No earlier trace to compare with. Press a to repeat the trace."))
+            self._notices.warn(tr("No earlier trace to compare with. Press r to repeat the trace."))
         else:
             self._show_comparison(previous, self._screen.result)
 

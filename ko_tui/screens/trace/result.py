@@ -20,7 +20,7 @@ from ko_tui.render.trace.comparison import describe_retrace
 from ko_tui.render.trace.rail import rail_lines
 from ko_tui.render.trace.stages import stage_lines
 from ko_tui.render.trace.why_not import stage_why_not_lines
-from ko_tui.screens.demo_guide import show_guide
+from ko_tui.screens.demo_guide import note_trace
 from ko_tui.screens.flows.datapath_links import datapath_object
 from ko_tui.screens.jumps import open_traced_flows
 from ko_tui.screens.links import flow_object
@@ -31,6 +31,7 @@ from ko_tui.screens.trace.verdict import VerdictScreen
 from ko_tui.screens.trace.why_not import WhyNotScreen
 from ko_tui.widgets.commands import Command, logs_command, object_command
 from ko_tui.widgets.rail_view import RailView
+from ko_tui.widgets.shortcuts import Shortcut
 from ko_tui.widgets.trace_view import TraceView
 
 if TYPE_CHECKING:
@@ -47,64 +48,57 @@ class TraceScreen(VerdictScreen):
     """The result of one trace. ``is_reply`` marks the trace of a reply, whose own reply is not traced."""
 
     commands: ClassVar[tuple[Command, ...]] = (
-        Command("trace.why-not", "w", N_("Show why other flows did not match"), N_("why not")),
+        Command("trace.why-not", Shortcut.WHY, N_("Show why other flows did not match"), N_("why not")),
         Command(
             "trace.fix",
-            "full_stop",
+            Shortcut.FIX,
             N_("Show which objects to change to allow the connection"),
             N_("fix"),
             colon=("fix",),
         ),
-        Command("trace.edit", "E", N_("Edit the packet and trace again"), N_("edit")),
+        Command("trace.edit", Shortcut.EDIT, N_("Edit the packet and trace again"), N_("edit")),
         object_command("trace"),
+        Command("trace.logical", Shortcut.LOGICAL_FLOWS, N_("Open its logical flow"), N_("flow")),
         Command(
             "trace.follow",
-            "f",
+            Shortcut.FOLLOW,
             N_("Count the real packets at each point of the path"),
             N_("follow"),
             colon=("follow",),
         ),
-        Command("trace.probe", "X", N_("Send a few packets and count them at each point"), colon=("probe",)),
-        Command("trace.logical", "P", N_("Open its logical flow"), N_("flow")),
+        Command("trace.probe", None, N_("Send a few packets and count them at each point"), colon=("probe",)),
         Command(
             "trace.openflow",
-            "O",
+            Shortcut.OPENFLOW,
             N_("Trace the packet through the nodes' OpenFlow"),
             N_("OpenFlow"),
             colon=("ofproto",),
         ),
         Command(
             "trace.compare",
-            "equals_sign",
+            None,
             N_("Compare with another packet"),
-            N_("compare"),
             colon=("compare",),
             usage="SOURCE | PACKET",
             complete="trace",
         ),
-        Command("trace.reply", "b", N_("Trace the reply"), N_("reply")),
+        Command("trace.reply", Shortcut.REPLY, N_("Trace the reply"), N_("reply")),
         Command(
             "trace.since",
-            "J",
+            Shortcut.HISTORY,
             N_("Show when it started or stopped working, and why"),
             N_("since"),
             colon=("when",),
         ),
-        Command("trace.again", "a", N_("Repeat the trace")),
-        Command("trace.counts", "number_sign", N_("Show packet counters (again: delta)"), N_("counts")),
-        Command("trace.no-counts", "", N_("Hide counters"), colon=("no-counts",)),
+        Command("trace.counts", None, N_("Show packet counters (again: delta)"), colon=("counts",)),
+        Command("trace.no-counts", None, N_("Hide counters"), colon=("no-counts",)),
         logs_command("trace"),
-        Command("trace.details", "d", N_("Hide or show the selected stage")),
-        Command(
-            "trace.filter",
-            "slash",
-            N_("Find in the stages; n next, N previous"),
-            N_("/find"),
-        ),
-        Command("trace.name", "", N_("Name this trace"), colon=("name",), usage="NAME"),
+        Command("trace.details", Shortcut.DETAILS, N_("Hide or show the selected stage")),
+        Command("trace.filter", Shortcut.FILTER, N_("Find in the stages; n next, N previous"), N_("/find")),
+        Command("trace.name", None, N_("Name this trace"), colon=("name",), usage="NAME"),
         Command(
             "trace.export",
-            "",
+            None,
             N_("Save to FILE: .txt, .md, .json or .html"),
             action="save",
             colon=("export",),
@@ -134,8 +128,8 @@ class TraceScreen(VerdictScreen):
 
     def hints(self) -> Sequence[tuple[str, str]]:
         keys = self.first_keys()
-        registers = f"{keys.get('stages.setter', '')} {keys.get('stages.reader', '')}"
-        return ((keys.get("stages.unfold", ""), tr("unfold")), (registers, tr("register")))
+        registers = f"{keys.get('setter', '')} {keys.get('reader', '')}"
+        return ((keys.get("unfold", ""), tr("unfold")), (registers, tr("register")))
 
     def crumbs(self) -> Sequence[str]:
         line = self.result.plan.request.line()
@@ -144,12 +138,12 @@ class TraceScreen(VerdictScreen):
     def set_up(self) -> None:
         self.trace_view.show(self.stages.rail)
         self.show_verdict()
-        show_guide(self, "result", self.result.plan)
+        note_trace(self, self.result.plan)
         self.counters.repeat(self.action_counts)
 
     def load(self, *, fresh: bool = False) -> None:
         if fresh:
-            self.action_again()
+            self._trace_again()
             return
         self.mark_loaded("", self.taken_at or None)
         self._find_objects()
@@ -229,7 +223,7 @@ class TraceScreen(VerdictScreen):
             )
         return not cluster
 
-    def action_again(self) -> None:
+    def _trace_again(self) -> None:
         if not self.check_began_here():
             return
         request = self.result.plan.request
