@@ -12,6 +12,7 @@ from pathlib import Path
 
 import ko_tui
 from bench._terminal import Pty
+from tests.ovn_tools.northd import running_northd
 
 PODS = 50_000
 DOWN, UP, PAGE_DOWN = b"\x1b[B", b"\x1b[A", b"\x1b[6~"
@@ -21,6 +22,16 @@ KEY_MS = 50
 DEMO_SCREENS = {
     "trace": (b":trace default/client default/server tcp 80\r", "Return path OK", 2048),
     "pipeline": (b":pipeline\r", "ovn-cluster", 512),
+}
+PORTS = 20_000  # of one switch: with their ACLs, over 100,000 flows
+PORTS_PER_TRANSACTION = 2000
+# In this order, each on the screen that the keys before it leave.
+FLOWS_KEYS = {
+    "rule": b"j" * 6,
+    "unfold": b"z",
+    "page": b" " * 12 + b"Gg",
+    "fold": b"z",
+    "table": b"\tg" + b"j" * 45,
 }
 QUIET_ENV = {"TEXTUAL_ANIMATIONS": "none"}
 
@@ -149,7 +160,65 @@ def many_pods() -> None:
     print(f"# 50,000 pods after {seconds:.1f} s and {cpu:.1f} s of CPU (DataTable: {theirs_cpu:.1f} s)")
 
 
+def add_ports(numbers: range) -> str:
+    """Return the ovn-nbctl commands that add dual-stack pods to the switch. Every fifth has an ACL."""
+    commands = []
+    for number in numbers:
+        high, low = divmod(number, 256)
+        addresses = f"0a:00:00:00:{high:02x}:{low:02x} 10.32.{high}.{low} fd00::{number:x}"
+        columns = f"name=pod-{number}.default 'addresses=\"{addresses}\"'"
+        commands.append(f"--id=@port{number} create Logical_Switch_Port {columns}")
+    for number in numbers[::5]:
+        match = f"ip6.dst == fd00::{number:x} && tcp.dst == {number}"
+        columns = f"direction=to-lport priority=2001 action=allow-related 'match=\"{match}\"'"
+        commands.append(f"--id=@acl{number} create ACL {columns}")
+    ports = ",".join(f"@port{number}" for number in numbers)
+    acls = ",".join(f"@acl{number}" for number in numbers[::5])
+    return " -- ".join(
+        [*commands, f"add Logical_Switch big ports {ports}", f"add Logical_Switch big acls {acls}"]
+    )
+
+
+def large_switch(folder: Path) -> Path:
+    """Return a southbound database file that ovn-northd has written for one switch with PORTS ports."""
+    with running_northd(folder) as northd:
+        northd.nbctl("ls-add big")
+        for first in range(1, PORTS, PORTS_PER_TRANSACTION):
+            northd.nbctl(add_ports(range(first, first + PORTS_PER_TRANSACTION)))
+    return folder / "sb.db"
+
+
+def key_cpu_ms(terminal: Pty, key: int) -> float:
+    """Return the CPU milliseconds from a key until the program is idle again."""
+    before = previous = terminal.run_time()
+    terminal.press(bytes([key]))
+    while terminal.settle(0.2) or terminal.run_time() - previous > 0.002:
+        previous = terminal.run_time()
+    return (previous - before) * 1000
+
+
+def many_flows(database: Path) -> None:
+    """The slowest key of each kind in Flows, starting in the largest table of a large switch."""
+    argv = [
+        sys.executable,
+        "-m",
+        "ko_tui",
+        "--snapshot",
+        str(database),
+        "--command",
+        "flows big ls_in_arp_rsp",
+    ]
+    with Pty(argv, env={**QUIET_ENV, "KO_TUI_STATE": str(database.parent)}) as terminal:
+        terminal.wait("priority")
+        terminal.settle(1)
+        print(f"# {' '.join(terminal.text().splitlines()[1].split())}, after {terminal.cpu():.1f} s of CPU")
+        for name, pressed in FLOWS_KEYS.items():
+            figure(f"flows-{name}-key-cpu-ms", max(key_cpu_ms(terminal, key) for key in pressed), KEY_MS)
+
+
 if __name__ == "__main__":
     first_paint()
     demo_keys()
     many_pods()
+    with tempfile.TemporaryDirectory() as directory:
+        many_flows(large_switch(Path(directory)))
