@@ -147,8 +147,6 @@ class BaseScreen(ContentScreen):
         await self.navigator.back()
 
     def check_action(self, action: str, parameters: tuple[object, ...]) -> bool | None:
-        if action == "pause":
-            return self.title_line.live
         return not (self.ko.dashboard and action in DISABLED_ON_DASHBOARD)
 
     def registered(self) -> None:

@@ -53,7 +53,7 @@ def palette_rows(screen: Screen[Any]) -> Iterator[SystemCommand]:
     for node, command in commands_here(screen):
         if command in MOVES:
             continue
-        names = [f":{name} {tr(command.usage)}".rstrip() for name in command.colon[:1]]
+        names = [f":{name}" for name in command.colon[:1]]
         if command.shortcut in keys:
             names.insert(0, keys[command.shortcut])
         run = partial(screen.app.run_action, command.does, default_namespace=node)

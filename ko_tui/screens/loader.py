@@ -9,6 +9,7 @@ from typing import Any
 from textual.timer import Timer
 
 from ko_tui.errors import KoError
+from ko_tui.i18n import tr
 from ko_tui.screens.content import ContentScreen
 from ko_tui.screens.error_banner import ErrorBanner
 from ko_tui.screens.pacing import is_shown, seconds_until_due
@@ -96,6 +97,9 @@ class Loader:
         self._screen.load(fresh=True)
 
     def action_pause(self) -> None:
+        if self._screen.session is not None and not self._screen.session.live:
+            self._screen.notices.explain_key(tr("Pause needs a live cluster: a snapshot does not change."))
+            return
         self.paused = not self.paused
         self._screen.update_title()
         self.refresh()

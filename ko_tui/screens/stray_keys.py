@@ -38,10 +38,7 @@ def _why_no_effect(screen: WorkerScreen, event: Key) -> str:
     key = event.character or ""
     if not event.is_printable or key.isspace() or event.key in screen.active_bindings:
         return ""
-    disabled_actions = bound_actions(screen, event.key)
-    if "pause" in disabled_actions:
-        return tr("Pause needs a live cluster: a snapshot does not change.")
-    if disabled_actions and screen.ko.dashboard:
+    if bound_actions(screen, event.key) and screen.ko.dashboard:
         return tr("{key} is turned off on the dashboard. Start ko-tui without --dashboard.", key=key)
     if key.isdecimal():
         return tr(

@@ -24,7 +24,6 @@ class TitleLine:
 
     def __init__(self, screen: ContentScreen) -> None:
         self._screen = screen
-        self.live = False  # whether the content can change; False until the session is open
         self._reported_problems: set[str] = set()
 
     def start(self) -> None:
@@ -36,10 +35,6 @@ class TitleLine:
         """Draw the line, and dim the screen if its content is old."""
         screen = self._screen
         session = screen.session
-        live = session is not None and session.live
-        if live != self.live:
-            self.live = live
-            screen.refresh_bindings()
         screen.set_class(is_old(session, screen.taken_at), "-old")
         facts = self._content_facts()
         optional: list[Piece] = []

@@ -254,7 +254,7 @@ EVERYWHERE: tuple[Command, ...] = (
         None,
         N_("Explain a term of OVN, a file or pasted text"),
         colon=("explain",),
-        usage="TERM|FILE",
+        usage="FILE|TERM",
         complete="file",
     ),
     Command(

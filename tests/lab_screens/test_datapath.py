@@ -174,7 +174,7 @@ async def logical_flow(driven: Driven, uuid: str) -> None:
 
 @pytest.mark.slow
 @lab
-@drives("trace.object", "datapath.object", "openflow.object", "flows.object")
+@drives("trace.object", "datapath.object", "flows.object", "flows.object")
 async def test_the_object_behind_a_flow_as_yaml(running: Running, running_lab: RunningLab) -> None:
     async with running((160, 48), open_session=opening(running_lab), settings=START) as driven:
         screen = await driven.traced("default/server prod/api tcp 80")

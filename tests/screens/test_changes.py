@@ -53,13 +53,13 @@ async def test_since_when_a_traced_connection_is_broken(running: Running) -> Non
         await driven.command("trace default/client prod/api-6b9f7 tcp 80")
         await driven.sees("Delivered to prod/api-6b9f7")
         await driven.press("J")
-        await driven.sees("Broken since", "now allows TCP 8080", "✖ ls_out_acl")
+        await driven.sees("Broken since", "now allows TCP 8080", "not reached")
         await driven.press("left")
         await driven.until(
-            lambda: "✖ ls_out_acl" not in driven.text() and "│ prod/api-6b9f7 │" in driven.text()
+            lambda: "not reached" not in driven.text() and "prod/api-6b9f7  10." in driven.text()
         )
         await driven.press("right", "tab")
-        await driven.sees("no longer TCP 80", "✖ ls_out_acl")
+        await driven.sees("no longer TCP 80", "not reached")
 
 
 @pytest.mark.slow

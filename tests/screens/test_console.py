@@ -152,7 +152,7 @@ async def test_a_command_line_is_taken_at_the_console_too(running: Running) -> N
 async def test_who_comes_with_a_command_sees_its_output(running: Running) -> None:
     async with running(open_session=open_model) as driven:
         await driven.command("run nbctl ls-list")
-        await driven.sees("(ovn-default)", " i type")
+        await driven.sees("(ovn-default)", " e type")
         assert not driven.app.screen.query_one(PromptLine).sign
 
 

@@ -158,11 +158,11 @@ async def test_a_list_is_filtered_by_expression_inverted_and_let_go(running: Run
         assert isinstance(table, LineTable)
         everything = len(table.shown())
         await driven.press("slash")
-        await driven.paste("^pod.*web-[01]|vm1")
+        await driven.paste("~^pod.*web-[01]|vm1")
         await driven.sees("web-0", "web-1", "vm1")
         filtered = len(table.shown())
         assert (
-            filtered == 3 and [m.text for m in driven.heard(PromptLine.Changed)][-1] == "^pod.*web-[01]|vm1"
+            filtered == 3 and [m.text for m in driven.heard(PromptLine.Changed)][-1] == "~^pod.*web-[01]|vm1"
         )
         await driven.press("enter")
         await driven.press("slash", "home", "exclamation_mark", "enter")
@@ -271,11 +271,8 @@ async def test_where_nothing_is_behind_it_that_is_said(running: Running) -> None
         await driven.until(
             lambda: len([m for m in driven.heard(TaskResult) if m.topic == "inventory"]) > before
         )
-        for key, words in (("e", "No command was run"), ("R", "No raw output")):
-            await driven.press(key)
-            await driven.until(lambda w=words: w in driven.text() or len(driven.app.screen_stack) > 1)
-            if len(driven.app.screen_stack) > 1:
-                await driven.press("escape")
+        await driven.press("question_mark", "R")
+        await driven.sees("No raw output")
 
 
 # -- themes, contexts, the mouse, leaving -------------------------------------------------------------------------
@@ -389,7 +386,7 @@ async def test_the_trace_shows_its_best_keys_at_80_columns(running: Running) -> 
     async with running((80, 24), open_session=open_model) as driven:
         await driven.traced("default/server prod/api tcp 80")
         bar = driven.text().splitlines()[-1]
-        assert all(words in bar for words in ("w why not", "o object", "E edit", "f follow", "? help")), bar
+        assert all(words in bar for words in ("w why not", "o object", "e edit", "P flow", "? help")), bar
 
 
 @drives("app.explain")

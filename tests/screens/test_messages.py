@@ -66,7 +66,7 @@ async def test_what_is_wrong_stands_whole_above_what_is_there(running: Running) 
 
 async def test_a_filter_that_is_not_understood_says_so_while_it_is_typed(running: Running) -> None:
     async with running() as driven:
-        await driven.press("slash", "[")
+        await driven.press("slash", "~", "[")
         await driven.sees("unterminated character set", "treated as plain text")
         await driven.press("a", "]")
         await driven.until(
@@ -153,7 +153,7 @@ async def test_a_text_that_is_cut_says_how_to_see_the_rest(running: Running) -> 
         await driven.press("l")
         await driven.until(lambda: driven.text() != before, "the text has moved")
         await driven.press("escape", "question_mark")
-        await driven.sees("This view")
+        await driven.sees("All views")
         assert "sideways" not in driven.text()
 
 

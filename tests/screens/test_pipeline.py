@@ -297,6 +297,7 @@ async def opened(driven: Driven, *keys: str) -> FlowsScreen:
     return driven.app.screen
 
 
+@drives("flows.setter", "flows.reader", "flows.register")
 async def test_from_a_trace_along_the_cross_references_and_back(running: Running) -> None:
     async with running(open_session=open_demo) as driven:
         trace = await driven.traced("server prod/api tcp 80")
@@ -314,6 +315,7 @@ async def test_from_a_trace_along_the_cross_references_and_back(running: Running
         assert driven.app.screen is trace
 
 
+@drives("flows.unfold")
 async def test_a_group_unfolds_and_every_row_can_be_reached(running: Running) -> None:
     async with pipeline(running, line="lflow ovn-default ls_in_arp_rsp", screen=FlowsScreen) as driven:
         browser = driven.app.screen.browser

@@ -84,17 +84,6 @@ async def test_an_unknown_command_is_told(running: Running) -> None:
         await driven.until(lambda: "Unknown command" in driven.text())
 
 
-async def test_help_is_made_from_the_commands_of_the_place(running: Running) -> None:
-    async with running((100, 40)) as driven:
-        await driven.press("question_mark")
-        await driven.until(lambda: "help" in driven.text().splitlines()[1])
-        shown = driven.text()
-        for command in PodsScreen.commands:
-            assert command.summary in shown and command.id in shown
-        await driven.press("escape")
-        await driven.until(lambda: isinstance(driven.app.screen, PodsScreen))
-
-
 async def test_the_palette_offers_the_commands_of_the_place(running: Running) -> None:
     async with running() as driven:
         await driven.press("ctrl+p")

@@ -145,7 +145,7 @@ async def test_a_pod_is_traced_from_and_to_and_captured(running: Running) -> Non
 @drives("pods.trace-from")
 async def test_a_service_sends_nothing(running: Running) -> None:
     async with running() as driven:
-        screen_of(driven).filter_changed("^svc ")
+        screen_of(driven).filter_changed("~^svc ")
         await driven.press("t")
         await driven.sees("A Service cannot send packets")
         assert driven.app.current_mode == "pods"

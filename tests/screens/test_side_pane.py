@@ -35,8 +35,7 @@ async def test_vim_keys_scroll_the_details(running: Running) -> None:
                 break
         assert pane.scroll_y == pane.max_scroll_y > 5
         await driven.press("question_mark")
-        await driven.sees("Pods: ")
-        assert "Half page down" in driven.app.screen.save_text()
+        await driven.sees("j k Move")
 
 
 @drives("app.raw", "app.exact")

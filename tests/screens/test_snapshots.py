@@ -64,7 +64,7 @@ async def deeper(pictures: Pictures) -> None:
     await pictures.take("why-not", "why not", " lines ")
     driven.app.screen.run_line("lflow ovn-default")
     await driven.until(lambda: type(driven.app.screen).__name__ == "FlowsScreen", "tables")
-    await pictures.take("pipeline-tables", "ingress table 0")
+    await pictures.take("pipeline-tables", "prod/np1")
     driven.app.screen.run_line("lflow ovn-default ls_in_lb")
     await driven.until(lambda: type(driven.app.screen).__name__ == "FlowsScreen", "flows")
     await pictures.take("pipeline-flows", "ls_in_lb", "priority ")

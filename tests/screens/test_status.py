@@ -3,10 +3,9 @@
 from __future__ import annotations
 
 import re
-import threading
 import time
 from pathlib import Path
-from typing import Any, Literal
+from typing import Any
 
 import pytest
 from msgspec.structs import replace
@@ -202,27 +201,13 @@ async def test_findings_are_walked_found_and_the_looking_paused(running: Running
         await driven.until(lambda: "paused" not in driven.text().splitlines()[1])
 
 
-@pytest.mark.sample(every=3)
-@pytest.mark.parametrize(("lang", "words"), [("en", "U pause"), ("zh", "U 暂停")])
-@pytest.mark.parametrize("kind", ["live", "snapshot"])
-async def test_pause_is_offered_once_the_cluster_is_known_to_be_live(
-    running: Running, kind: Literal["live", "snapshot"], lang: str, words: str
-) -> None:
-    through = threading.Event()
-
-    def slow() -> Any:
-        assert through.wait(timeout=30)
-        return open_recorded(kind=kind)
-
-    settings = Settings(start="status", lang=lang)
-    async with running((120, 30), open_session=slow, settings=settings, settle=False) as driven:
-        await driven.sees("enter ", "? ")
-        early = driven.text()
-        through.set()
-        await driven.until(lambda: driven.app.screen.taken_at, "the first answer")
-        await driven.settled()
-        assert words not in early
-        assert (words in driven.text()) == (kind == "live")
+async def test_a_snapshot_cannot_be_paused(running: Running) -> None:
+    async with running(
+        open_session=lambda: open_recorded(kind="snapshot"), settings=Settings(start="status")
+    ) as driven:
+        await driven.command("pause")
+        await driven.sees("Pause needs a live cluster")
+        assert not driven.app.screen.loader.paused
 
 
 async def test_y_copies_the_finding_whole_elsewhere_the_tile(running: Running) -> None:

@@ -22,7 +22,7 @@ def test_no_explanation_has_the_name_of_another_file() -> None:
 @pytest.mark.parametrize(
     ("english", "chinese"),
     [
-        ("Next problem", "下一个问题"),
+        ("Next pane", "下一个窗格"),
         (tr("  priority {priority}", priority=100), "  优先级 100"),
         (tr("{count:,} items", count=2000), "2,000 项"),
         (plural(2, "{count} subnet", "{count} subnets"), "2 个子网"),

@@ -36,7 +36,7 @@ class Explain(Query[ExplainResult], frozen=True):
         argument(
             "a term such as reg0[2], a log, a log folder or archive, saved output, or a quoted message "
             "(default: standard input)",
-            metavar="TERM|FILE",
+            metavar="FILE|TERM",
         ),
     ] = ""
     text: Annotated[

@@ -65,21 +65,36 @@ class Pipelines(Struct, frozen=True):
         """Return the tables with only the flows whose lines pass a test, and without those that become empty."""
         tables = []
         for table in self.tables:
-            if rules := [kept for twins in table.rules if (kept := tuple(filter(test, twins)))]:
-                tables.append(_with_rules(table, rules, self.taken))
+            groups = [kept for group in table.groups for kept in _matching(group, test)]
+            if groups:
+                tables.append(_with_groups(table, groups, self.taken))
         return tables
 
 
-def _with_rules(table: RuleTable[Twins], rules: Sequence[Twins], taken: frozenset[str]) -> RuleTable[Twins]:
-    uuids = {uuid.encode() for uuid in taken}
-    marked = {twins for twins in rules for line in twins if line[_UUID] in uuids}
-    groups = group_rules(
-        rules, lambda twins: RuleShape((), (), twins) if twins in marked else rule_shape(twins)
+def _matching(group: RuleGroup[Twins], test: Callable[[bytes], object]) -> list[RuleGroup[Twins]]:
+    rules = [kept for twins in group.rules if (kept := tuple(filter(test, twins)))]
+    return [group] if rules == group.rules else group_rules(rules, rule_shape)
+
+
+def _is_taken(rule: Twins, taken: frozenset[str]) -> bool:
+    return bool(taken) and any(line[_UUID].decode(errors="replace") in taken for line in rule)
+
+
+def _grouped(rules: Sequence[Twins], taken: frozenset[str]) -> list[RuleGroup[Twins]]:
+    """Return the rules in groups. One that a traced packet matched stays by itself."""
+    return group_rules(
+        rules, lambda rule: RuleShape((), (), rule) if _is_taken(rule, taken) else rule_shape(rule)
     )
-    indexes = [index for index, group in enumerate(groups) if group.rules[0] in marked]
+
+
+def _with_groups(
+    table: RuleTable[Twins], groups: Sequence[RuleGroup[Twins]], taken: frozenset[str]
+) -> RuleTable[Twins]:
+    indexes = [index for index, group in enumerate(groups) if _is_taken(group.rules[0], taken)]
     own = (index for index, group in enumerate(groups) if is_own_acl(group.rules[0]))
     first_own = next(own, 0) if holds_acls(table.stage) else 0
-    return replace(table, groups=groups, count=sum(map(len, rules)), taken=indexes, first_own=first_own)
+    count = sum(len(rule) for group in groups for rule in group.rules)
+    return replace(table, groups=groups, count=count, taken=indexes, first_own=first_own)
 
 
 class TracedFlows(Struct, frozen=True):
@@ -117,7 +132,8 @@ def build_pipelines(
     for stage in stages:
         is_idle = all(line.endswith(b"action=(next;)") for line in stage.lines)
         table = RuleTable[Twins](stage.pipeline, stage.table, stage.stage, (), 0, is_idle=is_idle)
-        tables.append(_with_rules(table, merge_twins(stage.stage, stage.lines, version, names), taken))
+        rules = merge_twins(stage.stage, stage.lines, version, names)
+        tables.append(_with_groups(table, _grouped(rules, taken), taken))
     return Pipelines(tables, version, names, taken)
 
 

@@ -140,7 +140,7 @@ def _general_action(stage: ExplainedStage) -> str:
 
 
 def _tone(effect: StageEffect) -> Tone:
-    """Return the tone of an action. A rule that drops is no trouble, so it is bold and not red."""
+    """Return the tone of an action. A rule that drops is intended, so it is bold and not red."""
     if effect.key in _LOSSES:
         return "strong"
     if effect.kind == "doubt":

@@ -10,11 +10,13 @@ from textual.widget import Widget
 from ko_tui.backend.database_log.times import cluster_time
 from ko_tui.backend.history.connection_history import ConnectionHistory, StateChange, connection_history
 from ko_tui.i18n import N_, join, tr
+from ko_tui.ovn.explain.model import Weight
+from ko_tui.ovn.explain.rail import make_rail
 from ko_tui.render.columns import Column
 from ko_tui.render.history.connection import TONES, connection_history_lines, state_change_lines
 from ko_tui.render.history.log import origin_notes
-from ko_tui.render.lines import plain
-from ko_tui.render.trace.stages import trace_lines
+from ko_tui.render.lines import BLANK, plain
+from ko_tui.render.trace.rail import rail_lines
 from ko_tui.screens.history.timeline import TimeLine
 from ko_tui.screens.table import DetailsScreen
 from ko_tui.widgets.commands import Command
@@ -79,7 +81,9 @@ class HistoryScreen(DetailsScreen[StateChange]):
             return
         screen_width = self.app.size.width
         width = screen_width - 4 if self.is_stacked else screen_width * 2 // 5 - 5  # as in styles.tcss
-        trace = trace_lines(change.result.whole, width) if change.result else []
+        trace = (
+            [BLANK, *rail_lines(make_rail(change.result.whole), width, Weight.MAJOR)] if change.result else []
+        )
         self.pane.show(state_change_lines(change, self._cluster_time) + trace)
 
     def on_resize(self) -> None:

@@ -54,9 +54,8 @@ def test_a_trace_is_explained(explain):
     status, out, _ = explain(given=traces("25.03.3")["trace-svc-dns-udp"])
     assert status == 0
     assert out.startswith("✔ Delivered to coredns-")
-    assert "13 ls_in_lb  Load balancing: Service to endpoint" in out
-    assert "then pick one of 2 endpoints (10.16.0.4:53, 10.16.0.5:53) and rewrite the destination" in out
-    assert "more table(s) without effect" in out
+    assert "Table  ls_in_lb: Picks an endpoint" in out
+    assert "Sets   reg0[2]=1" in out
     assert not any(line != line.rstrip() for line in out.splitlines())
 
 

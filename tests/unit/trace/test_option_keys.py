@@ -5,9 +5,10 @@ from __future__ import annotations
 import pytest
 
 from ko_tui.render.trace.verdict import replace_options_with_keys
+from ko_tui.widgets.shortcuts import Shortcut
 from tests.texts import translated_texts
 
-KEYS = {"trace.edit": "E", "trace.openflow": "O", "trace.reply": "b", "trace.why-not": "w"}
+KEYS = {shortcut.id: shortcut.keys for shortcut in Shortcut}
 
 
 @pytest.mark.parametrize("lang", ["en", "zh"])
@@ -24,6 +25,6 @@ def test_no_note_of_a_trace_names_an_option_where_keys_are(lang: str) -> None:
 
 def test_what_has_no_key_here_stays() -> None:
     assert (
-        replace_options_with_keys("--why-not and --ct-zone and --ovs", {"trace.openflow": "F5"})
+        replace_options_with_keys("--why-not and --ct-zone and --ovs", {"openflow": "F5"})
         == "--why-not and --ct-zone and F5"
     )

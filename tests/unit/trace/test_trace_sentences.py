@@ -102,13 +102,11 @@ def test_a_range_of_one_port_is_that_port(model: Session) -> None:
     assert rule.match.text.endswith("the TCP destination port is 5432")
 
 
-def test_a_terminal_shows_the_way_and_each_stage_in_brief(model: Session) -> None:
+def test_a_printed_stage_has_its_table_and_registers(model: Session) -> None:
     explained = traced(model, "default/client default/web-0 tcp 80 src-ip=10.16.0.99")
     texts = [plain(line) for line in trace_lines(explained, 80)]
-    assert any("ls_in_check_port_sec" in text for text in texts[1:5]), "the picture ends where it was dropped"
-    start = next(i for i, text in enumerate(texts) if text.startswith("   0 ls_in_check_port_sec  "))
-    assert texts[start + 1].startswith("     if ") and texts[start + 2].startswith("     then ")
-    assert any("reg0[15]" in text for text in texts[start:])
+    assert any("Table  ls_in_check_port_sec: Checks" in text for text in texts)
+    assert any("Sets   reg0[15]=1" in text for text in texts)
 
 
 def test_what_is_allowed_for_the_gateway_is_no_network_policy(model: Session) -> None:
