@@ -74,7 +74,7 @@ COMMANDS = {
     "fix": Command("fix default/client {blocked} tcp 8080"),
     "changes": Command("changes --since 2h --large", exit_code=1),
     "when": Command("when default/client {late} tcp 8080 --large", exit_code=1),
-    "drops": Command("drops --once", exit_code=1),
+    "drops": Command("drops", exit_code=1),
     "far_dropped_trace": Command("trace default/client {blocked} tcp 8080", 1, FAR, only_size=500),
     "far_why": Command("why default/client", round_trip_time=FAR, only_size=500),
 }

@@ -47,7 +47,8 @@ EXAMPLES: Mapping[str, Mapping[str, str]] = {
     },
     "whois": {"203.0.113.10": N_("Find the owner of an address")},
     "drops": {
-        "--once": N_("Read the drop counters once"),
+        "": N_("Read the drop counters once"),
+        "-w": N_("Watch the rates until Ctrl-C"),
         "--for 30s --node kube-ovn-worker": N_("Count the drops on one node for 30 seconds"),
     },
     "changes": {

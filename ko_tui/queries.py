@@ -17,16 +17,15 @@ class ToolSpec(NamedTuple):
     """How MCP offers a query as a tool. ``purpose`` is for the assistant, and stays English.
 
     ``name`` is by default that of the command. ``parameters`` maps each parameter to a field; by default they are
-    the required arguments. No other field can be set by a client. ``fixed`` are values for other fields, and
-    ``without_parameters`` those for a call that gives no parameter. ``keep`` are the keys of the result that are cut
-    last. ``as_text`` answers with the rendered lines, which have totals and groups, in place of JSON.
+    the required arguments. No other field can be set by a client. ``fixed`` are values for other fields.
+    ``keep`` are the keys of the result that are cut last.
+    ``as_text`` answers with the rendered lines, which have totals and groups, in place of JSON.
     """
 
     purpose: str
     name: str = ""
     parameters: Mapping[str, str] = {}
     fixed: Mapping[str, Any] = {}
-    without_parameters: Mapping[str, Any] = {}
     keep: tuple[str, ...] = ()
     as_text: bool = False
 
@@ -192,7 +191,6 @@ QUERIES: dict[str, CommandEntry] = {
             ToolSpec(
                 "Which packets are dropped on all nodes, and by which rule? Next: trace.",
                 parameters={"time": "duration"},
-                without_parameters={"once": True},
             ),
         ),
     ),

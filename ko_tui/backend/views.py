@@ -362,6 +362,10 @@ class Subnet(ObjectView):
         return bool(self.raw.spec.get("natOutgoing"))
 
     @property
+    def has_nat_exceptions(self) -> bool:
+        return self.nat_outgoing and bool(self.raw.spec.get("natOutgoingPolicyRules"))
+
+    @property
     def logical_gateway(self) -> bool:
         return bool(self.raw.spec.get("logicalGateway"))
 

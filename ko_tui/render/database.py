@@ -14,6 +14,7 @@ from ko_tui.backend.status.database_query import (
 )
 from ko_tui.i18n import tr
 from ko_tui.render.finding import finding_lines
+from ko_tui.render.glyphs import glyphs
 from ko_tui.render.members import member_lines
 from ko_tui.render.page import Block, Page, text_block
 
@@ -35,6 +36,8 @@ def render_database(result: DatabaseResult, query: DatabaseQuery, page: Page) ->
 def _member_blocks(result: MembersResult, width: int) -> Iterator[Block]:
     if isinstance(result.message, str):
         yield text_block([result.message])
+    elif result.ok and not result.findings:
+        yield [(f"{glyphs().ok} {tr('All members are healthy.')}", "good")]
     for finding in result.findings:
         yield from finding_lines(finding, width)[1:]
     for database, members in result.members.items():

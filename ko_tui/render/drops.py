@@ -22,6 +22,7 @@ from ko_tui.render.lines import (
     Tone,
     named,
     padded,
+    plain,
     points,
     section,
     spaced,
@@ -41,6 +42,7 @@ if TYPE_CHECKING:
     from ko_tui.backend.drops.query import Drops
 
 HEADINGS = (N_("RATE"), N_("TOTAL"), N_("NODE"), N_("WHERE"), N_("RULE"), N_("OBJECT"), N_("AGE"))
+_NARROW_HEADINGS = (N_("RATE"), N_("TOTAL"), N_("NODE"), N_("RULE"))
 NUMERIC_COLUMNS = 2  # the first ones, which are right-aligned
 PACKET_HEADINGS = (N_("TIME"), N_("FROM"), N_("TO"), N_("PROTO"), N_("NODE"), N_("DROPPED BY"))
 PACKET_CELLS: tuple[Callable[[DroppedPacket], str], ...] = (
@@ -59,7 +61,8 @@ _MAX_ENDPOINT_WIDTH = 48
 def render_drops(item: DropsResult | PacketRow, query: Drops, page: Page) -> Sequence[Block]:
     """Return the output of the command ``drops``: a table of counters, or the line of one packet."""
     if isinstance(item, DropsResult):
-        return drops_lines(item.report, everything=query.all, new_only=bool(query.duration))
+        width = 0 if query.output_format == "wide" else page.columns
+        return drops_lines(item.report, everything=query.all, new_only=bool(query.duration), width=width)
     columns = PacketColumns(item.endpoints)
     rows = [columns.heading()] if item.is_first else []
     return [Verbatim(f"{visible(row)}\n") for row in (*rows, columns.row(item.packet))]
@@ -82,10 +85,13 @@ def render_acl_sample(sample: DecodedSample, query: AclSample, page: Page) -> li
     return [Verbatim("\n".join(lines) + "\n")]
 
 
-def drops_lines(report: DropReport, *, everything: bool = False, new_only: bool = False) -> list[Line]:
+def drops_lines(
+    report: DropReport, *, everything: bool = False, new_only: bool = False, width: int = 0
+) -> list[Line]:
     """Return a summary, what could not be read, and the table of rules.
 
     Routine drops are listed only with ``everything``. ``new_only`` leaves out the rules without new drops.
+    A table that exceeds ``width`` has fewer columns; 0 is no limit.
     """
     rows = [row for row in report.rows if row.new] if new_only else report.rows
     shown = rows if everything else [row for row in rows if not row.routine]
@@ -95,7 +101,7 @@ def drops_lines(report: DropReport, *, everything: bool = False, new_only: bool 
     lines += warnings(
         (join("  ", filter(None, (finding.title, finding.next_step))) for finding in report.unread), ""
     )
-    lines += _table_lines(shown) + _hidden_note(len(rows) - len(shown))
+    lines += _table_lines(shown, width) + _hidden_note(len(rows) - len(shown))
     if report.has_only_flows:
         lines += [BLANK, [(tr("Only OpenFlow counters were read, not those of the kernel."), "dim")]]
     elif report.nodes_read:
@@ -251,14 +257,30 @@ class PacketColumns:
         return "  ".join(map(padded, row, self._widths)).rstrip()
 
 
-def _table_lines(rows: Sequence[RuleDrops]) -> list[Line]:
+def _table_lines(rows: Sequence[RuleDrops], width: int) -> list[Line]:
     if not rows:
         return []
-    headings = [tr(heading) for heading in HEADINGS]
-    return [
-        BLANK,
-        *table_lines(headings, map(cells, rows), right=NUMERIC_COLUMNS, tones=map(drop_tone, rows)),
-    ]
+    first = 0 if any(map(rate_text, rows)) else 1  # a single reading has no rates
+
+    def table(headings: Sequence[str], cells_of: Callable[[RuleDrops], Sequence[str]]) -> list[Line]:
+        return table_lines(
+            [tr(heading) for heading in headings[first:]],
+            (cells_of(row)[first:] for row in rows),
+            right=NUMERIC_COLUMNS - first,
+            tones=map(drop_tone, rows),
+        )
+
+    lines = table(HEADINGS, cells)
+    if width and any(cell_len(plain(line)) > width for line in lines):
+        lines = table(_NARROW_HEADINGS, _narrow_cells)
+    return [BLANK, *lines]
+
+
+def _narrow_cells(drops: RuleDrops) -> tuple[str, ...]:
+    """Return the cells for _NARROW_HEADINGS. The rule has its object, unless the row already names it."""
+    is_named = drops.owner is None or drops.owner.name == drops.node or drops.owner_label in drops.rule
+    rule = drops.rule if is_named else f"{drops.rule} ({drops.owner_label})"
+    return rate_text(drops), f"{drops.packets:,}", drops.node, rule
 
 
 def _hidden_note(count: int) -> list[Line]:

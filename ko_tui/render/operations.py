@@ -5,6 +5,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from ko_tui.i18n import tr
+from ko_tui.render.lines import text_lines
 from ko_tui.render.page import Block, Page, text_block
 
 if TYPE_CHECKING:
@@ -34,11 +35,12 @@ def render_preflight(result: PreflightResult, query: Preflight, page: Page) -> l
     footer = tr("Every command is logged in {value}", value=result.audit_log)
     problems = [text for finding in result.findings for text in (finding.title, finding.next_step) if text]
     verdict = problems or [tr("All permissions for reading are granted.")]
-    return [text_block([heading, *map(_permission_text, result.permissions), *verdict, footer])]
+    reasons = dict.fromkeys(row.problem for row in result.permissions if row.problem)
+    rows = map(_permission_text, result.permissions)
+    return [*text_lines(*verdict, *reasons), text_block([heading, *rows, footer])]
 
 
 def _permission_text(row: PermissionRow) -> str:
     scope = tr(" in {namespace}", namespace=row.namespace) if row.namespace else ""
     purpose = "" if row.needed else tr("  (for actions that write)")
-    problem = f"  {row.problem}" if row.problem else ""
-    return f"  {_ALLOWED[row.allowed]}  {row.permission}{scope}{purpose}{problem}"
+    return f"  {_ALLOWED[row.allowed]}  {row.permission}{scope}{purpose}"

@@ -7,13 +7,14 @@ from collections.abc import Callable, Iterable, Iterator
 from difflib import unified_diff
 from typing import TYPE_CHECKING
 
-from ko_tui.i18n import tr
+from ko_tui.i18n import join, tr
 from ko_tui.render.connectivity import unreadable_text
+from ko_tui.render.edit_summary import edit_summary
 from ko_tui.render.glyphs import glyphs
-from ko_tui.render.lines import BLANK, Line, Tone, text_lines
+from ko_tui.render.lines import BLANK, Line, Piece, Tone, text_lines
 from ko_tui.render.page import Block, Note, Page, Verbatim
 from ko_tui.render.what_if import comparison_lines
-from ko_tui.util.escaping import visible
+from ko_tui.util.escaping import one_line, visible
 
 if TYPE_CHECKING:
     from ko_tui.backend.what_if.edits import Edit
@@ -27,7 +28,10 @@ def render_fix(result: FixResult, query: Fix, page: Page) -> Iterable[Block]:
     """Render the result of ``fix``: all repairs, or the manifest of the chosen one."""
     if result.chosen is not None:
         return _manifest_blocks(result.chosen)
-    return repair_lines(result, page.options.add_cluster_flags)
+    lines = repair_lines(result, page.options.add_cluster_flags, unfolded=query.all, first_only=not query.all)
+    if not query.all and (result.repairs[1:] or any(repair.other_pairs for repair in result.repairs)):
+        lines += text_lines(tr("--all shows every diff, and every connection that changes."), tone="dim")
+    return lines
 
 
 def _manifest_blocks(repair: Repair) -> Iterator[Block]:
@@ -55,9 +59,16 @@ def manifest_warnings(repair: Repair) -> Iterator[str]:
             )
 
 
-def repair_lines(result: FixResult, add_cluster_flags: Callable[[str], str]) -> list[Line]:
-    """Return why a connection fails, then each repair with its side effects and its diffs.
+def repair_lines(
+    result: FixResult,
+    add_cluster_flags: Callable[[str], str],
+    *,
+    unfolded: bool = False,
+    first_only: bool = False,
+) -> list[Line]:
+    """Return a line for each repair, why the connection fails, and then the diffs and side effects.
 
+    Gained connections are listed only if ``unfolded``. ``first_only`` omits the details of all other repairs.
     ``add_cluster_flags`` makes a suggested command of ko-tui use the same cluster.
     """
     packet = shlex.quote(result.request.line())
@@ -83,23 +94,43 @@ def repair_lines(result: FixResult, add_cluster_flags: Callable[[str], str]) -> 
                 tr("No change to a Kubernetes object was found that repairs it."), *result.next_steps, trace
             ),
         ]
-    is_only_exact = len(result.repairs) > 1 and not result.repairs[1].exact
-    for number, repair in enumerate(result.repairs, 1):
+    repairs = list(enumerate(result.repairs, 1))
+    lines = [*(summary_line(number, repair) for number, repair in repairs), BLANK, *lines]
+    for number, repair in repairs[:1] if first_only else repairs:
         lines += [BLANK, *text_lines(repair_heading(number, repair), tone="head")]
-        lines += _side_effect_lines(repair, is_only_exact=is_only_exact)
         for edit in repair.edits:
             lines += _edit_lines(edit)
+        lines += _side_effect_lines(repair, unfolded=unfolded)
     return [*lines, BLANK, *text_lines(_closing_text(result, packet, add_cluster_flags), tone="dim")]
 
 
+def summary_line(number: int, repair: Repair) -> Line:
+    """Return what a repair changes, and its most serious side effect."""
+    change = tr("{text}.", text=join("; ", map(edit_summary, repair.edits)))
+    return [(f"{number}. {one_line(change)} ", "strong"), _worst_side_effect(repair)]
+
+
+def _worst_side_effect(repair: Repair) -> Piece:
+    if repair.breaks:
+        return tr("Breaks other connections."), "bad"
+    if repair.comparison.findings:
+        return tr("Side effects unknown."), "warn"
+    if repair.exact:
+        return tr("No side effects."), "good"
+    if any(effect.kind == "moved" for effect in repair.effects):
+        return (
+            tr("Reroutes and allows other traffic.") if repair.opened_pairs else tr("Reroutes other traffic.")
+        ), "warn"
+    if repair.overrides:
+        return tr("Overrides {names}.", names=list(repair.overrides)), "warn"
+    if repair.opened_pairs or repair.selects:
+        return tr("Breaks nothing, but also allows other traffic."), ""
+    return tr("Breaks nothing."), ""
+
+
 def repair_heading(number: int, repair: Repair) -> str:
-    """Return the first line of a repair."""
-    names = [str(edit) for edit in repair.edits]
-    if repair.edits[0].nbctl_args:
-        return tr("Repair {number}: remove {names}.", number=number, names=names)
-    if repair.edits[0].creates:
-        return tr("Repair {number}: create {names}.", number=number, names=names)
-    return tr("Repair {number}: change {names}.", number=number, names=names)
+    """Return the line above the diffs of a repair."""
+    return tr("Repair {number}: {names}", number=number, names=[str(edit) for edit in repair.edits])
 
 
 def _closing_text(result: FixResult, packet: str, add_cluster_flags: Callable[[str], str]) -> str:
@@ -110,20 +141,11 @@ def _closing_text(result: FixResult, packet: str, add_cluster_flags: Callable[[s
     return tr("The cluster was not changed.")
 
 
-def _side_effect_lines(repair: Repair, *, is_only_exact: bool) -> list[Line]:
-    """Return what else a repair does. ``is_only_exact`` is whether all other repairs have side effects."""
-    notes = text_lines(*repair.notes, tone="warn")
-    if repair.exact and is_only_exact:
-        return [*text_lines(tr("This is the only repair without side effects."), tone="good"), *notes]
-    if repair.exact:
-        return [*text_lines(tr("No other connection changes."), tone="good"), *notes]
-    lines: list[Line] = []
-    if repair.breaks:
-        lines += text_lines(tr("It breaks other connections."), tone="bad")
-    if repair.opened_pairs or (repair.selects and not repair.other_pairs):
-        lines += text_lines(tr("It allows more than this connection."), tone="warn")
-    lines += text_lines(*_scope_warnings(repair), tone="warn")
-    return [*lines, *(comparison_lines(repair.comparison) if repair.other_pairs else notes)]
+def _side_effect_lines(repair: Repair, *, unfolded: bool) -> list[Line]:
+    lines = text_lines(*_scope_warnings(repair), tone="warn")
+    if repair.other_pairs:
+        return [*lines, *comparison_lines(repair.comparison, losses_only=not unfolded)]
+    return [*lines, *text_lines(*repair.notes, tone="warn")]
 
 
 def _scope_warnings(repair: Repair) -> Iterator[str]:
@@ -145,7 +167,6 @@ def _owner_warning(edit: Edit) -> str:
 def _edit_lines(edit: Edit) -> Iterator[Line]:
     if edit.owner:
         yield from text_lines(_owner_warning(edit), tone="warn")
-    yield BLANK
     if edit.nbctl_args:
         yield from text_lines(
             tr("No Kubernetes object owns it. To remove it: {command}", command=edit.command)
@@ -158,7 +179,7 @@ def _edit_lines(edit: Edit) -> Iterator[Line]:
 
 def _diff_lines(before: str, after: str) -> Iterator[Line]:
     """Yield a unified diff without its file names. An ellipsis replaces the header of each hunk."""
-    diff = list(unified_diff(before.splitlines(), after.splitlines(), lineterm=""))
+    diff = list(unified_diff(before.splitlines(), after.splitlines(), n=2, lineterm=""))
     header_length = 2 if before else 3  # a new object has no omitted lines
     for line in diff[header_length:]:
         if line.startswith("@"):

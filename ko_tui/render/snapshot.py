@@ -13,7 +13,7 @@ from ko_tui.backend.snapshot.query import (
     SnapshotQuery,
     SnapshotResult,
 )
-from ko_tui.i18n import tr
+from ko_tui.i18n import plural, tr
 from ko_tui.render.page import Block, Note, Page, text_block
 
 MAX_NAMED = 5  # parts for each reason why some were not saved; a hundred nodes may have one reason
@@ -55,8 +55,13 @@ def _manifest_texts(label: str, manifest: SnapshotManifest) -> Iterator[str]:
         yield tr("  saved by {program}, redacted", program=manifest.program)
     else:
         yield tr("  saved by {program}", program=manifest.program)
+    sizes = defaultdict(list)
     for name, member in manifest.members.items():
-        yield f"  {name:<24} {member.size:>12}"
+        folder, slash, _ = name.partition("/")
+        sizes[name if folder == "db" else folder + slash].append(member.size)
+    for name, parts in sizes.items():
+        count = plural(len(parts), "{count:,} part", "{count:,} parts")
+        yield f"  {name:<12} {sum(parts) / 1e6:>8.2f} MB  {count}"
 
 
 def failure_texts(manifest: SnapshotManifest) -> Iterator[str]:

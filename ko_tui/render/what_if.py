@@ -67,8 +67,13 @@ def render_what_if(result: WhatIfResult, query: WhatIf, page: Page) -> Iterator[
         yield from connectivity_lines(result.tests, show_passed=query.all)
 
 
-def comparison_lines(comparison: NetworkComparison, *, everyone: bool = False) -> list[Line]:
-    """Return a summary, then the changes of each affected endpoint. With ``everyone``, list all by name."""
+def comparison_lines(
+    comparison: NetworkComparison, *, everyone: bool = False, losses_only: bool = False
+) -> list[Line]:
+    """Return a summary, then the changes of each affected endpoint. With ``everyone``, list all by name.
+
+    With ``losses_only``, gained and rerouted connections are only counted.
+    """
     entries = _entries(comparison.effects)
     lines: list[Line] = []
     if comparison.refused:
@@ -82,7 +87,8 @@ def comparison_lines(comparison: NetworkComparison, *, everyone: bool = False) -
         lines.append([(tr("No connection changes."), "warn" if comparison.findings else "good")])
     lines += text_lines(*comparison.selected)
     lines += text_lines(*comparison.notes, *map(unreadable_text, comparison.findings), tone="warn")
-    for subject, changes in _merge_alike(_by_subject(entries), limit):
+    listed = [entry for entry in entries if entry.kind == "lost" or not losses_only]
+    for subject, changes in _merge_alike(_by_subject(listed), limit):
         lines += [BLANK, [(visible(_names(subject, limit)), "name")]]
         lines += [_entry_line(entry, limit, is_plural=len(subject) > 1) for entry in changes]
     return lines

@@ -30,7 +30,7 @@ SCREEN_FLAGS: Mapping[str, Sequence[str]] = {
     "trace": ["-n", *(f"--{setting.option}" for setting in SETTINGS), "-v"],
     "reach": ["-n", "--from", "--to", "--by", "--all"],
     "changes": ["-n", "--since", "--all", "--effects"],
-    "drops": ["--all"],
+    "drops": ["--all", "--watch"],
     "what-if": ["-n", "--delete", "--all"],
     "capture": ["-c", "-w", "--seconds", "--also"],
 }
@@ -45,7 +45,6 @@ _NOT_FIELDS = {
 SCREEN_EQUIVALENTS: Mapping[str, str] = {
     "--at": N_("Run :at TIME first."),
     "--context": N_("Run :ctx NAME first."),
-    "--once": N_("Press U in Drops to pause."),
     "--packets": N_("Press m in Drops."),
     "--why-not": N_("Press w on the result."),
     "--reply": N_("Press b on the result."),

@@ -9,13 +9,12 @@ from typing import TYPE_CHECKING
 
 from ko_tui.backend.source import Cancel
 from ko_tui.backend.what_if.ovn_copy import OvnCopy
-from ko_tui.backend.what_if.repairs import Repair, find_repairs
+from ko_tui.backend.what_if.repairs import FixResult, find_repairs
 from ko_tui.backend.what_if.trial import AppliedChange, prepare_change, try_change
 from ko_tui.backend.writers.manifests import read_manifests, read_text
 from ko_tui.errors import UsageError
 from ko_tui.i18n import N_, tr
 from ko_tui.render.lines import BLANK, Line
-from ko_tui.render.repairs import repair_lines
 from ko_tui.render.what_if import comparison_lines
 from ko_tui.screens.command_prompt import open_command_prompt
 from ko_tui.screens.command_words import NBCTL, read_words
@@ -81,12 +80,9 @@ class WhatIfScreen(TextScreen):
         self.mark_loaded("")
 
 
-def load_repairs(
-    request: TraceRequest, session: Session, cancel: Cancel
-) -> tuple[Sequence[Repair], list[Line]]:
-    """Return the repairs for a connection, and their lines. Raises what ``find_repairs`` raises."""
-    result = find_repairs(session, OvnCopy(session, cancel=cancel), request)
-    return result.repairs, repair_lines(result, session.options.add_cluster_flags)
+def load_repairs(request: TraceRequest, session: Session, cancel: Cancel) -> FixResult:
+    """Return the repairs for a connection. Raises what ``find_repairs`` raises."""
+    return find_repairs(session, OvnCopy(session, cancel=cancel), request)
 
 
 def _split_change(text: str) -> list[str]:

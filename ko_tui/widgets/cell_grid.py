@@ -11,8 +11,8 @@ from ko_tui.i18n import N_, tr
 from ko_tui.render.grid import column_width, name_width
 from ko_tui.render.lines import Line, Piece, cut, padded, plain
 from ko_tui.util.escaping import one_line
+from ko_tui.util.filters import Filter, read_filter
 from ko_tui.widgets.commands import Command, bindings
-from ko_tui.widgets.filters import Filter, read_filter
 from ko_tui.widgets.line_view import MOVES, LineView
 
 SIDEWAYS: tuple[Command, ...] = (

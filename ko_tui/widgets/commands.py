@@ -102,7 +102,7 @@ class ScreenMode:
         )
 
 
-_REACH = "[DESTINATION [PROTOCOL] [PORT] | --from REGEX]"
+_REACH = "[DESTINATION [PROTOCOL] [PORT] | --from FILTER]"
 _TRACE = "[SOURCE DESTINATION[:PORT] [PROTOCOL] [PORT]]"
 _PODS = "[-n NAMESPACE] [-l SELECTOR] [FILTER]"
 SCREEN_MODES: tuple[ScreenMode, ...] = (

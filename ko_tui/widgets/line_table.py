@@ -11,8 +11,8 @@ from ko_tui.render.columns import Column
 from ko_tui.render.folding import wrapped
 from ko_tui.render.lines import Line
 from ko_tui.util.escaping import one_line
+from ko_tui.util.filters import Filter, read_filter
 from ko_tui.widgets.commands import Command, bindings
-from ko_tui.widgets.filters import Filter, read_filter
 from ko_tui.widgets.line_view import MOVES
 from ko_tui.widgets.wrapping_view import WrappingView
 

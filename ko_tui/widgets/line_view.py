@@ -26,8 +26,8 @@ from ko_tui.i18n import N_
 from ko_tui.render.glyphs import adapt_glyphs
 from ko_tui.render.lines import Line, plain
 from ko_tui.util.escaping import one_line
+from ko_tui.util.filters import ALL, Filter, read_filter
 from ko_tui.widgets.commands import Command, bindings
-from ko_tui.widgets.filters import ALL, Filter, read_filter
 from ko_tui.widgets.search import LineSearch
 
 MOVES: tuple[Command, ...] = (

@@ -22,7 +22,7 @@ if TYPE_CHECKING:
     from ko_tui.backend.trace.ofproto_counts import FlowCount
     from ko_tui.ovn.explain.model import ExplainedStage
     from ko_tui.ovn.explain.rail import Rail, RailRow
-    from ko_tui.widgets.filters import Filter
+    from ko_tui.util.filters import Filter
 
 STEPPING: tuple[Command, ...] = (
     Command("stages.unfold", "z,v", N_("Unfold or fold the bookkeeping stages")),

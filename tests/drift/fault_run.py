@@ -55,7 +55,7 @@ def ask(cluster: Session, fault: Fault, start: float) -> Answers:
     """Run the six commands. ``start`` is the time just before the fault."""
     words = tuple(fault.connection.split())
     status = problems(Status().run(cluster).findings)
-    pod = Pods(f"^{fault.victim}$").run(cluster).pods[0]
+    pod = Pods(f"~^{fault.victim}$").run(cluster).pods[0]
     trace = _unless_refused(TraceQuery(words), cluster)
     when = _unless_refused(When(words), cluster)
     states = when.history.states if when else [StateChange(start, None, "", None)]

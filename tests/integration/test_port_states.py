@@ -61,7 +61,7 @@ def test_the_command_lists_problems_first(capsys: pytest.CaptureFixture[str]) ->
     assert main([ON_MODEL, "pods"]) == 1
     rows = capsys.readouterr().out.splitlines()
     assert "tenant-b" in rows[2] and rows[2].endswith("✖ no interface on the node")
-    assert main([ON_MODEL, "pods", "^default/[^w]", "--json"]) == 0
+    assert main([ON_MODEL, "pods", "~^default/[^w]", "--json"]) == 0
     found: list[dict[str, Any]] = json.loads(capsys.readouterr().out)["pods"]
     assert {one["network"] for one in found} == {"ok", "info"}
     assert main([ON_MODEL, "pods", "--by", "workload"]) == 1
@@ -73,7 +73,7 @@ def test_the_command_lists_problems_first(capsys: pytest.CaptureFixture[str]) ->
         for one in json.loads(capsys.readouterr().out)["groups"]
     }
     assert counts["kube-system"] == (21, 0) and counts["vpc2"] == (2, 1)
-    assert main([ON_MODEL, "pods", "multi$|multi@|empty", "--by", "workload", "--json"]) == 0
+    assert main([ON_MODEL, "pods", "~multi$|multi@|empty", "--by", "workload", "--json"]) == 0
     counts = {one["workload"]: one["pods"] for one in json.loads(capsys.readouterr().out)["groups"]}
     assert counts == {"empty": 0, "multi": 1}, "neither a Service nor a second NIC is a pod"
 

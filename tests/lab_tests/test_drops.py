@@ -212,10 +212,10 @@ def test_a_policy_that_is_newer_than_what_was_read(session: Session, lab_cluster
 
 def test_on_the_command_line(running_lab: RunningLab, line: CommandLine) -> None:
     send(running_lab.cluster, KINDS[0])
-    once = line(running_lab, "drops", "--once")
+    once = line(running_lab, "drops")
     assert once.status == 1 and "3 of 3 nodes read" in once.out
     assert "blocked by NetworkPolicy prod/np1" in once.out
-    form = json.loads(line(running_lab, "drops", "--once", "--json").out)
+    form = json.loads(line(running_lab, "drops", "--json").out)
     drop = next(each for each in form["drops"] if each["reason"] == "acl")
     assert drop["object"] == {"kind": "NetworkPolicy", "namespace": "prod", "name": "np1"}
     assert drop["packets"] >= PACKETS and drop["per_second"] is None
@@ -233,6 +233,6 @@ def test_a_node_that_cannot_be_read_is_named(running_lab: RunningLab, line: Comm
 
 
 def test_a_user_who_may_run_nothing_in_pods(running_lab: RunningLab, line: CommandLine) -> None:
-    said = line(running_lab, "drops", "--once", context="noexec")
+    said = line(running_lab, "drops", context="noexec")
     assert said.status == 3 and said.out.startswith("None of 3 nodes could be read")
     assert said.out.count("was not read: ") == 3 and "forbidden" in said.out

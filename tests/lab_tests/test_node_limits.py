@@ -184,7 +184,7 @@ def test_a_bound_port_without_an_interface_gets_no_tick(
     with server_detached(running_lab):
         trace = TraceQuery(("default/client", "default/server")).run(session)
         results = reach(session, TraceRequest("everybody", "default/client"))
-        (row,) = Pods("^default/server$").run(session).pods
+        (row,) = Pods("~^default/server$").run(session).pods
     assert trace.ok is False and "interface_lost" in [finding.key for finding in trace.findings]
     assert [result.source.key for result in results if result.key == "interface_lost"] == ["default/server"]
     assert row.check == "network.port.interface_lost"
@@ -203,7 +203,7 @@ def test_an_interface_that_is_newer_than_the_cache_is_not_lost(
 def test_a_pod_gets_a_tick_only_if_its_inside_was_read(
     session: CountingSession, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    query = Pods("^default/multi($|@)")  # a pod and its second NIC
+    query = Pods("~^default/multi($|@)")  # a pod and its second NIC
     assert [state_piece(row.state)[1] for row in query.run(session).pods] == ["good", "good"]
     monkeypatch.setattr(pod_addresses, "MAX_EXECS", 0)
     result = query.run(session)

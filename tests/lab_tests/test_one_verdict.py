@@ -67,7 +67,7 @@ def test_a_pod_whose_ping_fails_has_a_problem_everywhere(
     with changed(running_lab, *FAULTS[fault]):
         assert running_lab.cluster.unanswered(POD, GATEWAY)
         why = line(running_lab, "why", POD)
-        pods = line(running_lab, "pods", f"^{POD}$")
+        pods = line(running_lab, "pods", f"~^{POD}$")
         status = json.loads(line(running_lab, "status", "--json").out)
     assert (why.status, pods.status) == (1, 1), why.out + pods.out
     assert any(
@@ -94,7 +94,7 @@ def test_an_address_that_was_removed_inside_the_pod(running_lab: RunningLab, lin
         ]
         other_family = line(running_lab, "trace", "default/client", POD, "family=6")
         status = line(running_lab, "status", "--json")
-        pods = line(running_lab, "pods", f"^{POD}$", "--json")
+        pods = line(running_lab, "pods", f"~^{POD}$", "--json")
         received = line(running_lab, "trace", "default/client", POD)
         sent = line(running_lab, "trace", POD, "default/client")
     finally:
@@ -123,7 +123,7 @@ def test_a_pod_whose_inside_cannot_be_read(running_lab: RunningLab, line: Comman
         for command in ("trace", "when"):
             assert ("unread", POD) in _findings(line(running_lab, command, POD, GATEWAY, "--json").out)
             assert f"inside {POD} could not be read" in line(running_lab, command, POD, GATEWAY).out
-        assert line(running_lab, "pods", f"^{POD}$").status == 3
+        assert line(running_lab, "pods", f"~^{POD}$").status == 3
         assert "addresses inside pods" in json.loads(line(running_lab, "status", "--json").out)["partial"][0]
 
 

@@ -301,7 +301,7 @@ def test_pods_shows_the_cause_that_why_has(
 ) -> None:
     monkeypatch.setattr("ko_tui.backend.inventory.port_states.GRACE_SECONDS", 0)
     undo(pod)
-    (row,) = json.loads(line(pod.lab, "pods", f"^{pod.key}$", "--json").out)["pods"]
+    (row,) = json.loads(line(pod.lab, "pods", f"~^{pod.key}$", "--json").out)["pods"]
     assert row["check"] == state
 
 
@@ -315,6 +315,6 @@ def test_a_pod_without_its_default_route(pod: BrokenPod, line: CommandLine) -> N
 @pytest.mark.slow
 def test_a_policy_is_shown_as_in_pods(running_lab: RunningLab, line: CommandLine) -> None:
     why = json.loads(line(running_lab, "why", "prod/api-6b9f7", "--json").out)
-    pods = json.loads(line(running_lab, "pods", "^prod/api-6b9f7$", "--json").out)
+    pods = json.loads(line(running_lab, "pods", "~^prod/api-6b9f7$", "--json").out)
     assert [finding["key"] for finding in why["findings"]] == ["connection.blocked"]
     assert why["findings"][0]["facts"] == pods["findings"][0]["facts"]

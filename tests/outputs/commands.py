@@ -21,7 +21,7 @@ WITH_JSON = {
     "follow": "follow default/client default/server icmp",
     "when": "when default/client svc/default/empty tcp 80",
     "changes": "changes --all",
-    "drops": "drops --once",
+    "drops": "drops",
     "acl-sample": "acl-sample decode 200",
     "explain-trace": "explain ../../fixtures/pasted/ko-trace-receiver-drops.txt",
     "explain-match": "explain --match 'ip4.src == 10.16.0.0/16 && tcp.dst == 80 && reg0[7] == 1'",

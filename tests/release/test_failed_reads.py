@@ -42,7 +42,7 @@ CASES = [
     ("why default/web-1", PORT_DOWN),
     ("why default/server", OTHER_MAC),
     (f"diagnose node {CONTROL} --no-probes", PORT_DOWN),
-    ("drops --once", BY_NAME["NetworkPolicy"]),
+    ("drops", BY_NAME["NetworkPolicy"]),
     (f"trace {PORT_DOWN.packet}", PORT_DOWN),
     (f"trace --ovs {OTHER_MAC.packet}", OTHER_MAC),
     (f"follow {REJECTED_REPLIES.packet}", REJECTED_REPLIES),

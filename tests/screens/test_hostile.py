@@ -11,8 +11,8 @@ from ko_tui.render.highlight import highlight
 from ko_tui.render.lines import cut, plain
 from ko_tui.render.trace.path import picture
 from ko_tui.util.escaping import one_line
+from ko_tui.util.filters import read_filter
 from ko_tui.widgets.content import content
-from ko_tui.widgets.filters import read_filter
 from tests.screens.conftest import Running
 
 HOSTILE = [

@@ -153,6 +153,14 @@ def is_hostname(text: str) -> bool:
     return "." in name and "/" not in name and not is_address(name)
 
 
+def is_indirect_name(text: str) -> bool:
+    """Return whether a text is a workload, a URL, a DNS name, an address or ``NAME:PORT``, and so not a key."""
+    if is_url(text) or is_address(text) or split_port(text)[1]:
+        return True
+    resource = parse_resource(text, "")
+    return resource.kind in WORKLOADS if resource else text[:1].isalpha() and is_hostname(text)
+
+
 def namespace_of(text: str) -> str:
     """Return the namespace in ``[KIND/]NAMESPACE/NAME``; "" if there is none."""
     resource = parse_resource(text, "")

@@ -13,6 +13,7 @@ from ko_tui.backend.cluster.pod_lookup import workload_pods
 from ko_tui.backend.source import PODS, UnknownNameError
 from ko_tui.errors import UsageError
 from ko_tui.i18n import tr
+from ko_tui.util.filters import read_filter
 from ko_tui.util.suggestions import did_you_mean
 
 
@@ -20,26 +21,29 @@ class EmptySelectionError(UnknownNameError):
     """A label selector or field selector matches no pod."""
 
 
-def compile_pattern(option: str, text: str) -> re.Pattern[str]:
-    """Return the regular expression that was given for an option. Raises UsageError."""
+def check_filter(option: str, text: str) -> None:
+    """Raise UsageError if the filter that was given for an option is an invalid regular expression."""
+    names = read_filter(text)
     try:
-        return re.compile(text)
+        if names.problem:
+            re.compile(names.words)
     except re.error as error:
         raise UsageError(
             tr(
                 "{option} {text!r} is not a valid expression: {error}.", option=option, text=text, error=error
             ),
-            tr("Try {option} '^prod/'.", option=option),
+            tr("Try {option} '~^prod/'.", option=option),
         ) from error
 
 
-def endpoint_filter(names: re.Pattern[str], namespace: str) -> Callable[[Endpoint], bool]:
-    """Return a test for endpoints whose key matches, in ``namespace`` unless that is ""."""
-    return lambda endpoint: namespace in ("", endpoint.namespace) and bool(names.search(endpoint.key))
+def endpoint_filter(names: str, namespace: str) -> Callable[[Endpoint], bool]:
+    """Return a test for endpoints whose key passes a filter, in ``namespace`` unless that is ""."""
+    matches = read_filter(names).test or bool
+    return lambda endpoint: namespace in ("", endpoint.namespace) and bool(matches(endpoint.key))
 
 
 def pod_filter(
-    cluster: Cluster, names: re.Pattern[str], namespace: str, selector: str, field_selector: str = ""
+    cluster: Cluster, names: str, namespace: str, selector: str = "", field_selector: str = ""
 ) -> Callable[[Endpoint], bool]:
     """Return :func:`endpoint_filter` for pods that also match the selectors. ``names`` can be a workload too.
 
@@ -71,10 +75,10 @@ def empty_namespace(cluster: Cluster, namespace: str) -> UsageError:
     return UsageError(tr("No pods found in namespace {name}.", name=namespace), advice)
 
 
-def _name_filter(cluster: Cluster, names: re.Pattern[str], namespace: str) -> Callable[[Endpoint], bool]:
-    if pods := workload_pods(cluster, names.pattern, cluster.default_namespace):
+def _name_filter(cluster: Cluster, names: str, namespace: str) -> Callable[[Endpoint], bool]:
+    if pods := workload_pods(cluster, names, cluster.default_namespace):
         return _is_among({(pod.namespace, pod.name) for pod in pods})
-    resource = parse_resource(names.pattern, cluster.default_namespace)
+    resource = parse_resource(names, cluster.default_namespace)
     if resource and resource.kind == "Pod":
         return _is_among({(resource.namespace, resource.name)})
     return endpoint_filter(names, namespace)

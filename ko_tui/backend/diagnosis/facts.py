@@ -202,7 +202,9 @@ class ClusterFacts:
         return cached.value if cached is not None else ()
 
     def has_nat_outgoing(self, subnet: str) -> bool | None:
-        return self.read("Subnet", lambda: Subnet(self.cluster.source.get(SUBNETS, "", subnet)).nat_outgoing)
+        """Return whether nodes masquerade a subnet's traffic; None if unread, or if the subnet has exceptions."""
+        view = self.read("Subnet", lambda: Subnet(self.cluster.source.get(SUBNETS, "", subnet)))
+        return None if view is None or view.has_nat_exceptions else view.nat_outgoing
 
     def has_own_gateway(self, pod: Endpoint) -> bool:
         """Return whether a pod asks for an EIP, SNAT or a gateway. It then needs no policy of its node."""

@@ -16,6 +16,7 @@ from ko_tui.backend.diagnosis.node_rules import too_many_recirculations
 from ko_tui.backend.diagnosis.traced_packet import WORKLOAD_KINDS, TracedPacket
 from ko_tui.backend.finding import Finding
 from ko_tui.backend.views import Subnet
+from ko_tui.catalog import text_for
 from ko_tui.i18n import join, tr
 from ko_tui.ovn.explain.objects import port_object
 from ko_tui.ovn.output.trace_model import Stage
@@ -225,7 +226,25 @@ def leaves_ovn(trace: TracedPacket, facts: ClusterFacts) -> Finding | None:
         return None
     if trace.needs_load_balancer:
         return _service_request_leaves(trace)
-    return _direct_request_leaves(trace) if misses_destination(trace) else None
+    finding = _direct_request_leaves(trace) if misses_destination(trace) else None
+    if finding is None or finding.key != "leaves" or not _is_up_to_nat_outgoing(trace, facts):
+        return finding
+    nat_outgoing = facts.has_nat_outgoing(trace.source.switch)
+    if nat_outgoing is None:
+        return finding
+    key = "end.leaves_masqueraded" if nat_outgoing else "end.leaves_routed"
+    title = text_for(key, subnet=trace.source.switch, **finding.facts)
+    return replace(finding, title=title, facts={**finding.facts, "nat_outgoing": nat_outgoing})
+
+
+def _is_up_to_nat_outgoing(trace: TracedPacket, facts: ClusterFacts) -> bool:
+    """Return whether a node gets a pod's request, with the pod's own address, for an address outside of all subnets."""
+    source = trace.source
+    if not trace.goes_to_nodes or trace.is_reply or trace.is_to_node or source.kind not in WORKLOAD_KINDS:
+        return False
+    if (trace.last_address("src") or trace.packet.ip_src) not in source.ips:
+        return False
+    return not any(in_networks(trace.packet.ip_dst, subnet.cidr_block) for subnet in facts.subnets())
 
 
 def _service_request_leaves(trace: TracedPacket) -> Finding | None:

@@ -72,12 +72,12 @@ class PacketRow(Struct, frozen=True):
 
 class Drops(Query[DropsResult | Result], frozen=True):
     """Count dropped packets on the nodes, with the rule and the object that drop them. The kernel's drops in
-    conntrack, devices and qdiscs are included. Routine drops, such as copies of multicast packets, are not. Without
-    --once or --for, the table refreshes until Ctrl-C, and reads up to 32 nodes each time. --packets changes the
+    conntrack, devices and qdiscs are included. Routine drops, such as copies of multicast packets, are not. It prints
+    the totals of up to 32 nodes once; --for and --watch add rates. --packets changes the
     configuration of OVN while it runs; drops that OVN does not sample are counted at the end. Exit status 0: no
     drops; 1: drops; 3: a node could not be read."""
 
-    once: Annotated[bool, option("read the counters once: totals without rates")] = False
+    watch: Annotated[bool, option("refresh every --interval seconds until Ctrl-C", "-w")] = False
     duration: Annotated[
         str, option("count the drops for this duration: 30s, 5m", "--for", metavar="TIME")
     ] = ""
@@ -89,11 +89,9 @@ class Drops(Query[DropsResult | Result], frozen=True):
 
     @property
     def streams(self) -> bool:
-        return self.packets or not (self.once or self.duration)
+        return self.packets or self.watch
 
     def needs(self) -> Iterator[Need]:
-        if self.once:  # validate() rejects it together with the options below
-            return
         if self.packets:
             yield Live("drops --packets")
             yield Write(tr("drops --packets changes the OVN configuration"), confirms=True)
@@ -102,15 +100,11 @@ class Drops(Query[DropsResult | Result], frozen=True):
 
     def validate(self, options: SessionOptions) -> None:
         if self.packets:
-            if self.once:
-                raise UsageError(
-                    tr("--packets and --once cannot be combined."), tr("Use --for to set a duration.")
-                )
             if self.duration and parse_duration(self.duration) > MAX_SECONDS:
                 raise UsageError(tr("--packets lasts an hour at most."), tr("Use --for 1h or less."))
-        elif self.once and self.duration:
+        elif self.watch and self.duration:
             raise UsageError(
-                tr("Use either --once or --for, not both."), tr("--for counts the drops over a period.")
+                tr("Use either --watch or --for, not both."), tr("--for counts the drops over a period.")
             )
         elif not _MIN_INTERVAL <= self.interval <= _DAY:
             raise UsageError(
@@ -129,7 +123,7 @@ class Drops(Query[DropsResult | Result], frozen=True):
                 cancel.wait(report.taken_at + parse_duration(self.duration) - now())
                 # Also after Ctrl-C, which only ends the wait.
                 report = read_drop_counters(cluster, report, only=self.node, same_nodes=True)
-            elif self.streams:
+            elif self.watch:
                 report = self._refresh(cluster, report, cancel, frontend)
         return DropsResult.of(report)
 

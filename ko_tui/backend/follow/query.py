@@ -30,6 +30,7 @@ from ko_tui.backend.query import (
 from ko_tui.backend.source import Cancel
 from ko_tui.backend.trace.model import TraceResult
 from ko_tui.backend.trace.next_hop import NoDestinationMacError
+from ko_tui.backend.trace.ping_note import note_ping
 from ko_tui.backend.trace.plan import make_plan, prepare_trace
 from ko_tui.backend.trace.request import TraceRequest, check_request, parse_words
 from ko_tui.backend.trace.whole import trace_whole_path
@@ -114,6 +115,7 @@ class Follow(Query[FollowResult], frozen=True):
         request = with_chosen_pods(cluster, request, frontend)
         with frontend.interruptible(tr("stopping")):
             result = trace_to_follow(cluster, request, cancel)
+        note_ping(cluster, result.plan.request, result.plan.destination, frontend)
         if self.probe:
             require_sender_in_cluster(result)
             source = result.plan.client.key

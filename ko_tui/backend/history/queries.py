@@ -10,7 +10,7 @@ from msgspec import UNSET, Struct, UnsetType
 from msgspec.structs import replace
 
 from ko_tui.backend.cluster.connection import Cluster
-from ko_tui.backend.cluster.lookup import NotTraceableError, find_endpoint
+from ko_tui.backend.cluster.lookup import NotTraceableError, find_destination, find_endpoint
 from ko_tui.backend.cluster.names import from_dns_name, parse_resource
 from ko_tui.backend.database_log.changes import changes_since, in_namespace
 from ko_tui.backend.database_log.log import DatabaseLog
@@ -22,6 +22,7 @@ from ko_tui.backend.progress import counted
 from ko_tui.backend.query import Frontend, Query, Result, argument, connection_argument, option
 from ko_tui.backend.reach.comparison import NetworkComparison
 from ko_tui.backend.source import Cancel
+from ko_tui.backend.trace.ping_note import note_ping
 from ko_tui.backend.trace.request import parse_words
 from ko_tui.backend.trace.workloads import with_chosen_pods
 from ko_tui.i18n import N_, tr
@@ -171,6 +172,10 @@ class When(Query[WhenResult], frozen=True):
     def execute(self, cluster: Cluster, cancel: Cancel, frontend: Frontend) -> WhenResult:
         request = parse_words(self.words, namespace=cluster.default_namespace)
         request = with_chosen_pods(cluster, request, frontend)
+        if request.any_protocol:
+            note_ping(
+                cluster, request, find_destination(cluster, request.destination, request.namespace), frontend
+            )
         with frontend.interruptible(tr("stopping")):
             history = connection_history(cluster, request, cancel=cancel)
         return WhenResult(

@@ -12,7 +12,7 @@ from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.endpoints import Endpoint
 from ko_tui.backend.cluster.label_selectors import parse_label_selector
 from ko_tui.backend.cluster.options import SessionOptions
-from ko_tui.backend.cluster.selection import EmptySelectionError, compile_pattern, empty_namespace, pod_filter
+from ko_tui.backend.cluster.selection import EmptySelectionError, check_filter, empty_namespace, pod_filter
 from ko_tui.backend.crashes import (
     Crash,
     without_repeated_crashes,
@@ -92,7 +92,7 @@ class Pods(Query[PodsResult], frozen=True):
 
     pods: Annotated[
         str,
-        argument("a part of the name, a regular expression, or a workload such as sts/web", metavar="POD"),
+        argument("a part of the name, ~regex, !text, or a workload such as sts/web", metavar="POD"),
     ] = ""
     by: Annotated[
         Literal["pod", "workload", "namespace"],
@@ -109,7 +109,7 @@ class Pods(Query[PodsResult], frozen=True):
     output_formats: ClassVar = (*Query.output_formats, "name")
 
     def validate(self, options: SessionOptions) -> None:
-        compile_pattern("pods", self.pods)
+        check_filter("pods", self.pods)
         parse_label_selector(self.selector)
         if self.output_format == "name" and self.by != "pod":
             raise UsageError(tr("-o name lists single pods."), tr("Omit --by."))
@@ -143,9 +143,7 @@ class Pods(Query[PodsResult], frozen=True):
         endpoints = cluster.inventory(cancel=cancel).endpoints
         if namespace and all(endpoint.namespace != namespace for endpoint in endpoints):
             raise empty_namespace(cluster, namespace)
-        is_selected = pod_filter(
-            cluster, compile_pattern("pods", self.pods), namespace, self.selector, self.field_selector
-        )
+        is_selected = pod_filter(cluster, self.pods, namespace, self.selector, self.field_selector)
         selected = list(filter(is_selected, endpoints))
         if self.pods and not selected:
             raise UsageError(

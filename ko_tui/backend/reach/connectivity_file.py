@@ -12,10 +12,10 @@ from typing import Any
 from msgspec import Struct, field
 from msgspec.structs import replace
 
-from ko_tui.backend.trace.request import TraceRequest, check_request, parse_words
+from ko_tui.backend.trace.request import TraceRequest, check_request, parse_words, port_required
 from ko_tui.errors import UsageError, reason_of
 from ko_tui.i18n import N_, tr
-from ko_tui.ovn.packet import is_address
+from ko_tui.ovn.packet import PORT_PROTOCOLS, is_address
 from ko_tui.util.escaping import check_nesting_depth
 from ko_tui.util.regex import regex
 
@@ -225,6 +225,11 @@ def parse_destination(text: str) -> tuple[str, TraceRequest]:
     if not name or (colon and not port):
         raise UsageError(tr("The name or the port is missing."), tr("Use svc/NAMESPACE/NAME:PORT."))
     request = replace(parse_words(["source", f"destination{colon}{port}", *packet]), destination=name)
+    has_port = request.dst_port or request.port_name or name.startswith("svc/")
+    if (
+        request.protocol in PORT_PROTOCOLS and not has_port
+    ):  # a test must not depend on the order of a pod's ports
+        raise port_required(request.protocol)
     return name, check_request(request)
 
 

@@ -13,7 +13,7 @@ from ko_tui.backend.cluster.label_selectors import parse_label_selector
 from ko_tui.backend.cluster.lookup import find_destination
 from ko_tui.backend.cluster.node_limit import MAX_NODES, NodeLimit
 from ko_tui.backend.cluster.options import SessionOptions
-from ko_tui.backend.cluster.selection import compile_pattern, endpoint_filter, pod_filter
+from ko_tui.backend.cluster.selection import check_filter, endpoint_filter, pod_filter
 from ko_tui.backend.finding import Finding
 from ko_tui.backend.progress import step
 from ko_tui.backend.query import Frontend, Query, Result, all_ok, connection_argument, option
@@ -70,12 +70,12 @@ class ReachQuery(Query[ReachResult], frozen=True):
 
     words: Annotated[tuple[str, ...], connection_argument("[DESTINATION [PROTOCOL [PORT]]]")] = ()
     sources: Annotated[
-        str, option("only sources that match, such as '^prod/' or sts/web", "--from", metavar="REGEX")
+        str, option("only sources that match: text, ~regex, !text or a workload", "--from", metavar="FILTER")
     ] = ""
     selector: Annotated[str, option("only sources with these labels, such as app=web", "-l")] = ""
     all: Annotated[bool, option("list every source")] = False
     all_nodes: Annotated[bool, option("query Open vSwitch on every node, not only on 5")] = False
-    to: Annotated[str, option("only Services that match", metavar="REGEX", group=_GRID)] = ""
+    to: Annotated[str, option("only Services that match", metavar="FILTER", group=_GRID)] = ""
     by: Annotated[
         Literal["", "namespace", "subnet", "node", "pod"],
         option("rows of the table (default: namespace; with --from: pod)", group=_GRID),
@@ -84,12 +84,12 @@ class ReachQuery(Query[ReachResult], frozen=True):
     html: Annotated[bool, option("print an HTML page", group=_GRID)] = False
 
     def validate(self, options: SessionOptions) -> None:
-        compile_pattern("--from", self.sources)
+        check_filter("--from", self.sources)
         parse_label_selector(self.selector)
         if self.words:
             self._request()
         else:
-            compile_pattern("--to", self.to)
+            check_filter("--to", self.to)
 
     def execute(self, cluster: Cluster, cancel: Cancel, frontend: Frontend) -> ReachResult:
         nodes = NodeLimit(cluster, None if self.all_nodes else MAX_NODES)
@@ -118,9 +118,9 @@ class ReachQuery(Query[ReachResult], frozen=True):
         namespace = cluster.options.namespace
         if namespace not in ("", destination.namespace) and not self.sources:
             frontend.note(
-                tr("-n does not limit the sources. For that, use reach --from '^{name}/'.", name=namespace)
+                tr("-n does not limit the sources. For that, use reach --from '~^{name}/'.", name=namespace)
             )
-        is_source = pod_filter(cluster, compile_pattern("--from", self.sources), "", self.selector)
+        is_source = pod_filter(cluster, self.sources, "", self.selector)
         with step(N_("{done:,} of {count:,} traced")) as counter:
             results = reach(
                 cluster, request, is_source=is_source, cancel=cancel, on_progress=counter.update, nodes=nodes
@@ -140,10 +140,8 @@ class ReachQuery(Query[ReachResult], frozen=True):
     ) -> ReachResult:
         # -n limits the sources if --from is given, and otherwise the Services.
         namespace = cluster.options.namespace
-        is_source = pod_filter(
-            cluster, compile_pattern("--from", self.sources), namespace if self.sources else "", self.selector
-        )
-        is_target = endpoint_filter(compile_pattern("--to", self.to), "" if self.sources else namespace)
+        is_source = pod_filter(cluster, self.sources, namespace if self.sources else "", self.selector)
+        is_target = endpoint_filter(self.to, "" if self.sources else namespace)
         targets = grid_targets(cluster, is_target=is_target, cancel=cancel)
         if not targets:
             raise UsageError(tr("No Service matches."), tr("Omit --to and -n for all Services."))

@@ -28,6 +28,7 @@ from ko_tui.backend.reach.policy_drift import read_policy_drift, with_policy_dri
 from ko_tui.backend.reach.result import Reach, for_sources
 from ko_tui.backend.reach.tracer import DestinationTracer
 from ko_tui.backend.source import Cancel, RequestCancelledError
+from ko_tui.backend.trace.default_port import with_default_port
 from ko_tui.backend.trace.request import TraceRequest, check_request
 from ko_tui.backend.trace.simulator_cache import load_simulator
 from ko_tui.errors import UsageError
@@ -148,7 +149,7 @@ class Reachability:
         on_progress: OnProgress = ignore_progress,
     ) -> list[Reach]:
         """Trace a request as :meth:`to` does, for sources that have their own port and a known destination."""
-        request = replace(check_request(request), engine="local")
+        request = replace(with_default_port(check_request(request), destination), engine="local")
         receivers = self._receivers(destination)
         self.nodes.require([destination.node])
         queried = self.nodes.admit(sorted({source.node for source in sources}), receivers=receivers)

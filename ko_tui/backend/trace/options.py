@@ -16,7 +16,6 @@ from ko_tui.backend.trace.request import (
     OutputForm,
     TraceRequest,
     check_request,
-    parse_line,
     parse_words,
     with_settings,
 )
@@ -185,10 +184,7 @@ class TraceOptions(Query[AnyTraceReport], frozen=True):
                 tr("Missing source and destination. Usage: {grammar}", grammar=GRAMMAR),
                 tr("For example: default/client 10.96.0.10 udp 53."),
             )
-        if len(self.words) == 1:
-            request = parse_line(self.words[0], namespace=namespace)
-        else:
-            request = parse_words(self.words, namespace=namespace)
+        request = parse_words(self.words, namespace=namespace)
         texts = {setting.name: getattr(self, setting.name) for setting in SETTINGS} | {
             "ct": ";".join(self.ct)
         }

@@ -12,7 +12,7 @@ from ko_tui.i18n import tr
 
 def note_ping(cluster: Cluster, request: TraceRequest, destination: Endpoint, frontend: Frontend) -> None:
     """Show the note if the request names no protocol, with the first port that the destination serves."""
-    if not request.any_protocol or destination.kind == "service":
+    if not request.any_protocol or request.port_name or destination.kind == "service":
         return
     served = first_port(destination, {})
     if not served and destination.lsp:

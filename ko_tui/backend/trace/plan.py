@@ -32,6 +32,7 @@ from ko_tui.backend.diagnosis.facts import NoFacts
 from ko_tui.backend.diagnosis.rules import endpoints_decide
 from ko_tui.backend.diagnosis.traced_packet import WORKLOAD_KINDS
 from ko_tui.backend.source import Cancel
+from ko_tui.backend.trace.default_port import with_default_port
 from ko_tui.backend.trace.entrance import find_entrance
 from ko_tui.backend.trace.model import FieldReason, InvalidAddressError, TracePlan
 from ko_tui.backend.trace.name_errors import reporting_both_names
@@ -125,26 +126,40 @@ def plan_between(
         raise NotTraceableError(
             tr("{key}: {why}", key=destination.key, why=why), tr("Choose a destination that has an address.")
         )
-    if request.any_protocol and destination.kind == "service":  # a Service does not reply to ping
-        protocol = next((port.protocol for port in service_ports(destination)), request.protocol)
-        request = replace(request, protocol=protocol, any_protocol=False)
+    complete = with_default_port(request, destination)
+    port_reason = _port_reason(request, destination)
     if is_address(request.destination) and destination.vpc not in ("", source.vpc):
         destination = find_endpoint(
             cluster, request.destination, ""
         )  # another VPC may use the same addresses
-    return _Planner(cluster, request, source.nic_to(destination.ips), destination).plan()
+    return _Planner(cluster, complete, source.nic_to(destination.ips), destination, port_reason).plan()
+
+
+def _port_reason(request: TraceRequest, destination: Endpoint) -> str:
+    """Return where the number of the destination port comes from; "" if the request has it."""
+    if request.dst_port:
+        return ""
+    if request.port_name:
+        return tr("The port named {port_name}.", port_name=request.port_name)
+    return tr("No port specified: using the first port of {key}.", key=destination.key)
 
 
 class _Planner:
     """Chooses the fields of a packet between known endpoints, and records the reason for each."""
 
     def __init__(
-        self, cluster: Cluster, request: TraceRequest, source: Endpoint, destination: Endpoint
+        self,
+        cluster: Cluster,
+        request: TraceRequest,
+        source: Endpoint,
+        destination: Endpoint,
+        port_reason: str,
     ) -> None:
         self.cluster = cluster
         self.request = request
         self.source = source
         self.destination = destination
+        self.port_reason = port_reason
         self.reasons: list[FieldReason] = []
         self.warnings: list[str] = []
         self.proxied: ProxiedService | None = None
@@ -316,44 +331,13 @@ class _Planner:
         destination = self.destination
         if request.protocol not in PORT_PROTOCOLS:
             return 0
-        if not request.dst_port:
-            return self._named_port() if request.port_name else self._first_port()
-        if destination.kind == "service" and not self._may_be_balanced(request.dst_port):
+        if self.port_reason:
+            self._because(N_("dst port"), request.dst_port, self.port_reason)
+        elif destination.kind == "service" and not self._may_be_balanced(request.dst_port):
             ports = ", ".join(destination.ports) or tr("no ports")
             why = tr("{key} does not serve it: {ports}.", key=destination.key, ports=ports)
             self._because(N_("dst port"), request.dst_port, why)
         return request.dst_port
-
-    def _named_port(self) -> int:
-        key = self.destination.key
-        name = self.request.port_name
-        for port in service_ports(self.destination):
-            if port.name == name:
-                self._because(
-                    N_("dst port"), port.number, tr("{key} names it {port_name}.", key=key, port_name=name)
-                )
-                return port.number
-        raise UsageError(
-            tr("{key} has no port named {port_name!r}.", key=key, port_name=name), self._its_ports()
-        )
-
-    def _first_port(self) -> int:
-        key = self.destination.key
-        protocol = self.request.protocol
-        for port in service_ports(self.destination):
-            if port.protocol is protocol:
-                self._because(
-                    N_("dst port"),
-                    port.number,
-                    tr("No port specified: using the first port of {key}.", key=key),
-                )
-                return port.number
-        raise UsageError(
-            tr("{key} serves no {protocol} port.", key=key, protocol=protocol), self._its_ports()
-        )
-
-    def _its_ports(self) -> str:
-        return tr("Its ports: {ports}.", ports=", ".join(self.destination.ports) or tr("none"))
 
     def _may_be_balanced(self, number: int) -> bool:
         """Return whether a load balancer may take the packet: it is for a Service's port, or for a bare address."""

@@ -76,7 +76,7 @@ class TraceRequest(Struct, frozen=True):
     engine: Engine | Literal["auto"] = "auto"  # see engine.py
     select_id: int = 0  # the ECMP member that select() takes; 0 leaves the choice to ovn-trace
     views: tuple[OutputForm, ...] = ()  # the forms in which ovn-trace prints it; empty for the detailed one
-    any_protocol: bool = False  # no protocol was named, so the first port of a Service decides
+    any_protocol: bool = False  # no protocol was named, so the destination's port decides
     by_hostname: bool = False  # the destination was given as a DNS name or a URL
 
     def line(self) -> str:
@@ -84,7 +84,13 @@ class TraceRequest(Struct, frozen=True):
         port = self.dst_port or self.port_name
         host = f"[{self.destination}]" if ":" in self.destination else self.destination
         destination = f"{host}:{port}" if port else self.destination
-        words = [self.source, "->", destination, self.dst_mac, str(self.protocol)]
+        words = [
+            self.source,
+            "->",
+            destination,
+            self.dst_mac,
+            "" if self.any_protocol else str(self.protocol),
+        ]
         for setting in SETTINGS:
             value = setting.text(self)
             if value and setting.name not in ("dst_mac", "engine"):
@@ -168,16 +174,25 @@ SETTINGS = (
 
 def check_request(request: TraceRequest) -> TraceRequest:
     """Return the request with MAC addresses and conntrack states normalised. Raises UsageError for bad values."""
-    lacks_port = request.protocol in PORT_PROTOCOLS and not request.dst_port and not request.port_name
-    if lacks_port and not request.destination.startswith("svc/"):  # a Service has a first port
-        raise UsageError(
-            tr("{protocol} needs a destination port.", protocol=request.protocol), tr("For example: tcp 80.")
-        )
     if request.dst_port and request.dst_port not in PORTS:
-        raise UsageError(
-            tr("{port} is not a port number.", port=request.dst_port), tr("Ports are 1 to 65535.")
-        )
+        raise _invalid_port(request.dst_port)
     return with_settings(request, {setting.name: setting.text(request) for setting in SETTINGS})
+
+
+def _invalid_port(port: int) -> UsageError:
+    return UsageError(tr("{port} is not a port number.", port=port), tr("Ports are 1 to 65535."))
+
+
+def port_required(protocol: Protocol) -> UsageError:
+    """Return the error for a request without a port, to a destination that has no default."""
+    return UsageError(
+        tr("{protocol} needs a destination port.", protocol=protocol), tr("For example: tcp 80.")
+    )
+
+
+def usual_protocol(port: int) -> Protocol:
+    """Return the protocol for a port that was given without one: UDP for DNS, else TCP."""
+    return Protocol.UDP if port == _DNS_PORT else Protocol.TCP
 
 
 def with_settings(request: TraceRequest, texts: Mapping[str, str]) -> TraceRequest:
@@ -188,12 +203,15 @@ def with_settings(request: TraceRequest, texts: Mapping[str, str]) -> TraceReque
 
 def parse_line(text: str, *, namespace: str = "default") -> TraceRequest:
     """Return the request that one line describes. Raises UsageError that names the wrong word."""
+    return parse_words([text], namespace=namespace)
+
+
+def _split_line(text: str) -> list[str]:
     try:
-        words = shlex.split(text)
+        return shlex.split(text)
     except ValueError as error:
         problem = tr("The line cannot be split into words: {error}.", error=error)
         raise UsageError(problem, tr(_EXAMPLE)) from None
-    return parse_words(words, namespace=namespace)
 
 
 def parse_other(text: str, first: TraceRequest) -> TraceRequest:
@@ -204,7 +222,8 @@ def parse_other(text: str, first: TraceRequest) -> TraceRequest:
 
 
 def parse_words(words: Sequence[str], *, namespace: str = "default") -> TraceRequest:
-    """Return the request that the words of a line describe. Raises UsageError."""
+    """Return the request that the words of a line describe. A single word is a whole line. Raises UsageError."""
+    words = _split_line(words[0]) if len(words) == 1 else words
     parts = (
         part for word in words if not _is_setting(word) for part in _ARROW.split(word) if part or not word
     )
@@ -212,8 +231,21 @@ def parse_words(words: Sequence[str], *, namespace: str = "default") -> TraceReq
     if len(positional) < 2:
         raise _missing_endpoint(positional)
     source, target, *rest = positional
-    destination, port = split_destination(target, namespace_of(source))
-    request = _with_port(TraceRequest(from_dns_name(source), destination, namespace=namespace), port)
+    settings = (_parse_setting(word) for word in words if _is_setting(word))
+    return with_settings(parse_connection(source, target, rest, namespace=namespace), dict(settings))
+
+
+def parse_connection(
+    source: str, target: str, words: Sequence[str], *, namespace: str, port: str = ""
+) -> TraceRequest:
+    """Return the request for two endpoints and the ``words`` ``[MAC] [PROTOCOL] [PORT]``. Raises UsageError.
+
+    ``port`` is a number or a name that was given separately, as in the form.
+    """
+    rest = list(words)
+    destination, own_port = split_destination(target, namespace_of(source))
+    request = _with_port(TraceRequest(from_dns_name(source), destination, namespace=namespace), own_port)
+    request = _with_port(request, port or own_port)
     request = replace(request, by_hostname=is_hostname(target))
     scheme = _TRANSPORT.search(target)
     transport = (scheme[1] or scheme[2]).lower() if scheme else ""
@@ -224,8 +256,7 @@ def parse_words(words: Sequence[str], *, namespace: str = "default") -> TraceReq
     request = _with_protocol(request, rest)
     if transport and transport != request.protocol:
         raise _conflict(transport, request.protocol)
-    settings = (_parse_setting(word) for word in words if _is_setting(word))
-    return with_settings(request, dict(settings))
+    return request
 
 
 def _conflict(first: object, second: object) -> UsageError:
@@ -257,6 +288,8 @@ def _with_port(request: TraceRequest, port: str) -> TraceRequest:
     given = str(request.dst_port or request.port_name)
     if given and given.lstrip("0") != port.lstrip("0"):
         raise _conflict(tr("port {port}", port=given), tr("port {port}", port=port))
+    if port.isdecimal() and not int(port):  # 0 would select the default port
+        raise _invalid_port(0)
     return replace(request, dst_port=int(port)) if port.isdecimal() else replace(request, port_name=port)
 
 
@@ -268,9 +301,9 @@ def _with_protocol(request: TraceRequest, words: list[str]) -> TraceRequest:
     if len(words) == 1 and words[0].isdecimal():
         return _with_protocol(_with_port(request, words[0]), [])
     if not words:
-        protocol = Protocol.UDP if request.dst_port == _DNS_PORT else Protocol.TCP
         has_port = request.dst_port or request.port_name
-        return replace(request, protocol=protocol) if has_port else replace(request, any_protocol=True)
+        protocol = usual_protocol(request.dst_port) if has_port else Protocol.ICMP
+        return replace(request, protocol=protocol, any_protocol=not request.dst_port)
     if pair := _PROTOCOL_AND_PORT.fullmatch(" ".join(words)):  # kubectl prints 80/TCP
         words = [pair[1] or pair[4], pair[2] or pair[3]]
     protocol, rest = _parse_protocol(words)

@@ -12,7 +12,7 @@ from ko_tui.backend.cluster.lookup import find_destination
 from ko_tui.backend.query import Frontend, Need, Query, connection_argument, option
 from ko_tui.backend.source import Cancel
 from ko_tui.backend.trace.ping_note import note_ping
-from ko_tui.backend.trace.request import check_request, parse_line
+from ko_tui.backend.trace.request import check_request, parse_words
 from ko_tui.backend.trace.workloads import with_chosen_pods
 from ko_tui.backend.what_if.copy_choice import choose_copy, pod_need
 from ko_tui.backend.what_if.repairs import FixResult, find_repairs
@@ -34,6 +34,7 @@ class Fix(Query[FixResult], frozen=True):
             "print only the changed objects of this repair, as a file for kubectl apply -f", metavar="NUMBER"
         ),
     ] = 0
+    all: Annotated[bool, option("show the diff of every repair, and every connection that changes")] = False
     pod: Annotated[
         bool,
         option(
@@ -46,7 +47,7 @@ class Fix(Query[FixResult], frozen=True):
             yield pod_need()
 
     def execute(self, cluster: Cluster, cancel: Cancel, frontend: Frontend) -> FixResult:
-        request = check_request(parse_line(" ".join(self.words), namespace=cluster.default_namespace))
+        request = check_request(parse_words(self.words, namespace=cluster.default_namespace))
         request = with_chosen_pods(cluster, request, frontend)
         note_ping(
             cluster, request, find_destination(cluster, request.destination, request.namespace), frontend

@@ -24,6 +24,7 @@ from ko_tui.backend.reach.connectivity import backend_addresses
 from ko_tui.backend.reach.network_state import NetworkState
 from ko_tui.backend.reach.reachability import reach_from
 from ko_tui.backend.reach.result import Reach
+from ko_tui.backend.trace.default_port import with_default_port
 from ko_tui.backend.trace.plan import make_plan
 from ko_tui.backend.trace.request import TraceRequest
 from ko_tui.backend.trace.whole import trace_whole_path
@@ -153,6 +154,7 @@ def find_repairs(cluster: Cluster, copy: DatabaseCopy, request: TraceRequest) ->
     """
     source = find_source(cluster, request.source, request.namespace)
     destination = find_destination(cluster, request.destination, request.namespace)
+    request = with_default_port(request, destination)
     inventory = cluster.pool.submit(cluster.inventory)  # loads while the copy starts
     with (
         copy,

@@ -121,8 +121,7 @@ class McpTool(NamedTuple):
         if "port" in arguments:
             arguments = {"protocol": "tcp", **arguments}
         values = _field_values(parameters, arguments, folder)
-        defaults = {} if values else self.spec.without_parameters
-        query = self.command.load_query()(**self.spec.fixed, **defaults, **values, json=not self.spec.as_text)
+        query = self.command.load_query()(**self.spec.fixed, **values, json=not self.spec.as_text)
         if any(isinstance(need, Write) for need in query.needs()):
             raise UsageError(tr("MCP is read-only."))
         return query

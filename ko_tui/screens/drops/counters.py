@@ -280,7 +280,7 @@ class DropsScreen(RuleScreen[RuleDrops]):
         return json_text(to_json(DropsResult.of(self.drops)), indent=2), "plain"
 
     def exact_commands(self) -> list[str]:
-        return ["ko-tui drops --once", *self.drops.commands] if self.drops is not None else []
+        return ["ko-tui drops", *self.drops.commands] if self.drops is not None else []
 
 
 def _empty_text(drops: DropReport) -> str:

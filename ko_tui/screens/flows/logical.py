@@ -25,8 +25,8 @@ from ko_tui.screens.flows.browser import BROWSER_COMMANDS, BrowserScreen
 from ko_tui.screens.flows.datapath_links import datapath_object, sbctl_command
 from ko_tui.screens.flows.logical_filter import flow_test
 from ko_tui.screens.tasks import TYPING_PAUSE
+from ko_tui.util.filters import read_filter
 from ko_tui.widgets.commands import Command
-from ko_tui.widgets.filters import read_filter
 
 if TYPE_CHECKING:
     from ko_tui.backend.session import Session

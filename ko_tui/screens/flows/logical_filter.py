@@ -10,8 +10,8 @@ from typing import TYPE_CHECKING
 from ko_tui.backend.flows.subjects import find_subjects
 from ko_tui.ovn.explain.dataflow import is_register, registers_read, registers_written, share_bits
 from ko_tui.ovn.output.lflow_list import parse_flow
+from ko_tui.util.filters import read_filter
 from ko_tui.util.regex import regex
-from ko_tui.widgets.filters import read_filter
 
 if TYPE_CHECKING:
     from ko_tui.backend.flows.logical import DatapathInfo

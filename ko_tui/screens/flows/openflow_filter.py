@@ -9,8 +9,8 @@ from contextlib import suppress
 from functools import partial
 from typing import TYPE_CHECKING
 
+from ko_tui.util.filters import read_filter
 from ko_tui.util.regex import regex
-from ko_tui.widgets.filters import read_filter
 
 if TYPE_CHECKING:
     from ko_tui.ovn.output.dump_flows import Rate

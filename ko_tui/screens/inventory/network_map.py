@@ -18,8 +18,8 @@ from ko_tui.render.network_map import MapRow, entry_key, map_lines, map_rows, wr
 from ko_tui.screens.base import BaseScreen
 from ko_tui.screens.table import filter_command
 from ko_tui.util.escaping import json_text
+from ko_tui.util.filters import Filter, read_filter
 from ko_tui.widgets.commands import Command, object_command
-from ko_tui.widgets.filters import Filter, read_filter
 from ko_tui.widgets.line_view import LineView
 from ko_tui.widgets.panel import ListPanel
 

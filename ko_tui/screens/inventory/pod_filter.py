@@ -11,8 +11,8 @@ from functools import partial
 from typing import TYPE_CHECKING
 
 from ko_tui.i18n import N_, tr
+from ko_tui.util.filters import REGEX_SIGN, read_filter
 from ko_tui.util.regex import regex
-from ko_tui.widgets.filters import REGEX_SIGN, read_filter
 
 if TYPE_CHECKING:
     from ko_tui.backend.cluster.endpoints import Endpoint

@@ -12,8 +12,10 @@ from typing import TYPE_CHECKING, NamedTuple
 from rapidfuzz import fuzz, process
 
 from ko_tui.backend.cluster.lookup import allowed_ports, first_port
+from ko_tui.backend.cluster.names import parse_resource
 from ko_tui.backend.cluster.pod_annotations import describe_annotations
 from ko_tui.backend.cluster.related_objects import backends_of, services_of
+from ko_tui.backend.cluster.selection import pod_filter
 from ko_tui.backend.cluster.switch_ports import interface_of
 from ko_tui.backend.inventory.owners import canonical
 from ko_tui.backend.inventory.policies import policies_of
@@ -64,6 +66,10 @@ def find_closest_rows(
     if indexes := [index for index, row in enumerate(rows) if text in (row.uid, row.mac)]:
         return ClosestRows(indexes, rows[indexes[0]].short_key)
     with suppress(KoError):  # the owner is an optional extra; similar rows are offered without it
+        if parse_resource(text, ""):
+            is_selected = pod_filter(session, text, "")
+            if indexes := [index for index, row in enumerate(rows) if is_selected(row)]:
+                return ClosestRows(indexes, text)
         if (owned := _rows_of_owner(rows, text, session, cancel)) is not None:
             return owned
     if _PARTIAL_ADDRESS.fullmatch(text):

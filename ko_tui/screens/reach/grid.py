@@ -10,6 +10,7 @@ from typing import TYPE_CHECKING, ClassVar, cast
 from textual.widget import Widget
 
 from ko_tui.backend.cluster.node_limit import NodeLimit
+from ko_tui.backend.cluster.selection import endpoint_filter, pod_filter
 from ko_tui.backend.query import to_json
 from ko_tui.backend.reach.grid import (
     GROUPINGS,
@@ -36,7 +37,7 @@ from ko_tui.render.reach import with_left_out
 from ko_tui.screens.base import BaseScreen
 from ko_tui.screens.command_words import GivenWords, read_words
 from ko_tui.screens.jumps import open_trace
-from ko_tui.screens.reach.sources import ReachScreen, endpoint_test, request_from
+from ko_tui.screens.reach.sources import ReachScreen, request_from
 from ko_tui.screens.table import BORDER_LINES, filter_command
 from ko_tui.screens.tasks import short_switch_interval
 from ko_tui.util.escaping import json_text
@@ -123,8 +124,8 @@ class GridScreen(BaseScreen):
     def fetch(self, session: Session, cancel: Cancel, *, fresh: bool) -> None:
         # As on the command line, -n is the namespace of the sources if --from is given, else of the Services.
         namespace = self.given.value("-n")
-        is_source = endpoint_test(self.sources, namespace if self.sources else "")
-        is_target = endpoint_test(self.given.value("--to"), "" if self.sources else namespace)
+        is_source = pod_filter(session, self.sources, namespace if self.sources else "")
+        is_target = endpoint_filter(self.given.value("--to"), "" if self.sources else namespace)
         targets = grid_targets(session, is_target=is_target, cancel=cancel)
         self.report_progress(cancel, targets)
         self._node_limit = nodes = NodeLimit(session)

@@ -2,13 +2,14 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Sequence
+from collections.abc import Iterable, Sequence
 from typing import TYPE_CHECKING, ClassVar
 
 from msgspec.structs import replace
 from textual.widget import Widget
 
 from ko_tui.backend.cluster.node_limit import NodeLimit
+from ko_tui.backend.cluster.selection import pod_filter
 from ko_tui.backend.progress import step
 from ko_tui.backend.reach.policy_drift import failed_comparison
 from ko_tui.backend.reach.reachability import reach
@@ -22,12 +23,10 @@ from ko_tui.screens.jumps import open_trace
 from ko_tui.screens.links import object_of_endpoint
 from ko_tui.screens.table import TableScreen, filter_command
 from ko_tui.widgets.commands import Command, object_command
-from ko_tui.widgets.filters import read_filter
 from ko_tui.widgets.line_table import LineTable
 from ko_tui.widgets.panel import ListPanel
 
 if TYPE_CHECKING:
-    from ko_tui.backend.cluster.endpoints import Endpoint
     from ko_tui.backend.reach.result import Reach
     from ko_tui.backend.session import Session
     from ko_tui.backend.source import Cancel
@@ -99,7 +98,7 @@ class ReachScreen(TableScreen[list[Reach]]):
             super().load(fresh=fresh)
 
     def fetch(self, session: Session, cancel: Cancel, *, fresh: bool) -> list[Reach]:
-        is_source = endpoint_test(self.given.value("--from"))
+        is_source = pod_filter(session, self.given.value("--from"), "")
         self._node_limit = nodes = NodeLimit(session)
         with step(N_("{done:,} of {count:,} traced")) as counter:
             results = reach(
@@ -135,12 +134,6 @@ class ReachScreen(TableScreen[list[Reach]]):
             self.app.push_screen(ReachScreen(self.request, row, _group_label(row)))
         else:
             open_trace(self, request_from(row[0], self.request))
-
-
-def endpoint_test(pattern: str, namespace: str = "") -> Callable[[Endpoint], bool]:
-    """Return the test for endpoints whose key matches a filter, and that are in ``namespace`` if it is set."""
-    matches = read_filter(pattern).test or bool
-    return lambda endpoint: namespace in ("", endpoint.namespace) and bool(matches(endpoint.key))
 
 
 def request_from(source_reach: Reach, request: TraceRequest) -> TraceRequest:

@@ -177,21 +177,21 @@ class BuilderScreen(FormScreen):
         elif keyword == "edit":
             if self._fill_from_line(rest):
                 self.form.focus(self.form.field_to_edit())
-        elif self._fill_from_line(args):
-            self.action_run_trace()
+        elif request := self._fill_from_line(args):
+            self._start_trace(request)
 
-    def _fill_from_line(self, line: str) -> bool:
-        """Fill the fields from a packet in one line. Return False, and show the error, if it is invalid."""
+    def _fill_from_line(self, line: str) -> TraceRequest | None:
+        """Fill the fields from a packet in one line, and return it. If it is invalid, show the error."""
         try:
             request = parse_line(line, namespace=self.form.namespace)
         except KoError as error:
             self.form.action_clear()  # the packet that it holds is not the one that was asked for
             self._update_preview()
             self.notices.show_error(error)
-            return False
+            return None
         self.form.fill(request)
         self._update_preview()
-        return True
+        return request
 
     def _request(self) -> TraceRequest:
         return request_of(self.form.values(), namespace=self.form.namespace)

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
 from functools import partial
 from typing import TYPE_CHECKING
 
@@ -22,7 +21,7 @@ if TYPE_CHECKING:
     from ko_tui.backend.session import Session
     from ko_tui.backend.source import Cancel
     from ko_tui.backend.trace.model import TraceResult
-    from ko_tui.backend.what_if.repairs import Repair
+    from ko_tui.backend.what_if.repairs import FixResult
 
 
 class PacketCommands:
@@ -58,7 +57,7 @@ class PacketCommands:
         """Show the repairs for this connection, each tried on a copy of the databases."""
         request = self._screen.result.plan.request
 
-        def find_repairs(session: Session, cancel: Cancel) -> tuple[Sequence[Repair], list[Line]]:
+        def find_repairs(session: Session, cancel: Cancel) -> FixResult:
             from ko_tui.screens.what_if import load_repairs  # large, and most traces do not need it
 
             return load_repairs(request, session, cancel)
@@ -66,16 +65,23 @@ class PacketCommands:
         self._screen.run_task(
             "fix",
             find_repairs,
-            lambda found: self._show_repairs(*found),
+            self._show_repairs,
             label=tr("computing flows"),
             opens_screen=True,
         )
 
-    def _show_repairs(self, repairs: Sequence[Repair], lines: list[Line]) -> None:
-        if repairs:
-            self._screen.app.push_screen(make_screen("repairs", self._screen.mode, repairs, lines))
+    def _show_repairs(self, result: FixResult) -> None:
+        from ko_tui.render.repairs import repair_lines  # as above
+
+        screen = self._screen
+        assert screen.session is not None
+        render = partial(repair_lines, result, screen.session.options.add_cluster_flags)
+        if result.repairs:
+            screen.app.push_screen(
+                make_screen("repairs", screen.mode, result.repairs, render(), render(unfolded=True))
+            )
         else:
-            self._screen.show_text(tr("Repairs"), lines=lines)
+            screen.show_text(tr("Repairs"), lines=render())
 
     async def action_edit(self) -> None:
         if self._screen.check_began_here():

@@ -7,6 +7,7 @@ from typing import TYPE_CHECKING
 from textual.containers import Grid
 
 from ko_tui.backend.cluster.lookup import AllowedPorts, first_port
+from ko_tui.backend.cluster.names import is_indirect_name
 from ko_tui.i18n import tr
 from ko_tui.ovn.packet import is_address
 from ko_tui.screens.form import FormScreen
@@ -86,11 +87,13 @@ class PacketForm:
         return self._screen.matcher.find(text, self.namespace)
 
     def is_known(self, name: str) -> bool:
-        """Return whether From or To holds an endpoint, its value in the edited trace, or (To only) an address."""
+        """Return whether From or To holds a name that needs no completion, or its value in the edited trace."""
         text = self._field(name).value
         if self._edited is not None and text == getattr(self._edited, name):
             return True
-        return (name == "destination" and is_address(text)) or self.find(text) is not None
+        if (name == "destination" and is_address(text)) or self.find(text) is not None:
+            return True
+        return is_indirect_name(text) and not self.matches(name)
 
     def matches(self, name: str) -> list[Endpoint]:
         """Return the endpoints that match the text of From or To."""
@@ -107,11 +110,12 @@ class PacketForm:
         return None
 
     def complete_name(self, name: str) -> None:
-        """Replace a partial name in From or To by the full name, if only one endpoint matches."""
+        """Replace a partial name in From or To by the full name, if a Service has it or only one endpoint matches."""
         field = self._field(name)
         if name not in ENDPOINT_FIELDS or not field.value or self.is_known(name):
             return
-        matches = self.matches(name)
+        service = self.find(f"svc/{field.value}") if name == "destination" else None
+        matches = [service] if service else self.matches(name)
         if len(matches) == 1:
             field.value = matches[0].key
             self.suggest_port(name)
@@ -136,7 +140,7 @@ class PacketForm:
         """Return the protocol and port to suggest for a destination; the port is "" if none is known."""
         endpoint = self.find(name)
         port = first_port(endpoint, self._allowed_ports) if endpoint is not None else None
-        return (str(port[0]), str(port[1])) if port else ("tcp", "")
+        return (str(port[0]), str(port[1])) if port else ("auto", "")
 
     def keep_port(self) -> None:
         """Record that the port was typed for the current destination, so that no suggestion replaces it."""
@@ -150,7 +154,7 @@ class PacketForm:
     def suggest_missing_port(self) -> None:
         """Suggest a port for a destination that was entered before its ports were known."""
         values = self.values()
-        if self._screen.focused_field == "source" and values["protocol"] == "tcp" and not values["port"]:
+        if self._screen.focused_field == "source" and values["protocol"] == "auto" and not values["port"]:
             self._port_is_for = ""
             self.suggest_port("destination")
 

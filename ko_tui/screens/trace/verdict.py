@@ -10,6 +10,8 @@ from typing import TYPE_CHECKING
 from msgspec.structs import replace
 from textual.widgets import Static
 
+from ko_tui.backend.query import Frontend
+from ko_tui.backend.trace.name_lookup import with_name_lookup
 from ko_tui.backend.trace.ofproto import trace_datapath
 from ko_tui.backend.trace.pod_interfaces import with_pod_interfaces
 from ko_tui.backend.trace.replay import replay_trace
@@ -68,7 +70,7 @@ class VerdictScreen(BaseScreen):
         return not cluster
 
     def add_return_path(self) -> None:
-        """Trace the reply, and check the interfaces of the pods, in the background."""
+        """Trace the reply and the DNS lookup, and check the interfaces of the pods, in the background."""
         result = self.result
 
         def add(checked: TraceResult) -> None:
@@ -77,14 +79,11 @@ class VerdictScreen(BaseScreen):
                 remember_trace(self, result.plan.request, N_("reply lost"))
             self.show_verdict()
 
-        self.run_task(
-            "way-back",
-            lambda session, cancel: with_pod_interfaces(
-                session, session.with_return_path(result, cancel=cancel)
-            ),
-            add,
-            label=tr("tracing the reply"),
-        )
+        def check(session: Session, cancel: Cancel) -> TraceResult:
+            checked = with_pod_interfaces(session, session.with_return_path(result, cancel=cancel))
+            return with_name_lookup(session, checked, cancel, Frontend())
+
+        self.run_task("way-back", check, add, label=tr("tracing the reply"))
 
     def add_drop_reason(self) -> None:
         """Find out in the background which flow nearly allowed a dropped packet."""

@@ -25,7 +25,7 @@ _LOG = "E1201 10:00:00.000000 1 pod.go:50]"
         ("why svc/empty -o yaml", "selector: tier=front-end", "key: unread"),
         ("why vpc2/tenant-b", "CRITICAL", "WARNING"),
         ("map", "1 problem", "2 problems"),
-        ("reach prod/db-0 5432 -n default", "--from '^default/'", "--from '^prod/'"),
+        ("reach prod/db-0 5432 -n default", "--from '~^default/'", "--from '~^prod/'"),
         ("trace client 10.16.0.99:80", "whois 10.16.0.99", "MAC"),
         ("trace client svc/sticky:80", "times out", "retransmission"),
         ("whois netpol -n prod", "allows: TCP 80", "rules:"),

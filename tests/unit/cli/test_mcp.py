@@ -79,8 +79,8 @@ def test_a_client_gives_the_content_of_a_file(name: str, parameter: str, tmp_pat
 
 
 def test_drops_are_read_once_without_a_time(tmp_path: Path) -> None:
-    assert TOOLS["drops"].make_query({}, tmp_path).once
-    assert not TOOLS["drops"].make_query({"time": "5s"}, tmp_path).once
+    assert not TOOLS["drops"].make_query({}, tmp_path).streams
+    assert TOOLS["drops"].make_query({"time": "5s"}, tmp_path).duration == "5s"
 
 
 @pytest.mark.parametrize(("given", "used"), [("allow-write", "read-only"), ("strict", "strict")])

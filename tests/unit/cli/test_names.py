@@ -148,7 +148,7 @@ def test_changes_takes_the_names_of_a_service(demo: Session, typed: str) -> None
     assert Changes(typed).run(demo).ok is False
 
 
-@pytest.mark.parametrize("line", ["vsctl nosuch show", "drops --once --node nosuch", "changes svc/nosuch"])
+@pytest.mark.parametrize("line", ["vsctl nosuch show", "drops --node nosuch", "changes svc/nosuch"])
 def test_other_commands_reject_unknown_names(line: str) -> None:
     assert main(["--demo", *line.split()]) == 2
 
@@ -164,7 +164,7 @@ def test_an_address_of_two_vpcs_needs_a_namespace(options: str, status: int) -> 
 
 
 def test_a_field_selector_selects_pods(demo: Session) -> None:
-    rows = Pods("default/(client|web-0)", field_selector="spec.nodeName!=kube-ovn-worker2").run(demo).pods
+    rows = Pods("~default/(client|web-0)", field_selector="spec.nodeName!=kube-ovn-worker2").run(demo).pods
     assert [row.name for row in rows] == ["client"]
 
 

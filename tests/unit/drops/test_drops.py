@@ -236,14 +236,14 @@ def test_a_saved_cluster_without_flows_says_so(monkeypatch: pytest.MonkeyPatch) 
 
 
 def test_on_the_command_line(capsys: pytest.CaptureFixture[str]) -> None:
-    assert main([ON_MODEL, "drops", "--once"]) == 1
+    assert main([ON_MODEL, "drops"]) == 1
     shown = capsys.readouterr().out
     assert "3 of 3 nodes read" in shown and "port security: address not allowed" in shown
     assert "do not forward RS" not in shown and "routine drops are not listed" in shown
-    assert main([ON_MODEL, "drops", "--once", "--all"]) == 1
+    assert main([ON_MODEL, "drops", "--all"]) == 1
     assert "do not forward RS" in capsys.readouterr().out
     assert main([ON_MODEL, "drops", "--for", "3s"]) == 2
-    assert main(["drops", "--once", "--for", "3s"]) == 2
+    assert main(["drops", "-w", "--for", "3s"]) == 2
     for interval in ("0", "-1", "inf", "nan"):
         assert main([ON_MODEL, "drops", "--interval", interval]) == 2
 

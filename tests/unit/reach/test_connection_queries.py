@@ -53,7 +53,7 @@ def test_a_cancelled_reach_is_unknown(model: Session) -> None:
 
 
 def test_reach_has_one_finding_for_each_reason(model: Session) -> None:
-    result = ReachQuery(("prod/api-6b9f7", "tcp", "80"), sources="^vpc2/").run(model)
+    result = ReachQuery(("prod/api-6b9f7", "tcp", "80"), sources="~^vpc2/").run(model)
     assert [(finding.key, finding.facts) for finding in result.findings] == [("other_vpc", {"sources": 2})]
 
 

@@ -67,7 +67,7 @@ def test_it_ends_when_cancelled() -> None:
 
 
 def test_the_command_line(capsys: pytest.CaptureFixture[str]) -> None:
-    assert main([ON_MODEL, "reach", "--to", "hairpin", "--from", "^vpc2/", "--by", "node", "--csv"]) == 0
+    assert main([ON_MODEL, "reach", "--to", "hairpin", "--from", "~^vpc2/", "--by", "node", "--csv"]) == 0
     assert capsys.readouterr().out.splitlines()[0] == "node,hairpin:80"
     assert main([ON_MODEL, "reach", "--to", "hairpin", "--from", "default/client", "--csv"]) == 0
     assert capsys.readouterr().out.splitlines() == ["pod,hairpin:80", "default/client,yes"]

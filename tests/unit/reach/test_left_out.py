@@ -79,9 +79,9 @@ def test_check_queries_every_receiving_node(model: Session, queried: set[str]) -
 
 @pytest.mark.usefixtures("queried")
 def test_reach_is_unknown_without_the_nodes_of_the_endpoints(model: Session) -> None:
-    result = ReachQuery(("svc/default/web", "tcp", "80"), sources="^default/client$").run(model)
+    result = ReachQuery(("svc/default/web", "tcp", "80"), sources="~^default/client$").run(model)
     assert result.ok is None and keys(result) == {"nodes_not_checked", "nodes.left_out"}
-    assert ReachQuery(to="default/web$", sources="^default/client$").run(model).ok is None
+    assert ReachQuery(to="~default/web$", sources="~^default/client$").run(model).ok is None
 
 
 @pytest.mark.usefixtures("queried")
@@ -122,8 +122,8 @@ def test_write_reports_what_was_left_out_or_may_be_stale(
     [
         (Check(tests=TO_SERVER), True),
         (Check(tests=TO_SERVER.replace("allow", "deny")), False),
-        (ReachQuery(("default/server",), sources="^default/client$"), True),
-        (Pods("^default/client$"), True),
+        (ReachQuery(("default/server",), sources="~^default/client$"), True),
+        (Pods("~^default/client$"), True),
     ],
 )
 def test_a_stale_copy_turns_a_yes_into_unknown(model: Session, query: Query[Result], ok: bool) -> None:
@@ -135,7 +135,7 @@ def test_a_stale_copy_turns_a_yes_into_unknown(model: Session, query: Query[Resu
 
 def test_a_pod_gets_no_tick_from_a_stale_copy(model: Session) -> None:
     put_in_doubt(model)
-    (row,) = Pods("^default/client$").run(model).pods
+    (row,) = Pods("~^default/client$").run(model).pods
     assert (row.network, row.check) == (Severity.UNKNOWN, "network.stale")
 
 
@@ -161,7 +161,7 @@ def test_the_junit_report_of_a_stale_copy_does_not_pass(model: Session, tmp_path
 
 @pytest.mark.usefixtures("queried")
 def test_the_grid_has_no_yes_through_a_node_that_was_left_out(model: Session) -> None:
-    result = ReachQuery(to="kube-dns$", sources="^default/client$").run(model)
+    result = ReachQuery(to="~kube-dns$", sources="~^default/client$").run(model)
     assert cell_piece(result.columns[0].cells("pod")["default/client"]) == ("allowed", "dim")
     assert result.services[0].groups["default/client"].only_ovn == 1
 
@@ -174,7 +174,7 @@ def test_a_running_sender_without_a_port_cannot_connect() -> None:
     session = without_port("client.default")
     trace = TraceQuery(("default/client", "default/server")).run(session)
     assert trace.ok is False and trace.findings[0].next_step.endswith("why default/client")
-    assert ReachQuery(("default/server",), sources="^default/client$").run(session).ok is False
+    assert ReachQuery(("default/server",), sources="~^default/client$").run(session).ok is False
 
 
 @pytest.mark.parametrize("doubt", ["new pod", "stale copy"])
@@ -189,7 +189,7 @@ def test_a_port_that_may_be_newer_than_the_copy_is_unknown(
     with pytest.raises(NotTraceableError, match="why default/client") as raised:
         TraceQuery(("default/client", "default/server")).run(session)
     assert raised.value.exit_code == 3
-    assert ReachQuery(("default/server",), sources="^default/client$").run(session).ok is None
+    assert ReachQuery(("default/server",), sources="~^default/client$").run(session).ok is None
 
 
 def test_an_endpoint_without_a_port_has_a_next_step() -> None:
@@ -212,7 +212,7 @@ def test_reach_reports_a_failed_comparison(
 
     monkeypatch.setattr(model.source.uncached, method, fail)
     assert "policies.uncompared" in keys(
-        ReachQuery(("default/server",), sources="^default/client$").run(model)
+        ReachQuery(("default/server",), sources="~^default/client$").run(model)
     )
 
 
@@ -222,7 +222,7 @@ def test_cancelled_pods_are_not_called_unreadable(model: Session, monkeypatch: p
         raise RequestCancelledError("Stopped.")
 
     monkeypatch.setattr(port_states, "collect_health", interrupt)
-    assert keys(Pods("^default/client$").run(model)) == {"network.cancelled"}
+    assert keys(Pods("~^default/client$").run(model)) == {"network.cancelled"}
 
 
 def test_bindings_are_read_despite_a_damaged_northbound_port() -> None:

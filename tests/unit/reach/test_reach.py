@@ -206,9 +206,9 @@ def test_it_stops_when_told_and_needs_somebody(model: Session) -> None:
 def test_a_ping_is_called_one_and_vpcs_with_the_same_addresses_are_not_to_be_peered(
     capsys: pytest.CaptureFixture[str],
 ) -> None:
-    main([ON_MODEL, "reach", "default/web-0", "--from", "^vpc2/tenant-a"])
+    main([ON_MODEL, "reach", "default/web-0", "--from", "~^vpc2/tenant-a"])
     assert "no port given: this is a ping. To test a port, add it: tcp 8080" in capsys.readouterr().err
-    main([ON_MODEL, "reach", "prod/db-0", "--from", "^vpc2/tenant-a"])
+    main([ON_MODEL, "reach", "prod/db-0", "--from", "~^vpc2/tenant-a"])
     assert "add it: tcp 5432" in capsys.readouterr().err, "what its security group allows"
     main([ON_MODEL, "trace", "default/client", "vpc2/tenant-a", "icmp"])
     said = capsys.readouterr()
@@ -221,12 +221,12 @@ def test_the_command_line(capsys: pytest.CaptureFixture[str]) -> None:
     assert (
         "2 of 20 sources can connect, 1 unknown." in said and "NetworkPolicy prod/np1: Ingress rule 1" in said
     )
-    assert main([ON_MODEL, "reach", "default/server", "icmp", "--from", "^default/web", "--json"]) == 0
+    assert main([ON_MODEL, "reach", "default/server", "icmp", "--from", "~^default/web", "--json"]) == 0
     assert [one["source"] for one in json.loads(capsys.readouterr().out)["sources"]] == [
         "default/web-0",
         "default/web-1",
     ]
-    assert main([ON_MODEL, "reach", "default/server", "icmp", "--from", "("]) == 2
+    assert main([ON_MODEL, "reach", "default/server", "icmp", "--from", "~("]) == 2
     assert main([ON_MODEL, "reach", "default/server", "tcp"]) == 2
 
 

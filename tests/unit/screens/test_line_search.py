@@ -5,7 +5,7 @@ from __future__ import annotations
 from hypothesis import given
 from hypothesis import strategies as st
 
-from ko_tui.widgets.filters import read_filter
+from ko_tui.util.filters import read_filter
 from ko_tui.widgets.search import LineSearch
 
 LINES = st.lists(st.text("ab[*", max_size=3), min_size=1, max_size=60)

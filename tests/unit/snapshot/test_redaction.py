@@ -154,7 +154,7 @@ def test_other_clusters_keep_their_verdicts_and_lose_their_addresses(original: P
     redacted = tmp_path / "redacted.kosnap"
     redact(original, redacted)
     assert leaks(original, redacted) == []
-    for command in ("status", "diagnose --all", "pods -A", "map", "changes --all", "drops --once"):
+    for command in ("status", "diagnose --all", "pods -A", "map", "changes --all", "drops"):
         words = [*command.split(), "--json"]
         assert verdicts(redacted, words) == verdicts(original, words), command
 

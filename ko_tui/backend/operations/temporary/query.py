@@ -39,10 +39,11 @@ class Cleanup(Query[CleanupResult], frozen=True):
     def execute(self, cluster: Cluster, cancel: Cancel, frontend: Frontend) -> CleanupResult:
         unread: list[str] = []
         leftovers = find_leftovers(cluster, unread=unread)
-        for problem in sorted(unread, key=english):
-            frontend.note(tr("not read: {problem}", problem=problem))
         if not leftovers:
             frontend.note(tr("leftovers unknown") if unread else tr("no leftovers in the cluster"))
+        if unread:
+            frontend.note(_describe_unread(unread))
+        if not leftovers:
             return CleanupResult((), ok=None if unread else True)
         if self.streams:
             frontend.emit(CleanupResult(leftovers, ok=False))
@@ -68,6 +69,11 @@ class Cleanup(Query[CleanupResult], frozen=True):
             return None
         frontend.note(tr("removed") if all_read else tr("removed, except on nodes that could not be read"))
         return True if all_read else None
+
+
+def _describe_unread(problems: Sequence[str]) -> str:
+    text = tr("not read: {problem}", problem=min(problems, key=english))
+    return tr("{first} (and {count} more)", first=text, count=len(problems) - 1) if problems[1:] else text
 
 
 def _describe_removal(leftovers: Sequence[RunJournal]) -> str:

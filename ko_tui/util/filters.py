@@ -1,4 +1,4 @@
-"""The filter behind /: a literal text, or a regular expression after ``~``. A leading ``!`` inverts it."""
+"""The filter behind / and in arguments: a text, or a regular expression after ``~``. A leading ``!`` inverts it."""
 
 from __future__ import annotations
 
