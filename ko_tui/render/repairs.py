@@ -101,7 +101,7 @@ def repair_lines(
         for edit in repair.edits:
             lines += _edit_lines(edit)
         lines += _side_effect_lines(repair, unfolded=unfolded)
-    return [*lines, BLANK, *text_lines(_closing_text(result, packet, add_cluster_flags), tone="dim")]
+    return [*lines, *text_lines(_closing_text(result, packet, add_cluster_flags), tone="dim")]
 
 
 def summary_line(number: int, repair: Repair) -> Line:
@@ -179,7 +179,7 @@ def _edit_lines(edit: Edit) -> Iterator[Line]:
 
 def _diff_lines(before: str, after: str) -> Iterator[Line]:
     """Yield a unified diff without its file names. An ellipsis replaces the header of each hunk."""
-    diff = list(unified_diff(before.splitlines(), after.splitlines(), n=2, lineterm=""))
+    diff = list(unified_diff(before.splitlines(), after.splitlines(), n=1, lineterm=""))
     header_length = 2 if before else 3  # a new object has no omitted lines
     for line in diff[header_length:]:
         if line.startswith("@"):

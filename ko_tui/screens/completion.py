@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING
 
 from ko_tui.backend.cluster.lookup import service_ports
 from ko_tui.backend.query_fields import query_fields
+from ko_tui.backend.trace.default_port import NAMED_PORTS
 from ko_tui.backend.trace.request import SETTINGS
 from ko_tui.catalog import read_texts
 from ko_tui.i18n import tr
@@ -19,7 +20,7 @@ from ko_tui.screens.completion_names import request_names
 from ko_tui.screens.console.completion import Suggestion, complete_tool_call
 from ko_tui.screens.file_names import complete_path
 from ko_tui.screens.registry import commands_here
-from ko_tui.screens.trace.fields import BY_NAME, NAMED_PORTS
+from ko_tui.screens.trace.fields import BY_NAME
 from ko_tui.util.regex import regex
 from ko_tui.widgets.commands import Command, by_colon
 from ko_tui.widgets.prompt import Completer

@@ -47,9 +47,12 @@ def fix(capsys: pytest.CaptureFixture[str]) -> Fix:
 
 def test_a_policy_gets_the_peer(fix: Fix) -> None:
     """The saved model's first fault: the diff adds the workload of the sender, and nothing else changes."""
-    text = fix("default/server", "prod/api-6b9f7", "tcp", "80")
-    assert "Repair 1: change NetworkPolicy prod/np1.\nNo other connection changes.\n" in text
-    first, _, second = text.partition("\nRepair 2: change Pod default/server.\n")
+    text = fix("default/server", "prod/api-6b9f7", "tcp", "80", "--all")
+    assert text.startswith(
+        "1. NetworkPolicy prod/np1: add namespace=default app=server to ingress.from. No side effects.\n"
+        "2. Pod default/server: add role=client to labels."
+    )
+    first, _, second = text.partition("\nRepair 2: Pod default/server\n")
     added = [line[1:] for line in first.splitlines() if line.startswith("+")]
     assert yaml.safe_load("\n".join(added)) == [
         {
@@ -135,7 +138,8 @@ def test_a_selector_with_a_typing_mistake_and_a_missing_port(tmp_path: Path, fix
     assert repairs[0].edits[0].changed.spec["selector"] == {"app": "web"}
     text = fix("default/server", "svc/default/web", "tcp", "81")
     assert (
-        "It allows more than this connection.\nNo pair loses connections; 15 pairs gain" in text
+        "also allows other traffic" in text
+        and "No pair loses connections; 15 pairs gain" in text
         and "+    port: 81" in text
     )
 
@@ -144,7 +148,7 @@ def test_a_selector_with_a_typing_mistake_and_a_missing_port(tmp_path: Path, fix
 def test_a_route_that_no_object_has_is_removed(fix: Fix) -> None:
     packet = ("default/web-0", "svc/kube-system/kube-dns", "udp", "53")
     text = fix(*packet)
-    assert "Repair 1: remove Logical_Router_Static_Route 10.16.0.12 via 203.0.113.1.\nIt breaks other" in text
+    assert "1. Remove Logical_Router_Static_Route 10.16.0.12 via 203.0.113.1. Breaks other" in text
     assert (
         "from outside the cluster to 203.0.113.10" in text
     )  # the replies of its floating IP take this route
@@ -279,9 +283,10 @@ def test_nat_routes_gateways_and_endpoints(
 
 @pytest.mark.slow
 def test_a_repair_that_allows_more_is_named(fix: Fix) -> None:
-    text = fix("default/client", "prod/db-0", "tcp", "22")
-    assert "Repair 1: change SecurityGroup sg1.\nThis is the only repair without side effects.\n" in text
-    assert "Repair 2: change Pod prod/db-0.\nIt allows more than this connection.\n" in text
+    text = fix("default/client", "prod/db-0", "tcp", "22", "--all")
+    first, second = text.splitlines()[:2]
+    assert first.startswith("1. SecurityGroup sg1: add") and first.endswith("No side effects.")
+    assert second.startswith("2. Pod prod/db-0: change") and second.endswith("also allows other traffic.")
     assert "-    ovn.kubernetes.io/security_groups: sg1\n" in text
 
 

@@ -226,9 +226,7 @@ def parse_destination(text: str) -> tuple[str, TraceRequest]:
         raise UsageError(tr("The name or the port is missing."), tr("Use svc/NAMESPACE/NAME:PORT."))
     request = replace(parse_words(["source", f"destination{colon}{port}", *packet]), destination=name)
     has_port = request.dst_port or request.port_name or name.startswith("svc/")
-    if (
-        request.protocol in PORT_PROTOCOLS and not has_port
-    ):  # a test must not depend on the order of a pod's ports
+    if request.protocol in PORT_PROTOCOLS and not has_port:  # here, the error can name its line
         raise port_required(request.protocol)
     return name, check_request(request)
 

@@ -11,7 +11,7 @@ from ko_tui.errors import UsageError
 from ko_tui.i18n import tr
 from ko_tui.ovn.packet import PORT_PROTOCOLS, Protocol
 
-_COMMON_PORTS = {  # mostly IANA's names
+NAMED_PORTS = {  # mostly IANA's names
     "ssh": 22,
     "domain": 53,
     "dns": 53,
@@ -29,7 +29,7 @@ _COMMON_PORTS = {  # mostly IANA's names
 
 
 def with_default_port(request: TraceRequest, destination: Endpoint) -> TraceRequest:
-    """Return a request with the number of its named port, or else of the first port that the destination declares.
+    """Return a request with the number of its named port, or else of the first port of its Service.
 
     Without a protocol and a port it stays a ping, except to a Service, which does not reply to ping.
     Raises UsageError if there is no such port.
@@ -49,7 +49,7 @@ def _named_port(name: str, destination: Endpoint) -> tuple[Protocol, int]:
     for port in service_ports(destination):
         if port.name == name:
             return port.protocol, port.number
-    if destination.kind != "service" and (number := _COMMON_PORTS.get(name.lower())):
+    if destination.kind != "service" and (number := NAMED_PORTS.get(name.lower())):
         return usual_protocol(number), number
     problem = tr("{key} has no port named {port_name!r}.", key=destination.key, port_name=name)
     advice = (
@@ -59,11 +59,11 @@ def _named_port(name: str, destination: Endpoint) -> tuple[Protocol, int]:
 
 
 def _first_port(request: TraceRequest, destination: Endpoint) -> tuple[Protocol, int]:
+    if destination.kind != "service":
+        raise port_required(request.protocol)
     for port in service_ports(destination):
         if request.any_protocol or port.protocol is request.protocol:
             return port.protocol, port.number
-    if destination.kind != "service":
-        raise port_required(request.protocol)
     problem = tr("{key} serves no {protocol} port.", key=destination.key, protocol=request.protocol)
     raise UsageError(problem, _its_ports(destination))
 

@@ -18,7 +18,7 @@ from ko_tui.i18n import N_, tr
 from ko_tui.ovn.packet import TRANSPORTS
 
 ENDPOINT_FIELDS = ("source", "destination")
-PROTOCOLS = ("auto", "tcp", "udp", "icmp", "sctp", "arp-request", "arp-reply", "nd-ns")
+PROTOCOLS = ("tcp", "udp", "icmp", "sctp", "arp-request", "arp-reply", "nd-ns")
 SUGGESTED_VALUES = {"ct": ("", "est", "est,rpl", "rel", "inv")}  # Left and Right cycle through them
 
 
@@ -36,7 +36,7 @@ class FieldSpec(Struct, frozen=True):
 FIELDS: tuple[FieldSpec, ...] = (
     FieldSpec("source", N_("From"), N_("a pod, VM or node"), main=True),
     FieldSpec("destination", N_("To"), N_("a pod, Service, node or address"), main=True),
-    FieldSpec("protocol", N_("Protocol"), "", PROTOCOLS, "auto", main=True),
+    FieldSpec("protocol", N_("Protocol"), "", ("auto", *PROTOCOLS), "auto", main=True),
     FieldSpec("port", N_("Port"), N_("e.g. 80, http"), main=True),
     *(
         FieldSpec(

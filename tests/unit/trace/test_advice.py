@@ -43,7 +43,7 @@ def traced(session: Session, line: str) -> TraceResult:
     [
         ("default/client default/web-0 tcp 8080", ["--ovs", "--reply", f"{MODEL_COMMAND} tcpdump default/web-0"]),
         ("default/client 8.8.8.8 icmp", ["Node kube-ovn-worker forwards it", "ip route get 8.8.8.8; iptables "]),
-        ("default/client 2001:4860::8 icmp", ["Node kube-ovn-worker forwards it", "natOutgoing of", " ip6tables "]),
+        ("default/client 2001:4860::8 icmp", ["natOutgoing rules of node kube-ovn-worker", " ip6tables "]),
         ("default/client 172.18.0.3 tcp 22", ["The node receives it on ovn0"]),
         ("default/client default/host-agent tcp 80", ["The node receives it on ovn0"]),
         ("default/client default/vm1 tcp 22", [f"{MODEL_COMMAND} tcpdump default/vm1)"]),
@@ -89,7 +89,7 @@ def test_port_security_names_the_annotation_of_the_nic(model: Session) -> None:
 
 
 @pytest.mark.parametrize(
-    ("masquerades", "words"), [(True, "natOutgoing of"), (False, "replies need a route"), (None, "when")]
+    ("masquerades", "words"), [(True, "natOutgoing rules"), (False, "replies need a route"), (None, "when")]
 )
 def test_the_node_is_asked_by_what_the_subnet_does(
     model: Session, masquerades: bool | None, words: str
