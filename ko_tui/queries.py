@@ -18,8 +18,8 @@ class ToolSpec(NamedTuple):
 
     ``name`` is by default that of the command. ``parameters`` maps each parameter to a field; by default they are
     the required arguments. No other field can be set by a client. ``fixed`` are values for other fields.
-    ``keep`` are the keys of the result that are cut last.
-    ``as_text`` answers with the rendered lines, which have totals and groups, in place of JSON.
+    ``keep`` are the keys of the result that are cut last. ``as_text`` answers with the rendered lines, which have
+    totals and groups, in place of JSON.
     """
 
     purpose: str

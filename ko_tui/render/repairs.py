@@ -96,7 +96,9 @@ def repair_lines(
         ]
     repairs = list(enumerate(result.repairs, 1))
     lines = [*(summary_line(number, repair) for number, repair in repairs), BLANK, *lines]
-    for number, repair in repairs[:1] if first_only else repairs:
+    if first_only:
+        repairs = repairs[:1]
+    for number, repair in repairs:
         lines += [BLANK, *text_lines(repair_heading(number, repair), tone="head")]
         for edit in repair.edits:
             lines += _edit_lines(edit)

@@ -222,6 +222,15 @@ def test_on_the_command_line(running_lab: RunningLab, line: CommandLine) -> None
 
 
 @pytest.mark.slow
+def test_watch_adds_rates(running_lab: RunningLab, line: CommandLine) -> None:
+    running = line.start(running_lab, "drops", "-w", "--interval", "1", "--all")
+    assert running.stdout is not None
+    assert any("RATE" in text for text in running.stdout)
+    running.terminate()
+    running.communicate()
+
+
+@pytest.mark.slow
 def test_a_node_that_cannot_be_read_is_named(running_lab: RunningLab, line: CommandLine) -> None:
     opened = open_session(SessionOptions(kubeconfig=str(running_lab.kubeconfig), context="admin"))
     silent = opened.ovs("kube-ovn-worker2")

@@ -51,7 +51,7 @@ def test_members_are_named_whole_into_a_pipe_and_speak_for_themselves(
 ) -> None:
     """Names are there to be searched for, and kubectl ko shows the server's own words."""
     assert run(running_lab, "nb", "status") == 0
-    rows = capfd.readouterr().out.splitlines()[2:]
+    rows = capfd.readouterr().out.splitlines()[3:]
     assert len(rows) == 3 and all(re.fullmatch(r"ovn-central-\w+-\w{5}", row.split()[1]) for row in rows), (
         rows
     )

@@ -142,6 +142,7 @@ def test_a_selector_with_a_typing_mistake_and_a_missing_port(tmp_path: Path, fix
         and "No pair loses connections; 15 pairs gain" in text
         and "+    port: 81" in text
     )
+    assert "callers" not in text and "callers" in fix("default/server", "web:81", "--all")
 
 
 @pytest.mark.slow

@@ -15,7 +15,7 @@ from ko_tui.backend.query import to_json
 from ko_tui.backend.trace.request import parse_line
 from ko_tui.backend.what_if.ovn_copy import OvnCopy
 from ko_tui.backend.what_if.repairs import Repair, find_repairs
-from ko_tui.render.repairs import repair_lines
+from ko_tui.render.repairs import repair_lines, summary_line
 from tests.unit.made_faults import Fault, model_with
 
 pytestmark = pytest.mark.skipif(
@@ -45,12 +45,12 @@ def test_a_sender_without_labels(tmp_path: Path) -> None:
         "{kind: Pod, metadata: {name: db-0, namespace: prod, annotations: {ovn.kubernetes.io/security_groups: ''}}}",
         json.dumps([{"kind": "Pod", "metadata": metadata}]),
     )
-    _, printed, (text,) = fix(fault, "prod/db-0 prod/api-6b9f7 tcp 80", tmp_path)
+    repairs, printed, (text,) = fix(fault, "prod/db-0 prod/api-6b9f7 tcp 80", tmp_path)
     (repair,) = printed["repairs"]
     assert repair["other_pairs"] == 0
     assert not repair["exact"]
     assert "from pods in namespace prod. This includes every future pod" in text
-    assert "No other connection changes" not in text
+    assert "No side effects" not in str(summary_line(1, repairs[0]))
 
 
 def test_an_answer_holds_only_the_change_of_a_pod(tmp_path: Path) -> None:
@@ -64,12 +64,12 @@ def test_an_answer_holds_only_the_change_of_a_pod(tmp_path: Path) -> None:
 
 
 def test_an_acl_above_a_network_policy(tmp_path: Path) -> None:
-    _, printed, (text,) = fix(subnet_drop("ovn-default", 2500), TO_API, tmp_path)
+    repairs, printed, (text,) = fix(subnet_drop("ovn-default", 2500), TO_API, tmp_path)
     (repair,) = printed["repairs"]
     assert repair["other_pairs"] == 0
     assert repair["overrides"] == ["NetworkPolicy prod/np1"]
     assert "It overrides NetworkPolicy prod/np1" in text
-    assert "No other connection changes" not in text
+    assert "No side effects" not in str(summary_line(1, repairs[0]))
 
 
 def test_an_acl_above_a_security_group(tmp_path: Path) -> None:

@@ -76,7 +76,9 @@ async def test_s_saves_the_repair_at_the_cursor(
         await driven.sees("Subnet a")
         await driven.press("s", "enter")
         await driven.sees("exists")
-        await driven.press("G", "s", "enter")
+        await driven.press("down", "down", "enter")  # from the second summary to its diff
+        assert driven.app.screen.view.copied(driven.app.screen.view.cursor).startswith("Repair 2")
+        await driven.press("s", "enter")
     assert (tmp_path / "repair-1.yaml").read_text() == "mine"
     text = (tmp_path / "repair-2.yaml").read_text()
     saved = yaml.safe_load(text)

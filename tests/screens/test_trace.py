@@ -277,7 +277,9 @@ async def test_enter_traces_what_the_form_shows(running: Running) -> None:
         await driven.until(lambda: isinstance(driven.app.screen, BuilderScreen), "the form")
         screen = driven.app.screen
         screen.apply_args("to default/server")
-        assert (screen.field("protocol").value, screen.field("port").value) == ("tcp", ""), "not those of DNS"
+        assert (screen.field("protocol").value, screen.field("port").value) == ("auto", ""), (
+            "not those of DNS"
+        )
         screen.apply_args("to prod/db-0 tcp 5432")
         await driven.sees("Recent traces", "kube-dns:53 udp")
         await driven.press("enter")
@@ -362,7 +364,7 @@ async def test_enter_shows_all_of_a_stage_and_esc_returns(running: Running) -> N
 @pytest.mark.parametrize(
     ("field", "word", "said"),
     [
-        ("port", "httpx", "'httpx' is not a port."),
+        ("protocol", "tpc", "Unknown protocol: 'tpc'."),
         ("port", "99999", "99999 is not a port number."),
         ("src_port", "server", "Source port: 'server' is not a number from 1 to 65535."),
         ("ttl", "300", "TTL: '300' is not a number from 1 to 255."),
@@ -606,3 +608,15 @@ async def test_what_the_ends_decide_stays_on_top(running: Running) -> None:
         await driven.settled()
         assert driven.app.screen.result.explained.why
         assert "default/completed has ended (Succeeded)" in driven.text()
+
+
+async def test_the_command_line_has_the_names_and_defaults_of_the_shell(running: Running) -> None:
+    async with running(open_session=open_model) as driven:
+        await in_builder(driven)  # which then has several matches for "web"
+        await driven.traced("client web")
+        plan = driven.app.screen.result.plan
+        assert (plan.destination.key, plan.packet.protocol, plan.packet.dst_port) == (
+            "svc/default/web",
+            "tcp",
+            80,
+        )

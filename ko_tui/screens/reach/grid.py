@@ -102,7 +102,7 @@ class GridScreen(BaseScreen):
 
     def crumbs(self) -> Sequence[str]:
         return (
-            tr("reachable from {sources}", sources=self.sources.strip("^$")) if self.sources else self.args,
+            tr("reachable from {sources}", sources=self.sources.strip("~^$")) if self.sources else self.args,
         )
 
     def body(self) -> Iterable[Widget]:

@@ -110,7 +110,7 @@ def test_labels_and_workloads_select_pods(demo: Session) -> None:
     assert [reach.source.key for reach in result.sources] == ["default/client"]
 
 
-@pytest.mark.parametrize("query", [Pods("nosuch"), Pods(selector="a b")])
+@pytest.mark.parametrize("query", [Pods("nosuch"), Pods("web.0"), Pods("~("), Pods(selector="a b")])
 def test_an_empty_selection_is_not_healthy(demo: Session, query: Pods) -> None:
     with pytest.raises(KoError) as caught:
         query.run(demo)

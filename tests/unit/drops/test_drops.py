@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import time
+from contextlib import closing
 
 import pytest
 from msgspec.structs import replace
@@ -38,6 +39,7 @@ from ko_tui.ovn.explain.verdict import main_outcome
 from ko_tui.ovn.object_ref import ObjectRef
 from ko_tui.ovn.output.dump_flows import OpenFlow, parse_line
 from ko_tui.render.drops import PacketColumns, drop_lines, drops_lines
+from ko_tui.render.folding import folded
 from ko_tui.render.lines import plain
 from ko_tui.util.clock import now
 from tests.changed_model import changed_model
@@ -275,3 +277,12 @@ def test_columns_of_packets_stay_where_they_are() -> None:
     )
     lines = PacketColumns([Endpoint("pod", "a-pod-with-a-long-name", "a-namespace")])
     assert len({line.index("10.0.0.1") for line in map(lines.row, (short, long, short))}) == 1
+
+
+def test_the_table_fits_a_narrow_terminal() -> None:
+    with closing(open_model()) as session:
+        report = read_drop_counters(session)
+    narrow, wide = (drops_lines(report, width=width) for width in (80, 200))
+    assert ["TOTAL", "NODE", "RULE"] in [plain(line).split() for line in narrow]
+    assert any("WHERE" in plain(line) for line in wide)
+    assert len(folded(narrow, 80)) < 24

@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-import re
-
 import pytest
 
 from ko_tui.backend.trace.request import parse_line
@@ -13,6 +11,7 @@ from ko_tui.queries import QUERIES
 from ko_tui.screens.command_routes import find_route
 from ko_tui.screens.command_words import read_words, screen_options, split_words, trace_line
 from ko_tui.screens.inventory.pod_filter import parse_pod_filter, row_pattern
+from ko_tui.util.filters import read_filter
 from ko_tui.widgets.commands import SCREEN_MODES
 
 SHARED = [(place.mode, name) for place in SCREEN_MODES for name in place.colon if name in QUERIES]
@@ -75,8 +74,8 @@ def test_a_namespace_leaves_addresses_and_nodes_alone() -> None:
 
 
 def test_the_expression_of_pods_matches_a_row() -> None:
-    assert re.search(row_pattern("^prod/api$"), "pod prod api 10.16.0.20")
-    assert not re.search(row_pattern("^api"), "pod prod api 10.16.0.20")
+    assert read_filter(row_pattern("~^prod/api$")).keep(["pod prod api 10.16.0.20"])
+    assert not read_filter(row_pattern("~^api")).keep(["pod prod api 10.16.0.20"])
 
 
 def test_problems_is_no_text_filter() -> None:

@@ -10,6 +10,7 @@ from msgspec.structs import replace
 from ko_tui.backend.diagnosis.facts import ClusterFacts
 from ko_tui.backend.diagnosis.model import ENDPOINT_NOTES
 from ko_tui.backend.diagnosis.next_steps import steps_by_flows
+from ko_tui.backend.diagnosis.route_rules import leaves_ovn
 from ko_tui.backend.session import Session
 from ko_tui.backend.trace.model import TracePlan, TraceResult
 from ko_tui.backend.trace.request import parse_line
@@ -42,7 +43,7 @@ def traced(session: Session, line: str) -> TraceResult:
     ("line", "words"),
     [
         ("default/client default/web-0 tcp 8080", ["--ovs", "--reply", f"{MODEL_COMMAND} tcpdump default/web-0"]),
-        ("default/client 8.8.8.8 icmp", ["Node kube-ovn-worker forwards it", "ip route get 8.8.8.8; iptables "]),
+        ("default/client 8.8.8.8 icmp", ["node kube-ovn-worker were not checked", "ip route get 8.8.8.8; iptables "]),
         ("default/client 2001:4860::8 icmp", ["natOutgoing rules of node kube-ovn-worker", " ip6tables "]),
         ("default/client 172.18.0.3 tcp 22", ["The node receives it on ovn0"]),
         ("default/client default/host-agent tcp 80", ["The node receives it on ovn0"]),
@@ -97,6 +98,24 @@ def test_the_node_is_asked_by_what_the_subnet_does(
     result = traced(model, "default/client 8.8.8.8 icmp")
     steps = next_steps(result.plan, result.flows, PlainFacts(has_nat_outgoing=masquerades))
     assert words in steps[0]
+
+
+@pytest.mark.parametrize(
+    ("line", "in_subnet", "in_verdict"),
+    [
+        ("client 8.8.8.8", True, True),
+        ("client 8.8.8.8", False, False),
+        ("client 8.8.8.8", None, None),
+        ("default/web-0 8.8.8.8", True, None),  # leaves by its floating IP
+    ],
+)
+def test_the_verdict_states_nat_outgoing_if_it_applies(
+    model: Session, line: str, in_subnet: bool | None, in_verdict: bool | None
+) -> None:
+    result = traced(model, line)
+    finding = leaves_ovn(result.traced, PlainFacts(has_nat_outgoing=in_subnet))
+    assert finding is not None and finding.facts.get("nat_outgoing") is in_verdict
+    assert ("natOutgoing" in finding.title) == (in_verdict is not None)
 
 
 def test_a_capture_names_the_nic(model: Session) -> None:

@@ -10,7 +10,7 @@ from msgspec import structs
 
 from ko_tui.backend.session import Session
 from ko_tui.backend.source import PODS
-from ko_tui.backend.trace.request import check_request, parse_line
+from ko_tui.backend.trace.request import parse_line
 from ko_tui.backend.trace.return_path import reply_request
 from ko_tui.cli.entry import main
 from ko_tui.errors import UsageError
@@ -78,11 +78,6 @@ def test_broadcast_and_multicast_do_not_go_to_the_router(session: Session, addre
     plan = session.plan(parse_line(f"default/client {address} udp 5353"))
     assert plan.packet.eth_dst == mac
     assert len(session.trace(plan).explained.trace.outputs) > 5
-
-
-def test_an_address_needs_a_port() -> None:
-    with pytest.raises(UsageError, match="needs a destination port"):
-        check_request(parse_line("default/client 10.96.0.10 udp"))
 
 
 def test_the_select_id_reaches_ovn_trace(capsys: pytest.CaptureFixture[str]) -> None:
