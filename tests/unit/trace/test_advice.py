@@ -101,19 +101,15 @@ def test_the_node_is_asked_by_what_the_subnet_does(
 
 
 @pytest.mark.parametrize(
-    ("line", "in_subnet", "in_verdict"),
-    [
-        ("client 8.8.8.8", True, True),
-        ("client 8.8.8.8", False, False),
-        ("client 8.8.8.8", None, None),
-        ("default/web-0 8.8.8.8", True, None),  # leaves by its floating IP
-    ],
+    ("kind", "in_subnet", "in_verdict"),
+    [("pod", True, True), ("pod", False, False), ("pod", None, None), ("node", True, None)],
 )
 def test_the_verdict_states_nat_outgoing_if_it_applies(
-    model: Session, line: str, in_subnet: bool | None, in_verdict: bool | None
+    model: Session, kind: str, in_subnet: bool | None, in_verdict: bool | None
 ) -> None:
-    result = traced(model, line)
-    finding = leaves_ovn(result.traced, PlainFacts(has_nat_outgoing=in_subnet))
+    result = traced(model, "client 8.8.8.8")
+    plan = replace(result.plan, source=replace(result.plan.source, kind=kind))
+    finding = leaves_ovn(plan.traced(result.flows), PlainFacts(has_nat_outgoing=in_subnet))
     assert finding is not None and finding.facts.get("nat_outgoing") is in_verdict
     assert ("natOutgoing" in finding.title) == (in_verdict is not None)
 
