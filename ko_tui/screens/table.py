@@ -97,13 +97,6 @@ class DetailsScreen(TableScreen[R]):
             height = self.table.wanted_height(self.size.height) + BORDER_LINES
         self.query_one(ListPanel).styles.max_height = height
 
-    def open_pane(self) -> None:
-        """Open the pane for new rows, except on a narrow terminal, where it would hide half of them."""
-        if not self.has_class("-narrow"):
-            self.pane.display = True
-        self.share_height()
-        self.show_details()
-
     def close_pane(self) -> None:
         """Close the pane and focus the table."""
         self.pane.display = False

@@ -37,7 +37,7 @@ def explain_flow(
         known=meaning is not None,
         priority=priority,
         use=purpose_of(Stage(0, stage, match=match, priority=priority)),
-        match=match_sentence(match, context),
+        match=match_sentence(match, context.for_reads()),
         actions=action_sentences(actions, context),
         registers=list(_explain_registers(_used_fields(tree, actions, version), context)),
         objects=match_objects(tree, context.names) if tree is not None else [],

@@ -47,7 +47,7 @@ def flow_as_stage(flow: Flow, context: MatchContext) -> ExplainedStage:
         purpose="",
         known=meaning_of("stages", flow.stage) is not None,
         registers=[register_value(name, value, context) for name, value in assignments(actions).items()],
-        reads=[register_value(name, tested.get(name, ""), context) for name in read],
+        reads=[register_value(name, tested.get(name, ""), context.for_reads()) for name in read],
         packet=tested,
         packet_before=tested,
         objects=match_objects(tree, context.names) if tree is not None else [],

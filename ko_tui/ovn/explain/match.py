@@ -16,7 +16,7 @@ from ko_tui.i18n import N_, tr
 from ko_tui.ovn.explain.catalogue import meaning_of, register_family
 from ko_tui.ovn.explain.model import Sentence
 from ko_tui.ovn.explain.objects import ObjectNames, describe_object
-from ko_tui.ovn.explain.registers import RegisterField, find_register
+from ko_tui.ovn.explain.registers import RegisterField, as_read, find_register
 from ko_tui.ovn.explain.values import FLAG_NAMES, describe_value, value_kind
 from ko_tui.ovn.explain.wording import capitalize, in_parentheses, join_list
 from ko_tui.ovn.language.lexer import Format
@@ -82,10 +82,16 @@ class MatchContext(Struct):
     version: OvnVersion = DEFAULT
     stage: str = ""
     names: ObjectNames = field(default_factory=ObjectNames)
+    is_read: bool = False
+
+    def for_reads(self) -> MatchContext:
+        """Return the context for the registers that the stage reads, not those that it sets."""
+        return MatchContext(self.version, self.stage, self.names, is_read=True)
 
     def register(self, name: str) -> RegisterField | None:
         """Return the register field that ``name`` refers to here, or None."""
-        return find_register(name, version=self.version, stage=self.stage)
+        register = find_register(name, version=self.version, stage=self.stage)
+        return as_read(register, self.stage) if register and self.is_read else register
 
     def short_title(self, name: str) -> str:
         """Return the title of a field or register; its name if it has no title."""

@@ -8,12 +8,22 @@ from functools import cache, lru_cache
 from typing import Literal
 
 from msgspec import Struct
+from msgspec.structs import replace
 
 from ko_tui.ovn.explain.catalogue import read_data
 from ko_tui.ovn.explain.releases import is_within
 from ko_tui.ovn.versions import OvnVersion
 
 RegisterScope = Literal["switch", "router", "both"]
+
+# From 25.03 on, the affinity check leaves the remembered backend in the registers of the Service. The next stage reads
+# it there, and then sets them to the Service (flows of priority 150 from ovn-northd 25.03).
+_AFTER_AFFINITY_CHECK = ("ls_in_lb", "lr_in_dnat")
+_AFFINITY_FIELDS = {
+    "REG_LB_IPV4": "REG_LB_AFF_BACKEND_IP4",
+    "REG_LB_IPV6": "REG_LB_AFF_BACKEND_IP4",  # its texts fit both families
+    "REG_LB_PORT": "REG_LB_AFF_MATCH_PORT",
+}
 
 
 class RegisterField(Struct, frozen=True):
@@ -59,6 +69,13 @@ def find_register(
         if not field.stages:
             general = general or field
     return general
+
+
+def as_read(field: RegisterField, stage: str) -> RegisterField:
+    """Return the field that a stage reads at the location where it sets ``field``. Mostly it is the same."""
+    if stage in _AFTER_AFFINITY_CHECK and field.key in _AFFINITY_FIELDS:
+        return replace(field, key=_AFFINITY_FIELDS[field.key])
+    return field
 
 
 def canonical_location(name: str) -> str:

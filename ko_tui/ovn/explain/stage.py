@@ -117,11 +117,11 @@ def explain_stage(stage: Stage, step: BranchStep, context: StageContext) -> Expl
     explained.changed = revealed + changed_names(execution.written, before, packet)
     explained.quiet = _only_clears_verdict(stage) or (bool(stage.actions) and not execution.has_effect)
     if context.with_texts:
-        explained.match = match_sentence(stage.match, context.match)
+        explained.match = match_sentence(stage.match, context.match.for_reads())
         explained.use = purpose_of(stage)
         explained.registers = register_values(revealed + execution.written, packet, context.match)
         explained.reads = register_values(
-            registers_read(stage.match, tuple(stage.actions)), before, context.match
+            registers_read(stage.match, tuple(stage.actions)), before, context.match.for_reads()
         )
     return explained
 

@@ -60,7 +60,7 @@ class LogicalRules(Struct):
         is_taken = any(twin.uuid in self.pipelines.taken for twin in flows)
         return RuleRow(
             flow.priority,
-            _conditions(flows, self._context(flow)),
+            _conditions(flows, self._context(flow).for_reads()),
             general
             if effect.key in (*_ACL_VERDICTS, "connected")
             else effect.text,  # the conditions have the rest

@@ -7,13 +7,12 @@ from typing import Any, Protocol, TypeVar
 
 from ko_tui.backend.flows.pipeline import RuleTable
 from ko_tui.i18n import tr
-from ko_tui.ovn.explain.catalogue import meaning_of, section_text
+from ko_tui.ovn.explain.catalogue import meaning_of, section_text, table_name
 from ko_tui.render.flows.logical import purpose_lines
 from ko_tui.render.flows.rows import RuleRow
 from ko_tui.render.folding import fold
 from ko_tui.render.glyphs import glyphs
 from ko_tui.render.lines import Line, cut, padded
-from ko_tui.util.escaping import one_line
 
 R_contra = TypeVar("R_contra", contravariant=True)
 
@@ -36,12 +35,6 @@ class RuleRenderer(Protocol[R_contra]):
 
     def references(self, rule: R_contra, /) -> Sequence[str]:
         """Return the registers, port groups and address sets that it uses."""
-
-
-def table_name(stage: str) -> str:
-    """Return the name that a table has in a trace; OVN's name if it has none."""
-    meaning = meaning_of("stages", stage)
-    return meaning.short if meaning else one_line(stage)
 
 
 def table_row(table: RuleTable[Any], width: int, *, count_width: int) -> Line:

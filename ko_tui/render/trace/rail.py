@@ -12,7 +12,7 @@ from rich.cells import cell_len
 
 from ko_tui.catalog import text_for
 from ko_tui.i18n import plural, tr
-from ko_tui.ovn.explain.catalogue import meaning_of
+from ko_tui.ovn.explain.catalogue import table_name
 from ko_tui.ovn.explain.dataflow import values_first
 from ko_tui.ovn.explain.labels import port_label
 from ko_tui.ovn.explain.model import StageEffect, Weight
@@ -83,12 +83,6 @@ def _verbose_stage_lines(stage: ExplainedStage, width: int) -> list[Line]:
     return [_stage_line(replace(stage, registers=[]), width, ()), *([indent, *line] for line in card)]
 
 
-def table_name(stage: ExplainedStage) -> str:
-    """Return the short name of a stage's table; OVN's own name for an unknown one."""
-    meaning = meaning_of("stages", stage.stage.name)
-    return meaning.short if meaning is not None else one_line(stage.stage.name)
-
-
 def _effect_text(stage: ExplainedStage) -> str:
     return adapt_glyphs(one_line(stage.effect.text))
 
@@ -103,7 +97,10 @@ def _stage_line(stage: ExplainedStage, width: int, counts: Sequence[Piece]) -> L
     return [
         _stage_sign(stage),
         (f" {stage.stage.table:>2} ", "dim"),
-        (f"{padded(cut(table_name(stage), TABLE_CELLS), TABLE_CELLS)}  ", "dim" if is_detail else "name"),
+        (
+            f"{padded(cut(table_name(stage.stage.name), TABLE_CELLS), TABLE_CELLS)}  ",
+            "dim" if is_detail else "name",
+        ),
         (padded(cut(effect, effect_room), effect_room if last_column else 0), tone),
         *last_column,
     ]

@@ -12,13 +12,13 @@ from ko_tui.backend.flows.owners import FlowOwners, find_owners
 from ko_tui.backend.flows.pipeline import Pipelines, RuleTable, TracedFlows, build_pipelines, cached_endpoints
 from ko_tui.backend.flows.subjects import Subjects, find_subjects, set_members
 from ko_tui.i18n import N_, tr
+from ko_tui.ovn.explain.catalogue import table_name
 from ko_tui.ovn.explain.dataflow import OUTPORT, is_register
 from ko_tui.ovn.explain.labels import object_label
 from ko_tui.ovn.explain.objects import owner_label
 from ko_tui.ovn.explain.rules import Twins, holds_acls
 from ko_tui.render.flows.pipeline import LogicalRules, flows_of
 from ko_tui.render.flows.rows import Position, TableRows
-from ko_tui.render.flows.tables import table_name
 from ko_tui.render.lines import Piece, named, table_lines
 from ko_tui.screens.completion_names import request_names
 from ko_tui.screens.flows.browser import BROWSER_COMMANDS, BrowserScreen
@@ -36,9 +36,8 @@ if TYPE_CHECKING:
     from ko_tui.ovn.output.lflow_list import Flow
     from ko_tui.screens.links import ObjectLookup
 
-MAX_DESCRIBED_FLOWS = (
-    2000  # of a datapath; with more, the filter searches only the raw flows, and in a thread
-)
+# Of a datapath. With more, the filter searches only the raw flows, and in a thread.
+MAX_DESCRIBED_FLOWS = 2000
 MAX_COOKIES = 50  # rules of a group whose OpenFlow flows can be shown together
 NODE_SIGN = "node: "
 MAX_OWNER_LOOKUPS = 500  # flows of a table whose objects are looked up automatically
@@ -281,9 +280,8 @@ class FlowsScreen(BrowserScreen[Twins]):
                 opens_screen=True,
             )
         elif name and self.browser.table is not None:
-            pipeline = (
-                "" if name == OUTPORT else self.browser.table.pipeline
-            )  # only outport survives its pipeline
+            # Only outport survives its pipeline.
+            pipeline = "" if name == OUTPORT else self.browser.table.pipeline
             screen = FlowsScreen(self.datapath, text=f"{pipeline} {use}:{name}".strip(), traced=self._traced)
             screen.is_jump = True
             screen.loaded = self.loaded
@@ -326,14 +324,14 @@ class FlowsScreen(BrowserScreen[Twins]):
         def complete(text: str) -> list[tuple[str, str]]:
             return [(node, "node") for node in names.get("node", ()) if text in node]
 
-        nodes = names.get("node", [])
-        self.prompt.open(NODE_SIGN, nodes[0] if len(nodes) == 1 else "", completer=complete)
+        self.prompt.open(NODE_SIGN, "", completer=complete)
 
     def prompt_submitted(self, sign: str, text: str) -> None:
-        node = text.strip()
+        """Open the node with the shortest name that contains the text."""
+        nodes = self.ko.completion_names.get("node", [])
+        node = min((node for node in nodes if text.strip() in node), key=len, default=text.strip())
         if sign != NODE_SIGN or not node:
             return
-        nodes = self.ko.completion_names.get("node", [])
         if nodes and node not in nodes:
             self.notices.warn(
                 tr("Unknown node: {node}. Nodes: {nodes}", node=node, nodes=", ".join(nodes[:5]))

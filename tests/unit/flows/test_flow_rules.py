@@ -226,3 +226,14 @@ def test_a_part_of_its_name_finds_the_flows_of_a_pod(model: Session, switch: Pip
     test = flow_test(text, find_subjects(model, text).names)
     counts = {table.stage: table.count for table in switch.matching(test)}
     assert counts == {"ls_in_acl_after_lb": 2, "ls_in_arp_rsp": 4, "ls_in_l2_lkup": 1, "ls_out_acl": 8}
+
+
+def test_an_affinity_flow_reads_the_backend_where_it_sets_the_service() -> None:
+    line = (
+        b"  table=13(ls_in_lb), priority=150, match=(reg4 == 10.16.0.12), "
+        b"action=(reg4 = 10.96.0.103; ct_lb_mark(backends=10.16.0.12:8080);)"
+    )
+    (flow,) = flows_of((line,))
+    stage = flow_as_stage(flow, MatchContext("25.03", flow.stage))
+    assert stage.reads[0].title == "remembered backend"
+    assert stage.registers[0].title == "Service IP"
