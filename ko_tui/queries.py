@@ -278,7 +278,7 @@ QUERIES: dict[str, CommandEntry] = {
     "diagnose": CommandEntry(
         N_("check the health of Kube-OVN"),
         "ko_tui.backend.health.diagnose_query:Diagnose",
-        "ko_tui.render.report:render_report",
+        "ko_tui.render.report:render_diagnosis",
     ),
     "env-check": CommandEntry(
         N_("check node settings that cause known problems"),

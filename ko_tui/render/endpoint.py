@@ -2,7 +2,8 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping, Sequence
+from collections import Counter
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from typing import TYPE_CHECKING, Any
 
 from ko_tui.i18n import N_, tr
@@ -25,25 +26,29 @@ _KIND_TITLES = {
     "address": N_("Address"),
 }
 # These states have no known problem, but get no tick: not everything was checked, or not recently.
-_UNCHECKED_STATES = (
-    "network.checking",
-    "network.unrecorded",
-    "network.node_unqueried",
-    "network.inside_skipped",
-    "connection.old",
-)
+_PARTLY_CHECKED = ("network.unrecorded", "network.node_unqueried", "network.inside_skipped")
+_UNCHECKED_STATES = (*_PARTLY_CHECKED, "network.checking", "connection.old")
 
 
 def state_piece(state: Finding | None, *, brief: bool = True) -> Piece:
-    """Return the sign of a network's state and its reason. ``brief`` omits a reason that the sign already gives."""
+    """Return the sign of a network's state and its reason.
+
+    ``brief`` omits a reason that the sign or :func:`unchecked_legend` gives.
+    """
     if state is None:
         return "", ""
     glyph, tone = sign("info" if state.key in _UNCHECKED_STATES else state.severity)
     if state.key == "network.checking":
         glyph = glyphs().ellipsis
-    if brief and state.key in ("network.well", "network.checking"):
+    if brief and state.key in ("network.well", "network.checking", *_PARTLY_CHECKED):
         return glyph, tone
     return f"{glyph} {state.title}", tone
+
+
+def unchecked_legend(states: Iterable[Finding]) -> str:
+    """Return what was not checked for the rows that have only a dot; "" if there are none."""
+    counts = Counter(state.title for state in states if state.key in _PARTLY_CHECKED)
+    return "  ".join(f"{glyphs().dot} {title} ({count:,})" for title, count in counts.most_common())
 
 
 def state_rank(state: Finding | None) -> tuple[int, str]:

@@ -2,8 +2,10 @@
 
 from __future__ import annotations
 
+from collections.abc import Sequence
+
 from ko_tui.backend.finding import Finding, Severity, is_consequence
-from ko_tui.i18n import N_, tr
+from ko_tui.i18n import N_, join, tr
 from ko_tui.render.folding import wrapped
 from ko_tui.render.glyphs import glyphs
 from ko_tui.render.lines import BLANK, Line, Tone, padded, section
@@ -14,7 +16,7 @@ _LABELS = {
     Severity.WARNING: N_("WARNING"),
     Severity.UNKNOWN: N_("UNKNOWN"),
 }
-_TONES: dict[Severity, Tone] = {Severity.CRITICAL: "bad", Severity.INFO: "accent"}
+_TONES: dict[Severity, Tone] = {Severity.CRITICAL: "bad", Severity.INFO: "dim"}
 
 
 def finding_parts(finding: Finding) -> list[tuple[str, str]]:
@@ -44,6 +46,19 @@ def finding_lines(finding: Finding, width: int, location: str = "") -> list[Line
         for index, row in enumerate(wrapped(text, max(20, width - 20))):
             lines.append([(f"          {padded('' if index else label, 7)} ", tone), (row, "")])
     return lines
+
+
+def note_lines(text: str, width: int) -> list[Line]:
+    """Return a neutral remark, wrapped to ``width``."""
+    rows = wrapped(one_line(text), max(20, width - 4))
+    return [[(f" {' ' if index else glyphs().dot} {row}", "dim")] for index, row in enumerate(rows)]
+
+
+def not_checked_lines(names: Sequence[str], width: int) -> list[Line]:
+    """Return one remark for everything that was not checked; no lines if there are no ``names``."""
+    return (
+        note_lines(tr("Not checked: {names}", names=join("; ", dict.fromkeys(names))), width) if names else []
+    )
 
 
 def finding_page(finding: Finding) -> list[Line]:

@@ -12,11 +12,11 @@ from typing import TYPE_CHECKING
 from rich.cells import cell_len
 
 from ko_tui.backend.reach.grid import GridCell, GridColumn, Grouping, failure_reasons, group_names
-from ko_tui.backend.reach.result import Reach
-from ko_tui.i18n import N_, tr
-from ko_tui.render.lines import BLANK, Line, Piece, Tone, cut, named, padded, plain, warnings
+from ko_tui.backend.reach.result import Reach, ReachState
+from ko_tui.i18n import N_, plural, tr
+from ko_tui.render.lines import BLANK, Line, Piece, Tone, cut, named, padded, plain, spaced, warnings
 from ko_tui.render.page import Block, Page, Unfolded, Verbatim
-from ko_tui.render.reach import reach_groups, reach_lines, reach_reason, reach_state
+from ko_tui.render.reach import reach_groups, reach_lines, reach_reason, reach_state, state_word
 from ko_tui.util.escaping import visible
 
 if TYPE_CHECKING:
@@ -35,16 +35,14 @@ _MIN_CELL_WIDTH = 4
 _MAX_TITLE_WIDTH = 18
 _RESULT_WIDTH = 9
 _GAP = "  "
-_MAX_NAMED_SOURCES = 12
-_MAX_NAMED_SERVICES = 3
-_MAX_REASONS = 8
+_MAX_NAMED_SOURCES = 3
+_MAX_NAMED_SERVICES = 2
+_MAX_REASONS = 3
 _MAX_TOOLTIP_REASONS = 5
 _STYLE = """body{background:#14171d;color:#d6dae2;font:14px/1.45 system-ui,sans-serif;margin:2em}
 table{border-collapse:collapse}td,th{padding:.3em .8em;border:1px solid #3a4352;text-align:left}
 th{color:#7aa2d6;position:sticky;top:0;background:#14171d}
 .good{color:#8fbf7f}.bad{color:#ec7a7a}.warn{color:#e0b46c}.dim{color:#8b93a1}"""
-
-_SizedColumn = tuple[GridColumn, int]
 
 
 def render_reach(result: ReachResult, query: ReachQuery, page: Page) -> Iterable[Block]:
@@ -57,60 +55,73 @@ def render_reach(result: ReachResult, query: ReachQuery, page: Page) -> Iterable
     if query.html:
         return [Verbatim(grid_html(result.columns, result.grouping, result.cluster_label))]
     return [
+        _grid_summary(result.columns, result.grouping),
         Unfolded(grid_lines(result.columns, result.grouping, page.width)),
         *_legend(result),
-        BLANK,
-        *reason_lines(result.columns),
+        *reason_lines(result.columns, None if query.all else _MAX_REASONS),
     ]
 
 
 def _legend(result: ReachResult) -> list[Line]:
     cells = (cell for column in result.columns for cell in column.cells(result.grouping).values())
     text = tr("allowed: OVN delivers the packets, but the node of a source or endpoint was not checked.")
-    return [BLANK, [(text, "dim")]] if any(cell.only_ovn for cell in cells) else []
+    return [[(text, "dim")]] if any(cell.only_ovn for cell in cells) else []
+
+
+def _grid_summary(columns: Sequence[GridColumn], by: Grouping) -> Line:
+    """Return how many Services have connections that fail by a fault, or else are unknown."""
+    states = [{state for cell in column.cells(by).values() for state, _ in cell.states} for column in columns]
+    if failing := sum(bool(each & {ReachState.FAILS, ReachState.PARTLY}) for each in states):
+        text = tr(
+            "Services with failing connections: {count:,} of {total:,}", count=failing, total=len(columns)
+        )
+    elif not columns or any(
+        not each or each & {ReachState.UNKNOWN, ReachState.UNVERIFIED} for each in states
+    ):
+        text = tr("No problems found, but some connections are unknown")
+    else:
+        text = tr("No problems found")
+    return [(text, "strong")]
 
 
 def _trace_advice(result: ReachResult, query: ReachQuery, page: Page) -> list[Line]:
-    """Return the command that traces a source that cannot connect, if there is one.
-
-    A VPC from which no source connects comes last, because it is usually not meant to.
-    """
+    """Return the command that traces the worst source that cannot connect, if there is one."""
     failed = [reach for reach in result.sources if reach.reached is False]
-    if not failed:
+    if result.ok or not failed:
         return []
-    vpcs = {reach.source.vpc for reach in result.sources if reach.reached}
-    blocked = min(failed, key=lambda reach: reach.source.vpc not in vpcs).source
+    blocked = min(failed, key=lambda reach: reach.state).source
     command = page.options.command_line("trace", blocked.display_key, *query.words)
     return [BLANK, [(visible(tr("See the path and the next steps: {command}", command=command)), "dim")]]
 
 
 def cell_line(cell: GridCell | None) -> Line:
-    """Return ``yes``, ``no``, ``partly`` or ``unknown``; if the sources differ, ``8 yes, 1 no, 3 unknown``.
+    """Return the word for the state of a cell; if the sources differ, ``8 yes, 1 no, 3 unknown``.
 
-    ``allowed`` takes the place of ``yes`` if a node of any of these connections was not checked.
+    ``allowed`` takes the place of ``yes`` if a node of any of these connections was not checked. Sources that do not
+    apply are not counted.
     """
     if cell is None or not cell.count:
         return [("-", "dim")]
-    refused = cell.count - cell.reached - cell.partly - cell.unknown
-    results: list[tuple[int, str, Tone]] = [
-        (cell.reached, tr("allowed"), "dim") if cell.only_ovn else (cell.reached, tr("yes"), "good"),
-        (cell.partly, tr("partly"), "warn"),
-        (refused, tr("no"), "bad"),
-        (cell.unknown, tr("unknown"), "warn"),
+    working = (ReachState.ALLOWED if cell.only_ovn else ReachState.CONNECTS, cell.reached)
+    counts: Counter[str] = Counter()
+    tones: dict[str, Tone] = {}
+    for state, count in (working, *(pair for pair in cell.states if pair[0] < ReachState.NOT_APPLICABLE)):
+        word, tone = state_word(state)
+        counts[word] += count
+        tones.setdefault(word, tone)
+    pieces = [
+        (word if count == cell.count else f"{count:,} {word}", tones[word])
+        for word, count in counts.items()
+        if count
     ]
-    pieces: list[Piece] = []
-    for count, word, tone in results:
-        if count == cell.count:
-            return [(word, tone)]
-        if count:
-            pieces.append((f"{count:,} {word}", tone))
+    if not pieces:
+        return [state_word(ReachState.NOT_APPLICABLE)]
     return [*((f"{text}, ", tone) for text, tone in pieces[:-1]), pieces[-1]]
 
 
 def cell_piece(cell: GridCell | None) -> Piece:
-    """Return the text of a cell in a single tone."""
-    line = cell_line(cell)
-    return plain(line), line[0][1] if len(line) == 1 else "warn"
+    """Return the text of a cell in the tone of its worst state."""
+    return plain(cell_line(cell)), state_word(cell.states[0][0])[1] if cell and cell.states else "dim"
 
 
 def cell_reason_lines(column: GridColumn, by: Grouping, name: str) -> list[Line]:
@@ -148,67 +159,79 @@ def column_width(title: str, cells: Iterable[str]) -> int:
 
 
 def grid_lines(columns: Sequence[GridColumn], by: Grouping, width: int) -> list[Line]:
-    """Return the grid for a terminal of this width. Columns that do not fit follow in further tables."""
+    """Return the grid for a terminal of this width. Columns that do not fit follow in further tables.
+
+    As on the screen, the rows are the Services unless there are more groups of sources.
+    """
     names = group_names(columns, by)
-    first_width = name_width(names, by)
+    titles = [column.target.title for column in columns]
+    if len(names) <= len(columns):
+        first = _table_column(tr("SERVICE"), map(_label, titles))
+        others = [
+            _table_column(name, (cell_line(column.cells(by).get(name)) for column in columns))
+            for name in names
+        ]
+    else:
+        first = _table_column(tr(HEADINGS[by]), map(_label, names))
+        others = [
+            _table_column(column.target.title, (cell_line(column.cells(by).get(name)) for name in names))
+            for column in columns
+        ]
     lines: list[Line] = []
-    for table in _split_columns(columns, by, width - first_width):
-        if lines:
-            lines.append(BLANK)
-        titles = "".join(f"{_GAP}{_fit(column.target.title, size)}" for column, size in table)
-        lines.append([(f"{padded(tr(HEADINGS[by]), first_width)}{titles}".rstrip(), "head")])
-        for name in names:
-            row: list[Piece] = [(_fit(name, first_width), "name")]
-            for column, size in table:
-                text, tone = cell_piece(column.cells(by).get(name))
-                row.append((f"{_GAP}{padded(text, size)}", tone))
-            lines.append(row)
-    return lines
+    for table in _split_columns(first, others, width):
+        lines += [BLANK, *([piece for cell in row for piece in cell] for row in zip(*table, strict=True))]
+    return lines[1:]
 
 
-def _split_columns(columns: Sequence[GridColumn], by: Grouping, width: int) -> Iterator[list[_SizedColumn]]:
-    """Yield runs of columns that fit in ``width``, each with at least one column."""
-    table: list[_SizedColumn] = []
-    used = 0
-    for column in columns:
-        size = column_width(column.target.title, (cell_piece(cell)[0] for cell in column.cells(by).values()))
-        if table and used + len(_GAP) + size > width:
+def _label(name: str, tone: Tone = "name") -> Line:
+    return [(cut(visible(name), _MAX_NAME_WIDTH, middle=True), tone)]
+
+
+def _table_column(heading: str, cells: Iterable[Line]) -> list[Line]:
+    """Return a heading and its cells, padded to the same width and followed by a gap."""
+    lines = [_label(heading, "head"), *cells]
+    width = max(cell_len(plain(line)) for line in lines) + len(_GAP)
+    return [[*line, (" " * (width - cell_len(plain(line))), "")] for line in lines]
+
+
+def _split_columns(first: list[Line], others: Iterable[list[Line]], width: int) -> Iterator[list[list[Line]]]:
+    """Yield tables that fit in ``width``, each with the ``first`` column and at least one other."""
+    table = [first]
+    for column in others:
+        if len(table) > 1 and sum(cell_len(plain(cells[0])) for cells in (*table, column)) > width + len(
+            _GAP
+        ):
             yield table
-            table = []
-            used = 0
-        table.append((column, size))
-        used += len(_GAP) + size
-    if table:
-        yield table
+            table = [first]
+        table.append(column)
+    yield table
 
 
-def _fit(name: str, width: int) -> str:
-    return padded(cut(visible(name), width, middle=True), width)
-
-
-def reason_lines(columns: Sequence[GridColumn]) -> list[Line]:
-    """Return the reasons why sources cannot connect, the most frequent first, each with its Services."""
-    counts: Counter[str] = Counter()
-    titles: dict[str, list[str]] = {}
+def reason_lines(columns: Sequence[GridColumn], limit: int | None) -> list[Line]:
+    """Return why sources cannot connect, the worst and most frequent reasons first, each with its Services."""
+    counts: Counter[tuple[ReachState, str]] = Counter()
+    titles: dict[tuple[ReachState, str], list[str]] = {}
     for column in columns:
-        for why, count in _reason_counts(column):
-            counts[why] += count
-            titles.setdefault(why, []).append(column.target.title)
-    if not counts:
-        return []
-    lines: list[Line] = [[(tr("Why others cannot connect"), "head")]]
-    for why, _ in counts.most_common(_MAX_REASONS):
-        lines.append([(f"  {named(titles[why], _MAX_NAMED_SERVICES)}: ", "name"), (visible(why), "")])
-    if len(counts) > _MAX_REASONS:
-        more = tr("{count} more reasons. To list all: -o json", count=len(counts) - _MAX_REASONS)
-        lines.append([(f"  {more}", "dim")])
-    return lines
-
-
-def _reason_counts(column: GridColumn) -> list[tuple[str, int]]:
-    if column.problem:
-        return [(column.problem, 1)]
-    return [(why, len(sources)) for why, sources in failure_reasons(column.results)]
+        found = Counter((reach.state, reach.why) for reach in column.results if not reach.reached)
+        if column.problem:
+            found[ReachState.UNKNOWN, column.problem] = 1
+        counts.update(found)
+        for reason in found:
+            titles.setdefault(reason, []).append(column.target.title)
+    shown = sorted(counts, key=lambda reason: (reason[0], -counts[reason]))[:limit]
+    lines: list[Line] = [
+        [
+            state_word(state),
+            (f"  {named(titles[state, why], _MAX_NAMED_SERVICES)}: ", "name"),
+            (visible(why), ""),
+        ]
+        for state, why in shown
+    ]
+    if more := len(counts) - len(shown):
+        lines.append(
+            [(plural(more, "{count:,} more reason (--all)", "{count:,} more reasons (--all)"), "dim")]
+        )
+    return spaced(lines)
 
 
 def grid_csv(columns: Sequence[GridColumn], by: Grouping) -> str:

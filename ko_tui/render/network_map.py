@@ -8,10 +8,11 @@ from typing import TYPE_CHECKING, NamedTuple
 from rich.cells import cell_len
 
 from ko_tui.backend.inventory.map_entry import MapEntry, distinct_problems, is_serious
-from ko_tui.i18n import N_, plural, tr
+from ko_tui.i18n import N_, join, plural, tr
 from ko_tui.render.folding import MIN_TEXT_WIDTH, fold
 from ko_tui.render.glyphs import glyphs
-from ko_tui.render.lines import BLANK, Line, Piece, Tone, cut, padded
+from ko_tui.render.lines import BLANK, Line, Piece, cut, padded
+from ko_tui.render.status.signs import sign
 from ko_tui.util.escaping import visible
 
 if TYPE_CHECKING:
@@ -60,18 +61,16 @@ def render_map(result: MapResult, query: NetworkMap, page: Page) -> list[Line]:
 
 
 def map_lines(entries: Sequence[MapEntry], width: int) -> list[Line]:
-    """Return the whole map, followed by the number of problems."""
-    problems = distinct_problems(entries)
-    tone: Tone = "good"
-    if problems:
-        tone = "bad" if any(map(is_serious, problems)) else "warn"
-    summary = plural(
-        len(problems),
-        "{count} problem is marked above.",
-        "{count} problems are marked above.",
-        none="No problems.",
-    )
-    return [*(row.line for row in map_rows(entries, width)), BLANK, [(summary, tone)]]
+    """Return the number of problems with the first of them, and then the whole map."""
+    summary: Piece = (tr("No problems found"), "good")
+    if problems := distinct_problems(entries):
+        first = next(filter(is_serious, problems), problems[0])
+        count = plural(
+            len(problems), "{count} problem is marked below.", "{count} problems are marked below."
+        )
+        example = visible(join(": ", filter(None, (first.object, first.title))))
+        summary = (f"{count} {example}", "bad" if is_serious(first) else "warn")
+    return [[summary], *(row.line for row in map_rows(entries, width))]
 
 
 def map_rows(
@@ -217,4 +216,5 @@ def _problem_rows(node: _TreeNode) -> Iterator[MapRow]:
         if is_serious(problem):
             yield MapRow([(node.problem_indent, "dim"), (f"{glyphs().bad} {text}", "bad")], node.entry)
         elif not node.is_closed:
-            yield MapRow([(node.problem_indent, "dim"), (f"{glyphs().warn} {text}", "warn")], node.entry)
+            glyph, tone = sign(problem.severity)
+            yield MapRow([(node.problem_indent, "dim"), (f"{glyph} {text}", tone)], node.entry)

@@ -5,10 +5,11 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import TYPE_CHECKING
 
-from ko_tui.i18n import join, plural, tr
+from ko_tui.backend.reach.result import ReachState
+from ko_tui.i18n import N_, join, plural, tr
 from ko_tui.ovn.packet import split_port
-from ko_tui.render.glyphs import glyphs
 from ko_tui.render.lines import BLANK, Line, Piece, with_unknown
+from ko_tui.render.status.signs import sign
 from ko_tui.util.escaping import visible
 
 if TYPE_CHECKING:
@@ -16,18 +17,30 @@ if TYPE_CHECKING:
     from ko_tui.backend.reach.result import Reach
 
 
+_STATES = {  # the word and the severity
+    ReachState.FAILS: (N_("no"), "critical"),
+    ReachState.PARTLY: (N_("partly"), "warning"),
+    ReachState.UNKNOWN: (N_("unknown"), "unknown"),
+    ReachState.BLOCKED: (N_("blocked"), "info"),
+    ReachState.PARTLY_BLOCKED: (N_("partly"), "info"),
+    ReachState.UNVERIFIED: (N_("unknown"), "info"),
+    ReachState.NOT_APPLICABLE: (N_("n/a"), "info"),
+    ReachState.ALLOWED: (N_("allowed"), "info"),
+    ReachState.CONNECTS: (N_("yes"), "ok"),
+}
+
+
+def state_word(state: ReachState) -> Piece:
+    """Return the word for a state, in its tone."""
+    word, severity = _STATES[state]
+    return tr(word), sign(severity)[1]
+
+
 def reach_state(result: Reach) -> Piece:
-    """Return whether one source reaches the destination: yes, allowed, partly, no or unknown."""
-    signs = glyphs()
-    if result.only_ovn:
-        return f"{signs.dot} {tr('allowed')}", "dim"
-    if result.reached:
-        return f"{signs.ok} {tr('yes')}", "good"
-    if result.reached is None:
-        return f"{signs.unknown} {tr('unknown')}", "warn"
-    if result.partly:
-        return f"{signs.warn} {tr('partly')}", "warn"
-    return f"{signs.bad} {tr('no')}", "bad"
+    """Return the sign and the word for the result of one source."""
+    word, severity = _STATES[result.state]
+    glyph, tone = sign(severity)
+    return f"{glyph} {tr(word)}", tone
 
 
 def reach_reason(result: Reach) -> str:
@@ -46,7 +59,7 @@ def reach_reason(result: Reach) -> str:
 def reach_summary(results: Sequence[Reach], *, brief: bool = False) -> str:
     """Return how many sources can connect. With ``brief``, unknown results are mentioned only if all are unknown."""
     reached = sum(result.reached is True for result in results)
-    unknown = sum(result.reached is None for result in results)
+    unknown = sum(result.state in (ReachState.UNKNOWN, ReachState.UNVERIFIED) for result in results)
     partly = sum(result.partly for result in results)
     summary = plural(
         len(results),
@@ -72,24 +85,24 @@ def with_left_out(summary: str, nodes: NodeLimit | None) -> str:
 
 
 def reach_groups(results: Sequence[Reach]) -> list[list[Reach]]:
-    """Return the results in groups with the same state and reason."""
+    """Return the results in groups with the same state and reason, the worst first."""
     groups: dict[tuple[Piece, str], list[Reach]] = {}
     for result in results:
         groups.setdefault((reach_state(result), reach_reason(result)), []).append(result)
-    return list(groups.values())
+    return sorted(groups.values(), key=lambda group: group[0].state)
 
 
 def reach_lines(results: Sequence[Reach], max_names: int) -> list[Line]:
     """Return the summary, then each group with the names of up to ``max_names`` sources."""
     all_reached = all(result.reached and not result.only_ovn for result in results)
-    lines: list[Line] = [[(_sentence(reach_summary(results)), "good" if all_reached else "strong")]]
+    lines: list[Line] = [[(_sentence(reach_summary(results)), "good" if all_reached else "strong")], BLANK]
     for group in reach_groups(results):
         reason = visible(_sentence(reach_reason(group[0])))
         names = ", ".join(result.source.display_key for result in group[:max_names])
         omitted = len(group) - max_names
         more = tr(" and {count} more (--all)", count=omitted) if omitted > 0 else ""
-        lines += [BLANK, [reach_state(group[0]), (f"  {len(group):,}  ", "strong"), (reason, "")]]
-        lines.append([(f"  {visible(names)}{more}", "")])
+        lines += [[reach_state(group[0]), (f"  {len(group):,}  ", "strong"), (reason, "")]]
+        lines.append([(f"  {visible(names)}{more}", "dim")])
     return lines
 
 

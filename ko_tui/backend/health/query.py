@@ -102,7 +102,8 @@ class StatusResult(Result, frozen=True, kw_only=True):
 class Status(Query[StatusResult], frozen=True):
     """Check the health of the network: the connections of pods to their gateway, DNS and the API server, the OVN
     databases, the components and the nodes. With more than 16 nodes, only suspect nodes and a sample of the others
-    are queried. Exit status, as for monitoring plugins: 0 healthy, 1 warning, 2 critical, 3 unknown."""
+    are queried. -o wide adds the tables.
+    Exit status, as for monitoring plugins: 0 healthy, 1 warning, 2 critical, 3 unknown."""
 
     watch: Annotated[bool, option("refresh every --interval seconds until Ctrl-C", "-w")] = False
     interval: Annotated[float, option("seconds between refreshes (default 15)", metavar="SECONDS")] = 15.0

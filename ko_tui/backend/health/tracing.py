@@ -9,17 +9,17 @@ from ko_tui.backend.cluster.background import background_work
 from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.controller import controller_flags
 from ko_tui.backend.cluster.endpoints import Endpoint, by_address
-from ko_tui.backend.cluster.kinds import CLUSTER_POLICY_KINDS, list_optional
+from ko_tui.backend.cluster.kinds import list_optional
 from ko_tui.backend.cluster.lookup import service_ports
 from ko_tui.backend.cluster.services import host_of
 from ko_tui.backend.crashes import (
     collecting_crashes,
     run_check,
 )
-from ko_tui.backend.diagnosis.model import LOST_REPLY
 from ko_tui.backend.objects import KubeObject
 from ko_tui.backend.progress import step
 from ko_tui.backend.reach.classes import has_own_port
+from ko_tui.backend.reach.intent import SWITCH_LB_RULE, is_blocked_by_policy
 from ko_tui.backend.reach.reachability import EndpointFilter, Reachability, any_endpoint
 from ko_tui.backend.reach.result import Reach
 from ko_tui.backend.source import (
@@ -42,9 +42,7 @@ NO_VPC_DNS = "no_vpc_dns"
 """The reason of a failure if a VpcDns has no Service."""
 _API_SERVICE = "svc/default/kubernetes"
 _NOT_MEANT_TO_ARRIVE = ("other_vpc", "nic_sends")
-_SWITCH_LB_RULE = "slr-"  # before its name, in the name of its Service; a VpcDns has one
-_VPC_DNS = f"{_SWITCH_LB_RULE}vpc-dns-"
-_FILTERING_KINDS = frozenset({"NetworkPolicy", "SecurityGroup", "Subnet", *dict(CLUSTER_POLICY_KINDS)})
+_VPC_DNS = f"{SWITCH_LB_RULE}vpc-dns-"
 _DECIDING_TABLES = ("Logical_Flow", "Port_Group", "Address_Set", "Port_Binding", "Load_Balancer")
 
 
@@ -169,7 +167,7 @@ class _Targets:
             return None  # the physical network routes it
         if target == "api" and result.key == "resolve":
             return None  # the server may be behind a router whose MAC address is not learned yet
-        if result.key == "not_balanced" and not destination.name.startswith(_SWITCH_LB_RULE):
+        if result.key == "not_balanced" and not destination.name.startswith(SWITCH_LB_RULE):
             return None  # a proxy may translate it, and a missing VIP has a finding of its own
         return result.reached
 
@@ -185,7 +183,7 @@ class _Targets:
             request.destination,
             str(request.protocol),
             request.dst_port,
-            is_intended=_is_intended(result),
+            is_intended=is_blocked_by_policy(result),
             is_partial=result.partly,
             involved=self._involved(result, destination),
         )
@@ -216,14 +214,6 @@ def _optional(cluster: Cluster, resource: Resource) -> Sequence[KubeObject]:
         return ()
 
 
-def _is_intended(result: Reach) -> bool:
-    """Return whether a rule in the spec of an object drops the packets. A row that was made by hand has no object."""
-    kind = result.cause.kind if result.cause else ""
-    if result.key in ("acl", LOST_REPLY):
-        return kind in _FILTERING_KINDS
-    return (result.key, kind) == ("policy", "Vpc")
-
-
 def target_services(endpoints: Sequence[Endpoint]) -> list[Endpoint]:
     """Return the Services to which pods may be traced."""
     dns = _cluster_dns(endpoints)
@@ -241,7 +231,7 @@ def _cluster_dns(endpoints: Iterable[Endpoint]) -> Endpoint | None:
         if endpoint.kind == "service"
         and endpoint.ips
         and any(port.startswith("53/UDP") for port in endpoint.ports)
-        and not endpoint.name.startswith(_SWITCH_LB_RULE)
+        and not endpoint.name.startswith(SWITCH_LB_RULE)
     )
     return min(
         services,

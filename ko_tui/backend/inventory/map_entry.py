@@ -7,7 +7,7 @@ from typing import ClassVar
 
 from msgspec import Struct, field
 
-from ko_tui.backend.finding import Finding, Severity
+from ko_tui.backend.finding import NOTES, Finding, Severity
 from ko_tui.ovn.object_ref import ObjectRef
 
 
@@ -39,7 +39,7 @@ class MapEntry(Struct):
 
 
 def is_serious(problem: Finding) -> bool:
-    """Return whether something has failed. Other problems are risks, or facts that could not be read."""
+    """Return whether something has failed. Other problems are notes, or facts that could not be read."""
     return problem.severity in (Severity.CRITICAL, Severity.WARNING)
 
 
@@ -49,8 +49,8 @@ def all_problems(entries: Sequence[MapEntry]) -> list[Finding]:
 
 
 def distinct_problems(entries: Sequence[MapEntry]) -> list[Finding]:
-    """Return the problems to count: an overlap is marked on each of its objects, but counts once."""
-    numbered = enumerate(all_problems(entries))
+    """Return the problems to count, without notes. An overlap is marked on each of its objects, but counts once."""
+    numbered = enumerate(problem for problem in all_problems(entries) if problem.severity not in NOTES)
     return list(
         {(problem.key, problem.facts.get("group", index)): problem for index, problem in numbered}.values()
     )

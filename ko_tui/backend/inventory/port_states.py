@@ -26,7 +26,7 @@ from ko_tui.backend.crashes import (
     run_check,
 )
 from ko_tui.backend.drift.compare import pod_drift
-from ko_tui.backend.finding import PASSED, RANK, Finding, make_finding
+from ko_tui.backend.finding import PASSED, RANK, Finding, Severity, make_finding
 from ko_tui.backend.guard.modes import STRICT
 from ko_tui.backend.health.connections import PAUSE_FACTOR, limit_to_faulty_nodes
 from ko_tui.backend.health.consequences import Roots, pod_state, unverified_states, without_false_intent
@@ -96,9 +96,10 @@ def read_facts(
 def endpoint_problems(endpoint: Endpoint, facts: NetworkFacts) -> list[Finding]:
     """Return all problems of an endpoint, causes first; or its state, if that is unknown."""
     problems = [] if endpoint.phase in ENDED_PHASES else _problems(endpoint, facts, _faults(facts))
-    return problems or [
-        state for state in port_states([endpoint], facts).values() if state.severity not in PASSED
-    ]
+    if not all(map(is_policy_note, problems)):
+        return problems
+    states = port_states([endpoint], facts).values()
+    return [*problems, *(state for state in states if state.severity not in PASSED and state not in problems)]
 
 
 def _faults(facts: NetworkFacts) -> FaultsByObject:
@@ -124,7 +125,7 @@ def port_states(endpoints: Iterable[Endpoint], facts: NetworkFacts) -> NetworkSt
         elif endpoint.kind == "address" or endpoint.phase in ENDED_PHASES:
             continue
         else:
-            state = _worst(_problems(endpoint, facts, faults)) or defaults_by_node.get(endpoint.node, default)
+            state = _state(_problems(endpoint, facts, faults), defaults_by_node.get(endpoint.node, default))
         if state is not None:
             states[endpoint.key] = _after_tracing(endpoint, state, facts, inside_skipped) or untraced
     return states
@@ -145,6 +146,19 @@ def with_age(states: Mapping[str, Finding], age: str) -> NetworkStates:
     """Return the states with their ``age`` in place of "no known problem", which may no longer be true."""
     old = make_finding("connection.old", age=age)
     return {key: old if state.key in _AFTER_TRACING else state for key, state in states.items()}
+
+
+def _state(problems: Sequence[Finding], default: Finding | None) -> Finding | None:
+    """Return the worst problem, or else the ``default``. A policy at work does not hide that a read failed."""
+    worst = _worst(problems)
+    if worst is not None and default is not None and is_policy_note(worst):
+        return _worst([worst, default])
+    return worst or default
+
+
+def is_policy_note(state: Finding) -> bool:
+    """Return whether a state only shows what a policy is meant to block."""
+    return state.severity is Severity.INFO and state.key.startswith("connection.")
 
 
 def _worst(problems: Sequence[Finding]) -> Finding | None:

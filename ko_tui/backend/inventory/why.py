@@ -24,7 +24,7 @@ from ko_tui.backend.health.diagnose import DiagnoseScope, diagnose
 from ko_tui.backend.inventory.empty_service import explain_empty_service
 from ko_tui.backend.inventory.network_facts import NetworkFacts
 from ko_tui.backend.inventory.pod_prefetch import prefetch_for_pod
-from ko_tui.backend.inventory.port_states import endpoint_problems, read_facts, read_states
+from ko_tui.backend.inventory.port_states import endpoint_problems, is_policy_note, read_facts, read_states
 from ko_tui.backend.inventory.whois import Whois, WhoisResult, whois
 from ko_tui.backend.query import Frontend, Query, argument, connection_argument, option
 from ko_tui.backend.reach.reach_query import ReachQuery, ReachResult
@@ -42,7 +42,7 @@ from ko_tui.i18n import join, tr
 from ko_tui.ovn.packet import is_address
 from ko_tui.util.suggestions import did_you_mean
 
-_WITH_NETWORK = ("connection.blocked", "connection.dns", "connection.api", "connection.unchecked")
+_WITH_NETWORK = ("connection.dns", "connection.api", "connection.unchecked")
 """The problems of a pod whose port works."""
 _WITHOUT_NETWORK = ("connection.gateway", "pod.inside")
 _SHOWN_AS_STEPS = ("network.other_cni", "paths.unverified")
@@ -228,7 +228,12 @@ def _title(nic: Endpoint, checks: Sequence[Finding]) -> str:
     if not problems:
         unknown = next((check for check in checks if check.severity is Severity.UNKNOWN), None)
         if unknown is None:
-            return _unverified_title(nic, checks)
+            policy = next(filter(is_policy_note, checks), None)
+            return (
+                tr("{pod}: {cause}", pod=nic.key, cause=policy.title)
+                if policy
+                else _unverified_title(nic, checks)
+            )
         return tr("The network of {pod} could not be checked: {cause}", pod=nic.key, cause=unknown.title)
     cause = problems[0]
     if not nic.attached and any(problem.key in _WITHOUT_NETWORK for problem in problems):

@@ -18,7 +18,7 @@ from ko_tui.backend.cluster.lookup import service_ports
 from ko_tui.backend.cluster.node_limit import NodeLimit
 from ko_tui.backend.progress import step
 from ko_tui.backend.reach.reachability import EndpointFilter, Reachability, any_endpoint
-from ko_tui.backend.reach.result import Reach
+from ko_tui.backend.reach.result import Reach, ReachState
 from ko_tui.backend.source import Cancel
 from ko_tui.backend.trace.request import TraceRequest
 from ko_tui.errors import ClusterError, UsageError
@@ -39,7 +39,7 @@ class GridTarget(Struct, frozen=True):
 
 
 class GridCell(Struct, frozen=True):
-    """How many of ``count`` sources can connect, could not be traced, or can connect only ``partly``.
+    """How many of ``count`` sources can connect, could not be traced, and have each of the ``states``.
 
     Of those that can connect, ``only_ovn`` do so through a node that was not checked.
     """
@@ -47,14 +47,15 @@ class GridCell(Struct, frozen=True):
     count: int = 0
     reached: int = 0
     unknown: int = 0
-    partly: int = 0
+    states: tuple[tuple[ReachState, int], ...] = ()
     only_ovn: int = 0
 
     @classmethod
     def of(cls, results: Sequence[Reach]) -> GridCell:
-        states = Counter("partly" if reach.partly else reach.reached for reach in results)
+        verdicts = Counter(reach.reached for reach in results)
+        states = tuple(sorted(Counter(reach.state for reach in results).items()))
         only_ovn = sum(reach.only_ovn for reach in results)
-        return _shared_cell(len(results), states[True], states[None], states["partly"], only_ovn)
+        return _shared_cell(len(results), verdicts[True], verdicts[None], states, only_ovn)
 
 
 _shared_cell = lru_cache(maxsize=4096)(GridCell)  # most cells of a large grid are equal

@@ -95,4 +95,4 @@ def _marked(result: Reach, drift: Finding) -> Reach:
     finding = replace(
         result.finding, title=title, next_step=drift.next_step, cause=result.cause or drift.cause
     )
-    return replace(result, finding=finding, reasons=tuple(title for _ in result.reasons))
+    return replace(result, finding=finding, reasons=tuple(title for _ in result.reasons), intended=None)

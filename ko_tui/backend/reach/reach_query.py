@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterable, Iterator, Sequence
 from typing import Annotated, Literal
 
 from msgspec.structs import replace
@@ -27,7 +27,7 @@ from ko_tui.backend.reach.grid import (
 )
 from ko_tui.backend.reach.policy_drift import failed_comparison
 from ko_tui.backend.reach.reachability import reach
-from ko_tui.backend.reach.result import Reach
+from ko_tui.backend.reach.result import Reach, ReachState
 from ko_tui.backend.source import Cancel
 from ko_tui.backend.stale_copies import with_stale_findings
 from ko_tui.backend.trace.ping_note import note_ping
@@ -62,6 +62,7 @@ class ReachResult(Result, frozen=True):
 class ReachQuery(Query[ReachResult], frozen=True):
     """Trace the same packet from every pod, VM and node, and show which sources cannot connect, and why. For a
     Service every endpoint is tried. Exit status 0: all sources can connect; 1: some cannot; 3: some are unknown.
+    Sources marked n/a, such as those in a separate VPC, count only if there are no others.
     Without a destination: a table of all Services and how many pods of each namespace can connect. It exits
     with 0 unless something is unknown.
     """
@@ -73,7 +74,7 @@ class ReachQuery(Query[ReachResult], frozen=True):
         str, option("only sources that match, such as '^prod/' or sts/web", "--from", metavar="REGEX")
     ] = ""
     selector: Annotated[str, option("only sources with these labels, such as app=web", "-l")] = ""
-    all: Annotated[bool, option("list every source")] = False
+    all: Annotated[bool, option("list every source and reason")] = False
     all_nodes: Annotated[bool, option("query Open vSwitch on every node, not only on 5")] = False
     to: Annotated[str, option("only Services that match", metavar="REGEX", group=_GRID)] = ""
     by: Annotated[
@@ -130,7 +131,8 @@ class ReachQuery(Query[ReachResult], frozen=True):
             frontend.note(
                 tr("stopped after {count:,} of {total:,} sources.", count=len(results), total=total)
             )
-        answers = [result.reached for result in results]
+        # Sources that do not apply decide only if there are no others.
+        answers = _verdicts(results) or [result.reached for result in results]
         if not results or len(results) < total or (cluster.live and not cluster.inventory().complete):
             answers.append(None)
         return ReachResult(sources=results, ok=all_ok(answers), findings=list(_findings(results)))
@@ -165,8 +167,12 @@ class ReachQuery(Query[ReachResult], frozen=True):
         return self.by or ("pod" if self.sources else "namespace")
 
 
+def _verdicts(results: Iterable[Reach]) -> list[bool | None]:
+    return [result.reached for result in results if result.state is not ReachState.NOT_APPLICABLE]
+
+
 def _is_known(column: GridColumn) -> bool:
-    return not column.problem and all(result.reached is not None for result in column.results)
+    return not column.problem and None not in _verdicts(column.results)
 
 
 def _findings(results: Sequence[Reach]) -> Iterator[Finding]:

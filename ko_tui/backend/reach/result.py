@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Container, Iterable, Iterator
+from enum import IntEnum, auto
 from typing import Any
 
 from msgspec import Struct
@@ -18,6 +19,21 @@ from ko_tui.util.regex import regex
 _NAME_OR_ADDRESS = regex(
     r"\d+(?:\.\d+){3}(?![\w./-])|[\w./:@-]*\w"
 )  # an IPv4 address is matched without its port
+_UNVERIFIED = frozenset({"no_mac", "leaves", "node_not_checked", "nodes_not_checked"})
+
+
+class ReachState(IntEnum):
+    """How a result is shown, the worst first."""
+
+    FAILS = auto()
+    PARTLY = auto()
+    UNKNOWN = auto()
+    BLOCKED = auto()  # by a policy
+    PARTLY_BLOCKED = auto()
+    UNVERIFIED = auto()  # decided outside OVN, or on a node that was left out
+    NOT_APPLICABLE = auto()  # the networks are separate, or the pod uses another NIC
+    ALLOWED = auto()  # see Reach.only_ovn
+    CONNECTS = auto()
 
 
 class Reach(Struct, frozen=True):
@@ -26,9 +42,10 @@ class Reach(Struct, frozen=True):
     ``finding`` is why it does not, or what makes the result doubtful. Of the ``tried`` backends of a Service,
     ``missed`` are those that it does not reach, each with one of the ``reasons``, and ``unknown`` those that it may.
     With ``only_ovn``, it is reached by the databases, but a node at either end was not checked.
+    ``intended`` is the state if the configuration is meant to have this result.
     """
 
-    not_in_json = ("source", "finding", "reasons", "unknown")
+    not_in_json = ("source", "finding", "reasons", "unknown", "intended")
     also_in_json = {"source_key": "source", "node": "node", "key": "reason", "why": "why"}
 
     source: Endpoint
@@ -39,6 +56,7 @@ class Reach(Struct, frozen=True):
     reasons: tuple[str, ...] = ()
     unknown: tuple[str, ...] = ()
     only_ovn: bool = False
+    intended: ReachState | None = None
 
     @classmethod
     def blocked(cls, source: Endpoint, key: str, why: str, cause: ObjectRef | None = None) -> Reach:
@@ -79,6 +97,18 @@ class Reach(Struct, frozen=True):
         if self.missed:
             return len(self.missed) < self.tried
         return self.key in ("first_connection", "next_hops")
+
+    @property
+    def state(self) -> ReachState:
+        """The result, with faults apart from what is configured on purpose."""
+        if self.intended is not None:
+            return self.intended
+        if self.reached is None:
+            is_unverified = self.key in _UNVERIFIED and self.cause is None
+            return ReachState.UNVERIFIED if is_unverified else ReachState.UNKNOWN
+        if self.reached:
+            return ReachState.ALLOWED if self.only_ovn else ReachState.CONNECTS
+        return ReachState.PARTLY if self.partly else ReachState.FAILS
 
     def checked_on(self, nodes: Container[str]) -> Reach:
         """Return the result with ``only_ovn`` if it connects from a node that is not among these."""

@@ -28,7 +28,8 @@ from ko_tui.backend.finding import Finding
 from ko_tui.backend.progress import check_cancelled
 from ko_tui.backend.reach.backend_traces import BackendTrace, PoolBackend, PoolTraces, TracesByKind
 from ko_tui.backend.reach.classes import EndpointClasses, node_condition
-from ko_tui.backend.reach.result import NameSwap, Reach, cause_for
+from ko_tui.backend.reach.intent import is_blocked_by_policy, separate_vpcs
+from ko_tui.backend.reach.result import NameSwap, Reach, ReachState, cause_for
 from ko_tui.backend.source import Cancel, ExecTimeoutError, PodUnreachableError
 from ko_tui.backend.trace.connection_check import BackendCheck, ConnectionCheck, for_any_source, went_to
 from ko_tui.backend.trace.model import TraceFailedError, TracePlan, TraceResult
@@ -55,6 +56,7 @@ class SourceTrace(NamedTuple):
     check: ConnectionCheck
     alike: int = -1
     is_by_backends: bool = False
+    has_one_reason: bool = True  # all backends that fail do so in the same way
 
 
 class DestinationTracer:
@@ -62,7 +64,7 @@ class DestinationTracer:
 
     With ``classes``, a connection to a backend is not traced if an earlier one stands for it. ``working`` has such
     traces to equivalent Services, and gets the new ones. Without ``names_rules``, a result names the policy that stops
-    the packets, but need not name its rule.
+    the packets, but need not name its rule, and is never marked as intended.
     """
 
     def __init__(
@@ -83,6 +85,7 @@ class DestinationTracer:
         self._destination = destination
         self._endpoints = endpoints
         self._classes = classes
+        self._names_rules = names_rules
         self._new_check = partial(
             ConnectionCheck, cluster, endpoints, cancel, names_rules=names_rules, traces_reply=traces_reply
         )
@@ -122,7 +125,21 @@ class DestinationTracer:
         if reach.reached and check.partial:
             partly = Reach.blocked(source, check.partial.key, check.partial.title, _blocking_object(check))
             reach = replace(partly, tried=reach.tried)
+        if self._names_rules and not reach.reached and traced.has_one_reason:
+            reach = replace(reach, intended=self._intended_state(reach))
         return traced._replace(reach=reach)
+
+    def _intended_state(self, reach: Reach) -> ReachState | None:
+        if reach.reached is False and is_blocked_by_policy(reach):
+            return ReachState.PARTLY_BLOCKED if reach.partly else ReachState.BLOCKED
+        is_separate = reach.key in ("other_vpc", "not_balanced") and reach.source.vpc in self._separate_vpcs
+        return (
+            ReachState.NOT_APPLICABLE if is_separate or reach.key in ("nic_sends", "behind_nodes") else None
+        )
+
+    @cached_property
+    def _separate_vpcs(self) -> set[str]:
+        return separate_vpcs(self._cluster, self._destination, self._endpoints)
 
     def _trace_nic(self, source: Endpoint, check: ConnectionCheck, group: Hashable) -> SourceTrace:
         plan = self._plan_or_result(source)
@@ -241,7 +258,9 @@ class DestinationTracer:
                 shared = pool.add(self._trace_backend(source, first, backend, check), group, backend)
             alike &= shared.sources
             results[backend.address] = _renamed(shared.trace, source, backend.pod, check)
-        return SourceTrace(_service_reach(source, results, _blocking_object(check)), check, alike)
+        reasons = {result.problem.key for result in results.values() if result.problem is not None}
+        reach = _service_reach(source, results, _blocking_object(check))
+        return SourceTrace(reach, check, alike, has_one_reason=len(reasons) <= 1)
 
     def _trace_backend(
         self,

@@ -360,6 +360,14 @@ class Health(Struct):
         return [*dict.fromkeys(f"{owner.kind} {owner.path}" for owner in owners), *self.being_translated]
 
     @property
+    def empty_services(self) -> list[str]:
+        """The names of the Services without endpoints that have no finding of their own."""
+        lost = {fault.object for fault in self.faults if fault.key == "service.lost_endpoints"}
+        return [
+            fault.object for fault in self.faults if fault.key == "service.empty" and fault.object not in lost
+        ]
+
+    @property
     def skipped(self) -> str:
         """What was left out because the cluster is large, or ""."""
         if not self.not_queried:

@@ -9,10 +9,10 @@ from ko_tui.backend.status.connections import (
     describe_counts,
     describe_unread_pods,
 )
-from ko_tui.i18n import tr
+from ko_tui.i18n import join, tr
 from ko_tui.render.folding import wrapped
-from ko_tui.render.lines import Line, padded, section
-from ko_tui.render.status.signs import sign
+from ko_tui.render.lines import Line, Piece, padded, section, with_unknown
+from ko_tui.render.status.signs import is_problem, sign
 from ko_tui.util.escaping import one_line
 
 
@@ -21,6 +21,19 @@ def check_state(check: TargetCheck) -> str:
     if check.failed or check.partly:
         return "critical" if check.is_outage else "warning"
     return "ok" if check.reached else "info"
+
+
+def connection_summary(connections: PodConnections | None) -> list[Line]:
+    """Return one line with the number of pods that reach each target; no line if none was traced."""
+    pieces: list[Piece] = []
+    for check in connections.checks if connections else ():
+        state = check_state(check)
+        counts = with_unknown(f"{check.reached:,}/{check.traced:,}", check.unknown, check.traced)
+        if check.blocked_by_policy:
+            counts = join(", ", (counts, tr("{count:,} blocked by policy", count=check.blocked_by_policy)))
+        pieces.append((f"{'  ' if pieces else ' '}{tr(TARGET_NAMES[check.target])} ", "dim"))
+        pieces.append((counts, sign(state)[1] if is_problem(state) else ""))
+    return [pieces] if pieces else []
 
 
 def connection_lines(

@@ -8,15 +8,16 @@ from typing import TYPE_CHECKING, NamedTuple
 
 from rich.cells import cell_len
 
+from ko_tui.backend.finding import Severity
 from ko_tui.backend.status.drift import drift_notes
 from ko_tui.backend.status.model import TUNNELS
-from ko_tui.i18n import N_, join, tr
-from ko_tui.render.finding import finding_lines
+from ko_tui.i18n import N_, join, plural, tr
+from ko_tui.render.finding import finding_lines, not_checked_lines, note_lines
 from ko_tui.render.folding import wrapped
 from ko_tui.render.glyphs import glyphs
-from ko_tui.render.lines import BLANK, Line, Piece, Tone, cut, padded, section
+from ko_tui.render.lines import BLANK, Line, Piece, Tone, cut, named, padded, section, spaced
 from ko_tui.render.sparkline import sparkline
-from ko_tui.render.status.connections import connection_lines
+from ko_tui.render.status.connections import connection_lines, connection_summary
 from ko_tui.render.status.databases import database_table, leader_table
 from ko_tui.render.status.summary import age_lines, headline_line, summary_line, with_version
 from ko_tui.render.status.table import FixedColumn, headings, problem_lines, row_cells
@@ -24,11 +25,11 @@ from ko_tui.render.status.timeline import timeline_lines
 from ko_tui.util.escaping import one_line
 
 if TYPE_CHECKING:
-    from ko_tui.backend.finding import Finding
     from ko_tui.backend.health.query import Status, StatusResult
     from ko_tui.backend.status.model import ChassisHealth, Health
     from ko_tui.render.page import Page
 
+_MAX_NAMED = 6
 _LEGEND = (
     ("LAG", N_("members: log entries not committed or applied yet")),
     ("", N_("nodes: configuration changes (nb_cfg) not applied yet")),
@@ -49,10 +50,40 @@ class StatusCount(NamedTuple):
 
 
 def render_status(result: StatusResult, query: Status, page: Page) -> list[Line]:
-    """Render ``ko-tui status``. With ``--watch``, the first line starts with the time."""
+    """Render ``ko-tui status``; with ``-o wide``, also its tables. With ``--watch``, it starts with the time."""
     cluster = f"{time.strftime('%H:%M:%S')}  {result.cluster_label}" if query.watch else result.cluster_label
-    headline, summary, *rest = health_lines(result.health, page.text_width, cluster=cluster)
+    render = health_lines if query.output_format == "wide" else _brief_lines
+    headline, summary, *rest = render(result.health, page.text_width, cluster=cluster)
     return [headline, with_version(summary, result.health, page.text_width), *rest]
+
+
+def _brief_lines(health: Health, width: int, *, cluster: str) -> list[Line]:
+    sections = health_sections(health, width, cluster=cluster)
+    in_progress = (note for note in drift_notes(health) if note.severity is Severity.INFO)
+    return [
+        *sections["summary"],
+        *connection_summary(health.connections),
+        *sections["findings"],
+        *([BLANK] if health.findings else []),
+        *sections["unread"],
+        *(line for note in in_progress for line in note_lines(note.title, width)),
+        *not_checked_lines(list(_not_checked(health)), width),
+        [(f" {tr('Tables and details: -o wide')}", "dim")],
+    ]
+
+
+def _not_checked(health: Health) -> Iterator[str]:
+    if health.not_checked:
+        yield tr("OVN rows of {kinds}", kinds=join(", ", (kinds for kinds, _ in health.not_checked)))
+    if health.pods_not_read is None:
+        yield tr("addresses inside pods")
+    elif health.pods_not_read:
+        yield plural(
+            health.pods_not_read, "addresses inside {count:,} pod", "addresses inside {count:,} pods"
+        )
+    connections = health.connections
+    if connections is not None and connections.not_checked and not connections.is_error:
+        yield join(": ", (tr("Connections from pods"), connections.not_checked))
 
 
 def health_lines(health: Health, width: int, *, cluster: str = "", current: bool = True) -> list[Line]:
@@ -77,7 +108,7 @@ def health_sections(
         "timeline": timeline_lines(health.timeline, health.taken_at, width),
         "findings": [line for finding in health.findings for line in finding_lines(finding, width)],
         "unread": [line for text in health.partial for line in _unread_lines(text, width)],
-        "comparison": [line for note in drift_notes(health) for line in (BLANK, *_note_lines(note, width))],
+        "notes": spaced(line for note in _notes(health) for line in note_lines(note, width)),
         "connections": connection_lines(health.connections, width, health.pods_not_read),
         "databases": database_table(health, width),
         "control": _component_table(health),
@@ -94,9 +125,14 @@ def _unread_lines(text: str, width: int) -> list[Line]:
     return [[(f" {' ' if index else glyphs().unknown} {row}", "warn")] for index, row in enumerate(rows)]
 
 
-def _note_lines(note: Finding, width: int) -> list[Line]:
-    rows = wrapped(one_line(join(". ", (note.title, note.evidence))), max(20, width - 5))
-    return [[(f" {' ' if index else glyphs().dot} {row}", "dim")] for index, row in enumerate(rows)]
+def _notes(health: Health) -> Iterator[str]:
+    for note in drift_notes(health):
+        title = (
+            tr("Not checked: {names}", names=note.title) if note.severity is Severity.SKIPPED else note.title
+        )
+        yield join(". ", (title, note.evidence))
+    if names := health.empty_services:
+        yield tr("Services without endpoints: {names}", names=named(names, _MAX_NAMED))
 
 
 def _health_sign(is_healthy: bool) -> Piece:

@@ -5,12 +5,12 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import TYPE_CHECKING
 
-from ko_tui.i18n import tr
+from ko_tui.i18n import join, plural, tr
 from ko_tui.render.lines import Line
 from ko_tui.render.status import last_hour, problem_list, problems, tiles
 from ko_tui.render.status.banner import Headline
 from ko_tui.render.status.observations import StatusObservations
-from ko_tui.render.status.signs import signed
+from ko_tui.render.status.signs import is_problem, signed
 
 if TYPE_CHECKING:
     from ko_tui.backend.finding import Finding
@@ -32,8 +32,20 @@ class StatusModel:
 
     @property
     def entries(self) -> Sequence[problems.ListedProblem]:
-        """The problems and notes, the worst first."""
-        return self.assessment.entries
+        """The problems, the worst first, and the result of the network tests."""
+        return [
+            entry
+            for entry in self.assessment.entries
+            if is_problem(entry.check.severity) or entry.check.key == problems.TESTS
+        ]
+
+    def list_footer(self, *, overflows: bool) -> str:
+        """Return the number of notes, which are shown with the tables, and that of the entries if they do not fit."""
+        listed = len(self.entries)
+        parts = [tr("{count:,} entries", count=listed)] if overflows else []
+        if notes := len(self.assessment.entries) - listed:
+            parts.append(plural(notes, "{count:,} note: d shows it", "{count:,} notes: d shows them"))
+        return join(", ", parts)
 
     def headline(self) -> Headline:
         """Return what the banner shows."""

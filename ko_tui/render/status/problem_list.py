@@ -19,7 +19,7 @@ from ko_tui.util.escaping import one_line
 
 def entry_blocks(entries: Sequence[ListedProblem], width: int, height: int) -> list[list[Line]]:
     """Return the lines of each entry. The first entries get the spare rows of ``height`` for their details."""
-    spare = height - len(entries)
+    spare = max(height - len(entries), int(height > 1))  # the worst problem always shows its cause
     details = [_detail_rows(entry.check, width) for entry in entries[: max(0, height)]]
     detail_height = sum(len(rows) for parts in details for rows in parts)
     has_room_for_gaps = detail_height + len(entries) - 1 <= spare

@@ -11,7 +11,6 @@ from ko_tui.backend.finding import Finding, Severity, is_consequence
 from ko_tui.backend.health.consequences import UNREACHABLE, Roots, connection_findings
 from ko_tui.backend.reach.failures import MAX_NAMED
 from ko_tui.backend.status.drift import drift_notes
-from ko_tui.backend.status.lost_endpoints import LOST_ENDPOINTS
 from ko_tui.backend.status.services import EMPTY_SERVICE
 from ko_tui.i18n import plural, tr
 from ko_tui.render.connectivity import failure_sentences, paths_summary
@@ -85,7 +84,7 @@ def assess(
     assessment = Assessment(overview, entries, dns_age)
     if health is not None:
         subjects: list[Hashable] = [entry.subject for entry in entries]
-        subjects += [(EMPTY_SERVICE, name) for name in empty_services(health)]
+        subjects += [(EMPTY_SERVICE, name) for name in health.empty_services]
         observations.add(overview.time, assessment.state, subjects, is_complete=not health.unread)
     return assessment
 
@@ -139,14 +138,6 @@ def _status_problems(health: Health) -> Iterator[ListedProblem]:
         yield ListedProblem(Finding(Severity.INFO, "node.not_asked", title, health.skipped))
 
 
-def empty_services(health: Health) -> list[str]:
-    """Return the names of the Services without endpoints that have no finding of their own."""
-    lost = {fault.object for fault in health.faults if fault.key == LOST_ENDPOINTS}
-    return [
-        fault.object for fault in health.faults if fault.key == EMPTY_SERVICE and fault.object not in lost
-    ]
-
-
 def _empty_service_problems(
     health: Health, observations: StatusObservations, now: float
 ) -> Iterator[ListedProblem]:
@@ -155,7 +146,7 @@ def _empty_service_problems(
     Most clusters have Services that are scaled to zero.
     """
     groups: dict[Severity, list[str]] = {}
-    for name in empty_services(health):
+    for name in health.empty_services:
         is_new = observations.onset((EMPTY_SERVICE, name), now) > now - HOUR
         groups.setdefault(Severity.WARNING if is_new else Severity.INFO, []).append(name)
     for severity, names in groups.items():

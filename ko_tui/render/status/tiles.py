@@ -28,7 +28,7 @@ from ko_tui.render.lines import BLANK, Line, Piece, cut, padded
 from ko_tui.render.sparkline import sparkline
 from ko_tui.render.status.connections import check_state
 from ko_tui.render.status.health import status_counts
-from ko_tui.render.status.problems import TESTS, Assessment, empty_services
+from ko_tui.render.status.problems import TESTS, Assessment
 from ko_tui.render.status.signs import RANKS, fitted, is_problem, sign, signed, worst
 from ko_tui.render.status.timeline import pod_suffix
 from ko_tui.render.status.times import DAY, age_text, clock_time
@@ -356,7 +356,7 @@ def _services_line(health: Health, assessment: Assessment) -> Line:
         return signed("warning", tr("LB missing"))
     if LOAD_BALANCERS in health.unread:
         return signed("unknown", tr("Services unread"))
-    if count := len(empty_services(health)):
+    if count := len(health.empty_services):
         state = worst(
             entry.check.severity for entry in assessment.entries if entry.check.key == EMPTY_SERVICE
         )
@@ -375,7 +375,7 @@ def _pod_details(assessment: Assessment) -> Iterator[Line]:
         ("warning", tr("port"), _faulty_ports(overview.health)),
         ("warning", tr("stale"), _stale_services(overview.health)),
         ("warning", tr("no LB"), _lacking_balancers(overview.health)),
-        ("info", tr("empty"), empty_services(overview.health)),
+        ("info", tr("empty"), overview.health.empty_services),
     ):
         yield from ([sign(state), (f" {padded(note, 6)}", "dim"), (one_line(name), "")] for name in names[:3])
 

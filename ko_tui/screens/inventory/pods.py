@@ -10,7 +10,7 @@ from textual.timer import Timer
 from textual.widget import Widget
 
 from ko_tui.i18n import N_, plural, tr
-from ko_tui.render.endpoint import state_piece
+from ko_tui.render.endpoint import state_piece, unchecked_legend
 from ko_tui.render.lines import Piece
 from ko_tui.screens.demo_guide import FIRST_POD, show_guide
 from ko_tui.screens.inventory.column_commands import ColumnCommands
@@ -236,7 +236,8 @@ class PodsScreen(DetailsScreen["Endpoint"]):
             longest = max(states, key=lambda key: len(states[key].title), default="")
             self.table.wide_rows = [row for row in self.table.rows if row.key == longest]
         self.table.read_again()
-        self.query_one(ListPanel).set_titles(HEADING, _problem_count(states))
+        footer = "  ".join(filter(None, (_problem_count(states), unchecked_legend(states.values()))))
+        self.query_one(ListPanel).set_titles(HEADING, footer)
         self._update_pane()
 
     def update_title(self) -> None:

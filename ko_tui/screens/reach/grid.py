@@ -243,7 +243,7 @@ class GridScreen(BaseScreen):
             return grid_html(self.columns, self.grouping, label)
         if path.suffix == ".json":
             return self.raw_text()[0] + "\n"
-        return "\n".join(plain(line) for line in grid_lines(self.columns, self.grouping, 160)) + "\n"
+        return "\n".join(plain(line).rstrip() for line in grid_lines(self.columns, self.grouping, 160)) + "\n"
 
     def raw_text(self) -> tuple[str, str]:
         return json_text(to_json(summarize_grid(self.columns, self.grouping)), indent=2), "plain"

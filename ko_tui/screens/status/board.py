@@ -103,10 +103,10 @@ class Board(Vertical):
         panel.update_classes({f"-{state}": state == tile.state for state in ("critical", "warning")})
 
     def _draw_problems(self, part: StatusPart) -> None:
-        """Draw the list; the cursor stays on its problem."""
+        """Draw the list. The cursor stays on the worst problem or, once moved down, on the one it was moved to."""
         if self.model is None:
             return
-        previous = self.selected.subject if self.selected is not None else None
+        previous = self.selected.subject if self.selected is not None and self.problems.block else None
         self.entries = self.model.entries
         subjects = [entry.subject for entry in self.entries]
         width, height = part.outer_size
@@ -114,7 +114,7 @@ class Board(Vertical):
         self.problems.show_blocks(blocks, subjects.index(previous) if previous in subjects else 0)
         if not blocks:
             part.show_changed([self.model.no_problems()])
-        _set_footer(part, tr("{count:,} entries", count=len(blocks)) if len(blocks) > height else "")
+        _set_footer(part, self.model.list_footer(overflows=sum(map(len, blocks)) > height))
 
     def _draw_trends(self, part: StatusPart) -> None:
         if self.model is not None and part.size:

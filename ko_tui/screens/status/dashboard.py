@@ -195,7 +195,7 @@ class StatusScreen(OverviewScreen):
         return self.current_node() or super().copy_text()
 
     def save_text(self) -> str:
-        """Return what ``ko-tui status`` prints, and the problems that only this screen has."""
+        """Return what ``ko-tui status -o wide`` prints, and the problems that only this screen has."""
         if self.health is None:
             return ""
         lines = health_lines(self.health, self.app.size.width)

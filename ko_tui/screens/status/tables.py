@@ -97,7 +97,7 @@ class OverviewScreen(BaseScreen):
 
 
 class StatusTablesScreen(OverviewScreen):
-    """The output of ``ko-tui status``, opened at a section.
+    """The output of ``ko-tui status -o wide``, opened at a section.
 
     It takes over the refresh of the screen ``below``, to which it passes each result through ``on_result``.
     """
