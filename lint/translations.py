@@ -23,7 +23,7 @@ from lint.messages import Message, extract
 
 PACKAGE = Path(__file__).parent.parent / "ko_tui"
 _PLACEHOLDER = re.compile(r"{[^{}]*}")
-_WORD = re.compile(r"[A-Za-z]{2}")
+_WORD = re.compile(r"[A-Za-z]{2}|n/a")
 _COMMAND = re.compile(r"(kubectl |ko-tui --|--context )[^;]*[^.;]")
 
 

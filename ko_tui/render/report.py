@@ -11,7 +11,7 @@ from ko_tui.backend.finding import NOTES, PASSED, Finding, Severity, causes_firs
 from ko_tui.i18n import join, tr
 from ko_tui.render.finding import finding_lines, not_checked_lines
 from ko_tui.render.glyphs import glyphs
-from ko_tui.render.lines import BLANK, Line, Tone, cut, padded, spaced
+from ko_tui.render.lines import BLANK, Line, Tone, cut, padded, spaced, text_lines
 from ko_tui.render.page import Block, Page, Unfolded
 from ko_tui.util.escaping import one_line, visible
 
@@ -46,7 +46,8 @@ def render_diagnosis(result: ReportResult, query: Diagnose, page: Page) -> list[
             notes.setdefault(check.title, []).append(check)
     hint: Line = [(f" {tr('All checks with their details: --all')}", "dim")]
     rest = [*(_note_line(alike, width) for alike in notes.values()), *not_checked_lines(skipped, width), hint]
-    return [_heading(result), *report_lines(in_full, width, show_passed=False), *spaced(rest)]
+    verdict = text_lines(tr("No problems found"), tone="good") if result.ok else []
+    return [*verdict, _heading(result), *report_lines(in_full, width, show_passed=False), *spaced(rest)]
 
 
 def _heading(result: ReportResult) -> Line:

@@ -32,7 +32,7 @@ class Step(NamedTuple):
 
 
 ANIMATION = (
-    Step("ko-tui --demo", (), "4 problems"),
+    Step("ko-tui --demo", (), "2 problems"),
     Step("t: trace from the selected pod", ("t",), "[default/server", 1.5),
     Step("Type the destination", ("prod/api",), "[prod/api", 1.5),
     Step("The preview shows the verdict", ("Enter",), "prod/np1", 2),

@@ -59,7 +59,7 @@ def test_a_key_after_another_context_waits_for_its_screens(tmp_path: Path) -> No
 @pytest.mark.slow
 def test_what_another_program_has_written_is_redrawn(tmp_path: Path) -> None:
     with Pseudoterminal(tmp_path) as terminal:
-        shown = terminal.until(lambda text: "Fault 1 of 4" in text and "4 problems" in text)
+        shown = terminal.until(lambda text: "Fault 1 of 4" in text and "2 problems" in text)
         overwritten = shown.splitlines()[4][:30]
         terminal.written += b"\x1b[5;1HBroadcast message from root"
         assert "Broadcast" in terminal.text()

@@ -41,8 +41,8 @@ def test_the_states_of_the_model(model: Session) -> None:
         "default/pending": ("info", "not scheduled to a node"),
         "default/underlay": ("info", "port is up; paths not verified: DNS, API server"),
         "default/web-0": ("critical", "a static route sends its traffic to 203.0.113.1"),
-        "prod/api-6b9f7": ("warning", "prod/np1 blocks 15 of 20 sources"),
-        "prod/db-0": ("warning", "sg1 blocks 5 of 20 sources"),
+        "prod/api-6b9f7": ("info", "prod/np1 blocks 15 of 20 sources"),
+        "prod/db-0": ("info", "sg1 blocks 5 of 20 sources"),
         "svc/default/empty": ("info", "no endpoints"),
         "vpc2/tenant-b": ("critical", "no interface on the node"),
     }

@@ -133,7 +133,7 @@ def test_too_many_pods_are_not_read_and_are_counted(
     monkeypatch.setattr("ko_tui.backend.status.pod_addresses.MAX_EXECS", 2)
     monkeypatch.setattr("ko_tui.backend.status.pod_addresses.MAX_UNREADY", 0)
     with running_lab.faults.active("no_status", command="nsenter .* ip addr show") as fault:
-        assert "Addresses inside pods: " in line(running_lab, "status").out
+        assert "addresses inside " in line(running_lab, "status").out
         assert "Addresses inside pods: " in line(running_lab, "pods").err
     assert not fault.hits
 

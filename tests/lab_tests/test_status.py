@@ -348,6 +348,7 @@ def test_the_ends_of_tunnels(broken: RunningLab) -> None:
             set_address(address)
             health = health_when(broken, lambda h: "chassis.address" in keys(h))
             finding = next(f for f in health.findings if f.key == "chassis.address")
+            assert finding.severity == "critical"
             assert (
                 node.name in finding.title
                 and finding.evidence == f"ovn-encap-ip is {address}; br-phys has {node.ip}"

@@ -38,6 +38,7 @@ WITH_JSON = {
 """Recorded as text and with ``--json``."""
 
 TEXT_ONLY = {
+    "status-wide": "status -o wide",
     "pods-wide": "pods -l role=client -o wide",
     "trace-verbose": "trace default/server prod/api tcp 80 -v",
     "ovn-trace": "ovn-trace default/client default/server icmp --raw",

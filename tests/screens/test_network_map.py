@@ -16,7 +16,7 @@ from tests.screens.driving import drives
 async def test_from_the_map_to_everything_on_it(running: Running) -> None:
     async with running((80, 24), open_session=open_model) as driven:
         await driven.command("map")
-        await driven.sees("VPC ovn-cluster", "active on kube-ovn-worker2", "1 warning")
+        await driven.sees("VPC ovn-cluster", "active on kube-ovn-worker2", "no problems")
         await driven.press("v")
         await driven.until(lambda: "attach-net" not in driven.text() and "vpc2-net" in driven.text())
         await driven.press("enter")

@@ -62,9 +62,9 @@ async def test_the_grid_of_all_services(running: Running, monkeypatch: pytest.Mo
     async with running((80, 24), open_session=open_model) as driven:
         await driven.type(":reach")
         await driven.press("enter")
-        await driven.sees("2 of 2 Services", "hairpin:80", "8 yes, 1 no, 3 unknown")
+        await driven.sees("2 of 2 Services", "hairpin:80", "8 yes, 1 no, 1 unknown")
         await driven.press("right")
-        await driven.sees("[8 yes, 1 no, 3 unknown]", "Static route", "default/web-0")
+        await driven.sees("[8 yes, 1 no, 1 unknown]", "Static route", "default/web-0")
         await driven.press("left", "right", "enter")
         await driven.sees("default -> svc/default/hairpin:80", "8 of 12 can connect")
         await driven.press("escape", "slash")

@@ -365,3 +365,16 @@ async def test_the_changes_are_read_again_when_a_difference_appears(
         changed = replace(health(), drift=Drift([missing]))
         screen.show_result(Overview(time.time(), changed))
         await driven.until(lambda: len(reads) > count)
+
+
+async def test_the_cursor_stays_on_the_worst_problem_until_it_is_moved(running: Running) -> None:
+    looked = Looked()
+    async with running((80, 24), open_session=looked.open) as driven:
+        board = (await at_status(driven)).board
+        for key, selected in (("worse", "worse"), ("worst", "f0")):
+            finding = Finding(Severity.CRITICAL, key, f"Fault: {key}")
+            looked.health = replace(looked.health, findings=[finding, *looked.health.findings])
+            await driven.press("r")
+            await driven.sees(finding.title)
+            assert board.selected.check.key == selected
+            await driven.press("down")

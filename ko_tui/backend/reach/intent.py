@@ -21,7 +21,7 @@ _FILTERING_KINDS = frozenset({"NetworkPolicy", "SecurityGroup", "Subnet", *dict(
 def is_blocked_by_policy(result: Reach) -> bool:
     """Return whether a rule in the spec of an object drops the packets. A row that was made by hand has no object."""
     kind = result.cause.kind if result.cause else ""
-    if result.key in ("acl", LOST_REPLY):
+    if result.key in ("acl", "nic_sends", LOST_REPLY):
         return kind in _FILTERING_KINDS
     return (result.key, kind) == ("policy", "Vpc")
 

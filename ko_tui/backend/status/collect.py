@@ -66,7 +66,7 @@ from ko_tui.backend.status.raft_state import is_unknown
 from ko_tui.backend.status.routing import routing_faults
 from ko_tui.backend.status.rules import evaluate_health
 from ko_tui.backend.status.schedule import MAX_NODES, THIS_STATUS, NodeChoice, Schedule, session_schedule
-from ko_tui.backend.status.services import empty_services
+from ko_tui.backend.status.services import add_empty_services
 from ko_tui.backend.status.southbound import add_untranslated_rows, misplaced_ports
 from ko_tui.backend.status.suspects import faulty_nodes, node_versions, pod_versions, suspect_nodes
 from ko_tui.backend.status.timeline import record_timeline
@@ -283,7 +283,7 @@ def _control_plane_parts(
         _Part(N_("waiting pods"), lambda: health.waiting.extend(read_waiting_pods(cluster))),
         _Part(N_("Kube-OVN objects"), lambda: health.held_back.update(read_held_back(cluster))),
         _Part(N_("southbound rows"), partial(add_untranslated_rows, cluster, health, cancel)),
-        _Part(LOAD_BALANCERS, lambda: health.faults.extend(empty_services(cluster))),
+        _Part(LOAD_BALANCERS, partial(add_empty_services, cluster, health)),
         _Part(LOAD_BALANCERS, lambda: health.faults.extend(pending_load_balancers(cluster))),
         _Part(N_("MAC bindings"), partial(central.add_mac_binding_count, cluster, health)),
     ]

@@ -309,6 +309,7 @@ class Health(Struct):
         0.0  # the age of the oldest result of a command; an open screen renews them in turns
     )
     databases_unknown: bool = False
+    services_listed: bool = True  # otherwise some of the empty Services are missing
     connections: PodConnections | None = None  # added by backend/health/, once they are traced
     timeline: Timeline | None = None  # only for a live cluster
     series: dict[str, tuple[float, ...]] = field(default_factory=dict)  # see HealthTrends

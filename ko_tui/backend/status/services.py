@@ -10,6 +10,7 @@ from ko_tui.backend.cluster.services import current_endpoints, host_of, lacks_re
 from ko_tui.backend.finding import Finding
 from ko_tui.backend.source import ENDPOINT_SLICES, SERVICES
 from ko_tui.backend.status.faults import make_fault
+from ko_tui.backend.status.model import Health
 from ko_tui.backend.status.ports import ROWS_MAX_AGE
 from ko_tui.backend.views import Service
 from ko_tui.ovn.ovsdb.rows import Row
@@ -20,14 +21,20 @@ EMPTY_SERVICE = "service.empty"
 _MAX_SINGLE_LISTS = 5  # for more Services, all EndpointSlices are listed at once
 
 
-def empty_services(cluster: Cluster) -> list[Finding]:
-    """Return a fault for each Service without endpoints in both Kubernetes and OVN."""
+def add_empty_services(cluster: Cluster, health: Health) -> None:
+    """Add a fault for each Service without endpoints in both Kubernetes and OVN.
 
-    def read() -> list[Finding]:
+    The Services of a live cluster are not listed for this, so some are found only once the inventory has been read.
+    """
+
+    def read() -> tuple[list[Finding], bool]:
         balancers = cluster.rows("nb", "Load_Balancer", ("name", "vips"), max_age=ROWS_MAX_AGE).value
-        return [*_without_backends(cluster, balancers), *_removed_services(cluster, balancers)]
+        is_listed = not cluster.live or cluster.cache.peek("inventory") is not None
+        removed = _removed_services(cluster, balancers) if is_listed else ()
+        return [*_without_backends(cluster, balancers), *removed], is_listed
 
-    return cluster.cache.get(FAULTS_KEY, read, max_age=ROWS_MAX_AGE / 2).value
+    faults, health.services_listed = cluster.cache.get(FAULTS_KEY, read, max_age=ROWS_MAX_AGE / 2).value
+    health.faults.extend(faults)
 
 
 def _without_backends(cluster: Cluster, load_balancers: Iterable[Row]) -> Iterator[Finding]:
@@ -41,12 +48,9 @@ def _without_backends(cluster: Cluster, load_balancers: Iterable[Row]) -> Iterat
 
 
 def _removed_services(cluster: Cluster, load_balancers: Iterable[Row]) -> Iterator[Finding]:
-    """Yield the Services that kube-ovn-controller took out of the load balancers, since they have no ready endpoint.
-
-    A live cluster is not asked for its Services: they are checked only once the inventory has been read.
-    """
+    """Yield the Services that kube-ovn-controller took out of the load balancers for lack of ready endpoints."""
     balanced = {host_of(str(vip)) for row in load_balancers for vip in row["vips"] or {}}
-    if not balanced or (cluster.live and cluster.cache.peek("inventory") is None):
+    if not balanced:
         return
     inventory = cached.value if (cached := cluster.cache.peek("inventory")) else cluster.inventory()
     services = (end for end in inventory.endpoints if end.kind == "service" and end.ips and end.ports)

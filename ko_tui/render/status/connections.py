@@ -25,10 +25,14 @@ def check_state(check: TargetCheck) -> str:
 
 def connection_summary(connections: PodConnections | None) -> list[Line]:
     """Return one line with the number of pods that reach each target; no line if none was traced."""
+    if connections is None:
+        return []
     pieces: list[Piece] = []
-    for check in connections.checks if connections else ():
+    for check in connections.checks:
         state = check_state(check)
         counts = with_unknown(f"{check.reached:,}/{check.traced:,}", check.unknown, check.traced)
+        if check.partly:
+            counts = tr("{text}, {count:,} partly", text=counts, count=check.partly)
         if check.blocked_by_policy:
             counts = join(", ", (counts, tr("{count:,} blocked by policy", count=check.blocked_by_policy)))
         pieces.append((f"{'  ' if pieces else ' '}{tr(TARGET_NAMES[check.target])} ", "dim"))

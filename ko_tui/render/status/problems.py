@@ -27,6 +27,9 @@ if TYPE_CHECKING:
     from ko_tui.errors import KoError
 
 TESTS = "tests"  # the key of a finding that only this screen has
+_SERVICES_LISTED = (
+    "services listed"  # observed like a problem: a Service that appears with it is not newly empty
+)
 
 
 class ListedProblem(NamedTuple):
@@ -85,6 +88,8 @@ def assess(
     if health is not None:
         subjects: list[Hashable] = [entry.subject for entry in entries]
         subjects += [(EMPTY_SERVICE, name) for name in health.empty_services]
+        if health.services_listed:
+            subjects.append(_SERVICES_LISTED)
         observations.add(overview.time, assessment.state, subjects, is_complete=not health.unread)
     return assessment
 
@@ -145,9 +150,11 @@ def _empty_service_problems(
 
     Most clusters have Services that are scaled to zero.
     """
+    listed_at = observations.onset(_SERVICES_LISTED, now) if health.services_listed else 0.0
+    earliest = max(now - HOUR, listed_at)
     groups: dict[Severity, list[str]] = {}
     for name in health.empty_services:
-        is_new = observations.onset((EMPTY_SERVICE, name), now) > now - HOUR
+        is_new = observations.onset((EMPTY_SERVICE, name), now) > earliest
         groups.setdefault(Severity.WARNING if is_new else Severity.INFO, []).append(name)
     for severity, names in groups.items():
         title = plural(

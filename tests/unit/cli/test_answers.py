@@ -24,7 +24,7 @@ _LOG = "E1201 10:00:00.000000 1 pod.go:50]"
         ("why -n prod pod api", "reach prod/api-6b9f7 80/tcp", "Set by"),
         ("why svc/empty -o yaml", "selector: tier=front-end", "key: unread"),
         ("why vpc2/tenant-b", "CRITICAL", "WARNING"),
-        ("map", "1 problem", "2 problems"),
+        ("map", "No problems", "▲"),
         ("reach prod/db-0 5432 -n default", "--from '^default/'", "--from '^prod/'"),
         ("trace client 10.16.0.99:80", "whois 10.16.0.99", "MAC"),
         ("trace client svc/sticky:80", "times out", "retransmission"),
@@ -85,7 +85,7 @@ def test_the_cause_of_an_empty_service_comes_first(capsys: pytest.CaptureFixture
 def test_diagnose_counts_the_blocks_that_it_shows(capsys: pytest.CaptureFixture[str]) -> None:
     main(["--demo", "diagnose"])
     text = capsys.readouterr().out
-    assert f"{text.count(' WARNING ')} warnings, {text.count(' INFO ')} info" in text
+    assert f"{text.count(' WARNING ')} warnings, {text.count(' · ') - text.count('Not checked')} info" in text
     assert "…" not in text
 
 

@@ -104,7 +104,7 @@ def test_nodes_of_a_saved_cluster_are_not_checked(words: str, capsys: pytest.Cap
     """As on the Operations screen."""
     assert ended("--demo", *words.split()) == 3  # nothing was checked
     said = capsys.readouterr().out
-    assert "1 skipped" in said and "need the live cluster" in said
+    assert "1 skipped" in said and "need a live cluster" in said
 
 
 def test_what_is_kept_of_defects_stays_small(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:

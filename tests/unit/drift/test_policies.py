@@ -14,6 +14,7 @@ from ko_tui.backend.drift.findings import difference_findings
 from ko_tui.backend.finding import Severity
 from ko_tui.backend.inventory.endpoint_faults import differences_by_name
 from ko_tui.backend.reach.reachability import reach
+from ko_tui.backend.reach.result import ReachState
 from ko_tui.backend.status.model import Health
 from ko_tui.backend.trace.plan import make_plan
 from ko_tui.backend.trace.request import check_request, parse_words
@@ -277,6 +278,7 @@ def test_traces_name_a_stale_peer_and_a_missing_one(cluster: ChangedCluster) -> 
 
     results = {result.source.key: result for result in reach(session, requests["shop/multi"])}
     assert (results["default/client"].reached, results["default/client"].key) == (True, "policy_drift")
+    assert results["pay-ments/api"].state is ReachState.FAILS
     assert [key for key, result in results.items() if PEERS in result.why] == [
         "pay-ments/api",
         "default/client",

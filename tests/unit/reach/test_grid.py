@@ -34,22 +34,22 @@ def test_cells_count_the_sources_of_a_group(columns: list[GridColumn]) -> None:
 
 def test_a_narrow_terminal_gets_the_other_columns_below(columns: list[GridColumn]) -> None:
     wide = [plain(line) for line in grid_lines(columns, "namespace", 80)]
-    assert wide[0].split() == ["NAMESPACE", "hairpin:80", "sticky:80"] and len(wide) == 3
-    assert wide[2].split() == ["vpc2", "no", "no"]
-    narrow = [plain(line) for line in grid_lines(columns, "namespace", 34)]
-    assert len(narrow) == 7 and max(map(len, narrow)) <= 34
+    assert wide[0].split() == ["SERVICE", "default", "vpc2"] and len(wide) == 3
+    assert wide[2].startswith("sticky:80") and wide[2].split()[-1] == "n/a"
+    narrow = [plain(line) for line in grid_lines(columns, "namespace", 36)]
+    assert len(narrow) == 7 and max(map(len, narrow)) <= 36
 
 
 def test_a_cell_tells_what_is_not_certain(columns: list[GridColumn]) -> None:
     words = [[cell_piece(cell)[0] for cell in column.cells("namespace").values()] for column in columns]
-    assert "8 yes, 1 no, 3 unknown" in words[0]
+    assert "8 yes, 1 no, 1 unknown" in words[0]
     assert cell_piece(columns[1].cells("pod")["default/client"]) == ("partly", "warn"), (
         "the next one connects"
     )
 
 
 def test_files(columns: list[GridColumn]) -> None:
-    assert grid_csv(columns, "namespace").splitlines()[2] == "vpc2,no,no"
+    assert grid_csv(columns, "namespace").splitlines()[2] == "vpc2,n/a,n/a"
     page = grid_html(columns, "namespace")
     assert (
         '<td class="bad" title="' in page and "No load balancer of subnet vpc2-net (VPC vpc2) serves" in page

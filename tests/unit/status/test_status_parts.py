@@ -175,7 +175,7 @@ def test_a_service_that_has_just_lost_its_endpoints_is_a_warning() -> None:
     assert model_of(overview(15), overview(faults=[EMPTY])).headline().state == "warning"
 
 
-@pytest.mark.parametrize("height", range(2, 20))
+@pytest.mark.parametrize("height", range(3, 20))
 def test_details_take_only_the_rows_that_are_free(height: int) -> None:
     blocks = model_of(overview(findings=[WARNING, WARNING])).problem_blocks(76, height)
     lines = [plain(line) for block in blocks for line in block]
@@ -229,3 +229,14 @@ def test_the_time_of_an_election_stays_while_the_members_are_not_queried_again()
     assert first.health is not None
     later = overview(members=first.health.members, timeline=extend_timeline(None, first.health))
     assert model_of(later).tile("databases", 17, 3).lines == model_of(first).tile("databases", 17, 3).lines
+
+
+def test_a_service_that_is_only_found_late_is_a_note() -> None:
+    model = model_of(overview(15, services_listed=False), overview(faults=[EMPTY]))
+    assert model.headline().state == "ok"
+    assert not model.entries and model.list_footer(overflows=False).startswith("1 note")
+
+
+def test_the_worst_problem_shows_its_cause_in_a_full_list() -> None:
+    blocks = model_of(overview(findings=[WARNING] * 4)).problem_blocks(76, 3)
+    assert list(map(len, blocks)) == [2, 1, 1, 1]

@@ -1,0 +1,113 @@
+"""Answers fit a small terminal, and only faults are coloured."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterator, Sequence
+from contextlib import closing
+from typing import Any
+
+import pytest
+from msgspec.structs import replace
+
+from ko_tui.backend.finding import Severity
+from ko_tui.backend.health.query import Status
+from ko_tui.backend.inventory.network_map import NetworkMap
+from ko_tui.backend.inventory.pods import Pods
+from ko_tui.backend.inventory.port_states import endpoint_problems, port_states, read_facts
+from ko_tui.backend.reach.reach_query import ReachQuery
+from ko_tui.backend.reach.result import ReachState
+from ko_tui.backend.session import Session
+from ko_tui.backend.source import Resource
+from ko_tui.render.folding import folded
+from ko_tui.render.lines import Line, plain
+from ko_tui.render.network_map import render_map
+from ko_tui.render.page import Page
+from ko_tui.render.pods import render_pods
+from ko_tui.render.reach import reach_lines
+from ko_tui.render.status.health import render_status
+from tests.changed_model import changed_model
+from tests.texts import english_templates
+
+TERMINAL = Page(80)
+
+
+@pytest.fixture(scope="module")
+def healthy() -> Iterator[Session]:
+    """The model without the route that diverts default/web-0."""
+    table = "Logical_Flow"
+    with closing(changed_model()) as model:
+        flows = model.rows("sb", table, ("_uuid", "match")).value
+    routes = [str(flow["_uuid"]) for flow in flows if "ip4.src == 10.16.0.12/32" in flow["match"]]
+    with closing(changed_model(*(("sb", table, uuid, {"match": "0"}) for uuid in routes))) as session:
+        yield session
+
+
+def assert_calm(lines: Sequence[Line], height: int = 23) -> None:
+    assert len(folded(lines, 80)) <= height
+    assert not [text for line in lines for text, tone in line if tone in ("bad", "warn")]
+
+
+def test_status_has_its_tables_only_if_wide(healthy: Session) -> None:
+    result = Status().run(healthy)
+    assert_calm(render_status(result, Status(), TERMINAL), 5)
+    assert any(
+        "DATABASES" in plain(line) for line in render_status(result, Status(output_format="wide"), Page())
+    )
+
+
+def test_a_policy_is_not_a_problem_of_its_pod(healthy: Session) -> None:
+    result = Pods().run(healthy)
+    assert result.ok and "connection.blocked" in [row.check for row in result.pods]
+    assert_calm(render_pods(result, Pods(), TERMINAL))
+    assert len(render_pods(result, Pods(), Page())) == 1 + len(result.pods)
+
+
+def test_a_policy_does_not_hide_a_failed_read(healthy: Session) -> None:
+    facts = read_facts(healthy, only={"prod/db-0"})
+    facts.health = None
+    pod = next(end for end in facts.endpoints if end.key == "prod/db-0")
+    assert port_states([pod], facts)[pod.key].severity is Severity.UNKNOWN
+    assert [state.key for state in endpoint_problems(pod, facts)] == ["connection.blocked", "network.unread"]
+
+
+def test_separate_vpcs_may_overlap(healthy: Session) -> None:
+    result = NetworkMap().run(healthy)
+    assert result.ok and {finding.key for finding in result.findings} == {"overlap.vpc"}
+    assert_calm(render_map(result, NetworkMap(), TERMINAL))
+
+
+def test_sources_that_are_not_meant_to_connect(healthy: Session) -> None:
+    result = ReachQuery(("prod/api", "tcp", "80")).run(healthy)
+    states = {reach.source.key: reach.state for reach in result.sources}
+    assert states["default/server"] is ReachState.BLOCKED
+    assert states["default/underlay"] is ReachState.UNVERIFIED
+    assert states["vpc2/tenant-a"] is ReachState.NOT_APPLICABLE
+    assert result.ok is False
+    assert_calm(reach_lines(result.sources, 3))
+
+
+@pytest.mark.parametrize(("sources", "ok"), [("tenant-a|client", True), ("tenant-a", False)])
+def test_a_separate_vpc_decides_only_alone(healthy: Session, sources: str, ok: bool) -> None:
+    assert ReachQuery(("default/web-1", "icmp"), sources=sources).run(healthy).ok is ok
+
+
+def test_a_peered_vpc_is_meant_to_connect(healthy: Session, monkeypatch: pytest.MonkeyPatch) -> None:
+    listed = healthy.source.list
+    spec = {"vpcPeerings": [{"remoteVpc": "ovn-cluster", "localConnectIP": "169.254.0.1/30"}]}
+
+    def with_peering(resource: Resource, **options: Any) -> Any:
+        found = listed(resource, **options)
+        return replace(
+            found, items=[replace(item, spec=spec) if item.name == "vpc2" else item for item in found.items]
+        )
+
+    monkeypatch.setattr(healthy.source, "list", with_peering)
+    (result,) = ReachQuery(("default/web-1", "icmp"), sources="tenant-a").run(healthy).sources
+    assert result.state is ReachState.FAILS
+
+
+def test_advice_to_change_something_is_not_followed_by_a_listing() -> None:
+    change = r"(^|[.,] |and |or )(restart|remove|delete|correct|recreate|replace|enable|set) [^.:]*"
+    listing = r"(kubectl (get|describe|logs)|(kubectl ko|ko-tui) \w+ctl (\S+ )?(find|show|\S*list))\b"
+    assert not [text for text in english_templates() if re.search(f"(?i){change}: {listing}", text)]
