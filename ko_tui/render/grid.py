@@ -55,7 +55,7 @@ def render_reach(result: ReachResult, query: ReachQuery, page: Page) -> Iterable
     if query.html:
         return [Verbatim(grid_html(result.columns, result.grouping, result.cluster_label))]
     return [
-        _grid_summary(result.columns, result.grouping),
+        _grid_summary(result),
         Unfolded(grid_lines(result.columns, result.grouping, page.width)),
         *_legend(result),
         *reason_lines(result.columns, None if query.all else _MAX_REASONS),
@@ -68,19 +68,21 @@ def _legend(result: ReachResult) -> list[Line]:
     return [[(text, "dim")]] if any(cell.only_ovn for cell in cells) else []
 
 
-def _grid_summary(columns: Sequence[GridColumn], by: Grouping) -> Line:
-    """Return how many Services have connections that fail by a fault, or else are unknown."""
-    states = [{state for cell in column.cells(by).values() for state, _ in cell.states} for column in columns]
-    if failing := sum(bool(each & {ReachState.FAILS, ReachState.PARTLY}) for each in states):
+def _grid_summary(result: ReachResult) -> Line:
+    """Return how many Services have connections that fail by a fault, or else whether all are known."""
+    faults = (ReachState.FAILS, ReachState.PARTLY)
+    failing = sum(
+        any(state in faults for cell in column.cells(result.grouping).values() for state, _ in cell.states)
+        for column in result.columns
+    )
+    if failing:
         text = tr(
-            "Services with failing connections: {count:,} of {total:,}", count=failing, total=len(columns)
+            "Services with failing connections: {count:,} of {total:,}",
+            count=failing,
+            total=len(result.columns),
         )
-    elif not columns or any(
-        not each or each & {ReachState.UNKNOWN, ReachState.UNVERIFIED} for each in states
-    ):
-        text = tr("No problems found, but some connections are unknown")
     else:
-        text = tr("No problems found")
+        text = tr("No problems found") if result.ok else tr("Some results are unknown")
     return [(text, "strong")]
 
 

@@ -10,7 +10,7 @@ from rich.cells import cell_len
 from ko_tui.backend.finding import PASSED, RANK, Finding, Severity
 from ko_tui.i18n import plural, tr
 from ko_tui.render.endpoint import state_piece, unchecked_legend
-from ko_tui.render.lines import Line, padded, plain, table_lines, text_lines, with_unknown
+from ko_tui.render.lines import Line, padded, plain, table_lines, text_lines
 from ko_tui.render.page import Block, Note, Page
 from ko_tui.util.escaping import one_line, visible
 
@@ -63,11 +63,9 @@ def _lines(table: Sequence[Sequence[str]], states: Sequence[Finding]) -> list[Li
 
 
 def _summary(result: PodsResult) -> Line:
-    severities = [row.network for row in result.pods]
-    count = severities.count(Severity.CRITICAL) + severities.count(Severity.WARNING)
-    text = plural(count, "{count} problem", "{count} problems") if count else tr("No problems found")
-    text = with_unknown(text, severities.count(Severity.UNKNOWN), len(severities))
-    return [(text, "good" if result.ok else "strong")]
+    if count := sum(row.network in (Severity.CRITICAL, Severity.WARNING) for row in result.pods):
+        return [(plural(count, "{count} problem", "{count} problems"), "strong")]
+    return [(tr("No problems found"), "good") if result.ok else (tr("Some results are unknown"), "strong")]
 
 
 def _short_table(table: Sequence[Sequence[str]], states: Sequence[Finding], width: int) -> list[Line]:

@@ -56,6 +56,7 @@ def test_status_has_its_tables_only_if_wide(healthy: Session) -> None:
     )
 
 
+@pytest.mark.slow
 def test_a_policy_is_not_a_problem_of_its_pod(healthy: Session) -> None:
     result = Pods().run(healthy)
     assert result.ok and "connection.blocked" in [row.check for row in result.pods]
