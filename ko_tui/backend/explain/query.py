@@ -11,7 +11,6 @@ from typing import TYPE_CHECKING, Annotated
 
 from ko_tui.backend.cluster.options import SessionOptions
 from ko_tui.backend.explain.result import ExplainResult
-from ko_tui.backend.explain.terms import explain_term, is_term, unreadable_error
 from ko_tui.backend.query import Frontend, Query, argument, option
 from ko_tui.backend.source import Cancel, ExecCancelledError
 from ko_tui.errors import UsageError
@@ -114,12 +113,16 @@ class Explain(Query[ExplainResult], frozen=True):
         from ko_tui.backend.explain.cluster_names import explain_with_names  # loads the code for clusters
 
         if self._term:
+            from ko_tui.backend.explain.terms import explain_term  # loads the catalogues
+
             return explain_term(self._term, ovn_version(cluster))
         return explain_with_names(cluster, "".join(self._read_input(cancel, frontend)), version=self.version)
 
     def execute_offline(self, options: SessionOptions, cancel: Cancel, frontend: Frontend) -> ExplainResult:
         version = self.version or DEFAULT
         if self._term:
+            from ko_tui.backend.explain.terms import explain_term  # loads the catalogues
+
             return explain_term(self._term, version)
         if self.check:
             from ko_tui.backend.explain.check import run_check  # loads the parsers of OVN's language
@@ -157,6 +160,8 @@ class Explain(Query[ExplainResult], frozen=True):
     @property
     def _term(self) -> str:
         """The term of OVN that is to be explained, or "". A file of the same name takes precedence."""
+        from ko_tui.backend.explain.terms import is_term  # loads the catalogues
+
         text = self.text or ("" if os.path.lexists(self.file) else self.file)
         return text if not self.streams and self.expression is None and is_term(text) else ""
 
@@ -184,4 +189,6 @@ def _read_file(name: str, cancel: Cancel, frontend: Frontend) -> Iterator[str]:
                 else:
                     yield data.decode("utf-8-sig", "replace")
     except OSError as error:
+        from ko_tui.backend.explain.terms import unreadable_error  # loads the catalogues
+
         raise unreadable_error(name, error) from error

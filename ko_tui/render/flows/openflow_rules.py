@@ -73,7 +73,7 @@ class OpenFlowRules:
         entries = [
             CardEntry(tr("Match"), [highlight(one_line(flow.match or tr("any packet")), "openflow")]),
             CardEntry(tr("Action"), [highlight(one_line(flow.actions), "openflow")]),
-            CardEntry(tr("Reads"), _register_items(tested, context)),
+            CardEntry(tr("Reads"), _register_items(tested, context.for_reads())),
             CardEntry(tr("Sets"), _register_items(list(loaded), context)),
         ]
         extras = []
@@ -133,7 +133,7 @@ class OpenFlowRules:
         return MatchContext(self.dump.version or DEFAULT, stage_of(self.dump, flow), self._names)
 
     def _conditions(self, flow: OpenFlow) -> list[Condition]:
-        context = self._context(flow)
+        context = self._context(flow).for_reads()
         names = self.key_names(flow)
         terms = split_actions(flow.match)
         transport = next(

@@ -11,7 +11,6 @@ from ko_tui.backend.finding import Finding, Severity, is_consequence
 from ko_tui.backend.health.consequences import UNREACHABLE, Roots, connection_findings
 from ko_tui.backend.reach.failures import MAX_NAMED
 from ko_tui.backend.status.drift import drift_notes
-from ko_tui.backend.status.lost_endpoints import LOST_ENDPOINTS
 from ko_tui.backend.status.services import EMPTY_SERVICE
 from ko_tui.i18n import plural, tr
 from ko_tui.render.connectivity import failure_sentences, paths_summary
@@ -28,6 +27,9 @@ if TYPE_CHECKING:
     from ko_tui.errors import KoError
 
 TESTS = "tests"  # the key of a finding that only this screen has
+_SERVICES_LISTED = (
+    "services listed"  # observed like a problem: a Service that appears with it is not newly empty
+)
 
 
 class ListedProblem(NamedTuple):
@@ -85,7 +87,9 @@ def assess(
     assessment = Assessment(overview, entries, dns_age)
     if health is not None:
         subjects: list[Hashable] = [entry.subject for entry in entries]
-        subjects += [(EMPTY_SERVICE, name) for name in empty_services(health)]
+        subjects += [(EMPTY_SERVICE, name) for name in health.empty_services]
+        if health.services_listed:
+            subjects.append(_SERVICES_LISTED)
         observations.add(overview.time, assessment.state, subjects, is_complete=not health.unread)
     return assessment
 
@@ -139,14 +143,6 @@ def _status_problems(health: Health) -> Iterator[ListedProblem]:
         yield ListedProblem(Finding(Severity.INFO, "node.not_asked", title, health.skipped))
 
 
-def empty_services(health: Health) -> list[str]:
-    """Return the names of the Services without endpoints that have no finding of their own."""
-    lost = {fault.object for fault in health.faults if fault.key == LOST_ENDPOINTS}
-    return [
-        fault.object for fault in health.faults if fault.key == EMPTY_SERVICE and fault.object not in lost
-    ]
-
-
 def _empty_service_problems(
     health: Health, observations: StatusObservations, now: float
 ) -> Iterator[ListedProblem]:
@@ -154,9 +150,11 @@ def _empty_service_problems(
 
     Most clusters have Services that are scaled to zero.
     """
+    listed_at = observations.onset(_SERVICES_LISTED, now) if health.services_listed else 0.0
+    earliest = max(now - HOUR, listed_at)
     groups: dict[Severity, list[str]] = {}
-    for name in empty_services(health):
-        is_new = observations.onset((EMPTY_SERVICE, name), now) > now - HOUR
+    for name in health.empty_services:
+        is_new = observations.onset((EMPTY_SERVICE, name), now) > earliest
         groups.setdefault(Severity.WARNING if is_new else Severity.INFO, []).append(name)
     for severity, names in groups.items():
         title = plural(
