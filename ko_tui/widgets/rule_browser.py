@@ -12,9 +12,9 @@ from textual.containers import Horizontal, Vertical
 from ko_tui.backend.flows.logical import DatapathInfo
 from ko_tui.backend.flows.pipeline import RuleTable
 from ko_tui.i18n import plural, tr
-from ko_tui.ovn.explain.catalogue import table_name
 from ko_tui.render.flows.rows import TableRows
 from ko_tui.render.flows.tables import RuleRenderer, dotted, table_details
+from ko_tui.render.trace.rail import table_name
 from ko_tui.widgets.line_view import LineView
 from ko_tui.widgets.panel import Panel
 from ko_tui.widgets.rule_lists import DetailLines, PaneList, RuleList, TableList

@@ -14,7 +14,6 @@ from msgspec import Struct
 from ko_tui.catalog import read_entry
 from ko_tui.i18n import current_language, tr
 from ko_tui.util.data_files import load_toml
-from ko_tui.util.escaping import one_line
 
 _DATA = Path(__file__).with_name("data")
 
@@ -83,9 +82,3 @@ def section_text(section: str, key: str) -> str | None:
 def read_data(name: str) -> dict[str, Any]:
     """Return the content of ``data/NAME.toml``, which has facts and no texts."""
     return load_toml(_DATA / f"{name}.toml")
-
-
-def table_name(stage: str) -> str:
-    """Return the short name of a stage's table; OVN's own name for an unknown one."""
-    meaning = meaning_of("stages", stage)
-    return meaning.short if meaning else one_line(stage)

@@ -7,7 +7,6 @@ from collections.abc import Iterator, Sequence
 from ko_tui.backend.flows.openflow import NodeFlows
 from ko_tui.backend.flows.openflow_tables import stage_of
 from ko_tui.i18n import N_, plural, tr
-from ko_tui.ovn.explain.catalogue import table_name
 from ko_tui.ovn.explain.labels import address_label, port_label
 from ko_tui.ovn.explain.match import MatchContext
 from ko_tui.ovn.explain.objects import ObjectNames
@@ -25,6 +24,7 @@ from ko_tui.render.flows.rows import Condition, RuleRow
 from ko_tui.render.flows.tables import dotted
 from ko_tui.render.highlight import highlight
 from ko_tui.render.lines import Line, Tone
+from ko_tui.render.trace.rail import table_name
 from ko_tui.render.trace.stage_card import CardEntry, fitted_card, register_pieces
 from ko_tui.util.escaping import one_line
 from ko_tui.util.regex import regex

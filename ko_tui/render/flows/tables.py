@@ -7,12 +7,13 @@ from typing import Any, Protocol, TypeVar
 
 from ko_tui.backend.flows.pipeline import RuleTable
 from ko_tui.i18n import tr
-from ko_tui.ovn.explain.catalogue import meaning_of, section_text, table_name
+from ko_tui.ovn.explain.catalogue import meaning_of, section_text
 from ko_tui.render.flows.logical import purpose_lines
 from ko_tui.render.flows.rows import RuleRow
 from ko_tui.render.folding import fold
 from ko_tui.render.glyphs import glyphs
 from ko_tui.render.lines import Line, cut, padded
+from ko_tui.render.trace.rail import table_name
 
 R_contra = TypeVar("R_contra", contravariant=True)
 

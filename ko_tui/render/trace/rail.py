@@ -12,7 +12,7 @@ from rich.cells import cell_len
 
 from ko_tui.catalog import text_for
 from ko_tui.i18n import plural, tr
-from ko_tui.ovn.explain.catalogue import table_name
+from ko_tui.ovn.explain.catalogue import meaning_of
 from ko_tui.ovn.explain.dataflow import values_first
 from ko_tui.ovn.explain.labels import port_label
 from ko_tui.ovn.explain.model import StageEffect, Weight
@@ -81,6 +81,12 @@ def _verbose_stage_lines(stage: ExplainedStage, width: int) -> list[Line]:
     indent: Piece = (padded(glyphs().down, CARD_INDENT), "dim")
     card = printed_card(stage, width - CARD_INDENT, with_effect=is_cut)
     return [_stage_line(replace(stage, registers=[]), width, ()), *([indent, *line] for line in card)]
+
+
+def table_name(stage: str) -> str:
+    """Return the short name of a stage's table; OVN's own name for an unknown one."""
+    meaning = meaning_of("stages", stage)
+    return meaning.short if meaning else one_line(stage)
 
 
 def _effect_text(stage: ExplainedStage) -> str:

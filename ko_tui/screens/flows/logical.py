@@ -12,7 +12,6 @@ from ko_tui.backend.flows.owners import FlowOwners, find_owners
 from ko_tui.backend.flows.pipeline import Pipelines, RuleTable, TracedFlows, build_pipelines, cached_endpoints
 from ko_tui.backend.flows.subjects import Subjects, find_subjects, set_members
 from ko_tui.i18n import N_, tr
-from ko_tui.ovn.explain.catalogue import table_name
 from ko_tui.ovn.explain.dataflow import OUTPORT, is_register
 from ko_tui.ovn.explain.labels import object_label
 from ko_tui.ovn.explain.objects import owner_label
@@ -20,6 +19,7 @@ from ko_tui.ovn.explain.rules import Twins, holds_acls
 from ko_tui.render.flows.pipeline import LogicalRules, flows_of
 from ko_tui.render.flows.rows import Position, TableRows
 from ko_tui.render.lines import Piece, named, table_lines
+from ko_tui.render.trace.rail import table_name
 from ko_tui.screens.completion_names import request_names
 from ko_tui.screens.flows.browser import BROWSER_COMMANDS, BrowserScreen
 from ko_tui.screens.flows.datapath_links import datapath_object, sbctl_command
