@@ -25,7 +25,7 @@ _SUBJECTS = {
 }
 """A fault is found when a result is about all of these."""
 _HINTS = {
-    1: N_("Fault 1 of 4: default/server cannot connect to prod/api:80. Press t on it."),
+    1: N_("Fault 1 of 4: default/server cannot connect to prod/api:80. Press t in Pods."),
     2: N_("Fault 2 of 4: default/web-0 cannot resolve names. To trace: press : Up Enter"),
     3: N_("Fault 3 of 4: vpc2/tenant-b has no network. Press 1 for Status."),
     4: N_("Fault 4 of 4: svc/default/empty worked yesterday. Press 6 to see what changed."),

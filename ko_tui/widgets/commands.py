@@ -240,7 +240,7 @@ EVERYWHERE: tuple[Command, ...] = (
         complete="file",
     ),
     Command("app.exact", None, N_("Show the shell commands behind this view"), colon=("shell",)),
-    Command("app.raw", Shortcut.RAW, N_("Show raw output"), N_("raw")),
+    Command("app.raw", Shortcut.RAW, N_("Show raw output")),
     Command(
         "app.test",
         None,

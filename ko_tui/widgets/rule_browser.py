@@ -37,6 +37,7 @@ class RuleBrowser(Vertical, Generic[R]):
         self._details_panel = Panel(self.details, id="details-panel")
         self._listed: RuleTable[R] | None = None
         self._empty = ""
+        self._table_count = ""
 
     def compose(self) -> ComposeResult:
         yield Horizontal(self._tables_panel, self._rules_panel)
@@ -76,15 +77,18 @@ class RuleBrowser(Vertical, Generic[R]):
         """Show some of ``total`` tables, or ``empty`` if there is none, and select ``stage``."""
         self._empty = "" if tables else empty
         self.tables.show(tables, others, stage)
-        count = tr("{count:,} of {total:,}", count=len(tables), total=total)
-        self._tables_panel.set_titles(tr("Tables"), count if len(tables) < total else "")
+        self._table_count = (
+            tr("{count:,} of {total:,}", count=len(tables), total=total) if len(tables) < total else ""
+        )
         self.show_rules()
 
     def show_rules(self) -> None:
         """Show the rules of the selected table. If it has the same size as before, the cursor and the folds stay."""
         before = self._listed
         table = self._listed = self.table
-        rows = TableRows(table.groups if table else (), self.renderer.row)
+        pipeline = tr(table.pipeline) if table and table.pipeline in ("ingress", "egress") else ""
+        self._tables_panel.set_titles(dotted(tr("Tables"), pipeline), self._table_count)
+        rows = self.renderer.rows(table) if table else TableRows((), self.renderer.row)
         if table is None:
             self.rules.show(rows, empty=self._empty or tr("Press Enter to open it with the same filter."))
             self._rules_panel.set_titles(tr("Rules"))

@@ -3,18 +3,16 @@
 from __future__ import annotations
 
 from ko_tui.config import Settings
-from ko_tui.screens.tasks import TaskError
-from tests.screens.conftest import Running
-from tests.screens.recorded import open_recorded
+from tests.screens.conftest import Running, open_demo
 
 START = Settings(start="trace")
 
 
-async def test_a_recorded_cluster_says_why_there_is_none(running: Running) -> None:
-    async with running(open_session=lambda: open_recorded(kind="snapshot"), settings=START) as driven:
-        from tests.screens.recorded import CLIENT
-
-        await driven.traced(f"{CLIENT} svc/kube-system/kube-dns udp 53")
+async def test_a_snapshot_shows_the_recorded_flows_of_the_stage(running: Running) -> None:
+    async with running(open_session=open_demo, settings=START) as driven:
+        trace = await driven.traced("server prod/api tcp 80")
+        cookie = trace.stages.current.stage.uuid
         await driven.press("F")
-        await driven.until(lambda: [m for m in driven.heard(TaskError) if m.topic == "datapath"])
-        await driven.sees("ofproto/trace needs a live cluster", "snapshot")
+        await driven.until(lambda: getattr(driven.app.screen, "shown", ()))
+        assert driven.app.screen.node == "kube-ovn-worker2"
+        assert {flow.cookie for flow in driven.app.screen.shown_flows()} == {cookie}

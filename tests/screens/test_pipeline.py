@@ -211,13 +211,14 @@ async def test_the_object_behind_a_flow_is_found(running: Running) -> None:
 
 @drives("flows.openflow")
 async def test_the_openflow_of_a_flow_is_asked_of_a_node(running: Running) -> None:
-    async with pipeline(running, line="lflow ovn-default ls_in_acl", screen=FlowsScreen) as driven:
+    async with pipeline(running, line="lflow ovn-default ls_in_lb", screen=FlowsScreen) as driven:
         await driven.press("F")
         await driven.sees("node:", "kube-ovn-worker2  ", "kube-ovn-control-plane")
         await driven.paste("nowhere")
         await driven.press("enter")
         await driven.sees("Unknown node: nowhere")
         await driven.press("F")
+        await driven.until(lambda: driven.app.screen.typing)
         await driven.paste("kube-ovn-worker2")
         await driven.press("enter")
         await driven.until(lambda: driven.app.current_mode == "openflow")

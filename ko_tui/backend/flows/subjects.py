@@ -9,7 +9,10 @@ from msgspec import Struct
 from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.endpoints import Endpoint
 from ko_tui.ovn.ovsdb.rows import many
+from ko_tui.util.regex import regex
 
+_PORT = regex(r'port == "([^"]+)"')
+_PORT_GROUP = regex(r"port == (@[\w.]+)")
 _MIN_PREFIX = 3  # characters from which the start of a name finds a pod
 _MAX_ENDPOINTS = 200
 _GROUPS_MAX_AGE = 60  # seconds
@@ -66,7 +69,11 @@ def _is_unambiguous(endpoint: Endpoint, text: str) -> bool:
 
 
 def _starts_with(endpoint: Endpoint, text: str) -> bool:
-    names = (endpoint.key, endpoint.title) if "/" in text else (endpoint.short_name,)
+    if "/" not in text:
+        return endpoint.short_name.startswith(text)
+    names = [endpoint.key, endpoint.display_key, endpoint.title]
+    if endpoint.kind == "service":
+        names.append(f"svc/{endpoint.name}")
     return any(name.startswith(text) for name in names)
 
 
@@ -91,6 +98,19 @@ def set_members(cluster: Cluster, name: str, tunnel_key: int) -> list[str] | Non
     if name.startswith("$"):
         return _members(cluster, "Address_Set", "addresses", name[1:])
     return _members(cluster, "Port_Group", "ports", f"{tunnel_key}_{name[1:]}")
+
+
+def nodes_of_match(cluster: Cluster, match: str, tunnel_key: int) -> list[str]:
+    """Return the nodes of the ports and port groups in a match; all nodes if it has none. Raises ClusterError.
+
+    ovn-controller installs a flow for a port only on the node of that port.
+    """
+    ports = set(_PORT.findall(match))
+    for group in _PORT_GROUP.findall(match):
+        ports.update(set_members(cluster, group, tunnel_key) or ())
+    endpoints = cluster.inventory().endpoints
+    nodes = {endpoint.node for endpoint in endpoints if endpoint.lsp in ports and endpoint.node}
+    return sorted(nodes or (endpoint.name for endpoint in endpoints if endpoint.kind == "node"))
 
 
 def _members(cluster: Cluster, table: str, column: str, name: str) -> list[str] | None:

@@ -39,7 +39,9 @@ class Meaning(Struct, frozen=True):
     trouble: str = ""
 
 
-def meaning_of(section: Literal["stages", "registers", "fields", "actions"], name: str) -> Meaning | None:
+def meaning_of(
+    section: Literal["stages", "registers", "fields", "actions", "concepts"], name: str
+) -> Meaning | None:
     """Return the meaning of one of OVN's names, or None. A numbered register has the meaning of its family."""
     return _cached_meaning(section, name, current_language())
 

@@ -153,7 +153,7 @@ def _acl(visit: _Visit) -> StageEffect | None:
 def _no_acl_matches(visit: _Visit) -> StageEffect:
     """Return the default of an ACL stage. With tiers, OVN evaluates the stage once for each of them."""
     is_applied = visit.following is not None and "next;" in visit.following.stage.actions
-    if visit.name.endswith("_eval") and not is_applied:
+    if visit.name.endswith("_eval") and not is_applied and not visit.runs("reg8[16] = 1;"):
         return _effect("no_rule_in_tier", Weight.DETAIL)
     return _effect("no_rule", Weight.MAJOR)
 

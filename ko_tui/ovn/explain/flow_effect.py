@@ -9,6 +9,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 
 from ko_tui.catalog import text_for
+from ko_tui.i18n import tr
 from ko_tui.ovn.explain.actions import parsed_actions
 from ko_tui.ovn.explain.catalogue import meaning_of
 from ko_tui.ovn.explain.dataflow import registers_read
@@ -24,6 +25,7 @@ from ko_tui.ovn.output.lflow_list import Flow
 from ko_tui.ovn.output.trace_model import Stage, TraceLine
 
 MAX_NAMED_BACKENDS = 2
+_TESTS = ("check_", "chk_lb", "chk_ecmp", "lookup_")  # actions whose title is the condition that they test
 
 
 def flow_as_stage(flow: Flow, context: MatchContext) -> ExplainedStage:
@@ -79,9 +81,11 @@ def _action_effect(action: Action, context: MatchContext) -> StageEffect | None:
             return _rewrite("dnat", address=":".join(map(str, arguments.values())))
         case ActionCall("ct_snat" | "ct_snat_in_czone", arguments) if arguments:
             return _rewrite("snat", address=":".join(map(str, arguments.values())))
-        case ResultCall(name, field=field) if name != "select":
+        case ResultCall(name) if name != "select":
             meaning = meaning_of("actions", name)
-            return StageEffect("lookup", f"{field}: {meaning.title if meaning else name}")
+            title = meaning.title if meaning else name
+            is_test = name.startswith(_TESTS)
+            return StageEffect("lookup", tr("check for {condition}", condition=title) if is_test else title)
         case Exchange(left, right) if {left.name, right.name} == {"inport", "outport"}:
             return _rewrite("returned")
     return None

@@ -1,4 +1,4 @@
-"""Look up a term of OVN by its name: a table, register, field or action."""
+"""Look up a term of OVN by its name: a table, register, field, action or concept."""
 
 from __future__ import annotations
 
@@ -24,6 +24,7 @@ _SPELLINGS = {"<->": "exchange", "=": "assignment"}
 _OPENFLOW_ONLY = {"nw_tos": "ip.dscp", "tp_src": "tcp.src", "tp_dst": "tcp.dst"}
 _UNNUMBERED_TABLES = {"ls_in_after_lb": "22.03"}  # of builds whose other tables are not recorded
 _OPENFLOW_REGISTERS = [f"{'x' * size}reg{number}" for size in range(3) for number in range(16 >> size)]
+_PREFIX = regex(r"^(?:!|nxm_nx_)")
 _BITS = regex(r"([\w.]+)\[(\d{1,3})(?:\.\.(\d{1,3}))?\]")
 _OPERAND = regex(r"(?<=[\w\]])\s*(?:\(\))?;$|\(\)$|(?<=[\w\]])\s*==?\s*[\w.:]+;?$")
 
@@ -35,7 +36,7 @@ class Term(Struct, frozen=True):
     """
 
     name: str
-    kind: Literal["table", "register", "field", "action"]
+    kind: Literal["table", "register", "field", "action", "concept"]
     version: OvnVersion
     title: str
     meaning: str
@@ -46,9 +47,27 @@ class Term(Struct, frozen=True):
 def look_up(text: str, version: OvnVersion) -> list[Term]:
     """Return the meanings of a term in a release, else in the nearest release that has it; none for other text.
 
-    The term can be copied from a flow: ``reg0[2] == 1``, ``!ct.est``, ``ct_lb_mark;``.
+    The term can be copied from a flow: ``reg0[2] == 1``, ``!ct.est``, ``ct_lb_mark;``. It can also be the words
+    that the screens show for a table or register.
     """
-    name = canonical_location(_OPERAND.sub("", text.strip().lower().removeprefix("!").replace("…", "..")))
+    text = text.strip().lower()
+    return _look_up_name(text, version) or list(_look_up_words(text.replace("_", " "), version))
+
+
+def _look_up_words(words: str, version: OvnVersion) -> Iterator[Term]:
+    if concept := meaning_of("concepts", words):
+        yield Term(words, "concept", version, concept.title, concept.meaning)
+        return
+    for name in read_texts("ovn/stages"):
+        if (stage := meaning_of("stages", name)) and stage.short.lower() == words:
+            yield from _tables(name, version)
+    for key in read_texts("ovn/registers"):
+        if (register := meaning_of("registers", key)) and register.title.lower() == words:
+            yield from _registers(key.lower(), version)
+
+
+def _look_up_name(text: str, version: OvnVersion) -> list[Term]:
+    name = canonical_location(_OPERAND.sub("", _PREFIX.sub("", text).replace("…", "..").removesuffix("[]")))
     name = _other_names().get(name, name)
     if name.partition("[")[0] not in _base_names() or not _has_valid_bits(name):
         return []
@@ -67,10 +86,14 @@ def look_up(text: str, version: OvnVersion) -> list[Term]:
 @cache
 def term_names() -> Sequence[str]:
     """Return the terms of all releases, for completion and suggestions."""
-    fields = read_texts("ovn/fields")
     registers = (field.location for field in all_fields())
     tables = (name for version in KNOWN for name in table_numbers(version) if section_text("oftables", name))
-    return sorted({*read_texts("ovn/stages"), *tables, *fields, *registers, *read_texts("ovn/actions")})
+    named = (
+        name
+        for section in ("stages", "fields", "actions", "concepts")
+        for name in read_texts(f"ovn/{section}")
+    )
+    return sorted({*named, *tables, *registers})
 
 
 @cache

@@ -12,7 +12,13 @@ from ko_tui.render.lines import BLANK, Line, padded, table_lines, text_lines
 
 MAX_IN_FULL = 3  # meanings; more are listed with one line each
 LABEL_CELLS = 11
-_KINDS = {"table": N_("table"), "register": N_("register"), "field": N_("field"), "action": N_("action")}
+_KINDS = {
+    "table": N_("table"),
+    "register": N_("register"),
+    "field": N_("field"),
+    "action": N_("action"),
+    "concept": N_("concept"),
+}
 _LABELS = {
     "reads": N_("Reads"),
     "sets": N_("Sets"),

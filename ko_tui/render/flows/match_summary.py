@@ -112,6 +112,8 @@ def _counted(term: Expression, context: MatchContext) -> tuple[str, str]:
         return name, tr("{protocol} to {{count:,}} ports", protocol=name.partition(".")[0].upper())
     if isinstance(term.value, PortGroup | AddressSet):
         values = N_("{count:,} groups")
+    elif str(term.value).startswith("{"):
+        values = N_("{count:,} sets")
     elif name in _PORT_DIRECTIONS or context.kind(name) == "port":
         values = N_("{count:,} ports")
     elif name.startswith("eth."):

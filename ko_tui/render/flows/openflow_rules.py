@@ -4,8 +4,11 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
 
+from msgspec.structs import replace
+
 from ko_tui.backend.flows.openflow import NodeFlows
-from ko_tui.backend.flows.openflow_tables import stage_of
+from ko_tui.backend.flows.openflow_tables import BUSIEST, stage_of
+from ko_tui.backend.flows.pipeline import RuleTable
 from ko_tui.i18n import N_, plural, tr
 from ko_tui.ovn.explain.labels import address_label, port_label
 from ko_tui.ovn.explain.match import MatchContext
@@ -20,7 +23,7 @@ from ko_tui.ovn.packet import TRANSPORTS
 from ko_tui.ovn.versions import DEFAULT
 from ko_tui.render.flows.logical import priority_label
 from ko_tui.render.flows.match_summary import match_conditions
-from ko_tui.render.flows.rows import Condition, RuleRow
+from ko_tui.render.flows.rows import Condition, RuleRow, TableRows
 from ko_tui.render.flows.tables import dotted
 from ko_tui.render.highlight import highlight
 from ko_tui.render.lines import Line, Tone
@@ -50,6 +53,15 @@ class OpenFlowRules:
         self.dump = dump
         self._names = names
         self._interfaces = dict(self._interface_names())
+
+    def rows(self, table: RuleTable[Rate]) -> TableRows[Rate]:
+        return TableRows(table.groups, self._busy_row if table.stage == BUSIEST else self.row)
+
+    def _busy_row(self, rate: Rate) -> RuleRow:
+        """Return the row of a flow outside its table, led by its packets and that table."""
+        row = self.row(rate)
+        text = dotted(_traffic(rate), table_name(stage_of(self.dump, rate.flow)), row.when)
+        return replace(row, conditions=[Condition(text)], note="")
 
     def row(self, rate: Rate) -> RuleRow:
         flow = rate.flow

@@ -8,7 +8,7 @@ from msgspec import Struct, field
 from msgspec.structs import replace
 
 from ko_tui.backend.flows.owners import FlowOwners
-from ko_tui.backend.flows.pipeline import Pipelines
+from ko_tui.backend.flows.pipeline import Pipelines, RuleTable
 from ko_tui.catalog import has_text, text_for
 from ko_tui.i18n import plural, tr
 from ko_tui.ovn.explain.dataflow import values_first
@@ -23,7 +23,7 @@ from ko_tui.ovn.language.match_parser import parse_or_none
 from ko_tui.ovn.output.lflow_list import Flow, parse_flow
 from ko_tui.render.flows.logical import logical_flow_lines, priority_label
 from ko_tui.render.flows.match_summary import match_conditions
-from ko_tui.render.flows.rows import Condition, RuleRow
+from ko_tui.render.flows.rows import Condition, RuleRow, TableRows
 from ko_tui.render.flows.tables import dotted
 from ko_tui.render.folding import folded
 from ko_tui.render.glyphs import glyphs
@@ -48,6 +48,9 @@ class LogicalRules(Struct):
 
     pipelines: Pipelines = field(default_factory=Pipelines)
     owners: FlowOwners = field(default_factory=FlowOwners)
+
+    def rows(self, table: RuleTable[Twins]) -> TableRows[Twins]:
+        return TableRows(table.groups, self.row)
 
     def row(self, twins: Twins) -> RuleRow:
         flows = flows_of(twins)

@@ -9,32 +9,35 @@ from ko_tui.backend.flows.pipeline import RuleTable
 from ko_tui.i18n import tr
 from ko_tui.ovn.explain.catalogue import meaning_of, section_text
 from ko_tui.render.flows.logical import purpose_lines
-from ko_tui.render.flows.rows import RuleRow
+from ko_tui.render.flows.rows import RuleRow, TableRows
 from ko_tui.render.folding import fold
 from ko_tui.render.glyphs import glyphs
 from ko_tui.render.lines import Line, cut, padded
 from ko_tui.render.trace.rail import table_name
 
-R_contra = TypeVar("R_contra", contravariant=True)
+R = TypeVar("R")
 
 NAME_CELLS = 15
 MIN_STAGE_CELLS = 12  # from which OVN's name of a table is shown beside ours
 WHOLE_PURPOSE_FROM = 100  # cells
 
 
-class RuleRenderer(Protocol[R_contra]):
+class RuleRenderer(Protocol[R]):
     """Describes the rules of one language: logical flows or OpenFlow."""
 
-    def row(self, rule: R_contra, /) -> RuleRow:
+    def rows(self, table: RuleTable[R]) -> TableRows[R]:
+        """Return the rows of a table."""
+
+    def row(self, rule: R, /) -> RuleRow:
         """Return the row of a rule."""
 
-    def heading(self, rule: R_contra, /) -> str:
+    def heading(self, rule: R, /) -> str:
         """Return the title of its card."""
 
-    def card(self, rule: R_contra, width: int, height: int, marked: str, /) -> list[Line]:
+    def card(self, rule: R, width: int, height: int, marked: str, /) -> list[Line]:
         """Return its details in the given size. ``marked`` is one of its references."""
 
-    def references(self, rule: R_contra, /) -> Sequence[str]:
+    def references(self, rule: R, /) -> Sequence[str]:
         """Return the registers, port groups and address sets that it uses."""
 
 

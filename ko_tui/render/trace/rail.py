@@ -3,19 +3,16 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Sequence
-from functools import partial
-from itertools import groupby
 from typing import TYPE_CHECKING
 
 from msgspec.structs import replace
 from rich.cells import cell_len
 
-from ko_tui.catalog import text_for
 from ko_tui.i18n import plural, tr
 from ko_tui.ovn.explain.catalogue import meaning_of
 from ko_tui.ovn.explain.dataflow import values_first
 from ko_tui.ovn.explain.labels import port_label
-from ko_tui.ovn.explain.model import StageEffect, Weight
+from ko_tui.ovn.explain.model import Weight
 from ko_tui.ovn.explain.objects import ObjectNames
 from ko_tui.ovn.explain.symbolic_packet import RunningPacket
 from ko_tui.ovn.verdict import Verdict
@@ -50,30 +47,15 @@ def rail_lines(rail: Rail, width: int, least: Weight) -> list[Line]:
 
 
 def verbose_rail_lines(rail: Rail, width: int) -> list[Line]:
-    """Return all rows, each stage with its card below it. A walk through ACL tiers without a match is one row."""
+    """Return all rows, each stage with its card below it. Of the ACL tiers, only the one that decides is shown."""
     width = min(width, MAX_CELLS)
     lines: list[Line] = []
-    for is_walk, rows in groupby(rail.rows(Weight.IDLE), partial(_is_tier_walk, rail)):
-        if is_walk:
-            lines.append(_tier_walk_line([rail.stages[row.stage] for row in rows], width))
-            continue
-        for row in rows:
-            lines += (
-                _verbose_stage_lines(rail.stages[row.stage], width)
-                if row.kind == "stage"
-                else [row_line(rail, row, width)]
-            )
+    for row in rail.rows(Weight.IDLE):
+        if row.kind != "stage":
+            lines.append(row_line(rail, row, width))
+        elif rail.stages[row.stage].effect.key not in ("no_rule_in_tier", "next_tier"):
+            lines += _verbose_stage_lines(rail.stages[row.stage], width)
     return lines
-
-
-def _is_tier_walk(rail: Rail, row: RailRow) -> bool:
-    return row.kind == "stage" and rail.stages[row.stage].effect.key in ("no_rule_in_tier", "next_tier")
-
-
-def _tier_walk_line(stages: Sequence[ExplainedStage], width: int) -> Line:
-    tier = stages[-1].packet.get("reg8[30..31]", "0")
-    effect = StageEffect(text=text_for("effect.next_tier", tier=tier))
-    return _stage_line(replace(stages[0], effect=effect, registers=[]), width, ())
 
 
 def _verbose_stage_lines(stage: ExplainedStage, width: int) -> list[Line]:

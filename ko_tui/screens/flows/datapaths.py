@@ -14,7 +14,7 @@ from ko_tui.i18n import N_, tr
 from ko_tui.render.columns import Column
 from ko_tui.screens.flows.datapath_links import datapath_object, sbctl_command
 from ko_tui.screens.flows.logical import FlowsScreen
-from ko_tui.screens.flows.logical_filter import count_matching
+from ko_tui.screens.flows.logical_filter import FlowSearch
 from ko_tui.screens.table import TableScreen, filter_command
 from ko_tui.screens.tasks import TYPING_PAUSE
 from ko_tui.widgets.commands import Command, object_command
@@ -59,6 +59,7 @@ class PipelineScreen(TableScreen[DatapathInfo]):
         super().__init__()
         self.counts: dict[str, int] = {}  # of flows, by the UUID of a datapath
         self.matching: dict[str, int] = {}  # the same for the flows that match the filter
+        self._search = FlowSearch()
         self._pending_args = ""  # applied once the datapaths are listed
 
     def body(self) -> Iterable[Widget]:
@@ -150,7 +151,7 @@ class PipelineScreen(TableScreen[DatapathInfo]):
         elif text:
             self.filter_changed(text)
             if self.table.current is None:
-                self._search_flows(text, label=tr("searching all flows"))
+                self._search_flows(text)
 
     def _show_similar(self, name: str) -> None:
         """Show the datapaths whose names contain an unknown ``name``, or else all."""
@@ -174,13 +175,13 @@ class PipelineScreen(TableScreen[DatapathInfo]):
         if text and self.table.current is None and session is not None and _has_all_flows(session):
             self._search_flows(text, pause=TYPING_PAUSE if self.typing else 0)
 
-    def _search_flows(self, text: str, *, label: str = "", pause: float = 0) -> None:
+    def _search_flows(self, text: str, *, pause: float = 0) -> None:
         datapaths = self.table.rows
 
         def search(session: Session, cancel: Cancel) -> dict[str, int]:
-            return {} if cancel.wait(pause) else count_matching(session, text, datapaths, cancel)
+            return {} if cancel.wait(pause) else self._search.count_matching(session, text, datapaths, cancel)
 
-        self.run_task("find", search, partial(self._show_matching, text), label=label)
+        self.run_task("find", search, partial(self._show_matching, text), label=tr("searching all flows"))
 
     def _show_matching(self, text: str, counts: dict[str, int]) -> None:
         """Show the datapaths that have matching flows, and select the one with the most."""
@@ -201,7 +202,7 @@ class PipelineScreen(TableScreen[DatapathInfo]):
         if self.table.current is not None:
             super().activate_line()
         elif text := self.filter_text():
-            self._search_flows(text, label=tr("searching all flows"))
+            self._search_flows(text)
 
     def open_row(self, row: DatapathInfo) -> None:
         self.app.push_screen(FlowsScreen(row, text=self.table.typed))

@@ -4,25 +4,22 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Sequence
 from functools import partial
-from typing import TYPE_CHECKING, ClassVar, NamedTuple
+from typing import TYPE_CHECKING, ClassVar
 
-from ko_tui.backend.cluster.port_group_owners import policy_port_groups
 from ko_tui.backend.flows.logical import DatapathInfo
 from ko_tui.backend.flows.owners import FlowOwners, find_owners
-from ko_tui.backend.flows.pipeline import Pipelines, RuleTable, TracedFlows, build_pipelines, cached_endpoints
-from ko_tui.backend.flows.subjects import Subjects, find_subjects, set_members
+from ko_tui.backend.flows.pipeline import Pipelines, RuleTable, TracedFlows
+from ko_tui.backend.flows.subjects import Subjects, find_subjects, nodes_of_match, set_members
 from ko_tui.i18n import N_, tr
 from ko_tui.ovn.explain.dataflow import OUTPORT, is_register
 from ko_tui.ovn.explain.labels import object_label
 from ko_tui.ovn.explain.objects import owner_label
 from ko_tui.ovn.explain.rules import Twins, holds_acls
 from ko_tui.render.flows.pipeline import LogicalRules, flows_of
-from ko_tui.render.flows.rows import Position, TableRows
 from ko_tui.render.lines import Piece, named, table_lines
-from ko_tui.render.trace.rail import table_name
-from ko_tui.screens.completion_names import request_names
 from ko_tui.screens.flows.browser import BROWSER_COMMANDS, BrowserScreen
 from ko_tui.screens.flows.datapath_links import datapath_object, sbctl_command
+from ko_tui.screens.flows.loaded_flows import MAX_DESCRIBED_FLOWS, LoadedFlows, flow_uuids, load_flows
 from ko_tui.screens.flows.logical_filter import flow_test
 from ko_tui.screens.tasks import TYPING_PAUSE
 from ko_tui.util.filters import read_filter
@@ -36,19 +33,9 @@ if TYPE_CHECKING:
     from ko_tui.ovn.output.lflow_list import Flow
     from ko_tui.screens.links import ObjectLookup
 
-# Of a datapath. With more, the filter searches only the raw flows, and in a thread.
-MAX_DESCRIBED_FLOWS = 2000
 MAX_COOKIES = 50  # rules of a group whose OpenFlow flows can be shown together
 NODE_SIGN = "node: "
 MAX_OWNER_LOOKUPS = 500  # flows of a table whose objects are looked up automatically
-
-
-class LoadedFlows(NamedTuple):
-    """The flows of a datapath, their objects as far as known, and the text shown for each line of lflow-list."""
-
-    rules: LogicalRules
-    row_texts: dict[bytes, str]
-    taken_at: float
 
 
 class FlowsScreen(BrowserScreen[Twins]):
@@ -88,6 +75,7 @@ class FlowsScreen(BrowserScreen[Twins]):
         self.datapath = datapath
         self.activity = tr("fetching the flows of {name}", name=datapath.name)
         self._traced = traced or TracedFlows()
+        self._nodes: list[str] = []  # offered in the prompt
         self._looked_up: set[str] = set()  # UUIDs of the flows whose objects were requested
         self._subjects_by_text: dict[str, Subjects] = {}
 
@@ -124,18 +112,7 @@ class FlowsScreen(BrowserScreen[Twins]):
         if self.is_jump and not fresh:
             return self.loaded
         flows = session.flows(self.datapath.name, refresh=fresh, cancel=cancel)
-        stages = flows.value.stages(self.datapath.uuid) or flows.value.stages(self.datapath.name)
-        acls = "".join(str(stage.lines) for stage in stages if "_acl" in stage.stage)
-        policies = policy_port_groups(session, acls)
-        pipelines = build_pipelines(
-            stages, cached_endpoints(session), policies, self._traced.all_uuids(stages)
-        )
-        rules = LogicalRules(pipelines)
-        if pipelines.count > MAX_DESCRIBED_FLOWS:
-            return LoadedFlows(rules, {}, flows.taken_at)
-        if not session.live:
-            rules.owners = find_owners(session, _uuids(pipelines.tables), cancel)
-        return LoadedFlows(rules, _row_texts(rules), flows.taken_at)
+        return load_flows(session, flows, self.datapath, self._traced, cancel)
 
     def show_result(self, result: LoadedFlows) -> None:
         self.keep_table()
@@ -225,7 +202,7 @@ class FlowsScreen(BrowserScreen[Twins]):
         table = self.browser.table
         if table is None or not self.in_rules or self.typing or table.count > MAX_OWNER_LOOKUPS:
             return
-        if "owners" not in self.tasks and (uuids := sorted(set(_uuids([table])) - self._looked_up)):
+        if "owners" not in self.tasks and (uuids := sorted(set(flow_uuids([table])) - self._looked_up)):
             self._looked_up.update(uuids)
             self.run_task(
                 "owners",
@@ -312,31 +289,39 @@ class FlowsScreen(BrowserScreen[Twins]):
         return find
 
     def action_on_node(self) -> None:
-        """Prompt for the node on which to show the OpenFlow flows of the selected rule."""
+        """Show the OpenFlow flows of the selected rule. If several nodes can have them, prompt for one."""
         if self.selected_rule() is None:
             return
         if len(self.browser.rules.selected) > MAX_COOKIES:
             self.notices.explain_key(tr("Press Enter to unfold these rules, and select one."))
             return
-        request_names(self, "node")
-        names = self.ko.completion_names
+        matches = " ".join(flow.match for flow in _flows(self.browser.rules.selected))
+        self.run_task(
+            "nodes",
+            lambda session, _cancel: nodes_of_match(session, matches, self.datapath.tunnel_key),
+            self._choose_node,
+            opens_screen=True,
+        )
 
-        def complete(text: str) -> list[tuple[str, str]]:
-            return [(node, "node") for node in names.get("node", ()) if text in node]
-
-        self.prompt.open(NODE_SIGN, "", completer=complete)
+    def _choose_node(self, nodes: list[str]) -> None:
+        self._nodes = nodes
+        if len(nodes) == 1:
+            self._open_node(nodes[0])
+        else:
+            self.prompt.open(
+                NODE_SIGN, "", completer=lambda text: [(node, "node") for node in nodes if text in node]
+            )
 
     def prompt_submitted(self, sign: str, text: str) -> None:
-        """Open the node with the shortest name that contains the text."""
-        nodes = self.ko.completion_names.get("node", [])
-        node = min((node for node in nodes if text.strip() in node), key=len, default=text.strip())
-        if sign != NODE_SIGN or not node:
-            return
-        if nodes and node not in nodes:
-            self.notices.warn(
-                tr("Unknown node: {node}. Nodes: {nodes}", node=node, nodes=", ".join(nodes[:5]))
-            )
-            return
+        """Open the first node whose name contains the text."""
+        name = text.strip()
+        if node := next((node for node in self._nodes if name in node), ""):
+            self._open_node(name if name in self._nodes else node)
+        else:
+            nodes = ", ".join(self._nodes[:5])
+            self.notices.warn(tr("Unknown node: {node}. Nodes: {nodes}", node=name, nodes=nodes))
+
+    def _open_node(self, node: str) -> None:
         cookies = " or ".join(f"cookie=0x{flow.uuid}" for flow in _flows(self.browser.rules.selected))
         self.navigator.begin_visit("openflow", f"{node} {cookies}")
 
@@ -375,21 +360,3 @@ def _lflow_list(flows: Iterable[Flow]) -> str:
         else flow.raw.strip()
         for flow in flows
     )
-
-
-def _uuids(tables: Iterable[RuleTable[Twins]]) -> list[str]:
-    flows = (flow for table in tables for rule in table.rules for flow in flows_of(rule))
-    return sorted({flow.uuid for flow in flows if flow.uuid})
-
-
-def _row_texts(rules: LogicalRules) -> dict[bytes, str]:
-    """Return what the screen shows for each line of lflow-list: its table, the row of its group, and its own row."""
-    texts: dict[bytes, str] = {}
-    for table in rules.pipelines.tables:
-        rows = TableRows(table.groups, rules.row)
-        for index, group in enumerate(table.groups):
-            heading = f"{table_name(table.stage)} {rows.row(Position(index)).text}"
-            for member, rule in enumerate(group.rules):
-                own = rows.row(Position(index, member)).text if group.examples else ""
-                texts |= dict.fromkeys(rule, f"{heading} {own}")
-    return texts

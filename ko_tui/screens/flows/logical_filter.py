@@ -3,21 +3,27 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Callable, Iterable, Mapping
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from functools import partial
 from typing import TYPE_CHECKING
 
+from ko_tui.backend.flows.pipeline import TracedFlows
 from ko_tui.backend.flows.subjects import find_subjects
 from ko_tui.ovn.explain.dataflow import is_register, registers_read, registers_written, share_bits
 from ko_tui.ovn.output.lflow_list import parse_flow
+from ko_tui.screens.flows.loaded_flows import LoadedFlows, load_flows
 from ko_tui.util.filters import read_filter
 from ko_tui.util.regex import regex
 
 if TYPE_CHECKING:
+    from ko_tui.backend.cluster.cache import Cached
     from ko_tui.backend.flows.logical import DatapathInfo
     from ko_tui.backend.session import Session
     from ko_tui.backend.source import Cancel
+    from ko_tui.ovn.output.lflow_list import FlowStore
 
+MAX_DESCRIBED_TOTAL = 5000  # flows of all datapaths; with more, only the raw flows are searched
+_IPV4 = regex(r"\d+(?:\.\d+){3}")
 _REFERENCE = regex(r"(?:(?P<pipeline>ingress|egress) )?(?P<use>sets|reads):(?P<register>\S+)")
 _COMPARISON = regex(
     r"^(?P<not>!?)(?P<field>[a-z][\w.]*(?:\[[\d.]+\])?)(?P<sign>\s*==?\s*)(?P<value>[^=\s]+)$"
@@ -48,6 +54,8 @@ def flow_test(
 def _text_test(text: str, names: Iterable[str]) -> Callable[[str], object]:
     if alternatives := "|".join(map(re.escape, names)):
         return re.compile(rf"{re.escape(text)}(?!\d)|(?<![\w.:-])(?:{alternatives})(?![\w.-])").search
+    if _IPV4.fullmatch(text):
+        return re.compile(rf"(?<!\d){re.escape(text)}(?!\d)").search
     comparison = _COMPARISON.match(text)
     if comparison is None:
         return read_filter(text).test or bool
@@ -74,14 +82,37 @@ def _uses_register(line: bytes, *, pipeline: str | None, use: str, register: str
     return any(share_bits(register, name) for name in used)
 
 
-def count_matching(
-    session: Session, text: str, datapaths: Iterable[DatapathInfo], cancel: Cancel
-) -> dict[str, int]:
-    """Return the number of matching flows by the UUID of each datapath that has any. This reads all flows."""
-    test = flow_test(text, find_subjects(session, text).names)
-    store = session.flows("", cancel=cancel).value
-    counts = {
-        datapath.uuid: sum(1 for stage in store.stages(datapath.uuid) for line in stage.lines if test(line))
-        for datapath in datapaths
-    }
-    return {uuid: count for uuid, count in counts.items() if count}
+class FlowSearch:
+    """Searches the flows of all datapaths. It keeps the texts of their rows until the flows are read again."""
+
+    def __init__(self) -> None:
+        self._loaded: dict[str, LoadedFlows] = {}  # by the UUID of a datapath
+
+    def count_matching(
+        self, session: Session, text: str, datapaths: Sequence[DatapathInfo], cancel: Cancel
+    ) -> dict[str, int]:
+        """Return the number of matching flows by the UUID of each datapath that has any. This reads all flows."""
+        names = find_subjects(session, text).names
+        flows = session.flows("", cancel=cancel)
+        stages = {datapath: flows.value.stages(datapath.uuid) for datapath in datapaths}
+        is_described = (
+            sum(len(stage.lines) for own in stages.values() for stage in own) <= MAX_DESCRIBED_TOTAL
+        )
+        counts = {}
+        for datapath, own in stages.items():
+            if cancel.cancelled:
+                return {}
+            test = flow_test(
+                text, names, self._row_texts(session, flows, datapath, cancel) if is_described else None
+            )
+            if count := sum(1 for stage in own for line in stage.lines if test(line)):
+                counts[datapath.uuid] = count
+        return counts
+
+    def _row_texts(
+        self, session: Session, flows: Cached[FlowStore], datapath: DatapathInfo, cancel: Cancel
+    ) -> Mapping[bytes, str]:
+        loaded = self._loaded.get(datapath.uuid)
+        if loaded is None or loaded.taken_at != flows.taken_at:
+            loaded = self._loaded[datapath.uuid] = load_flows(session, flows, datapath, TracedFlows(), cancel)
+        return loaded.row_texts

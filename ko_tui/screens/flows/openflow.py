@@ -123,7 +123,12 @@ class NodeFlowsScreen(BrowserScreen[Rate]):
         busiest = busiest_table(self.loaded.rates)
         listed = [busiest, *tables] if busiest.count and not self.text else tables
         empty = tr("br-int has no flows on this node.")
-        if self.text:
+        if self.text.startswith("cookie="):
+            empty = tr(
+                "{node} has no OpenFlow flow with this cookie. A node gets only the flows that its own ports need.",
+                node=self.node,
+            )
+        elif self.text:
             empty = tr("No match for {text!r}. Esc clears the filter.", text=self.text)
         stage = self.stage or next((table.stage for table in tables), "")
         self.browser.show(listed, total=len(self.loaded.tables), stage=stage, empty=empty)

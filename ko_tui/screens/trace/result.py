@@ -311,6 +311,12 @@ class TraceScreen(VerdictScreen):
         return (plan.source if plan.source.node == self.current_node() else plan.destination).lsp
 
     def action_openflow(self) -> None:
+        """Trace through OpenFlow. A snapshot cannot, so it shows the recorded flows of the selected stage."""
+        selected = self.stages.current
+        node = self.current_node()
+        if self.session is not None and not self.session.live and selected and selected.stage.uuid and node:
+            self.navigator.begin_visit("openflow", f"{node} cookie=0x{selected.stage.uuid}")
+            return
         stage = self.stages.current_number
         self.with_datapath(lambda _: self.app.push_screen(make_screen("datapath", self.result, stage)))
 

@@ -48,3 +48,16 @@ def test_a_table_of_another_release_is_marked(capsys: pytest.CaptureFixture[str]
     assert [finding["key"] for finding in json.loads(capsys.readouterr().out)["findings"]] == [
         "explain.other_release"
     ]
+
+
+@pytest.mark.parametrize(
+    ("text", "name"),
+    [
+        ("Port_Binding", "port binding"),
+        ("ACL hints", "ls_in_acl_hint"),
+        ("ACL tier", "reg8[30..31]"),
+        ("NXM_NX_REG13[]", "reg13"),
+    ],
+)
+def test_words_of_the_screens_are_terms(text: str, name: str) -> None:
+    assert look_up(text, "25.03")[0].name == name

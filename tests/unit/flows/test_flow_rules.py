@@ -18,13 +18,15 @@ from ko_tui.backend.flows.openflow_tables import openflow_tables
 from ko_tui.backend.flows.pipeline import (
     Pipelines,
     RuleTable,
+    TracedFlows,
     build_pipelines,
     cached_endpoints,
     names_in_flows,
 )
-from ko_tui.backend.flows.subjects import find_subjects
+from ko_tui.backend.flows.subjects import find_subjects, nodes_of_match
 from ko_tui.backend.session import Session, open_session
 from ko_tui.backend.snapshot.source import demo_path
+from ko_tui.backend.source import Cancel
 from ko_tui.ovn.explain.flow_effect import flow_as_stage
 from ko_tui.ovn.explain.match import MatchContext
 from ko_tui.ovn.explain.objects import ObjectNames
@@ -37,7 +39,8 @@ from ko_tui.render.flows.openflow_rules import OpenFlowRules
 from ko_tui.render.flows.pipeline import LogicalRules, flows_of
 from ko_tui.render.flows.rows import Position, TableRows
 from ko_tui.render.lines import plain
-from ko_tui.screens.flows.logical_filter import flow_test
+from ko_tui.screens.flows.loaded_flows import load_flows
+from ko_tui.screens.flows.logical_filter import FlowSearch, flow_test
 from tests.saved import open_model
 
 FIXTURES = Path(__file__).parents[2] / "fixtures"
@@ -237,3 +240,34 @@ def test_an_affinity_flow_reads_the_backend_where_it_sets_the_service() -> None:
     stage = flow_as_stage(flow, MatchContext("25.03", flow.stage))
     assert stage.reads[0].title == "remembered backend"
     assert stage.registers[0].title == "Service IP"
+
+
+@pytest.mark.parametrize(("actions", "key"), [(ALLOW, "no_rule"), ("next;", "no_rule_in_tier")])
+def test_a_default_acl_flow_that_allows_is_worded_as_such(actions: str, key: str) -> None:
+    flow = Flow("", "", 0, "ls_out_acl_eval", 1, "ip", actions)
+    assert flow_as_stage(flow, MatchContext(DEFAULT, flow.stage)).effect.key == key
+
+
+def test_an_address_does_not_find_longer_ones() -> None:
+    assert flow_test("10.16.0.1")(line("ip4.dst == 10.16.0.1", ALLOW))
+    assert not flow_test("10.16.0.1")(line("ip4.dst == 10.16.0.12", ALLOW))
+
+
+def test_the_search_of_all_flows_finds_what_each_datapath_finds(model: Session) -> None:
+    datapaths = [datapath for datapath in model.datapaths().value if datapath.name == "ovn-default"]
+    loaded = load_flows(model, model.flows(""), datapaths[0], TracedFlows(), Cancel())
+    assert loaded.rules.pipelines.names.addresses["10.16.0.10"].name == "client", "vpc2 has this address too"
+    search = FlowSearch()
+    for text in ("ARP reply", "np1", "svc/web"):
+        tables = loaded.rules.pipelines.matching(
+            flow_test(text, find_subjects(model, text).names, loaded.row_texts)
+        )
+        assert search.count_matching(model, text, datapaths, Cancel()) == {
+            datapaths[0].uuid: sum(table.count for table in tables)
+        }
+
+
+def test_the_nodes_of_a_match_are_those_of_its_ports(model: Session) -> None:
+    (key,) = (datapath.tunnel_key for datapath in model.datapaths().value if datapath.name == "ovn-default")
+    assert nodes_of_match(model, "outport == @np1.prod && ip", key) == ["kube-ovn-worker2"]
+    assert len(nodes_of_match(model, "ip", key)) == 3

@@ -1,0 +1,77 @@
+"""The logical flows of a switch or router, ready to be shown and searched."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+from typing import TYPE_CHECKING, NamedTuple
+
+from ko_tui.backend.cluster.port_group_owners import policy_port_groups
+from ko_tui.backend.flows.logical import DatapathInfo
+from ko_tui.backend.flows.owners import find_owners
+from ko_tui.backend.flows.pipeline import RuleTable, TracedFlows, build_pipelines, cached_endpoints
+from ko_tui.ovn.explain.rules import Twins
+from ko_tui.render.flows.pipeline import LogicalRules, flows_of
+from ko_tui.render.flows.rows import Position
+from ko_tui.render.trace.rail import table_name
+
+if TYPE_CHECKING:
+    from ko_tui.backend.cluster.cache import Cached
+    from ko_tui.backend.cluster.endpoints import Endpoint
+    from ko_tui.backend.session import Session
+    from ko_tui.backend.source import Cancel
+    from ko_tui.ovn.output.lflow_list import FlowStore
+
+# Of a datapath. With more, the filter searches only the raw flows, and in a thread.
+MAX_DESCRIBED_FLOWS = 2000
+
+
+class LoadedFlows(NamedTuple):
+    """The flows of a datapath, their objects as far as known, and the text shown for each line of lflow-list."""
+
+    rules: LogicalRules
+    row_texts: dict[bytes, str]
+    taken_at: float
+
+
+def load_flows(
+    session: Session, flows: Cached[FlowStore], datapath: DatapathInfo, traced: TracedFlows, cancel: Cancel
+) -> LoadedFlows:
+    """Return the rules of a datapath among ``flows``. Raises ClusterError."""
+    stages = flows.value.stages(datapath.uuid) or flows.value.stages(datapath.name)
+    acls = "".join(str(stage.lines) for stage in stages if "_acl" in stage.stage)
+    policies = policy_port_groups(session, acls)
+    pipelines = build_pipelines(
+        stages, _endpoints_in_vpc(session, datapath.name), policies, traced.all_uuids(stages)
+    )
+    rules = LogicalRules(pipelines)
+    if pipelines.count > MAX_DESCRIBED_FLOWS:
+        return LoadedFlows(rules, {}, flows.taken_at)
+    if not session.live:
+        rules.owners = find_owners(session, flow_uuids(pipelines.tables), cancel)
+    return LoadedFlows(rules, _row_texts(rules), flows.taken_at)
+
+
+def _endpoints_in_vpc(session: Session, datapath: str) -> list[Endpoint]:
+    """Return the endpoints without those of other VPCs, which can have the same addresses."""
+    endpoints = cached_endpoints(session)
+    vpc = next((endpoint.vpc for endpoint in endpoints if datapath in (endpoint.switch, endpoint.vpc)), "")
+    return [endpoint for endpoint in endpoints if not vpc or endpoint.vpc in ("", vpc)]
+
+
+def flow_uuids(tables: Iterable[RuleTable[Twins]]) -> list[str]:
+    """Return the UUIDs of all flows in these tables."""
+    flows = (flow for table in tables for rule in table.rules for flow in flows_of(rule))
+    return sorted({flow.uuid for flow in flows if flow.uuid})
+
+
+def _row_texts(rules: LogicalRules) -> dict[bytes, str]:
+    """Return what the screen shows for each line of lflow-list: its table, the row of its group, and its own row."""
+    texts: dict[bytes, str] = {}
+    for table in rules.pipelines.tables:
+        rows = rules.rows(table)
+        for index, group in enumerate(table.groups):
+            heading = f"{table_name(table.stage)} {rows.row(Position(index)).text}"
+            for member, rule in enumerate(group.rules):
+                own = rows.row(Position(index, member)).text if group.examples else ""
+                texts |= dict.fromkeys(rule, f"{heading} {own}")
+    return texts
