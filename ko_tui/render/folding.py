@@ -87,12 +87,11 @@ def _chop(text: str, first: int, rest: int) -> list[str]:
 
 
 def _hanging_indent(text: str, width: int) -> int:
-    """Return the indent of the later rows: that of the second column if there is one, else two more cells."""
+    """Return the indent of the later rows: that of the last column in the left half, else two more cells."""
     indent = len(text) - len(text.lstrip(" "))
-    column = _COLUMN.search(text, indent)
-    if column is not None and column.end() <= width // 2 and width - column.end() >= MIN_TEXT_WIDTH:
-        return column.end()
-    return min(indent + 2, width // 2)
+    limit = min(width // 2, width - MIN_TEXT_WIDTH)
+    starts = (column.end() for column in _COLUMN.finditer(text, indent))
+    return max((start for start in starts if start <= limit), default=min(indent + 2, width // 2))
 
 
 @cache

@@ -15,7 +15,7 @@ from rich.cells import cell_len
 from rich.segment import Segment
 from rich.style import Style
 from textual import events
-from textual.geometry import Size
+from textual.geometry import Region, Size
 from textual.message import Message
 from textual.reactive import reactive
 from textual.scroll_view import ScrollView
@@ -96,6 +96,7 @@ class LineView(ScrollView, can_focus=True):
     def __init__(self, *, id: str | None = None, classes: str | None = None) -> None:
         super().__init__(id=id, classes=classes)
         self.shift = 0
+        self._base_style: Style | None = None
         self.filter: Filter = ALL
         self.pattern: re.Pattern[str] | None = None  # of the filter, for marking
         self.line_search: LineSearch | None = None
@@ -163,9 +164,20 @@ class LineView(ScrollView, can_focus=True):
 
     on_blur = on_focus
 
+    @property
+    def base_style(self) -> Style:
+        """``rich_style``, computed once for each frame: Textual combines it from all ancestors on every use."""
+        if self._base_style is None:
+            self._base_style = self.rich_style
+        return self._base_style
+
+    def render_lines(self, crop: Region) -> list[Strip]:
+        self._base_style = None
+        return super().render_lines(crop)
+
     def render_line(self, y: int) -> Strip:
         width = self.size.width
-        base = self.rich_style
+        base = self.base_style
         if y < self.header_rows:
             return paint_line(self, self.header(y), base + _style(self, "title"), marks_matches=False)
         index = y - self.header_rows + round(self.scroll_y)
@@ -176,9 +188,9 @@ class LineView(ScrollView, can_focus=True):
     def row_strip(self, index: int, line: Line) -> Strip:
         """Return a line as it is painted for the row ``index``."""
         if index != self.cursor or not self.shows_cursor:
-            return paint_line(self, line, self.rich_style)
+            return paint_line(self, line, self.base_style)
         cursor = _style(self, "cursor" if self.has_focus else "cursor-blurred")
-        return paint_line(self, line, self.rich_style + cursor, is_cursor=True)
+        return paint_line(self, line, self.base_style + cursor, is_cursor=True)
 
     @property
     def shows_cursor(self) -> bool:

@@ -222,7 +222,7 @@ class RuleList(PaneList, Generic[R]):
         lines = self._visible_lines()
         if not self._groups:
             lines = [(-1, [(text, "dim")]) for text in wrapped(tr(self._empty), self._width)]
-        return self.row_strip(*lines[y]) if y < len(lines) else Strip.blank(self.size.width, self.rich_style)
+        return self.row_strip(*lines[y]) if y < len(lines) else Strip.blank(self.size.width, self.base_style)
 
     def refresh_lines(self, y_start: int, line_count: int = 1) -> None:
         """Redraw the lines of the row ``y_start``."""

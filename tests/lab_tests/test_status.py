@@ -140,7 +140,7 @@ def test_who_may_not_exec_learns_nothing_bad(
     assert main(base) == 3
     said = " ".join(capsys.readouterr().out.split())  # lines are wrapped
     assert "noexec: unknown: " in said and 'User "noexec" cannot get resource "pods/exec"' in said
-    assert "critical" not in said and re.search(r"ovs-ovn +3/3", said)
+    assert "critical" not in said and "components 6/6" in said
     assert main([*base, "--json"]) == 3
     assert json.loads(capsys.readouterr().out)["severity"] == "unknown"
 
@@ -233,7 +233,7 @@ def test_no_quorum(broken: RunningLab, capsys: pytest.CaptureFixture[str]) -> No
     assert [f.key for f in health.findings if f.key.startswith("raft.")] == ["raft.no_quorum"]
     assert health.findings[0].severity is Severity.CRITICAL and health.exit_code == 2
     base = ["--kubeconfig", str(broken.kubeconfig), "--context", "admin"]
-    assert main([*base, "status"]) == 2
+    assert main([*base, "status", "-o", "wide"]) == 2
     said = [line for line in capsys.readouterr().out.splitlines() if re.match(" [NS]B ", line)]
     assert len(said) == 3 and all("no leader" in line for line in said)
     main([*base, "what-if", "--", "nbctl", "acl-del", "ovn-default"])

@@ -75,7 +75,7 @@ class FlowsScreen(BrowserScreen[Twins]):
         self.datapath = datapath
         self.activity = tr("fetching the flows of {name}", name=datapath.name)
         self._traced = traced or TracedFlows()
-        self._nodes: list[str] = []  # offered in the prompt
+        self._offered_nodes: list[str] = []
         self._looked_up: set[str] = set()  # UUIDs of the flows whose objects were requested
         self._subjects_by_text: dict[str, Subjects] = {}
 
@@ -304,7 +304,7 @@ class FlowsScreen(BrowserScreen[Twins]):
         )
 
     def _choose_node(self, nodes: list[str]) -> None:
-        self._nodes = nodes
+        self._offered_nodes = nodes
         if len(nodes) == 1:
             self._open_node(nodes[0])
         else:
@@ -315,10 +315,10 @@ class FlowsScreen(BrowserScreen[Twins]):
     def prompt_submitted(self, sign: str, text: str) -> None:
         """Open the first node whose name contains the text."""
         name = text.strip()
-        if node := next((node for node in self._nodes if name in node), ""):
-            self._open_node(name if name in self._nodes else node)
+        if node := next((node for node in self._offered_nodes if name in node), ""):
+            self._open_node(name if name in self._offered_nodes else node)
         else:
-            nodes = ", ".join(self._nodes[:5])
+            nodes = ", ".join(self._offered_nodes[:5])
             self.notices.warn(tr("Unknown node: {node}. Nodes: {nodes}", node=name, nodes=nodes))
 
     def _open_node(self, node: str) -> None:
