@@ -67,6 +67,7 @@ class Settings(SimpleNamespace):
     )
     ask_before_quit: Annotated[bool, "Confirm before quitting with q. :q always quits at once."] = True
     show_quiet_stages: Annotated[bool, "Show stages that have no effect instead of folding them."] = False
+    demo_hints: Annotated[bool, "In the demo, hint at the next fault to find."] = True
     central_contexts: Annotated[
         Mapping[str, str],
         'Contexts whose ovn-central runs in another cluster: tenant = "management" (--central-context).',

@@ -91,7 +91,7 @@ def drops_lines(
     """Return a summary, what could not be read, and the table of rules.
 
     Routine drops are listed only with ``everything``. ``new_only`` leaves out the rules without new drops.
-    A table that exceeds ``width`` has fewer columns; 0 is no limit.
+    A table that exceeds ``width`` has fewer columns; 0 is unlimited.
     """
     rows = [row for row in report.rows if row.new] if new_only else report.rows
     shown = rows if everything else [row for row in rows if not row.routine]

@@ -47,7 +47,7 @@ class GuidedScreen(Protocol):
 
 def show_hint(screen: GuidedScreen, *, in_form: bool = False) -> None:
     """Hint at the first fault that is not found yet; in the demo only."""
-    if _is_demo(screen) and (fault := _next_fault(screen.ko.demo_faults_seen)):
+    if _is_guided(screen) and (fault := _next_fault(screen.ko.demo_faults_seen)):
         screen.notices.show(_BUILDER_HINT if in_form and fault == 1 else _HINTS[fault], "accent")
 
 
@@ -56,7 +56,7 @@ def note_results(screen: GuidedScreen, subjects: Collection[str]) -> None:
 
     ``subjects`` has a text for each result, with the names of what it is about.
     """
-    if not _is_demo(screen):
+    if not _is_guided(screen):
         return
     seen = screen.ko.demo_faults_seen
     for fault, names in _SUBJECTS.items():
@@ -75,7 +75,7 @@ def suggested_commands(screen: GuidedScreen) -> list[str]:
 
     The trace of the second fault is offered before any command is typed, and when the guide reaches that fault.
     """
-    if not _is_demo(screen):
+    if not _is_guided(screen):
         return []
     typed = {entry["line"] for entry in screen.ko.command_history.entries() if entry["at"] >= _STARTED_AT}
     is_next = not typed or _next_fault(screen.ko.demo_faults_seen) == 2
@@ -87,5 +87,5 @@ def _next_fault(seen: set[int]) -> int:
     return min(_HINTS.keys() - seen, default=0)
 
 
-def _is_demo(screen: GuidedScreen) -> bool:
-    return screen.session is not None and screen.session.options.demo
+def _is_guided(screen: GuidedScreen) -> bool:
+    return screen.session is not None and screen.session.options.demo and screen.ko.settings.demo_hints

@@ -55,7 +55,9 @@ def record(steps: Sequence[Step]) -> Iterator[tuple[Step, str]]:
     """Yield each step with the screen after it, including its escape sequences."""
     with tempfile.TemporaryDirectory() as home:
         shutil.copytree(ROOT / "docs/examples", home, dirs_exist_ok=True)
-        environment = {**ALL_COLOURS, "TZ": "UTC"}
+        settings = Path(home, "config.toml")
+        settings.write_text("demo_hints = false\n")
+        environment = {**ALL_COLOURS, "TZ": "UTC", "KO_TUI_CONFIG": str(settings)}
         with Terminal(
             [*PROGRAM, "--demo"], Path(home), width=COLUMNS, height=ROWS, environment=environment
         ) as terminal:

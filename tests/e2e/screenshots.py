@@ -94,7 +94,7 @@ def main(directory: Path) -> None:
                 terminal.type("lflow ovn-default ls_out_acl /prod/api")
                 terminal.keys("Enter")
                 terminal.wait("prod/np1", "Match")
-                terminal.keys("j")
+                terminal.keys("g", "j")
                 terminal.wait("priority 3001")
                 shot(
                     terminal, directory / f"flows-{size}.svg", "ssh bastion ko-tui: the flows of a pod", width

@@ -60,7 +60,7 @@ def test_the_language_is_a_setting(tmp_path: Path) -> None:
     settings.write_text('lang = "zh"\nstart = "pipeline"\n')
     with Terminal([*PROGRAM, "--demo", "--config", str(settings)], tmp_path) as terminal:
         terminal.wait("ovn-default")
-        terminal.keys("Enter")
+        terminal.keys("Enter", "g")
         terminal.wait("ls_in_check_port_sec", "FDB 学习")
 
 

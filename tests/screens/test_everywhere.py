@@ -273,6 +273,8 @@ async def test_where_nothing_is_behind_it_that_is_said(running: Running) -> None
         )
         await driven.press("question_mark", "R")
         await driven.sees("No raw output")
+        await driven.command("shell")
+        await driven.sees("No command was run")
 
 
 # -- themes, contexts, the mouse, leaving -------------------------------------------------------------------------

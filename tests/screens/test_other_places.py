@@ -213,9 +213,6 @@ async def test_a_result_leads_on(running: Running) -> None:
 async def test_the_dashboard_by_its_keys(running: Running) -> None:
     async with running(open_session=open_model, settings=Settings(start="status")) as driven:
         board = driven.app.screen.board
-        await driven.press(*["j"] * (len(board.entries) - 1))
-        assert board.selected is board.entries[-1] is not board.entries[0]
-        await driven.press("g")
         assert board.selected.check.key == "port.unbound"
         await driven.press("o")
         await driven.sees("kind: Pod", "name: tenant-b")

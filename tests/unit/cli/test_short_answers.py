@@ -88,7 +88,7 @@ def test_sources_that_are_not_meant_to_connect(healthy: Session) -> None:
     assert_calm(reach_lines(result.sources, 3))
 
 
-@pytest.mark.parametrize(("sources", "ok"), [("tenant-a|client", True), ("tenant-a", False)])
+@pytest.mark.parametrize(("sources", "ok"), [("~tenant-a|client", True), ("tenant-a", False)])
 def test_a_separate_vpc_decides_only_alone(healthy: Session, sources: str, ok: bool) -> None:
     assert ReachQuery(("default/web-1", "icmp"), sources=sources).run(healthy).ok is ok
 
