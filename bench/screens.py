@@ -31,7 +31,8 @@ FLOWS_KEYS = {
     "unfold": b"z",
     "page": b" " * 12 + b"Gg",
     "fold": b"z",
-    "table": b"\tg" + b"j" * 45,
+    "pane": b"\t",
+    "table": b"g" + b"j" * 45,
 }
 QUIET_ENV = {"TEXTUAL_ANIMATIONS": "none"}
 
