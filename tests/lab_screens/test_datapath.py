@@ -9,6 +9,7 @@ import pytest
 
 from ko_tui.backend.cluster.options import SessionOptions
 from ko_tui.backend.session import Session, open_session
+from ko_tui.render.flows.pipeline import flows_of
 from ko_tui.render.trace.export import FORMATS, export
 from ko_tui.screens.flows.logical import FlowsScreen
 from ko_tui.screens.flows.openflow import NodeFlowsScreen
@@ -105,7 +106,7 @@ async def test_packets_are_counted_at_each_stage(running: Running, running_lab: 
         )
         first = screen.counters.current.stages[number]
         assert first.grown is None
-        await driven.sees("Press # again", f"{first.packets:,}")
+        await driven.sees("Type :counts again", f"{first.packets:,}")
         assert cluster.ping("default/client", "10.16.0.11", count=3)
         switch = cluster.node_place("kube-ovn-worker")
         match = f"table={ingress_table('ls_in_l2_lkup')},dl_dst=" + screen.result.plan.packet.eth_dst
@@ -169,12 +170,12 @@ async def logical_flow(driven: Driven, uuid: str) -> None:
         lambda: isinstance(driven.app.screen, FlowsScreen) and driven.app.screen.taken_at, "Pipeline"
     )
     await driven.settled()
-    assert [f.uuid for f in driven.app.screen.shown_flows()] == [uuid]
+    assert uuid in [flow.uuid for flow in flows_of(driven.app.screen.selected_rule())]
 
 
 @pytest.mark.slow
 @lab
-@drives("trace.object", "datapath.object", "flows.object", "flows.object")
+@drives("trace.object", "datapath.object", "flows.object")
 async def test_the_object_behind_a_flow_as_yaml(running: Running, running_lab: RunningLab) -> None:
     async with running((160, 48), open_session=opening(running_lab), settings=START) as driven:
         screen = await driven.traced("default/server prod/api tcp 80")

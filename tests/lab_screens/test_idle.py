@@ -57,6 +57,8 @@ def screen_on_lab(running: Running, running_lab: RunningLab, clock: ScreenClock)
         ) as driven:
             await driven.until(lambda: driven.app.screen.load_started, "the first load")
             await driven.settled()
+            if line == "logs":
+                await driven.until(lambda: driven.app.screen.current_node(), "a problem")
             if line:
                 await driven.command(line)
                 await driven.until(

@@ -37,7 +37,7 @@ async def test_a_diagnosis_of_the_real_cluster(
         await driven.press("enter")
         await driven.sees("Diagnosis of subnet", "diagnose subnet ovn-default", " checks")
         assert driven.heard(Progress) or [m for m in driven.heard(TaskResult) if m.topic == "operation"]
-        await driven.sees("more passed (v: show them)")
+        await driven.sees("more passed (z: show them)")
         await driven.press("z")
         await driven.until(lambda: "more passed" not in driven.text())
         assert any(" ok " in text for text in driven.app.screen.view.texts)

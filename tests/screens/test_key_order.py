@@ -137,8 +137,8 @@ async def test_escape_and_a_letter_at_once(running: Running, letter: str) -> Non
 async def test_alt_is_alt_where_it_is_bound_and_in_a_field(running: Running) -> None:
     async with running() as driven:
         screen = await builder(driven)
-        burst(driven, "\x1be")
-        await driven.sees("Engine: ")
+        burst(driven, "\x1ba")
+        await driven.sees("Engine")
         field = screen.field("source")
         burst(driven, "one two\x1bbX")
         await driven.until(lambda: field.value == "one Xtwo", "a word back")

@@ -160,7 +160,7 @@ async def test_a_text_that_is_cut_says_how_to_see_the_rest(running: Running) -> 
 @pytest.mark.slow
 async def test_shifting_to_the_right_stops_at_the_widest_line(running: Running) -> None:
     async with running(open_session=open_model) as driven:
-        for line, shown in (("status", "ovn-central"), ("pods", "client"), ("lflow", "TUNNEL KEY")):
+        for line, shown in (("status", "northd 1 active"), ("pods", "client"), ("lflow", "TUNNEL KEY")):
             driven.app.screen.run_line(line)
             if line == "status":  # there the arrow keys choose a tile
                 await driven.sees("northd active")

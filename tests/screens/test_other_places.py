@@ -272,7 +272,7 @@ async def test_capture_by_its_keys(running: Running) -> None:
 
 @pytest.mark.slow
 @drives("pods.object", "pipeline.object", "nodes.object")
-async def test_o_and_Y_open_any_object_as_yaml_and_esc_returns(running: Running) -> None:
+async def test_o_opens_any_object_as_yaml_and_esc_returns(running: Running) -> None:
     async with running((80, 24), open_session=open_model) as driven:
         for place, row, words in (
             ("pods", "default/client", "kind: Pod"),
@@ -287,11 +287,10 @@ async def test_o_and_Y_open_any_object_as_yaml_and_esc_returns(running: Running)
             screen = driven.app.screen
             names = [getattr(shown, "key", "") or shown.name for shown in screen.table.shown()]
             screen.table.move_to(next(i for i, name in enumerate(names) if name.endswith(row)))
-            for key in ("o", "Y"):
-                await driven.press(key)
-                await driven.sees(words)
-                await driven.press("escape")
-                await driven.until(lambda screen=screen: driven.app.screen is screen, "back")
+            await driven.press("o")
+            await driven.sees(words)
+            await driven.press("escape")
+            await driven.until(lambda screen=screen: driven.app.screen is screen, "back")
 
 
 async def test_the_logs_start_at_the_pod_wrap_and_explain_the_current_line(running: Running) -> None:

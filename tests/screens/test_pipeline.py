@@ -282,7 +282,7 @@ async def test_the_line_takes_datapath_stage_and_filter(running: Running) -> Non
 async def test_a_prompt_shows_its_whole_sign_and_its_own_keys(
     running: Running, size: tuple[int, int]
 ) -> None:
-    async with pipeline(running, size, "lflow ovn-default ls_in_acl", FlowsScreen) as driven:
+    async with pipeline(running, size, "lflow ovn-default ls_in_lb", FlowsScreen) as driven:
         await driven.press("F")
         shown = await driven.sees("node:")
         assert "tab complete" in shown and "esc back" in shown and "/filter" not in shown

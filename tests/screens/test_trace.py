@@ -574,7 +574,7 @@ async def test_the_first_pod_and_the_first_operation_have_results_in_the_demo(ru
         await driven.go(BY_MODE["operations"])
         await driven.press("enter")
         await driven.sees("2 warning", "vpc2/tenant-b", "not bound to any node", "web-0 cannot reach DNS")
-        assert "unknown" not in driven.text() and "Partial" not in driven.text()
+        assert "UNKNOWN" not in driven.text() and "Partial" not in driven.text()
 
 
 @pytest.mark.slow

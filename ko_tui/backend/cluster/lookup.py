@@ -69,7 +69,7 @@ class ServedPort(NamedTuple):
     name: str
 
 
-_SERVED_PORT = regex(r"(\d+)/(\w+)(?: -> (\S+))?(?: \((.*)\))?")
+_SERVED_PORT = regex(r"(\d+)/((?i:tcp|udp|sctp))(?: -> (\S+))?(?: \((.*)\))?")
 
 
 def service_ports(service: Endpoint) -> list[ServedPort]:

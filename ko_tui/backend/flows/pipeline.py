@@ -121,13 +121,15 @@ def build_pipelines(
     endpoints: Sequence[Endpoint] = (),
     policies: Mapping[str, ObjectRef] | None = None,
     taken: frozenset[str] = frozenset(),
+    datapath: str = "",
 ) -> Pipelines:
-    """Return the tables of these stages. ``endpoints`` provide the names of ports and addresses.
+    """Return the tables of a ``datapath``. ``endpoints`` provide the names of ports and addresses.
 
     ``policies`` are the owners of port groups.
     """
     version = infer_version((stage.stage, stage.table) for stage in stages) or DEFAULT
     names = names_in_flows(endpoints, policies or {})
+    names = names_by_datapath(endpoints, names).get(datapath, names)
     tables = []
     for stage in stages:
         is_idle = all(line.endswith(b"action=(next;)") for line in stage.lines)
@@ -159,3 +161,15 @@ def names_in_flows(endpoints: Sequence[Endpoint], policies: Mapping[str, ObjectR
     return replace(
         names, addresses={**macs, **names.addresses}, port_groups={**policies, **names.port_groups}
     )
+
+
+def names_by_datapath(endpoints: Sequence[Endpoint], names: ObjectNames) -> dict[str, ObjectNames]:
+    """Return ``names`` for each switch and router, with the owners there of the addresses that several VPCs use."""
+    ambiguous = [endpoint for endpoint in endpoints if not names.addresses.keys() >= set(endpoint.ips)]
+    by_vpc = {
+        vpc: replace(names, addresses={**trace_names(ambiguous, vpc).addresses, **names.addresses})
+        for vpc in {endpoint.vpc for endpoint in ambiguous} - {""}
+    }
+    return by_vpc | {
+        endpoint.switch: by_vpc[endpoint.vpc] for endpoint in endpoints if endpoint.vpc in by_vpc
+    }

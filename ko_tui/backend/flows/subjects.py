@@ -11,6 +11,7 @@ from ko_tui.backend.cluster.endpoints import Endpoint
 from ko_tui.ovn.ovsdb.rows import many
 from ko_tui.util.regex import regex
 
+PLAIN_WORDS = regex(r"[\w./:@$-]+(?: [\w./:@$-]+)+")  # several, without the operators of a match
 _PORT = regex(r'port == "([^"]+)"')
 _PORT_GROUP = regex(r"port == (@[\w.]+)")
 _MIN_PREFIX = 3  # characters from which the start of a name finds a pod
@@ -38,8 +39,19 @@ class Subjects(Struct, frozen=True):
 def find_subjects(cluster: Cluster, text: str) -> Subjects:
     """Return the endpoints with this port, address, name or workload, or else with this start of a name.
 
-    Returns none if there are too many. Raises ClusterError.
+    Of several words, the first that names any is used, and is among the ``names``. Returns none if there are too many.
+    Raises ClusterError.
     """
+    if not PLAIN_WORDS.fullmatch(text):
+        return _subjects_of_word(cluster, text)
+    for word in text.split():
+        subjects = _subjects_of_word(cluster, word)
+        if subjects.names:
+            return Subjects(subjects.endpoints, [word, *subjects.names])
+    return Subjects()
+
+
+def _subjects_of_word(cluster: Cluster, text: str) -> Subjects:
     endpoints = cluster.inventory().endpoints
     if owners := [endpoint for endpoint in endpoints if text in _identifiers(endpoint)]:
         return Subjects(owners, _with_groups(cluster, {text}))

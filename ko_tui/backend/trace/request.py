@@ -46,6 +46,7 @@ _EXAMPLE = N_("For example: default/client svc/kube-system/kube-dns udp 53.")
 _TRANSPORT = regex(r"(?i)^(tcp|udp|sctp)://|^[^:]*:\d+/(tcp|udp|sctp)$")  # udp://HOST:53 or HOST:53/UDP
 _PROTOCOL_AND_PORT = regex(r"(?i)(tcp|udp|sctp)[/: ](\d+)|(\d+)[/ ](tcp|udp|sctp)")
 _ARROW = regex(r"\s*(?:->|→)\s*")
+_FAMILIES = {"-4": "4", "-6": "6", "ipv4": "4", "ipv6": "6"}
 _DNS_PORT = 53
 EVERY_SOURCE = "everybody"  # the source of a request that is traced from all pods
 _PROTOCOL_ALIASES = {"icmp6": "icmp", "ping": "icmp", "nd": "nd-ns", "nd_ns": "nd-ns", "ns": "nd-ns"}
@@ -131,6 +132,8 @@ class PacketSetting(Struct, frozen=True):
 
     def value(self, text: str) -> Any:
         """Return the value that a text stands for. Raises UsageError."""
+        if self.name == "family":
+            text = _FAMILIES.get(text.lower(), text)
         if self.choices and text not in self.choices:
             raise UsageError(
                 tr("{label}: invalid value {text!r}.", label=self.label, text=text),
@@ -224,6 +227,7 @@ def parse_other(text: str, first: TraceRequest) -> TraceRequest:
 def parse_words(words: Sequence[str], *, namespace: str = "default") -> TraceRequest:
     """Return the request that the words of a line describe. A single word is a whole line. Raises UsageError."""
     words = _split_line(words[0]) if len(words) == 1 else words
+    words = [f"family={word}" if word in ("-4", "-6") else word for word in words]
     parts = (
         part for word in words if not _is_setting(word) for part in _ARROW.split(word) if part or not word
     )

@@ -240,6 +240,8 @@ def _output_port(visit: _Visit) -> StageEffect | None:
     port = visit.wrote("outport")
     if not port:
         return None
+    if port == "_MC_flood_l2":
+        return _effect("copied_and_flooded" if visit.runs("clone") else "flooded_l2", Weight.MINOR)
     if port.startswith("_MC_"):
         return _effect("flooded_unknown" if port == "_MC_unknown" else "flooded", Weight.MINOR)
     if port.startswith("cr-"):
@@ -276,7 +278,10 @@ def _conntrack(visit: _Visit) -> StageEffect | None:
 def _fixed_step(visit: _Visit) -> StageEffect | None:
     """Return the effect of a table that does the same to every packet that it lets pass."""
     if visit.name == "lr_in_admission":
-        return _effect("admitted", Weight.DETAIL)
+        is_multicast = visit.explained.stage.match.startswith("eth.mcast")
+        return _effect("admitted_multicast" if is_multicast else "admitted", Weight.DETAIL)
+    if visit.name == "lr_in_gw_redirect" and visit.wrote("eth.src"):
+        return _effect("stays_on_node", Weight.DETAIL)
     if visit.name.endswith(("_pre_acl", "_pre_lb")) and visit.explained.quiet:
         return _effect("skips_conntrack", Weight.DETAIL)
     if visit.runs("clone"):

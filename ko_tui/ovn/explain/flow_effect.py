@@ -81,13 +81,15 @@ def _action_effect(action: Action, context: MatchContext) -> StageEffect | None:
             return _rewrite("dnat", address=":".join(map(str, arguments.values())))
         case ActionCall("ct_snat" | "ct_snat_in_czone", arguments) if arguments:
             return _rewrite("snat", address=":".join(map(str, arguments.values())))
-        case ResultCall(name) if name != "select":
+        case ActionCall("ct_dnat" | "ct_dnat_in_czone" | "ct_snat" | "ct_snat_in_czone"):
+            return _rewrite("same_nat")
+        case ResultCall(name) if not name.startswith(("select", "ct_")):
             meaning = meaning_of("actions", name)
             title = meaning.title if meaning else name
             is_test = name.startswith(_TESTS)
             return StageEffect("lookup", tr("check for {condition}", condition=title) if is_test else title)
         case Exchange(left, right) if {left.name, right.name} == {"inport", "outport"}:
-            return _rewrite("returned")
+            return _rewrite("ports_swapped")
     return None
 
 

@@ -112,8 +112,8 @@ def _counted(term: Expression, context: MatchContext) -> tuple[str, str]:
         return name, tr("{protocol} to {{count:,}} ports", protocol=name.partition(".")[0].upper())
     if isinstance(term.value, PortGroup | AddressSet):
         values = N_("{count:,} groups")
-    elif str(term.value).startswith("{"):
-        values = N_("{count:,} sets")
+    elif len(term.values) > 1:
+        values = N_("{count:,} lists")
     elif name in _PORT_DIRECTIONS or context.kind(name) == "port":
         values = N_("{count:,} ports")
     elif name.startswith("eth."):
@@ -140,7 +140,8 @@ def _is_implied(term: Expression, others: Sequence[Expression]) -> bool:
     """Return whether a term adds nothing to the others in a summary."""
     if isinstance(term, Compare) and term.op == "!=" and isinstance(term.value, AddressSet):
         # The exceptions of a policy rule count as a part of its peers.
-        return _POLICY_SET.fullmatch(term.value.name) is not None
+        policy_set = _POLICY_SET.fullmatch(term.value.name)
+        return policy_set is not None and policy_set[1] == "except"
     if _field_name(term) == "ip6.dst" and "nd.target" in map(_field_name, others):
         return True  # the solicited-node address of the target
     prefixes = _IMPLIED_BY.get(str(term), ())

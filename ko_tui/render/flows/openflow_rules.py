@@ -6,13 +6,13 @@ from collections.abc import Iterator, Sequence
 
 from msgspec.structs import replace
 
+from ko_tui.backend.cluster.endpoints import Endpoint
 from ko_tui.backend.flows.openflow import NodeFlows
 from ko_tui.backend.flows.openflow_tables import BUSIEST, stage_of
-from ko_tui.backend.flows.pipeline import RuleTable
+from ko_tui.backend.flows.pipeline import RuleTable, names_by_datapath, names_in_flows
 from ko_tui.i18n import N_, plural, tr
 from ko_tui.ovn.explain.labels import address_label, port_label
 from ko_tui.ovn.explain.match import MatchContext
-from ko_tui.ovn.explain.objects import ObjectNames
 from ko_tui.ovn.explain.openflow_fields import loaded_register, logical_term, tested_registers, whole_actions
 from ko_tui.ovn.explain.openflow_syntax import describe_actions
 from ko_tui.ovn.explain.stage import register_value
@@ -49,9 +49,10 @@ _KEY_FIELDS = {
 class OpenFlowRules:
     """The RuleRenderer for the flows of a ``dump``."""
 
-    def __init__(self, dump: NodeFlows, names: ObjectNames) -> None:
+    def __init__(self, dump: NodeFlows, endpoints: Sequence[Endpoint] = ()) -> None:
         self.dump = dump
-        self._names = names
+        self._names = names_in_flows(endpoints, {})
+        self._local_names = names_by_datapath(endpoints, self._names)
         self._interfaces = dict(self._interface_names())
 
     def rows(self, table: RuleTable[Rate]) -> TableRows[Rate]:
@@ -109,8 +110,9 @@ class OpenFlowRules:
 
     def names_in(self, flow: OpenFlow) -> list[str]:
         """Return what a flow is about: its stage, logical match, datapath, ports, and the owners of its addresses."""
-        stage = stage_of(self.dump, flow)
-        owners = (address_label(term.partition("=")[2], self._names) for term in flow.match.split(","))
+        context = self._context(flow)
+        stage = context.stage
+        owners = (address_label(term.partition("=")[2], context.names) for term in flow.match.split(","))
         return [
             stage,
             table_name(stage),
@@ -142,7 +144,9 @@ class OpenFlowRules:
         return tr("logical port {key}", key=key)
 
     def _context(self, flow: OpenFlow) -> MatchContext:
-        return MatchContext(self.dump.version or DEFAULT, stage_of(self.dump, flow), self._names)
+        datapath = self._datapath(logical_keys(flow.match).get("metadata", -1))
+        names = self._local_names.get(datapath, self._names)
+        return MatchContext(self.dump.version or DEFAULT, stage_of(self.dump, flow), names)
 
     def _conditions(self, flow: OpenFlow) -> list[Condition]:
         context = self._context(flow).for_reads()

@@ -16,7 +16,6 @@ from ko_tui.render.trace.rail import table_name
 
 if TYPE_CHECKING:
     from ko_tui.backend.cluster.cache import Cached
-    from ko_tui.backend.cluster.endpoints import Endpoint
     from ko_tui.backend.session import Session
     from ko_tui.backend.source import Cancel
     from ko_tui.ovn.output.lflow_list import FlowStore
@@ -41,7 +40,7 @@ def load_flows(
     acls = "".join(str(stage.lines) for stage in stages if "_acl" in stage.stage)
     policies = policy_port_groups(session, acls)
     pipelines = build_pipelines(
-        stages, _endpoints_in_vpc(session, datapath.name), policies, traced.all_uuids(stages)
+        stages, cached_endpoints(session), policies, traced.all_uuids(stages), datapath.name
     )
     rules = LogicalRules(pipelines)
     if pipelines.count > MAX_DESCRIBED_FLOWS:
@@ -49,13 +48,6 @@ def load_flows(
     if not session.live:
         rules.owners = find_owners(session, flow_uuids(pipelines.tables), cancel)
     return LoadedFlows(rules, _row_texts(rules), flows.taken_at)
-
-
-def _endpoints_in_vpc(session: Session, datapath: str) -> list[Endpoint]:
-    """Return the endpoints without those of other VPCs, which can have the same addresses."""
-    endpoints = cached_endpoints(session)
-    vpc = next((endpoint.vpc for endpoint in endpoints if datapath in (endpoint.switch, endpoint.vpc)), "")
-    return [endpoint for endpoint in endpoints if not vpc or endpoint.vpc in ("", vpc)]
 
 
 def flow_uuids(tables: Iterable[RuleTable[Twins]]) -> list[str]:

@@ -1,14 +1,14 @@
-"""The filter for logical flows: a text, ``field=value``, the name of a pod, or ``sets:REGISTER``."""
+"""The filter for logical flows: a text, several words, ``field=value``, the name of a pod, or ``sets:REGISTER``."""
 
 from __future__ import annotations
 
 import re
-from collections.abc import Callable, Iterable, Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from functools import partial
 from typing import TYPE_CHECKING
 
 from ko_tui.backend.flows.pipeline import TracedFlows
-from ko_tui.backend.flows.subjects import find_subjects
+from ko_tui.backend.flows.subjects import PLAIN_WORDS, find_subjects
 from ko_tui.ovn.explain.dataflow import is_register, registers_read, registers_written, share_bits
 from ko_tui.ovn.output.lflow_list import parse_flow
 from ko_tui.screens.flows.loaded_flows import LoadedFlows, load_flows
@@ -31,7 +31,7 @@ _COMPARISON = regex(
 
 
 def flow_test(
-    text: str, names: Iterable[str] = (), row_texts: Mapping[bytes, str] | None = None
+    text: str, names: Sequence[str] = (), row_texts: Mapping[bytes, str] | None = None
 ) -> Callable[[bytes], object]:
     """Return the test of a filter for a line of lflow-list.
 
@@ -51,7 +51,10 @@ def flow_test(
     return lambda line: test(f"{line.decode(errors='replace')} {texts.get(line, '')}")
 
 
-def _text_test(text: str, names: Iterable[str]) -> Callable[[str], object]:
+def _text_test(text: str, names: Sequence[str]) -> Callable[[str], object]:
+    if PLAIN_WORDS.fullmatch(text):
+        tests = [_text_test(word, names) if word in names else _word_test(word) for word in text.split()]
+        return lambda line: text in line or all(test(line) for test in tests)
     if alternatives := "|".join(map(re.escape, names)):
         return re.compile(rf"{re.escape(text)}(?!\d)|(?<![\w.:-])(?:{alternatives})(?![\w.-])").search
     if _IPV4.fullmatch(text):
@@ -62,6 +65,12 @@ def _text_test(text: str, names: Iterable[str]) -> Callable[[str], object]:
     pattern = _field_pattern(comparison["field"], comparison["sign"], comparison["value"])
     search = re.compile(pattern, re.IGNORECASE).search
     return lambda line: bool(search(line)) != bool(comparison["not"])
+
+
+def _word_test(word: str) -> Callable[[str], object]:
+    """Return a test for the start of a word, or for a whole number."""
+    end = r"\b" if word[-1].isdecimal() else ""
+    return re.compile(rf"(?<![a-z\d]){re.escape(word)}{end}", re.IGNORECASE).search
 
 
 def _field_pattern(field: str, sign: str, value: str) -> str:

@@ -9,10 +9,9 @@ from typing import TYPE_CHECKING, ClassVar, NamedTuple
 
 from ko_tui.backend.flows.openflow import NodeFlows, dump_flows, southbound_rows
 from ko_tui.backend.flows.openflow_tables import busiest_table, openflow_tables, stage_of
-from ko_tui.backend.flows.pipeline import RuleTable, names_in_flows
+from ko_tui.backend.flows.pipeline import RuleTable
 from ko_tui.errors import KoError
 from ko_tui.i18n import N_, tr
-from ko_tui.ovn.explain.objects import ObjectNames
 from ko_tui.ovn.explain.openflow_tables import openflow_table
 from ko_tui.ovn.output.dump_flows import OpenFlow, Rate, decode, rates
 from ko_tui.render.flows.openflow import openflow_lines
@@ -26,6 +25,7 @@ from ko_tui.widgets.commands import Command, logs_command
 from ko_tui.widgets.shortcuts import Shortcut
 
 if TYPE_CHECKING:
+    from ko_tui.backend.cluster.endpoints import Endpoint
     from ko_tui.backend.session import Session
     from ko_tui.backend.source import Cancel
     from ko_tui.screens.links import ObjectLookup
@@ -68,7 +68,7 @@ class NodeFlowsScreen(BrowserScreen[Rate]):
     )
 
     def __init__(self, node: str = "", text: str = "") -> None:
-        self.loaded = LoadedDump(OpenFlowRules(NodeFlows((), 0.0), ObjectNames()), (), (), {})
+        self.loaded = LoadedDump(OpenFlowRules(NodeFlows((), 0.0)), (), (), {})
         super().__init__(self.loaded.rules, "", text)
         self.node = node
         self.activity = tr("dumping the flows of {node}", node=node)
@@ -91,11 +91,11 @@ class NodeFlowsScreen(BrowserScreen[Rate]):
     def fetch(self, session: Session, cancel: Cancel, *, fresh: bool) -> LoadedDump:
         previous = self.dump
         dump = dump_flows(session, self.node, cancel=cancel)
-        names = ObjectNames()
+        endpoints: Sequence[Endpoint] = ()
         with suppress(KoError):  # without pods, ports keep OVN's names
-            names = names_in_flows(session.inventory(cancel=cancel).endpoints, {})
+            endpoints = session.inventory(cancel=cancel).endpoints
         flows = rates(previous.flows, dump.flows, dump.taken_at - previous.taken_at)
-        return LoadedDump(OpenFlowRules(dump, names), flows, openflow_tables(dump, flows), {})
+        return LoadedDump(OpenFlowRules(dump, endpoints), flows, openflow_tables(dump, flows), {})
 
     def show_result(self, result: LoadedDump) -> None:
         self.keep_table()

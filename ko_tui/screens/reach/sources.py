@@ -143,9 +143,9 @@ def request_from(source_reach: Reach, request: TraceRequest) -> TraceRequest:
 
 
 def _source_names(group: Sequence[Reach]) -> str:
-    return ", ".join(source_reach.source.short_key for source_reach in group)
+    return ", ".join(source_reach.source.display_key for source_reach in group)
 
 
 def _group_label(group: Sequence[Reach]) -> str:
     """Return the name of the only source, or else the number of sources."""
-    return group[0].source.short_key if len(group) == 1 else tr("{count:,} sources", count=len(group))
+    return group[0].source.display_key if len(group) == 1 else tr("{count:,} sources", count=len(group))

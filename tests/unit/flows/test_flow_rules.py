@@ -21,7 +21,6 @@ from ko_tui.backend.flows.pipeline import (
     TracedFlows,
     build_pipelines,
     cached_endpoints,
-    names_in_flows,
 )
 from ko_tui.backend.flows.subjects import find_subjects, nodes_of_match
 from ko_tui.backend.session import Session, open_session
@@ -188,7 +187,7 @@ def assert_has_value(flow: Flow, action: str) -> None:
 def test_openflow_rows_are_distinct_and_name_their_pods() -> None:
     with closing(open_session(SessionOptions(demo=True))) as session:
         dump = dump_flows(session, "kube-ovn-worker2")
-        rules = OpenFlowRules(dump, names_in_flows(cached_endpoints(session), {}))
+        rules = OpenFlowRules(dump, cached_endpoints(session))
     tables = openflow_tables(dump, rates((), dump.flows, 0))
     assert sum(table.count for table in tables) == len(dump.flows)
     assert "from default/web-0" in [rules.row(rate).when for rate in tables[0].rules]
@@ -258,7 +257,7 @@ def test_the_search_of_all_flows_finds_what_each_datapath_finds(model: Session) 
     loaded = load_flows(model, model.flows(""), datapaths[0], TracedFlows(), Cancel())
     assert loaded.rules.pipelines.names.addresses["10.16.0.10"].name == "client", "vpc2 has this address too"
     search = FlowSearch()
-    for text in ("ARP reply", "np1", "svc/web"):
+    for text in ("ARP reply", "np1", "svc/web", "server arp", "db-0 icmp"):
         tables = loaded.rules.pipelines.matching(
             flow_test(text, find_subjects(model, text).names, loaded.row_texts)
         )
@@ -271,3 +270,10 @@ def test_the_nodes_of_a_match_are_those_of_its_ports(model: Session) -> None:
     (key,) = (datapath.tunnel_key for datapath in model.datapaths().value if datapath.name == "ovn-default")
     assert nodes_of_match(model, "outport == @np1.prod && ip", key) == ["kube-ovn-worker2"]
     assert len(nodes_of_match(model, "ip", key)) == 3
+
+
+def test_every_word_of_a_filter_must_match() -> None:
+    test = flow_test("80 tcp")
+    assert test(line("tcp.dst == 80", ALLOW))
+    assert not test(line("tcp.dst == 8080", ALLOW))
+    assert not test(line("udp.dst == 80", ALLOW))

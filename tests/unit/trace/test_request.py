@@ -80,3 +80,8 @@ def test_a_request_of_every_part_reads_back() -> None:
     )  # fmt: skip
     assert parse_line(whole.line()) == whole
     assert parse_line("a/b c/d tcp 80 engine=both --src_ip=10.0.0.1").engine == "both"
+
+
+@pytest.mark.parametrize("word", ["-6", "family=IPv6", "family=6"])
+def test_the_spellings_of_a_family(word: str) -> None:
+    assert parse_line(f"client server tcp 80 {word}").family == 6
