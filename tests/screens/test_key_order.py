@@ -138,7 +138,7 @@ async def test_alt_is_alt_where_it_is_bound_and_in_a_field(running: Running) -> 
     async with running() as driven:
         screen = await builder(driven)
         burst(driven, "\x1ba")
-        await driven.sees("Engine")
+        await driven.sees("TTL")
         field = screen.field("source")
         burst(driven, "one two\x1bbX")
         await driven.until(lambda: field.value == "one Xtwo", "a word back")
