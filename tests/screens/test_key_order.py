@@ -139,7 +139,7 @@ async def test_alt_is_alt_where_it_is_bound_and_in_a_field(running: Running) -> 
         screen = await builder(driven)
         burst(driven, "\x1ba")
         await driven.sees("TTL")
-        field = screen.field("source")
+        field = screen.focused
         burst(driven, "one two\x1bbX")
         await driven.until(lambda: field.value == "one Xtwo", "a word back")
 
