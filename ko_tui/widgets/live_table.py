@@ -102,9 +102,9 @@ class LiveTable(LineTable[T]):
 
     def _store(self, row: T, index: int) -> None:
         assert isinstance(self.rows, list)
-        haystack = self.haystack()
         self.rows[index : index + 1] = [row]
-        haystack[index : index + 1] = haystack_of([row], self.all_columns)
+        if self._haystack is not None:  # otherwise the next filter builds it
+            self._haystack[index : index + 1] = haystack_of([row], self.all_columns)
 
     def _insert_sorted(self, index: int) -> None:
         assert isinstance(self.order, list)

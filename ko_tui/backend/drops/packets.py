@@ -189,6 +189,9 @@ class SampleResolver:
         """Return the packet of each sample. Raises ClusterError if the databases cannot be read."""
         if not samples:
             return []
+        if not self._rules:
+            # Turning sampling on replaces every logical flow that drops, so an earlier copy lacks their cookies.
+            self._cluster.database("sb", max_age=0.0)
         new = {_rule_key(sample): sample for sample in samples if _rule_key(sample) not in self._rules}
         if new:
             self._resolver.load(sample.flow for sample in new.values())
