@@ -244,7 +244,10 @@ def _is_up_to_nat_outgoing(trace: TracedPacket, facts: ClusterFacts) -> bool:
         return False
     if (trace.last_address("src") or trace.packet.ip_src) not in source.ips:
         return False
-    return not any(in_networks(trace.packet.ip_dst, subnet.cidr_block) for subnet in facts.subnets())
+    subnets = facts.subnets()  # none if they could not be read
+    return bool(subnets) and not any(
+        in_networks(trace.packet.ip_dst, subnet.cidr_block) for subnet in subnets
+    )
 
 
 def _service_request_leaves(trace: TracedPacket) -> Finding | None:

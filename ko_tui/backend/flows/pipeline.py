@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections import ChainMap
 from collections.abc import Callable, Collection, Mapping, Sequence
 from typing import Generic, TypeVar
 
@@ -165,10 +166,14 @@ def names_in_flows(endpoints: Sequence[Endpoint], policies: Mapping[str, ObjectR
 
 def names_by_datapath(endpoints: Sequence[Endpoint], names: ObjectNames) -> dict[str, ObjectNames]:
     """Return ``names`` for each switch and router, with the owners there of the addresses that several VPCs use."""
-    ambiguous = [endpoint for endpoint in endpoints if not names.addresses.keys() >= set(endpoint.ips)]
+    ambiguous: dict[str, list[Endpoint]] = {}
+    for endpoint in endpoints:
+        if endpoint.vpc and not names.addresses.keys() >= set(endpoint.ips):
+            ambiguous.setdefault(endpoint.vpc, []).append(endpoint)
+    unique = dict(names.addresses)
     by_vpc = {
-        vpc: replace(names, addresses={**trace_names(ambiguous, vpc).addresses, **names.addresses})
-        for vpc in {endpoint.vpc for endpoint in ambiguous} - {""}
+        vpc: replace(names, addresses=ChainMap(unique, dict(trace_names(own).addresses)))
+        for vpc, own in ambiguous.items()
     }
     return by_vpc | {
         endpoint.switch: by_vpc[endpoint.vpc] for endpoint in endpoints if endpoint.vpc in by_vpc

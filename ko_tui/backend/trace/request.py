@@ -110,6 +110,7 @@ class PacketSetting(Struct, frozen=True):
     numbers: range | None = None
     read: Callable[[str], Any] = str
     write: Callable[[Any], str] = str
+    aliases: Mapping[str, str] = {}  # other spellings of the choices, in lower case
 
     @property
     def label(self) -> str:
@@ -132,8 +133,7 @@ class PacketSetting(Struct, frozen=True):
 
     def value(self, text: str) -> Any:
         """Return the value that a text stands for. Raises UsageError."""
-        if self.name == "family":
-            text = _FAMILIES.get(text.lower(), text)
+        text = self.aliases.get(text.lower(), text)
         if self.choices and text not in self.choices:
             raise UsageError(
                 tr("{label}: invalid value {text!r}.", label=self.label, text=text),
@@ -157,7 +157,7 @@ class PacketSetting(Struct, frozen=True):
 _DEFAULTS = TraceRequest("", "")
 PORTS = range(1, 1 << 16)
 SETTINGS = (
-    PacketSetting("family", choices=("4", "6"), read=int),
+    PacketSetting("family", choices=("4", "6"), read=int, aliases=_FAMILIES),
     PacketSetting("src_port", numbers=PORTS),
     PacketSetting("ttl", numbers=range(1, 256)),
     PacketSetting("dst_mac", read=parse_mac),

@@ -361,6 +361,8 @@ def _services_line(health: Health, assessment: Assessment) -> Line:
             entry.check.severity for entry in assessment.entries if entry.check.key == EMPTY_SERVICE
         )
         return signed(state, plural(count, "{count:,} empty Service", "{count:,} empty Svcs"))
+    if not health.services_listed:
+        return signed("info", tr("Svcs not listed"))
     return signed("ok", tr("Services OK"))
 
 

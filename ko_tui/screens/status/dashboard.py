@@ -115,9 +115,7 @@ class StatusScreen(OverviewScreen):
             self._load_changes()  # a write has probably caused or ended one
         self.trace_connections(self._show_traced)
         self._show_overview(result)
-        note_results(
-            self, [entry.check.title for entry in self.board.entries if entry.check.severity != "info"]
-        )
+        note_results(self, [entry.check.title for entry in self.board.entries])
 
     def _show_overview(self, overview: Overview) -> None:
         self.overview = overview

@@ -12,8 +12,10 @@ from ko_tui.backend.diagnosis.model import ENDPOINT_NOTES
 from ko_tui.backend.diagnosis.next_steps import steps_by_flows
 from ko_tui.backend.diagnosis.route_rules import leaves_ovn
 from ko_tui.backend.session import Session
+from ko_tui.backend.source import SUBNETS
 from ko_tui.backend.trace.model import TracePlan, TraceResult
 from ko_tui.backend.trace.request import parse_line
+from ko_tui.backend.views import Subnet
 from ko_tui.ovn.explain.model import ExplainedTrace
 from ko_tui.ovn.explain.objects import ObjectNames
 from ko_tui.ovn.explain.trace import explain_trace
@@ -109,7 +111,11 @@ def test_the_verdict_states_nat_outgoing_if_it_applies(
 ) -> None:
     result = traced(model, "client 8.8.8.8")
     plan = replace(result.plan, source=replace(result.plan.source, kind=kind))
-    finding = leaves_ovn(plan.traced(result.flows), PlainFacts(has_nat_outgoing=in_subnet))
+    packet = plan.traced(result.flows)
+    without_subnets = leaves_ovn(packet, PlainFacts(has_nat_outgoing=in_subnet))
+    assert without_subnets is not None and "nat_outgoing" not in without_subnets.facts
+    subnets = [Subnet(item) for item in model.source.list(SUBNETS).items]
+    finding = leaves_ovn(packet, PlainFacts(has_nat_outgoing=in_subnet, subnets=subnets))
     assert finding is not None and finding.facts.get("nat_outgoing") is in_verdict
     assert ("natOutgoing" in finding.title) == (in_verdict is not None)
 
