@@ -17,7 +17,7 @@ from ko_tui.backend.cluster.kinds import KINDS
 from ko_tui.backend.cluster.policies import namespace_labels, policy_applies
 from ko_tui.backend.drift.difference import owner_ref
 from ko_tui.backend.drift.policies.acls import DROPS
-from ko_tui.backend.drift.releases import NEWEST_RELEASE
+from ko_tui.backend.model.releases import NEWEST_RELEASE
 from ko_tui.backend.objects import KubeObject
 from ko_tui.backend.source import NotFoundError, NotInSnapshotError
 from ko_tui.backend.views import Node, Subnet

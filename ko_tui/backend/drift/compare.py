@@ -13,14 +13,15 @@ from ko_tui.backend.cluster.kinds import KINDS
 from ko_tui.backend.cluster.listing import list_in_parallel
 from ko_tui.backend.cluster.question import fresh_facts, question
 from ko_tui.backend.drift.comparison import Comparison, ComparisonResult
-from ko_tui.backend.drift.difference import Difference, Drift, NotCheckedError, Unchecked
+from ko_tui.backend.drift.difference import Difference, Drift, Unchecked
 from ko_tui.backend.drift.findings import is_fault
 from ko_tui.backend.drift.incremental import IncrementalComparison
 from ko_tui.backend.drift.pod_scope import PodScope
 from ko_tui.backend.drift.progress import Sightings, has_recent_input
 from ko_tui.backend.drift.registry import COMPARISONS
-from ko_tui.backend.drift.state import ClusterState
 from ko_tui.backend.guard.modes import STRICT
+from ko_tui.backend.model.model import Model
+from ko_tui.backend.model.unread import UnreadError
 from ko_tui.backend.progress import step
 from ko_tui.backend.source import Cancel, NotInSnapshotError, RequestCancelledError
 from ko_tui.i18n import N_, tr
@@ -75,16 +76,16 @@ def drift_of(cluster: Cluster, subjects: Iterable[ObjectRef], *, cancel: Cancel 
     """
     keys = dict.fromkeys((ref.kind, ref.path if ref.kind in KINDS else ref.uuid) for ref in subjects)
     try:
-        state = ClusterState(cluster, cluster.database("nb", cancel=cancel), is_narrow=True)
+        model = Model(cluster, cluster.database("nb", cancel=cancel), is_narrow=True)
     except NotInSnapshotError as error:
         return _without_database(error)
-    with closing(state):
+    with closing(model):
         outcomes = [
             outcome
             for comparison in COMPARISONS
             for source, key in keys
             if source == comparison.source
-            for outcome in comparison.run(state, key) or ()
+            for outcome in comparison.run(model, key) or ()
         ]
     return _sort_outcomes(cluster, outcomes)
 
@@ -103,24 +104,24 @@ def pod_drift(
     """
 
     def compare(database: Database) -> list[ComparisonResult]:
-        state = ClusterState(cluster, database, is_narrow=True)
-        scope = PodScope(nics, blamed, state)
+        model = Model(cluster, database, is_narrow=True)
+        scope = PodScope(nics, blamed, model)
         list_in_parallel(cluster, filter(scope.needs_list, (item.source for item in COMPARISONS)))
-        with closing(state):
+        with closing(model):
             return [
-                outcome for comparison in COMPARISONS for outcome in _run_in_scope(comparison, state, scope)
+                outcome for comparison in COMPARISONS for outcome in _run_in_scope(comparison, model, scope)
             ]
 
     sightings = cluster.cache.get(("sightings", nics[0].key), Sightings, max_age=ROWS_AGE).value
     return _drift(cluster, compare, sightings, True, cancel)
 
 
-def _run_in_scope(comparison: Comparison, state: ClusterState, scope: PodScope) -> list[ComparisonResult]:
+def _run_in_scope(comparison: Comparison, model: Model, scope: PodScope) -> list[ComparisonResult]:
     try:
         keys = scope.keys(comparison.source)
-    except NotCheckedError as error:
+    except UnreadError as error:
         return [Unchecked(comparison.name, error.reason, error.is_error)]
-    return [outcome for key in keys for outcome in comparison.run(state, key) or ()]
+    return [outcome for key in keys for outcome in comparison.run(model, key) or ()]
 
 
 def _drift(

@@ -6,8 +6,9 @@ from collections.abc import Callable, Iterable, Sequence
 from typing import Any, NamedTuple
 
 from ko_tui.backend.cluster.kinds import KINDS
-from ko_tui.backend.drift.difference import Difference, NotCheckedError, Unchecked
-from ko_tui.backend.drift.state import ClusterState
+from ko_tui.backend.drift.difference import Difference, Unchecked
+from ko_tui.backend.model.model import Model
+from ko_tui.backend.model.unread import UnreadError
 from ko_tui.backend.objects import KubeObject
 from ko_tui.ovn.ovsdb.rows import Row
 
@@ -22,43 +23,41 @@ class Comparison(NamedTuple):
 
     name: str
     source: str
-    compare: Callable[[ClusterState, Any], Iterable[ComparisonResult]]
+    compare: Callable[[Model, Any], Iterable[ComparisonResult]]
     columns: Sequence[str] = ()
 
-    def run(self, state: ClusterState, key: str) -> Sequence[ComparisonResult] | None:
+    def run(self, model: Model, key: str) -> Sequence[ComparisonResult] | None:
         """Compare the object or row with a key or UUID. Return None if it does not exist."""
         outcomes: list[ComparisonResult] = []
         try:
-            subject = self._subject(state, key)
+            subject = self._subject(model, key)
             if self.source and subject is None:
                 return None
-            outcomes.extend(self.compare(state, subject))
-        except NotCheckedError as error:
+            outcomes.extend(self.compare(model, subject))
+        except UnreadError as error:
             outcomes.append(Unchecked(self.name, error.reason, error.is_error))
         return outcomes
 
-    def _subject(self, state: ClusterState, key: str) -> KubeObject | Row | None:
+    def _subject(self, model: Model, key: str) -> KubeObject | Row | None:
         if self.source in KINDS:
-            return state.object(self.source, key)
-        return state.row(self.source, key, self.columns) if self.source else None
+            return model.object(self.source, key)
+        return model.row(self.source, key, self.columns) if self.source else None
 
 
-def for_objects(
-    kind: str, compare: Callable[[ClusterState, KubeObject], Iterable[ComparisonResult]]
-) -> Comparison:
+def for_objects(kind: str, compare: Callable[[Model, KubeObject], Iterable[ComparisonResult]]) -> Comparison:
     """Return the comparison of each object of a kind in ``kinds.KINDS``, including those that are being deleted."""
     return Comparison(kind, kind, compare)
 
 
 def for_rows(
     table: str,
-    compare: Callable[[ClusterState, Row], Iterable[ComparisonResult]],
+    compare: Callable[[Model, Row], Iterable[ComparisonResult]],
     columns: Sequence[str] = (),
 ) -> Comparison:
     """Return the comparison of each row of a northbound table, of which only ``columns`` are decoded."""
     return Comparison(table, table, compare, columns)
 
 
-def once(name: str, compare: Callable[[ClusterState], Iterable[ComparisonResult]]) -> Comparison:
+def once(name: str, compare: Callable[[Model], Iterable[ComparisonResult]]) -> Comparison:
     """Return a comparison that is about the whole cluster."""
-    return Comparison(name, "", lambda state, _: compare(state))
+    return Comparison(name, "", lambda model, _: compare(model))

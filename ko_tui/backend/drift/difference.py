@@ -60,15 +60,6 @@ class Unchecked(Struct, frozen=True):
     is_error: bool = False
 
 
-class NotCheckedError(Exception):
-    """The rows of an object cannot be predicted. ``reason`` is a sentence."""
-
-    def __init__(self, reason: str, *, is_error: bool = False) -> None:
-        super().__init__(reason)
-        self.reason = reason
-        self.is_error = is_error
-
-
 class Drift(Struct, frozen=True):
     """The ``differences`` that have outlasted the controller's usual delay, and those that are ``in_progress``."""
 

@@ -9,9 +9,10 @@ from ko_tui.backend.cluster.controller import controller_flags, controller_relea
 from ko_tui.backend.cluster.kinds import KINDS
 from ko_tui.backend.cluster.listing import list_in_parallel
 from ko_tui.backend.drift.comparison import Comparison, ComparisonResult
-from ko_tui.backend.drift.difference import NotCheckedError, Unchecked
-from ko_tui.backend.drift.readers import Readers, Reads
-from ko_tui.backend.drift.state import ClusterState
+from ko_tui.backend.drift.difference import Unchecked
+from ko_tui.backend.model.model import Model
+from ko_tui.backend.model.readers import Readers, Reads
+from ko_tui.backend.model.unread import UnreadError
 from ko_tui.ovn.ovsdb.database import Database
 from ko_tui.util.garbage import gc_paused
 
@@ -26,11 +27,11 @@ class _Outcomes:
         self._unchecked: Unchecked | None = None
         self._has_run = False
 
-    def update(self, state: ClusterState, outdated: Reads, changed: Collection[str]) -> int:
+    def update(self, model: Model, outdated: Reads, changed: Collection[str]) -> int:
         """Repeat the comparison where it is needed, and return how often that was."""
         try:
-            keys = self._keys_to_compare(state, outdated, changed)
-        except NotCheckedError as error:
+            keys = self._keys_to_compare(model, outdated, changed)
+        except UnreadError as error:
             self._readers = Readers[str]()
             self._outcomes = {}
             self._has_run = False
@@ -38,22 +39,20 @@ class _Outcomes:
             return 0
         self._unchecked = None
         self._has_run = True
-        with state.recording() as reads:
+        with model.recording() as reads:
             for key in keys:
                 reads.clear()
-                self._keep(key, self._comparison.run(state, key), reads)
+                self._keep(key, self._comparison.run(model, key), reads)
         return len(keys)
 
-    def _keys_to_compare(
-        self, state: ClusterState, outdated: Reads, changed: Collection[str]
-    ) -> Collection[str]:
+    def _keys_to_compare(self, model: Model, outdated: Reads, changed: Collection[str]) -> Collection[str]:
         source = self._comparison.source
         if source in KINDS:
-            objects = state.items(source)
+            objects = model.items(source)
             if not self._has_run:
                 return [item.key for item in objects]
         elif not self._has_run:
-            return list(state.database.table(source)) if source else [""]
+            return list(model.database.table(source)) if source else [""]
         return {*changed, *self._readers.of(outdated)}
 
     def _keep(self, key: str, outcomes: Sequence[ComparisonResult] | None, reads: Reads) -> None:
@@ -76,38 +75,38 @@ class IncrementalComparison:
     def __init__(self, comparisons: Sequence[Comparison]) -> None:
         self.compared = 0
         self._comparisons = comparisons
-        self._state: ClusterState | None = None
+        self._model: Model | None = None
         self._settings: object = None
         self._outcomes: list[_Outcomes] = []
 
     def close(self) -> None:
         """Free the indexes. The next update compares everything."""
-        if self._state is not None:
-            self._state.close()
-        self._state = None
+        if self._model is not None:
+            self._model.close()
+        self._model = None
         self._outcomes = []
 
     @gc_paused()
     def update(self, cluster: Cluster, database: Database) -> list[ComparisonResult]:
         """Return the outcomes for the current objects and a database. Call it within a question, from one thread."""
-        state = self._state
-        self._state = None  # an update that fails leaves none
+        model = self._model
+        self._model = None  # an update that fails leaves none
         settings = (controller_flags(cluster), controller_release(cluster), database.version)
         list_in_parallel(
-            cluster, {*(state.kinds if state else ()), *(item.source for item in self._comparisons)}
+            cluster, {*(model.kinds if model else ()), *(item.source for item in self._comparisons)}
         )
         outdated: Reads = set()
         changed: dict[str, set[str]] = {}
-        if state is None or settings != self._settings:
-            state = ClusterState(cluster, database)
+        if model is None or settings != self._settings:
+            model = Model(cluster, database)
             self._settings = settings
             self._outcomes = [_Outcomes(comparison) for comparison in self._comparisons]
         else:
-            state.cluster = cluster
-            outdated, changed = state.update(database)
+            model.cluster = cluster
+            outdated, changed = model.update(database)
         self.compared = sum(
-            outcomes.update(state, outdated, changed.get(comparison.source, ()))
+            outcomes.update(model, outdated, changed.get(comparison.source, ()))
             for comparison, outcomes in zip(self._comparisons, self._outcomes, strict=True)
         )
-        self._state = state
+        self._model = model
         return [outcome for outcomes in self._outcomes for outcome in outcomes]

@@ -11,8 +11,8 @@ from ko_tui.backend.cluster.label_selectors import selector_matches
 from ko_tui.backend.drift.policies.by_hand import ACL_PARENTS
 from ko_tui.backend.drift.policies.groups import GROUPS, SET_USERS, SETS
 from ko_tui.backend.drift.policies.targets import PORTS, pod_key
-from ko_tui.backend.drift.state import ClusterState
 from ko_tui.backend.json_fields import entries_field
+from ko_tui.backend.model.model import Model
 from ko_tui.backend.objects import KubeObject
 from ko_tui.backend.writers.load_balancers import BALANCER
 from ko_tui.ovn.object_ref import ObjectRef
@@ -28,10 +28,10 @@ class PodScope:
     A kind or table for which it has no rule is compared as a whole.
     """
 
-    def __init__(self, nics: Sequence[Endpoint], blamed: Collection[ObjectRef], state: ClusterState) -> None:
+    def __init__(self, nics: Sequence[Endpoint], blamed: Collection[ObjectRef], model: Model) -> None:
         self._nics = nics
         self._blamed = blamed
-        self._state = state
+        self._model = model
         self._rules: Mapping[str, Callable[[], Iterable[str]]] = {
             "": lambda: [""],
             "Pod": lambda: map(pod_key, nics),
@@ -48,16 +48,16 @@ class PodScope:
         return source not in self._rules or source in _POLICY_KINDS
 
     def keys(self, source: str) -> list[str]:
-        """Return the keys of the objects of a kind, or the UUIDs of the rows of a table. Raises NotCheckedError."""
+        """Return the keys of the objects of a kind, or the UUIDs of the rows of a table. Raises UnreadError."""
         if source in self._rules:
             blamed = (ref.path for ref in self._blamed if ref.kind == source)
             return sorted({*self._rules[source](), *blamed})
         if source in KINDS:
-            return sorted(item.key for item in self._state.objects(source))
-        return sorted(self._state.database.table(source))
+            return sorted(item.key for item in self._model.objects(source))
+        return sorted(self._model.database.table(source))
 
     def _policies(self, kind: str, should_have_pod: Callable[[KubeObject], bool]) -> Iterator[str]:
-        for item in self._state.objects(kind):
+        for item in self._model.objects(kind):
             if should_have_pod(item) or port_group_of(kind, item.namespace, item.name) in self._group_names:
                 yield item.key
 
@@ -82,30 +82,30 @@ class PodScope:
     @cached_property
     def _labels(self) -> tuple[Mapping[str, str], Mapping[str, str]]:
         """The labels of the pod and of its namespace."""
-        pod = self._state.object("Pod", pod_key(self._nics[0]))
-        namespace = self._state.object("Namespace", self._nics[0].namespace)
+        pod = self._model.object("Pod", pod_key(self._nics[0]))
+        namespace = self._model.object("Namespace", self._nics[0].namespace)
         return pod.labels if pod else {}, namespace.labels if namespace else {}
 
     @cached_property
     def _own_groups(self) -> list[str]:
         """The UUIDs of the port groups that have a port of the pod."""
-        ports = filter(None, (self._state.uuid_of(PORTS, nic.lsp) for nic in self._nics))
-        groups = self._state.database.table(GROUPS)
+        ports = filter(None, (self._model.uuid_of(PORTS, nic.lsp) for nic in self._nics))
+        groups = self._model.database.table(GROUPS)
         return [group["_uuid"] for port in ports for group in groups.containing(port)]
 
     @cached_property
     def _group_names(self) -> set[str]:
         """The port groups that have a port of the pod, or an ACL whose address set has one of its addresses."""
-        state = self._state
+        model = self._model
         sets = (
             row["name"]
             for nic in self._nics
             for address in nic.ips
-            for row in state.database.table(SETS).containing(f'"{address}"')
+            for row in model.database.table(SETS).containing(f'"{address}"')
         )
-        acls = {acl for name in sets for acl in state.lookup(SET_USERS, name)}
+        acls = {acl for name in sets for acl in model.lookup(SET_USERS, name)}
         uuids = {
             *self._own_groups,
-            *(uuid for acl in acls for uuid in state.lookup(ACL_PARENTS[GROUPS], acl)),
+            *(uuid for acl in acls for uuid in model.lookup(ACL_PARENTS[GROUPS], acl)),
         }
-        return {group["name"] for uuid in uuids if (group := state.row(GROUPS, uuid, ("name",)))}
+        return {group["name"] for uuid in uuids if (group := model.row(GROUPS, uuid, ("name",)))}

@@ -13,8 +13,8 @@ from ko_tui.backend.cluster.addresses import parse_networks, split_addresses
 from ko_tui.backend.cluster.endpoints import Endpoint, logical_ports
 from ko_tui.backend.drift.difference import Difference, DifferenceType, owner_ref
 from ko_tui.backend.drift.policies.targets import pod_nics
-from ko_tui.backend.drift.releases import is_recorded
-from ko_tui.backend.drift.state import ClusterState, Index
+from ko_tui.backend.model.model import Index, Model
+from ko_tui.backend.model.releases import is_recorded
 from ko_tui.backend.objects import KubeObject
 from ko_tui.backend.views import DEFAULT_PROVIDER, Node, Pod, Subnet
 from ko_tui.backend.writers.policies.node_acls import node_port_group
@@ -56,46 +56,46 @@ _SUBNET_SETTINGS: Index[str] = Index(
 )
 
 
-def compare_pod(state: ClusterState, item: KubeObject) -> Iterator[Difference]:
+def compare_pod(model: Model, item: KubeObject) -> Iterator[Difference]:
     """Yield the differences of the ports that the controller has allocated for a pod that has not ended."""
     pod = Pod(item)
     if pod.is_terminating or pod.has_ended:
         return
-    for nic in pod_nics(state, pod.key):
+    for nic in pod_nics(model, pod.key):
         # A switch that is missing is the difference of its Subnet.
-        if pod.ovn_annotation("allocated", nic.provider) == "true" and state.uuid_of(SWITCHES, nic.switch):
-            yield from _PodPort(state, pod, nic).differences()
+        if pod.ovn_annotation("allocated", nic.provider) == "true" and model.uuid_of(SWITCHES, nic.switch):
+            yield from _PodPort(model, pod, nic).differences()
 
 
-def _subnet_settings(state: ClusterState, name: str) -> SubnetPorts | None:
+def _subnet_settings(model: Model, name: str) -> SubnetPorts | None:
     """Return the settings of a Subnet. The counters in its status do not repeat the caller."""
-    state.lookup(_SUBNET_SETTINGS, name)
-    with state.recording():
-        item = state.object("Subnet", name)
-    return None if item is None else subnet_ports(Subnet(item), state.flags)
+    model.lookup(_SUBNET_SETTINGS, name)
+    with model.recording():
+        item = model.object("Subnet", name)
+    return None if item is None else subnet_ports(Subnet(item), model.flags)
 
 
 class _PodPort:
     """The port of one NIC."""
 
-    def __init__(self, state: ClusterState, pod: Pod, nic: Endpoint) -> None:
-        self._state = state
+    def __init__(self, model: Model, pod: Pod, nic: Endpoint) -> None:
+        self._model = model
         self._pod = pod
         self._nic = nic
-        self._uuid = state.uuid_of(PORTS, nic.lsp)
+        self._uuid = model.uuid_of(PORTS, nic.lsp)
 
     def differences(self) -> Iterator[Difference]:
-        port = self._state.row(PORTS, self._uuid, _COLUMNS)
+        port = self._model.row(PORTS, self._uuid, _COLUMNS)
         if port is None:
             yield self._difference("drift.port_missing", "missing")
             return
-        switches = self._state.lookup(SWITCH_OF_PORT, self._uuid)
+        switches = self._model.lookup(SWITCH_OF_PORT, self._uuid)
         if self._nic.switch not in switches:
             seen = _wrong_switch(self._nic.lsp, switches, self._nic.switch)
             yield self._difference(
                 "drift.port_switch",
                 table=SWITCHES,
-                **_switch_ports(self._state, self._nic.switch, self._nic.lsp),
+                **_switch_ports(self._model, self._nic.switch, self._nic.lsp),
                 seen=seen,
             )
             return
@@ -103,7 +103,7 @@ class _PodPort:
             if port[column]:
                 yield self._difference("drift.port_type", column=column, actual=port[column])
         yield from self._addresses(port)
-        if subnet := self._state.shared(_subnet_settings, self._nic.switch):
+        if subnet := self._model.shared(_subnet_settings, self._nic.switch):
             yield from self._dhcp_options(subnet)
             if self._is_routed():
                 yield from self._groups(subnet)
@@ -141,25 +141,25 @@ class _PodPort:
         if not self._nic.vm:
             return
         for column, uuid in subnet.dhcp_options:
-            port = self._state.row(PORTS, self._uuid, (column,))
-            if port and not port[column] and self._state.row("DHCP_Options", uuid):
+            port = self._model.row(PORTS, self._uuid, (column,))
+            if port and not port[column] and self._model.row("DHCP_Options", uuid):
                 yield self._difference("drift.port_dhcp", column=column, expected=uuid)
 
     def _is_routed(self) -> bool:
         """Return whether the port's node is settled: while a VM migrates, two pods have its port."""
         if self._pod.ovn_annotation("routed", self._nic.provider) != "true":
             return False
-        pods = self._state.lookup(PODS_OF_PORT, self._nic.lsp) if self._nic.vm else ()
+        pods = self._model.lookup(PODS_OF_PORT, self._nic.lsp) if self._nic.vm else ()
         return sum(not has_ended for _, has_ended in pods) <= 1
 
     def _groups(self, subnet: SubnetPorts) -> Iterator[Difference]:
         nic = self._nic
-        groups = dict(list(self._state.lookup(_GROUPS_OF_PORT, self._uuid)))
+        groups = dict(list(self._model.lookup(_GROUPS_OF_PORT, self._uuid)))
         gateway = gateway_group(nic.switch, nic.node)
         for group, is_gateway in groups.items():
             if is_gateway and group != gateway:
                 yield self._membership("drift.gateway_stale", "stale", group)
-        for node_group in self._state.lookup(_GROUP_OF_NODE, nic.node):
+        for node_group in self._model.lookup(_GROUP_OF_NODE, nic.node):
             lacks_gateway = subnet.in_gateway_group and gateway not in groups and self._lacks_gateway(gateway)
             lacks_node = subnet.in_node_group and node_group not in groups and self._lacks_node(node_group)
             yield from self._missing_members(
@@ -171,17 +171,17 @@ class _PodPort:
 
     def _lacks_node(self, group: str) -> bool:
         """The periodic pass keeps only the pods whose first NIC is in the default VPC."""
-        is_kept = self._pod.ovn_annotation("logical_router") == self._state.flags.cluster_router
+        is_kept = self._pod.ovn_annotation("logical_router") == self._model.flags.cluster_router
         return is_kept and self._is_member(group) is False
 
     def _is_member(self, name: str) -> bool | None:
         """Return whether the port is in a group, whatever its external IDs; None if the group does not exist."""
-        group = self._state.named(GROUPS, name, ("ports",))
+        group = self._model.named(GROUPS, name, ("ports",))
         return None if group is None else self._uuid in group["ports"]
 
     def _missing_members(self, gateway: str, node_group: str) -> Iterator[Difference]:
         """Yield the differences for the groups that lack the port; "" stands for one that does not."""
-        if gateway and not self._state.uuid_of(GROUPS, gateway):
+        if gateway and not self._model.uuid_of(GROUPS, gateway):
             subnet = ObjectRef("Subnet", self._nic.switch)
             yield self._difference(
                 "drift.gateway_group", "missing", owner=subnet, table=GROUPS, row=gateway, uuid=""
@@ -190,7 +190,7 @@ class _PodPort:
             yield from (
                 self._membership("drift.gateway_member", "missing", group) for group in (gateway, node_group)
             )
-        elif not is_recorded(self._state.image_release):
+        elif not is_recorded(self._model.image_release):
             return  # only a port that is in neither of its groups is certainly wrong
         elif gateway:
             yield self._membership("drift.gateway_member", "missing", gateway)
@@ -199,7 +199,7 @@ class _PodPort:
 
     def _membership(self, key: str, kind: DifferenceType, group: str, **fields: Any) -> Difference:
         fields["expected" if kind == "missing" else "actual"] = self._nic.lsp
-        uuid = self._state.uuid_of(GROUPS, group)
+        uuid = self._model.uuid_of(GROUPS, group)
         return self._difference(key, kind, table=GROUPS, row=group, uuid=uuid, column="ports", **fields)
 
     def _difference(self, key: str, kind: DifferenceType = "different", **fields: Any) -> Difference:
@@ -226,13 +226,13 @@ class _PodPort:
         )
 
 
-def compare_node(state: ClusterState, item: KubeObject) -> Iterator[Difference]:
+def compare_node(model: Model, item: KubeObject) -> Iterator[Difference]:
     """Yield the differences of a node's port on the join switch, and of its port group."""
     node = Node(item)
     name = node.ovn_annotation("port_name")
     switch = node.ovn_annotation("logical_switch")
     if node.is_terminating or not (
-        name and node.ovn_annotation("allocated") and state.uuid_of(SWITCHES, switch)
+        name and node.ovn_annotation("allocated") and model.uuid_of(SWITCHES, switch)
     ):
         return
 
@@ -242,28 +242,28 @@ def compare_node(state: ClusterState, item: KubeObject) -> Iterator[Difference]:
             facts["command"] = _set_command(name, fields["column"], fields["expected"])
         return Difference(key=key, owner=owner_ref("Node", item), inputs=[item], facts=facts, **fields)
 
-    port = state.named(PORTS, name, _COLUMNS)
+    port = model.named(PORTS, name, _COLUMNS)
     if port is None:
         yield difference("drift.node_port", type="missing", table=PORTS, row=name)
     else:
-        for fields in _node_port_fields(state, node, port):
-            defaults = {"case": "different", "table": PORTS, "row": name, "uuid": state.uuid_of(PORTS, name)}
+        for fields in _node_port_fields(model, node, port):
+            defaults = {"case": "different", "table": PORTS, "row": name, "uuid": model.uuid_of(PORTS, name)}
             yield difference("drift.node_port", type="different", **defaults | fields)
-    if not state.uuid_of(GROUPS, node_port_group(node)):
+    if not model.uuid_of(GROUPS, node_port_group(node)):
         yield difference("drift.node_group", type="missing", table=GROUPS, row=node_port_group(node))
 
 
-def _node_port_fields(state: ClusterState, node: Node, port: Row) -> Iterator[dict[str, str]]:
+def _node_port_fields(model: Model, node: Node, port: Row) -> Iterator[dict[str, str]]:
     name = node.ovn_annotation("port_name")
     switch = node.ovn_annotation("logical_switch")
     expected = " ".join(
         (node.ovn_annotation("mac_address"), *split_addresses(node.ovn_annotation("ip_address")))
     )
-    if switch not in (switches := state.lookup(SWITCH_OF_PORT, port["_uuid"])):
+    if switch not in (switches := model.lookup(SWITCH_OF_PORT, port["_uuid"])):
         yield {
             "case": "switch",
             "table": SWITCHES,
-            **_switch_ports(state, switch, name),
+            **_switch_ports(model, switch, name),
             "seen": _wrong_switch(name, switches, switch),
         }
     if not _has_addresses(port["addresses"], expected):
@@ -286,8 +286,8 @@ def _values(column: str, expected: Iterable[str], actual: Iterable[str]) -> dict
     return {"column": column, "expected": ", ".join(expected), "actual": ", ".join(actual)}
 
 
-def _switch_ports(state: ClusterState, switch: str, port: str) -> dict[str, Any]:
-    return {"row": switch, "uuid": state.uuid_of(SWITCHES, switch), "column": "ports", "expected": port}
+def _switch_ports(model: Model, switch: str, port: str) -> dict[str, Any]:
+    return {"row": switch, "uuid": model.uuid_of(SWITCHES, switch), "column": "ports", "expected": port}
 
 
 def _wrong_switch(port: str, actual: Iterable[str], expected: str) -> str:

@@ -11,7 +11,7 @@ from itertools import accumulate
 from ko_tui.backend.cluster.endpoints import NODE_PORT
 from ko_tui.backend.drift.difference import Difference
 from ko_tui.backend.drift.ports import PODS_OF_PORT, PORTS, SWITCH_OF_PORT
-from ko_tui.backend.drift.state import ClusterState, Index
+from ko_tui.backend.model.model import Index, Model
 from ko_tui.backend.writers.northbound import VENDOR_IDS
 from ko_tui.i18n import tr
 from ko_tui.ovn.object_ref import ObjectRef
@@ -25,39 +25,39 @@ _VIP_PORTS: Index[bool] = Index("Vip", lambda vip: ((f"{vip.name}.{vip.spec.get(
 """The name of each Vip's port, without the provider that may follow. The namespace can be empty."""
 
 
-def compare_port(state: ClusterState, row: Row) -> Iterator[Difference]:
+def compare_port(model: Model, row: Row) -> Iterator[Difference]:
     """Yield a regular port if it belongs to no pod, node, VM, Vip, EIP or subnet."""
     name = row["name"]
-    if row["type"] or state.lookup(PODS_OF_PORT, name):
+    if row["type"] or model.lookup(PODS_OF_PORT, name):
         return
-    port = state.row(PORTS, row["_uuid"], ("name", "addresses", "external_ids")) or {}
+    port = model.row(PORTS, row["_uuid"], ("name", "addresses", "external_ids")) or {}
     ids = port["external_ids"]
     is_of_kube_ovn = "pod" in ids or VENDOR_IDS.items() <= ids.items()
-    if _has_other_owner(state, name, ids.get("pod", "")):
+    if _has_other_owner(model, name, ids.get("pod", "")):
         return
-    reservation = state.object("IP", name)
+    reservation = model.object("IP", name)
     if reservation is not None and reservation.spec.get("podType") in _KEPT_FOR:
         return
-    switch = ", ".join(state.lookup(SWITCH_OF_PORT, row["_uuid"]))
+    switch = ", ".join(model.lookup(SWITCH_OF_PORT, row["_uuid"]))
     if is_of_kube_ovn:
         yield _difference("drift.port_unowned", "reserved" if reservation else "", port, switch)
-    elif state.object("Subnet", switch):  # other switches may belong to another system
+    elif model.object("Subnet", switch):  # other switches may belong to another system
         yield _difference("drift.port_manual", "", port, switch)
 
 
-def _has_other_owner(state: ClusterState, name: str, pod: str) -> bool:
+def _has_other_owner(model: Model, name: str, pod: str) -> bool:
     """Return whether an object needs a port that no pod has in its annotations. ``pod`` is from its external IDs."""
-    if name.startswith(NODE_PORT) and state.lookup(_NODE_NAMES, name.removeprefix(NODE_PORT)):
+    if name.startswith(NODE_PORT) and model.lookup(_NODE_NAMES, name.removeprefix(NODE_PORT)):
         return True
-    if pod and state.object("Pod", pod):  # the port is written before the annotations
+    if pod and model.object("Pod", pod):  # the port is written before the annotations
         return True
-    if any(state.lookup(_VIP_PORTS, prefix) for prefix in accumulate(name.split("."), "{}.{}".format)):
+    if any(model.lookup(_VIP_PORTS, prefix) for prefix in accumulate(name.split("."), "{}.{}".format)):
         return True
     owners = (
         ("OvnEip", name),
         ("Subnet", name.removeprefix(_QUERIER) if name.startswith(_QUERIER) else ""),
     )
-    return any(key and state.object(kind, key) for kind, key in owners)
+    return any(key and model.object(kind, key) for kind, key in owners)
 
 
 def _difference(key: str, case: str, port: Row, switch: str) -> Difference:

@@ -10,8 +10,8 @@ from ko_tui.backend.cluster.controller import controller_flags, controller_relea
 from ko_tui.backend.cluster.row_query import RowQuery
 from ko_tui.backend.cluster.static_routes import POD_GATEWAY_PRIORITY, looping_policies, unused_routes
 from ko_tui.backend.drift.difference import Difference, Drift
-from ko_tui.backend.drift.releases import is_recorded
 from ko_tui.backend.finding import Finding
+from ko_tui.backend.model.releases import is_recorded
 from ko_tui.backend.source import NODES, SUBNETS, Cancel
 from ko_tui.backend.status.clock import is_recent
 from ko_tui.backend.status.faults import make_fault

@@ -7,12 +7,13 @@ from typing import Any
 
 import pytest
 
-from ko_tui.backend.drift import incremental, state
+from ko_tui.backend.drift import incremental
 from ko_tui.backend.drift.compare import cluster_drift
 from ko_tui.backend.drift.difference import Drift
 from ko_tui.backend.drift.findings import difference_findings
 from ko_tui.backend.finding import Severity
 from ko_tui.backend.inventory.endpoint_faults import differences_by_name
+from ko_tui.backend.model import model as state
 from ko_tui.backend.reach.reachability import reach
 from ko_tui.backend.reach.result import ReachState
 from ko_tui.backend.status.model import Health

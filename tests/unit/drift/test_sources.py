@@ -6,8 +6,8 @@ from types import SimpleNamespace
 from typing import Any
 
 from ko_tui.backend.cluster.listing import list_in_parallel
-from ko_tui.backend.drift.sources import list_kind
 from ko_tui.backend.finding import quiet
+from ko_tui.backend.model.changes import list_kind
 from ko_tui.backend.progress import tracking
 from ko_tui.backend.source import Cancel
 

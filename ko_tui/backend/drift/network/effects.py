@@ -9,7 +9,7 @@ from ko_tui.backend.cluster.kinds import KINDS
 from ko_tui.backend.cluster.services import host_of
 from ko_tui.backend.drift.network.expected import stable_objects
 from ko_tui.backend.drift.network.rows import ADDRESS_SET, NAT, PORT_GROUP, NetworkRowKey, pods_in
-from ko_tui.backend.drift.state import ClusterState
+from ko_tui.backend.model.model import Model
 from ko_tui.backend.objects import KubeObject, Metadata
 from ko_tui.backend.views import Node, Subnet
 from ko_tui.backend.writers.load_balancers import BALANCER
@@ -116,53 +116,53 @@ def _either(**addresses: Sequence[str]) -> str:
     return " || ".join(terms)
 
 
-def affected_pods(state: ClusterState, kind: str, item: KubeObject, row: Row) -> Sequence[str]:
+def affected_pods(model: Model, kind: str, item: KubeObject, row: Row) -> Sequence[str]:
     """Return the pods that depend on a row of a Subnet: those on one node for that node's policy, else all."""
     if kind != "Subnet":
         return ()
     if node := row.get("external_ids", {}).get("node"):
-        return state.shared(
+        return model.shared(
             pods_in, PORT_GROUP, node_group_name(Subnet(item), Node(KubeObject(Metadata(node))))
         )
-    return state.shared(pods_in, SWITCH, item.name)
+    return model.shared(pods_in, SWITCH, item.name)
 
 
-def rewrite_advice(state: ClusterState, kind: str, item: KubeObject, missing: str = "") -> str:
+def rewrite_advice(model: Model, kind: str, item: KubeObject, missing: str = "") -> str:
     """Return the gentlest step that makes the controller write the rows of an object again.
 
     ``missing`` is the case of a row that does not exist. Source: Kube-OVN 1.16, by removing rows.
     """
-    if missing == "external" and (advice := _external_port_advice(state, item)):
+    if missing == "external" and (advice := _external_port_advice(model, item)):
         return advice
     if missing == "router_port":
-        return _router_port_advice(state, item)
+        return _router_port_advice(model, item)
     if kind in OVN_NAT_KINDS:
-        return _nat_rule_advice(state, kind, item)
+        return _nat_rule_advice(model, kind, item)
     # An annotation would only create an empty router or load balancer.
     if kind in ("Vpc", "VpcEgressGateway") and missing not in ("router", "balancer"):
         return resync_advice(f"{KINDS[kind].plural}.kubeovn.io", item.namespace, item.name)
-    return restart_advice(state)
+    return restart_advice(model)
 
 
-def _nat_rule_advice(state: ClusterState, kind: str, rule: KubeObject) -> str:
+def _nat_rule_advice(model: Model, kind: str, rule: KubeObject) -> str:
     """Return the advice for a NAT rule. The deletion of an OvnSnatRule never ends while its row is missing (1.16)."""
     patch = ["--subresource=status", "--type=merge", "-p", "status: {ready: false}"]
     return tr(
         "Mark the rule as not ready, and restart kube-ovn-controller, which then writes it: {command} && "
         "kubectl rollout restart -n {namespace} deployment kube-ovn-controller",
         command=shlex.join(["kubectl", "patch", f"{KINDS[kind].plural}.kubeovn.io", rule.name, *patch]),
-        namespace=state.cluster.namespace,
+        namespace=model.cluster.namespace,
     )
 
 
-def _external_port_advice(state: ClusterState, vpc: KubeObject) -> str:
-    if not gateway_nodes(map(Node, stable_objects(state, "Node"))):
+def _external_port_advice(model: Model, vpc: KubeObject) -> str:
+    if not gateway_nodes(map(Node, stable_objects(model, "Node"))):
         return tr("It needs a gateway node: kubectl label node NODE {label}=true", label=GATEWAY_LABEL)
-    if state.flags.enable_eip_snat and vpc.name == state.flags.cluster_router:
+    if model.flags.enable_eip_snat and vpc.name == model.flags.cluster_router:
         return tr(
             "Check ConfigMap ovn-external-gw-config. Then restart kube-ovn-controller, which writes the port from "
             "it: kubectl rollout restart -n {namespace} deployment kube-ovn-controller",
-            namespace=state.cluster.namespace,
+            namespace=model.cluster.namespace,
         )
     if vpc.status.get("enableExternal"):
         return tr(
@@ -171,7 +171,7 @@ def _external_port_advice(state: ClusterState, vpc: KubeObject) -> str:
     return ""
 
 
-def _router_port_advice(state: ClusterState, subnet: KubeObject) -> str:
+def _router_port_advice(model: Model, subnet: KubeObject) -> str:
     """Return the advice for the two ports between a switch and its router, which the controller creates together."""
     switch = subnet.name
     router = Subnet(subnet).vpc
@@ -189,7 +189,7 @@ def _router_port_advice(state: ClusterState, subnet: KubeObject) -> str:
         "Remove the other end of the link, and restart kube-ovn-controller, which writes both: {command} && "
         "kubectl rollout restart -n {namespace} deployment kube-ovn-controller",
         command=command,
-        namespace=state.cluster.namespace,
+        namespace=model.cluster.namespace,
     )
 
 
@@ -203,9 +203,9 @@ def resync_advice(resource: str, namespace: str, *selection: str) -> str:
     )
 
 
-def restart_advice(state: ClusterState) -> str:
+def restart_advice(model: Model) -> str:
     return tr(
         "Restart kube-ovn-controller, which writes it: kubectl rollout restart -n {namespace} deployment "
         "kube-ovn-controller",
-        namespace=state.cluster.namespace,
+        namespace=model.cluster.namespace,
     )

@@ -15,9 +15,9 @@ from ko_tui.backend.drift.network.rows import (
     NetworkRowKey,
     row_name,
 )
-from ko_tui.backend.drift.releases import NEWEST_RELEASE, OLDEST_RECORDED
-from ko_tui.backend.drift.state import ClusterState, Index
 from ko_tui.backend.json_fields import entries_field, text_field
+from ko_tui.backend.model.model import Index, Model
+from ko_tui.backend.model.releases import NEWEST_RELEASE, OLDEST_RECORDED
 from ko_tui.backend.objects import KubeObject, Metadata
 from ko_tui.backend.views import Node, Pod, Subnet, Vpc
 from ko_tui.backend.writers.egress_gateways import put_egress_gateway
@@ -83,25 +83,25 @@ _ESSENTIALS: Mapping[str, Index[bytes]] = {
 }
 
 
-def _decode_essentials(state: ClusterState, kind: str, name: str) -> list[KubeObject]:
-    items = (json_decoder(KubeObject).decode(text) for text in state.lookup(_ESSENTIALS[kind], name))
+def _decode_essentials(model: Model, kind: str, name: str) -> list[KubeObject]:
+    items = (json_decoder(KubeObject).decode(text) for text in model.lookup(_ESSENTIALS[kind], name))
     return sorted(items, key=lambda item: item.name)
 
 
-def stable_objects(state: ClusterState, kind: str) -> Sequence[KubeObject]:
+def stable_objects(model: Model, kind: str) -> Sequence[KubeObject]:
     """Return the objects of a kind. The counters of a Subnet and the heartbeats of a Node do not repeat the caller."""
-    return state.shared(_decode_essentials, kind, "") if kind in _ESSENTIALS else list(state.objects(kind))
+    return model.shared(_decode_essentials, kind, "") if kind in _ESSENTIALS else list(model.objects(kind))
 
 
-def stable_object(state: ClusterState, kind: str, key: str) -> KubeObject | None:
+def stable_object(model: Model, kind: str, key: str) -> KubeObject | None:
     """Return one of :func:`stable_objects`, or None."""
     if kind not in _ESSENTIALS or not key:
-        return state.object(kind, key)
-    return next(iter(state.shared(_decode_essentials, kind, key)), None)
+        return model.object(kind, key)
+    return next(iter(model.shared(_decode_essentials, kind, key)), None)
 
 
-def _empty_database(state: ClusterState) -> Database:
-    database = state.database
+def _empty_database(model: Model) -> Database:
+    database = model.database
     tables = {name: Table(name, table.columns) for name, table in database.tables.items()}
     return Database(database.name, database.version, tables)
 
@@ -109,27 +109,27 @@ def _empty_database(state: ClusterState) -> Database:
 class Expectation(Reconciliation):
     """A reconciliation that starts without rows, and reads the objects of a comparison. Port groups stay empty."""
 
-    def __init__(self, state: ClusterState, kind: str, item: KubeObject) -> None:
-        self.state = state
-        self.cluster = state.cluster
+    def __init__(self, model: Model, kind: str, item: KubeObject) -> None:
+        self.model = model
+        self.cluster = model.cluster
         self.manifest = ObjectManifest(kind, item.name, item.namespace, item.spec, old=item)
-        self.release = max(state.image_release or NEWEST_RELEASE, OLDEST_RECORDED)
-        self.flags = state.flags
-        self.draft = NorthboundDraft(state.shared(_empty_database))
+        self.release = max(model.image_release or NEWEST_RELEASE, OLDEST_RECORDED)
+        self.flags = model.flags
+        self.draft = NorthboundDraft(model.shared(_empty_database))
         self.notes = []
         self.findings = []
         if self.flags.enable_lb is None:
             name = balancer_name(self, self.flags.cluster_router, "tcp", affinity=False)
-            self.flags = msgspec.structs.replace(self.flags, enable_lb=bool(state.uuid_of(BALANCER, name)))
+            self.flags = msgspec.structs.replace(self.flags, enable_lb=bool(model.uuid_of(BALANCER, name)))
 
     def objects(self, kind: str) -> Sequence[KubeObject]:
-        return stable_objects(self.state, kind)
+        return stable_objects(self.model, kind)
 
     def object(self, kind: str, name: str) -> KubeObject | None:
-        return stable_object(self.state, kind, name)
+        return stable_object(self.model, kind, name)
 
     def pods(self, namespace: str) -> list[Pod]:
-        return [Pod(item) for item in self.state.objects("Pod", namespace)]
+        return [Pod(item) for item in self.model.objects("Pod", namespace)]
 
     @property
     def endpoints(self) -> Sequence[Endpoint]:
@@ -149,18 +149,18 @@ class ExpectedRows(NamedTuple):
     is_complete: bool = True
 
 
-def expected_rows(state: ClusterState, kind: str, key: str) -> ExpectedRows | None:
+def expected_rows(model: Model, kind: str, key: str) -> ExpectedRows | None:
     """Return the rows that an object should have; None if it is absent, in deletion or not ready."""
-    return state.shared(_expected_rows, kind, key)
+    return model.shared(_expected_rows, kind, key)
 
 
-def _expected_rows(state: ClusterState, kind: str, key: str) -> ExpectedRows | None:
-    item = stable_object(state, kind, key)
+def _expected_rows(model: Model, kind: str, key: str) -> ExpectedRows | None:
+    item = stable_object(model, kind, key)
     if item is None or item.metadata.deletion_timestamp:
         return None
-    work = Expectation(state, kind, item)
+    work = Expectation(model, kind, item)
     name = _router_name(work, kind, item)
-    if not is_managed_vpc(state, name):
+    if not is_managed_vpc(model, name):
         return None
     router = work.draft.ensure(ROUTER, name)
     if kind == "Subnet" and work.flags.enable_lb:
@@ -181,9 +181,9 @@ def _expected_rows(state: ClusterState, kind: str, key: str) -> ExpectedRows | N
     return ExpectedRows(name, rows, balancers, is_complete)
 
 
-def is_managed_vpc(state: ClusterState, name: str) -> bool:
+def is_managed_vpc(model: Model, name: str) -> bool:
     """Return whether a Vpc exists and Kube-OVN writes its router."""
-    vpc = state.object("Vpc", name)
+    vpc = model.object("Vpc", name)
     return vpc is not None and vpc.labels.get(_EXTERNAL_VPC_LABEL) != "true"
 
 

@@ -28,8 +28,8 @@ from ko_tui.backend.drift.network.rows import (
     router_of,
     row_name,
 )
-from ko_tui.backend.drift.releases import is_recorded
-from ko_tui.backend.drift.state import ClusterState, Index
+from ko_tui.backend.model.model import Index, Model
+from ko_tui.backend.model.releases import is_recorded
 from ko_tui.backend.objects import KubeObject
 from ko_tui.backend.views import Pod, Subnet
 from ko_tui.backend.writers.egress_gateways import EGRESS_GATEWAY_ID
@@ -58,19 +58,19 @@ _PODS_WITH_NAT: Index[str] = Index("Pod", _translated_addresses)
 _NAT_SOURCES: Index[str] = Index(NAT, lambda row: ((row["logical_ip"], row["_uuid"]),), ("logical_ip",))
 
 
-def _wanted_rows(state: ClusterState, *kinds: str) -> frozenset[NetworkRowKey]:
+def _wanted_rows(model: Model, *kinds: str) -> frozenset[NetworkRowKey]:
     """Return the rows that the objects of some kinds should have."""
     expected = (
-        expected_rows(state, kind, item.key) for kind in kinds for item in stable_objects(state, kind)
+        expected_rows(model, kind, item.key) for kind in kinds for item in stable_objects(model, kind)
     )
     return frozenset(key for rows in expected if rows for key in rows.rows)
 
 
-def compare_policy(state: ClusterState, row: Row) -> Iterator[Difference]:
+def compare_policy(model: Model, row: Row) -> Iterator[Difference]:
     """Yield a router policy that no object asks for."""
-    key = _unwanted_key(state, POLICY, row, "Vpc", "Subnet", "Node", "VpcEgressGateway")
+    key = _unwanted_key(model, POLICY, row, "Vpc", "Subnet", "Node", "VpcEgressGateway")
     ids = row["external_ids"]
-    if key is None or ("isLocalDnsCache" in ids and state.flags.node_local_dns_ip is None):
+    if key is None or ("isLocalDnsCache" in ids and model.flags.node_local_dns_ip is None):
         return
     effect = " ".join((row["action"], *row["nexthops"]))
     removal = ("lr-policy-del", key.parent, row["_uuid"])
@@ -78,64 +78,64 @@ def compare_policy(state: ClusterState, row: Row) -> Iterator[Difference]:
         yield _by_hand(key, row, effect)
     elif row["priority"] not in (POD_GATEWAY_PRIORITY, _INTERCONNECTION_PRIORITY):
         owners = [(kind, ids[name]) for name, kind in _OWNER_IDS.items() if name in ids]
-        case = "" if _decides(state, row) else "unused"
-        yield from _left_over(state, key, row, owners or [("Vpc", key.parent)], removal, effect, case)
+        case = "" if _decides(model, row) else "unused"
+        yield from _left_over(model, key, row, owners or [("Vpc", key.parent)], removal, effect, case)
 
 
-def _decides(state: ClusterState, policy: Row) -> bool:
+def _decides(model: Model, policy: Row) -> bool:
     """Return whether a policy can send a packet elsewhere: it reroutes or drops, and no set in its match is empty."""
     sets = [word[1:] for word in policy["match"].split() if word.startswith("$")]
-    return policy["action"] != "allow" and all(_has_members(state, name) for name in sets)
+    return policy["action"] != "allow" and all(_has_members(model, name) for name in sets)
 
 
-def _has_members(state: ClusterState, name: str) -> bool:
-    if address_set := state.named("Address_Set", name, ("addresses",)):
+def _has_members(model: Model, name: str) -> bool:
+    if address_set := model.named("Address_Set", name, ("addresses",)):
         return bool(address_set["addresses"])
-    group = state.named("Port_Group", name.rpartition("_")[0], ("ports",))
+    group = model.named("Port_Group", name.rpartition("_")[0], ("ports",))
     return bool(group and group["ports"])
 
 
-def compare_route(state: ClusterState, row: Row) -> Iterator[Difference]:
+def compare_route(model: Model, row: Row) -> Iterator[Difference]:
     """Yield a static route that no object asks for. Before 1.15, those of the controller have no mark."""
-    key = _unwanted_key(state, ROUTE, row, "Vpc", "Subnet")
-    is_for_nat = row["policy"] == "src-ip" and state.lookup(_NAT_SOURCES, row["ip_prefix"])
+    key = _unwanted_key(model, ROUTE, row, "Vpc", "Subnet")
+    is_for_nat = row["policy"] == "src-ip" and model.lookup(_NAT_SOURCES, row["ip_prefix"])
     if key is None or is_for_nat or LEARNED_ROUTE_ID in row["external_ids"]:
         return
-    if row["policy"] == "src-ip" and row["nexthop"] in state.shared(_gateways, key.parent):
+    if row["policy"] == "src-ip" and row["nexthop"] in model.shared(_gateways, key.parent):
         return  # it leads nowhere else than the route that the Subnet has now
     removal = ("remove", ROUTER, key.parent, "static_routes", row["_uuid"])
     effect = f"via {row['nexthop']}"
     if has_ids(row, VENDOR_IDS):
-        yield from _left_over(state, key, row, [("Vpc", key.parent)], removal, effect)
+        yield from _left_over(model, key, row, [("Vpc", key.parent)], removal, effect)
     else:
         yield _by_hand(key, row, effect)
 
 
-def _gateways(state: ClusterState, vpc: str) -> set[str]:
-    subnets = map(Subnet, stable_objects(state, "Subnet"))
+def _gateways(model: Model, vpc: str) -> set[str]:
+    subnets = map(Subnet, stable_objects(model, "Subnet"))
     return {address for subnet in subnets if subnet.vpc == vpc for address in split_addresses(subnet.gateway)}
 
 
-def compare_nat(state: ClusterState, row: Row) -> Iterator[Difference]:
+def compare_nat(model: Model, row: Row) -> Iterator[Difference]:
     """Yield a NAT rule that neither a rule object nor a pod asks for. The controller does not mark its own."""
-    key = _unwanted_key(state, NAT, row, "OvnFip", "OvnSnatRule")
-    if key is None or state.lookup(_PODS_WITH_NAT, row["logical_ip"]):
+    key = _unwanted_key(model, NAT, row, "OvnFip", "OvnSnatRule")
+    if key is None or model.lookup(_PODS_WITH_NAT, row["logical_ip"]):
         return
-    rules = (rule for kind in OVN_NAT_KINDS for rule in state.objects(kind))
+    rules = (rule for kind in OVN_NAT_KINDS for rule in model.objects(kind))
     changing = (rule for rule in rules if rule.metadata.deletion_timestamp or not rule.status.get("ready"))
-    if not any(row["external_ip"] in _eip_addresses(state, rule) for rule in changing):
+    if not any(row["external_ip"] in _eip_addresses(model, rule) for rule in changing):
         other_side = row["external_ip" if row["type"] == "snat" else "logical_ip"]
         yield _by_hand(key, row, other_side)
 
 
-def _eip_addresses(state: ClusterState, rule: KubeObject) -> list[str]:
-    eip = state.object("OvnEip", str(rule.spec.get("ovnEip") or ""))
+def _eip_addresses(model: Model, rule: KubeObject) -> list[str]:
+    eip = model.object("OvnEip", str(rule.spec.get("ovnEip") or ""))
     return [*rule.values("v4Eip v6Eip"), *(eip.values("v4Ip v6Ip") if eip else ())]
 
 
-def compare_router_port(state: ClusterState, row: Row) -> Iterator[Difference]:
+def compare_router_port(model: Model, row: Row) -> Iterator[Difference]:
     """Yield a router port that no object asks for. Those to an external network or another zone have gateway nodes."""
-    key = _unwanted_key(state, ROUTER_PORT, row, "Vpc", "Subnet")
+    key = _unwanted_key(model, ROUTER_PORT, row, "Vpc", "Subnet")
     if key is None or row["gateway_chassis"]:
         return
     removal = ("lrp-del", key.name)
@@ -143,15 +143,15 @@ def compare_router_port(state: ClusterState, row: Row) -> Iterator[Difference]:
     if not has_ids(row, VENDOR_IDS):
         yield _by_hand(key, row, networks)
     elif row["peer"] or "bfd-only" in row["options"]:
-        yield from _left_over(state, key, row, [("Vpc", key.parent)], removal, networks)
-    elif not _is_foreign_switch(state, switch := key.name.removeprefix(f"{key.parent}-")):
-        leftovers = _left_over(state, key, row, [("Subnet", switch)], removal, networks)
-        yield from (_as_former_router(state, difference, key.parent) for difference in leftovers)
+        yield from _left_over(model, key, row, [("Vpc", key.parent)], removal, networks)
+    elif not _is_foreign_switch(model, switch := key.name.removeprefix(f"{key.parent}-")):
+        leftovers = _left_over(model, key, row, [("Subnet", switch)], removal, networks)
+        yield from (_as_former_router(model, difference, key.parent) for difference in leftovers)
 
 
-def _as_former_router(state: ClusterState, leftover: Difference, router: str) -> Difference:
+def _as_former_router(model: Model, leftover: Difference, router: str) -> Difference:
     """Return the leftover router port of a Subnet with a finding of its own, if the Subnet names another Vpc."""
-    item = stable_object(state, "Subnet", leftover.owner.name)
+    item = stable_object(model, "Subnet", leftover.owner.name)
     if (
         item is None or Subnet(item).vpc == router or Subnet(item).vlan
     ):  # many routers share an external subnet
@@ -161,56 +161,56 @@ def _as_former_router(state: ClusterState, leftover: Difference, router: str) ->
     return replace(leftover, key="drift.former_router", facts=facts)
 
 
-def _unwanted_key(state: ClusterState, table: str, row: Row, *kinds: str) -> NetworkRowKey | None:
+def _unwanted_key(model: Model, table: str, row: Row, *kinds: str) -> NetworkRowKey | None:
     """Return the key of a row on the router of a Vpc, unless an object of these kinds asks for it."""
-    key = NetworkRowKey(table, row_name(table, row), router_of(state, row["_uuid"]))
-    if not is_recorded(state.image_release) or not is_managed_vpc(state, key.parent):
+    key = NetworkRowKey(table, row_name(table, row), router_of(model, row["_uuid"]))
+    if not is_recorded(model.image_release) or not is_managed_vpc(model, key.parent):
         return None
-    return None if any(key in state.shared(_wanted_rows, kind) for kind in kinds) else key
+    return None if any(key in model.shared(_wanted_rows, kind) for kind in kinds) else key
 
 
-def _is_foreign_switch(state: ClusterState, name: str) -> bool:
+def _is_foreign_switch(model: Model, name: str) -> bool:
     """Return whether a switch needs no Subnet: it leads to another zone, or is the controller's external network."""
-    switch = state.named(SWITCH, name, ("other_config",))
+    switch = model.named(SWITCH, name, ("other_config",))
     is_transit = switch is not None and TRANSIT_SWITCH_KEY in switch["other_config"]
-    return is_transit or name == state.flags.external_gateway_switch
+    return is_transit or name == model.flags.external_gateway_switch
 
 
-def compare_datapath(table: str, state: ClusterState, row: Row) -> Iterator[Difference]:
+def compare_datapath(table: str, model: Model, row: Row) -> Iterator[Difference]:
     """Yield a switch without a Subnet or a router without a Vpc, or else the load balancers that it should not have."""
     kind = "Subnet" if table == SWITCH else "Vpc"
     key = NetworkRowKey(table, row["name"])
     removal = ("ls-del" if table == SWITCH else "lr-del", row["_uuid"])
-    if stable_object(state, kind, key.name):
-        yield from _extra_balancers(state, kind, key)
-    elif table == SWITCH and _is_foreign_switch(state, key.name):
+    if stable_object(model, kind, key.name):
+        yield from _extra_balancers(model, kind, key)
+    elif table == SWITCH and _is_foreign_switch(model, key.name):
         return
     elif has_ids(row, VENDOR_IDS):
-        yield from _left_over(state, key, row, [(kind, key.name)], removal, case="unused")
+        yield from _left_over(model, key, row, [(kind, key.name)], removal, case="unused")
     else:
         yield _by_hand(key, row)
 
 
-def _extra_balancers(state: ClusterState, kind: str, holder: NetworkRowKey) -> Iterator[Difference]:
-    expected = expected_rows(state, kind, holder.name)
-    if expected is None or not is_recorded(state.image_release):
+def _extra_balancers(model: Model, kind: str, holder: NetworkRowKey) -> Iterator[Difference]:
+    expected = expected_rows(model, kind, holder.name)
+    if expected is None or not is_recorded(model.image_release):
         return
-    for uuid in sorted(attached_balancers(state, holder.table, holder.name)):
-        row = state.row(BALANCER, uuid, ("name", "external_ids"))
-        if row is None or row["name"] in expected.balancers or state.object("OvnDnatRule", row["name"]):
+    for uuid in sorted(attached_balancers(model, holder.table, holder.name)):
+        row = model.row(BALANCER, uuid, ("name", "external_ids"))
+        if row is None or row["name"] in expected.balancers or model.object("OvnDnatRule", row["name"]):
             continue
         key = NetworkRowKey(BALANCER, row["name"], holder.name)
         removal = ("ls-lb-del" if kind == "Subnet" else "lr-lb-del", holder.name, uuid)
-        if key._replace(parent="") in state.shared(_wanted_rows, "Vpc") and kind == "Subnet":
-            yield from _left_over(state, key, row, [(kind, holder.name)], removal)
-        elif has_ids(row, VENDOR_IDS) and key._replace(parent="") not in state.shared(_wanted_rows, "Vpc"):
-            yield from _left_over(state, key, row, [("OvnDnatRule", key.name)], removal)
+        if key._replace(parent="") in model.shared(_wanted_rows, "Vpc") and kind == "Subnet":
+            yield from _left_over(model, key, row, [(kind, holder.name)], removal)
+        elif has_ids(row, VENDOR_IDS) and key._replace(parent="") not in model.shared(_wanted_rows, "Vpc"):
+            yield from _left_over(model, key, row, [("OvnDnatRule", key.name)], removal)
         else:
             yield _by_hand(key, row)
 
 
 def _left_over(
-    state: ClusterState,
+    model: Model,
     key: NetworkRowKey,
     row: Row,
     owners: Sequence[tuple[str, str]],
@@ -219,17 +219,17 @@ def _left_over(
     case: str = "",
 ) -> Iterator[Difference]:
     """Yield a row of the controller, unless its ``owners`` exist and it is unused, or their rows are not known."""
-    gone = [(kind, name) for kind, name in owners if stable_object(state, kind, name) is None]
-    expected = (expected_rows(state, kind, name) for kind, name in owners)
+    gone = [(kind, name) for kind, name in owners if stable_object(model, kind, name) is None]
+    expected = (expected_rows(model, kind, name) for kind, name in owners)
     if not gone and (case == "unused" or not all(rows and rows.is_complete for rows in expected)):
         return
-    if not gone and stable_object(state, "Subnet", state.flags.node_switch) is None:
+    if not gone and stable_object(model, "Subnet", model.flags.node_switch) is None:
         return  # the routes and policies that lead to the nodes cannot be predicted without it
     kind, path = (gone or owners)[0]
-    if gone and _is_in_use(state, kind, path):
+    if gone and _is_in_use(model, kind, path):
         case = "in_use"
     namespace, _, name = path.rpartition("/")
-    item = state.object(kind, path)
+    item = model.object(kind, path)
     yield Difference(
         key="drift.deleted_owner" if gone else "drift.old_row",
         case=case,
@@ -244,14 +244,14 @@ def _left_over(
     )
 
 
-def _is_in_use(state: ClusterState, kind: str, name: str) -> bool:
+def _is_in_use(model: Model, kind: str, name: str) -> bool:
     """Return whether the switch of a Subnet has ports of pods or nodes, or the router of a Vpc has any port."""
     if kind == "Vpc":
-        router = state.named(ROUTER, name, ("ports",))
+        router = model.named(ROUTER, name, ("ports",))
         return bool(router and router["ports"])
-    switch = state.named(SWITCH, name, ("ports",)) if kind == "Subnet" else None
+    switch = model.named(SWITCH, name, ("ports",)) if kind == "Subnet" else None
     uuids = switch["ports"] if switch else ()
-    ports = (state.row("Logical_Switch_Port", uuid, ("type",)) for uuid in uuids)
+    ports = (model.row("Logical_Switch_Port", uuid, ("type",)) for uuid in uuids)
     return any(port is not None and not port["type"] for port in ports)
 
 

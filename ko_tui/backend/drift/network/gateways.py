@@ -17,9 +17,9 @@ from ko_tui.backend.drift.network.expected import (
 )
 from ko_tui.backend.drift.network.extra_rows import LEARNED_ROUTE_ID, TRANSIT_SWITCH_KEY
 from ko_tui.backend.drift.network.rows import PORT_GROUP, router_of
-from ko_tui.backend.drift.releases import is_recorded
-from ko_tui.backend.drift.state import ClusterState, Index
 from ko_tui.backend.json_fields import entries_field, text_field, texts_field
+from ko_tui.backend.model.model import Index, Model
+from ko_tui.backend.model.releases import is_recorded
 from ko_tui.backend.objects import KubeObject
 from ko_tui.backend.views import Node, Pod
 from ko_tui.backend.writers.egress_gateways import egress_group_name
@@ -44,13 +44,13 @@ def _addresses(pod: Pod) -> set[str]:
     return {address for nic in pod_endpoints(pod.raw) for address in nic.ips}
 
 
-def compare_nat_gateway(state: ClusterState, gateway: KubeObject) -> Iterator[Difference]:
+def compare_nat_gateway(model: Model, gateway: KubeObject) -> Iterator[Difference]:
     """Yield a running pod of a VpcNatGateway that lacks the address to which the Vpc's routes lead."""
     address = text_field(gateway.spec, "lanIp")
     if not address:
         return
-    for key in state.lookup(_NAT_GATEWAY_PODS, gateway.name):
-        item = state.object("Pod", key)
+    for key in model.lookup(_NAT_GATEWAY_PODS, gateway.name):
+        item = model.object("Pod", key)
         if item and Pod(item).is_running and address not in (actual := _addresses(Pod(item))):
             seen = tr(
                 "pod {pod} has {actual}, not {address}", pod=key, actual=sorted(actual), address=address
@@ -79,28 +79,28 @@ def _lost_address(
     )
 
 
-def compare_egress_pods(state: ClusterState, gateway: KubeObject) -> Iterator[Difference]:
+def compare_egress_pods(model: Model, gateway: KubeObject) -> Iterator[Difference]:
     """Yield the next hops of a ready egress gateway that no pod has, and the selected pods that its group lacks."""
-    expected = expected_rows(state, "VpcEgressGateway", gateway.key)
+    expected = expected_rows(model, "VpcEgressGateway", gateway.key)
     if expected is None:
         return
-    fix = rewrite_advice(state, "VpcEgressGateway", gateway)
-    neighbors = (Pod(item) for item in state.objects("Pod", gateway.namespace))
+    fix = rewrite_advice(model, "VpcEgressGateway", gateway)
+    neighbors = (Pod(item) for item in model.objects("Pod", gateway.namespace))
     pods = [pod for pod in neighbors if pod.labels.get("app") == "vpc-egress-gateway" and not pod.has_ended]
     held = {address for pod in pods for address in _addresses(pod)}
     for address in split_addresses(",".join(texts_field(gateway.status, "internalIPs"))):
         if address not in held:
             seen = tr("no pod of the gateway has {address}", address=address)
             yield _lost_address("VpcEgressGateway", gateway, address, seen, [pod.raw for pod in pods], fix)
-    if is_recorded(state.image_release):
-        yield from _missing_members(state, gateway, expected.router, fix)
+    if is_recorded(model.image_release):
+        yield from _missing_members(model, gateway, expected.router, fix)
 
 
-def _missing_members(state: ClusterState, gateway: KubeObject, vpc: str, fix: str) -> Iterator[Difference]:
+def _missing_members(model: Model, gateway: KubeObject, vpc: str, fix: str) -> Iterator[Difference]:
     name = egress_group_name(gateway)
-    members = set((state.named(PORT_GROUP, name, ("ports",)) or {}).get("ports", ()))
-    for pod, nic in _selected_pods(state, gateway, vpc):
-        if (uuid := state.uuid_of(SWITCH_PORT, nic.lsp)) and uuid not in members:
+    members = set((model.named(PORT_GROUP, name, ("ports",)) or {}).get("ports", ()))
+    for pod, nic in _selected_pods(model, gateway, vpc):
+        if (uuid := model.uuid_of(SWITCH_PORT, nic.lsp)) and uuid not in members:
             yield Difference(
                 key="drift.egress_gateway",
                 type="missing",
@@ -115,33 +115,31 @@ def _missing_members(state: ClusterState, gateway: KubeObject, vpc: str, fix: st
             )
 
 
-def _selected_pods(
-    state: ClusterState, gateway: KubeObject, vpc: str
-) -> Iterator[tuple[KubeObject, Endpoint]]:
+def _selected_pods(model: Model, gateway: KubeObject, vpc: str) -> Iterator[tuple[KubeObject, Endpoint]]:
     for selector in entries_field(gateway.spec, "selectors"):
-        for namespace in state.objects("Namespace"):
+        for namespace in model.objects("Namespace"):
             if not selector_matches(selector.get("namespaceSelector") or {}, namespace.labels):
                 continue
-            for item in state.objects("Pod", namespace.name):
+            for item in model.objects("Pod", namespace.name):
                 pod = Pod(item)
                 is_selected = selector_matches(selector.get("podSelector") or {}, pod.labels)
                 if is_selected and pod.is_running and pod.ovn_annotation("logical_router") == vpc:
                     yield from ((item, nic) for nic in pod_endpoints(item)[:1])
 
 
-def _node_chassis(state: ClusterState) -> frozenset[str]:
-    return frozenset(Node(item).ovn_annotation("chassis") for item in stable_objects(state, "Node")) - {""}
+def _node_chassis(model: Model) -> frozenset[str]:
+    return frozenset(Node(item).ovn_annotation("chassis") for item in stable_objects(model, "Node")) - {""}
 
 
-def compare_gateway_nodes(state: ClusterState, port: Row) -> Iterator[Difference]:
+def compare_gateway_nodes(model: Model, port: Row) -> Iterator[Difference]:
     """Yield the gateway chassis of a Vpc's router port that are no node's. The controller never replaces them."""
-    router = router_of(state, port["_uuid"]) if port["gateway_chassis"] else ""
-    if not router or not is_managed_vpc(state, router) or not state.shared(_node_chassis):
+    router = router_of(model, port["_uuid"]) if port["gateway_chassis"] else ""
+    if not router or not is_managed_vpc(model, router) or not model.shared(_node_chassis):
         return
-    rows = (state.row("Gateway_Chassis", uuid, ("chassis_name",)) for uuid in port["gateway_chassis"])
+    rows = (model.row("Gateway_Chassis", uuid, ("chassis_name",)) for uuid in port["gateway_chassis"])
     names = {row["chassis_name"] for row in rows if row}
-    gone = names - state.shared(_node_chassis)
-    is_transit = any(port["name"].endswith(f"-{switch}") for switch in state.lookup(_TRANSIT_SWITCHES, ""))
+    gone = names - model.shared(_node_chassis)
+    is_transit = any(port["name"].endswith(f"-{switch}") for switch in model.lookup(_TRANSIT_SWITCHES, ""))
     use = "transit" if is_transit else ""
     for chassis in sorted(gone):
         yield Difference(
@@ -169,19 +167,19 @@ def _transit_entries(switch: Row) -> Iterator[tuple[str, str]]:
 _TRANSIT_SWITCHES: Index[str] = Index(SWITCH, _transit_entries, ("name", "other_config"))
 
 
-def _remote_networks(state: ClusterState) -> list[str]:
+def _remote_networks(model: Model) -> list[str]:
     """Return ``ADDRESS/LENGTH`` of the other zones' gateways, which ovn-ic copies to the transit switches."""
-    switches = (state.named(SWITCH, name, ("ports",)) for name in state.lookup(_TRANSIT_SWITCHES, ""))
-    ports = (state.row(SWITCH_PORT, uuid, ("addresses",)) for row in switches if row for uuid in row["ports"])
+    switches = (model.named(SWITCH, name, ("ports",)) for name in model.lookup(_TRANSIT_SWITCHES, ""))
+    ports = (model.row(SWITCH_PORT, uuid, ("addresses",)) for row in switches if row for uuid in row["ports"])
     return [word for port in ports if port for entry in port["addresses"] for word in entry.split()[1:]]
 
 
-def compare_learned_route(state: ClusterState, route: Row) -> Iterator[Difference]:
+def compare_learned_route(model: Model, route: Row) -> Iterator[Difference]:
     """Yield a route from another zone whose next hop is on no transit switch, although these exist."""
-    if LEARNED_ROUTE_ID not in route["external_ids"] or not state.lookup(_TRANSIT_SWITCHES, ""):
+    if LEARNED_ROUTE_ID not in route["external_ids"] or not model.lookup(_TRANSIT_SWITCHES, ""):
         return
-    router = router_of(state, route["_uuid"])
-    hops = {network.partition("/")[0] for network in state.shared(_remote_networks)}
+    router = router_of(model, route["_uuid"])
+    hops = {network.partition("/")[0] for network in model.shared(_remote_networks)}
     is_link_local = route["nexthop"].startswith("fe80:")  # derived from a MAC address
     if router and route["nexthop"] not in hops and not is_link_local:
         yield Difference(

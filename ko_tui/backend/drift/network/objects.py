@@ -26,8 +26,8 @@ from ko_tui.backend.drift.network.rows import (
     compared_values,
     find_rows,
 )
-from ko_tui.backend.drift.releases import is_recorded
-from ko_tui.backend.drift.state import ClusterState, Index
+from ko_tui.backend.model.model import Index, Model
+from ko_tui.backend.model.releases import is_recorded
 from ko_tui.backend.objects import KubeObject
 from ko_tui.backend.writers.egress_gateways import EGRESS_GATEWAY_ID
 from ko_tui.backend.writers.load_balancers import BALANCER
@@ -51,39 +51,39 @@ _EGRESS_POLICIES: Index[str] = Index(
 )
 
 
-def compare_object(kind: str, state: ClusterState, item: KubeObject) -> Iterator[ComparisonResult]:
+def compare_object(kind: str, model: Model, item: KubeObject) -> Iterator[ComparisonResult]:
     """Yield what OVN lacks for an object. If its switch or router is missing, yield only that."""
-    expected = expected_rows(state, kind, item.key)
+    expected = expected_rows(model, kind, item.key)
     if expected is None:
         return
-    if not is_recorded(state.image_release):
+    if not is_recorded(model.image_release):
         reason = tr("Routes, router policies and DHCP options are compared only for Kube-OVN 1.14 to 1.16.")
         yield Unchecked("Vpc", reason)
     if kind == "Node" and has_several_addresses(item):
         reason = tr("The router policies of a node with several InternalIPs of one IP family are not known.")
         yield Unchecked(kind, reason)
-    subject = _Subject(state, kind, item, expected)
+    subject = _Subject(model, kind, item, expected)
     root = NetworkRowKey(ROUTER if kind == "Vpc" else SWITCH, item.name)
-    if root in expected.rows and not state.uuid_of(root.table, root.name):
+    if root in expected.rows and not model.uuid_of(root.table, root.name):
         yield subject.missing(root)
         return
-    vpc = expected_rows(state, "Vpc", expected.router) if kind != "Vpc" else None
+    vpc = expected_rows(model, "Vpc", expected.router) if kind != "Vpc" else None
     overridden = vpc.rows if vpc else {}  # by a policy or route in its spec
     for key, rows in expected.rows.items():
-        if _is_compared(state, expected, key) and key not in overridden:
+        if _is_compared(model, expected, key) and key not in overridden:
             yield from subject.compare_row(key, rows)
-    if is_recorded(state.image_release) or not item.spec.get("vlan"):
+    if is_recorded(model.image_release) or not item.spec.get("vlan"):
         yield from subject.compare_balancers()
 
 
-def _is_compared(state: ClusterState, expected: ExpectedRows, key: NetworkRowKey) -> bool:
+def _is_compared(model: Model, expected: ExpectedRows, key: NetworkRowKey) -> bool:
     """Return whether a row is known to be needed, and its switch or router exists."""
-    if key.parent and not state.uuid_of(SWITCH if key.table == SWITCH_PORT else ROUTER, key.parent):
+    if key.parent and not model.uuid_of(SWITCH if key.table == SWITCH_PORT else ROUTER, key.parent):
         return False
-    if key.table not in _BASIC_TABLES and not is_recorded(state.image_release):
+    if key.table not in _BASIC_TABLES and not is_recorded(model.image_release):
         # Whatever its policies look like, an egress gateway has some.
         gateway = expected.rows[key][0]["external_ids"].get(EGRESS_GATEWAY_ID)
-        return key.table == POLICY and bool(gateway) and not state.lookup(_EGRESS_POLICIES, gateway)
+        return key.table == POLICY and bool(gateway) and not model.lookup(_EGRESS_POLICIES, gateway)
     if key.table == ADDRESS_SET:
         return any(f"${key.name}" in other.name.split() for other in expected.rows if other.table == POLICY)
     return True
@@ -92,15 +92,15 @@ def _is_compared(state: ClusterState, expected: ExpectedRows, key: NetworkRowKey
 class _Subject:
     """An object, and the differences of its rows."""
 
-    def __init__(self, state: ClusterState, kind: str, item: KubeObject, expected: ExpectedRows) -> None:
-        self._state = state
+    def __init__(self, model: Model, kind: str, item: KubeObject, expected: ExpectedRows) -> None:
+        self._model = model
         self._kind = kind
         self._item = item
         self._expected = expected
 
     def compare_row(self, key: NetworkRowKey, wanted: Sequence[Row]) -> Iterator[Difference]:
         """Yield a difference if no row has a key, and for each value of a row that equals none of ``wanted``."""
-        rows = find_rows(self._state, key)
+        rows = find_rows(self._model, key)
         if not rows:
             yield self.missing(key)
         for row in rows:
@@ -120,7 +120,7 @@ class _Subject:
         """Yield the port on whose node a FIP is translated, if it is not the rule's and lacks the internal address."""
         actual = row["logical_port"]
         if actual and actual != expected:
-            port = self._state.named(SWITCH_PORT, actual, ("addresses",))
+            port = self._model.named(SWITCH_PORT, actual, ("addresses",))
             if port is None or row["logical_ip"] not in " ".join(port["addresses"]).split():
                 yield self._different(key, row, "logical_port", expected, actual)
 
@@ -136,8 +136,8 @@ class _Subject:
 
     def _rival(self, key: NetworkRowKey, row: Row) -> str:
         """Return another rule that a NAT row is correct for, or "". The controller writes only the first of two."""
-        for other in self._state.objects(self._kind):
-            expected = expected_rows(self._state, self._kind, other.key)
+        for other in self._model.objects(self._kind):
+            expected = expected_rows(self._model, self._kind, other.key)
             if expected and any(not _changes(NAT, wanted, row) for wanted in expected.rows.get(key, ())):
                 return other.name
         return ""
@@ -157,7 +157,7 @@ class _Subject:
         )
 
     def _compare_vips(self, key: NetworkRowKey, uuid: str, wanted: Mapping[str, str]) -> Iterator[Difference]:
-        row = self._state.row(BALANCER, uuid) or {}
+        row = self._model.row(BALANCER, uuid) or {}
         for vip, backends in wanted.items():
             if (actual := row["vips"].get(vip, "")) != backends:
                 yield self._different(key, row, f'vips:"{vip}"', backends, actual)
@@ -165,11 +165,11 @@ class _Subject:
     def compare_balancers(self) -> Iterator[Difference]:
         """Yield the load balancers that exist, but are not on the object's switch or router."""
         table, name = (SWITCH, self._item.name) if self._kind == "Subnet" else (ROUTER, self._expected.router)
-        if not self._expected.balancers or not self._state.uuid_of(table, name):
+        if not self._expected.balancers or not self._model.uuid_of(table, name):
             return
-        attached = attached_balancers(self._state, table, name)
+        attached = attached_balancers(self._model, table, name)
         for balancer in self._expected.balancers:
-            uuid = self._state.uuid_of(BALANCER, balancer)
+            uuid = self._model.uuid_of(BALANCER, balancer)
             if uuid and uuid not in attached:
                 seen = tr(
                     "{row} lacks load balancer {name}",
@@ -210,7 +210,7 @@ class _Subject:
             return {}
         record = key.name if key.table in (SWITCH_PORT, ROUTER_PORT, ROUTER, BALANCER) else row["_uuid"]
         if column == "tag":
-            settings = shlex.split(vlan_setting(self._state.cluster, key.name, int(expected or 0)))
+            settings = shlex.split(vlan_setting(self._model.cluster, key.name, int(expected or 0)))
         else:
             settings = [f'{column}="{expected}"' if ":" in expected else f"{column}={expected or '[]'}"]
         command = shlex.join(["kubectl", "ko", "nbctl", "set", key.table, record, *settings])
@@ -231,13 +231,13 @@ class _Subject:
         finding_key, case = effect_of(self._kind, key, wanted, column)
         facts = {
             "router": self._expected.router,
-            "fix": rewrite_advice(self._state, self._kind, self._item, "" if column else case),
+            "fix": rewrite_advice(self._model, self._kind, self._item, "" if column else case),
             **(packet_facts(key, self._expected.rows) if wanted else {}),
         }
         if key.table in (SWITCH, SWITCH_PORT, ROUTER_PORT):
             facts["networks"] = ",".join(self._networks_behind(key, wanted))
         if key.table == BALANCER:
-            balancer = wanted or self._state.named(BALANCER, key.name, ("protocol",)) or {}
+            balancer = wanted or self._model.named(BALANCER, key.name, ("protocol",)) or {}
             facts["protocol"] = balancer.get("protocol") or "tcp"
         return Difference(
             key=finding_key,
@@ -247,7 +247,7 @@ class _Subject:
             table=key.table,
             row=key.name,
             seen=seen,
-            affected=affected_pods(self._state, self._kind, self._item, wanted),
+            affected=affected_pods(self._model, self._kind, self._item, wanted),
             facts=facts,
             inputs=[self._item],
         )

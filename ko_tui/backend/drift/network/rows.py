@@ -6,7 +6,7 @@ from collections.abc import Callable, Iterator, Mapping
 from typing import NamedTuple
 
 from ko_tui.backend.drift.ports import SWITCH_OF_PORT
-from ko_tui.backend.drift.state import ClusterState, Index
+from ko_tui.backend.model.model import Index, Model
 from ko_tui.backend.writers.load_balancers import BALANCER
 from ko_tui.backend.writers.subnet_options import DHCP
 from ko_tui.backend.writers.topology_rows import POLICY, ROUTE, ROUTER, ROUTER_PORT, SWITCH, SWITCH_PORT
@@ -110,32 +110,32 @@ _UNNAMED = {
 _ROUTERS: Index[str] = Index(ROUTER, _router_children, ("name", *ROUTER_COLUMNS.values()))
 
 
-def router_of(state: ClusterState, uuid: str) -> str:
+def router_of(model: Model, uuid: str) -> str:
     """Return the name of the router that has a port, policy, route or NAT rule; "" if there is none."""
-    return next(iter(state.lookup(_ROUTERS, uuid)), "")
+    return next(iter(model.lookup(_ROUTERS, uuid)), "")
 
 
-def find_rows(state: ClusterState, key: NetworkRowKey) -> list[Row]:
+def find_rows(model: Model, key: NetworkRowKey) -> list[Row]:
     """Return the rows of the database that have a key."""
     index = _UNNAMED.get(key.table)
-    uuids = list(state.lookup(index, key.name)) if index else [state.uuid_of(key.table, key.name)]
+    uuids = list(model.lookup(index, key.name)) if index else [model.uuid_of(key.table, key.name)]
     if key.table == SWITCH_PORT:
-        uuids = [uuid for uuid in uuids if key.parent in state.lookup(SWITCH_OF_PORT, uuid)]
+        uuids = [uuid for uuid in uuids if key.parent in model.lookup(SWITCH_OF_PORT, uuid)]
     elif key.parent:
-        uuids = [uuid for uuid in uuids if key.parent in state.lookup(_ROUTERS, uuid)]
+        uuids = [uuid for uuid in uuids if key.parent in model.lookup(_ROUTERS, uuid)]
     columns = {BALANCER: ("protocol",), ROUTER: ("enabled",), SWITCH: ("name",)}.get(key.table, ())
-    return [row for uuid in uuids if (row := state.row(key.table, uuid, columns))]
+    return [row for uuid in uuids if (row := model.row(key.table, uuid, columns))]
 
 
-def attached_balancers(state: ClusterState, table: str, name: str) -> set[str]:
+def attached_balancers(model: Model, table: str, name: str) -> set[str]:
     """Return the UUIDs of the load balancers of a switch or router, including those of its groups."""
-    row = state.named(table, name, ("load_balancer", "load_balancer_group")) or {}
-    groups = (state.row("Load_Balancer_Group", uuid) for uuid in many(row.get("load_balancer_group")))
+    row = model.named(table, name, ("load_balancer", "load_balancer_group")) or {}
+    groups = (model.row("Load_Balancer_Group", uuid) for uuid in many(row.get("load_balancer_group")))
     return {uuid for holder in (row, *groups) if holder for uuid in many(holder["load_balancer"])}
 
 
-def pods_in(state: ClusterState, table: str, name: str) -> list[str]:
+def pods_in(model: Model, table: str, name: str) -> list[str]:
     """Return the keys of the pods whose ports are in a switch or port group."""
-    row = state.named(table, name, ("ports",))
-    ports = (state.row(SWITCH_PORT, uuid, ("external_ids",)) for uuid in (row["ports"] if row else ()))
+    row = model.named(table, name, ("ports",))
+    ports = (model.row(SWITCH_PORT, uuid, ("external_ids",)) for uuid in (row["ports"] if row else ()))
     return [pod for port in ports if port and (pod := port["external_ids"].get("pod"))]

@@ -11,9 +11,9 @@ from ko_tui.backend.cluster.services import SERVICE_NAME_LABEL, host_of
 from ko_tui.backend.drift.difference import Difference, DifferenceType, owner_ref
 from ko_tui.backend.drift.network.effects import restart_advice, resync_advice
 from ko_tui.backend.drift.network.expected import Expectation, is_managed_vpc
-from ko_tui.backend.drift.releases import is_recorded
-from ko_tui.backend.drift.state import ClusterState, Index
 from ko_tui.backend.json_fields import text_field, texts_field
+from ko_tui.backend.model.model import Index, Model
+from ko_tui.backend.model.releases import is_recorded
 from ko_tui.backend.objects import KubeObject
 from ko_tui.backend.views import Service
 from ko_tui.backend.writers.load_balancers import BALANCER, PROTOCOLS, balancer_name
@@ -62,11 +62,11 @@ _VIPS: Index[tuple[str, str]] = Index(BALANCER, _vip_entries, ("name", "vips"))
 _SERVICES: Index[str] = Index("Service", _service_entries)
 
 
-def _vpc_balancers(state: ClusterState) -> Mapping[str, _BalancerUse]:
+def _vpc_balancers(model: Model) -> Mapping[str, _BalancerUse]:
     """Return the load balancers of all Vpcs that exist in OVN, by name; none with ``--enable-lb=false``."""
-    work = Expectation(state, "Vpc", KubeObject())
+    work = Expectation(model, "Vpc", KubeObject())
     vpcs = [
-        vpc.name for vpc in state.objects("Vpc") if work.flags.enable_lb and is_managed_vpc(state, vpc.name)
+        vpc.name for vpc in model.objects("Vpc") if work.flags.enable_lb and is_managed_vpc(model, vpc.name)
     ]
     uses = (
         _BalancerUse(vpc, protocol, affinity)
@@ -75,49 +75,49 @@ def _vpc_balancers(state: ClusterState) -> Mapping[str, _BalancerUse]:
         for affinity in (False, True)
     )
     by_name = {balancer_name(work, use.vpc, use.protocol, affinity=use.affinity): use for use in uses}
-    return {name: use for name, use in by_name.items() if state.uuid_of(BALANCER, name)}
+    return {name: use for name, use in by_name.items() if model.uuid_of(BALANCER, name)}
 
 
-def _balancer_names(state: ClusterState) -> Mapping[_BalancerUse, str]:
-    return {use: name for name, use in state.shared(_vpc_balancers).items()}
+def _balancer_names(model: Model) -> Mapping[_BalancerUse, str]:
+    return {use: name for name, use in model.shared(_vpc_balancers).items()}
 
 
-def compare_service(state: ClusterState, item: KubeObject) -> Iterator[Difference]:
+def compare_service(model: Model, item: KubeObject) -> Iterator[Difference]:
     """Yield the addresses and backends of a Service that differ from its ready endpoints."""
-    if not state.shared(_vpc_balancers) or item.metadata.deletion_timestamp:
+    if not model.shared(_vpc_balancers) or item.metadata.deletion_timestamp:
         return
-    if item.name in _CENTRAL_SERVICES and not is_recorded(state.image_release):
+    if item.name in _CENTRAL_SERVICES and not is_recorded(model.image_release):
         return
     service = Service(item)
-    work = Expectation(state, "Service", item)
-    slices = _slices_of(state, item)
+    work = Expectation(model, "Service", item)
+    slices = _slices_of(model, item)
     for entry in service_vips(work, service, listed_backends(work, service, slices)):
-        for difference in (*_compare_vip(state, service, entry), *_unmapped(state, service, entry, slices)):
+        for difference in (*_compare_vip(model, service, entry), *_unmapped(model, service, entry, slices)):
             advice = resync_advice(
                 "endpointslices", item.namespace, "-l", f"{SERVICE_NAME_LABEL}={item.name}"
             )
             # The controller ignores an update of a slice without endpoints.
-            fix = advice if any(part.endpoints for part in slices) else restart_advice(state)
+            fix = advice if any(part.endpoints for part in slices) else restart_advice(model)
             yield replace(difference, inputs=[item, *slices], facts={**difference.facts, "fix": fix})
 
 
-def _slices_of(state: ClusterState, service: KubeObject) -> list[KubeObject]:
+def _slices_of(model: Model, service: KubeObject) -> list[KubeObject]:
     return [
-        item for key in state.lookup(_SLICES, service.key) if (item := state.object("EndpointSlice", key))
+        item for key in model.lookup(_SLICES, service.key) if (item := model.object("EndpointSlice", key))
     ]
 
 
-def _compare_vip(state: ClusterState, service: Service, entry: ServiceVip) -> Iterator[Difference]:
+def _compare_vip(model: Model, service: Service, entry: ServiceVip) -> Iterator[Difference]:
     """Compare one address and port. Until the controller has recorded the Service's Vpc, that of any will do."""
-    uses = state.shared(_vpc_balancers)
+    uses = model.shared(_vpc_balancers)
     vpc = service.ovn_annotation("vpc")
     present = [
         (name, backends)
-        for name, backends in state.lookup(_VIPS, entry.vip)
+        for name, backends in model.lookup(_VIPS, entry.vip)
         if name in uses and uses[name].protocol == entry.protocol and vpc in ("", uses[name].vpc)
     ]
-    use = _BalancerUse(vpc or state.flags.cluster_router, entry.protocol, service.has_session_affinity)
-    if entry.targets and not present and (name := state.shared(_balancer_names).get(use)):
+    use = _BalancerUse(vpc or model.flags.cluster_router, entry.protocol, service.has_session_affinity)
+    if entry.targets and not present and (name := model.shared(_balancer_names).get(use)):
         seen = tr("{vip} is not in any load balancer", vip=_title(entry.vip, entry.protocol))
         yield _difference(service, entry, name, "vip", "missing", seen)
     for name, backends in present:
@@ -134,15 +134,15 @@ def _pod_addresses(endpoint_slice: KubeObject) -> Iterator[str]:
 
 
 def _unmapped(
-    state: ClusterState, service: Service, entry: ServiceVip, slices: Sequence[KubeObject]
+    model: Model, service: Service, entry: ServiceVip, slices: Sequence[KubeObject]
 ) -> Iterator[Difference]:
     """Yield the pods behind a health check that lack their entry in ``ip_port_mappings``. ovn-northd omits them."""
-    if not service.ovn_annotation("switch_lb_vip") or not is_recorded(state.image_release):
+    if not service.ovn_annotation("switch_lb_vip") or not is_recorded(model.image_release):
         return
     pods = {address for item in slices for address in _pod_addresses(item)}
-    for name, targets in state.lookup(_VIPS, entry.vip):
-        row = state.named(BALANCER, name, ("health_check", "ip_port_mappings")) or {}
-        checks = (state.row("Load_Balancer_Health_Check", uuid) for uuid in row.get("health_check", ()))
+    for name, targets in model.lookup(_VIPS, entry.vip):
+        row = model.named(BALANCER, name, ("health_check", "ip_port_mappings")) or {}
+        checks = (model.row("Load_Balancer_Health_Check", uuid) for uuid in row.get("health_check", ()))
         if not any(check and check["vip"] == entry.vip for check in checks):
             continue
         unmapped = pods - {address.strip("[]") for address in row["ip_port_mappings"]}
@@ -207,15 +207,15 @@ def _difference(
     )
 
 
-def compare_balancer(state: ClusterState, row: Row) -> Iterator[Difference]:
+def compare_balancer(model: Model, row: Row) -> Iterator[Difference]:
     """Yield the addresses in a load balancer of a Vpc that are no port of a Service."""
-    use = state.shared(_vpc_balancers).get(row["name"])
+    use = model.shared(_vpc_balancers).get(row["name"])
     if use is None:
         return
     for vip in row["vips"]:
-        if not state.lookup(_SERVICES, f"{vip}/{use.protocol}"):
-            keys = sorted(state.lookup(_SERVICES, host_of(vip)))
-            item = state.object("Service", keys[0]) if keys else None
+        if not model.lookup(_SERVICES, f"{vip}/{use.protocol}"):
+            keys = sorted(model.lookup(_SERVICES, host_of(vip)))
+            item = model.object("Service", keys[0]) if keys else None
             title = _title(vip, use.protocol)
             yield Difference(
                 key="drift.old_vip",
@@ -232,14 +232,14 @@ def compare_balancer(state: ClusterState, row: Row) -> Iterator[Difference]:
             )
 
 
-def compare_switch_lb_rule(state: ClusterState, rule: KubeObject) -> Iterator[Difference]:
+def compare_switch_lb_rule(model: Model, rule: KubeObject) -> Iterator[Difference]:
     """Yield a rule whose Service is gone. The controller writes the rule's address for that Service."""
     key = text_field(rule.status, "service")
     if (
         key
         and not rule.metadata.deletion_timestamp
-        and state.shared(_vpc_balancers)
-        and not state.object("Service", key)
+        and model.shared(_vpc_balancers)
+        and not model.object("Service", key)
     ):
         yield Difference(
             key="drift.service",
@@ -248,6 +248,6 @@ def compare_switch_lb_rule(state: ClusterState, rule: KubeObject) -> Iterator[Di
             owner=owner_ref("SwitchLBRule", rule),
             table=BALANCER,
             seen=tr("{kind} {name} does not exist", kind="Service", name=key),
-            facts={"service": key, "fix": restart_advice(state)},
+            facts={"service": key, "fix": restart_advice(model)},
             inputs=[rule],
         )

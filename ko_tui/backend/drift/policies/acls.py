@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Collection, Iterable, Iterator, Sequence
 from typing import NamedTuple
 
-from ko_tui.backend.drift.state import ClusterState
+from ko_tui.backend.model.model import Model
 from ko_tui.backend.writers.northbound import FIRST_TIERED_RELEASE, AclSpec
 from ko_tui.i18n import tr
 from ko_tui.ovn.ovsdb.rows import Row
@@ -89,9 +89,9 @@ class AclChange(NamedTuple):
         )
 
 
-def acl_rows(state: ClusterState, parent: Row | None) -> list[Row]:
+def acl_rows(model: Model, parent: Row | None) -> list[Row]:
     """Return the ACLs of a port group or switch."""
-    return [acl for uuid in (parent["acls"] if parent else ()) if (acl := state.row("ACL", uuid))]
+    return [acl for uuid in (parent["acls"] if parent else ()) if (acl := model.row("ACL", uuid))]
 
 
 def is_by_hand(acl: Row) -> bool:
@@ -100,10 +100,10 @@ def is_by_hand(acl: Row) -> bool:
 
 
 def acl_changes(
-    state: ClusterState, rows: Sequence[Row], needed: Iterable[AclSpec], permitted: Iterable[AclSpec] = ()
+    model: Model, rows: Sequence[Row], needed: Iterable[AclSpec], permitted: Iterable[AclSpec] = ()
 ) -> list[AclChange]:
     """Return how the rows differ from the ``needed`` ACLs. ``permitted`` ones may exist, as may those made by hand."""
-    has_tiers = state.release >= FIRST_TIERED_RELEASE and all("tier" in row for row in rows)
+    has_tiers = model.release >= FIRST_TIERED_RELEASE and all("tier" in row for row in rows)
     actual = {AclRule.of_row(row): row for row in rows}
     expected = {AclRule.of_spec(acl, has_tiers=has_tiers): acl for acl in needed}
     if actual.keys() == expected.keys():

@@ -15,7 +15,7 @@ from ko_tui.backend.drift.policies.acls import AclRule, acl_rows, is_by_hand
 from ko_tui.backend.drift.policies.groups import GROUPS
 from ko_tui.backend.drift.policies.infrastructure import FILTERING_GROUPS, SWITCHES
 from ko_tui.backend.drift.policies.targets import pod_key, running_nic
-from ko_tui.backend.drift.state import ClusterState, Index
+from ko_tui.backend.model.model import Index, Model
 from ko_tui.backend.writers.northbound import DIRECTIONS, ip_field
 from ko_tui.i18n import tr
 from ko_tui.ovn.language.match_parser import ExpressionError, parse
@@ -35,15 +35,15 @@ ACL_PARENTS = {
 }
 
 
-def compare_acl(state: ClusterState, row: Row) -> Iterator[Difference]:
+def compare_acl(model: Model, row: Row) -> Iterator[Difference]:
     """Yield an ACL that was made by hand, once for each port group or switch that has it."""
-    acl = state.row("ACL", row["_uuid"]) if is_by_hand(row) else None
+    acl = model.row("ACL", row["_uuid"]) if is_by_hand(row) else None
     if acl is None:
         return
     rule = AclRule.of_row(acl)
     for table, index in ACL_PARENTS.items():
-        for parent in filter(None, (state.row(table, uuid) for uuid in state.lookup(index, acl["_uuid"]))):
-            pods = _affected_pods(state, rule, table, parent)
+        for parent in filter(None, (model.row(table, uuid) for uuid in model.lookup(index, acl["_uuid"]))):
+            pods = _affected_pods(model, rule, table, parent)
             fault = "drift.acl_by_hand_drops" if rule.drops else "drift.acl_by_hand_allows"
             yield Difference(
                 key=fault if pods else BY_HAND,
@@ -55,42 +55,42 @@ def compare_acl(state: ClusterState, row: Row) -> Iterator[Difference]:
                 actual=str(rule),
                 seen=tr("{acl} on {table} {name}", acl=str(rule), table=table, name=parent["name"]),
                 affected=pods,
-                facts={"uuid": acl["_uuid"], IS_GENERAL: rule.drops and _applies_to_all(state, pods, parent)},
+                facts={"uuid": acl["_uuid"], IS_GENERAL: rule.drops and _applies_to_all(model, pods, parent)},
             )
 
 
-def _applies_to_all(state: ClusterState, pods: list[str], parent: Row) -> bool:
-    members = {pod_key(nic) for port in parent["ports"] if (nic := running_nic(state, port))}
+def _applies_to_all(model: Model, pods: list[str], parent: Row) -> bool:
+    members = {pod_key(nic) for port in parent["ports"] if (nic := running_nic(model, port))}
     return len(pods) > 1 and members.issubset(pods)
 
 
-def _affected_pods(state: ClusterState, rule: AclRule, table: str, parent: Row) -> list[str]:
+def _affected_pods(model: Model, rule: AclRule, table: str, parent: Row) -> list[str]:
     """Return the pods whose traffic an ACL can drop, or for which it can override a drop of Kube-OVN."""
     try:
         may_match = _matcher(rule)
     except ExpressionError:  # OVN ignores it
         return []
     ports = parent["ports"]
-    if not rule.drops and not _outranks(state, rule, table, parent["_uuid"]):
+    if not rule.drops and not _outranks(model, rule, table, parent["_uuid"]):
         ports = [
             port
             for port in ports
             if any(
-                state.shared(_outranks, rule, GROUPS, group) for group in state.lookup(FILTERING_GROUPS, port)
+                model.shared(_outranks, rule, GROUPS, group) for group in model.lookup(FILTERING_GROUPS, port)
             )
         ]
-    nics = [nic for port in ports if (nic := running_nic(state, port))]
+    nics = [nic for port in ports if (nic := running_nic(model, port))]
     matching = list(filter(may_match, nics))
     if rule.drops and not matching and "port ==" not in rule.match:
         matching = nics  # it still applies at the port to the router
     return sorted(set(map(pod_key, matching)))
 
 
-def _outranks(state: ClusterState, rule: AclRule, table: str, uuid: str) -> bool:
+def _outranks(model: Model, rule: AclRule, table: str, uuid: str) -> bool:
     """Return whether an ACL is evaluated before one by which Kube-OVN drops packets in a port group or switch."""
     others = (
         AclRule.of_row(acl)
-        for acl in acl_rows(state, state.row(table, uuid, ("acls",)))
+        for acl in acl_rows(model, model.row(table, uuid, ("acls",)))
         if not is_by_hand(acl)
     )
     return any(

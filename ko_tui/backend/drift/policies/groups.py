@@ -26,8 +26,8 @@ from ko_tui.backend.drift.policies.targets import (
     pods_with_address,
     running_nic,
 )
-from ko_tui.backend.drift.releases import is_recorded
-from ko_tui.backend.drift.state import ClusterState, Index
+from ko_tui.backend.model.model import Index, Model
+from ko_tui.backend.model.releases import is_recorded
 from ko_tui.backend.objects import KubeObject
 from ko_tui.backend.views import Pod, Subnet
 from ko_tui.backend.writers.northbound import address_sets_in, without_host_bits
@@ -96,19 +96,19 @@ class GroupComparison:
 
     def __init__(
         self,
-        state: ClusterState,
+        model: Model,
         kind: str,
         item: KubeObject,
         needed: PolicyRows,
         permitted: Callable[[], PolicyRows],
     ) -> None:
-        self._state = state
+        self._model = model
         self._kind = kind
         self._item = item
         self._needed = needed
         self._find_permitted = permitted
-        self.group = state.named(GROUPS, needed.port_group)
-        self._acls = acl_rows(state, self.group)
+        self.group = model.named(GROUPS, needed.port_group)
+        self._acls = acl_rows(model, self.group)
 
     def differences(self, *, is_shared: bool = False) -> Iterator[Difference]:
         """Yield all differences. A port group that ``is_shared`` also has the members of other owners."""
@@ -118,14 +118,14 @@ class GroupComparison:
                     tr("port group {name} does not exist", name=self._needed.port_group), GROUPS
                 )
             return
-        members = {self._state.uuid_of(PORTS, nic.lsp): nic for nic in self._needed.members}
+        members = {self._model.uuid_of(PORTS, nic.lsp): nic for nic in self._needed.members}
         if self._needed.acls:
             yield from self._missing_members(self.group, members)
         if self.group["acls"] and not is_shared:
             yield from self._stale_members(self.group, members)
         if self._needed.members:
             yield from self._acl_differences()
-        if not is_recorded(self._state.release):
+        if not is_recorded(self._model.release):
             return
         for address_set in self._needed.address_sets:
             yield from self._set_differences(address_set)
@@ -137,12 +137,12 @@ class GroupComparison:
     @cached_property
     def _pods(self) -> list[str]:
         """The keys of the pods that it applies to. One without a port has its own difference."""
-        return sorted({pod_key(nic) for nic in self._needed.members if self._state.uuid_of(PORTS, nic.lsp)})
+        return sorted({pod_key(nic) for nic in self._needed.members if self._model.uuid_of(PORTS, nic.lsp)})
 
     @cached_property
     def _oldest_pod(self) -> list[KubeObject]:
         """The pod for which the controller first had to write the ACLs, if there is one."""
-        pods = filter(None, (self._state.object("Pod", key) for key in self._pods))
+        pods = filter(None, (self._model.object("Pod", key) for key in self._pods))
         return sorted(pods, key=lambda pod: pod.metadata.creation_timestamp)[:1]
 
     def _difference(
@@ -180,7 +180,7 @@ class GroupComparison:
 
     def _stale_members(self, group: Row, members: Mapping[str, Endpoint]) -> Iterator[Difference]:
         for uuid in sorted(set(group["ports"]) - members.keys()):
-            nic = running_nic(self._state, uuid)
+            nic = running_nic(self._model, uuid)
             if nic is not None and nic.lsp not in self._permitted_ports:
                 seen = tr("port group {name} still has {port}", name=group["name"], port=nic.lsp)
                 yield self._difference(
@@ -188,7 +188,7 @@ class GroupComparison:
                 )
 
     def _member_fields(self, group: Row, nic: Endpoint) -> dict[str, Any]:
-        pod = self._state.object("Pod", pod_key(nic))
+        pod = self._model.object("Pod", pod_key(nic))
         where = {"table": GROUPS, "row": group["name"], "uuid": group["_uuid"], "column": "ports"}
         return where | {"affected": [pod_key(nic)], "inputs": [pod] if pod else []}
 
@@ -206,10 +206,10 @@ class GroupComparison:
             for acl in needed.acls
             if not any(_needs_member(acl.match, name) for name in empty.intersection(acl.address_sets))
         ]
-        changes = acl_changes(self._state, self._acls, effective, [*needed.acls, *needed.idle_acls])
+        changes = acl_changes(self._model, self._acls, effective, [*needed.acls, *needed.idle_acls])
         if any(change.actual for change in changes):
             permitted = [*needed.acls, *needed.idle_acls, *self._permitted.acls, *self._permitted.idle_acls]
-            changes = acl_changes(self._state, self._acls, effective, permitted)
+            changes = acl_changes(self._model, self._acls, effective, permitted)
         return [change for change in changes if change.expected or not _is_harmless(change, empty)]
 
     def _acl_differences(self) -> Iterator[Difference]:
@@ -219,14 +219,14 @@ class GroupComparison:
             return
         if not self._acls:
             yield self._of_all_members(tr("port group {name} has no ACLs", name=name), "ACL")
-        elif is_recorded(self._state.release):
+        elif is_recorded(self._model.release):
             for change in self.acl_changes:
                 yield acl_difference(
                     self._kind, self._item, change, row=name, affected=self._pods, inputs=self._oldest_pod
                 )
 
     def _set_differences(self, wanted: AddressSetSpec) -> Iterator[Difference]:
-        row = self._state.named(SETS, wanted.name, ("addresses",))
+        row = self._model.named(SETS, wanted.name, ("addresses",))
         actual = set(row["addresses"]) if row else set()
         needed = set(wanted.addresses)
         if actual == needed and (row or wanted.name not in self._excepted):
@@ -263,7 +263,7 @@ class GroupComparison:
         for address in sorted(missing - stale - actual):
             yield self._address_difference(key, "missing", address, scope, expected=address, **where)
         for address in self._stale_addresses(wanted.name, stale - missing - needed):
-            stale_key = STALE_ADDRESS if _is_free(self._state, address) else _OPPOSITE.get(key, key)
+            stale_key = STALE_ADDRESS if _is_free(self._model, address) else _OPPOSITE.get(key, key)
             yield self._address_difference(stale_key, "stale", address, scope, actual=address, **where)
 
     @cached_property
@@ -277,7 +277,7 @@ class GroupComparison:
         """Return the ACLs that refer to an address set, unless they apply to no pod."""
         if self._kind != "SecurityGroup" and not self._pods:
             return []
-        return [acl for uuid in self._state.lookup(SET_USERS, name) if (acl := self._state.row("ACL", uuid))]
+        return [acl for uuid in self._model.lookup(SET_USERS, name) if (acl := self._model.row("ACL", uuid))]
 
     def _stale_addresses(self, name: str, addresses: Collection[str]) -> Iterator[str]:
         if not addresses:
@@ -291,15 +291,15 @@ class GroupComparison:
 
     def _is_service_peer(self, address: str) -> bool:
         """Return whether an address is a cluster IP. Releases before 1.16 add them, but ACLs see the endpoint."""
-        ranges = self._state.flags.service_cluster_ip_range or ""
+        ranges = self._model.flags.service_cluster_ip_range or ""
         if self._kind != "NetworkPolicy" or not _is_address(address):
             return False
-        return in_networks(address, ranges) or is_cluster_ip(self._state, address)
+        return in_networks(address, ranges) or is_cluster_ip(self._model, address)
 
     def _address_difference(
         self, key: str, difference: DifferenceType, address: str, scope: FilterScope, **fields: Any
     ) -> Difference:
-        pods = [pod for pod in pods_with_address(self._state, address) if Pod(pod).is_running]
+        pods = [pod for pod in pods_with_address(self._model, address) if Pod(pod).is_running]
         peer = tr("{address} ({pod})", address=address, pod=pods[0].key) if pods else address
         seen = (
             tr("address set {name} lacks {peer}", name=fields["row"], peer=peer)
@@ -340,8 +340,8 @@ def _is_address(text: str) -> bool:
     return "/" not in text and "," not in text and bool(parse_networks(text))
 
 
-def _is_free(state: ClusterState, address: str) -> bool:
+def _is_free(model: Model, address: str) -> bool:
     """Return whether an address belongs to a Subnet, but to no running pod."""
-    if not _is_address(address) or any(Pod(pod).is_running for pod in pods_with_address(state, address)):
+    if not _is_address(address) or any(Pod(pod).is_running for pod in pods_with_address(model, address)):
         return False
-    return any(in_networks(address, Subnet(item).cidr_block) for item in state.objects("Subnet"))
+    return any(in_networks(address, Subnet(item).cidr_block) for item in model.objects("Subnet"))

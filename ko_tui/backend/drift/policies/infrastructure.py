@@ -11,8 +11,8 @@ from ko_tui.backend.drift.policies.acls import DROPS, acl_changes, acl_rows
 from ko_tui.backend.drift.policies.groups import GROUPS, acl_difference
 from ko_tui.backend.drift.policies.network_policies import is_enforced, is_node_group
 from ko_tui.backend.drift.policies.targets import pod_keys
-from ko_tui.backend.drift.releases import is_recorded
-from ko_tui.backend.drift.state import ClusterState, Index
+from ko_tui.backend.model.model import Index, Model
+from ko_tui.backend.model.releases import is_recorded
 from ko_tui.backend.objects import KubeObject
 from ko_tui.backend.views import Node, Subnet
 from ko_tui.backend.writers.policies.node_acls import node_acls, node_port_group
@@ -33,51 +33,51 @@ FILTERING_GROUPS = Index(GROUPS, _filtered_ports, ("name", "acls", "ports", "ext
 """The port groups of the policies and security groups that apply to a port, by their UUIDs."""
 
 
-def compare_subnet_acls(state: ClusterState, item: KubeObject) -> Iterator[Difference]:
+def compare_subnet_acls(model: Model, item: KubeObject) -> Iterator[Difference]:
     """Yield the differences in the ACLs for ``private``, ``allowSubnets`` and ``acls``."""
     subnet = Subnet(item)
-    switch = state.named(SWITCHES, subnet.name, ("acls",))
+    switch = model.named(SWITCHES, subnet.name, ("acls",))
     if switch is None or subnet.is_terminating or not (switch["acls"] or subnet.private or subnet.acls):
         return
-    join = state.object("Subnet", state.flags.node_switch)
+    join = model.object("Subnet", model.flags.node_switch)
     private = list(private_acls(subnet, Subnet(join).cidrs if join else ()))
-    rows = acl_rows(state, switch)
+    rows = acl_rows(model, switch)
     variants = (
-        acl_changes(state, rows, [*private, *custom_acls(spec, private)])
-        for spec in _written_specs(state, item)
+        acl_changes(model, rows, [*private, *custom_acls(spec, private)])
+        for spec in _written_specs(model, item)
     )
     changes = next(variants)
     if not all(variants):
         return
-    if changes and (is_recorded(state.release) or not switch["acls"]):
-        pods = pod_keys(state, (state.row(SWITCHES, switch["_uuid"], ("ports",)) or {})["ports"])
+    if changes and (is_recorded(model.release) or not switch["acls"]):
+        pods = pod_keys(model, (model.row(SWITCHES, switch["_uuid"], ("ports",)) or {})["ports"])
         for change in changes:
             key = "" if pods else "drift.subnet_acls_unused"
             yield acl_difference("Subnet", item, change, key=key, row=subnet.name, affected=pods)
 
 
-def _written_specs(state: ClusterState, item: KubeObject) -> Iterator[Subnet]:
+def _written_specs(model: Model, item: KubeObject) -> Iterator[Subnet]:
     """Yield a Subnet, then as it may have been written. Before 1.16, ``allowEWTraffic`` waits for another edit."""
     subnet = Subnet(item)
     yield subnet
-    if state.release < _FIRST_RELEASE_WATCHING_EAST_WEST and item.metadata.generation != 1:
+    if model.release < _FIRST_RELEASE_WATCHING_EAST_WEST and item.metadata.generation != 1:
         yield Subnet(replace(item, spec=item.spec | {"allowEWTraffic": not subnet.allows_east_west_traffic}))
 
 
-def compare_node_acls(state: ClusterState, item: KubeObject) -> Iterator[Difference]:
+def compare_node_acls(model: Model, item: KubeObject) -> Iterator[Difference]:
     """Yield the differences in the ACLs that let a node reach those of its pods that a policy isolates."""
     node = Node(item)
-    policy = state.shared(_oldest_policy)
-    uuid = state.uuid_of(GROUPS, node_port_group(node)) if policy and node.ovn_annotation("port_name") else ""
-    group = state.row(GROUPS, uuid, ("name", "acls", "ports"))
+    policy = model.shared(_oldest_policy)
+    uuid = model.uuid_of(GROUPS, node_port_group(node)) if policy and node.ovn_annotation("port_name") else ""
+    group = model.row(GROUPS, uuid, ("name", "acls", "ports"))
     if policy is None or group is None:
         return
-    changes = acl_changes(state, acl_rows(state, group), node_acls(node))
+    changes = acl_changes(model, acl_rows(model, group), node_acls(node))
     changes = [
         change for change in changes if change.expected or (change.actual and change.actual.action in DROPS)
     ]
-    if changes and (is_recorded(state.release) or not group["acls"]):
-        pods = pod_keys(state, [port for port in group["ports"] if state.lookup(FILTERING_GROUPS, port)])
+    if changes and (is_recorded(model.release) or not group["acls"]):
+        pods = pod_keys(model, [port for port in group["ports"] if model.lookup(FILTERING_GROUPS, port)])
         if not pods:
             return
         for change in changes:
@@ -93,6 +93,6 @@ def compare_node_acls(state: ClusterState, item: KubeObject) -> Iterator[Differe
             )
 
 
-def _oldest_policy(state: ClusterState) -> KubeObject | None:
-    policies = state.objects("NetworkPolicy") if is_enforced(state, "NetworkPolicy") else ()
+def _oldest_policy(model: Model) -> KubeObject | None:
+    policies = model.objects("NetworkPolicy") if is_enforced(model, "NetworkPolicy") else ()
     return min(policies, key=lambda policy: policy.metadata.creation_timestamp, default=None)

@@ -7,12 +7,13 @@ from functools import partial
 
 from msgspec.structs import replace
 
-from ko_tui.backend.drift.difference import Difference, NotCheckedError, Unchecked
+from ko_tui.backend.drift.difference import Difference, Unchecked
 from ko_tui.backend.drift.policies.acls import acl_rows
 from ko_tui.backend.drift.policies.groups import GROUPS, SETS, GroupComparison
 from ko_tui.backend.drift.policies.targets import AllTargets, RunningTargets
-from ko_tui.backend.drift.releases import OLDEST_RECORDED, RECORDED_RELEASES
-from ko_tui.backend.drift.state import ClusterState, Index
+from ko_tui.backend.model.model import Index, Model
+from ko_tui.backend.model.releases import OLDEST_RECORDED, RECORDED_RELEASES
+from ko_tui.backend.model.unread import UnreadError
 from ko_tui.backend.objects import KubeObject
 from ko_tui.backend.writers.policies.admin_policies import admin_policy_rows, is_predictable
 from ko_tui.backend.writers.policies.network_policies import (
@@ -54,84 +55,84 @@ _MARKED_ROWS = [
 ]
 
 
-def is_enforced(state: ClusterState, kind: str) -> bool:
+def is_enforced(model: Model, kind: str) -> bool:
     """Return whether the controller writes policies of a kind. If its flags are unknown, existing rows show that."""
-    is_enabled = state.flags.enable_np if kind == "NetworkPolicy" else state.flags.enable_anp
-    if why_ignored(state.flags, kind, state.release):
+    is_enabled = model.flags.enable_np if kind == "NetworkPolicy" else model.flags.enable_anp
+    if why_ignored(model.flags, kind, model.release):
         return False
-    return is_enabled or any(len(state.lookup(index, kind)) for index in _MARKED_ROWS)
+    return is_enabled or any(len(model.lookup(index, kind)) for index in _MARKED_ROWS)
 
 
-def unchecked_rules(state: ClusterState) -> Iterator[Unchecked]:
+def unchecked_rules(model: Model) -> Iterator[Unchecked]:
     """Yield what is left out for a release that was not recorded: there, ACLs only have to exist."""
-    if state.image_release is not None and state.image_release < OLDEST_RECORDED:
+    if model.image_release is not None and model.image_release < OLDEST_RECORDED:
         yield Unchecked(
             "ACL", tr("The rules and peers of policies are compared only for Kube-OVN 1.14 to 1.16.")
         )
 
 
-def compare_network_policy(state: ClusterState, policy: KubeObject) -> Iterator[Difference]:
+def compare_network_policy(model: Model, policy: KubeObject) -> Iterator[Difference]:
     """Yield the differences of a NetworkPolicy.
 
     Patch releases change the form of its ACLs, and an upgrade rewrites them only in time. Any known form is accepted.
     """
-    _require_enforced(state, "NetworkPolicy")
+    _require_enforced(model, "NetworkPolicy")
     if policy.metadata.deletion_timestamp:
         return
-    port_number = partial(_port_number, state, policy)
-    own = PolicySettings(state.release, state.flags.np_enforcement == "lax", port_number)
-    comparison = _comparison(state, policy, own)
+    port_number = partial(_port_number, model, policy)
+    own = PolicySettings(model.release, model.flags.np_enforcement == "lax", port_number)
+    comparison = _comparison(model, policy, own)
     if comparison.group and not _has_all_rules(comparison):
-        others = (_comparison(state, policy, settings) for settings in _other_settings(state, own))
+        others = (_comparison(model, policy, settings) for settings in _other_settings(model, own))
         comparison = next(filter(_has_all_rules, others), comparison)
     yield from comparison.differences()
 
 
-def compare_admin_policy(kind: str, state: ClusterState, policy: KubeObject) -> Iterator[Difference]:
+def compare_admin_policy(kind: str, model: Model, policy: KubeObject) -> Iterator[Difference]:
     """Yield the differences of an AdminNetworkPolicy, BaselineAdminNetworkPolicy or ClusterNetworkPolicy."""
-    _require_enforced(state, kind)
+    _require_enforced(model, kind)
     if not is_predictable(policy):
-        raise NotCheckedError(
+        raise UnreadError(
             tr("The rows for domain names and named ports are not known ({name}).", name=policy.name)
         )
     if not policy.metadata.deletion_timestamp:
-        needed = admin_policy_rows(kind, policy, RunningTargets(state))
-        permitted = partial(admin_policy_rows, kind, policy, AllTargets(state))
-        yield from GroupComparison(state, kind, policy, needed, permitted).differences()
+        needed = admin_policy_rows(kind, policy, RunningTargets(model))
+        permitted = partial(admin_policy_rows, kind, policy, AllTargets(model))
+        yield from GroupComparison(model, kind, policy, needed, permitted).differences()
 
 
-def _require_enforced(state: ClusterState, kind: str) -> None:
-    if why_ignored(state.flags, kind, state.release):
-        raise NotCheckedError(tr("kube-ovn-controller ignores {kind}.", kind=kind))
-    if not is_enforced(state, kind):
-        raise NotCheckedError(tr("The flags of kube-ovn-controller are not known."))
+def _require_enforced(model: Model, kind: str) -> None:
+    if why_ignored(model.flags, kind, model.release):
+        raise UnreadError(tr("kube-ovn-controller ignores {kind}.", kind=kind))
+    if not is_enforced(model, kind):
+        raise UnreadError(tr("The flags of kube-ovn-controller are not known."))
 
 
-def _comparison(state: ClusterState, policy: KubeObject, settings: PolicySettings) -> GroupComparison:
-    needed = network_policy_rows(policy, RunningTargets(state), settings)
-    permitted = partial(network_policy_rows, policy, AllTargets(state), settings)
-    return GroupComparison(state, "NetworkPolicy", policy, needed, permitted)
+def _comparison(model: Model, policy: KubeObject, settings: PolicySettings) -> GroupComparison:
+    needed = network_policy_rows(policy, RunningTargets(model), settings)
+    permitted = partial(network_policy_rows, policy, AllTargets(model), settings)
+    return GroupComparison(model, "NetworkPolicy", policy, needed, permitted)
 
 
 def _has_all_rules(comparison: GroupComparison) -> bool:
     return all(change.is_basic and not change.actual for change in comparison.acl_changes)
 
 
-def _other_settings(state: ClusterState, own: PolicySettings) -> Iterator[PolicySettings]:
-    lax_values = (own.is_lax,) if state.flags.np_enforcement else (False, True)
+def _other_settings(model: Model, own: PolicySettings) -> Iterator[PolicySettings]:
+    lax_values = (own.is_lax,) if model.flags.np_enforcement else (False, True)
     for is_lax in lax_values:
         for release in RECORDED_RELEASES:
             yield replace(own, release=release, is_lax=is_lax)
         yield replace(own, release=max(own.release, (1, 15)), is_lax=is_lax, has_blocks_in_sets=True)
 
 
-def _port_number(state: ClusterState, policy: KubeObject, name: str) -> int:
-    numbers = state.shared(_port_numbers, policy.namespace).get(name, ())
+def _port_number(model: Model, policy: KubeObject, name: str) -> int:
+    numbers = model.shared(_port_numbers, policy.namespace).get(name, ())
     if len(numbers) < 2:
         return next(iter(numbers), 0)
-    group = state.named(GROUPS, port_group_of("NetworkPolicy", policy.namespace, policy.name))
-    return number_in_use(numbers, acl_rows(state, group))
+    group = model.named(GROUPS, port_group_of("NetworkPolicy", policy.namespace, policy.name))
+    return number_in_use(numbers, acl_rows(model, group))
 
 
-def _port_numbers(state: ClusterState, namespace: str) -> Mapping[str, list[int]]:
-    return port_numbers(state.objects("Pod", namespace))
+def _port_numbers(model: Model, namespace: str) -> Mapping[str, list[int]]:
+    return port_numbers(model.objects("Pod", namespace))

@@ -12,8 +12,8 @@ from ko_tui.backend.drift.difference import Difference
 from ko_tui.backend.drift.policies.acls import NOT_IN_FORCE, TOO_CLOSED, acl_rows
 from ko_tui.backend.drift.policies.groups import GROUPS, FilterScope, GroupComparison, policy_difference
 from ko_tui.backend.drift.policies.targets import PORTS, pod_key, pod_nics, running_nic
-from ko_tui.backend.drift.releases import RECORDED_RELEASES
-from ko_tui.backend.drift.state import ClusterState, Index
+from ko_tui.backend.model.model import Index, Model
+from ko_tui.backend.model.releases import RECORDED_RELEASES
 from ko_tui.backend.objects import KubeObject
 from ko_tui.backend.writers.northbound import DENY_ALL_GROUP, DIRECTIONS
 from ko_tui.backend.writers.policies.rows import PolicyRows
@@ -40,19 +40,19 @@ def _group_entries(pod: KubeObject) -> Iterator[tuple[str, str]]:
 _PODS_OF_GROUP = Index("Pod", _group_entries)
 
 
-def compare_security_group(state: ClusterState, group: KubeObject) -> Iterator[Difference]:
+def compare_security_group(model: Model, group: KubeObject) -> Iterator[Difference]:
     """Yield the differences of a SecurityGroup. Its ACLs may still have the form of the release before an upgrade."""
     if group.metadata.deletion_timestamp:
         return
-    nics = _member_nics(state, group.name)
+    nics = _member_nics(model, group.name)
     running = [nic for nic in nics if nic.phase == "Running"]
     comparisons = (
-        _comparison(state, group, release, running, nics) for release in (state.release, *RECORDED_RELEASES)
+        _comparison(model, group, release, running, nics) for release in (model.release, *RECORDED_RELEASES)
     )
     own = next(comparisons)
     if own.acl_changes:
         own = next((other for other in comparisons if not other.acl_changes), own)
-    of_deny_all = list(_deny_all_differences(state, group, running)) if running else []
+    of_deny_all = list(_deny_all_differences(model, group, running)) if running else []
     drops_the_rest = not of_deny_all and all(len(nic.security_groups) == 1 for nic in running)
     for difference in own.differences():
         is_cut_off = drops_the_rest and difference.key == NOT_IN_FORCE and _lacks_all_rules(difference)
@@ -66,14 +66,14 @@ def _lacks_all_rules(difference: Difference) -> bool:
     return difference.table == GROUPS or (difference.table == "ACL" and not difference.expected)
 
 
-def compare_deny_all(state: ClusterState, row: Row) -> Iterator[Difference]:
+def compare_deny_all(model: Model, row: Row) -> Iterator[Difference]:
     """Yield the pods that have no security group, but are in the port group that drops all their traffic."""
-    group = state.row(GROUPS, row["_uuid"]) if row["name"] == DENY_ALL_GROUP else None
+    group = model.row(GROUPS, row["_uuid"]) if row["name"] == DENY_ALL_GROUP else None
     if not group or not group["acls"]:
         return
     for uuid in group["ports"]:
-        nic = running_nic(state, uuid)
-        pod = state.object("Pod", pod_key(nic)) if nic and not nic.security_groups else None
+        nic = running_nic(model, uuid)
+        pod = model.object("Pod", pod_key(nic)) if nic and not nic.security_groups else None
         if nic is not None and pod is not None:
             yield policy_difference(
                 "Pod",
@@ -90,42 +90,40 @@ def compare_deny_all(state: ClusterState, row: Row) -> Iterator[Difference]:
             )
 
 
-def _member_nics(state: ClusterState, group: str) -> list[Endpoint]:
-    keys = sorted(state.lookup(_PODS_OF_GROUP, group))
-    return [nic for key in keys for nic in pod_nics(state, key) if group in nic.security_groups]
+def _member_nics(model: Model, group: str) -> list[Endpoint]:
+    keys = sorted(model.lookup(_PODS_OF_GROUP, group))
+    return [nic for key in keys for nic in pod_nics(model, key) if group in nic.security_groups]
 
 
 def _comparison(
-    state: ClusterState,
+    model: Model,
     group: KubeObject,
     release: tuple[int, int],
     running: Sequence[Endpoint],
     nics: Sequence[Endpoint],
 ) -> GroupComparison:
-    row = state.named(GROUPS, security_group_port_group(group.name))
-    acls = acl_rows(state, row)
+    row = model.named(GROUPS, security_group_port_group(group.name))
+    acls = acl_rows(model, row)
     needed = security_group_rows(group, running, [ip for nic in running for ip in nic.ips], release, acls)
 
     def permitted() -> PolicyRows:
         return security_group_rows(
-            group, nics, _possible_addresses(state, group.name, nics, row), release, acls
+            group, nics, _possible_addresses(model, group.name, nics, row), release, acls
         )
 
-    return GroupComparison(state, KIND, group, needed, permitted)
+    return GroupComparison(model, KIND, group, needed, permitted)
 
 
-def _possible_addresses(
-    state: ClusterState, group: str, nics: Sequence[Endpoint], row: Row | None
-) -> list[str]:
+def _possible_addresses(model: Model, group: str, nics: Sequence[Endpoint], row: Row | None) -> list[str]:
     """Return the addresses of the pods, and all that the ports of the group may use: also VIPs, and stopped VMs."""
-    ports = filter(None, (state.row(PORTS, uuid) for uuid in (row["ports"] if row else ())))
+    ports = filter(None, (model.row(PORTS, uuid) for uuid in (row["ports"] if row else ())))
     members = (port for port in ports if port["external_ids"].get(f"{MEMBER_PREFIX}{group}") == "true")
     return [*(ip for nic in nics for ip in nic.ips), *(ip for port in members for ip in port_addresses(port))]
 
 
 def _deny_all_differences(
-    state: ClusterState, group: KubeObject, running: Sequence[Endpoint]
+    model: Model, group: KubeObject, running: Sequence[Endpoint]
 ) -> Iterator[Difference]:
     """Yield what keeps the traffic that a group does not allow from being dropped."""
-    rows = PolicyRows(DENY_ALL_GROUP, {}, running, list(deny_all_acls(state.release)))
-    yield from GroupComparison(state, KIND, group, rows, lambda: rows).differences(is_shared=True)
+    rows = PolicyRows(DENY_ALL_GROUP, {}, running, list(deny_all_acls(model.release)))
+    yield from GroupComparison(model, KIND, group, rows, lambda: rows).differences(is_shared=True)

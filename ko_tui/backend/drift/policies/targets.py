@@ -9,7 +9,7 @@ import msgspec
 
 from ko_tui.backend.cluster.endpoints import Endpoint
 from ko_tui.backend.cluster.label_selectors import selector_matches
-from ko_tui.backend.drift.state import ClusterState, Index
+from ko_tui.backend.model.model import Index, Model
 from ko_tui.backend.objects import KubeObject
 from ko_tui.backend.views import Node, Pod, Service, Subnet
 from ko_tui.backend.writers.policies.workloads import ovn_nics, pod_addresses
@@ -43,8 +43,8 @@ class _Selection(NamedTuple):
 class RunningTargets:
     """The PolicyTargets that the rows must have: only pods that are running, and no cluster IPs."""
 
-    def __init__(self, state: ClusterState) -> None:
-        self._state = state
+    def __init__(self, model: Model) -> None:
+        self._model = model
 
     def pods(
         self, pod_selector: _Selector, namespace_selector: _Selector, namespace: str = ""
@@ -68,19 +68,19 @@ class RunningTargets:
         return ()
 
     def node_addresses(self, selector: Mapping[str, Any]) -> Sequence[str]:
-        nodes = self._state.objects("Node")
+        nodes = self._model.objects("Node")
         return [
             ip for node in nodes if selector_matches(selector, node.labels) for ip in Node(node).internal_ips
         ]
 
     def interconnection_ips(self, subnet: str) -> Sequence[str]:
-        return self._state.shared(_interconnection_ips, subnet)
+        return self._model.shared(_interconnection_ips, subnet)
 
     def _select(self, pod_selector: _Selector, namespace_selector: _Selector, namespace: str) -> _Selection:
         pods = msgspec.json.encode(pod_selector or {})
         if namespace_selector is None:
-            return self._state.shared(_select_in, namespace, pods)
-        return self._state.shared(_select_across, msgspec.json.encode(namespace_selector), pods)
+            return self._model.shared(_select_in, namespace, pods)
+        return self._model.shared(_select_across, msgspec.json.encode(namespace_selector), pods)
 
 
 class AllTargets(RunningTargets):
@@ -90,7 +90,7 @@ class AllTargets(RunningTargets):
         self, pod_selector: _Selector, namespace_selector: _Selector, namespace: str = ""
     ) -> Sequence[Endpoint]:
         pods = self._select(pod_selector, namespace_selector, namespace).pods
-        return [nic for pod in pods for nic in pod_nics(self._state, pod.key)]
+        return [nic for pod in pods for nic in pod_nics(self._model, pod.key)]
 
     def addresses(
         self,
@@ -103,85 +103,85 @@ class AllTargets(RunningTargets):
         return [address for pod in pods for address in pod_addresses(Pod(pod), providers)]
 
 
-def _interconnection_ips(state: ClusterState, name: str) -> Sequence[str]:
-    subnet = state.object("Subnet", name)
+def _interconnection_ips(model: Model, name: str) -> Sequence[str]:
+    subnet = model.object("Subnet", name)
     return Subnet(subnet).u2o_interconnection_ips if subnet else ()
 
 
-def _select_in(state: ClusterState, namespace: str, pod_selector: bytes) -> _Selection:
+def _select_in(model: Model, namespace: str, pod_selector: bytes) -> _Selection:
     selector = msgspec.json.decode(pod_selector)
     candidates: Iterable[KubeObject | None]
-    if state.has_all("Pod") and (labels := selector.get("matchLabels")):
-        keys = min((state.lookup(_BY_LABEL, (namespace, label)) for label in labels.items()), key=len)
-        candidates = (state.object("Pod", key) for key in keys)
+    if model.has_all("Pod") and (labels := selector.get("matchLabels")):
+        keys = min((model.lookup(_BY_LABEL, (namespace, label)) for label in labels.items()), key=len)
+        candidates = (model.object("Pod", key) for key in keys)
     else:
-        candidates = state.objects("Pod", namespace)
+        candidates = model.objects("Pod", namespace)
     pods = [pod for pod in candidates if pod and (not selector or selector_matches(selector, pod.labels))]
-    return _Selection(pods, [nic for pod in pods if Pod(pod).is_running for nic in pod_nics(state, pod.key)])
+    return _Selection(pods, [nic for pod in pods if Pod(pod).is_running for nic in pod_nics(model, pod.key)])
 
 
-def _select_across(state: ClusterState, namespace_selector: bytes, pod_selector: bytes) -> _Selection:
-    namespaces = state.shared(_select_namespaces, namespace_selector)
-    if state.has_all("Pod") or len(namespaces) > MAX_NAMESPACES:
-        state.items("Pod")  # one list in place of many
+def _select_across(model: Model, namespace_selector: bytes, pod_selector: bytes) -> _Selection:
+    namespaces = model.shared(_select_namespaces, namespace_selector)
+    if model.has_all("Pod") or len(namespaces) > MAX_NAMESPACES:
+        model.items("Pod")  # one list in place of many
         for label in (msgspec.json.decode(pod_selector).get("matchLabels") or {}).items():
-            with_label = state.lookup(_BY_LABEL, label)
+            with_label = model.lookup(_BY_LABEL, label)
             namespaces = namespaces.intersection(with_label)
-    parts = [state.shared(_select_in, namespace, pod_selector) for namespace in sorted(namespaces)]
+    parts = [model.shared(_select_in, namespace, pod_selector) for namespace in sorted(namespaces)]
     return _Selection(
         [pod for part in parts for pod in part.pods], [nic for part in parts for nic in part.nics]
     )
 
 
-def _select_namespaces(state: ClusterState, namespace_selector: bytes) -> frozenset[str]:
+def _select_namespaces(model: Model, namespace_selector: bytes) -> frozenset[str]:
     selector = msgspec.json.decode(namespace_selector)
     return frozenset(
-        item.name for item in state.objects("Namespace") if selector_matches(selector, item.labels)
+        item.name for item in model.objects("Namespace") if selector_matches(selector, item.labels)
     )
 
 
-def pod_nics(state: ClusterState, key: str) -> Sequence[Endpoint]:
+def pod_nics(model: Model, key: str) -> Sequence[Endpoint]:
     """Return the NICs of a pod that have a logical port and an address."""
-    return state.shared(_pod_nics, key)
+    return model.shared(_pod_nics, key)
 
 
-def _pod_nics(state: ClusterState, key: str) -> Sequence[Endpoint]:
-    pod = state.object("Pod", key)
+def _pod_nics(model: Model, key: str) -> Sequence[Endpoint]:
+    pod = model.object("Pod", key)
     return ovn_nics(Pod(pod)) if pod else ()
 
 
-def pods_with_address(state: ClusterState, address: str) -> list[KubeObject]:
+def pods_with_address(model: Model, address: str) -> list[KubeObject]:
     """Return the pods that have or had an address."""
-    return [pod for key in state.lookup(_BY_ADDRESS, address) if (pod := state.object("Pod", key))]
+    return [pod for key in model.lookup(_BY_ADDRESS, address) if (pod := model.object("Pod", key))]
 
 
-def is_cluster_ip(state: ClusterState, address: str) -> bool:
+def is_cluster_ip(model: Model, address: str) -> bool:
     """Return whether a Service has an address."""
-    services = state.lookup(_SERVICE_IPS, address)
+    services = model.lookup(_SERVICE_IPS, address)
     return bool(services)
 
 
-def running_nic(state: ClusterState, port_uuid: str) -> Endpoint | None:
+def running_nic(model: Model, port_uuid: str) -> Endpoint | None:
     """Return the NIC of a running pod or VM that has a logical switch port."""
-    return state.shared(_running_nic, port_uuid)
+    return model.shared(_running_nic, port_uuid)
 
 
-def _running_nic(state: ClusterState, port_uuid: str) -> Endpoint | None:
-    port = state.row(PORTS, port_uuid, ("name", "addresses"))
+def _running_nic(model: Model, port_uuid: str) -> Endpoint | None:
+    port = model.row(PORTS, port_uuid, ("name", "addresses"))
     if port is None:
         return None
     keys = (
         key
         for address in " ".join(port["addresses"]).split()[1:]
-        for key in state.lookup(_BY_ADDRESS, address)
+        for key in model.lookup(_BY_ADDRESS, address)
     )
-    nics = (nic for key in keys for nic in pod_nics(state, key))
+    nics = (nic for key in keys for nic in pod_nics(model, key))
     return next((nic for nic in nics if nic.lsp == port["name"] and nic.phase == "Running"), None)
 
 
-def pod_keys(state: ClusterState, port_uuids: Collection[str]) -> list[str]:
+def pod_keys(model: Model, port_uuids: Collection[str]) -> list[str]:
     """Return the keys of the running pods that have these ports, sorted."""
-    return sorted({pod_key(nic) for uuid in port_uuids if (nic := running_nic(state, uuid))})
+    return sorted({pod_key(nic) for uuid in port_uuids if (nic := running_nic(model, uuid))})
 
 
 def pod_key(nic: Endpoint) -> str:

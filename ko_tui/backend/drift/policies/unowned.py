@@ -11,7 +11,7 @@ from ko_tui.backend.drift.policies.by_hand import BY_HAND
 from ko_tui.backend.drift.policies.groups import GROUPS, SETS
 from ko_tui.backend.drift.policies.network_policies import policy_kind
 from ko_tui.backend.drift.policies.targets import pod_keys
-from ko_tui.backend.drift.state import ClusterState, Index
+from ko_tui.backend.model.model import Index, Model
 from ko_tui.backend.writers.northbound import DENY_ALL_GROUP
 from ko_tui.backend.writers.policies.security_groups import DEFAULT_GROUP
 from ko_tui.i18n import tr
@@ -28,15 +28,15 @@ def _by_port_group(kind: str) -> Index[str]:
     return Index(kind, lambda item: ((port_group_of(kind, item.namespace, item.name), item.key),))
 
 
-def compare_port_group(state: ClusterState, row: Row) -> Iterator[Difference]:
+def compare_port_group(model: Model, row: Row) -> Iterator[Difference]:
     """Yield a port group that was made by hand, or whose policy no longer exists."""
     if not row["external_ids"]:
         yield _made_by_hand(GROUPS, row)
-    owner = _deleted_owner(state, row)
-    group = state.row(GROUPS, row["_uuid"]) if owner else None
+    owner = _deleted_owner(model, row)
+    group = model.row(GROUPS, row["_uuid"]) if owner else None
     if owner is None or group is None:
         return
-    pods = pod_keys(state, group["ports"]) if group["acls"] else []
+    pods = pod_keys(model, group["ports"]) if group["acls"] else []
     yield Difference(
         key="drift.deleted_policy" if pods else "drift.deleted_policy_rows",
         case="" if owner.kind in _COLLECTED_KINDS or not pods else "kept",
@@ -51,12 +51,12 @@ def compare_port_group(state: ClusterState, row: Row) -> Iterator[Difference]:
     )
 
 
-def compare_address_set(state: ClusterState, row: Row) -> Iterator[Difference]:
+def compare_address_set(model: Model, row: Row) -> Iterator[Difference]:
     """Yield an address set that was made by hand, or whose policy and port group no longer exist."""
     if not row["external_ids"]:
         yield _made_by_hand(SETS, row)
-    owner = _deleted_owner(state, row)
-    if owner is not None and not state.uuid_of(
+    owner = _deleted_owner(model, row)
+    if owner is not None and not model.uuid_of(
         GROUPS, port_group_of(owner.kind, owner.namespace, owner.name)
     ):
         yield Difference(
@@ -82,7 +82,7 @@ def _made_by_hand(table: str, row: Row) -> Difference:
     )
 
 
-def _deleted_owner(state: ClusterState, row: Row) -> ObjectRef | None:
+def _deleted_owner(model: Model, row: Row) -> ObjectRef | None:
     """Return the policy or security group that the external IDs of a row name, if it does not exist."""
     ids = row["external_ids"]
     kind = "SecurityGroup" if "sg" in ids else policy_kind(row)
@@ -91,6 +91,6 @@ def _deleted_owner(state: ClusterState, row: Row) -> ObjectRef | None:
     parts = ids[POLICY_ID_KEYS.get(kind, "sg")].split("/")
     namespace, name = parts[:2] if kind == "NetworkPolicy" and len(parts) > 1 else ("", parts[0])
     port_group = port_group_of(kind, namespace, name)
-    if port_group in _BUILT_IN_GROUPS or state.lookup(_by_port_group(kind), port_group):
+    if port_group in _BUILT_IN_GROUPS or model.lookup(_by_port_group(kind), port_group):
         return None
     return ObjectRef(kind, name, namespace=namespace)

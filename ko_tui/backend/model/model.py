@@ -12,10 +12,10 @@ from typing import Any, Generic, TypeVar, cast
 from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.controller import controller_flags, controller_release
 from ko_tui.backend.cluster.kinds import KINDS
-from ko_tui.backend.drift.difference import NotCheckedError
-from ko_tui.backend.drift.readers import Readers, Reads
-from ko_tui.backend.drift.releases import NEWEST_RELEASE, OLDEST_RELEASE
-from ko_tui.backend.drift.sources import Change, ObjectStore, list_kind, not_checked, row_changes
+from ko_tui.backend.model.changes import Change, ObjectStore, list_kind, not_checked, row_changes
+from ko_tui.backend.model.readers import Readers, Reads
+from ko_tui.backend.model.releases import NEWEST_RELEASE, OLDEST_RELEASE
+from ko_tui.backend.model.unread import UnreadError
 from ko_tui.backend.objects import KubeObject
 from ko_tui.backend.source import NotFoundError
 from ko_tui.errors import KoError
@@ -98,10 +98,10 @@ class _RecordingDatabase(Database):
         return super().table(name)
 
 
-class ClusterState:
+class Model:
     """The objects of a cluster and its northbound database. Callers must not change what it returns.
 
-    A read of a kind that cannot be listed raises NotCheckedError; a kind that is not installed has no objects.
+    A read of a kind that cannot be listed raises UnreadError; a kind that is not installed has no objects.
     Reads through ``cluster`` are not recorded: declare them with :meth:`objects`. A state that ``is_narrow`` requests
     single objects and namespaces in place of whole kinds, and cannot be updated.
     """
@@ -121,13 +121,13 @@ class ClusterState:
 
     @property
     def release(self) -> tuple[int, int]:
-        """The release of kube-ovn-controller. Raises NotCheckedError if it is unknown or its rows are."""
+        """The release of kube-ovn-controller. Raises UnreadError if it is unknown or its rows are."""
         release = self.image_release
         if release is None:
-            raise NotCheckedError(tr("The image of kube-ovn-controller has no version in its tag."))
+            raise UnreadError(tr("The image of kube-ovn-controller has no version in its tag."))
         if not OLDEST_RELEASE <= release <= NEWEST_RELEASE:
             name = "{}.{}".format(*release)
-            raise NotCheckedError(tr("The rows of Kube-OVN {release} are not known.", release=name))
+            raise UnreadError(tr("The rows of Kube-OVN {release} are not known.", release=name))
         return release
 
     def has_all(self, kind: str) -> bool:
@@ -196,7 +196,7 @@ class ClusterState:
             reads = self._reads = set()  # as recording() does, which costs too much for each pod
             try:
                 self._shared[key] = function(self, *arguments)
-            except NotCheckedError:
+            except UnreadError:
                 outer |= reads
                 raise
             finally:

@@ -9,7 +9,7 @@ from typing import Any, NamedTuple
 
 from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.kinds import KINDS
-from ko_tui.backend.drift.difference import NotCheckedError
+from ko_tui.backend.model.unread import UnreadError
 from ko_tui.backend.objects import KubeObject
 from ko_tui.backend.progress import current_cancel
 from ko_tui.backend.source import ForbiddenError, NotFoundError, NotInSnapshotError, RequestCancelledError
@@ -33,13 +33,13 @@ class ObjectStore:
         self.by_key: dict[str, KubeObject] = {}
         self.by_namespace: dict[str, dict[str, KubeObject]] = {}
         self._items: Sequence[KubeObject] = ()
-        self.failure: NotCheckedError | None = None
+        self.failure: UnreadError | None = None
 
     def update(self, cluster: Cluster) -> list[Change]:
         """List the objects, and return those that changed."""
         try:
             items = list_kind(cluster, self.kind)
-        except NotCheckedError as error:
+        except UnreadError as error:
             self.failure = error
             return []
         self.failure = None
@@ -85,7 +85,7 @@ def _count_same(first: Sequence[KubeObject], second: Sequence[KubeObject]) -> in
 
 
 def list_kind(cluster: Cluster, kind: str, namespace: str | None = None) -> Sequence[KubeObject]:
-    """Return all objects of a kind; none if it is not installed. Raises NotCheckedError."""
+    """Return all objects of a kind; none if it is not installed. Raises UnreadError."""
     try:
         listing = cluster.source.list(
             KINDS[kind], namespace=namespace, cancel=current_cancel() if cluster.live else None
@@ -95,15 +95,15 @@ def list_kind(cluster: Cluster, kind: str, namespace: str | None = None) -> Sequ
     except KoError as error:
         raise not_checked(error) from None
     if not listing.complete:
-        raise NotCheckedError(listing.reason, is_error=cluster.live)
+        raise UnreadError(listing.reason, is_error=cluster.live)
     return listing.items
 
 
-def not_checked(error: KoError) -> NotCheckedError:
+def not_checked(error: KoError) -> UnreadError:
     """Return the reason for a failed read. Raises the error itself if the request was cancelled."""
     if isinstance(error, RequestCancelledError):
         raise error
-    return NotCheckedError(error.what, is_error=not isinstance(error, (ForbiddenError, NotInSnapshotError)))
+    return UnreadError(error.what, is_error=not isinstance(error, (ForbiddenError, NotInSnapshotError)))
 
 
 def row_changes(old: Table, new: Table) -> list[Change]:

@@ -1,0 +1,1 @@
+"""One state of a cluster: its typed objects and rows, and how they are read."""

@@ -1,0 +1,1 @@
+"""The subjects of a network, each with its checks and problems."""
