@@ -6,9 +6,12 @@ plain JSON; ``views.py`` has typed access to the common kinds.
 
 from __future__ import annotations
 
+from collections.abc import Mapping
 from typing import Any
 
 import msgspec
+
+Spec = Mapping[str, Any]  # the spec of an object as it is written, or a part of it
 
 
 class OwnerReference(msgspec.Struct, frozen=True, gc=False):

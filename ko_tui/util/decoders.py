@@ -33,3 +33,20 @@ def convert(value: Any, target: type[T]) -> T:
     """Return plain data as the given type. Raises msgspec.ValidationError if it does not fit."""
     json_decoder(target)
     return msgspec.convert(value, target)
+
+
+def convert_without_nulls(value: Any, target: type[T]) -> T:
+    """Return :func:`convert` of data in which a null stands for an absent field or entry."""
+    try:
+        return convert(value, target)
+    except msgspec.ValidationError:  # nulls are rare, so the data is copied only now
+        return convert(without_nulls(value), target)
+
+
+def without_nulls(value: Any) -> Any:
+    """Return a copy of plain data without the fields and entries that are null."""
+    if isinstance(value, dict):
+        return {name: without_nulls(item) for name, item in value.items() if item is not None}
+    if isinstance(value, list):
+        return [without_nulls(item) for item in value if item is not None]
+    return value

@@ -42,3 +42,13 @@ def in_networks(address: str, cidrs: str) -> bool:
     networks = parse_networks(cidrs)
     parsed = parse_address(address) if networks else None
     return parsed is not None and any(parsed in network for network in networks)
+
+
+def ip_field(address: str) -> str:
+    """Return the prefix of the match fields for an address or CIDR: "ip4" or "ip6"."""
+    return "ip6" if ":" in address else "ip4"
+
+
+def host_cidr(address: str) -> str:
+    """Return the CIDR that contains only this address."""
+    return f"{address}/{128 if ':' in address else 32}"

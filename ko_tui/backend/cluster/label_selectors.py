@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import re
 from collections.abc import Callable, Mapping, Sequence
-from typing import Any
+from typing import Any, TypedDict
 
 import msgspec
 
@@ -25,6 +25,21 @@ OPERATORS: dict[str, Callable[[str | None, Sequence[str]], bool]] = {
 _EQUALITY = regex(r"(\S+?)\s*(==|=|!=)\s*(\S*)")
 _MEMBERSHIP = regex(r"(\S+)\s+(in|notin)\s+\(([^)]*)\)")
 _EXISTENCE = regex(r"(!?)([\w./-]+)")
+
+
+class LabelRequirement(TypedDict, total=False):
+    """An entry of ``matchExpressions``."""
+
+    key: str
+    operator: str
+    values: list[str]
+
+
+class LabelSelector(TypedDict, total=False):
+    """A selector in the spec of an object."""
+
+    matchLabels: dict[str, str]
+    matchExpressions: list[LabelRequirement]
 
 
 def selector_matches(selector: Mapping[str, Any] | None, labels: Mapping[str, str]) -> bool:

@@ -25,25 +25,26 @@ from ko_tui.backend.diagnosis.facts import ClusterFacts
 from ko_tui.backend.diagnosis.kube_ovn_policies import (
     explain_policy_route,
     explain_private_subnet,
-    explain_security_groups,
     explain_subnet_acl,
     subnet_acl_number,
-)
-from ko_tui.backend.diagnosis.network_policies import (
-    Peer,
-    PolicyRule,
-    denying_rule,
-    describe_overriding_exception,
-    describe_rules,
-    failed_rule,
-    overriding_exceptions,
 )
 from ko_tui.backend.diagnosis.route_rules import router_with_own_next_hop
 from ko_tui.backend.diagnosis.traced_packet import TracedPacket
 from ko_tui.backend.finding import Finding, Severity
 from ko_tui.backend.flows.owners import flow_objects
+from ko_tui.backend.network.policies.decoding import decode_policy
+from ko_tui.backend.network.policies.explanations import (
+    denying_rule,
+    describe_overriding_exception,
+    describe_rules,
+    explain_security_groups,
+    failed_rule,
+    overriding_exceptions,
+)
+from ko_tui.backend.network.policies.peers import Peer
+from ko_tui.backend.network.policies.policy import Policy
 from ko_tui.backend.objects import KubeObject
-from ko_tui.backend.source import PODS, NotFoundError
+from ko_tui.backend.source import NODES, PODS, NotFoundError
 from ko_tui.backend.views import Subnet, Vpc
 from ko_tui.i18n import join, tr
 from ko_tui.ovn.explain.priorities import acl_use, port_group
@@ -132,7 +133,7 @@ def _ingress_rule(cluster: Cluster, policy: ObjectRef, stage: Stage) -> str:
     number = _RULE_NUMBER.search(stage.match)
     if number is None:
         return ""
-    rules = describe_rules(_get(cluster, policy).spec.get("ingress") or [], policy.namespace, "ingress")
+    rules = describe_rules(_policy(cluster, policy), "ingress")
     index = int(number[1])
     return rules[index] if index < len(rules) else ""
 
@@ -231,9 +232,9 @@ class _CauseSearch(Struct, frozen=True):
         groups = [ObjectRef("SecurityGroup", name) for name in pod.security_groups]
         if not groups:
             return None
-        specs = {group.name: _get(self.cluster, group).spec for group in groups}
+        policies = [_policy(self.cluster, group) for group in groups]
         text = explain_security_groups(
-            specs, refused.peer, refused.direction, mention_peer=self._mentions_peer
+            policies, refused.peer, refused.direction, mention_peer=self._mentions_peer
         )
         return _cause("security_group", text, groups[0])
 
@@ -248,7 +249,7 @@ class _CauseSearch(Struct, frozen=True):
     def _network_policy(self, policy: ObjectRef, refused: Blocker) -> Finding:
         direction = refused.direction
         try:
-            rules = _get(self.cluster, policy).spec.get(direction) or []
+            decoded = _policy(self.cluster, policy)
         except NotFoundError:
             return _cause(
                 "deleted_policy",
@@ -259,12 +260,12 @@ class _CauseSearch(Struct, frozen=True):
                 ),
                 None,
             )
-        for number, cidr in overriding_exceptions(rules, refused.peer, policy.namespace, direction):
+        for number, cidr in overriding_exceptions(decoded, refused.peer, direction):
             if cidr in self._except_set(policy, direction, number):
                 return _cause(
                     "network_policy", describe_overriding_exception(number, cidr, direction), policy
                 )
-        text = failed_rule(rules, refused.peer, policy.namespace, direction, mention_peer=self._mentions_peer)
+        text = failed_rule(decoded, refused.peer, direction, mention_peer=self._mentions_peer)
         if text and direction == "egress" and refused.peer.port == "53":
             text = join(" ", (text, tr("DNS needs an egress rule for UDP and TCP 53.")))
         return _cause("network_policy", text, policy)
@@ -300,7 +301,12 @@ class _CauseSearch(Struct, frozen=True):
         policy = kubernetes_owner(row)
         if policy is None or policy.kind not in dict(CLUSTER_POLICY_KINDS):
             return None
-        text = denying_rule(_get(self.cluster, policy).spec, refused.peer, refused.direction)
+        text = denying_rule(
+            _policy(self.cluster, policy),
+            refused.peer,
+            refused.direction,
+            partial(self.cluster.objects, NODES),
+        )
         return _cause("cluster_policy", text, policy)
 
     @property
@@ -399,16 +405,15 @@ def rules_selecting(cluster: Cluster, cause: Finding) -> Callable[[Endpoint], Ha
     direction = cause.facts["direction"]
     family = 6 if ":" in cause.facts["peer"]["address"] else 4
     if cause.key == "security_group":
-        specs = [group.spec for group in cluster.source.list(KINDS["SecurityGroup"]).items]
-        rules = (rule for spec in specs for rule in spec.get(f"{direction}Rules") or ())
-        remotes = sorted({str(rule.get("remoteAddress") or "") for rule in rules} - {""})
+        items = cluster.source.list(KINDS["SecurityGroup"]).items
+        rules = [rule for item in items for rule in decode_policy("SecurityGroup", item).rules(direction)]
+        remotes = sorted({network.cidr for rule in rules for network in rule.networks})
         return lambda endpoint: tuple(in_networks(endpoint.ip(family), remote) for remote in remotes)
-    entries = _get(cluster, cause.cause).spec.get(direction) or []
-    policy_rules = [PolicyRule.of(0, entry, direction, cause.cause.namespace) for entry in entries]
+    policy_rules = _policy(cluster, cause.cause).rules(direction)
 
     def selecting(endpoint: Endpoint) -> Hashable:
         peer = _with_labels(cluster, Peer(address=endpoint.ip(family)), endpoint, CauseDetail.RULE)
-        return tuple(rule.selects_peer(peer) for rule in policy_rules)
+        return tuple(rule.selects_peer(peer, partial(cluster.objects, NODES)) for rule in policy_rules)
 
     return selecting
 
@@ -480,3 +485,7 @@ def _cause(key: str, title: str, culprit: ObjectRef | None, **facts: str) -> Fin
 def _get(cluster: Cluster, reference: ObjectRef) -> KubeObject:
     get = partial(cluster.source.get, KINDS[reference.kind], reference.namespace, reference.name)
     return cluster.cache.get(("object", reference.kind, reference.path), get, max_age=MAX_AGE).value
+
+
+def _policy(cluster: Cluster, reference: ObjectRef) -> Policy:
+    return decode_policy(reference.kind, _get(cluster, reference))

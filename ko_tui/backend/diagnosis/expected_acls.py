@@ -7,6 +7,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import suppress
+from functools import partial
 from itertools import groupby
 from typing import NamedTuple
 
@@ -14,23 +15,26 @@ from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.controller import controller_flags, controller_release
 from ko_tui.backend.cluster.endpoints import Endpoint
 from ko_tui.backend.cluster.kinds import KINDS
-from ko_tui.backend.cluster.policies import namespace_labels, policy_applies
+from ko_tui.backend.cluster.policies import namespace_labels
 from ko_tui.backend.drift.difference import owner_ref
 from ko_tui.backend.drift.policies.acls import DROPS
+from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.releases import NEWEST_RELEASE
+from ko_tui.backend.network.policies.acls import DENY_ALL_GROUP, AclSpec, TrafficDirection
+from ko_tui.backend.network.policies.admin_policies import admin_policy_rows, is_predictable
+from ko_tui.backend.network.policies.decoding import decode_policy
+from ko_tui.backend.network.policies.network_policies import PolicySettings, network_policy_rows
+from ko_tui.backend.network.policies.node_acls import node_acls, node_port_group
+from ko_tui.backend.network.policies.rows import FAMILIES, AddressSetSpec, PolicyRows, why_ignored
+from ko_tui.backend.network.policies.security_groups import deny_all_acls, member_sets, security_group_rows
+from ko_tui.backend.network.policies.subnets import custom_acls, private_acls
+from ko_tui.backend.network.policies.workloads import Workloads, port_numbers
 from ko_tui.backend.objects import KubeObject
 from ko_tui.backend.source import NotFoundError, NotInSnapshotError
 from ko_tui.backend.views import Node, Subnet
-from ko_tui.backend.writers.northbound import DENY_ALL_GROUP, AclSpec, TrafficDirection
-from ko_tui.backend.writers.policies.admin_policies import admin_policy_rows, is_predictable
-from ko_tui.backend.writers.policies.network_policies import PolicySettings, network_policy_rows
-from ko_tui.backend.writers.policies.node_acls import node_acls, node_port_group
-from ko_tui.backend.writers.policies.rows import FAMILIES, AddressSetSpec, PolicyRows, why_ignored
-from ko_tui.backend.writers.policies.security_groups import deny_all_acls, member_sets, security_group_rows
-from ko_tui.backend.writers.policies.subnets import custom_acls, private_acls
-from ko_tui.backend.writers.policies.workloads import Workloads, port_numbers
 from ko_tui.ovn.language.match_parser import ExpressionError, parse
 from ko_tui.ovn.object_ref import ObjectRef
+from ko_tui.ovn.ovsdb.database import Database
 from ko_tui.ovn.packet import PORT_PROTOCOLS, Packet
 from ko_tui.ovn.row_names import POLICY_ID_KEYS
 from ko_tui.ovn.simulate.clauses import state_of
@@ -38,6 +42,7 @@ from ko_tui.ovn.simulate.matching import Scope, UnknownName, compile_match
 from ko_tui.ovn.versions import DEFAULT
 
 _PORT_NUMBER = 1
+_NO_ROWS = Database("OVN_Northbound", "", {})
 
 
 class ExpectedAcl(NamedTuple):
@@ -105,11 +110,12 @@ class PortFilter:
         return ()
 
     def _find_objects(self, pod: KubeObject) -> Iterator[tuple[str, KubeObject]]:
+        labels_of = partial(namespace_labels, self._cluster)
         for kind in POLICY_ID_KEYS:
             if not why_ignored(self._flags, kind, self._release):
                 policies = self._list(kind, pod.namespace if kind == "NetworkPolicy" else None)
                 yield from (
-                    (kind, item) for item in policies if policy_applies(self._cluster, kind, item, pod)
+                    (kind, item) for item in policies if decode_policy(kind, item).selects(pod, labels_of)
                 )
         groups = (self._get("SecurityGroup", "", name) for name in self._nic.security_groups)
         yield from (("SecurityGroup", group) for group in groups if group)
@@ -122,11 +128,7 @@ class PortFilter:
         is_pod = peer is not None and peer.kind != "node" and peer.namespace
         other = self._get("Pod", peer.namespace, peer.name) if peer and is_pod else None
         pods = [pod for pod in (self._pod, other) if pod]
-        workloads = Workloads(
-            self._cluster,
-            pods,
-            lambda: {pod.namespace: namespace_labels(self._cluster, pod.namespace) for pod in pods},
-        )
+        workloads = Workloads(Model(self._cluster, _NO_ROWS, is_narrow=True), among=pods)
         for kind, item in self.objects:
             for rows in self._rows_of(kind, item, workloads, peer):
                 if any(member.lsp == self._nic.lsp for member in rows.members):
@@ -138,17 +140,17 @@ class PortFilter:
         nic = self._nic
         if kind == "NetworkPolicy":
             settings = PolicySettings(self._release, self._flags.np_enforcement == "lax", self._port_number)
-            yield network_policy_rows(item, workloads, settings)
+            yield network_policy_rows(decode_policy(kind, item), workloads, settings)
         elif kind == "SecurityGroup":
             addresses = [*nic.ips, *(peer.ips if peer and item.name in peer.security_groups else ())]
-            yield security_group_rows(item, [nic], addresses, self._release)
+            yield security_group_rows(decode_policy(kind, item), [nic], addresses, self._release)
             yield PolicyRows(DENY_ALL_GROUP, {}, [nic], list(deny_all_acls(self._release)))
         elif kind == "Subnet":
             join = self._get("Subnet", "", self._flags.node_switch)
             private = list(private_acls(Subnet(item), Subnet(join).cidrs if join else ()))
             yield PolicyRows("", {}, [nic], [*private, *custom_acls(Subnet(item), private)])
-        elif is_predictable(item):
-            yield admin_policy_rows(kind, item, workloads)
+        elif is_predictable(policy := decode_policy(kind, item)):
+            yield admin_policy_rows(policy, workloads)
         else:
             self.is_certain = False
 

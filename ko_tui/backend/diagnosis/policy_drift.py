@@ -26,7 +26,7 @@ from ko_tui.backend.drift.policies.acls import AclRule
 from ko_tui.backend.drift.policies.connections import PolicyDifferences, connection_finding
 from ko_tui.backend.finding import Finding, Severity
 from ko_tui.backend.flows.owners import flow_objects
-from ko_tui.backend.writers.northbound import EGRESS, INGRESS, TrafficDirection
+from ko_tui.backend.network.policies.acls import EGRESS, INGRESS, TrafficDirection
 from ko_tui.i18n import join, tr
 from ko_tui.ovn.explain.priorities import ACL_OFFSET, port_group
 from ko_tui.ovn.explain.symbolic_packet import UNKNOWN

@@ -7,12 +7,12 @@ from functools import cached_property, partial
 
 from ko_tui.backend.cluster.endpoints import Endpoint
 from ko_tui.backend.cluster.kinds import KINDS
-from ko_tui.backend.cluster.label_selectors import selector_matches
 from ko_tui.backend.drift.policies.by_hand import ACL_PARENTS
 from ko_tui.backend.drift.policies.groups import GROUPS, SET_USERS, SETS
 from ko_tui.backend.drift.policies.targets import PORTS, pod_key
-from ko_tui.backend.json_fields import entries_field
 from ko_tui.backend.model.model import Model
+from ko_tui.backend.model.unread import UnreadError
+from ko_tui.backend.network.policies.decoding import decode_policy
 from ko_tui.backend.objects import KubeObject
 from ko_tui.backend.writers.load_balancers import BALANCER
 from ko_tui.ovn.object_ref import ObjectRef
@@ -69,22 +69,18 @@ class PodScope:
         nic = self._nics[0]
         if policy.namespace == nic.namespace:
             return True
-        pod, namespace = self._labels
-        return any(
-            selector_matches(peer["namespaceSelector"], namespace)
-            and selector_matches(peer.get("podSelector") or {}, pod)
-            for direction, peers in (("ingress", "from"), ("egress", "to"))
-            for rule in entries_field(policy.spec, direction)
-            for peer in entries_field(rule, peers)
-            if peer.get("namespaceSelector") is not None
-        )
+        try:
+            peers = decode_policy("NetworkPolicy", policy).pod_peers
+        except UnreadError:  # its comparison reports that
+            return True
+        pod, namespace = self._pod_and_namespace
+        return any(pods.selects(pod, lambda _: namespace.labels) for pods in peers)
 
     @cached_property
-    def _labels(self) -> tuple[Mapping[str, str], Mapping[str, str]]:
-        """The labels of the pod and of its namespace."""
+    def _pod_and_namespace(self) -> tuple[KubeObject, KubeObject]:
         pod = self._model.object("Pod", pod_key(self._nics[0]))
         namespace = self._model.object("Namespace", self._nics[0].namespace)
-        return pod.labels if pod else {}, namespace.labels if namespace else {}
+        return pod or KubeObject(), namespace or KubeObject()
 
     @cached_property
     def _own_groups(self) -> list[str]:

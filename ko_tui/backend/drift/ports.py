@@ -12,12 +12,12 @@ from typing import Any
 from ko_tui.backend.cluster.addresses import parse_networks, split_addresses
 from ko_tui.backend.cluster.endpoints import Endpoint, logical_ports
 from ko_tui.backend.drift.difference import Difference, DifferenceType, owner_ref
-from ko_tui.backend.drift.policies.targets import pod_nics
 from ko_tui.backend.model.model import Index, Model
 from ko_tui.backend.model.releases import is_recorded
+from ko_tui.backend.network.policies.node_acls import node_port_group
+from ko_tui.backend.network.policies.workloads import pod_nics
 from ko_tui.backend.objects import KubeObject
 from ko_tui.backend.views import DEFAULT_PROVIDER, Node, Pod, Subnet
-from ko_tui.backend.writers.policies.node_acls import node_port_group
 from ko_tui.backend.writers.ports import ANY_MAC, SubnetPorts, port_addresses, port_security, subnet_ports
 from ko_tui.i18n import tr
 from ko_tui.ovn.object_ref import ObjectRef

@@ -5,12 +5,13 @@ from __future__ import annotations
 from msgspec import Struct
 
 from ko_tui.backend.cluster.connection import Cluster
-from ko_tui.backend.cluster.selected_pods import selected_pods
-from ko_tui.backend.diagnosis.network_policies import describe_rules
 from ko_tui.backend.drops.counters import RuleDrops
 from ko_tui.backend.drops.rules import DESTINATION_ADDRESS, CookieRows
 from ko_tui.backend.flows.logical import datapaths, stage_name
 from ko_tui.backend.flows.openflow import port_names
+from ko_tui.backend.network.policies.decoding import decode_policy
+from ko_tui.backend.network.policies.explanations import describe_rules
+from ko_tui.backend.network.policies.selected_pods import selected_pods
 from ko_tui.backend.source import NETWORK_POLICIES
 from ko_tui.ovn.explain.flow import explain_flow
 from ko_tui.ovn.explain.model import ExplainedFlow
@@ -47,9 +48,9 @@ def drop_details(cluster: Cluster, cookie: str, owner: ObjectRef | None) -> Drop
     policy = (owner.owner or owner) if owner else None
     if policy is None or policy.kind != "NetworkPolicy":
         return DropDetails(flow, match)
-    spec = cluster.source.get(NETWORK_POLICIES, policy.namespace, policy.name).spec
+    item = cluster.source.get(NETWORK_POLICIES, policy.namespace, policy.name)
     direction = "ingress" if stage.startswith("ls_out") else "egress"
-    allows = describe_rules(spec.get(direction) or [], policy.namespace, direction)
+    allows = describe_rules(decode_policy(policy.kind, item), direction)
     return DropDetails(flow, match, tuple(allows), tuple(selected_pods(cluster, policy)))
 
 

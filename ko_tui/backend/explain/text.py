@@ -8,6 +8,7 @@ from msgspec import Struct, field
 from msgspec.structs import replace
 
 from ko_tui.backend.explain import openflow
+from ko_tui.backend.explain.manifest_traffic import describe_traffic
 from ko_tui.backend.explain.result import ExplainResult
 from ko_tui.backend.explain.sections import ExplainedSection, OutputKind, SectionContent
 from ko_tui.backend.finding import Finding, Severity
@@ -161,7 +162,7 @@ def _explain_output(
         case "flows":
             return _explain_flows(section.text, context.version)
         case "state":
-            return explain_state(section.text, section.kind, section.command)
+            return explain_state(section.text, section.kind, section.command, describe_traffic)
         case "openflow":
             return openflow.explain_dump(section, context.version)
         case "ofproto":

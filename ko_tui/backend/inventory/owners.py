@@ -18,8 +18,9 @@ from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.endpoints import Endpoint, by_address
 from ko_tui.backend.cluster.inventory import Inventory
 from ko_tui.backend.cluster.kinds import KINDS, WORKLOAD_KINDS
-from ko_tui.backend.diagnosis.policy_summary import describe_policy
-from ko_tui.backend.inventory.policies import POLICIES
+from ko_tui.backend.model.unread import UnreadError
+from ko_tui.backend.network.policies.decoding import POLICY_KINDS, decode_policy
+from ko_tui.backend.network.policies.summary import describe_subject, summarize_rules
 from ko_tui.backend.objects import KubeObject
 from ko_tui.backend.source import Cancel, NotFoundError, NotInSnapshotError
 from ko_tui.backend.views import Subnet
@@ -164,7 +165,7 @@ def build_index(
     owners = [owner for endpoint in inventory.endpoints for owner in _endpoint_owners(endpoint)]
     for kind, items in _list_other_kinds(cluster, kinds, cancel):
         if not isinstance(items, KoError):
-            make_owner = _policy_owner if kind in POLICIES else object_owner
+            make_owner = _policy_owner if kind in POLICY_KINDS else object_owner
             owners += (make_owner(kind, item, endpoints) for item in items)
         elif not isinstance(items, (NotFoundError, NotInSnapshotError)):
             problems.append(f"{kind}: {items.what}")
@@ -222,13 +223,19 @@ def _node_addresses(node: Endpoint) -> tuple[tuple[str, ...], tuple[str, ...]]:
 
 
 def _policy_owner(kind: str, policy: KubeObject, endpoints: _EndpointsByAddress) -> Owner:
-    selects, rules = describe_policy(kind, policy.spec, policy.namespace)
+    try:
+        decoded = decode_policy(kind, policy)
+    except UnreadError as error:
+        return Owner("", kind, policy.namespace, policy.name, rules=(error.reason,))
+    selects = describe_subject(decoded)
     if kind == "SecurityGroup":
         members = {
             nic.key for nics in endpoints.values() for nic in nics if policy.name in nic.security_groups
         }
         selects = ", ".join(sorted(members))
-    return Owner("", kind, policy.namespace, policy.name, selects=selects, rules=tuple(rules))
+    return Owner(
+        "", kind, policy.namespace, policy.name, selects=selects, rules=tuple(summarize_rules(decoded))
+    )
 
 
 def object_owner(kind: str, item: KubeObject, endpoints: _EndpointsByAddress) -> Owner:

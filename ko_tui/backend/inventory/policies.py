@@ -3,18 +3,18 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
+from functools import partial
 
 from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.endpoints import Endpoint
-from ko_tui.backend.cluster.kinds import CLUSTER_POLICY_KINDS, KINDS, list_optional
-from ko_tui.backend.cluster.policies import describe_subnet_rules, policy_applies
+from ko_tui.backend.cluster.kinds import KINDS, list_optional
+from ko_tui.backend.cluster.policies import describe_subnet_rules, namespace_labels
 from ko_tui.backend.cluster.related_objects import RelatedObject
-from ko_tui.backend.diagnosis.policy_summary import describe_policy
+from ko_tui.backend.model.unread import UnreadError
+from ko_tui.backend.network.policies.decoding import POLICY_KINDS, decode_policy
+from ko_tui.backend.network.policies.summary import summarize_rules
 from ko_tui.backend.source import PODS
 from ko_tui.i18n import tr
-
-POLICIES = (*dict(CLUSTER_POLICY_KINDS), "NetworkPolicy", "SecurityGroup")
-"""The kinds that allow or deny traffic."""
 
 
 def policies_of(cluster: Cluster, endpoint: Endpoint) -> list[RelatedObject]:
@@ -31,10 +31,13 @@ def policies_of(cluster: Cluster, endpoint: Endpoint) -> list[RelatedObject]:
 
 def _selecting_policies(cluster: Cluster, endpoint: Endpoint) -> Iterator[RelatedObject]:
     pod = cluster.source.get(PODS, endpoint.namespace, endpoint.name)
-    for kind in POLICIES:
-        for policy in list_optional(
-            cluster, KINDS[kind], endpoint.namespace if KINDS[kind].namespaced else None
-        ):
-            if policy_applies(cluster, kind, policy, pod):
-                _, rules = describe_policy(kind, policy.spec, policy.namespace)
-                yield RelatedObject(kind, policy.key, "; ".join(rules))
+    for kind in POLICY_KINDS:
+        namespace = endpoint.namespace if KINDS[kind].namespaced else None
+        for item in list_optional(cluster, KINDS[kind], namespace):
+            try:
+                policy = decode_policy(kind, item)
+            except UnreadError as error:  # it may apply
+                yield RelatedObject(kind, item.key, error.reason)
+                continue
+            if policy.selects(pod, partial(namespace_labels, cluster)):
+                yield RelatedObject(kind, item.key, "; ".join(summarize_rules(policy)))

@@ -6,8 +6,8 @@ from ko_tui.backend.cluster.background import background_work
 from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.endpoints import Endpoint
 from ko_tui.backend.cluster.lookup import allowed_ports, first_port
-from ko_tui.backend.cluster.unchecked_policies import unchecked_policies
 from ko_tui.backend.finding import Finding, make_finding
+from ko_tui.backend.network.policies.unchecked import unchecked_policies
 from ko_tui.backend.reach.blockers import ProtocolPort, count_blocked
 from ko_tui.backend.reach.classes import has_own_port
 from ko_tui.backend.reach.reachability import MIN_SOURCES_TO_GROUP, Reachability

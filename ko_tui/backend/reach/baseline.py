@@ -15,8 +15,13 @@ from ko_tui.backend.cluster.endpoints import Endpoint
 from ko_tui.backend.cluster.listing import inventory_findings, list_objects
 from ko_tui.backend.cluster.lookup import service_ports
 from ko_tui.backend.cluster.node_limit import NodeLimit
-from ko_tui.backend.finding import Finding
-from ko_tui.backend.objects import KubeObject
+from ko_tui.backend.finding import Finding, unread
+from ko_tui.backend.model.unread import UnreadError
+from ko_tui.backend.network.policies.decoding import decode_policy
+from ko_tui.backend.network.policies.peers import (
+    GroupMembers,
+)
+from ko_tui.backend.network.policies.policy import Policy
 from ko_tui.backend.reach.connectivity import backend_addresses
 from ko_tui.backend.reach.connectivity_file import ConnectivityTest, format_destination
 from ko_tui.backend.reach.reachability import OnProgress, Reachability, ignore_progress
@@ -144,30 +149,29 @@ def _ingress_rules(
     cluster: Cluster, selector: EndpointSelector, findings: list[Finding]
 ) -> Iterator[tuple[list[Endpoint], set[_Port]]]:
     """Yield the pods of each NetworkPolicy for ingress and of each SecurityGroup, with the ports of its rules."""
-    for policy in list_objects(cluster, "NetworkPolicy", findings) or ():
-        if "Ingress" in (policy.spec.get("policyTypes") or ["Ingress"]):
-            yield (
-                selector.matching(policy.namespace, policy.spec.get("podSelector") or {}),
-                _policy_ports(policy),
-            )
-    for group in list_objects(cluster, "SecurityGroup", findings) or ():
-        yield [pod for pod in selector.pods if group.name in pod.security_groups], _group_ports(group)
+    for kind in ("NetworkPolicy", "SecurityGroup"):
+        for item in list_objects(cluster, kind, findings) or ():
+            try:
+                policy = decode_policy(kind, item)
+            except UnreadError as error:
+                findings.append(unread(kind, error.reason))
+                continue
+            if isinstance(policy.subject, GroupMembers):
+                yield (
+                    [pod for pod in selector.pods if item.name in pod.security_groups],
+                    _ingress_ports(policy),
+                )
+            elif policy.isolates("ingress"):
+                yield selector.matching(item.namespace, policy.subject.selector), _ingress_ports(policy)
 
 
-def _policy_ports(policy: KubeObject) -> set[_Port]:
-    ports = [port for rule in policy.spec.get("ingress") or [] for port in rule.get("ports") or []]
-    return _numbered((port.get("protocol") or "TCP", port.get("port")) for port in ports)
-
-
-def _group_ports(group: KubeObject) -> set[_Port]:
-    rules = group.spec.get("ingressRules") or []
-    return _numbered((rule.get("protocol"), rule.get("portRangeMin")) for rule in rules)
-
-
-def _numbered(ports: Iterable[tuple[object, object]]) -> set[_Port]:
-    """Return those of the (protocol, port) pairs whose port is a number."""
+def _ingress_ports(policy: Policy) -> set[_Port]:
+    """Return the ports of the ingress rules that are numbers; of a range, the first."""
+    ports = [port for rule in policy.rules("ingress") for port in rule.ports]
     return {
-        (Protocol(str(protocol).lower()), int(str(port))) for protocol, port in ports if str(port).isdecimal()
+        (Protocol(port.protocol.lower()), port.port)
+        for port in ports
+        if isinstance(port.port, int) and port.port
     }
 
 

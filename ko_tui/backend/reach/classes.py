@@ -11,11 +11,11 @@ from ko_tui.backend.cluster.all_nodes import map_parallel
 from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.endpoints import Endpoint, by_address
 from ko_tui.backend.cluster.node_state import TunnelState, interfaces_down
-from ko_tui.backend.cluster.unchecked_policies import unchecked_policies
 from ko_tui.backend.diagnosis.cause import rules_selecting
 from ko_tui.backend.diagnosis.facts import ClusterFacts, pods_without_interface
 from ko_tui.backend.diagnosis.nat_gateway import treats_alike
 from ko_tui.backend.finding import Finding
+from ko_tui.backend.network.policies.unchecked import unchecked_policies
 from ko_tui.backend.progress import check_cancelled, step
 from ko_tui.backend.trace.connection_check import ConnectionCheck
 from ko_tui.backend.trace.request import TraceRequest

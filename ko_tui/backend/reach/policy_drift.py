@@ -17,10 +17,10 @@ from ko_tui.backend.drift.policies.connections import (
     policy_differences,
 )
 from ko_tui.backend.finding import Finding, make_finding
+from ko_tui.backend.network.policies.acls import EGRESS, INGRESS
 from ko_tui.backend.reach.result import Reach
 from ko_tui.backend.source import NotInSnapshotError
 from ko_tui.backend.trace.request import TraceRequest
-from ko_tui.backend.writers.northbound import EGRESS, INGRESS
 from ko_tui.errors import KoError
 from ko_tui.i18n import join
 

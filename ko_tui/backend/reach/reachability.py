@@ -19,8 +19,8 @@ from ko_tui.backend.cluster.node_state import checked_senders, prefetch_node_sta
 from ko_tui.backend.cluster.service_proxy import proxy_class, service_proxy
 from ko_tui.backend.cluster.services import backend_nodes
 from ko_tui.backend.diagnosis.cause import Blocker, find_cause
-from ko_tui.backend.diagnosis.network_policies import Peer
 from ko_tui.backend.finding import Finding, Severity
+from ko_tui.backend.network.policies.peers import Peer
 from ko_tui.backend.reach.backend_traces import ServiceClasses
 from ko_tui.backend.reach.blockers import Blockers, ProtocolPort
 from ko_tui.backend.reach.classes import EndpointClasses, has_own_port

@@ -13,6 +13,7 @@ from ko_tui.backend.cluster.copied_source import CopiedSource
 from ko_tui.backend.cluster.kinds import KINDS, WORKLOAD_KINDS
 from ko_tui.backend.cluster.listing import list_objects
 from ko_tui.backend.finding import Finding
+from ko_tui.backend.network.policies.workloads import ovn_nics
 from ko_tui.backend.objects import KubeObject
 from ko_tui.backend.source import Resource
 from ko_tui.backend.views import Pod
@@ -25,7 +26,6 @@ from ko_tui.backend.what_if.security_groups import put_members
 from ko_tui.backend.what_if.writers import WRITERS
 from ko_tui.backend.writers.manifests import ObjectManifest, UnsupportedChangeError, cannot_apply, left_out
 from ko_tui.backend.writers.northbound import NorthboundTransaction
-from ko_tui.backend.writers.policies.workloads import ovn_nics
 from ko_tui.i18n import tr
 from ko_tui.ovn.ovsdb.database import DECODE_ERRORS
 from ko_tui.ovn.simulate.southbound import release_key, release_of

@@ -10,10 +10,10 @@ from collections.abc import Callable
 
 from ko_tui.backend.cluster.controller import controller_flags
 from ko_tui.backend.cluster.listing import list_objects
+from ko_tui.backend.network.policies.rows import why_ignored
 from ko_tui.backend.what_if.api_rules import check_service_ports
 from ko_tui.backend.writers.manifest_fields import InvalidFieldError, ManifestField
 from ko_tui.backend.writers.manifests import UnsupportedChangeError
-from ko_tui.backend.writers.policies.rows import why_ignored
 from ko_tui.backend.writers.validation_context import ValidationContext
 from ko_tui.i18n import tr
 

@@ -33,8 +33,3 @@ class FailedConnection(Struct, frozen=True):
     def objects(self, kind: str) -> dict[str, KubeObject]:
         """Return the objects of a kind by their keys; none if they cannot be listed."""
         return {item.key: item for item in list_objects(self.cluster, kind, self.findings) or ()}
-
-
-def host_cidr(address: str) -> str:
-    """Return the CIDR that contains only this address."""
-    return f"{address}/{128 if ':' in address else 32}"

@@ -6,59 +6,67 @@ from functools import partial
 
 from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.controller import controller_flags
-from ko_tui.backend.cluster.label_selectors import format_selector
 from ko_tui.backend.finding import Finding, Severity
-from ko_tui.backend.source import NETWORK_POLICIES
-from ko_tui.backend.what_if.node_acls import delete_node_acls, put_node_acls
-from ko_tui.backend.what_if.policies import delete_policy, if_enforced, names_of, put_rows
-from ko_tui.backend.writers.manifests import ObjectManifest
-from ko_tui.backend.writers.northbound import (
-    DENY_ALL_GROUP,
-    DIRECTIONS,
-    INGRESS,
-    VENDOR_IDS,
-    NorthboundTransaction,
-    TrafficDirection,
-)
-from ko_tui.backend.writers.notes import MAX_NAMED_PODS, selection_note
-from ko_tui.backend.writers.policies.network_policies import (
+from ko_tui.backend.network.policies.acls import DENY_ALL_GROUP, DIRECTIONS, TrafficDirection
+from ko_tui.backend.network.policies.network_policies import (
     ENFORCEMENT_ANNOTATION,
     LAX_PROTOCOLS,
     NO_RULE,
     PolicySettings,
-    isolates,
     log_rate,
     meter_name,
     network_policy_rows,
     number_in_use,
+    policy_providers,
 )
-from ko_tui.backend.writers.policies.workloads import Workloads
+from ko_tui.backend.network.policies.policy import Policy
+from ko_tui.backend.network.policies.workloads import Workloads
+from ko_tui.backend.source import NETWORK_POLICIES
+from ko_tui.backend.what_if.node_acls import delete_node_acls, put_node_acls
+from ko_tui.backend.what_if.policies import (
+    delete_policy,
+    empty_peer_notes,
+    if_enforced,
+    names_of,
+    policy_to_write,
+    put_rows,
+    subject_labels,
+    workloads_of,
+)
+from ko_tui.backend.writers.manifests import ObjectManifest
+from ko_tui.backend.writers.northbound import VENDOR_IDS, NorthboundTransaction
+from ko_tui.backend.writers.notes import MAX_NAMED_PODS, selection_note
 from ko_tui.i18n import tr
 
 
 @if_enforced
-def put_network_policy(cluster: Cluster, policy: ObjectManifest, transaction: NorthboundTransaction) -> None:
+def put_network_policy(
+    cluster: Cluster, manifest: ObjectManifest, transaction: NorthboundTransaction
+) -> None:
     """Create or replace a NetworkPolicy."""
-    workloads = Workloads.of(cluster).noting(transaction.notes)
-    port_number = partial(_named_port, workloads, policy, transaction)
-    settings = PolicySettings(transaction.release, _is_lax(cluster, policy, transaction), port_number)
-    rows = network_policy_rows(policy.as_object(), workloads, settings)
+    policy = policy_to_write(manifest.kind, manifest.as_object())
+    workloads = workloads_of(cluster, transaction)
+    port_number = partial(_named_port, workloads, manifest, transaction)
+    settings = PolicySettings(transaction.release, _is_lax(cluster, manifest, transaction), port_number)
+    rows = network_policy_rows(policy, workloads, settings)
+    if rows.members:
+        transaction.notes += empty_peer_notes(
+            policy, workloads, policy_providers(policy, transaction.release)
+        )
     for direction in DIRECTIONS:
         _delete_unused_sets(policy, direction, transaction)
-        if rows.members and isolates(policy.spec, direction):
+        if rows.members and policy.isolates(direction.name):
             _put_meter(policy, direction, transaction)
     put_rows(rows, transaction)
     running = [nic for nic in rows.members if not nic.why_untraceable]
-    transaction.notes.append(selection_note(policy, running, format_selector(policy.spec.get("podSelector"))))
+    transaction.notes.append(selection_note(manifest, running, subject_labels(policy)))
     secured = transaction.group_members(DENY_ALL_GROUP, running)
-    if secured and isolates(
-        policy.spec, INGRESS
-    ):  # egress ACLs have their own stage, after the load balancer
+    if secured and policy.isolates("ingress"):  # egress ACLs have their own stage, after the load balancer
         names = [pod.key for pod in secured[:MAX_NAMED_PODS]]
         transaction.notes.append(
             tr("For ingress, the security groups of these pods take precedence: {names}.", names=names)
         )
-    if not policy.old.name:
+    if manifest.is_new:
         put_node_acls(cluster, transaction)
 
 
@@ -75,21 +83,19 @@ def delete_network_policy(
 
 
 def _delete_unused_sets(
-    policy: ObjectManifest, direction: TrafficDirection, transaction: NorthboundTransaction
+    policy: Policy, direction: TrafficDirection, transaction: NorthboundTransaction
 ) -> None:
-    rules = policy.spec.get(direction.name) or []
-    kept = {NO_RULE, *map(str, range(len(rules)))} if isolates(policy.spec, direction) else set()
-    for name in transaction.address_sets(names_of(policy).address_set_ids(direction.name)):
+    rules = policy.rules(direction.name)
+    kept = {NO_RULE, *map(str, range(len(rules)))} if policy.isolates(direction.name) else set()
+    for name in transaction.address_sets(policy.row_names.address_set_ids(direction.name)):
         if name.rpartition(".")[2] not in kept:
             transaction.delete("Address_Set", {"name": name})
 
 
-def _put_meter(
-    policy: ObjectManifest, direction: TrafficDirection, transaction: NorthboundTransaction
-) -> None:
-    name = meter_name(names_of(policy).port_group, direction)
+def _put_meter(policy: Policy, direction: TrafficDirection, transaction: NorthboundTransaction) -> None:
+    name = meter_name(policy.row_names.port_group, direction)
     transaction.delete("Meter", {"name": name})
-    if rate := log_rate(policy.as_object(), transaction.release):
+    if rate := log_rate(policy, transaction.release):
         band = {"action": "drop", "rate": rate, "burst_size": 1, "external_ids": VENDOR_IDS}
         bands = [transaction.insert("Meter_Band", band)]
         transaction.insert(
@@ -102,7 +108,7 @@ def _named_port(
 ) -> int:
     """Return the number for a port name, or 0. Add a note if it has none, and a finding if it has several."""
     namespace = policy.namespace
-    numbers = workloads.named_ports(namespace).get(name) or []
+    numbers = workloads.port_numbers(namespace, name)
     if not numbers:
         transaction.notes.append(
             tr("No pod in namespace {namespace} has a port named {name}.", namespace=namespace, name=name)

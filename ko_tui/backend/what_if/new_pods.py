@@ -12,7 +12,7 @@ from typing import NamedTuple
 
 from msgspec.structs import replace
 
-from ko_tui.backend.cluster.addresses import in_networks, split_addresses
+from ko_tui.backend.cluster.addresses import in_networks, ip_field, split_addresses
 from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.controller import controller_flags
 from ko_tui.backend.cluster.endpoints import Endpoint
@@ -26,7 +26,6 @@ from ko_tui.backend.views import DEFAULT_PROVIDER, Pod, Subnet
 from ko_tui.backend.what_if.pods import NETWORKS_ANNOTATION, NODE_SETTINGS
 from ko_tui.backend.writers.ipam import in_ranges, lowest_free_address, lowest_pool_address
 from ko_tui.backend.writers.manifests import ObjectManifest, UnsupportedChangeError, cannot_apply
-from ko_tui.backend.writers.northbound import ip_field
 from ko_tui.backend.writers.topology_rows import of_family
 from ko_tui.i18n import tr
 from ko_tui.ovn.packet import MAC

@@ -13,14 +13,14 @@ from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.controller import controller_flags
 from ko_tui.backend.cluster.endpoints import Endpoint
 from ko_tui.backend.cluster.kinds import PORT_SETTINGS
+from ko_tui.backend.network.policies.node_acls import node_port_group
+from ko_tui.backend.network.policies.security_groups import DEFAULT_GROUP, MEMBER_PREFIX
+from ko_tui.backend.network.policies.workloads import ovn_nics
 from ko_tui.backend.source import NODES, SUBNETS
 from ko_tui.backend.views import Node, Pod, Subnet
 from ko_tui.backend.writers.manifests import ObjectManifest, cannot_apply
 from ko_tui.backend.writers.northbound import VENDOR_IDS, NorthboundTransaction
 from ko_tui.backend.writers.notes import missing_object_notes
-from ko_tui.backend.writers.policies.node_acls import node_port_group
-from ko_tui.backend.writers.policies.security_groups import DEFAULT_GROUP, MEMBER_PREFIX
-from ko_tui.backend.writers.policies.workloads import ovn_nics
 from ko_tui.backend.writers.ports import port_addresses, port_security, subnet_ports, virtual_ips
 from ko_tui.ovn.row_names import gateway_group
 

@@ -2,26 +2,63 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Callable, Set
 
 from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.controller import controller_flags
 from ko_tui.backend.finding import Finding, Severity
-from ko_tui.backend.writers.manifests import ObjectManifest
-from ko_tui.backend.writers.northbound import (
-    DIRECTIONS,
-    NorthboundTransaction,
+from ko_tui.backend.model.model import Model
+from ko_tui.backend.model.unread import UnreadError
+from ko_tui.backend.network.policies.acls import DIRECTIONS
+from ko_tui.backend.network.policies.decoding import decode_policy
+from ko_tui.backend.network.policies.peers import (
+    Pods,
 )
-from ko_tui.backend.writers.policies.rows import PolicyRows, why_ignored
+from ko_tui.backend.network.policies.policy import Policy
+from ko_tui.backend.network.policies.rows import PolicyRows, why_ignored
+from ko_tui.backend.network.policies.workloads import Workloads
+from ko_tui.backend.objects import KubeObject
+from ko_tui.backend.writers.manifests import ObjectManifest, UnsupportedChangeError
+from ko_tui.backend.writers.northbound import NorthboundTransaction
 from ko_tui.i18n import tr
 from ko_tui.ovn.row_names import PolicyNames
 
+_CACHE_SECONDS = 10
 _Writer = Callable[[Cluster, ObjectManifest, NorthboundTransaction], None]
 
 
 def names_of(policy: ObjectManifest) -> PolicyNames:
     """Return the names of a policy's rows."""
     return PolicyNames.of(policy.kind, policy.namespace, policy.name)
+
+
+def policy_to_write(kind: str, item: KubeObject) -> Policy:
+    """Return a decoded policy. Raises UnsupportedChangeError, so that only this object is left out."""
+    try:
+        return decode_policy(kind, item)
+    except UnreadError as error:
+        raise UnsupportedChangeError(error.reason, tr("Its effect is unknown.")) from None
+
+
+def workloads_of(cluster: Cluster, transaction: NorthboundTransaction) -> Workloads:
+    """Return all pods of a changed cluster. The policies of one change share their selections."""
+    return cluster.cache.get(
+        "workloads", lambda: Workloads(Model(cluster, transaction.database)), max_age=_CACHE_SECONDS
+    ).value
+
+
+def empty_peer_notes(policy: Policy, workloads: Workloads, providers: Set[str] | None = None) -> list[str]:
+    """Return a sentence for each peer whose labels select no pod with an address."""
+    return [
+        tr("A peer selects no pod ({labels}).", labels="; ".join(pods.selector_texts))
+        for pods in policy.pod_peers
+        if pods.selector_texts and not workloads.provider_addresses(pods, providers)
+    ]
+
+
+def subject_labels(policy: Policy) -> str:
+    """Return the selector of a policy's pods, else that of their namespaces; "" if both are empty."""
+    return next(iter(policy.subject.selector_texts), "") if isinstance(policy.subject, Pods) else ""
 
 
 def if_enforced(write: _Writer) -> _Writer:

@@ -10,7 +10,8 @@ from ko_tui.backend.cluster.kinds import KINDS
 from ko_tui.backend.cluster.lookup import owner_of_address
 from ko_tui.backend.cluster.object_cache import whole_object
 from ko_tui.backend.diagnosis.cause import Blocker
-from ko_tui.backend.diagnosis.network_policies import SIDES, matches_peer
+from ko_tui.backend.network.policies.decoding import POLICY_KINDS, decode_policy
+from ko_tui.backend.network.policies.repairs import allowing_labels, policy_repairs
 from ko_tui.backend.objects import KubeObject, Metadata
 from ko_tui.backend.source import PODS
 from ko_tui.backend.what_if.edits import Edit, edit_pod_metadata, edit_spec
@@ -21,7 +22,7 @@ from ko_tui.backend.what_if.routing_repairs import (
     repair_ingress,
     repair_peering,
 )
-from ko_tui.backend.what_if.spec_repairs import SPEC_REPAIRS, allows_port
+from ko_tui.backend.what_if.spec_repairs import SPEC_REPAIRS
 from ko_tui.ovn.object_ref import ObjectRef
 from ko_tui.ovn.ovsdb.rows import many
 
@@ -65,8 +66,8 @@ def _edits_of_cause(connection: FailedConnection) -> Iterator[Edit]:
         item = whole_object(cluster.source, KINDS[culprit.kind], culprit.namespace, culprit.name)
         for fields in SPEC_REPAIRS[culprit.kind](cluster, item, cause):
             yield edit_spec(culprit.kind, item, fields)
-        if culprit.kind == "NetworkPolicy":
-            yield from _peer_labels(cluster, item, cause)
+    elif culprit.kind in POLICY_KINDS:
+        yield from _policy_edits(cluster, culprit, cause)
 
 
 def _row_removals(cluster: Cluster, row: ObjectRef) -> Iterator[Edit]:
@@ -83,18 +84,18 @@ def _row_removals(cluster: Cluster, row: ObjectRef) -> Iterator[Edit]:
             )
 
 
-def _peer_labels(cluster: Cluster, policy: KubeObject, cause: Blocker) -> Iterator[Edit]:
-    """Yield the peer pod with the labels that a rule for the packet's port requires."""
+def _policy_edits(cluster: Cluster, culprit: ObjectRef, cause: Blocker) -> Iterator[Edit]:
+    """Yield the policy with other rules, then the peer pod with the labels that a rule requires."""
     peer = cause.peer
-    for rule in policy.spec.get(cause.direction) or ():
-        if not allows_port(rule, peer):
-            continue
-        for entry in rule.get(SIDES[cause.direction]) or ():
-            required = (entry.get("podSelector") or {}).get("matchLabels")
-            if required and matches_peer({**entry, "podSelector": {}}, peer, policy.namespace):
-                name = peer.name.partition("/")[2].partition("@")[0]
-                pod = whole_object(cluster.source, PODS, peer.namespace, name)
-                yield edit_pod_metadata(pod, labels={**pod.labels, **required})
+    item = whole_object(cluster.source, KINDS[culprit.kind], culprit.namespace, culprit.name)
+    policy = decode_policy(culprit.kind, item)
+    for fields in policy_repairs(cluster, policy, cause.direction, peer):
+        yield edit_spec(policy.kind, item, fields)
+    if policy.kind == "NetworkPolicy":
+        for labels in allowing_labels(policy, cause.direction, peer):
+            name = peer.name.partition("/")[2].partition("@")[0]
+            pod = whole_object(cluster.source, PODS, peer.namespace, name)
+            yield edit_pod_metadata(pod, labels={**pod.labels, **labels})
 
 
 def _security_group_memberships(connection: FailedConnection) -> Iterator[Edit]:

@@ -5,19 +5,17 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping, Sequence
 from difflib import get_close_matches
 
-from ko_tui.backend.cluster.addresses import in_networks, parse_networks
+from ko_tui.backend.cluster.addresses import host_cidr, in_networks, ip_field, parse_networks
 from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.controller import controller_flags
 from ko_tui.backend.cluster.endpoints import Endpoint
-from ko_tui.backend.diagnosis.network_policies import Spec
 from ko_tui.backend.inventory.whois import whois
-from ko_tui.backend.objects import KubeObject
+from ko_tui.backend.objects import KubeObject, Spec
 from ko_tui.backend.reach.network_state import GATEWAY_NAT_KINDS, Traffic
 from ko_tui.backend.views import Subnet, Vpc
 from ko_tui.backend.what_if.edits import Edit, create_object, edit_spec
-from ko_tui.backend.what_if.failed_connection import FailedConnection, host_cidr
+from ko_tui.backend.what_if.failed_connection import FailedConnection
 from ko_tui.backend.writers.nat_rules import OVN_NAT_KINDS
-from ko_tui.backend.writers.northbound import ip_field
 from ko_tui.backend.writers.subnet_gateways import ready_gateway_nodes
 from ko_tui.ovn.packet import Protocol
 

@@ -6,16 +6,9 @@ from collections.abc import Iterable, Iterator, Mapping
 from typing import Any
 
 from ko_tui.backend.cluster.connection import Cluster
-from ko_tui.backend.writers.manifests import ObjectManifest
-from ko_tui.backend.writers.northbound import (
-    DENY_ALL_GROUP,
-    DIRECTIONS,
-    AclSpec,
-    NorthboundTransaction,
-    TrafficDirection,
-)
-from ko_tui.backend.writers.notes import MAX_NAMED_PODS
-from ko_tui.backend.writers.policies.security_groups import (
+from ko_tui.backend.network.policies.acls import DENY_ALL_GROUP, DIRECTIONS, AclSpec, TrafficDirection
+from ko_tui.backend.network.policies.policy import Policy, Rule
+from ko_tui.backend.network.policies.security_groups import (
     DEFAULT_GROUP,
     FIRST_RELEASE_WITH_TWO_TIERS,
     FIRST_TIER,
@@ -31,6 +24,10 @@ from ko_tui.backend.writers.policies.security_groups import (
     port_group_ids,
     wanted_tier,
 )
+from ko_tui.backend.what_if.policies import policy_to_write
+from ko_tui.backend.writers.manifests import ObjectManifest
+from ko_tui.backend.writers.northbound import NorthboundTransaction
+from ko_tui.backend.writers.notes import MAX_NAMED_PODS
 from ko_tui.i18n import tr
 from ko_tui.ovn.ovsdb.rows import Row
 from ko_tui.ovn.row_names import security_group_port_group
@@ -39,7 +36,8 @@ from ko_tui.ovn.row_names import security_group_port_group
 def put_security_group(_: Cluster, group: ObjectManifest, transaction: NorthboundTransaction) -> None:
     """Create or replace a SecurityGroup."""
     port_group = security_group_port_group(group.name)
-    acls = [acl for direction in DIRECTIONS for acl in _acls(group, direction, transaction)]
+    policy = policy_to_write(group.kind, group.as_object())
+    acls = [acl for direction in DIRECTIONS for acl in _acls(group, policy, direction, transaction)]
     ports = _put_address_sets(group.name, transaction)
     if not ports:
         transaction.notes.append(tr("No pod has SecurityGroup {name}.", name=group.name))
@@ -112,20 +110,20 @@ def _existing_port_groups(transaction: NorthboundTransaction) -> set[str]:
 
 
 def _acls(
-    group: ObjectManifest, direction: TrafficDirection, transaction: NorthboundTransaction
+    group: ObjectManifest, policy: Policy, direction: TrafficDirection, transaction: NorthboundTransaction
 ) -> Iterator[AclSpec]:
     """Yield the ACLs of a group for one direction."""
-    tier = _rule_tier(group, direction, transaction)
-    field = f"{direction.name}Rules"
-    for index, rule in enumerate(group.spec.get(field) or []):
-        transaction.notes += _unknown_protocol_notes(f"spec.{field}[{index}]", rule)
+    tier = _rule_tier(group, wanted_tier(policy), direction, transaction)
+    for rule in policy.rules(direction.name):
+        transaction.notes += _unknown_protocol_notes(rule)
     highest = highest_priority(transaction.release, transaction.rows("ACL"))
-    yield from group_acls(group.as_object(), direction, transaction.release, tier, highest)
+    yield from group_acls(policy, direction, transaction.release, tier, highest)
 
 
-def _rule_tier(group: ObjectManifest, direction: TrafficDirection, transaction: NorthboundTransaction) -> int:
+def _rule_tier(
+    group: ObjectManifest, wanted: int, direction: TrafficDirection, transaction: NorthboundTransaction
+) -> int:
     """Return the ACL tier of a direction's rules. Kube-OVN 1.16 writes them again only if the rules have changed."""
-    wanted = wanted_tier(group.as_object())
     is_unchanged = _rules(group.old.spec, direction) == _rules(group.spec, direction)
     if not is_unchanged or transaction.release < FIRST_RELEASE_WITH_TWO_TIERS:
         return wanted
@@ -155,13 +153,12 @@ def _rules(spec: Mapping[str, Any], direction: TrafficDirection) -> tuple[bool, 
     ]
 
 
-def _unknown_protocol_notes(path: str, rule: Mapping[str, Any]) -> Iterator[str]:
-    protocol = rule.get("protocol") or "all"
-    if protocol not in ("all", "tcp", "udp", "icmp"):
+def _unknown_protocol_notes(rule: Rule) -> Iterator[str]:
+    if rule.unknown_protocol:
         yield tr(
             "{path} has the protocol {protocol}, not tcp, udp or icmp: the rule applies to all protocols and ports.",
-            path=path,
-            protocol=protocol,
+            path=f"spec.{rule.direction}Rules[{rule.index}]",
+            protocol=rule.unknown_protocol,
         )
 
 

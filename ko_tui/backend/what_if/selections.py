@@ -2,12 +2,12 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Iterator, Sequence
+from collections.abc import Callable, Iterable, Iterator
 
-from ko_tui.backend.cluster.addresses import parse_networks
 from ko_tui.backend.cluster.label_selectors import format_selector
-from ko_tui.backend.diagnosis.network_policies import SIDES, Spec
-from ko_tui.backend.diagnosis.policy_summary import describe_policy
+from ko_tui.backend.network.policies.decoding import POLICY_KINDS, decode_policy
+from ko_tui.backend.network.policies.repairs import wide_permissions
+from ko_tui.backend.objects import Spec
 from ko_tui.backend.views import Service
 from ko_tui.backend.what_if.edits import Edit
 from ko_tui.i18n import tr
@@ -19,63 +19,14 @@ def wide_selections(edits: Iterable[Edit]) -> list[str]:
 
 
 def _check_policy(edit: Edit) -> Iterator[str]:
-    yield from _wide_peers(edit)
-    yield from _wide_subject(edit)
-
-
-def _wide_peers(edit: Edit) -> Iterator[str]:
-    """Yield a sentence for each new permission whose peers are more than one workload."""
-    for direction, peers_key in SIDES.items():
-        old_rules = edit.original.spec.get(direction) or []
-        new_rules = edit.changed.spec.get(direction) or []
-        for rule in _new_permissions(old_rules, new_rules, peers_key):
-            peers = rule[peers_key]
-            if len(peers) != 1 or not _is_one_workload(peers[0]):
-                spec = {direction: [rule], "policyTypes": [direction]}
-                _, rules = describe_policy(edit.kind, spec, edit.original.namespace)
-                yield tr(
-                    "{name} then allows {rule}. This includes every future pod that matches.",
-                    name=str(edit),
-                    rule=rules[0],
-                )
-
-
-def _wide_subject(edit: Edit) -> Iterator[str]:
-    """Yield a sentence if a policy applies to more than one workload."""
-    spec = edit.changed.spec
-    if _is_one_workload(spec.get("subject") or spec):
-        return
-    if "subject" in spec or format_selector(spec.get("podSelector")):
-        pods, _ = describe_policy(edit.kind, spec, edit.original.namespace)
-        yield tr("{name} applies to {pods}, including future pods.", name=str(edit), pods=pods.strip())
-    else:
-        yield tr("{name} applies to all pods in its namespace, including future pods.", name=str(edit))
-
-
-def _new_permissions(old: Sequence[Spec], new: Sequence[Spec], peers_key: str) -> Iterator[Spec]:
-    """Yield each added rule. For a changed rule, yield the peers and ports that are newly allowed together."""
-    replaced = (rule for rule in old if rule not in new)
-    for rule in new:
-        if rule not in old:
-            before = next(replaced, {})
-            yield {
-                field: _added(before, rule, field) or rule.get(field) or [] for field in (peers_key, "ports")
-            }
+    return wide_permissions(
+        decode_policy(edit.kind, edit.original), decode_policy(edit.kind, edit.changed), str(edit)
+    )
 
 
 def _added(old: Spec, new: Spec, field: str) -> list[Spec]:
     """Return the items that the list ``field`` has gained."""
     return [item for item in new.get(field) or () if item not in (old.get(field) or ())]
-
-
-def _is_one_workload(peer: Spec) -> bool:
-    """Return whether a peer or subject is a single address, or the pods with certain labels in one namespace."""
-    cidrs = [peer["ipBlock"]["cidr"]] if "ipBlock" in peer else peer.get("networks")
-    if cidrs:
-        return all(network.num_addresses == 1 for cidr in cidrs for network in parse_networks(cidr))
-    pods = peer.get("pods") or peer
-    in_any_namespace = "namespaceSelector" in pods and not format_selector(pods["namespaceSelector"])
-    return bool((pods.get("podSelector") or {}).get("matchLabels")) and not in_any_namespace
 
 
 def _check_subnet(edit: Edit) -> Iterator[str]:
@@ -112,10 +63,7 @@ def _check_service(edit: Edit) -> Iterator[str]:
 
 
 _CHECKS: dict[str, Callable[[Edit], Iterator[str]]] = {
-    "NetworkPolicy": _check_policy,
-    "AdminNetworkPolicy": _check_policy,
-    "BaselineAdminNetworkPolicy": _check_policy,
-    "ClusterNetworkPolicy": _check_policy,
+    **dict.fromkeys(POLICY_KINDS, _check_policy),
     "Service": _check_service,
     "Subnet": _check_subnet,
     "Vpc": _check_vpc,

@@ -11,7 +11,7 @@ from typing import Any
 from msgspec.structs import replace
 
 from ko_tui.backend.cluster.label_selectors import selector_matches
-from ko_tui.backend.diagnosis.network_policies import NAMESPACE_NAME
+from ko_tui.backend.network.policies.peers import NAMESPACE_NAME
 from ko_tui.backend.writers.manifest_fields import InvalidFieldError, ManifestField
 from ko_tui.backend.writers.manifests import ObjectManifest
 from ko_tui.backend.writers.validation_context import ValidationContext

@@ -5,11 +5,11 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 from hashlib import sha256
 
-from ko_tui.backend.cluster.addresses import parse_networks, split_addresses
+from ko_tui.backend.cluster.addresses import ip_field, parse_networks, split_addresses
 from ko_tui.backend.json_fields import entries_field, texts_field
 from ko_tui.backend.objects import KubeObject
 from ko_tui.backend.writers.node_policies import node_pods_match
-from ko_tui.backend.writers.northbound import VENDOR_IDS, ip_field, without_host_bits
+from ko_tui.backend.writers.northbound import VENDOR_IDS, without_host_bits
 from ko_tui.backend.writers.reconciliation import Reconciliation
 from ko_tui.backend.writers.topology_rows import RouterPolicy, put_policy
 from ko_tui.ovn.ovsdb.rows import Row

@@ -5,10 +5,11 @@ Source: Kube-OVN 1.14 to 1.16, pkg/controller/subnet.go.
 
 from __future__ import annotations
 
+from ko_tui.backend.cluster.addresses import ip_field
 from ko_tui.backend.json_fields import text_field
 from ko_tui.backend.views import Subnet
 from ko_tui.backend.writers.load_balancers import vpc_balancers
-from ko_tui.backend.writers.northbound import VENDOR_IDS, ip_field
+from ko_tui.backend.writers.northbound import VENDOR_IDS
 from ko_tui.backend.writers.northbound_draft import link, unlink
 from ko_tui.backend.writers.reconciliation import Reconciliation
 from ko_tui.backend.writers.subnet_acls import put_subnet_acls

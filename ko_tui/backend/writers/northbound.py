@@ -4,70 +4,20 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from functools import cached_property
-from typing import Any, Literal
-
-from msgspec import Struct
+from typing import Any
 
 from ko_tui.backend.cluster.addresses import parse_network
 from ko_tui.backend.cluster.endpoints import Endpoint
 from ko_tui.backend.finding import Finding
+from ko_tui.backend.network.policies.acls import FIRST_TIERED_RELEASE, AclSpec
 from ko_tui.ovn.ovsdb.database import Database
 from ko_tui.ovn.ovsdb.rows import Row
-from ko_tui.util.regex import regex
 
-AclDirection = Literal["to-lport", "from-lport"]
 RowReference = tuple[str, str]  # ("uuid", UUID), or ("named-uuid", NAME) within a transaction
 
-FIRST_TIERED_RELEASE = (1, 13)  # of Kube-OVN
 VENDOR_IDS = {"vendor": "kube-ovn"}
-DENY_ALL_GROUP = "ovn.sg.kubeovn_deny_all"  # the port group of all pods that have a security group
 _FIRST_RELEASE_MARKING_ALL_ROWS = (1, 15)  # before it, ACLs, port groups and address sets have no vendor
 _MAX_ACL_NAME_LENGTH = 63
-_ADDRESS_SET = regex(r"\$([\w.]+)")
-
-
-class AclSpec(Struct, frozen=True):
-    """An ACL to insert. ``tier`` is ignored before Kube-OVN 1.13. ``after_lb`` applies it after load balancing.
-
-    If it ``logs``, ``meter`` can name the Meter that limits the rate. One that ``is_basic`` stands for no rule: it
-    allows what every pod needs, such as DHCP or its gateway.
-    """
-
-    direction: AclDirection
-    priority: int
-    match: str
-    action: str = "allow-related"
-    name: str = ""
-    tier: int = 2
-    after_lb: bool = False
-    logs: bool = False
-    meter: str = ""
-    is_basic: bool = False
-
-    @property
-    def address_sets(self) -> list[str]:
-        """The names of the address sets in its match."""
-        return address_sets_in(self.match)
-
-
-class TrafficDirection(Struct, frozen=True):
-    """Ingress or egress, with the names that policies and ACLs use for it.
-
-    ``peers_key`` is the key of a policy rule that lists its peers. ``port_field`` is the match field for the pod's
-    own port. ``remote`` and ``local`` are "src" or "dst": the addresses of the peer and of the pod.
-    """
-
-    name: str
-    peers_key: str
-    acl_direction: AclDirection
-    port_field: str
-    remote: str
-    local: str
-
-
-INGRESS = TrafficDirection("ingress", "from", "to-lport", "outport", remote="src", local="dst")
-EGRESS = TrafficDirection("egress", "to", "from-lport", "inport", remote="dst", local="src")
-DIRECTIONS = (INGRESS, EGRESS)
 
 
 class NorthboundTransaction:
@@ -242,22 +192,3 @@ def _conditions(values: Mapping[str, str]) -> list[list[Any]]:
     return [
         [column, "==", ["uuid", value] if column == "_uuid" else value] for column, value in values.items()
     ]
-
-
-def address_sets_in(match: str) -> list[str]:
-    """Return the names of the address sets in a match."""
-    return _ADDRESS_SET.findall(match)
-
-
-def ip_field(address: str) -> str:
-    """Return the prefix of the match fields for an address or CIDR: "ip4" or "ip6"."""
-    return "ip6" if ":" in address else "ip4"
-
-
-def dhcp_matches(direction: TrafficDirection) -> Iterator[str]:
-    """Yield the matches for DHCP and DHCPv6: replies for ingress, and requests for egress."""
-    for ip, server, client in (("ip4", 67, 68), ("ip6", 547, 546)):
-        if direction is INGRESS:
-            yield f"udp.src == {server} && udp.dst == {client} && {ip}"
-        else:
-            yield f"udp.src == {client} && udp.dst == {server} && {ip}"

@@ -8,6 +8,7 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 from typing import NamedTuple
 
+from ko_tui.backend.cluster.addresses import ip_field
 from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.endpoints import pod_endpoints
 from ko_tui.backend.cluster.label_selectors import format_selector
@@ -23,7 +24,7 @@ from ko_tui.backend.writers.load_balancers import (
     vpc_balancer,
 )
 from ko_tui.backend.writers.manifests import ObjectManifest, outside_ovn
-from ko_tui.backend.writers.northbound import NorthboundTransaction, ip_field
+from ko_tui.backend.writers.northbound import NorthboundTransaction
 from ko_tui.backend.writers.notes import selection_note
 from ko_tui.backend.writers.reconciliation import Reconciliation, reconciling
 from ko_tui.backend.writers.service_backends import Backend, service_backends

@@ -5,14 +5,11 @@ from __future__ import annotations
 from collections.abc import Iterator
 from typing import Any
 
+from ko_tui.backend.network.policies.acls import FIRST_TIERED_RELEASE, AclSpec
+from ko_tui.backend.network.policies.subnets import custom_acls, private_acls
 from ko_tui.backend.views import Subnet
-from ko_tui.backend.writers.northbound import (
-    FIRST_TIERED_RELEASE,
-    AclSpec,
-)
 from ko_tui.backend.writers.northbound_draft import has_values
 from ko_tui.backend.writers.notes import invalid_match_notes
-from ko_tui.backend.writers.policies.subnets import custom_acls, private_acls
 from ko_tui.backend.writers.reconciliation import Reconciliation
 from ko_tui.ovn.ovsdb.rows import Row
 

@@ -7,14 +7,14 @@ from __future__ import annotations
 
 from collections.abc import Callable, Mapping
 
-from ko_tui.backend.cluster.addresses import split_addresses
+from ko_tui.backend.cluster.addresses import ip_field, split_addresses
 from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.endpoints import Endpoint
 from ko_tui.backend.cluster.label_selectors import selector_matches
 from ko_tui.backend.json_fields import entries_field
 from ko_tui.backend.views import Node, Subnet
 from ko_tui.backend.writers.manifest_fields import InvalidFieldError
-from ko_tui.backend.writers.northbound import VENDOR_IDS, ip_field
+from ko_tui.backend.writers.northbound import VENDOR_IDS
 from ko_tui.backend.writers.northbound_draft import link
 from ko_tui.backend.writers.reconciliation import Reconciliation
 from ko_tui.backend.writers.topology_rows import (

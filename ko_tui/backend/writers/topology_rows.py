@@ -5,8 +5,9 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping, Sequence
 from typing import Any, NamedTuple
 
+from ko_tui.backend.cluster.addresses import ip_field
 from ko_tui.backend.views import DEFAULT_VPC, Subnet
-from ko_tui.backend.writers.northbound import VENDOR_IDS, ip_field
+from ko_tui.backend.writers.northbound import VENDOR_IDS
 from ko_tui.backend.writers.northbound_draft import NorthboundDraft, has_ids, has_values
 from ko_tui.backend.writers.reconciliation import stand_in_mac
 from ko_tui.ovn.ovsdb.rows import Row

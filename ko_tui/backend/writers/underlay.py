@@ -7,10 +7,11 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Mapping
 
+from ko_tui.backend.cluster.addresses import ip_field
 from ko_tui.backend.json_fields import number_field, text_field, texts_field
 from ko_tui.backend.objects import KubeObject
 from ko_tui.backend.views import Subnet
-from ko_tui.backend.writers.northbound import VENDOR_IDS, ip_field
+from ko_tui.backend.writers.northbound import VENDOR_IDS
 from ko_tui.backend.writers.reconciliation import Reconciliation, dotted
 from ko_tui.backend.writers.subnet_gateways import (
     GATEWAY_PRIORITY,

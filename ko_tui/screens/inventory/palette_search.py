@@ -10,8 +10,8 @@ from textual.content import Content
 
 from ko_tui.backend.explain.terms import is_term
 from ko_tui.backend.inventory.owners import Owner
-from ko_tui.backend.inventory.policies import POLICIES
 from ko_tui.backend.inventory.whois import WhoisResult, whois
+from ko_tui.backend.network.policies.decoding import POLICY_KINDS
 from ko_tui.errors import KoError
 from ko_tui.i18n import tr
 from ko_tui.ovn.explain.glossary import term_names
@@ -64,7 +64,7 @@ def _look_up(screen: BaseScreen, text: str) -> WhoisResult:
 
 def _open(screen: BaseScreen, owner: Owner) -> None:
     """Show a policy, pod, node or Service in its list, and anything else as YAML."""
-    if owner.ref.kind in POLICIES:
+    if owner.ref.kind in POLICY_KINDS:
         screen.navigator.begin_visit("sg" if owner.ref.kind == "SecurityGroup" else "netpol", owner.ref.name)
     elif owner.key and not owner.inner:  # a secondary NIC is found by its address: the list shortens its name
         screen.navigator.begin_visit("pods", owner.addresses[0] if owner.ref.detail else owner.key)

@@ -7,9 +7,9 @@ from typing import TYPE_CHECKING, ClassVar
 
 from textual.widget import Widget
 
-from ko_tui.backend.cluster.selected_pods import selected_pods
 from ko_tui.backend.inventory.owners import Owner, read_index
-from ko_tui.backend.inventory.policies import POLICIES
+from ko_tui.backend.network.policies.decoding import POLICY_KINDS
+from ko_tui.backend.network.policies.selected_pods import selected_pods
 from ko_tui.i18n import N_, plural, tr
 from ko_tui.render.columns import Column
 from ko_tui.render.lines import Line, points, section, text_lines
@@ -33,7 +33,7 @@ class PoliciesScreen(DetailsScreen["Owner"]):
     topic = "policies"
     activity = N_("listing policies")
     heading = N_("Policies, with what they select and allow")
-    kinds: ClassVar[tuple[str, ...]] = POLICIES[:-1]
+    kinds: ClassVar[tuple[str, ...]] = POLICY_KINDS[:-1]
     commands: ClassVar[tuple[Command, ...]] = (
         Command("policies.details", Shortcut.DETAILS, N_("Toggle details pane")),
         object_command("policies"),
@@ -92,4 +92,4 @@ class GroupsScreen(PoliciesScreen):
 
     mode = "sg"
     heading = N_("Security groups, with what they select and allow")
-    kinds = POLICIES[-1:]
+    kinds = POLICY_KINDS[-1:]

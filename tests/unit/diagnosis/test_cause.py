@@ -13,10 +13,10 @@ from ko_tui.backend.diagnosis.cause import with_first_backend
 from ko_tui.backend.diagnosis.kube_ovn_policies import (
     explain_policy_route,
     explain_private_subnet,
-    explain_security_groups,
     explain_subnet_acl,
 )
-from ko_tui.backend.diagnosis.network_policies import NAMESPACE_NAME, Peer, denying_rule, failed_rule
+from ko_tui.backend.network.policies.explanations import denying_rule, explain_security_groups, failed_rule
+from ko_tui.backend.network.policies.peers import NAMESPACE_NAME, Peer
 from ko_tui.backend.objects import KubeObject, Metadata
 from ko_tui.backend.reach.reachability import reach
 from ko_tui.backend.session import Session
@@ -26,6 +26,7 @@ from ko_tui.backend.views import Subnet, Vpc
 from ko_tui.errors import UsageError
 from ko_tui.ovn.explain.objects import ObjectNames
 from ko_tui.ovn.output.trace_model import Stage
+from tests.policies import cluster_policy, network_policy, security_group
 from tests.saved import open_model
 
 SERVER = Peer("default/server", "10.16.0.11", "default", {"role": "web"}, {"team": "red"}, "TCP", "80")
@@ -187,7 +188,7 @@ HTTP = {"port": 80}
     ],
 )
 def test_the_nearest_rule_and_what_fails_in_it(rules: list[dict[str, Any]], said: str) -> None:
-    assert failed_rule(rules, SERVER, "default", "ingress") == said
+    assert failed_rule(network_policy("default", ingress=rules), SERVER, "ingress") == said
 
 
 def named(name: str, spec: dict[str, Any]) -> KubeObject:
@@ -195,10 +196,10 @@ def named(name: str, spec: dict[str, Any]) -> KubeObject:
 
 
 def test_a_pod_of_another_namespace_and_an_end_that_is_no_pod() -> None:
-    rules = [{"to": [CLIENTS]}]
-    assert failed_rule(rules, SERVER, "prod", "egress").endswith("default/server is in namespace default.")
+    policy = network_policy("prod", egress=[{"to": [CLIENTS]}])
+    assert failed_rule(policy, SERVER, "egress").endswith("default/server is in namespace default.")
     outside = replace(SERVER, name="192.0.2.1", address="192.0.2.1", labels=None)
-    assert failed_rule(rules, outside, "prod", "egress").endswith("192.0.2.1 is not a pod.")
+    assert failed_rule(policy, outside, "egress").endswith("192.0.2.1 is not a pod.")
 
 
 DENIED = {"namespaces": {"matchLabels": {"team": "red"}}}
@@ -226,7 +227,7 @@ HTTP_RULE = {"portNumber": {"protocol": "TCP", "port": 80}}
     ],
 )  # fmt: skip
 def test_the_rule_of_a_cluster_wide_policy(spec: dict[str, Any], said: str) -> None:
-    assert denying_rule(spec, SERVER, "ingress") == said
+    assert denying_rule(cluster_policy(**spec), SERVER, "ingress", tuple) == said
 
 
 def test_a_security_group_that_allows_the_packet_is_not_applied() -> None:
@@ -237,10 +238,10 @@ def test_a_security_group_that_allows_the_packet_is_not_applied() -> None:
         "portRangeMin": 80,
         "portRangeMax": 90,
     }
-    said = explain_security_groups({"sg1": {"ingressRules": [rule]}}, SERVER, "ingress")
+    said = explain_security_groups([security_group(rule)], SERVER, "ingress")
     assert said.startswith("SecurityGroup sg1 allows this ingress, but OVN does not apply the rule")
     for other in ({"portRangeMin": 81}, {"remoteAddress": "10.17.0.0/16"}, {"protocol": "udp"}):
-        said = explain_security_groups({"sg1": {"ingressRules": [{**rule, **other}]}}, SERVER, "ingress")
+        said = explain_security_groups([security_group({**rule, **other})], SERVER, "ingress")
         assert said.startswith("SecurityGroup sg1 allows ingress only for")
 
 

@@ -12,10 +12,11 @@ from msgspec.structs import replace
 from ko_tui.backend.cluster.controller import controller_flags
 from ko_tui.backend.controller_flags import ControllerFlags
 from ko_tui.backend.diagnosis.model import Diagnosis
-from ko_tui.backend.diagnosis.network_policies import Peer, overriding_exceptions
 from ko_tui.backend.drift.compare import cluster_drift
 from ko_tui.backend.finding import Finding
 from ko_tui.backend.flows.openflow import DUMP_GROUPS
+from ko_tui.backend.network.policies.explanations import overriding_exceptions
+from ko_tui.backend.network.policies.peers import Peer
 from ko_tui.backend.objects import KubeObject
 from ko_tui.backend.session import Session
 from ko_tui.backend.source import NETWORK_POLICIES, PODS, ExecResult
@@ -30,6 +31,7 @@ from ko_tui.backend.trace.request import parse_line
 from ko_tui.ovn.output.listings import parse_groups
 from tests.changed_model import changed_model
 from tests.changed_rows import ChangedCluster
+from tests.policies import network_policy
 from tests.saved import uncached
 
 GROUPS = (Path(__file__).parents[2] / "fixtures" / "gateways" / "groups.txt").read_text()
@@ -112,7 +114,7 @@ RULE = {"from": [{"ipBlock": {"cidr": "0.0.0.0/0", "except": ["10.16.0.0/16"]}},
     ],
 )
 def test_exceptions_that_contain_an_allowed_peer(peer: Peer, expected: list[tuple[int, str]]) -> None:
-    assert list(overriding_exceptions([RULE], peer, "prod", "ingress")) == expected
+    assert list(overriding_exceptions(network_policy("prod", ingress=[RULE]), peer, "ingress")) == expected
 
 
 @pytest.mark.parametrize("is_in_ovn", [True, False])

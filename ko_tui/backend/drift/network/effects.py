@@ -5,6 +5,7 @@ from __future__ import annotations
 import shlex
 from collections.abc import Mapping, Sequence
 
+from ko_tui.backend.cluster.addresses import ip_field
 from ko_tui.backend.cluster.kinds import KINDS
 from ko_tui.backend.cluster.services import host_of
 from ko_tui.backend.drift.network.expected import stable_objects
@@ -14,7 +15,6 @@ from ko_tui.backend.objects import KubeObject, Metadata
 from ko_tui.backend.views import Node, Subnet
 from ko_tui.backend.writers.load_balancers import BALANCER
 from ko_tui.backend.writers.nat_rules import OVN_NAT_KINDS
-from ko_tui.backend.writers.northbound import ip_field
 from ko_tui.backend.writers.subnet_gateways import GATEWAY_PRIORITY, node_group_name
 from ko_tui.backend.writers.subnet_options import DHCP
 from ko_tui.backend.writers.topology_rows import POLICY, ROUTE, ROUTER, ROUTER_PORT, SWITCH, SWITCH_PORT

@@ -6,7 +6,7 @@ from collections.abc import Collection, Iterable, Iterator, Sequence
 from typing import NamedTuple
 
 from ko_tui.backend.model.model import Model
-from ko_tui.backend.writers.northbound import FIRST_TIERED_RELEASE, AclSpec
+from ko_tui.backend.network.policies.acls import FIRST_TIERED_RELEASE, AclSpec
 from ko_tui.i18n import tr
 from ko_tui.ovn.ovsdb.rows import Row
 

@@ -8,7 +8,7 @@ from __future__ import annotations
 from collections.abc import Callable, Iterator
 from zlib import crc32
 
-from ko_tui.backend.cluster.addresses import parse_address
+from ko_tui.backend.cluster.addresses import ip_field, parse_address
 from ko_tui.backend.cluster.endpoints import Endpoint
 from ko_tui.backend.drift.difference import Difference
 from ko_tui.backend.drift.policies.acls import AclRule, acl_rows, is_by_hand
@@ -16,7 +16,7 @@ from ko_tui.backend.drift.policies.groups import GROUPS
 from ko_tui.backend.drift.policies.infrastructure import FILTERING_GROUPS, SWITCHES
 from ko_tui.backend.drift.policies.targets import pod_key, running_nic
 from ko_tui.backend.model.model import Index, Model
-from ko_tui.backend.writers.northbound import DIRECTIONS, ip_field
+from ko_tui.backend.network.policies.acls import DIRECTIONS
 from ko_tui.i18n import tr
 from ko_tui.ovn.language.match_parser import ExpressionError, parse
 from ko_tui.ovn.object_ref import ObjectRef

@@ -19,7 +19,7 @@ from ko_tui.backend.drift.policies.groups import FilterScope
 from ko_tui.backend.drift.policies.registry import POLICY_COMPARISONS
 from ko_tui.backend.drift.policies.targets import pod_key
 from ko_tui.backend.finding import Finding, Severity
-from ko_tui.backend.writers.northbound import TrafficDirection
+from ko_tui.backend.network.policies.acls import TrafficDirection
 from ko_tui.i18n import tr
 
 

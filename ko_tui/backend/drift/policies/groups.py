@@ -28,10 +28,11 @@ from ko_tui.backend.drift.policies.targets import (
 )
 from ko_tui.backend.model.model import Index, Model
 from ko_tui.backend.model.releases import is_recorded
+from ko_tui.backend.network.policies.acls import address_sets_in
+from ko_tui.backend.network.policies.rows import AddressSetSpec, PolicyRows
 from ko_tui.backend.objects import KubeObject
 from ko_tui.backend.views import Pod, Subnet
-from ko_tui.backend.writers.northbound import address_sets_in, without_host_bits
-from ko_tui.backend.writers.policies.rows import AddressSetSpec, PolicyRows
+from ko_tui.backend.writers.northbound import without_host_bits
 from ko_tui.i18n import tr
 from ko_tui.ovn.ovsdb.rows import Row
 

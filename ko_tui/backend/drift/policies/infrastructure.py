@@ -13,10 +13,10 @@ from ko_tui.backend.drift.policies.network_policies import is_enforced, is_node_
 from ko_tui.backend.drift.policies.targets import pod_keys
 from ko_tui.backend.model.model import Index, Model
 from ko_tui.backend.model.releases import is_recorded
+from ko_tui.backend.network.policies.node_acls import node_acls, node_port_group
+from ko_tui.backend.network.policies.subnets import custom_acls, private_acls
 from ko_tui.backend.objects import KubeObject
 from ko_tui.backend.views import Node, Subnet
-from ko_tui.backend.writers.policies.node_acls import node_acls, node_port_group
-from ko_tui.backend.writers.policies.subnets import custom_acls, private_acls
 from ko_tui.ovn.ovsdb.rows import Row
 
 SWITCHES = "Logical_Switch"

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterator
 from functools import partial
 
 from msgspec.structs import replace
@@ -10,19 +10,20 @@ from msgspec.structs import replace
 from ko_tui.backend.drift.difference import Difference, Unchecked
 from ko_tui.backend.drift.policies.acls import acl_rows
 from ko_tui.backend.drift.policies.groups import GROUPS, SETS, GroupComparison
-from ko_tui.backend.drift.policies.targets import AllTargets, RunningTargets
 from ko_tui.backend.model.model import Index, Model
 from ko_tui.backend.model.releases import OLDEST_RECORDED, RECORDED_RELEASES
 from ko_tui.backend.model.unread import UnreadError
-from ko_tui.backend.objects import KubeObject
-from ko_tui.backend.writers.policies.admin_policies import admin_policy_rows, is_predictable
-from ko_tui.backend.writers.policies.network_policies import (
+from ko_tui.backend.network.policies.admin_policies import admin_policy_rows, is_predictable
+from ko_tui.backend.network.policies.decoding import decode_policy
+from ko_tui.backend.network.policies.network_policies import (
     PolicySettings,
     network_policy_rows,
     number_in_use,
 )
-from ko_tui.backend.writers.policies.rows import why_ignored
-from ko_tui.backend.writers.policies.workloads import port_numbers
+from ko_tui.backend.network.policies.policy import Policy
+from ko_tui.backend.network.policies.rows import why_ignored
+from ko_tui.backend.network.policies.workloads import Workloads
+from ko_tui.backend.objects import KubeObject
 from ko_tui.i18n import tr
 from ko_tui.ovn.ovsdb.rows import Row
 from ko_tui.ovn.row_names import POLICY_ID_KEYS, gateway_group, port_group_of
@@ -71,16 +72,19 @@ def unchecked_rules(model: Model) -> Iterator[Unchecked]:
         )
 
 
-def compare_network_policy(model: Model, policy: KubeObject) -> Iterator[Difference]:
+def compare_network_policy(model: Model, item: KubeObject) -> Iterator[Difference]:
     """Yield the differences of a NetworkPolicy.
 
     Patch releases change the form of its ACLs, and an upgrade rewrites them only in time. Any known form is accepted.
     """
     _require_enforced(model, "NetworkPolicy")
-    if policy.metadata.deletion_timestamp:
+    if item.metadata.deletion_timestamp:
         return
+    policy = decode_policy("NetworkPolicy", item)
     port_number = partial(_port_number, model, policy)
-    own = PolicySettings(model.release, model.flags.np_enforcement == "lax", port_number)
+    own = PolicySettings(
+        model.release, model.flags.np_enforcement == "lax", port_number, with_cluster_ips=False
+    )
     comparison = _comparison(model, policy, own)
     if comparison.group and not _has_all_rules(comparison):
         others = (_comparison(model, policy, settings) for settings in _other_settings(model, own))
@@ -88,17 +92,18 @@ def compare_network_policy(model: Model, policy: KubeObject) -> Iterator[Differe
     yield from comparison.differences()
 
 
-def compare_admin_policy(kind: str, model: Model, policy: KubeObject) -> Iterator[Difference]:
+def compare_admin_policy(kind: str, model: Model, item: KubeObject) -> Iterator[Difference]:
     """Yield the differences of an AdminNetworkPolicy, BaselineAdminNetworkPolicy or ClusterNetworkPolicy."""
     _require_enforced(model, kind)
+    policy = decode_policy(kind, item)
     if not is_predictable(policy):
         raise UnreadError(
-            tr("The rows for domain names and named ports are not known ({name}).", name=policy.name)
+            tr("The rows for domain names and named ports are not known ({name}).", name=item.name)
         )
-    if not policy.metadata.deletion_timestamp:
-        needed = admin_policy_rows(kind, policy, RunningTargets(model))
-        permitted = partial(admin_policy_rows, kind, policy, AllTargets(model))
-        yield from GroupComparison(model, kind, policy, needed, permitted).differences()
+    if not item.metadata.deletion_timestamp:
+        needed = admin_policy_rows(policy, Workloads(model, running_only=True))
+        permitted = partial(admin_policy_rows, policy, Workloads(model))
+        yield from GroupComparison(model, kind, item, needed, permitted).differences()
 
 
 def _require_enforced(model: Model, kind: str) -> None:
@@ -108,10 +113,10 @@ def _require_enforced(model: Model, kind: str) -> None:
         raise UnreadError(tr("The flags of kube-ovn-controller are not known."))
 
 
-def _comparison(model: Model, policy: KubeObject, settings: PolicySettings) -> GroupComparison:
-    needed = network_policy_rows(policy, RunningTargets(model), settings)
-    permitted = partial(network_policy_rows, policy, AllTargets(model), settings)
-    return GroupComparison(model, "NetworkPolicy", policy, needed, permitted)
+def _comparison(model: Model, policy: Policy, settings: PolicySettings) -> GroupComparison:
+    needed = network_policy_rows(policy, Workloads(model, running_only=True), settings)
+    permitted = partial(network_policy_rows, policy, Workloads(model), settings)
+    return GroupComparison(model, "NetworkPolicy", policy.item, needed, permitted)
 
 
 def _has_all_rules(comparison: GroupComparison) -> bool:
@@ -126,13 +131,9 @@ def _other_settings(model: Model, own: PolicySettings) -> Iterator[PolicySetting
         yield replace(own, release=max(own.release, (1, 15)), is_lax=is_lax, has_blocks_in_sets=True)
 
 
-def _port_number(model: Model, policy: KubeObject, name: str) -> int:
-    numbers = model.shared(_port_numbers, policy.namespace).get(name, ())
+def _port_number(model: Model, policy: Policy, name: str) -> int:
+    numbers = Workloads(model).port_numbers(policy.item.namespace, name)
     if len(numbers) < 2:
         return next(iter(numbers), 0)
-    group = model.named(GROUPS, port_group_of("NetworkPolicy", policy.namespace, policy.name))
+    group = model.named(GROUPS, policy.row_names.port_group)
     return number_in_use(numbers, acl_rows(model, group))
-
-
-def _port_numbers(model: Model, namespace: str) -> Mapping[str, list[int]]:
-    return port_numbers(model.objects("Pod", namespace))

@@ -6,48 +6,41 @@ from collections.abc import Iterator, Sequence
 
 from msgspec.structs import replace
 
-from ko_tui.backend.cluster.addresses import split_addresses
 from ko_tui.backend.cluster.endpoints import Endpoint
 from ko_tui.backend.drift.difference import Difference
 from ko_tui.backend.drift.policies.acls import NOT_IN_FORCE, TOO_CLOSED, acl_rows
 from ko_tui.backend.drift.policies.groups import GROUPS, FilterScope, GroupComparison, policy_difference
-from ko_tui.backend.drift.policies.targets import PORTS, pod_key, pod_nics, running_nic
-from ko_tui.backend.model.model import Index, Model
+from ko_tui.backend.drift.policies.targets import PORTS, pod_key, running_nic
+from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.releases import RECORDED_RELEASES
-from ko_tui.backend.objects import KubeObject
-from ko_tui.backend.writers.northbound import DENY_ALL_GROUP, DIRECTIONS
-from ko_tui.backend.writers.policies.rows import PolicyRows
-from ko_tui.backend.writers.policies.security_groups import (
+from ko_tui.backend.network.policies.acls import DENY_ALL_GROUP, DIRECTIONS
+from ko_tui.backend.network.policies.decoding import decode_policy
+from ko_tui.backend.network.policies.policy import Policy
+from ko_tui.backend.network.policies.rows import PolicyRows
+from ko_tui.backend.network.policies.security_groups import (
     MEMBER_PREFIX,
     deny_all_acls,
     port_addresses,
     security_group_rows,
 )
+from ko_tui.backend.network.policies.workloads import Workloads
+from ko_tui.backend.objects import KubeObject
 from ko_tui.i18n import tr
 from ko_tui.ovn.ovsdb.rows import Row
 from ko_tui.ovn.row_names import security_group_port_group
 
 KIND = "SecurityGroup"
-_ANNOTATION = ".kubernetes.io/security_groups"
-
-
-def _group_entries(pod: KubeObject) -> Iterator[tuple[str, str]]:
-    for name, value in pod.metadata.annotations.items():
-        if name.endswith(_ANNOTATION):
-            yield from ((group, pod.key) for group in split_addresses(value))
-
-
-_PODS_OF_GROUP = Index("Pod", _group_entries)
 
 
 def compare_security_group(model: Model, group: KubeObject) -> Iterator[Difference]:
     """Yield the differences of a SecurityGroup. Its ACLs may still have the form of the release before an upgrade."""
     if group.metadata.deletion_timestamp:
         return
-    nics = _member_nics(model, group.name)
-    running = [nic for nic in nics if nic.phase == "Running"]
+    policy = decode_policy(KIND, group)
+    nics = Workloads(model).nics(policy.subject)
+    running = Workloads(model, running_only=True).nics(policy.subject)
     comparisons = (
-        _comparison(model, group, release, running, nics) for release in (model.release, *RECORDED_RELEASES)
+        _comparison(model, policy, release, running, nics) for release in (model.release, *RECORDED_RELEASES)
     )
     own = next(comparisons)
     if own.acl_changes:
@@ -90,28 +83,23 @@ def compare_deny_all(model: Model, row: Row) -> Iterator[Difference]:
             )
 
 
-def _member_nics(model: Model, group: str) -> list[Endpoint]:
-    keys = sorted(model.lookup(_PODS_OF_GROUP, group))
-    return [nic for key in keys for nic in pod_nics(model, key) if group in nic.security_groups]
-
-
 def _comparison(
     model: Model,
-    group: KubeObject,
+    group: Policy,
     release: tuple[int, int],
     running: Sequence[Endpoint],
     nics: Sequence[Endpoint],
 ) -> GroupComparison:
-    row = model.named(GROUPS, security_group_port_group(group.name))
+    row = model.named(GROUPS, security_group_port_group(group.item.name))
     acls = acl_rows(model, row)
     needed = security_group_rows(group, running, [ip for nic in running for ip in nic.ips], release, acls)
 
     def permitted() -> PolicyRows:
         return security_group_rows(
-            group, nics, _possible_addresses(model, group.name, nics, row), release, acls
+            group, nics, _possible_addresses(model, group.item.name, nics, row), release, acls
         )
 
-    return GroupComparison(model, KIND, group, needed, permitted)
+    return GroupComparison(model, KIND, group.item, needed, permitted)
 
 
 def _possible_addresses(model: Model, group: str, nics: Sequence[Endpoint], row: Row | None) -> list[str]:

@@ -12,8 +12,8 @@ from ko_tui.backend.drift.policies.groups import GROUPS, SETS
 from ko_tui.backend.drift.policies.network_policies import policy_kind
 from ko_tui.backend.drift.policies.targets import pod_keys
 from ko_tui.backend.model.model import Index, Model
-from ko_tui.backend.writers.northbound import DENY_ALL_GROUP
-from ko_tui.backend.writers.policies.security_groups import DEFAULT_GROUP
+from ko_tui.backend.network.policies.acls import DENY_ALL_GROUP
+from ko_tui.backend.network.policies.security_groups import DEFAULT_GROUP
 from ko_tui.i18n import tr
 from ko_tui.ovn.object_ref import ObjectRef
 from ko_tui.ovn.ovsdb.rows import Row

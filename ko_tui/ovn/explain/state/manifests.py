@@ -12,7 +12,6 @@ from ko_tui.errors import UsageError
 from ko_tui.i18n import join, tr
 from ko_tui.ovn.explain.logs import quoted_message
 from ko_tui.ovn.explain.state.conflicts import is_subnet, parse_network
-from ko_tui.ovn.explain.state.manifest_traffic import describe_traffic
 from ko_tui.ovn.explain.state.model import ExplainedState, ToolOutput
 from ko_tui.util.decoders import convert
 from ko_tui.util.regex import regex
@@ -74,7 +73,7 @@ def explain_manifests(output: ToolOutput) -> ExplainedState | None:
     return ExplainedState(
         tr("Kubernetes objects: {count}.", count=len(objects)),
         list(dict.fromkeys(problems)),
-        [*map(_describe, objects), *([next_step] if problems else []), note],
+        [*(_describe(item, output) for item in objects), *([next_step] if problems else []), note],
     )
 
 
@@ -87,7 +86,7 @@ def _parse(text: str) -> list[_Object]:
         return []
 
 
-def _describe(item: _Object) -> str:
+def _describe(item: _Object, output: ToolOutput) -> str:
     fields = (item.spec or {}) | (item.metadata.annotations or {})
     settings = (
         f"{name} {value}"
@@ -95,7 +94,8 @@ def _describe(item: _Object) -> str:
         if value not in (None, "") and SETTING.fullmatch(name)
     )
     heading = join(": ", filter(None, (item.label, ", ".join(settings))))
-    return join("\n", (heading, *describe_traffic(asdict(item))))
+    details = output.describe_object(asdict(item)) if output.describe_object else []
+    return join("\n", (heading, *details))
 
 
 def _failures(item: _Object) -> Iterator[str]:

@@ -2,9 +2,13 @@
 
 from __future__ import annotations
 
-from typing import ClassVar
+from collections.abc import Callable
+from typing import Any, ClassVar
 
 from msgspec import Struct, field
+
+ObjectDescriber = Callable[[dict[str, Any]], list[str]]
+"""Returns sentences about the fields of a pasted Kubernetes object."""
 
 
 class ToolOutput(Struct, frozen=True):
@@ -13,6 +17,7 @@ class ToolOutput(Struct, frozen=True):
     text: str
     is_partial: bool = False
     command: str = ""
+    describe_object: ObjectDescriber | None = None
 
 
 class ExplainedState(Struct, frozen=True):

@@ -34,7 +34,7 @@ from ko_tui.ovn.explain.state import (
     tables,
 )
 from ko_tui.ovn.explain.state.fragments import explain_fragment, with_known_lines
-from ko_tui.ovn.explain.state.model import ExplainedState, ToolOutput
+from ko_tui.ovn.explain.state.model import ExplainedState, ObjectDescriber, ToolOutput
 from ko_tui.ovn.output.sections import sections
 from ko_tui.util.regex import regex
 
@@ -76,11 +76,13 @@ _INVENTORIES = ("devices", "host_routes", "nb_show", "ovs_show", "sb_show", "tab
 _FILTERED_COMMAND = regex(r"\||-t +(?!nat)|\b(?:table|dev|get|to) |-6 ")
 
 
-def explain_state(text: str, kind: str = "", command: str = "") -> ExplainedState | None:
+def explain_state(
+    text: str, kind: str = "", command: str = "", describe_object: ObjectDescriber | None = None
+) -> ExplainedState | None:
     """Explain one output. Return None if its kind is unknown, or if it has no rows.
 
     ``kind`` is a key of ``EXPLAINERS``; without one it is detected. ``command`` is the command that printed the text:
-    if it filters the output, a missing row is not reported.
+    if it filters the output, a missing row is not reported. ``describe_object`` adds details to each object in YAML.
     """
     if kind not in EXPLAINERS:
         kinds = (section.kind for section in sections(text) if section.kind in EXPLAINERS)
@@ -91,6 +93,7 @@ def explain_state(text: str, kind: str = "", command: str = "") -> ExplainedStat
         text if kind == "log" else dedent(text),
         is_partial=bool(_FILTERED_COMMAND.search(command)),
         command=command,
+        describe_object=describe_object,
     )
     explained = EXPLAINERS[kind](output)
     return explain_fragment(text) if explained is None else _completed(explained, kind, text)

@@ -12,7 +12,9 @@ from typing import NamedTuple
 from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.controller import controller_flags
 from ko_tui.backend.cluster.endpoints import Endpoint
-from ko_tui.backend.cluster.policies import policy_applies
+from ko_tui.backend.cluster.policies import namespace_labels
+from ko_tui.backend.network.policies.decoding import decode_policy
+from ko_tui.backend.network.policies.policy import Policy
 from ko_tui.backend.objects import KubeObject
 from ko_tui.backend.source import NETWORK_POLICIES, PODS
 
@@ -45,23 +47,16 @@ def unchecked_policies(cluster: Cluster, endpoint: Endpoint) -> UncheckedPolicie
 def _policies_by_pod(cluster: Cluster, namespace: str) -> Mapping[str, UncheckedPolicies]:
     fetch = partial(cluster.source.list, NETWORK_POLICIES)
     listing = cluster.cache.get("network policies", fetch, max_age=POLICIES_AGE).value
-    policies = [policy for policy in listing.items if policy.namespace == namespace]
+    policies = [decode_policy("NetworkPolicy", item) for item in listing.items if item.namespace == namespace]
     if not policies:
         return {}
     pods = cluster.source.list(PODS, namespace=namespace).items
     return {pod.name: _selecting(cluster, policies, pod) for pod in pods}
 
 
-def _selecting(cluster: Cluster, policies: Sequence[KubeObject], pod: KubeObject) -> UncheckedPolicies:
-    selecting = [policy for policy in policies if policy_applies(cluster, "NetworkPolicy", policy, pod)]
+def _selecting(cluster: Cluster, policies: Sequence[Policy], pod: KubeObject) -> UncheckedPolicies:
+    selecting = [policy for policy in policies if policy.selects(pod, partial(namespace_labels, cluster))]
     return UncheckedPolicies(
-        ingress=tuple(policy.key for policy in selecting if "Ingress" in _policy_types(policy)),
-        egress=tuple(policy.key for policy in selecting if "Egress" in _policy_types(policy)),
-    )
-
-
-def _policy_types(policy: KubeObject) -> Sequence[str]:
-    """Return ``spec.policyTypes``, with the default that the API server sets."""
-    return policy.spec.get("policyTypes") or (
-        ("Ingress", "Egress") if policy.spec.get("egress") else ("Ingress",)
+        ingress=tuple(policy.item.key for policy in selecting if "ingress" in policy.policy_types),
+        egress=tuple(policy.item.key for policy in selecting if "egress" in policy.policy_types),
     )

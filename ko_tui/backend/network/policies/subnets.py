@@ -4,8 +4,9 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Sequence
 
+from ko_tui.backend.cluster.addresses import ip_field
+from ko_tui.backend.network.policies.acls import DIRECTIONS, AclSpec
 from ko_tui.backend.views import Subnet
-from ko_tui.backend.writers.northbound import DIRECTIONS, AclSpec, ip_field
 
 _PRIVATE_DROP_PRIORITY = 1000
 _PRIVATE_ALLOW_PRIORITY = 1001

@@ -5,12 +5,10 @@ Names, priorities and matches are those of Kube-OVN 1.12 to 1.17 (pkg/controller
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator, Mapping, Sequence
-from typing import Any
+from collections.abc import Iterable, Iterator, Sequence
 
 from ko_tui.backend.cluster.endpoints import Endpoint
-from ko_tui.backend.objects import KubeObject
-from ko_tui.backend.writers.northbound import (
+from ko_tui.backend.network.policies.acls import (
     DENY_ALL_GROUP,
     DIRECTIONS,
     INGRESS,
@@ -18,7 +16,11 @@ from ko_tui.backend.writers.northbound import (
     TrafficDirection,
     dhcp_matches,
 )
-from ko_tui.backend.writers.policies.rows import FAMILIES, AddressSetSpec, PolicyRows
+from ko_tui.backend.network.policies.peers import (
+    GroupMembers,
+)
+from ko_tui.backend.network.policies.policy import Policy, Rule
+from ko_tui.backend.network.policies.rows import ACL_ACTIONS, FAMILIES, AddressSetSpec, PolicyRows
 from ko_tui.ovn.ovsdb.rows import Row, many
 from ko_tui.ovn.row_names import SECURITY_GROUP_PREFIX, security_group_port_group
 
@@ -33,12 +35,11 @@ _HIGHEST_PRIORITY = 18484
 _HIGHEST_PRIORITY_BEFORE_1_16 = 2300
 FIRST_TIER = 2
 FIRST_RELEASE_WITH_TWO_TIERS = (1, 16)
-_ACL_ACTIONS = {"allow": "allow-related", "pass": "pass"}
 IP_FIELDS = ("ip4", "ip6")
 
 
 def security_group_rows(
-    group: KubeObject,
+    group: Policy,
     members: Sequence[Endpoint],
     addresses: Sequence[str],
     release: tuple[int, int],
@@ -46,7 +47,7 @@ def security_group_rows(
 ) -> PolicyRows:
     """Return the rows of a SecurityGroup. After an edit, its rules keep the tier of its ``existing`` ACLs."""
     highest = highest_priority(release, existing)
-    may_keep_tier = release >= FIRST_RELEASE_WITH_TWO_TIERS and group.metadata.generation != 1
+    may_keep_tier = release >= FIRST_RELEASE_WITH_TWO_TIERS and group.item.metadata.generation != 1
     acls: list[AclSpec] = []
     for direction in DIRECTIONS:
         tier = current_tier(existing, direction) if may_keep_tier else None
@@ -57,9 +58,9 @@ def security_group_rows(
             tier if tier in _tiers(release) and tier else wanted_tier(group),
             highest,
         )
-    port_group = security_group_port_group(group.name)
+    port_group = security_group_port_group(group.item.name)
     return PolicyRows(
-        port_group, port_group_ids(group.name), members, acls, member_sets(group.name, addresses)
+        port_group, port_group_ids(group.item.name), members, acls, member_sets(group.item.name, addresses)
     )
 
 
@@ -83,10 +84,10 @@ def port_addresses(port: Row) -> Iterator[str]:
 
 
 def group_acls(
-    group: KubeObject, direction: TrafficDirection, release: tuple[int, int], tier: int, highest: int
+    group: Policy, direction: TrafficDirection, release: tuple[int, int], tier: int, highest: int
 ) -> Iterator[AclSpec]:
     """Yield the ACLs of a group for one direction. Its rules are in ``tier``, and below the priority ``highest``."""
-    at_member = f"{direction.port_field} == @{security_group_port_group(group.name)}"
+    at_member = f"{direction.port_field} == @{security_group_port_group(group.item.name)}"
     for match in _base_matches(direction):
         for base_tier in _tiers(release):
             yield AclSpec(
@@ -96,14 +97,14 @@ def group_acls(
                 tier=base_tier,
                 is_basic=True,
             )
-    if group.spec.get("allowSameGroupTraffic"):
+    if group.allows_same_group:
         for ip in IP_FIELDS:
-            match = f"{at_member} && {ip} && {ip}.{direction.remote} == ${member_set(group.name, ip)}"
+            match = f"{at_member} && {ip} && {ip}.{direction.remote} == ${member_set(group.item.name, ip)}"
             yield AclSpec(direction.acl_direction, _SAME_GROUP_PRIORITY, match, tier=tier)
-    for rule in group.spec.get(f"{direction.name}Rules") or []:
-        priority = highest - int(rule.get("priority") or 0)
+    for rule in group.rules(direction.name):
+        priority = highest - rule.priority
         match = f"{at_member} && {_rule_match(rule, direction)}"
-        action = _ACL_ACTIONS.get(rule.get("policy"), "drop")
+        action = ACL_ACTIONS[rule.action]
         if action == "pass" and highest != _HIGHEST_PRIORITY:  # it came with the tiers
             action = "drop"
         yield AclSpec(direction.acl_direction, priority, match, action, tier=tier)
@@ -122,9 +123,9 @@ def member_set(group: str, ip: str) -> str:
     return f"{security_group_port_group(group)}.associated.v{ip[-1]}"
 
 
-def wanted_tier(group: KubeObject) -> int:
+def wanted_tier(group: Policy) -> int:
     """Return the ACL tier that a group's spec gives its rules."""
-    return FIRST_TIER + int(group.spec.get("tier") or 0)
+    return FIRST_TIER + group.group_tier
 
 
 def current_tier(acls: Iterable[Row], direction: TrafficDirection) -> int | None:
@@ -161,22 +162,20 @@ def _base_matches(direction: TrafficDirection) -> Iterator[str]:
     yield "ip.proto == 112"
 
 
-def _rule_match(rule: Mapping[str, Any], direction: TrafficDirection) -> str:
-    ip = "ip6" if rule.get("ipVersion") == "ipv6" else "ip4"
-    peer = rule.get("remoteAddress")
-    if rule.get("remoteType") == "securityGroup":
-        peer = f"${member_set(str(rule.get('remoteSecurityGroup')), ip)}"
-    terms = [ip, f"{ip}.{direction.remote} == {peer}"]
-    local_address = rule.get("localAddress")
-    if local_address:
-        terms.append(f"{ip}.{direction.local} == {local_address}")
-    protocol = rule.get("protocol")
-    if protocol == "icmp":
-        terms.append(f"icmp{ip[-1]}")
-    elif protocol in ("tcp", "udp"):
-        terms.append(f"{rule.get('portRangeMin')} <= {protocol}.dst <= {rule.get('portRangeMax')}")
-        if local_address:
-            terms.append(
-                f"{rule.get('sourcePortRangeMin')} <= {protocol}.src <= {rule.get('sourcePortRangeMax')}"
-            )
+def _rule_match(rule: Rule, direction: TrafficDirection) -> str:
+    ip = f"ip{rule.ip_version}"
+    (peer,) = rule.peers
+    remote = f"${member_set(peer.group, ip)}" if isinstance(peer, GroupMembers) else rule.networks[0].cidr
+    terms = [ip, f"{ip}.{direction.remote} == {remote}"]
+    if rule.local_address:
+        terms.append(f"{ip}.{direction.local} == {rule.local_address}")
+    for port in rule.ports:
+        protocol = port.protocol.lower()
+        if protocol == "icmp":
+            terms.append(f"icmp{rule.ip_version}")
+            continue
+        terms.append(f"{port.port} <= {protocol}.dst <= {port.end_port}")
+        if rule.local_address:
+            first, last = rule.source_ports
+            terms.append(f"{first} <= {protocol}.src <= {last}")
     return " && ".join(terms)

@@ -5,7 +5,11 @@ from __future__ import annotations
 from collections.abc import Callable, Iterator
 from typing import Any
 
-from ko_tui.i18n import join, tr
+from ko_tui.backend.model.unread import UnreadError
+from ko_tui.backend.network.policies.decoding import POLICY_KINDS, decode_policy
+from ko_tui.backend.network.policies.summary import describe_policy
+from ko_tui.backend.objects import KubeObject, Metadata
+from ko_tui.i18n import tr
 from ko_tui.ovn.explain.state.conflicts import is_subnet
 from ko_tui.ovn.explain.wording import first_names
 from ko_tui.util.regex import regex
@@ -19,6 +23,8 @@ def describe_traffic(manifest: _Fields) -> list[str]:
     describe = _KINDS.get(manifest["kind"])
     try:
         return list(describe(manifest)) if describe else []
+    except UnreadError as error:
+        return [error.reason]
     except (AttributeError, LookupError, TypeError):
         return []
 
@@ -85,52 +91,18 @@ def _vpc(manifest: _Fields) -> Iterator[str]:
             yield tr("Traffic to {cidr} is routed to {hop}.", cidr=route["cidr"], hop=route["nextHopIP"])
 
 
-def _network_policy(manifest: _Fields) -> Iterator[str]:
-    spec = manifest["spec"]
-    yield tr("It selects {pods}.", pods=_peer({"podSelector": spec["podSelector"]}))
-    implied = ["Ingress", "Egress"] if spec.get("egress") else ["Ingress"]
-    for direction in spec.get("policyTypes") or implied:
-        rules = spec.get(direction.lower()) or ()
-        if not rules:
-            yield tr("{direction} is denied, unless another policy allows it.", direction=direction)
-        yield from (_rule(direction, rule) for rule in rules)
-
-
-def _rule(direction: str, rule: _Fields) -> str:
-    peers = rule.get("from" if direction == "Ingress" else "to") or ()
-    return tr(
-        "{direction} is allowed on {ports} for: {peers}",
-        direction=direction,
-        ports=list(map(_port, rule.get("ports") or ())) or tr("all ports"),
-        peers=join("; ", map(_peer, peers)) if peers else tr("any address"),
-    )
-
-
-def _peer(peer: _Fields) -> str:
-    if block := peer.get("ipBlock"):
-        if block.get("except"):
-            return tr("{cidr} except {others}", cidr=block["cidr"], others=block["except"])
-        return str(block["cidr"])
-    labels = _labels(peer.get("podSelector") or {})
-    pods = tr("pods with {labels}", labels=labels) if labels else tr("all pods")
-    if peer.get("namespaceSelector") is None:
-        return tr("{pods} in its namespace", pods=pods)
-    if labels := _labels(peer["namespaceSelector"]):
-        return tr("{pods} in namespaces with {labels}", pods=pods, labels=labels)
-    return tr("{pods} in all namespaces", pods=pods)
-
-
-def _labels(selector: _Fields) -> str:
-    labels = [f"{name}={value}" for name, value in (selector.get("matchLabels") or {}).items()]
-    for term in selector.get("matchExpressions") or ():
-        labels.append(f"{term['key']} {term['operator']} {'|'.join(term.get('values', ()))}".strip())
-    return ",".join(labels)
+def _policy(manifest: _Fields) -> Iterator[str]:
+    if manifest["spec"]:
+        metadata = Metadata(manifest["metadata"].name)
+        yield from describe_policy(
+            decode_policy(manifest["kind"], KubeObject(metadata, spec=manifest["spec"]))
+        )
 
 
 _KINDS: dict[str, Callable[[_Fields], Iterator[str]]] = {
     "Endpoints": _endpoints,
     "EndpointSlice": _endpoint_slice,
-    "NetworkPolicy": _network_policy,
+    **dict.fromkeys(POLICY_KINDS, _policy),
     "Subnet": _subnet,
     "Service": _service,
     "SwitchLBRule": _service,

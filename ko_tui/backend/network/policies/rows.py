@@ -12,10 +12,12 @@ from msgspec import Struct
 
 from ko_tui.backend.cluster.endpoints import Endpoint
 from ko_tui.backend.controller_flags import ControllerFlags
-from ko_tui.backend.writers.northbound import FIRST_TIERED_RELEASE, AclSpec
+from ko_tui.backend.network.policies.acls import FIRST_TIERED_RELEASE, AclSpec
+from ko_tui.backend.network.policies.policy import Action, PolicyPort
 from ko_tui.i18n import tr
 
 LOGGED_ACTIONS_ANNOTATION = "ovn.kubernetes.io/log_acl_actions"
+ACL_ACTIONS = {Action.ALLOW: "allow-related", Action.DENY: "drop", Action.PASS: "pass"}
 _FIRST_RELEASES = {
     "AdminNetworkPolicy": FIRST_TIERED_RELEASE,
     "BaselineAdminNetworkPolicy": FIRST_TIERED_RELEASE,
@@ -77,9 +79,11 @@ def why_ignored(flags: ControllerFlags, kind: str, release: tuple[int, int]) -> 
     return ""
 
 
-def port_match(protocol: str | None, first: int | None, last: int | None = None) -> str:
+def port_match(port: PolicyPort) -> str:
     """Return the end of the match of an ACL for a protocol, port or range, such as `` && tcp.dst == 80``."""
-    field = (protocol or "TCP").lower()
-    if first is None:
+    field = port.protocol.lower()
+    if port.port is None:
         return f" && {field}"
-    return f" && {field}.dst == {first}" if last is None else f" && {first} <= {field}.dst <= {last}"
+    if port.end_port is None:
+        return f" && {field}.dst == {port.port}"
+    return f" && {port.port} <= {field}.dst <= {port.end_port}"

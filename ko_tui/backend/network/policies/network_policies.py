@@ -5,25 +5,20 @@ Names, priorities and matches are those of Kube-OVN 1.12 to 1.17 (pkg/controller
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
-from typing import Any
+from collections.abc import Callable, Iterable, Iterator, Sequence
 
 from msgspec import Struct
 from msgspec.structs import replace
 
-from ko_tui.backend.cluster.addresses import split_addresses
+from ko_tui.backend.cluster.addresses import ip_field, split_addresses
 from ko_tui.backend.cluster.endpoints import Endpoint
-from ko_tui.backend.objects import KubeObject
-from ko_tui.backend.views import DEFAULT_PROVIDER
-from ko_tui.backend.writers.northbound import (
-    DIRECTIONS,
-    EGRESS,
-    AclSpec,
-    TrafficDirection,
-    dhcp_matches,
-    ip_field,
+from ko_tui.backend.network.policies.acls import DIRECTIONS, EGRESS, AclSpec, TrafficDirection, dhcp_matches
+from ko_tui.backend.network.policies.peers import (
+    Network,
+    Pods,
 )
-from ko_tui.backend.writers.policies.rows import (
+from ko_tui.backend.network.policies.policy import Policy, Rule
+from ko_tui.backend.network.policies.rows import (
     FAMILIES,
     IPV6,
     LOGGED_ACTIONS_ANNOTATION,
@@ -32,9 +27,9 @@ from ko_tui.backend.writers.policies.rows import (
     PolicyRows,
     port_match,
 )
-from ko_tui.backend.writers.policies.workloads import PolicyTargets
+from ko_tui.backend.network.policies.workloads import Workloads
+from ko_tui.backend.views import DEFAULT_PROVIDER
 from ko_tui.ovn.ovsdb.rows import Row
-from ko_tui.ovn.row_names import PolicyNames
 
 FIRST_RELEASE_WITHOUT_CLUSTER_IPS = (1, 16)
 """Before this release, a peer also stands for the cluster IPs of the Services that select its pods."""
@@ -51,23 +46,23 @@ _FIRST_LAX_RELEASE = (1, 15)
 """This release also gives ipBlocks their own ACLs, limits the rate of logs, and no longer allows the gateway."""
 NO_RULE = "all"  # in place of a rule's index, for a direction without rules
 
-_Fields = Mapping[str, Any]
-
 
 class PolicySettings(Struct, frozen=True):
     """What decides the rows of a NetworkPolicy besides the objects.
 
     ``is_lax`` is the controller's default. ``port_number`` returns the number for a port name, or 0.
     With ``has_blocks_in_sets``, ipBlocks are in the address sets also in a release that gives them their own ACLs.
+    Without ``with_cluster_ips``, the cluster IPs that older releases add to a peer are left out.
     """
 
     release: tuple[int, int]
     is_lax: bool
     port_number: Callable[[str], int]
     has_blocks_in_sets: bool = False
+    with_cluster_ips: bool = True
 
 
-def network_policy_rows(policy: KubeObject, workloads: PolicyTargets, settings: PolicySettings) -> PolicyRows:
+def network_policy_rows(policy: Policy, workloads: Workloads, settings: PolicySettings) -> PolicyRows:
     """Return the rows of a NetworkPolicy. Raises ClusterError."""
     return _RowBuilder(policy, workloads, settings).rows()
 
@@ -82,33 +77,33 @@ def number_in_use(numbers: Sequence[int], acls: Iterable[Row]) -> int:
     return next((number for number in numbers if str(number) in in_use), next(iter(numbers), 0))
 
 
-def log_rate(policy: KubeObject, release: tuple[int, int]) -> int:
+def log_rate(policy: Policy, release: tuple[int, int]) -> int:
     """Return to how many packets a second the log of a policy is limited; 0 if it has no Meter."""
-    rate = policy.annotations.get(_LOG_RATE_ANNOTATION, "").strip()
-    logs = policy.annotations.get(_LOG_ANNOTATION) == "true"
+    rate = policy.item.annotations.get(_LOG_RATE_ANNOTATION, "").strip()
+    logs = policy.item.annotations.get(_LOG_ANNOTATION) == "true"
     return int(rate) if rate.isdecimal() and logs and release >= _FIRST_LAX_RELEASE else 0
 
 
 class _RowBuilder:
     """Builds the rows of one NetworkPolicy. The methods that yield ACLs also collect their address sets."""
 
-    def __init__(self, policy: KubeObject, workloads: PolicyTargets, settings: PolicySettings) -> None:
+    def __init__(self, policy: Policy, workloads: Workloads, settings: PolicySettings) -> None:
         self._policy = policy
         self._workloads = workloads
         self._settings = settings
-        self._names = PolicyNames.of("NetworkPolicy", policy.namespace, policy.name)
-        self._providers = _providers(policy, settings.release)
-        nics = workloads.pods(policy.spec.get("podSelector"), None, policy.namespace)
+        self._names = policy.row_names
+        self._providers = policy_providers(policy, settings.release)
+        nics = workloads.nics(policy.subject)
         self._nics = [nic for nic in nics if self._providers is None or nic.provider in self._providers]
         cidrs = {nic.cidr or ",".join(nic.ips) for nic in self._nics}
         networks = [network for cidr in cidrs for network in split_addresses(cidr)]
         self._families = [family for family in FAMILIES if family.select(networks)]
         self._is_legacy = settings.release < _FIRST_LAX_RELEASE
-        enforcement = policy.annotations.get(ENFORCEMENT_ANNOTATION)
+        enforcement = policy.item.annotations.get(ENFORCEMENT_ANNOTATION)
         self._is_lax = not self._is_legacy and (
             settings.is_lax if enforcement is None else enforcement == "lax"
         )
-        self._logs = policy.annotations.get(_LOG_ANNOTATION) == "true"
+        self._logs = policy.item.annotations.get(_LOG_ANNOTATION) == "true"
         self._log_rate = log_rate(policy, settings.release)
         self._address_sets: list[AddressSetSpec] = []
         self._idle_acls: list[AclSpec] = []
@@ -122,20 +117,20 @@ class _RowBuilder:
         )
 
     def _direction_acls(self, direction: TrafficDirection) -> Iterator[AclSpec]:
-        if not isolates(self._policy.spec, direction) or not self._families:
+        if not self._policy.isolates(direction.name) or not self._families:
             return
-        rules = self._policy.spec.get(direction.name) or []
+        rules = self._policy.rules(direction.name)
         yield from self._default_acls(direction)
         for family in self._families:
-            for index, rule in enumerate(rules):
-                yield from self._rule_acls(direction, family, str(index), rule)
+            for rule in rules:
+                yield from self._rule_acls(direction, family, rule)
             if not rules:
                 match = self._add_address_sets(direction, family, NO_RULE, (), ())
                 yield self._allow(direction, match, self._acl_name(direction, family, NO_RULE))
 
     def _default_acls(self, direction: TrafficDirection) -> Iterator[AclSpec]:
         """Yield the ACL that drops what no rule allows, and the exceptions of lax enforcement."""
-        name = self._policy.key
+        name = self._policy.item.key
         match = LAX_PROTOCOLS if self._is_lax else "ip"
         yield self._acl(direction, match, name, drops=True, logs=self._logs)
         if self._is_lax:
@@ -143,18 +138,15 @@ class _RowBuilder:
                 replace(self._acl(direction, match, name), is_basic=True) for match in dhcp_matches(direction)
             )
 
-    def _rule_acls(
-        self, direction: TrafficDirection, family: PolicyFamily, index: str, rule: _Fields
-    ) -> Iterator[AclSpec]:
-        peers = rule.get(direction.peers_key)
-        allowed = family.select(self._selected_addresses(peers)) if peers else [family.any_cidr]
-        blocks = [peer["ipBlock"] for peer in peers or () if peer.get("ipBlock")]
-        blocks = [block for block in blocks if ip_field(block["cidr"]) == family.field]
+    def _rule_acls(self, direction: TrafficDirection, family: PolicyFamily, rule: Rule) -> Iterator[AclSpec]:
+        index = str(rule.index)
+        allowed = family.select(self._selected_addresses(rule)) if rule.peers else [family.any_cidr]
+        blocks = [block for block in rule.networks if ip_field(block.cidr) == family.field]
         excepted: list[str] = []
         has_blocks_in_sets = self._is_legacy or self._settings.has_blocks_in_sets
         if has_blocks_in_sets:
-            allowed += [block["cidr"] for block in blocks]
-            excepted = [cidr for block in blocks for cidr in block.get("except") or ()]
+            allowed += [block.cidr for block in blocks]
+            excepted = [cidr for block in blocks for cidr in block.excepted]
         name = self._acl_name(direction, family, index)
         match = self._add_address_sets(direction, family, index, allowed, excepted)
         ports = self._port_matches(rule)
@@ -189,32 +181,30 @@ class _RowBuilder:
         field = f"{family.field}.{direction.remote}"
         return f"{field} == ${allow_set} && {field} != ${except_set}"
 
-    def _selected_addresses(self, peers: Sequence[_Fields]) -> list[str]:
-        """Return the addresses of the pods that the peers select."""
-        workloads = self._workloads
-        has_cluster_ips = self._settings.release < FIRST_RELEASE_WITHOUT_CLUSTER_IPS
+    def _selected_addresses(self, rule: Rule) -> list[str]:
+        """Return the addresses of the peers of a rule, without its ipBlocks."""
         addresses: list[str] = []
-        for peer in peers:
-            selectors = peer.get("podSelector"), peer.get("namespaceSelector")
-            if selectors == (None, None):
-                continue
-            addresses += workloads.addresses(*selectors, self._policy.namespace, self._providers)
-            if has_cluster_ips:
-                addresses += workloads.cluster_ips(
-                    *selectors, self._policy.namespace, with_selectorless=not self._is_legacy
-                )
+        for peer in rule.peers:
+            if isinstance(peer, Pods):
+                addresses += self._pod_addresses(peer)
+            elif not isinstance(peer, Network):
+                addresses += self._workloads.addresses(peer)
         return addresses
 
-    def _port_matches(self, rule: _Fields) -> list[str]:
+    def _pod_addresses(self, pods: Pods) -> list[str]:
+        addresses = self._workloads.provider_addresses(pods, self._providers)
+        if self._settings.with_cluster_ips and self._settings.release < FIRST_RELEASE_WITHOUT_CLUSTER_IPS:
+            addresses += self._workloads.cluster_ips(pods, with_selectorless=not self._is_legacy)
+        return addresses
+
+    def _port_matches(self, rule: Rule) -> list[str]:
         """Return the end of the match of each ACL of a rule. A rule without ports has one ACL."""
         matches = []
-        for port in rule.get("ports") or ():
-            number = port.get("port")
-            if isinstance(number, str):
-                number = self._settings.port_number(number)
+        for port in rule.ports:
+            number = self._settings.port_number(port.port) if isinstance(port.port, str) else port.port
             if number != 0 or self._is_legacy:
-                matches.append(port_match(port.get("protocol"), number, port.get("endPort")))
-        return matches if rule.get("ports") else [""]
+                matches.append(port_match(replace(port, port=number)))
+        return matches if rule.ports else [""]
 
     def _gateway_acls(self) -> Iterator[AclSpec]:
         """Yield the ACLs that let the pods reach their gateways."""
@@ -225,12 +215,12 @@ class _RowBuilder:
             yield AclSpec("to-lport", _ALLOW_PRIORITY, "icmp6", "allow-stateless")
 
     def _acl_name(self, direction: TrafficDirection, family: PolicyFamily, index: str) -> str:
-        return f"np/{self._names.name}.{self._policy.namespace}/{direction.name}/{family.name}/{index}"
+        return f"np/{self._names.name}.{self._policy.item.namespace}/{direction.name}/{family.name}/{index}"
 
     def _allow(self, direction: TrafficDirection, match: str, name: str) -> AclSpec:
-        logs = self._logs and "allow" in self._policy.annotations.get(LOGGED_ACTIONS_ANNOTATION, "").split(
-            ","
-        )
+        logs = self._logs and "allow" in self._policy.item.annotations.get(
+            LOGGED_ACTIONS_ANNOTATION, ""
+        ).split(",")
         return self._acl(direction, f"ip && {match}", name, logs=logs)
 
     def _acl(
@@ -254,15 +244,9 @@ def meter_name(port_group: str, direction: TrafficDirection) -> str:
     return f"{port_group}_{direction.acl_direction}_meter"
 
 
-def isolates(spec: _Fields, direction: TrafficDirection) -> bool:
-    """Return whether a policy applies to a direction. An empty list of rules does not count: the API drops it."""
-    policy_types = spec.get("policyTypes") or ["Ingress"]
-    return direction.name.capitalize() in policy_types or bool(spec.get(direction.name))
-
-
-def _providers(policy: KubeObject, release: tuple[int, int]) -> set[str] | None:
+def policy_providers(policy: Policy, release: tuple[int, int]) -> set[str] | None:
     """Return the providers of the NICs to which a policy is limited; None for all."""
-    annotation = policy.annotations.get(_NETWORKS_ANNOTATION, "").strip()
+    annotation = policy.item.annotations.get(_NETWORKS_ANNOTATION, "").strip()
     if not annotation or release < _FIRST_RELEASE_WITH_NETWORKS:
         return None
     providers = set()
@@ -272,7 +256,7 @@ def _providers(policy: KubeObject, release: tuple[int, int]) -> set[str] | None:
     return providers
 
 
-def _legacy_gateway_acls(workloads: PolicyTargets, pods: Sequence[Endpoint]) -> Iterator[AclSpec]:
+def _legacy_gateway_acls(workloads: Workloads, pods: Sequence[Endpoint]) -> Iterator[AclSpec]:
     gateways = {gateway for pod in pods for gateway in pod.gateway.split(",") if gateway}
     for switch in sorted({pod.switch for pod in pods}):
         gateways.update(workloads.interconnection_ips(switch))
@@ -286,11 +270,11 @@ def _legacy_gateway_acls(workloads: PolicyTargets, pods: Sequence[Endpoint]) -> 
         yield AclSpec("from-lport", _ALLOW_PRIORITY, "nd || nd_ra || nd_rs", "allow-stateless", after_lb=True)
 
 
-def _blocks_match(field: str, blocks: Sequence[_Fields]) -> str:
+def _blocks_match(field: str, blocks: Sequence[Network]) -> str:
     matches = []
     for block in blocks:
-        match = f"{field} == {block['cidr']}"
-        if exceptions := block.get("except"):
+        match = f"{field} == {block.cidr}"
+        if exceptions := block.excepted:
             match += f" && {field} != {{{', '.join(exceptions)}}}"
         matches.append(f"({match})" if exceptions and len(blocks) > 1 else match)
     return f"({' || '.join(matches)})"

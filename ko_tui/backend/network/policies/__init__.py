@@ -1,0 +1,1 @@
+"""Network policies of all kinds, and security groups: their rules, rows, explanations and repairs."""
