@@ -14,8 +14,8 @@ from ko_tui.util.escaping import one_line
 
 if TYPE_CHECKING:
     from ko_tui.backend.cluster.endpoints import Endpoint
-    from ko_tui.backend.cluster.related_objects import RelatedObject
     from ko_tui.backend.finding import Finding
+    from ko_tui.backend.network.services.related_objects import RelatedObject
 
 _KIND_TITLES = {
     "pod": N_("Pod"),

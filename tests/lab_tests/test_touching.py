@@ -10,9 +10,9 @@ import pytest
 from ko_tui.backend.cluster.endpoints import Endpoint
 from ko_tui.backend.cluster.options import SessionOptions
 from ko_tui.backend.cluster.pod_annotations import describe_annotations
-from ko_tui.backend.cluster.related_objects import backends_of, services_of
 from ko_tui.backend.cluster.switch_ports import interface_of
 from ko_tui.backend.inventory.policies import policies_of
+from ko_tui.backend.network.services.related_objects import backends_of, services_of
 from ko_tui.backend.session import Session, open_session
 from ko_tui.backend.source import PODS
 from tests.lab.handle import ApiOnlyLab

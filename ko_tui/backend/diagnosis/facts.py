@@ -6,17 +6,18 @@ from collections.abc import Callable, Mapping, Sequence
 from functools import partial
 from typing import TypeVar
 
-from ko_tui.backend.cluster import chassis, lookup, node_state, northd, services
+from ko_tui.backend.cluster import chassis, lookup, node_state, northd
 from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.controller import controller_flags
 from ko_tui.backend.cluster.endpoints import Endpoint
-from ko_tui.backend.cluster.health_checks import OfflineEndpoints, offline_endpoints
 from ko_tui.backend.cluster.lost_interfaces import lost_interfaces
 from ko_tui.backend.cluster.node_limit import may_query
 from ko_tui.backend.cluster.port_bindings import PortBindings, port_bindings
 from ko_tui.backend.cluster.switch_ports import interface_of
 from ko_tui.backend.controller_flags import UNKNOWN_FLAGS, ControllerFlags
 from ko_tui.backend.finding import Finding, Severity
+from ko_tui.backend.network.services.endpoints import lacks_ready_endpoint, stale_endpoints
+from ko_tui.backend.network.services.health_checks import OfflineEndpoints, offline_endpoints
 from ko_tui.backend.source import NODES, PODS, SUBNETS, NotFoundError
 from ko_tui.backend.views import Node, Pod, Subnet
 from ko_tui.errors import KoError
@@ -159,13 +160,13 @@ class ClusterFacts:
             return False
         stale = self.read(
             "EndpointSlice",
-            lambda: services.stale_endpoints(self.cluster, service.namespace, service.name, [backend]),
+            lambda: stale_endpoints(self.cluster, service.namespace, service.name, [backend]),
         )
         return bool(stale)
 
     def lacks_ready_endpoint(self, service: Endpoint, port_name: str, family: int) -> bool | None:
         return self.read(
-            "EndpointSlice", lambda: services.lacks_ready_endpoint(self.cluster, service, port_name, family)
+            "EndpointSlice", lambda: lacks_ready_endpoint(self.cluster, service, port_name, family)
         )
 
     def offline_endpoints(self, service: Endpoint) -> OfflineEndpoints | None:

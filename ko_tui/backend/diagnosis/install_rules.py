@@ -4,13 +4,13 @@ from __future__ import annotations
 
 from ko_tui.backend.cluster.endpoints import NODE_PORT
 from ko_tui.backend.cluster.packet_findings import info_note, packet_finding
-from ko_tui.backend.cluster.service_proxy import ServiceProxy, installed_proxy
 from ko_tui.backend.diagnosis.facts import ClusterFacts
 from ko_tui.backend.diagnosis.route_rules import sender_selects_nic
 from ko_tui.backend.diagnosis.service_rules import no_endpoint_finding
 from ko_tui.backend.diagnosis.traced_packet import TracedPacket
 from ko_tui.backend.finding import Finding
 from ko_tui.backend.network.policies.unchecked import unchecked_policies
+from ko_tui.backend.network.services.proxy import ServiceProxy, installed_proxy
 from ko_tui.catalog import text_for
 from ko_tui.ovn.packet import IP_PROTOCOLS
 from ko_tui.ovn.verdict import Verdict

@@ -10,11 +10,12 @@ from ko_tui.backend.cluster.addresses import in_networks
 from ko_tui.backend.cluster.endpoints import Endpoint
 from ko_tui.backend.cluster.lookup import ServedPort, service_ports
 from ko_tui.backend.cluster.packet_findings import packet_finding
-from ko_tui.backend.cluster.services import host_of, load_balancer_backends, ready_endpoints
+from ko_tui.backend.cluster.services import host_of, load_balancer_backends
 from ko_tui.backend.diagnosis.facts import ClusterFacts
 from ko_tui.backend.diagnosis.route_rules import router_with_own_next_hop
 from ko_tui.backend.diagnosis.traced_packet import WORKLOAD_KINDS, TracedPacket, translates_destination
 from ko_tui.backend.finding import Finding
+from ko_tui.backend.network.services.endpoints import ready_endpoints
 from ko_tui.catalog import text_for
 from ko_tui.ovn.packet import PORT_PROTOCOLS, Protocol, split_port
 from ko_tui.ovn.verdict import Verdict

@@ -7,9 +7,9 @@ from functools import cached_property
 from msgspec import Struct
 
 from ko_tui.backend.cluster.endpoints import Endpoint
-from ko_tui.backend.cluster.service_proxy import ProxiedService
 from ko_tui.backend.diagnosis.nat_gateway import GatewayPass
 from ko_tui.backend.finding import Finding
+from ko_tui.backend.network.services.proxy import ProxiedService
 from ko_tui.ovn.explain.model import ExplainedStage, ExplainedTrace
 from ko_tui.ovn.explain.priorities import policy_purpose
 from ko_tui.ovn.explain.verdict import egress_port, main_outcome, next_hop

@@ -12,8 +12,8 @@ from math import inf
 
 from ko_tui.backend.cluster.clock import cluster_now
 from ko_tui.backend.cluster.connection import Cluster
-from ko_tui.backend.cluster.services import TRIGGERED_AT
 from ko_tui.backend.drift.difference import Difference
+from ko_tui.backend.network.services.backends import TRIGGERED_AT
 from ko_tui.backend.objects import KubeObject
 
 OVERDUE_DELAYS = 3  # a difference that lasts this many times its delay is not explained by a recent change

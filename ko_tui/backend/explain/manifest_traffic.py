@@ -8,6 +8,9 @@ from typing import Any
 from ko_tui.backend.model.unread import UnreadError
 from ko_tui.backend.network.policies.decoding import POLICY_KINDS, decode_policy
 from ko_tui.backend.network.policies.summary import describe_policy
+from ko_tui.backend.network.services.backends import (
+    backends_in,
+)
 from ko_tui.backend.objects import KubeObject, Metadata
 from ko_tui.i18n import tr
 from ko_tui.ovn.explain.state.conflicts import is_subnet
@@ -55,22 +58,25 @@ def _subnet(manifest: _Fields) -> Iterator[str]:
 
 def _endpoints(manifest: _Fields) -> Iterator[str]:
     for subset in manifest["subsets"] or [{}]:
-        ready = [_backend(entry["ip"], entry) for entry in subset.get("addresses", ())]
-        unready = [_backend(entry["ip"], entry) for entry in subset.get("notReadyAddresses", ())]
+        ready = [_subset_address(entry) for entry in subset.get("addresses", ())]
+        unready = [_subset_address(entry) for entry in subset.get("notReadyAddresses", ())]
         yield from _backends(ready, unready, subset.get("ports"))
 
 
 def _endpoint_slice(manifest: _Fields) -> Iterator[str]:
     ready: list[str] = []
     unready: list[str] = []
-    for entry in manifest["endpoints"] or ():
-        backends = unready if entry.get("conditions", {}).get("ready") is False else ready
-        backends.append(_backend(entry["addresses"][0], entry))
+    metadata = Metadata(manifest["metadata"].name)
+    for backend in backends_in([KubeObject(metadata, endpoints=manifest["endpoints"])]):
+        (ready if backend.ready else unready).append(_backend(backend.address, backend.pod_name))
     return _backends(ready, unready, manifest["ports"])
 
 
-def _backend(address: str, entry: _Fields) -> str:
-    pod = (entry.get("targetRef") or {}).get("name")
+def _subset_address(entry: _Fields) -> str:
+    return _backend(entry["ip"], (entry.get("targetRef") or {}).get("name", ""))
+
+
+def _backend(address: str, pod: str) -> str:
     return f"{address} ({pod})" if pod else address
 
 

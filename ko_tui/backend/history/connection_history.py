@@ -14,7 +14,6 @@ from ko_tui.backend.cluster.addresses import in_networks
 from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.controller import controller_flags
 from ko_tui.backend.cluster.database_size import LARGE_FLOWS
-from ko_tui.backend.cluster.service_proxy import service_proxy
 from ko_tui.backend.cluster.services import host_of
 from ko_tui.backend.database_log.changes import rule_lookup, service_refs
 from ko_tui.backend.database_log.log import DatabaseLog, read_database_logs
@@ -25,6 +24,7 @@ from ko_tui.backend.history.new_service import describe_unwritten, service_creat
 from ko_tui.backend.history.past_state import CLOCK_TOLERANCE, NORTHD, NORTHD_SECONDS, TICK, stop_if_cancelled
 from ko_tui.backend.history.replay import MATCH_TABLES, PastTrace, trace_on_state
 from ko_tui.backend.history.target_ports import container_ports, target_ports
+from ko_tui.backend.network.services.proxy import service_proxy
 from ko_tui.backend.progress import counted
 from ko_tui.backend.source import Cancel
 from ko_tui.backend.status.clock import STARTUP_SECONDS

@@ -9,10 +9,10 @@ from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.endpoints import Endpoint
 from ko_tui.backend.cluster.kinds import KINDS, list_optional
 from ko_tui.backend.cluster.policies import describe_subnet_rules, namespace_labels
-from ko_tui.backend.cluster.related_objects import RelatedObject
 from ko_tui.backend.model.unread import UnreadError
 from ko_tui.backend.network.policies.decoding import POLICY_KINDS, decode_policy
 from ko_tui.backend.network.policies.summary import summarize_rules
+from ko_tui.backend.network.services.related_objects import RelatedObject
 from ko_tui.backend.source import PODS
 from ko_tui.i18n import tr
 

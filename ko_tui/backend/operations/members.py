@@ -5,7 +5,7 @@ kubectl-ko only queries the leader, but many faults only show in what the other 
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Sequence
 from functools import partial
 from typing import Any
 
@@ -17,6 +17,10 @@ from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.databases import SCHEMA, DatabaseName
 from ko_tui.backend.cluster.leader import role_command
 from ko_tui.backend.cluster.pods import CENTRAL, LEADER_SERVICES, tool_container, why_not_running
+from ko_tui.backend.network.services.backends import (
+    backends_in,
+    slices_of,
+)
 from ko_tui.backend.objects import KubeObject
 from ko_tui.backend.source import (
     ENDPOINT_SLICES,
@@ -194,14 +198,10 @@ def _listed_servers(members: Sequence[RaftMember]) -> list[tuple[str, str, RaftM
 
 def leader_endpoints(cluster: Cluster) -> dict[str, tuple[str, ...]]:
     """Return the ready addresses of each leader Service that has EndpointSlices. Raises a ClusterError."""
-    addresses: dict[str, set[str]] = {}
-    for endpoint_slice in cluster.source.list(ENDPOINT_SLICES, namespace=cluster.central_namespace).items:
-        service = endpoint_slice.labels.get("kubernetes.io/service-name", "")
-        addresses.setdefault(service, set()).update(_ready_addresses(endpoint_slice))
-    return {service: tuple(sorted(addresses[service])) for service in LEADER_SERVICES if service in addresses}
-
-
-def _ready_addresses(endpoint_slice: KubeObject) -> Iterator[str]:
-    for endpoint in endpoint_slice.endpoints or []:
-        if (endpoint.get("conditions") or {}).get("ready", True):
-            yield from map(str, endpoint.get("addresses") or [])
+    items = cluster.source.list(ENDPOINT_SLICES, namespace=cluster.central_namespace).items
+    addresses = {}
+    for service in LEADER_SERVICES:
+        if slices := slices_of(items, service):
+            ready = {backend.address for backend in backends_in(slices) if backend.ready}
+            addresses[service] = tuple(sorted(ready))
+    return addresses

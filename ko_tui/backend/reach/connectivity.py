@@ -19,9 +19,10 @@ from ko_tui.backend.cluster.endpoints import Endpoint
 from ko_tui.backend.cluster.lookup import find_destination, service_ports
 from ko_tui.backend.cluster.node_limit import NodeLimit
 from ko_tui.backend.cluster.packet_findings import POLICY_DRIFT
-from ko_tui.backend.cluster.service_proxy import service_proxy
-from ko_tui.backend.cluster.services import host_of, ready_endpoints
+from ko_tui.backend.cluster.services import host_of
 from ko_tui.backend.diagnosis.cause import allowing_rule
+from ko_tui.backend.network.services.endpoints import ready_endpoints
+from ko_tui.backend.network.services.proxy import service_proxy
 from ko_tui.backend.reach.connectivity_file import (
     ConnectivityTest,
     InvalidTestsError,

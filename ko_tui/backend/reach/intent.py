@@ -9,8 +9,8 @@ from ko_tui.backend.cluster.controller import controller_flags
 from ko_tui.backend.cluster.endpoints import Endpoint
 from ko_tui.backend.cluster.kinds import CLUSTER_POLICY_KINDS
 from ko_tui.backend.cluster.listing import list_objects
-from ko_tui.backend.cluster.services import backend_pods
 from ko_tui.backend.diagnosis.model import LOST_REPLY
+from ko_tui.backend.network.services.endpoints import backend_pods
 from ko_tui.backend.reach.result import Reach
 from ko_tui.backend.views import Vpc
 

@@ -8,7 +8,6 @@ from msgspec.structs import replace
 
 from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.endpoints import Endpoint
-from ko_tui.backend.cluster.services import backend_pods
 from ko_tui.backend.drift.compare import THIS_QUESTION
 from ko_tui.backend.drift.difference import Difference
 from ko_tui.backend.drift.policies.connections import (
@@ -18,6 +17,7 @@ from ko_tui.backend.drift.policies.connections import (
 )
 from ko_tui.backend.finding import Finding, make_finding
 from ko_tui.backend.network.policies.acls import EGRESS, INGRESS
+from ko_tui.backend.network.services.endpoints import backend_pods
 from ko_tui.backend.reach.result import Reach
 from ko_tui.backend.source import NotInSnapshotError
 from ko_tui.backend.trace.request import TraceRequest

@@ -16,11 +16,11 @@ from ko_tui.backend.cluster.listing import list_in_parallel
 from ko_tui.backend.cluster.lookup import find_destination
 from ko_tui.backend.cluster.node_limit import NodeLimit
 from ko_tui.backend.cluster.node_state import checked_senders, prefetch_node_state, unresponsive_controllers
-from ko_tui.backend.cluster.service_proxy import proxy_class, service_proxy
-from ko_tui.backend.cluster.services import backend_nodes
 from ko_tui.backend.diagnosis.cause import Blocker, find_cause
 from ko_tui.backend.finding import Finding, Severity
 from ko_tui.backend.network.policies.peers import Peer
+from ko_tui.backend.network.services.endpoints import backend_nodes
+from ko_tui.backend.network.services.proxy import proxy_class, service_proxy
 from ko_tui.backend.reach.backend_traces import ServiceClasses
 from ko_tui.backend.reach.blockers import Blockers, ProtocolPort
 from ko_tui.backend.reach.classes import EndpointClasses, has_own_port

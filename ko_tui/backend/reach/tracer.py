@@ -16,7 +16,7 @@ from ko_tui.backend.cluster.endpoints import Endpoint, by_address
 from ko_tui.backend.cluster.lookup import NotTraceableError
 from ko_tui.backend.cluster.node_state import prefetch_node_state
 from ko_tui.backend.cluster.pods import ComponentNotFoundError
-from ko_tui.backend.cluster.services import host_of, stale_endpoints
+from ko_tui.backend.cluster.services import host_of
 from ko_tui.backend.crashes import (
     CRASHED,
     Crash,
@@ -25,6 +25,7 @@ from ko_tui.backend.crashes import (
 )
 from ko_tui.backend.diagnosis.endpoint_rules import check_pod_runs
 from ko_tui.backend.finding import Finding
+from ko_tui.backend.network.services.endpoints import stale_endpoints
 from ko_tui.backend.progress import check_cancelled
 from ko_tui.backend.reach.backend_traces import BackendTrace, PoolBackend, PoolTraces, TracesByKind
 from ko_tui.backend.reach.classes import EndpointClasses, node_condition

@@ -16,13 +16,14 @@ import msgspec
 from ko_tui.backend.cluster.clock import cluster_now
 from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.database_size import SMALL_MB
-from ko_tui.backend.cluster.services import SERVICE_NAME_LABEL, TRIGGERED_AT, host_of
+from ko_tui.backend.cluster.services import host_of
 from ko_tui.backend.database_log.files import LargeLog, NoHistory
 from ko_tui.backend.database_log.log import read_database_log
 from ko_tui.backend.drift.findings import is_fault
 from ko_tui.backend.drift.progress import last_change
 from ko_tui.backend.finding import Finding, Severity
 from ko_tui.backend.guard.modes import STRICT
+from ko_tui.backend.network.services.backends import SERVICE_NAME_LABEL, TRIGGERED_AT, backends_in
 from ko_tui.backend.objects import KubeObject
 from ko_tui.backend.source import ENDPOINT_SLICES, PODS, SERVICES, Cancel, NotInSnapshotError
 from ko_tui.backend.status.clock import STARTUP_SECONDS
@@ -69,20 +70,20 @@ def _unready_services(cluster: Cluster, cancel: Cancel | None) -> list[tuple[Ser
         name = item.labels.get(SERVICE_NAME_LABEL, "")
         if item.namespace != cluster.namespace or not name.startswith(_OWN_PREFIXES):
             slices.setdefault(f"{item.namespace}/{name}", []).append(item)
-    unready = {key: items for key, items in slices.items() if not any(map(_has_ready_endpoint, items))}
+    unready = {
+        key: items
+        for key, items in slices.items()
+        if not any(backend.ready for backend in backends_in(items))
+    }
     services = cluster.objects(SERVICES, cancel=cancel) if unready else ()
     return [(Service(item), unready[item.key]) for item in services if item.key in unready]
 
 
-def _has_ready_endpoint(item: KubeObject) -> bool:
-    return any((entry.get("conditions") or {}).get("ready") is not False for entry in item.endpoints or ())
-
-
 def _listed_pods(slices: Sequence[KubeObject]) -> list[str]:
     """Return the names of the pods in the slices that are not being deleted."""
-    entries = (entry for item in slices for entry in item.endpoints or ())
-    staying = (entry for entry in entries if not (entry.get("conditions") or {}).get("terminating"))
-    return sorted({str(name) for entry in staying if (name := (entry.get("targetRef") or {}).get("name"))})
+    return sorted(
+        {backend.pod_name for backend in backends_in(slices) if backend.pod and not backend.is_terminating}
+    )
 
 
 def _unready_fault(

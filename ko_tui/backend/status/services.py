@@ -6,8 +6,9 @@ from collections.abc import Iterable, Iterator
 
 from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.lookup import service_ports
-from ko_tui.backend.cluster.services import current_endpoints, host_of, lacks_ready_endpoint
+from ko_tui.backend.cluster.services import host_of
 from ko_tui.backend.finding import Finding
+from ko_tui.backend.network.services.endpoints import current_endpoints, lacks_ready_endpoint
 from ko_tui.backend.source import ENDPOINT_SLICES, SERVICES
 from ko_tui.backend.status.faults import make_fault
 from ko_tui.backend.status.model import Health

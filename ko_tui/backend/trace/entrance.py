@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Mapping, Sequence
 from itertools import chain
-from typing import NamedTuple
 
 from msgspec import Struct
 from msgspec.structs import replace
@@ -13,11 +12,11 @@ from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.endpoints import Endpoint, node_endpoint, pod_endpoints, service_endpoint
 from ko_tui.backend.cluster.lookup import NotTraceableError
 from ko_tui.backend.cluster.port_bindings import port_bindings
-from ko_tui.backend.cluster.services import SERVICE_NAME_LABEL
 from ko_tui.backend.diagnosis.facts import ClusterFacts
 from ko_tui.backend.diagnosis.gateway_facts import dnat_object
 from ko_tui.backend.diagnosis.gateway_rules import missing_address_advice, missing_dnat_advice
 from ko_tui.backend.diagnosis.nat_gateway import missing_address, read_nat_rules
+from ko_tui.backend.network.services.backends import SERVICE_NAME_LABEL, Backend, backends_in, proxy_backends
 from ko_tui.backend.objects import KubeObject
 from ko_tui.backend.source import (
     ENDPOINT_SLICES,
@@ -50,12 +49,6 @@ class Entrance(Struct, frozen=True):
     why: str
     mac: str = ""
     port: int = 0
-
-
-class _ReadyEndpoint(NamedTuple):
-    address: str
-    port: int
-    node: str
 
 
 def find_entrance(
@@ -262,7 +255,7 @@ class _EntranceSearch:
         self, service: Service, port: ServicePort, nodes: Mapping[str, Endpoint], entry_node: str
     ) -> Iterator[Entrance]:
         """Yield an entrance for each ready endpoint of a port, the requested one first. ``entry_node`` may be ""."""
-        endpoints = list(_ready_endpoints(self.cluster, service, port.name))
+        endpoints = _ready_endpoints(self.cluster, service, port.name)
         node = nodes[entry_node or next(iter(nodes))]
         if service.external_traffic_policy == "Local" and endpoints and all(end.node for end in endpoints):
             node = _node_with_local_endpoint(service, endpoints, nodes, entry_node)
@@ -275,11 +268,11 @@ class _EntranceSearch:
         )
         requested = split_port(self.request.backend)[0]
         for endpoint in sorted(endpoints, key=lambda endpoint: endpoint.address != requested):
-            yield Entrance(node, endpoint.address, why, port=endpoint.port)
+            yield Entrance(node, endpoint.address, why, port=endpoint.ports[port.name])
 
 
 def _node_with_local_endpoint(
-    service: Service, endpoints: Sequence[_ReadyEndpoint], nodes: Mapping[str, Endpoint], entry_node: str
+    service: Service, endpoints: Sequence[Backend], nodes: Mapping[str, Endpoint], entry_node: str
 ) -> Endpoint:
     """Return the node where packets enter with externalTrafficPolicy Local. Raises NotTraceable if it has no pod."""
     with_endpoint = list(dict.fromkeys(endpoint.node for endpoint in endpoints if endpoint.node in nodes))
@@ -299,24 +292,10 @@ def _node_with_local_endpoint(
     return nodes[name]
 
 
-def _ready_endpoints(cluster: Cluster, service: Service, port_name: str) -> Iterator[_ReadyEndpoint]:
+def _ready_endpoints(cluster: Cluster, service: Service, port_name: str) -> list[Backend]:
     selector = f"{SERVICE_NAME_LABEL}={service.name}"
-    for item in cluster.source.list(
-        ENDPOINT_SLICES, namespace=service.namespace, label_selector=selector
-    ).items:
-        number = _slice_port(item, port_name)
-        if number is None:
-            continue
-        for endpoint in item.endpoints or ():
-            if (endpoint.get("conditions") or {}).get("ready", True):
-                yield _ReadyEndpoint(
-                    str(endpoint["addresses"][0]), number, str(endpoint.get("nodeName") or "")
-                )
-
-
-def _slice_port(endpoint_slice: KubeObject, name: str) -> int | None:
-    ports = endpoint_slice.ports or ()
-    return next((int(port.get("port") or 0) for port in ports if str(port.get("name") or "") == name), None)
+    slices = cluster.source.list(ENDPOINT_SLICES, namespace=service.namespace, label_selector=selector).items
+    return proxy_backends(backends_in(slices), port_name)
 
 
 def _referenced(references: object, rows: Mapping[str, Row]) -> list[Row]:

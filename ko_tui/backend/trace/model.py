@@ -13,13 +13,13 @@ from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.endpoints import Endpoint
 from ko_tui.backend.cluster.packet_findings import warning_note
 from ko_tui.backend.cluster.runner import CommandRun
-from ko_tui.backend.cluster.service_proxy import ProxiedService
 from ko_tui.backend.cluster.services import load_balancer_backends
 from ko_tui.backend.diagnosis.facts import ClusterFacts
 from ko_tui.backend.diagnosis.model import Diagnosis, NextStep, flow_notes
 from ko_tui.backend.diagnosis.rules import diagnose, logical_flows
 from ko_tui.backend.diagnosis.traced_packet import NO_OBSERVATIONS, Observations, TracedPacket
 from ko_tui.backend.finding import Finding
+from ko_tui.backend.network.services.proxy import ProxiedService
 from ko_tui.backend.trace.ofproto_model import DatapathTrace
 from ko_tui.backend.trace.request import OUTPUT_FORMS, Engine, TraceRequest
 from ko_tui.errors import ClusterError

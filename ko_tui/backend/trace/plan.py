@@ -24,13 +24,14 @@ from ko_tui.backend.cluster.node_state import prefetch_node_state, unresponsive_
 from ko_tui.backend.cluster.pods import OVS_LABELS
 from ko_tui.backend.cluster.policies import namespace_labels
 from ko_tui.backend.cluster.port_bindings import port_bindings
-from ko_tui.backend.cluster.service_proxy import ProxiedService, chosen_receiver, proxied_service
-from ko_tui.backend.cluster.services import backend_nodes, host_of, not_an_endpoint
+from ko_tui.backend.cluster.services import host_of, not_an_endpoint
 from ko_tui.backend.cluster.static_routes import unused_routes
 from ko_tui.backend.diagnosis.expected_acls import PortFilter
 from ko_tui.backend.diagnosis.facts import NoFacts
 from ko_tui.backend.diagnosis.rules import endpoints_decide
 from ko_tui.backend.diagnosis.traced_packet import WORKLOAD_KINDS
+from ko_tui.backend.network.services.endpoints import backend_nodes
+from ko_tui.backend.network.services.proxy import ProxiedService, chosen_receiver, proxied_service
 from ko_tui.backend.source import Cancel
 from ko_tui.backend.trace.default_port import with_default_port
 from ko_tui.backend.trace.entrance import find_entrance

@@ -11,8 +11,8 @@ from ko_tui.backend.cluster.addresses import in_networks
 from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.lookup import find_endpoint, known_port
 from ko_tui.backend.cluster.packet_findings import info_note
-from ko_tui.backend.cluster.service_proxy import ProxiedService
 from ko_tui.backend.diagnosis.install_rules import PAST_PROXY, TO_PROXY
+from ko_tui.backend.network.services.proxy import ProxiedService
 from ko_tui.backend.trace.model import TracePlan, TraceResult
 from ko_tui.backend.trace.plan import plan_between
 from ko_tui.i18n import tr

@@ -14,11 +14,12 @@ from ko_tui.backend.cluster.lookup import nics_by_port_binding, owner_of_address
 from ko_tui.backend.cluster.node_limit import NodeLimit
 from ko_tui.backend.cluster.node_state import prefetch_node_state
 from ko_tui.backend.cluster.packet_findings import info_note, verdict_finding, warning_note
-from ko_tui.backend.cluster.services import backend_pods, host_of, not_an_endpoint
+from ko_tui.backend.cluster.services import host_of, not_an_endpoint
 from ko_tui.backend.diagnosis.install_rules import PAST_PROXY, PROXY_NOTE
 from ko_tui.backend.diagnosis.model import ENDPOINT_NOTES, SERVICE_SUMMARY, Diagnosis, NextStep
 from ko_tui.backend.diagnosis.next_steps import next_step
 from ko_tui.backend.finding import Finding, Severity
+from ko_tui.backend.network.services.endpoints import backend_pods
 from ko_tui.backend.progress import counted
 from ko_tui.backend.source import Cancel, ExecCancelledError, RequestCancelledError
 from ko_tui.backend.trace.connection_check import ConnectionCheck

@@ -9,7 +9,7 @@ from collections.abc import Sequence
 from typing import Any
 
 from ko_tui.backend.cluster.connection import Cluster
-from ko_tui.backend.cluster.services import SERVICE_NAME_LABEL
+from ko_tui.backend.network.services.backends import SERVICE_NAME_LABEL
 from ko_tui.backend.source import ENDPOINT_SLICES, SERVICES, NotFoundError
 from ko_tui.backend.writers.manifests import ObjectManifest, cannot_apply
 from ko_tui.backend.writers.service_backends import MANAGED_BY_LABEL, MIRRORING_MANAGER

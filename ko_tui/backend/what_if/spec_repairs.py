@@ -8,11 +8,14 @@ from difflib import get_close_matches
 from ko_tui.backend.cluster.addresses import host_cidr, in_networks, ip_field
 from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.kinds import list_optional
-from ko_tui.backend.cluster.services import slice_addresses
 from ko_tui.backend.cluster.static_routes import NODE_PRIORITY
 from ko_tui.backend.diagnosis.cause import Blocker
 from ko_tui.backend.network.policies.peers import Peer
 from ko_tui.backend.network.policies.workloads import port_numbers
+from ko_tui.backend.network.services.backends import (
+    backends_in,
+    slices_of,
+)
 from ko_tui.backend.objects import KubeObject, Spec
 from ko_tui.backend.source import ENDPOINT_SLICES, PODS, NotInSnapshotError
 from ko_tui.backend.views import Service, Subnet
@@ -101,7 +104,8 @@ def _repair_service(cluster: Cluster, item: KubeObject, cause: Blocker) -> Itera
 def _may_have_endpoints(cluster: Cluster, service: Service) -> bool:
     """Return whether a Service may have endpoints that are managed by hand, which a selector would replace."""
     try:
-        return bool(slice_addresses(list_optional(cluster, ENDPOINT_SLICES, service.namespace), service.name))
+        slices = list_optional(cluster, ENDPOINT_SLICES, service.namespace)
+        return any(backends_in(slices_of(slices, service.name)))
     except NotInSnapshotError:
         return False
     except KoError:

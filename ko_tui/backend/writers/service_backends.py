@@ -10,8 +10,8 @@ from typing import NamedTuple
 
 from ko_tui.backend.cluster.endpoints import Endpoint, pod_endpoints
 from ko_tui.backend.cluster.listing import list_objects
-from ko_tui.backend.cluster.services import SERVICE_NAME_LABEL
-from ko_tui.backend.json_fields import number_field, text_field, texts_field
+from ko_tui.backend.json_fields import texts_field
+from ko_tui.backend.network.services.backends import backends_in, slices_of
 from ko_tui.backend.objects import KubeObject
 from ko_tui.backend.views import Pod, Service, ServicePort
 from ko_tui.backend.writers.reconciliation import Reconciliation
@@ -22,8 +22,8 @@ MIRRORING_MANAGER = "endpointslicemirroring-controller.k8s.io"
 _KUBERNETES_MANAGERS = ("endpointslice-controller.k8s.io", MIRRORING_MANAGER)
 
 
-class Backend(NamedTuple):
-    """An address in an EndpointSlice. ``ports`` has its port numbers by the names of the Service's ports.
+class BalancerTarget(NamedTuple):
+    """A listed or predicted backend. ``ports`` has its port numbers by the names of the Service's ports.
 
     ``pod`` has the address, and ``nic`` is its interface in OVN. Both can be None.
     """
@@ -35,33 +35,29 @@ class Backend(NamedTuple):
     nic: Endpoint | None
 
 
-def service_backends(work: Reconciliation, service: Service) -> list[Backend]:
+def service_backends(work: Reconciliation, service: Service) -> list[BalancerTarget]:
     """Return the backends of a Service: the pods of its selector, and the addresses of slices that others manage."""
     pods = work.pods(service.namespace)
-    slices = [
-        item
-        for item in list_objects(work.cluster, "EndpointSlice", work.findings, namespace=service.namespace)
-        or ()
-        if item.labels.get(SERVICE_NAME_LABEL) == service.name
-    ]
+    items = list_objects(work.cluster, "EndpointSlice", work.findings, namespace=service.namespace)
+    slices = slices_of(items or (), service.name)
     if not service.selector:
-        return [backend for item in slices for backend in _slice_backends(item, pods)]
+        return _slice_backends(slices, pods)
     # A slice without a manager and with pods as its targets is a record of the selector's own pods.
     foreign = [item for item in slices if _is_foreign(item)]
     selected = [pod for pod in pods if service.selector.items() <= pod.labels.items() and not pod.has_ended]
     return [
         *(backend for pod in selected for backend in _pod_backends(work, service, pod)),
-        *(backend for item in foreign for backend in _slice_backends(item, pods)),
+        *_slice_backends(foreign, pods),
     ]
 
 
 def _is_foreign(item: KubeObject) -> bool:
     if manager := item.labels.get(MANAGED_BY_LABEL):
         return manager not in _KUBERNETES_MANAGERS
-    return not any(endpoint.get("targetRef") for endpoint in item.endpoints or ())
+    return not any(backend.pod for backend in backends_in([item]))
 
 
-def _pod_backends(work: Reconciliation, service: Service, pod: Pod) -> Iterator[Backend]:
+def _pod_backends(work: Reconciliation, service: Service, pod: Pod) -> Iterator[BalancerTarget]:
     """Yield a pod's own addresses, which for a host-network pod are those of its node. Other NICs do not count."""
     ready = pod.is_ready or bool(service.raw.spec.get("publishNotReadyAddresses"))
     ports = {port.name: number for port in service.ports if (number := _target_port(pod, port))}
@@ -71,9 +67,11 @@ def _pod_backends(work: Reconciliation, service: Service, pod: Pod) -> Iterator[
         if family_of(address) not in families:
             continue
         if work.flags.non_primary_cni_mode and address == pod.ip and nics:
-            yield Backend(nics[0].ips[0], ready, ports, pod, nics[0])
+            yield BalancerTarget(nics[0].ips[0], ready, ports, pod, nics[0])
         else:
-            yield Backend(address, ready, ports, pod, next((nic for nic in nics if address in nic.ips), None))
+            yield BalancerTarget(
+                address, ready, ports, pod, next((nic for nic in nics if address in nic.ips), None)
+            )
 
 
 def _target_port(pod: Pod, port: ServicePort) -> int:
@@ -86,9 +84,11 @@ def _target_port(pod: Pod, port: ServicePort) -> int:
     )
 
 
-def listed_backends(work: Reconciliation, service: Service, slices: Sequence[KubeObject]) -> list[Backend]:
+def listed_backends(
+    work: Reconciliation, service: Service, slices: Sequence[KubeObject]
+) -> list[BalancerTarget]:
     """Return the backends in the EndpointSlices of a Service, which is all that the controller reads."""
-    backends = [backend for item in slices for backend in _slice_backends(item, ())]
+    backends = _slice_backends(slices, ())
     if not (backends and service.selector and work.flags.non_primary_cni_mode):
         return backends
     pods = (pod for pod in work.pods(service.namespace) if service.selector.items() <= pod.labels.items())
@@ -96,24 +96,23 @@ def listed_backends(work: Reconciliation, service: Service, slices: Sequence[Kub
     return [backend._replace(address=attached.get(backend.address, backend.address)) for backend in backends]
 
 
-def _slice_backends(item: KubeObject, pods: Sequence[Pod]) -> Iterator[Backend]:
-    ports = {text_field(port, "name"): number_field(port, "port") for port in reversed(item.ports or ())}
-    for endpoint in item.endpoints or ():
-        ready = (endpoint.get("conditions") or {}).get("ready") is not False
-        for address in texts_field(endpoint, "addresses"):
-            yield static_backend(address, ports, pods, ready=ready)
+def _slice_backends(slices: Sequence[KubeObject], pods: Sequence[Pod]) -> list[BalancerTarget]:
+    return [
+        static_backend(backend.address, backend.ports, pods, ready=backend.ready)
+        for backend in backends_in(slices)
+    ]
 
 
 def static_backend(
     address: str, ports: Mapping[str, int], pods: Sequence[Pod], *, ready: bool = True
-) -> Backend:
+) -> BalancerTarget:
     """Return the backend for an address that was listed by hand."""
     for pod in pods:
         if address in str(pod.annotations):  # cheaper than reading its NICs
             for nic in _nics(pod):
                 if address in nic.ips:
-                    return Backend(address, ready, ports, pod, nic)
-    return Backend(address, ready, ports, None, None)
+                    return BalancerTarget(address, ready, ports, pod, nic)
+    return BalancerTarget(address, ready, ports, None, None)
 
 
 def _nics(pod: Pod) -> list[Endpoint]:

@@ -12,7 +12,8 @@ from ko_tui.backend.cluster.addresses import ip_field
 from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.endpoints import pod_endpoints
 from ko_tui.backend.cluster.label_selectors import format_selector
-from ko_tui.backend.cluster.services import SERVICE_NAME_LABEL, host_of
+from ko_tui.backend.cluster.services import host_of
+from ko_tui.backend.network.services.backends import SERVICE_NAME_LABEL
 from ko_tui.backend.views import Service, ServicePort
 from ko_tui.backend.writers.ipam import allocate, chosen_address_note
 from ko_tui.backend.writers.load_balancers import (
@@ -27,7 +28,7 @@ from ko_tui.backend.writers.manifests import ObjectManifest, outside_ovn
 from ko_tui.backend.writers.northbound import NorthboundTransaction
 from ko_tui.backend.writers.notes import selection_note
 from ko_tui.backend.writers.reconciliation import Reconciliation, reconciling
-from ko_tui.backend.writers.service_backends import Backend, service_backends
+from ko_tui.backend.writers.service_backends import BalancerTarget, service_backends
 from ko_tui.backend.writers.topology_rows import of_family
 from ko_tui.i18n import tr
 from ko_tui.ovn.ovsdb.rows import Row
@@ -95,7 +96,9 @@ def has_load_balancers(work: Reconciliation) -> bool:
     return work.flags.enable_lb is not False
 
 
-def update_service(work: Reconciliation, old: Service, service: Service, backends: Sequence[Backend]) -> None:
+def update_service(
+    work: Reconciliation, old: Service, service: Service, backends: Sequence[BalancerTarget]
+) -> None:
     """Remove the addresses that a Service no longer has, and write the others."""
     addresses = {*owned_addresses(old), *owned_addresses(service)}
     for protocol in PROTOCOLS:
@@ -145,7 +148,7 @@ def _recorded_vpc(work: Reconciliation, service: Service) -> str:
     return service.ovn_annotation("vpc") or work.flags.cluster_router
 
 
-def _note_selection(work: Reconciliation, service: Service, backends: Sequence[Backend]) -> None:
+def _note_selection(work: Reconciliation, service: Service, backends: Sequence[BalancerTarget]) -> None:
     if not service.selector:
         return
     pods = {backend.pod.key: backend.pod for backend in backends if backend.ready and backend.pod}
@@ -158,7 +161,7 @@ def _note_selection(work: Reconciliation, service: Service, backends: Sequence[B
             work.notes.append(tr("No pod has a port named {name}.", name=port.target_port))
 
 
-def _location(work: Reconciliation, service: Service, backends: Sequence[Backend]) -> tuple[str, str]:
+def _location(work: Reconciliation, service: Service, backends: Sequence[BalancerTarget]) -> tuple[str, str]:
     """Return the VPC whose load balancers get a Service, and the Subnet from which its health checks are sent."""
     vpc = service.ovn_annotation("logical_router")
     subnet = service.ovn_annotation("logical_switch")
@@ -170,7 +173,7 @@ def _location(work: Reconciliation, service: Service, backends: Sequence[Backend
     return vpc, nics[0][1].switch if nics else "ovn-default"
 
 
-def _put_vips(work: Reconciliation, service: Service, backends: Sequence[Backend]) -> None:
+def _put_vips(work: Reconciliation, service: Service, backends: Sequence[BalancerTarget]) -> None:
     vpc, subnet = _location(work, service, backends)
     for protocol, vip, targets in service_vips(work, service, backends):
         balancer = vpc_balancer(work, vpc, protocol, affinity=service.has_session_affinity)
@@ -182,7 +185,9 @@ def _put_vips(work: Reconciliation, service: Service, backends: Sequence[Backend
         _put_backend_ports(work, service, balancer, vip, backends, subnet)
 
 
-def service_vips(work: Reconciliation, service: Service, backends: Sequence[Backend]) -> Iterator[ServiceVip]:
+def service_vips(
+    work: Reconciliation, service: Service, backends: Sequence[BalancerTarget]
+) -> Iterator[ServiceVip]:
     """Yield each address and port of a Service. Those without targets are in no load balancer."""
     rule_vip = service.ovn_annotation("switch_lb_vip")
     addresses = [rule_vip] if rule_vip else [*service.cluster_ips, *_balanced_outside(work, service)]
@@ -193,7 +198,7 @@ def service_vips(work: Reconciliation, service: Service, backends: Sequence[Back
             )
 
 
-def _targets(backends: Sequence[Backend], address: str, port: ServicePort) -> list[str]:
+def _targets(backends: Sequence[BalancerTarget], address: str, port: ServicePort) -> list[str]:
     return sorted(
         with_port(backend.address, backend.ports[port.name])
         for backend in backends
@@ -227,7 +232,12 @@ def _has_health_check(work: Reconciliation, service: Service) -> bool:
 
 
 def _put_backend_ports(
-    work: Reconciliation, service: Service, balancer: Row, vip: str, backends: Sequence[Backend], subnet: str
+    work: Reconciliation,
+    service: Service,
+    balancer: Row,
+    vip: str,
+    backends: Sequence[BalancerTarget],
+    subnet: str,
 ) -> None:
     """Write the logical ports of the backends, which health checks and the choice of a local backend need."""
     if _prefers_local_backends(work, service):

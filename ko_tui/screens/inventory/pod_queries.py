@@ -14,12 +14,12 @@ from rapidfuzz import fuzz, process
 from ko_tui.backend.cluster.lookup import allowed_ports, first_port
 from ko_tui.backend.cluster.names import parse_resource
 from ko_tui.backend.cluster.pod_annotations import describe_annotations
-from ko_tui.backend.cluster.related_objects import backends_of, services_of
 from ko_tui.backend.cluster.selection import pod_filter
 from ko_tui.backend.cluster.switch_ports import interface_of
 from ko_tui.backend.inventory.owners import canonical
 from ko_tui.backend.inventory.policies import policies_of
 from ko_tui.backend.inventory.whois import whois
+from ko_tui.backend.network.services.related_objects import backends_of, services_of
 from ko_tui.backend.source import NODES, PODS, SERVICES, Cancel
 from ko_tui.backend.status.pod_network import pod_network
 from ko_tui.errors import KoError

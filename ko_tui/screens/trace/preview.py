@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING
 from msgspec import Struct
 
 from ko_tui.backend.cluster.background import background_work
-from ko_tui.backend.cluster.services import backend_pods
+from ko_tui.backend.network.services.endpoints import backend_pods
 from ko_tui.backend.trace.preview import adapt_plan, can_adapt, trace_by_flows
 from ko_tui.i18n import tr
 from ko_tui.render.lines import BLANK, Line

@@ -7,10 +7,10 @@ from pathlib import Path
 
 import pytest
 
-from ko_tui.backend.cluster import health_checks
 from ko_tui.backend.cluster.lookup import find_destination
 from ko_tui.backend.cluster.northd import vlan_setting
 from ko_tui.backend.drops.node_counters import has_dropped
+from ko_tui.backend.network.services import health_checks
 from ko_tui.backend.session import Session
 from ko_tui.ovn.output.dump_flows import parse_line
 from ko_tui.ovn.ovsdb.file import loads

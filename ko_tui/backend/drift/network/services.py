@@ -7,13 +7,14 @@ from typing import NamedTuple
 
 from msgspec.structs import replace
 
-from ko_tui.backend.cluster.services import SERVICE_NAME_LABEL, host_of
+from ko_tui.backend.cluster.services import host_of
 from ko_tui.backend.drift.difference import Difference, DifferenceType, owner_ref
 from ko_tui.backend.drift.network.effects import restart_advice, resync_advice
 from ko_tui.backend.drift.network.expected import Expectation, is_managed_vpc
-from ko_tui.backend.json_fields import text_field, texts_field
+from ko_tui.backend.json_fields import text_field
 from ko_tui.backend.model.model import Index, Model
 from ko_tui.backend.model.releases import is_recorded
+from ko_tui.backend.network.services.backends import SERVICE_NAME_LABEL, backends_in
 from ko_tui.backend.objects import KubeObject
 from ko_tui.backend.views import Service
 from ko_tui.backend.writers.load_balancers import BALANCER, PROTOCOLS, balancer_name
@@ -97,7 +98,7 @@ def compare_service(model: Model, item: KubeObject) -> Iterator[Difference]:
                 "endpointslices", item.namespace, "-l", f"{SERVICE_NAME_LABEL}={item.name}"
             )
             # The controller ignores an update of a slice without endpoints.
-            fix = advice if any(part.endpoints for part in slices) else restart_advice(model)
+            fix = advice if any(backends_in(slices)) else restart_advice(model)
             yield replace(difference, inputs=[item, *slices], facts={**difference.facts, "fix": fix})
 
 
@@ -127,19 +128,13 @@ def _compare_vip(model: Model, service: Service, entry: ServiceVip) -> Iterator[
         yield from _compare_backends(service, entry, name, set(filter(None, backends.split(","))))
 
 
-def _pod_addresses(endpoint_slice: KubeObject) -> Iterator[str]:
-    for endpoint in endpoint_slice.endpoints or ():
-        if endpoint.get("targetRef") and not (endpoint.get("conditions") or {}).get("terminating"):
-            yield from texts_field(endpoint, "addresses")
-
-
 def _unmapped(
     model: Model, service: Service, entry: ServiceVip, slices: Sequence[KubeObject]
 ) -> Iterator[Difference]:
     """Yield the pods behind a health check that lack their entry in ``ip_port_mappings``. ovn-northd omits them."""
     if not service.ovn_annotation("switch_lb_vip") or not is_recorded(model.image_release):
         return
-    pods = {address for item in slices for address in _pod_addresses(item)}
+    pods = {backend.address for backend in backends_in(slices) if backend.pod and not backend.is_terminating}
     for name, targets in model.lookup(_VIPS, entry.vip):
         row = model.named(BALANCER, name, ("health_check", "ip_port_mappings")) or {}
         checks = (model.row("Load_Balancer_Health_Check", uuid) for uuid in row.get("health_check", ()))

@@ -6,7 +6,10 @@ from msgspec import Struct
 
 from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.endpoints import Endpoint, by_address
-from ko_tui.backend.cluster.services import slice_addresses
+from ko_tui.backend.network.services.backends import (
+    backends_in,
+    slices_of,
+)
 from ko_tui.backend.source import ENDPOINT_SLICES, PODS, SERVICES
 from ko_tui.backend.views import Service
 from ko_tui.i18n import join, tr
@@ -28,9 +31,9 @@ def services_of(cluster: Cluster, endpoint: Endpoint) -> list[RelatedObject]:
     for service in map(Service, cluster.source.list(SERVICES, namespace=endpoint.namespace).items):
         is_selected = bool(service.selector) and service.selector.items() <= pod.labels.items()
         states = ", ".join(
-            f"{address} {'ready' if ready else tr('not ready')}"
-            for address, ready in slice_addresses(slices, service.name)
-            if address in endpoint.ips
+            f"{backend.address} {'ready' if backend.ready else tr('not ready')}"
+            for backend in backends_in(slices_of(slices, service.name))
+            if backend.address in endpoint.ips
         )
         if is_selected or states:
             services.append(RelatedObject("Service", service.key, _describe_membership(is_selected, states)))
@@ -50,8 +53,8 @@ def backends_of(cluster: Cluster, endpoint: Endpoint) -> list[RelatedObject]:
     slices = cluster.source.list(ENDPOINT_SLICES, namespace=endpoint.namespace).items
     pods = by_address(pod for pod in cluster.inventory().endpoints if pod.namespace == endpoint.namespace)
     backends = []
-    for address, ready in slice_addresses(slices, endpoint.name):
-        owners = [pod.key for pod in pods.get(address, ())]
-        state = "ready" if ready else tr("not ready: gets no new connections")
-        backends.append(RelatedObject("Backend", address, join(", ", [*owners, state])))
+    for backend in backends_in(slices_of(slices, endpoint.name)):
+        owners = [pod.key for pod in pods.get(backend.address, ())]
+        state = "ready" if backend.ready else tr("not ready: gets no new connections")
+        backends.append(RelatedObject("Backend", backend.address, join(", ", [*owners, state])))
     return backends

@@ -19,7 +19,8 @@ from ko_tui.backend.cluster.controller import FLAGS_AGE, controller_flags
 from ko_tui.backend.cluster.endpoints import Endpoint, logical_port
 from ko_tui.backend.cluster.lookup import find_endpoint, known_port, service_ports
 from ko_tui.backend.cluster.optional_reads import list_or_empty
-from ko_tui.backend.cluster.services import SLICES_AGE, ReadyEndpoint, host_of, ready_endpoints
+from ko_tui.backend.cluster.services import host_of
+from ko_tui.backend.network.services.endpoints import SLICES_AGE, ReadyEndpoint, ready_endpoints
 from ko_tui.backend.source import DAEMONSETS, SERVICES, NotFoundError
 from ko_tui.backend.views import DEFAULT_PROVIDER
 from ko_tui.ovn.packet import Packet

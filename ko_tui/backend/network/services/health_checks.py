@@ -10,7 +10,7 @@ from ko_tui.backend.cluster.clock import seconds_since
 from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.endpoints import Endpoint
 from ko_tui.backend.cluster.northd import northd_release
-from ko_tui.backend.cluster.services import backend_pods, current_endpoints
+from ko_tui.backend.network.services.endpoints import backend_pods, current_endpoints
 from ko_tui.backend.source import PODS, SERVICES, NotFoundError
 from ko_tui.backend.views import Pod
 from ko_tui.ovn.ovsdb.rows import Row, many

@@ -1,0 +1,1 @@
+"""Services: their backends, and how OVN or a proxy reaches them."""

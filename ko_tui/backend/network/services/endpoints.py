@@ -1,0 +1,127 @@
+"""The backends of a Service, in its EndpointSlices and in OVN's load balancers.
+
+kube-ovn-controller copies the former into the latter, usually within a second (kube-ovn pkg/controller/endpoint.go).
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Sequence
+from itertools import product
+from math import inf
+from typing import NamedTuple
+
+from ko_tui.backend.cluster.connection import Cluster
+from ko_tui.backend.cluster.controller import controller_flags
+from ko_tui.backend.cluster.endpoints import Endpoint
+from ko_tui.backend.cluster.lookup import pods_of
+from ko_tui.backend.network.services.backends import (
+    SERVICE_NAME_LABEL,
+    Backend,
+    backends_in,
+    proxy_backends,
+)
+from ko_tui.backend.objects import KubeObject
+from ko_tui.backend.source import ENDPOINT_SLICES
+from ko_tui.errors import KoError
+from ko_tui.ovn.packet import split_port, with_port
+
+SLICES_AGE = 10.0  # seconds
+
+
+class ReadyEndpoint(NamedTuple):
+    """An endpoint as ``ADDRESS:PORT``. ``pod`` is ``namespace/name``; it and ``node`` are "" if there is none."""
+
+    address: str
+    pod: str
+    node: str
+
+
+def backend_nodes(cluster: Cluster, service: Endpoint) -> set[str]:
+    """Return the nodes of a Service's backends; none if they cannot be read."""
+    return {backend.node for backend in _backends(cluster, service) if backend.node}
+
+
+def backend_addresses(cluster: Cluster, service: Endpoint) -> set[str]:
+    """Return the addresses of a Service's backends; none if they cannot be read."""
+    return {backend.address for backend in _backends(cluster, service)}
+
+
+def backend_pods(cluster: Cluster, service: Endpoint) -> dict[str, str]:
+    """Return ``namespace/pod`` for each address of a Service's backends; none if they cannot be read."""
+    return {backend.address: backend.pod for backend in _backends(cluster, service) if backend.pod}
+
+
+def _backends(cluster: Cluster, service: Endpoint) -> list[Backend]:
+    if service.kind != "service":
+        return []
+    try:
+        return list(backends_in(_slices(cluster, service.namespace, service.name, SLICES_AGE)))
+    except KoError:  # optional: these only name the backends, which a trace takes from OVN
+        return []
+
+
+def ready_endpoints(
+    cluster: Cluster, service: Endpoint, port_name: str, family: int = 0
+) -> list[ReadyEndpoint]:
+    """Return the endpoints that a proxy uses for a port of a Service, sorted. Raises ClusterError."""
+    slices = _slices(cluster, service.namespace, service.name, SLICES_AGE)
+    endpoints = {
+        ReadyEndpoint(with_port(backend.address, backend.ports[port_name]), backend.pod, backend.node)
+        for backend in proxy_backends(backends_in(slices), port_name, family)
+    }
+    return sorted(endpoints)
+
+
+def lacks_ready_endpoint(cluster: Cluster, service: Endpoint, port_name: str, family: int = 0) -> bool:
+    """Return whether a Service has EndpointSlices, and no ready endpoint for a port in them. Raises ClusterError."""
+    has_slices = bool(_slices(cluster, service.namespace, service.name, SLICES_AGE))
+    return has_slices and not ready_endpoints(cluster, service, port_name, family)
+
+
+def current_endpoints(
+    cluster: Cluster, namespace: str, name: str, max_age: float = SLICES_AGE
+) -> set[tuple[str, str]]:
+    """Return the address and port of each backend of a Service. Raises ClusterError.
+
+    Each address also appears with the port "", which matches a backend without a port.
+    """
+    endpoints: set[tuple[str, str]] = set()
+    for endpoint_slice in _slices(cluster, namespace, name, max_age):
+        backends = list(backends_in([endpoint_slice]))
+        ports = {str(port) for backend in backends for port in backend.ports.values()}
+        addresses = [backend.address for backend in backends] + _attachment_addresses(
+            cluster, namespace, backends
+        )
+        endpoints.update(product(addresses, ("", *ports)))
+    return endpoints
+
+
+def _attachment_addresses(cluster: Cluster, namespace: str, backends: Sequence[Backend]) -> list[str]:
+    """Return the addresses that Kube-OVN uses in place of those of a slice where it is the second CNI."""
+    if not controller_flags(cluster).non_primary_cni_mode:
+        return []
+    names = {backend.pod_name for backend in backends}
+    return [ip for nic in pods_of(cluster, namespace) if nic.name in names for ip in nic.ips]
+
+
+def stale_endpoints(cluster: Cluster, namespace: str, name: str, endpoints: Iterable[str]) -> list[str]:
+    """Return those backends of a load balancer that are in no EndpointSlice of its Service.
+
+    Returns none if the Service has no backends at all. Raises ClusterError.
+    """
+    stale = list(endpoints)
+    # A backend can be newer than the cached slices, so confirm the result with fresh ones.
+    max_ages = (SLICES_AGE, 1.0) if cluster.live else (inf,)
+    for max_age in max_ages:
+        if stale:
+            current = current_endpoints(cluster, namespace, name, max_age)
+            stale = [backend for backend in stale if current and split_port(backend) not in current]
+    return stale
+
+
+def _slices(cluster: Cluster, namespace: str, name: str, max_age: float) -> Sequence[KubeObject]:
+    def fetch() -> Sequence[KubeObject]:
+        selector = f"{SERVICE_NAME_LABEL}={name}"
+        return cluster.source.list(ENDPOINT_SLICES, namespace=namespace, label_selector=selector).items
+
+    return cluster.cache.get(("endpoint slices", namespace, name), fetch, max_age=max_age).value
