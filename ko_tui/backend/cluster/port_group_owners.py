@@ -9,7 +9,8 @@ from functools import partial
 from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.kinds import CLUSTER_POLICY_KINDS, KINDS
 from ko_tui.errors import KoError
-from ko_tui.ovn.explain.northbound import NbRows, describe_row
+from ko_tui.ovn.explain.northbound import NbRows
+from ko_tui.ovn.explain.row_owners import describe_row
 from ko_tui.ovn.object_ref import ObjectRef
 from ko_tui.ovn.ovsdb.rows import Row
 from ko_tui.ovn.row_names import POLICY_ID_KEYS, SECURITY_GROUP_PREFIX, match_name, port_group_of

@@ -25,7 +25,7 @@ from ko_tui.backend.source import NAMESPACES, PODS, SERVICES, Cancel
 from ko_tui.backend.views import Service
 from ko_tui.errors import KoError
 from ko_tui.ovn.explain.changes import ChangeSet, ObjectChange, find_changes
-from ko_tui.ovn.explain.row_owners import RuleLookup
+from ko_tui.ovn.explain.history_rows import RuleLookup
 from ko_tui.ovn.explain.southbound_changes import (
     find_binding_changes,
     find_chassis_changes,

@@ -22,8 +22,8 @@ from ko_tui.backend.query import Frontend, Live, Need, Probe, Query, Result, arg
 from ko_tui.backend.source import DAEMONSETS, Cancel
 from ko_tui.errors import ClusterError, KoError, UsageError
 from ko_tui.i18n import tr
-from ko_tui.ovn.explain.northbound import find_owner
 from ko_tui.ovn.explain.objects import object_json
+from ko_tui.ovn.explain.row_owners import find_owner
 from ko_tui.ovn.object_ref import ObjectRef
 
 _LISTENER = "/kube-ovn/kube-ovn-acl-sample"  # in Kube-OVN's image; it prints the cookie of each sample

@@ -15,7 +15,8 @@ from ko_tui.backend.flows.logical import cookie_of, flow_rows, stage_hint
 from ko_tui.backend.flows.services import services_by_address
 from ko_tui.backend.source import Cancel
 from ko_tui.errors import KoError
-from ko_tui.ovn.explain.northbound import NbRows, find_owner
+from ko_tui.ovn.explain.northbound import NbRows
+from ko_tui.ovn.explain.row_owners import find_owner
 from ko_tui.ovn.object_ref import ObjectRef
 from ko_tui.ovn.output.lflow_list import Flow
 from ko_tui.ovn.ovsdb.rows import Row

@@ -14,8 +14,8 @@ from ko_tui.backend.cluster.trace_names import trace_names
 from ko_tui.backend.flows.logical import cookie_of, datapaths, flow_rows
 from ko_tui.backend.flows.owners import OWNER_AGE, NorthboundRows, flow_objects
 from ko_tui.errors import KoError
-from ko_tui.ovn.explain.northbound import find_owner
 from ko_tui.ovn.explain.objects import ObjectNames, object_tokens, owner_label
+from ko_tui.ovn.explain.row_owners import find_owner
 from ko_tui.ovn.object_ref import ObjectRef
 from ko_tui.ovn.versions import OvnVersion, known_release
 from ko_tui.util.regex import regex

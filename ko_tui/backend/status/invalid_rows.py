@@ -13,7 +13,8 @@ from ko_tui.backend.source import NotInSnapshotError
 from ko_tui.backend.status.faults import make_fault
 from ko_tui.i18n import tr
 from ko_tui.ovn.address_columns import ADDRESS_COLUMNS, AddressColumn
-from ko_tui.ovn.explain.northbound import NbRow, NbRows, describe_row
+from ko_tui.ovn.explain.northbound import NbRow, NbRows
+from ko_tui.ovn.explain.row_owners import describe_row
 from ko_tui.ovn.object_ref import ObjectRef
 from ko_tui.ovn.ovsdb.database import Table
 from ko_tui.ovn.ovsdb.rows import Row

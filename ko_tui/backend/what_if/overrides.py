@@ -18,7 +18,8 @@ from ko_tui.backend.flows.owners import NorthboundRows
 from ko_tui.backend.network.policies.acls import DENY_ALL_GROUP
 from ko_tui.backend.reach.network_state import NetworkState
 from ko_tui.backend.what_if.edits import Edit
-from ko_tui.ovn.explain.northbound import NbRow, describe_row
+from ko_tui.ovn.explain.northbound import NbRow
+from ko_tui.ovn.explain.row_owners import describe_row
 from ko_tui.ovn.language.match_parser import ExpressionError, parse
 from ko_tui.ovn.object_ref import ObjectRef
 from ko_tui.ovn.ovsdb.rows import Row, many

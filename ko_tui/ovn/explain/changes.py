@@ -15,16 +15,17 @@ from msgspec.structs import asdict
 
 from ko_tui.i18n import english, tr
 from ko_tui.ovn.explain.deltas import NBCTL, Delta, merge
-from ko_tui.ovn.explain.northbound import HINT_LENGTH, NbRow, NbRows
+from ko_tui.ovn.explain.history_rows import HistoryRows, RuleLookup, no_rules
+from ko_tui.ovn.explain.northbound import HINT_LENGTH, NbRow
 from ko_tui.ovn.explain.objects import describe_object
 from ko_tui.ovn.explain.pod_selection import PodSelection, find_selection, pod_of
 from ko_tui.ovn.explain.row_details import DetailReader
 from ko_tui.ovn.explain.row_facts import STATUS_COLUMNS, FactReader, RowFact, existence
-from ko_tui.ovn.explain.row_owners import RowOwners, RuleLookup, no_rules, without_port
+from ko_tui.ovn.explain.row_owners import without_port
 from ko_tui.ovn.object_ref import ObjectRef
 from ko_tui.ovn.ovsdb.database import Database
 from ko_tui.ovn.ovsdb.history import History, Transaction
-from ko_tui.ovn.ovsdb.rows import many
+from ko_tui.ovn.ovsdb.rows import Row, many
 from ko_tui.util.decoders import json_decoder
 from ko_tui.util.regex import regex
 from ko_tui.util.sharing import interned, shared
@@ -109,8 +110,8 @@ class _Log:
     def __init__(self, history: History, services: Mapping[str, ObjectRef], rules: RuleLookup) -> None:
         self.steps = list(_replay(history))
         self.updates = [update for _, updates in self.steps for update in updates]
-        self.rows = _all_versions(history.begin, self.updates)
-        self.reader = FactReader(RowOwners(self.rows, services, rules))
+        self.rows = HistoryRows(_all_versions(history.begin, self.updates), services, rules)
+        self.reader = FactReader(self.rows)
         self.port_edits = set(_ports_edited_by_hand(self.steps))
         self._schema = history.begin
         # The times at which ports were created (True) or deleted, by each identifier of a port.
@@ -166,18 +167,17 @@ class _Log:
                 delta_of(owner).rows.update(_row_keys(row, fact))
             for port in reader.moved_ports(row, other):
                 fact = RowFact("column", "switch", row.text("name"))
-                delta = delta_of(self.reader.owners.of_row(port))
+                delta = delta_of(self.rows.subject_of(port))
                 delta.balance[fact] += sign
                 delta.rows.update(_row_keys(port, fact))
             if details := list(reader.details(row, other)):
-                delta = delta_of(self.reader.owners.of_row(row))
+                delta = delta_of(self.rows.subject_of(row))
                 delta.details.update(dict.fromkeys(map(shared, details), sign))
                 delta.detail_rows.update(_row_keys(row, details[0]))
         return deltas.values()
 
     def possible_cause(self, delta: Delta, ports: Container[str]) -> PossibleCause:
         """Return the change of a delta, for a connection with these port names and addresses."""
-        owners = self.reader.owners
         change = _to_change(delta)
         own = [
             fact
@@ -185,11 +185,11 @@ class _Log:
             if fact.port in ports and not self._is_routine(fact, count, delta.transactions[0])
         ]
         removed = [fact for fact, count in delta.balance.items() if count < 0]
-        backends = (pod_of(fact, owners) for fact in removed if fact.form == "endpoint")
+        backends = (pod_of(fact, self.rows) for fact in removed if fact.form == "endpoint")
         return PossibleCause(
             **asdict(change),
             is_undone=delta.is_undone,
-            selection=None if change.commands else find_selection(delta, own, owners),
+            selection=None if change.commands else find_selection(delta, own, self.rows),
             removed_vips=frozenset(
                 fact.about.partition(" ")[0] for fact in removed if fact.form == "service"
             ),
@@ -324,13 +324,13 @@ def _row(database: Database, table: str, uuid: str) -> NbRow | None:
     return None if columns is None else NbRow(table, interned(columns))
 
 
-def _all_versions(start: Database, updates: Iterable[_RowUpdate]) -> NbRows:
-    """Return every version of every row, so that the owners of deleted rows can be found too."""
+def _all_versions(start: Database, updates: Iterable[_RowUpdate]) -> Callable[[str], list[Row]]:
+    """Return a function for every version of every row of a table."""
     versions = defaultdict(list)
     for update in updates:
         for row in filter(None, update):
             versions[row.table].append(row.columns)
-    return NbRows(lambda table: [*start.table(table).rows(), *versions[table]])
+    return lambda table: [*start.table(table).rows(), *versions[table]]
 
 
 def _added_and_removed_pods(updates: Iterable[_RowUpdate]) -> tuple[list[NbRow], list[NbRow]]:
@@ -398,7 +398,7 @@ def _row_keys(row: NbRow, fact: RowFact) -> list[str]:
 
 def _about_port(deltas: Iterable[Delta], port_rows: Sequence[NbRow], log: _Log) -> list[Delta]:
     groups = [group for row in port_rows for group in log.rows.referring("Port_Group", "ports", row.uuid)]
-    objects = {describe_object(log.reader.owners.of_row(row)) for row in (*port_rows, *groups)}
+    objects = {describe_object(log.rows.subject_of(row)) for row in (*port_rows, *groups)}
     identifiers = _identifiers(port_rows)
     return [
         delta for delta in deltas if describe_object(delta.object) in objects or _mentions(delta, identifiers)

@@ -10,9 +10,9 @@ from typing import NamedTuple
 
 from ko_tui.i18n import N_, tr
 from ko_tui.ovn.explain.deltas import Delta
+from ko_tui.ovn.explain.history_rows import HistoryRows
 from ko_tui.ovn.explain.objects import describe_object
 from ko_tui.ovn.explain.row_facts import RowFact, existence
-from ko_tui.ovn.explain.row_owners import RowOwners
 from ko_tui.ovn.object_ref import ObjectRef
 
 _SELECTION_FORMS = ("member", "address")
@@ -39,11 +39,11 @@ class PodSelection(NamedTuple):
     parts: list[str]
 
 
-def find_selection(delta: Delta, facts: Sequence[RowFact], owners: RowOwners) -> PodSelection | None:
+def find_selection(delta: Delta, facts: Sequence[RowFact], rows: HistoryRows) -> PodSelection | None:
     """Return the only pod of ``facts`` that a policy gained or lost; None if the policy itself must have changed."""
     if not delta.object.kind.endswith("NetworkPolicy") or existence(delta.balance):
         return None
-    pods = {fact: pod for fact in facts if fact.form in _SELECTION_FORMS and (pod := pod_of(fact, owners))}
+    pods = {fact: pod for fact in facts if fact.form in _SELECTION_FORMS and (pod := pod_of(fact, rows))}
     if len({pod.path for pod in pods.values()}) != 1 or not _explain_the_rules(list(pods), delta):
         return None
     policy = describe_object(delta.object)
@@ -51,11 +51,11 @@ def find_selection(delta: Delta, facts: Sequence[RowFact], owners: RowOwners) ->
     return PodSelection(next(iter(pods.values())), list(dict.fromkeys(parts)))
 
 
-def pod_of(fact: RowFact, owners: RowOwners) -> ObjectRef | None:
+def pod_of(fact: RowFact, rows: HistoryRows) -> ObjectRef | None:
     """Return the pod whose port has the name or address of a fact."""
-    named = owners.rows.by_text("Logical_Switch_Port", "name", fact.port)
-    port = named[0] if named else owners.port_at(fact.port)
-    owner = owners.of_row(port) if port else None
+    named = rows.by_text("Logical_Switch_Port", "name", fact.port)
+    port = named[0] if named else rows.port_at(fact.port)
+    owner = rows.subject_of(port) if port else None
     return owner if owner and owner.kind == "Pod" else None
 
 

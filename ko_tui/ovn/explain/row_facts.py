@@ -12,9 +12,10 @@ from msgspec import Struct
 
 from ko_tui.catalog import text_for
 from ko_tui.i18n import english, join, tr
+from ko_tui.ovn.explain.history_rows import HistoryRows
 from ko_tui.ovn.explain.northbound import NbRow, policy_next_hops
 from ko_tui.ovn.explain.objects import describe_object
-from ko_tui.ovn.explain.row_owners import RowOwners, without_port
+from ko_tui.ovn.explain.row_owners import without_port
 from ko_tui.ovn.explain.traffic import describe_traffic
 from ko_tui.ovn.object_ref import ObjectRef
 from ko_tui.ovn.ovsdb.rows import many
@@ -99,14 +100,14 @@ class FactChange(NamedTuple):
 class FactReader(Struct, frozen=True):
     """Reads the facts of rows."""
 
-    owners: RowOwners
+    rows: HistoryRows
 
     def facts(self, row: NbRow, other: NbRow | None = None) -> Iterator[OwnedFact]:
         """Yield the facts of a row, each with its Kubernetes object.
 
         The members and VIPs that the row shares with its ``other`` version are left out: there may be thousands.
         """
-        owner = self.owners.of_row(row)
+        owner = self.rows.subject_of(row)
         match row.table:
             case "Load_Balancer":
                 yield from self._balancer_facts(row, other, owner)
@@ -141,7 +142,7 @@ class FactReader(Struct, frozen=True):
                 yield from _generic_facts(row, owner)
 
     def _name_of(self, table: str, uuid: str) -> str:
-        rows = self.owners.rows.by_prefix(table, uuid)
+        rows = self.rows.by_prefix(table, uuid)
         return rows[0].text("name") if rows else uuid
 
     def _balancer_facts(self, balancer: NbRow, other: NbRow | None, owner: ObjectRef) -> Iterator[OwnedFact]:
@@ -153,7 +154,7 @@ class FactReader(Struct, frozen=True):
         for vip, endpoints in balancer.mapping("vips").items():
             if shared.get(vip) == endpoints:
                 continue
-            service = self.owners.of_vip(without_port(vip), balancer)
+            service = self.rows.subject_of(balancer, vip)
             about = f"{vip} {balancer.text('protocol') or 'tcp'}"
             yield service, RowFact("service", about)
             for endpoint in filter(None, endpoints.split(",")):
@@ -164,8 +165,8 @@ class FactReader(Struct, frozen=True):
         if not is_placement:
             yield owner, EXISTS
         for uuid in _not_shared(group, other, "ports"):
-            ports = self.owners.rows.by_prefix("Logical_Switch_Port", uuid)
-            pod = self.owners.of_row(ports[0]) if ports else ObjectRef("Logical_Switch_Port", uuid)
+            ports = self.rows.by_prefix("Logical_Switch_Port", uuid)
+            pod = self.rows.subject_of(ports[0]) if ports else ObjectRef("Logical_Switch_Port", uuid)
             port = ports[0].text("name") if ports else ""
             if group.text("name") == _DENY_ALL_GROUP:
                 yield pod, RowFact("deny_all", "", port=port)
@@ -184,15 +185,15 @@ class FactReader(Struct, frozen=True):
         for address in _not_shared(address_set, other, "addresses"):
             if ".u2o_overlay_cidrs." in name:
                 yield (
-                    self.owners.of_network(address) or owner,
+                    self.rows.subnet_with(address) or owner,
                     RowFact("overlay", name, address, is_implied=True),
                 )
             else:
                 yield owner, RowFact("address", about, self._holder(address), address, is_implied)
 
     def _holder(self, address: str) -> str:
-        port = self.owners.port_at(address)
-        return self.owners.of_row(port).path if port else address
+        port = self.rows.port_at(address)
+        return self.rows.subject_of(port).path if port else address
 
     def _acl_facts(self, acl: NbRow, owner: ObjectRef) -> Iterator[RowFact]:
         match = acl.text("match")
@@ -213,16 +214,16 @@ class FactReader(Struct, frozen=True):
         """Return what to call an address set in a rule; "" for the peers of a policy, which have their own facts."""
         if _policy_rule(name):
             return ""
-        sets = self.owners.rows.by_text("Address_Set", "name", name)
-        owner = self.owners.of_row(sets[0]) if sets else None
+        sets = self.rows.by_text("Address_Set", "name", name)
+        owner = self.rows.subject_of(sets[0]) if sets else None
         return describe_object(owner) if owner and owner.kind in ("SecurityGroup", "IPPool") else f"${name}"
 
     def _router_policy_facts(self, policy: NbRow, owner: ObjectRef) -> Iterator[RowFact]:
         if owner.kind == "Subnet" and policy.text("priority") == _GATEWAY_PRIORITY:
             node = policy.mapping("external_ids").get("node")
             for next_hop in policy.references("nexthops"):
-                port = self.owners.port_at(next_hop)
-                name = self.owners.of_row(port).name if port else next_hop
+                port = self.rows.port_at(next_hop)
+                name = self.rows.subject_of(port).name if port else next_hop
                 if node or "$" in policy.text("match"):
                     yield RowFact("distributed", "", name, port=next_hop)
                 else:
@@ -234,7 +235,7 @@ class FactReader(Struct, frozen=True):
         yield RowFact("policy", about, action, is_implied=owner.kind in ("Subnet", "Node"))
 
     def _router_port_facts(self, port: NbRow, owner: ObjectRef) -> Iterator[RowFact]:
-        switch = self.owners.switch_of(port)
+        switch = self.rows.switch_of(port)
         router = port.mapping("external_ids").get("lr") or port.text("name").removesuffix(f"-{switch}")
         peer = ""
         if owner.kind == "Subnet":

@@ -2,8 +2,9 @@
 
 from __future__ import annotations
 
-from ko_tui.ovn.explain.northbound import NbRows, find_owner
+from ko_tui.ovn.explain.northbound import NbRows
 from ko_tui.ovn.explain.objects import owner_label
+from ko_tui.ovn.explain.row_owners import find_owner, parent_of
 from ko_tui.ovn.object_ref import ObjectRef
 from ko_tui.ovn.ovsdb.database import Database
 from ko_tui.ovn.simulate.flow_index import CompiledFlow
@@ -33,12 +34,14 @@ class FlowNames:
     def source(self, flow: CompiledFlow) -> ObjectRef | None:
         """Return the Kubernetes object behind a flow, else its NB row; None if it is unknown or has no name."""
         row = self.owner(flow)
-        if row is None:
+        if row is None or self._rows is None:
             return None
         source = row.owner or row
         # northd merges equal flows of several datapaths, and keeps the hint of only one of them.
-        if source.kind in ("Subnet", "Vpc") and source.name != flow.stage.datapath.friendly:
-            return None
+        if source.kind in ("Subnet", "Vpc"):
+            parent = parent_of(row.kind, row.uuid, self._rows) or source
+            if parent.name != flow.stage.datapath.friendly:
+                return None
         return source if source.path else None
 
     def __call__(self, flow: CompiledFlow) -> str:

@@ -19,8 +19,8 @@ from ko_tui.backend.reach.reachability import reach_from
 from ko_tui.backend.session import Session, open_session
 from ko_tui.backend.source import ForbiddenError
 from ko_tui.backend.trace.request import TraceRequest
-from ko_tui.ovn.explain.northbound import describe_row
 from ko_tui.ovn.explain.objects import acl_name_object
+from ko_tui.ovn.explain.row_owners import describe_row
 from ko_tui.ovn.object_ref import ObjectRef
 from ko_tui.ovn.packet import Protocol
 from tests.recordings import FOLDER

@@ -8,8 +8,8 @@ from ko_tui.backend.flows.owners import NorthboundRows
 from ko_tui.backend.reach.reachability import reach
 from ko_tui.backend.trace.request import parse_line, parse_words
 from ko_tui.errors import KoError
-from ko_tui.ovn.explain.northbound import find_owner
 from ko_tui.ovn.explain.objects import owner_label
+from ko_tui.ovn.explain.row_owners import find_owner
 from ko_tui.ovn.output.drop_reasons import reason_of
 from ko_tui.ovn.output.ovn_trace import parse
 from ko_tui.ovn.simulate.drop_reason import dropped_branches

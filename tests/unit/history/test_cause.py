@@ -11,7 +11,7 @@ from ko_tui.backend.database_log.log import read_database_log
 from ko_tui.backend.history.cause import with_pods_first
 from ko_tui.backend.session import open_session
 from ko_tui.ovn.explain.changes import find_possible_causes
-from ko_tui.ovn.explain.row_owners import no_rules
+from ko_tui.ovn.explain.history_rows import no_rules
 from tests.recordings import FOLDER
 
 

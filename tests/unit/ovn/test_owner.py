@@ -6,7 +6,7 @@ import pytest
 
 from ko_tui.backend.cluster.endpoints import Endpoint
 from ko_tui.backend.cluster.trace_names import trace_names
-from ko_tui.ovn.explain.northbound import HINT_TABLES, find_owner
+from ko_tui.ovn.explain.northbound import HINT_TABLES
 from ko_tui.ovn.explain.objects import (
     acl_name_object,
     address_set_object,
@@ -16,6 +16,7 @@ from ko_tui.ovn.explain.objects import (
     port_object,
 )
 from ko_tui.ovn.explain.priorities import acl_purpose, policy_purpose
+from ko_tui.ovn.explain.row_owners import find_owner
 from ko_tui.ovn.object_ref import ObjectRef
 from tests.unit.explain_fixtures import northbound
 
