@@ -61,7 +61,14 @@ def test_a_new_port_opens_for_all_peers_of_its_rule(peers: list[Any], wide: bool
         (
             "AdminNetworkPolicy",
             {"subject": {"namespaces": {}}},
-            {"ingress": [{"action": "Allow", "from": [{"pods": WEB}]}]},
+            {
+                "ingress": [
+                    {
+                        "action": "Allow",
+                        "from": [{"pods": {**WEB, "namespaceSelector": {"matchLabels": {"team": "red"}}}}],
+                    }
+                ]
+            },
             "any namespace",
         ),
         ("Subnet", {"private": True}, {"allowSubnets": ["10.0.0.1/32"]}, "all pods in Subnet"),
