@@ -317,3 +317,16 @@ def test_a_restart_is_not_the_advice_for_a_deleted_admin_policy(cluster: Changed
     findings = difference_findings(cluster_drift(cluster.session).differences, "kube-system")
     (finding,) = (finding for finding in findings if finding.key == "drift.deleted_policy")
     assert f"pg-del {cluster.row('Port_Group', WEB)['_uuid']}" in finding.next_step
+
+
+def test_policy_that_does_not_decode_is_unknown(
+    cluster: ChangedCluster, request: pytest.FixtureRequest
+) -> None:
+    request.addfinalizer(cluster.undo)
+    cluster.edit_object("NetworkPolicy", POLICY, lambda item: item["spec"].update(ingress=7))
+    session = cluster.session
+    assert not faults(cluster)
+    assert any(POLICY in item.reason and item.is_error for item in cluster_drift(session).unchecked)
+    plan = make_plan(session, check_request(parse_words(["pay-ments/api", WEB_PODS[0], "tcp", "80"])))
+    findings = run_trace(session, plan).diagnosis.findings
+    assert Severity.UNKNOWN in {finding.severity for finding in findings}
