@@ -124,7 +124,7 @@ def denying_rule(policy: Policy, peer: Peer, direction: str, list_nodes: ListNod
 
 
 def _peer_differences(rule: Rule, peer: Peer) -> list[str]:
-    """Return what the peer has in place of what each entry of a rule requires. Labels say more than an address."""
+    """Return what the peer has in place of what each entry of a rule requires. Labels come before addresses."""
     if peer.labels is None:
         return [tr("is not a pod")]
     entries = [entry for entry in rule.peers if not isinstance(entry, Network)] or rule.peers
