@@ -2,5 +2,5 @@
 
 __version__ = "0.1.0"
 
-JSON_SCHEMA = 3
+JSON_SCHEMA = 4
 """The value of ``schema`` in JSON. It grows when a key is removed or changes its meaning."""

@@ -83,11 +83,18 @@ def _record(error: Exception) -> Crash:
             _reports[name, place] = _write_report(error)
         report = _reports[name, place]
         finding = make_finding(CRASHED, "" if report else "unsaved", error=name, place=place, report=report)
-        crash = Crash(*astuple(finding))
-        for crashes in _collectors.get():
-            if crash not in crashes:
-                crashes.append(crash)
+    crash = Crash(*astuple(finding))
+    report_crashes([crash])
     return crash
+
+
+def report_crashes(crashes: Iterable[Crash]) -> None:
+    """Add crashes to the lists of :func:`collecting_crashes`. Call it when a result with crashes is used again."""
+    for crash in crashes:
+        with _lock:
+            for collected in _collectors.get():
+                if crash not in collected:
+                    collected.append(crash)
 
 
 def place_of(error: BaseException) -> str:

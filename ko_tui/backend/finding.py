@@ -71,9 +71,8 @@ def make_finding(key: str, /, *cases: str, about: str = "", **facts: object) -> 
     title, evidence, effect, next_step = (
         text_for(definition[part], **facts) if part in definition else "" for part in _TEXT_PARTS
     )
-    plain_facts = {name: value for name, value in facts.items() if _is_plain(value)}
     severity = Severity(definition["severity"])
-    return Finding(severity, key, title, evidence, effect, next_step, about, plain_facts)
+    return Finding(severity, key, title, evidence, effect, next_step, about, plain_facts(facts))
 
 
 def unread(name: str, why: str, advice: str = "", *, about: str = "") -> Finding:
@@ -138,6 +137,11 @@ def _own_definition(name: str) -> dict[str, str]:
     if severity := texts_by_key("checks").get(f"checks.{name}.severity"):
         definition["severity"] = severity
     return definition
+
+
+def plain_facts(facts: Mapping[str, object]) -> dict[str, object]:
+    """Return the facts without the translated texts."""
+    return {name: value for name, value in facts.items() if _is_plain(value)}
 
 
 def _is_plain(value: object) -> bool:

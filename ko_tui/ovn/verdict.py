@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterable
 from enum import StrEnum
 
 
@@ -15,3 +16,15 @@ class Verdict(StrEnum):
     DROPPED = "dropped"
     CONTROLLER = "controller"  # handed to ovn-controller, where the trace ends
     UNKNOWN = "unknown"  # no conclusion: the output could not be parsed, or ovn-trace failed
+
+
+def combined_verdict(verdicts: Iterable[Verdict]) -> Verdict:
+    """Return the verdict on connections that take any of several paths. Unknown never adds up to a delivery."""
+    distinct = set(verdicts)
+    if len(distinct) == 1:
+        return distinct.pop()
+    if distinct & {Verdict.DROPPED, Verdict.PARTLY}:
+        return Verdict.PARTLY
+    if not distinct or distinct & {Verdict.UNKNOWN, Verdict.CONTROLLER}:
+        return Verdict.UNKNOWN
+    return Verdict.LEFT if Verdict.LEFT in distinct else Verdict.DELIVERED

@@ -13,7 +13,7 @@ from ko_tui.render.status.signs import sign
 from ko_tui.util.escaping import visible
 
 if TYPE_CHECKING:
-    from ko_tui.backend.cluster.node_limit import NodeLimit
+    from ko_tui.backend.model.node_limit import NodeLimit
     from ko_tui.backend.reach.result import Reach
 
 

@@ -167,7 +167,7 @@ KILLED = """
 import sys, time
 from ko_tui.backend.operations.temporary.run import TemporaryObjects
 from ko_tui.backend.operations.perf.run import perf_pod, perf_service
-from ko_tui.backend.session import SessionOptions, open_session
+from ko_tui.backend.session import open_session
 from ko_tui.backend.source import PODS, SERVICES
 session = open_session(SessionOptions(sys.argv[1], "admin", mode="allow-write"))
 with TemporaryObjects(session, "perf") as made:

@@ -17,9 +17,9 @@ from collections.abc import Iterator, Mapping, Sequence
 from datetime import datetime, timedelta
 from pathlib import Path
 
-from ko_tui.backend.cluster.databases import SCHEMA
+from ko_tui.backend.cluster.databases import SCHEMA, database_path
 from ko_tui.backend.cluster.options import SessionOptions
-from ko_tui.backend.database_log.files import database_path, members_with_longest_log
+from ko_tui.backend.database_log.files import members_with_longest_log
 from ko_tui.backend.session import open_session
 from ko_tui.backend.snapshot.archive import Archive, SavedRun, write_archive
 from ko_tui.backend.what_if.ovn_copy import OvnCopy

@@ -8,10 +8,6 @@ from typing import Any
 
 import pytest
 
-from ko_tui.backend.cluster import node_limit, node_state
-from ko_tui.backend.cluster.lost_interfaces import lost_interfaces
-from ko_tui.backend.cluster.node_limit import NodeLimit
-from ko_tui.backend.cluster.node_state import attached_ports
 from ko_tui.backend.cluster.options import SessionOptions
 from ko_tui.backend.cluster.port_bindings import port_bindings
 from ko_tui.backend.cluster.runner import CommandRun
@@ -20,14 +16,18 @@ from ko_tui.backend.drops.query import DropsResult
 from ko_tui.backend.inventory import why
 from ko_tui.backend.inventory.pods import Pods
 from ko_tui.backend.kube.client import open_live
+from ko_tui.backend.model import node_limit
+from ko_tui.backend.model.node_limit import NodeLimit
+from ko_tui.backend.model.nodes import node_state
 from ko_tui.backend.reach import reachability
 from ko_tui.backend.reach.reach_query import ReachQuery
 from ko_tui.backend.reach.reachability import reach
 from ko_tui.backend.session import Session
-from ko_tui.backend.status import collect, pod_addresses, schedule
+from ko_tui.backend.status import collect, schedule
 from ko_tui.backend.trace.query import TraceQuery
 from ko_tui.backend.trace.request import TraceRequest
 from ko_tui.backend.views import Pod
+from ko_tui.backend.writers.policies.workloads import pod_addresses
 from ko_tui.render.endpoint import state_piece
 from ko_tui.render.glyphs import glyphs
 from ko_tui.render.lines import plain

@@ -15,6 +15,7 @@ from ko_tui.util.clock import now
 
 T = TypeVar("T")
 
+THIS_QUESTION = 0.001  # as a maximum age: read since the question began
 RENEWED_AGE = 120.0  # seconds; a value with a longer maximum age is expensive, so a refresh keeps it
 
 

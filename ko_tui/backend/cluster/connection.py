@@ -89,6 +89,8 @@ class Cluster:
         self.cache = TtlCache()
         self.runner = CommandRunner(source, guard, audit, self.options.mode)
         self.has_saved_databases = hasattr(source, "database")
+        # A database file, an earlier time and a changed copy have none.
+        self.has_node_outputs = not self.has_saved_databases or getattr(source, "archive", None) is not None
         self.replicators = {"nb": Replicator("nb"), "sb": Replicator("sb")}
         self.writes = {"nb": WriteWatch("nb"), "sb": WriteWatch("sb")}
         # Whether a trace describes what each stage does.

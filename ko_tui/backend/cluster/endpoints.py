@@ -21,6 +21,7 @@ from ko_tui.util.sharing import shared
 
 EndpointKind = Literal["pod", "attachment", "vm", "node", "service", "address"]
 
+ENDED_PHASES = frozenset({"Terminating", "Succeeded", "Failed"})  # the ports of such pods are being removed
 NODE_PORT = "node-"  # the prefix of a node's logical port
 _NIC_ANNOTATIONS = (".kubernetes.io/allocated", ".kubernetes.io/ip_address", ".kubernetes.io/logical_switch")
 
@@ -70,6 +71,11 @@ class Endpoint(Struct, frozen=True):
             return self.name
         suffix = f"@{self.provider}" if self.kind == "attachment" else ""
         return f"{self.namespace}/{self.name}{suffix}"
+
+    @property
+    def pod_key(self) -> str:
+        """``namespace/name`` of its pod."""
+        return f"{self.namespace}/{self.name}"
 
     @property
     def short_name(self) -> str:

@@ -110,8 +110,9 @@ class PortBindings:
             return ""
         return self._localnets.get(port.datapath, "")
 
-    def networks_needed(self) -> dict[str, set[str]]:
-        """Return the physical networks on which each chassis has a port or a gateway, by the UUID of the chassis."""
+    @cached_property
+    def networks_needed(self) -> Mapping[str, set[str]]:
+        """The physical networks on which each chassis has a port or a gateway, by the UUID of the chassis."""
         network_of = {port.datapath: port.network for port in self.ports.values() if port.network}
         needed: dict[str, set[str]] = {}
         for port in self.ports.values():
@@ -169,13 +170,6 @@ class PortBindings:
                 return candidate
         return None
 
-    def shared(self) -> dict[str, list[tuple[str, ...]]]:
-        """Return each address that several ports of one switch have, with those ports for each such switch."""
-        conflicts: dict[str, list[tuple[str, ...]]] = {}
-        for (_, address), names in self.conflicts.items():
-            conflicts.setdefault(address, []).append(names)
-        return conflicts
-
     @cached_property
     def conflicts(self) -> Mapping[tuple[str, str], tuple[str, ...]]:
         """The ports that have the same IP or MAC address, by switch and address."""
@@ -197,15 +191,6 @@ class PortBindings:
                 if port.name not in owners.setdefault(address, alone):
                     owners[address] += alone
         return by_switch
-
-    @cached_property
-    def vifs_by_chassis(self) -> Mapping[str, list[str]]:
-        """The ports that need an interface on each chassis: not those of migrating VMs, or nested in another port."""
-        names: dict[str, list[str]] = {}
-        for port in self.ports.values():
-            if port.type == "" and port.bound and len(port.hosts) < 2 and not port.tag:
-                names.setdefault(port.chassis, []).append(port.name)
-        return names
 
     def _claims(self, port: PortBinding) -> list[tuple[str, str]]:
         """Return the switch and each address for which a port replies to ARP. For a virtual port, a parent does."""
@@ -315,7 +300,7 @@ def _binding(row: Row, newer_addresses: Mapping[str, tuple[str, ...]]) -> PortBi
         datapath=intern(row["datapath"] or ""),
         bound=bool(chassis),
         addresses=newer_addresses.get(name) or _ip_addresses(entries),
-        mac=intern(macs[0]) if macs else "",
+        mac=intern(macs[0].lower()) if macs else "",
         parent=row["virtual_parent"] or "",
         chassis=intern(chassis[0]) if chassis else "",
         copied_to=chassis[1:],

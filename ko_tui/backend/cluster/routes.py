@@ -4,10 +4,11 @@ from __future__ import annotations
 
 import json
 import re
-from collections.abc import Mapping
+from collections.abc import Iterable, Mapping
+from ipaddress import IPv4Address, IPv6Address
 from typing import NamedTuple
 
-from ko_tui.backend.cluster.addresses import in_networks
+from ko_tui.backend.cluster.addresses import in_networks, parse_address
 from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.tool_errors import require_success
 from ko_tui.backend.source import Cancel, PodRef
@@ -17,6 +18,7 @@ from ko_tui.util.regex import regex
 NO_ROUTE = ("unreachable", "No route to host", "Invalid argument", "Permission denied")
 _LINK = regex(r"(\d+): ([^:@\s]+)[:@].* mtu (\d+)")
 _UP = regex(r"[^\n]*[<,]UP[,>]")
+_MAC = regex(r"\blink/ether (\S+)")
 _MASTER = regex(r" master (\S+)")
 _ADDRESS = regex(r"^ +inet6? ([0-9a-f.:]+)", re.MULTILINE)
 
@@ -50,6 +52,7 @@ class Link(NamedTuple):
     is_up: bool = True  # by its administrative state
     has_carrier: bool = True
     master: str = ""
+    mac: str = ""
 
 
 def parse_links(text: str) -> list[Link]:
@@ -62,10 +65,16 @@ def parse_links(text: str) -> list[Link]:
             addresses = tuple(_ADDRESS.findall(section)) if is_up else ()
             line = section.partition("\n")[0]
             master = "".join(_MASTER.findall(line))
+            mac = "".join(_MAC.findall(section)[:1])
             links.append(
-                Link(int(number), name, int(mtu), addresses, is_up, "NO-CARRIER" not in line, master)
+                Link(int(number), name, int(mtu), addresses, is_up, "NO-CARRIER" not in line, master, mac)
             )
     return links
+
+
+def devices_by_address(links: Iterable[Link]) -> dict[IPv4Address | IPv6Address | None, Link]:
+    """Return the device that has each address."""
+    return {parse_address(address): link for link in links for address in link.addresses}
 
 
 def in_netns(netns: str, *argv: str) -> tuple[str, ...]:

@@ -11,7 +11,7 @@ from contextlib import suppress
 from functools import partial
 from ipaddress import IPv4Network, IPv6Network, ip_address, ip_network
 from itertools import takewhile
-from typing import Literal, NamedTuple
+from typing import Any, Literal, NamedTuple
 
 from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.routes import Link, parse_links, route_to
@@ -23,6 +23,7 @@ from ko_tui.util.regex import regex
 
 # The type of a tunnel, cut to five letters, and its port (Open vSwitch 3.5, lib/netdev-vport.c).
 TUNNEL_DEVICE = regex(r"(genev|vxlan|stt)_sys_\d+")
+TUNNEL_OVERHEAD = {"geneve": 58, "vxlan": 50, "stt": 72}  # bytes that a tunnel over IPv4 adds to a packet
 _DEVICES = {"geneve": "genev_sys_6081", "vxlan": "vxlan_sys_4789"}
 _TIMEOUT = 5  # seconds
 _MAX_CONFIRMED = 4  # routes of a node that are confirmed with the kernel
@@ -157,3 +158,19 @@ def _lacks_route(cluster: Cluster, node: str, own_addresses: Iterable[str], targ
     pod = cluster.ovs(node)
     sources = ["", *(address for address in own_addresses if (":" in address) == (":" in target))]
     return not any(route_to(cluster, pod, target, source=source).leaves for source in sources)
+
+
+def mtu_facts(links: Iterable[Link], nic: str, tunnel_type: str = "geneve") -> dict[str, Any]:
+    """Return the facts of the finding ``mtu.ovn0``.
+
+    ``inner`` is the MTU of pods and ``outer`` that of the tunnel device ``nic``, each 0 if the device is missing.
+    ``highest`` is the largest MTU that pods may have.
+    """
+    mtus = {link.name: link.mtu for link in links}
+    outer = mtus.get(nic, 0)
+    return {
+        "inner": mtus.get("ovn0", 0),
+        "nic": nic,
+        "outer": outer,
+        "highest": outer - TUNNEL_OVERHEAD.get(tunnel_type, 0),
+    }

@@ -136,6 +136,16 @@ def nodes_passed(trace: TracedPacket, facts: ClusterFacts) -> tuple[str, ...]:
     return tuple(names[uuid] for uuid, _ in groupby(filter(names.__contains__, chassis)))
 
 
+def exit_port(trace: TracedPacket, facts: ClusterFacts) -> str:
+    """Return the localnet port by which a packet leaves OVN; "" if it does not, or a copy stays."""
+    if trace.flows.verdict not in (Verdict.DELIVERED, Verdict.CONTROLLER):
+        return ""
+    # A packet that waits for its next hop has no outputs, but the ARP request leaves by the same port.
+    ports = trace.outputs or [port for _, port, _ in trace.flows.trace.passed]
+    localnet_ports = facts.bindings.networks.keys() & ports
+    return min(localnet_ports, default="") if localnet_ports.issuperset(trace.outputs) else ""
+
+
 def _last_ports(trace: TracedPacket) -> list[str]:
     """Return the ports that a packet reaches. A switch's egress pipeline runs on the node of the output port."""
     if trace.outputs or trace.outcome is None or trace.reason == REMOTE:

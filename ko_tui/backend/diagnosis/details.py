@@ -3,12 +3,11 @@
 from __future__ import annotations
 
 import shlex
-from collections.abc import Iterator, Sequence
+from collections.abc import Sequence
 
 from msgspec.structs import replace
 
 from ko_tui.backend.cluster.lookup import endpoint_of_port
-from ko_tui.backend.cluster.node_state import unresponsive_controllers
 from ko_tui.backend.cluster.packet_findings import warning_note
 from ko_tui.backend.cluster.static_routes import ignored_routes
 from ko_tui.backend.diagnosis.cause import find_cause
@@ -20,7 +19,7 @@ from ko_tui.backend.diagnosis.policy_drift import find_policy_drift
 from ko_tui.backend.diagnosis.rules import RULES, apply_rules
 from ko_tui.backend.diagnosis.traced_packet import TracedPacket
 from ko_tui.backend.finding import Finding
-from ko_tui.i18n import join, tr
+from ko_tui.i18n import join
 from ko_tui.ovn.object_ref import ObjectRef
 from ko_tui.ovn.verdict import Verdict
 
@@ -51,7 +50,6 @@ def diagnose_in_detail(trace: TracedPacket, facts: ClusterFacts, fix_args: Seque
         *filter(None, [difference, drift]),
         *_unused_route_notes(trace, facts, cause),
         *decision.findings,
-        *_silent_controller_notes(trace, facts),
         *_engine_notes(trace),
         *facts.unread.values(),
     )
@@ -74,16 +72,6 @@ def _unused_route_notes(trace: TracedPacket, facts: ClusterFacts, cause: Finding
     )
     notes = [warning_note("unused_route", text) for text in texts or ()]
     return [note for note in notes if cause is None or note.title != cause.title]
-
-
-def _silent_controller_notes(trace: TracedPacket, facts: ClusterFacts) -> Iterator[Finding]:
-    for node in unresponsive_controllers(facts.cluster, (trace.source.node, trace.destination.node)):
-        text = tr(
-            "ovn-controller on {node} does not respond or is not connected: the node may not have "
-            "the latest rules yet.",
-            node=node,
-        )
-        yield warning_note("silent_controller", text, node=node)
 
 
 def _engine_notes(trace: TracedPacket) -> Sequence[Finding]:

@@ -131,19 +131,3 @@ def flooded_request(trace: TracedPacket, facts: ClusterFacts) -> Finding | None:
     return packet_finding(
         "no_owner", Verdict.UNKNOWN, switch=trace.source.switch, address=address, count=len(trace.outputs)
     )
-
-
-def lost_node(trace: TracedPacket, facts: ClusterFacts) -> Finding | None:
-    """Report a packet that arrives at a pod whose node is not ready."""
-    if not trace.flows.arrives or trace.is_reply:
-        return None
-    return check_node_ready(trace.destination, facts)
-
-
-def check_node_ready(pod: Endpoint, facts: ClusterFacts) -> Finding | None:
-    """Return a finding if neither a pod nor its node is ready, so that it may not respond."""
-    if pod.ready or not pod.node or pod.kind not in WORKLOAD_KINDS:
-        return None
-    if facts.is_node_ready(pod.node) is not False:
-        return None
-    return packet_finding("node_lost", Verdict.UNKNOWN, end=pod.key, node=pod.node)

@@ -3,37 +3,32 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Mapping, Sequence
-from functools import partial
+from functools import cached_property
 from typing import TypeVar
 
-from ko_tui.backend.cluster import chassis, lookup, node_state, northd, services
+from ko_tui.backend.cluster import chassis, lookup, northd, services
 from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.controller import controller_flags
 from ko_tui.backend.cluster.endpoints import Endpoint
 from ko_tui.backend.cluster.health_checks import OfflineEndpoints, offline_endpoints
-from ko_tui.backend.cluster.lost_interfaces import lost_interfaces
-from ko_tui.backend.cluster.node_limit import may_query
 from ko_tui.backend.cluster.port_bindings import PortBindings, port_bindings
-from ko_tui.backend.cluster.switch_ports import interface_of
 from ko_tui.backend.controller_flags import UNKNOWN_FLAGS, ControllerFlags
-from ko_tui.backend.finding import Finding, Severity
-from ko_tui.backend.source import NODES, PODS, SUBNETS, NotFoundError
-from ko_tui.backend.views import Node, Pod, Subnet
+from ko_tui.backend.finding import Finding
+from ko_tui.backend.model.checks import CheckResult
+from ko_tui.backend.model.current import current_model
+from ko_tui.backend.model.findings import unread_finding
+from ko_tui.backend.model.model import Model
+from ko_tui.backend.model.ports import BINDINGS
+from ko_tui.backend.model.unread import SkippedError, UnreadError
+from ko_tui.backend.source import PODS, SUBNETS, NotFoundError
+from ko_tui.backend.views import Pod, Subnet
 from ko_tui.errors import KoError
-from ko_tui.i18n import tr
 from ko_tui.ovn.explain.objects import ObjectNames
 from ko_tui.ovn.ovsdb.rows import Row, many
 
 T = TypeVar("T")
 
-BINDINGS = "Port_Binding"
 _NO_BINDINGS = PortBindings({})
-
-
-def unread_finding(name: str, error: KoError) -> Finding:
-    """Return the finding that a table, a kind of object or another fact could not be read."""
-    title = tr("{name} could not be read: {why}", name=name, why=error.what)
-    return Finding(Severity.UNKNOWN, "unread", title, next_step=error.next_step, facts={"name": name})
 
 
 class ClusterFacts:
@@ -46,8 +41,18 @@ class ClusterFacts:
     def __init__(self, cluster: Cluster) -> None:
         self.cluster = cluster
         self.unread: dict[str, Finding] = {}  # by the table or kind that could not be read
+        self.checked: tuple[object, CheckResult] | None = None  # a packet, and the subjects on its path
         self._bindings: PortBindings | None = None
         self._node_names: Mapping[str, str] | None = None
+
+    @cached_property
+    def model(self) -> Model:
+        return current_model(self.cluster)
+
+    def add_unread(self, error: UnreadError) -> None:
+        """Add the note that a fact could not be read."""
+        finding = unread_finding(error)
+        self.unread.setdefault(finding.facts["name"], finding)
 
     def read(self, name: str, read: Callable[[], T]) -> T | None:
         """Return the result of ``read``; None if its object does not exist, or if ``name`` cannot be read."""
@@ -55,11 +60,14 @@ class ClusterFacts:
             return None
         try:
             return read()
-        except NotFoundError:
-            return None
+        except (NotFoundError, SkippedError):
+            pass
+        except UnreadError as error:
+            if not error.is_not_saved:
+                self.add_unread(error)
         except KoError as error:
-            self.unread[name] = unread_finding(name, error)
-            return None
+            self.add_unread(UnreadError(error.what, source=name, cause=error))
+        return None
 
     @property
     def bindings(self) -> PortBindings:
@@ -84,67 +92,9 @@ class ClusterFacts:
         """Return whether ovs-vswitchd forwards the packets of a node (DPDK), and not the kernel."""
         return self.read("Chassis", lambda: chassis.in_userspace(self.cluster, node))
 
-    def bridge_mappings(self, node: str) -> Mapping[str, str] | None:
-        """Return the bridge of each physical network of a node."""
-        return self.read("Chassis", lambda: chassis.bridge_mappings(self.cluster, node))
-
-    def tunnel_types(self, node: str) -> set[str] | None:
-        return self.read("Encap", lambda: chassis.tunnel_types(self.cluster, node))
-
-    def node_fault(self, node: str, *, by_tunnel: bool) -> Finding | None:
-        """Return why a node forwards no packets, or none ``by_tunnel``."""
-        name = f"Open vSwitch ({node})"
-        if error := self.read(name, lambda: node_state.node_error(self.cluster, node)):
-            self.unread[name] = unread_finding(name, error)
-        return self.read("Chassis", lambda: node_state.node_fault(self.cluster, node, by_tunnel=by_tunnel))
-
-    def tunnel_state(self, node: str) -> node_state.TunnelState | None:
-        """Return what is wrong with the tunnel device or the routes of a node."""
-        state = self.read("Chassis", lambda: node_state.tunnel_state(self.cluster, node))
-        if state is not None and state.error is not None:
-            name = f"ip ({node})"
-            self.unread[name] = unread_finding(name, state.error)
-        return state
-
-    def tunnel_address(self, node: str) -> str | None:
-        return self.read("Encap", lambda: chassis.tunnel_address(self.cluster, node))
-
-    def lacks_ovn0(self, node: str) -> bool | None:
-        return self.read("Open vSwitch", lambda: node_state.lacks_ovn0(self.cluster, node))
-
-    def interfaces_down(self, node: str) -> Mapping[str, str]:
-        """Return the logical port of each interface of a node that is down; "" for a NIC."""
-        self.read(f"ovs-vsctl ({node})", lambda: node_state.require_link_states(self.cluster, node))
-        return self.read("Open vSwitch", lambda: node_state.interfaces_down(self.cluster, node)) or {}
-
-    def lacks_interface(self, pod: Endpoint) -> bool | None:
-        """Return whether no interface on a pod's node has its logical port. That is known only for the present."""
-        if self.cluster.is_past or not may_query(pod.node):
-            return None
-        return self.read("Open vSwitch", lambda: not interface_of(self.cluster, pod))
-
-    def uplinks_down(self, node: str, bridge: str) -> str | None:
-        """Return the NICs of a bridge if all of them are down."""
-        return self.read("Open vSwitch", lambda: node_state.uplinks_down(self.cluster, node, bridge))
-
-    def allowed_recirculations(self, node: str) -> int | None:
-        return self.read("Open vSwitch", lambda: node_state.allowed_recirculations(self.cluster, node))
-
-    def device_to(self, node: str, address: str) -> str | None:
-        """Return the device by which a node sends to an address; "" if it has no route."""
-        return self.read(f"ip route ({node})", lambda: node_state.device_to(self.cluster, node, address))
-
     def rows(self, table: str, *columns: str) -> Sequence[Row]:
         """Return columns of a northbound table, at most a minute old."""
         return self.read(table, lambda: self.cluster.rows("nb", table, columns, max_age=60.0).value) or ()
-
-    def is_disabled(self, table: str, port: str) -> bool:
-        """Return whether a row of Logical_Switch_Port or Logical_Router_Port has ``enabled=false``."""
-        where = (f'name="{port}"',)
-        rows = self.read(
-            table, lambda: self.cluster.rows("nb", table, ("name", "enabled"), where=where).value
-        )
-        return any(False in many(row["enabled"]) for row in rows or ())
 
     def address_set(self, name: str) -> Sequence[str] | None:
         """Return the addresses of a southbound address set."""
@@ -187,11 +137,6 @@ class ClusterFacts:
         """Return the Kubernetes names of ports, addresses and port groups."""
         return lookup.known_names(self.cluster, source, destination)
 
-    def is_node_ready(self, name: str) -> bool | None:
-        get_node = partial(self.cluster.source.get, NODES, "", name)
-        cached = self.read("Node", lambda: self.cluster.cache.get(("node", name), get_node, max_age=10.0))
-        return Node(cached.value).is_ready if cached is not None else None
-
     def subnets(self) -> Sequence[Subnet]:
         def list_subnets() -> list[Subnet]:
             return [Subnet(item) for item in self.cluster.source.list(SUBNETS).items]
@@ -223,10 +168,3 @@ class NoFacts(ClusterFacts):
 
     def names(self, source: Endpoint, destination: Endpoint) -> ObjectNames:
         return lookup.cached_names(self.cluster, source, destination)
-
-
-def pods_without_interface(facts: ClusterFacts, node: str) -> Mapping[str, Endpoint]:
-    """Return the running pods whose ports are bound to a node without an interface, by port."""
-    if not facts.bindings.ports or facts.node_names is None:
-        return {}
-    return facts.read(f"Pod ({node})", lambda: lost_interfaces(facts.cluster, node)) or {}

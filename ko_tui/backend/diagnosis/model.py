@@ -16,8 +16,8 @@ from ko_tui.ovn.verdict import Verdict
 
 LOST_REPLY = "reply_lost"  # the key for a packet that arrives, but whose reply does not
 SERVICE_SUMMARY = "endpoints"  # the key of the verdict on all endpoints of a Service
+PATH_UNREAD = "path_unread"  # the key for a packet that passes a subject which could not be checked
 TO_ITSELF = "to_itself"  # the key for a packet that stays in the kernel of its sender
-POD_INTERFACE = "pod_interface"  # the key for a pod that lacks its address; see ``facts["is_sender"]``
 ENDPOINT_NOTES = frozenset({"random_endpoint", "shown_endpoint", "responding_endpoints"})
 KERNEL_ROUTES = frozenset({"node_sends", "nic_sends", "nic_answers"})
 """The keys of findings where the routes of a kernel decide: those of ``facts["place"]`` to ``facts["address"]``."""
@@ -154,7 +154,7 @@ class Diagnosis(Struct, frozen=True):
     def _path(self, hops: Sequence[Hop]) -> Sequence[Hop]:
         """Return the hops that the packet passes. A pod that loses it is the last, and is marked as a drop."""
         deciding = self.deciding
-        if hops and deciding.key in (POD_INTERFACE, "pod_mac", "pod_route"):
+        if hops and (deciding.facts.get("is_inside_pod") or deciding.key in ("pod_mac", "pod_route")):
             *passed, pod = hops[:1] if deciding.facts.get("is_sender", True) else hops
             return [*passed, replace(pod, kind="drop")]
         return hops[:1] if self.find({TO_ITSELF}) else hops

@@ -104,7 +104,7 @@ def _after_drop(trace: TracedPacket, outcome: Outcome, names: ObjectNames) -> It
     datapath = outcome.datapath
     match outcome.reason:
         case "unbound":
-            yield _for_unbound_port(outcome, names.port(outcome.port))
+            yield next_step("unbound_port", port=outcome.port)
         case "port_security" if endpoint.ips:
             yield from _for_port_security(trace, outcome, endpoint)
         case "acl" | "acl_default" | "reject":
@@ -118,16 +118,6 @@ def _after_drop(trace: TracedPacket, outcome: Outcome, names: ObjectNames) -> It
             yield next_step("unknown_mac", switch=datapath)
         case "no_backend" if destination.kind == "service":
             yield next_step("no_backend", namespace=destination.namespace, service=destination.name)
-
-
-def _for_unbound_port(outcome: Outcome, owner: ObjectRef | None) -> NextStep:
-    if outcome.port_type in ("chassisredirect", "l3gateway"):
-        return next_step("unbound_gateway", port=outcome.port.removeprefix("cr-"))
-    if owner is not None and owner.kind in _WORKLOADS:
-        return next_step("unbound_pod", pod=_nic_name(owner))
-    if owner is not None and owner.kind == "Node":
-        return next_step("unbound_interface", node=owner.name, port=outcome.port)
-    return next_step("unbound_port", port=outcome.port)
 
 
 def _for_port_security(trace: TracedPacket, outcome: Outcome, endpoint: Endpoint) -> Iterator[NextStep]:

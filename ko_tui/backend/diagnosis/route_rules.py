@@ -13,8 +13,11 @@ from ko_tui.backend.cluster.static_routes import NODE_PRIORITY, POD_GATEWAY_PRIO
 from ko_tui.backend.diagnosis.endpoint_rules import misses_destination
 from ko_tui.backend.diagnosis.facts import ClusterFacts
 from ko_tui.backend.diagnosis.node_rules import too_many_recirculations
+from ko_tui.backend.diagnosis.subject_rules import check_path
 from ko_tui.backend.diagnosis.traced_packet import WORKLOAD_KINDS, TracedPacket
 from ko_tui.backend.finding import Finding
+from ko_tui.backend.model.nodes import device_to
+from ko_tui.backend.network.nodes.devices import NoJoinAddress
 from ko_tui.backend.views import Subnet
 from ko_tui.catalog import text_for
 from ko_tui.i18n import join, tr
@@ -302,8 +305,11 @@ def node_bypasses_ovn(trace: TracedPacket, facts: ClusterFacts) -> Finding | Non
     is_for_node_network = trace.is_to_node and not in_networks(address, source.cidr)
     if not is_for_node_network and _routes_by_ovn0(source.node, address, facts) is not False:
         return None
-    if facts.lacks_ovn0(source.node):
-        return packet_finding("no_ovn0", Verdict.DROPPED, node=source.node)
+    if any(
+        isinstance(problem, NoJoinAddress) and problem.port == source.lsp
+        for problem in check_path(trace, facts).problems
+    ):
+        return None  # that is why it has no route
     return _kernel_decides("node_sends", Verdict.LEFT, place=source.key, address=address)
 
 
@@ -312,7 +318,7 @@ def _routes_by_ovn0(node: str, address: str, facts: ClusterFacts) -> bool | None
 
     Kube-OVN makes one for each ready overlay subnet of the default VPC (kube-ovn pkg/daemon, reconcileRouters).
     """
-    device = facts.device_to(node, address)
+    device = facts.read("ip route", lambda: device_to(facts.model, node, address))
     if device is not None:
         return device == "ovn0"
     subnets = facts.subnets()
@@ -378,3 +384,14 @@ def _kernel_decides(key: str, verdict: Verdict | None, **facts: str) -> Finding:
         address=facts["address"],
     )
     return replace(packet_finding(key, verdict, **facts), next_step=next_step)
+
+
+def unclaimed_virtual_address(trace: TracedPacket, facts: ClusterFacts) -> Finding | None:
+    """Report a virtual address that none of its parent ports has claimed."""
+    hop = trace.unresolved_hop
+    virtual = facts.bindings.virtual(trace.packet.inport, hop) if hop else None
+    if virtual is None or virtual.parent:
+        return None
+    return packet_finding(
+        "unclaimed", Verdict.DROPPED, address=hop, name=virtual.name, parents=virtual.parents
+    )

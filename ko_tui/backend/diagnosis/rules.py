@@ -20,9 +20,9 @@ from ko_tui.backend.diagnosis import (
     gateway_rules,
     install_rules,
     node_rules,
-    port_rules,
     route_rules,
     service_rules,
+    subject_rules,
 )
 from ko_tui.backend.diagnosis.facts import ClusterFacts, NoFacts
 from ko_tui.backend.diagnosis.model import Diagnosis
@@ -49,17 +49,9 @@ RULES: tuple[DiagnosisRule, ...] = (
     install_rules.no_ready_endpoint,
     service_rules.stale_endpoint,
     service_rules.offline_endpoints,
-    port_rules.missing_port,
-    port_rules.other_mac,
-    port_rules.other_sender_mac,
     # A port on the path does not work.
-    port_rules.not_activated,
-    port_rules.no_chassis,
-    port_rules.reserved_for_other_node,
-    port_rules.shared_address,
-    port_rules.disabled_router_port,
-    port_rules.disabled_receiver,
-    port_rules.unclaimed_virtual_address,
+    subject_rules.problems_in_flows,
+    route_rules.unclaimed_virtual_address,
     # The network does not connect the two endpoints.
     route_rules.no_router,
     route_rules.next_hop_without_port,
@@ -77,16 +69,10 @@ RULES: tuple[DiagnosisRule, ...] = (
     endpoint_rules.to_itself,
     route_rules.node_bypasses_ovn,
     # A node on the path does not forward it.
-    node_rules.faulty_node,
-    node_rules.broken_tunnel,
-    node_rules.receiver_without_ovn0,
-    node_rules.interface_down,
-    node_rules.interface_lost,
-    node_rules.claimed_by_other_node,
-    node_rules.different_tunnel_types,
+    subject_rules.problems_beyond_flows,
     route_rules.diverted_from_node,
     node_rules.too_many_recirculations,
-    port_rules.unread_bindings,
+    subject_rules.unread_subjects,
     # OVN passes it on, and something else decides.
     route_rules.leaves_untranslated,
     endpoint_rules.reply,
@@ -104,7 +90,6 @@ RULES: tuple[DiagnosisRule, ...] = (
     route_rules.sender_selects_nic,
     route_rules.receiver_selects_nic,
     route_rules.router_is_next_hop,
-    endpoint_rules.lost_node,
     service_rules.first_connection_lost,
     gateway_rules.passes_gateway,
     gateway_rules.from_unread_gateway,

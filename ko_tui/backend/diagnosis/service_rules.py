@@ -15,6 +15,7 @@ from ko_tui.backend.diagnosis.facts import ClusterFacts
 from ko_tui.backend.diagnosis.route_rules import router_with_own_next_hop
 from ko_tui.backend.diagnosis.traced_packet import WORKLOAD_KINDS, TracedPacket, translates_destination
 from ko_tui.backend.finding import Finding
+from ko_tui.backend.model.nodes import device_to
 from ko_tui.catalog import text_for
 from ko_tui.ovn.packet import PORT_PROTOCOLS, Protocol, split_port
 from ko_tui.ovn.verdict import Verdict
@@ -74,7 +75,7 @@ def _node_may_forward(trace: TracedPacket, facts: ClusterFacts) -> bool:
     node = next(iter(trace.outputs), "").partition("node-")[2]
     if not node or any(translates_destination(step.stage) for step in trace.flows.stages):
         return False
-    return facts.device_to(node, trace.packet.ip_dst) != ""
+    return facts.read("ip route", lambda: device_to(facts.model, node, trace.packet.ip_dst)) != ""
 
 
 def unused_cluster_ip(trace: TracedPacket, facts: ClusterFacts) -> Finding | None:

@@ -7,11 +7,12 @@ from contextlib import closing
 from functools import partial
 from math import inf
 
+from ko_tui.backend.cluster.cache import THIS_QUESTION
 from ko_tui.backend.cluster.connection import ROWS_AGE, Cluster
 from ko_tui.backend.cluster.endpoints import Endpoint
 from ko_tui.backend.cluster.kinds import KINDS
 from ko_tui.backend.cluster.listing import list_in_parallel
-from ko_tui.backend.cluster.question import fresh_facts, question
+from ko_tui.backend.cluster.question import question
 from ko_tui.backend.drift.comparison import Comparison, ComparisonResult
 from ko_tui.backend.drift.difference import Difference, Drift, Unchecked
 from ko_tui.backend.drift.findings import is_fault
@@ -21,16 +22,13 @@ from ko_tui.backend.drift.progress import Sightings, has_recent_input
 from ko_tui.backend.drift.registry import COMPARISONS
 from ko_tui.backend.guard.modes import STRICT
 from ko_tui.backend.model.model import Model
+from ko_tui.backend.model.settling import lasting
 from ko_tui.backend.model.unread import UnreadError
-from ko_tui.backend.progress import step
-from ko_tui.backend.source import Cancel, NotInSnapshotError, RequestCancelledError
-from ko_tui.i18n import N_, tr
+from ko_tui.backend.source import Cancel, NotInSnapshotError
 from ko_tui.ovn.object_ref import ObjectRef
 from ko_tui.ovn.ovsdb.database import Database
 from ko_tui.util.clock import now
 
-THIS_QUESTION = 0.001  # as a maximum age in the cache
-CONFIRMATION_WAITS = (2.0, 3.0, 5.0)  # seconds before each further comparison of a single question
 MAX_PAUSE = (
     90.0  # seconds between two comparisons of an open screen, after which it starts as a single question does
 )
@@ -154,23 +152,19 @@ def _lasting(
 ) -> tuple[Sequence[ComparisonResult], list[Difference]]:
     """Compare again until the controller makes no progress. Return the last outcomes, and the suspects that last."""
     outcomes: Sequence[ComparisonResult] = ()
-    lasting: list[Difference] = []
-    with step(N_("Rechecking differences between OVN and Kubernetes")):
-        for number, seconds in enumerate(CONFIRMATION_WAITS):
-            if cancel.wait(seconds):
-                raise RequestCancelledError(tr("Stopped."))
-            earlier = database
-            with fresh_facts(), question():
-                database = cluster.database("nb", cancel=cancel, max_age=0.0)
-                outcomes = compare(database)
-            current = {difference.identity for difference in _differences(outcomes)}
-            advancing = {suspect.key for suspect in suspects if suspect.identity not in current}
-            suspects = [suspect for suspect in suspects if suspect.identity in current]
-            lasting = [suspect for suspect in suspects if suspect.key not in advancing]
-            is_idle = all(database.table(item.table) is earlier.table(item.table) for item in suspects)
-            if len(lasting) == len(suspects) and (number or is_idle):
-                break
-    return outcomes, lasting
+    databases = [database]
+
+    def read_again(_: Sequence[Difference]) -> list[Difference]:
+        nonlocal outcomes
+        databases.append(cluster.database("nb", cancel=cancel, max_age=0.0))
+        outcomes = compare(databases[-1])
+        return _differences(outcomes)
+
+    def is_idle(differences: Sequence[Difference]) -> bool:
+        return all(databases[-1].table(item.table) is databases[-2].table(item.table) for item in differences)
+
+    confirmed = lasting(suspects, read_again, cancel, is_idle)
+    return outcomes, confirmed
 
 
 def _differences(outcomes: Sequence[ComparisonResult]) -> list[Difference]:

@@ -16,8 +16,10 @@ from ko_tui.backend.drops import kernel_counters
 from ko_tui.backend.drops.node_counters import NO_COOKIE, PORT_SECURITY_ACTIONS, NodeCounters, read_node
 from ko_tui.backend.drops.rules import ROUTINE_REASONS, RuleResolver
 from ko_tui.backend.finding import Finding, Severity, make_finding
+from ko_tui.backend.model.findings import finding_of, join_first
+from ko_tui.backend.network.nodes.subject import NodeSubject
+from ko_tui.backend.network.nodes.tunnels import device_problem
 from ko_tui.backend.source import Cancel, ExecCancelledError, NotInSnapshotError
-from ko_tui.backend.status.faults import join_first, tunnel_device_fault
 from ko_tui.backend.views import Pod
 from ko_tui.errors import KoError
 from ko_tui.i18n import tr
@@ -238,7 +240,9 @@ def _with_earlier_rows(
 def _device_faults(cluster: Cluster, counters: Mapping[str, NodeCounters]) -> Iterator[Finding]:
     for node in sorted(counters):
         if device := counters[node].broken_device:
-            yield tunnel_device_fault(cluster, node, device)
+            yield finding_of(
+                device_problem(NodeSubject.named(node), device, cluster.ovs(node).name), cluster.namespace
+            )
 
 
 def _next_nodes(nodes: Sequence[str], previous: DropReport, most: int) -> list[str]:

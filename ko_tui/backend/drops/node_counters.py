@@ -14,12 +14,11 @@ from msgspec.structs import replace
 
 from ko_tui.backend.cluster.all_nodes import run_unless_late
 from ko_tui.backend.cluster.connection import Cluster
-from ko_tui.backend.cluster.node_state import tunnel_state
 from ko_tui.backend.cluster.northd import ovn_version
 from ko_tui.backend.cluster.routes import parse_links
 from ko_tui.backend.cluster.runner import CommandRun
 from ko_tui.backend.cluster.tool_errors import ToolFailedError, require_success
-from ko_tui.backend.cluster.tunnel_devices import BrokenDevice, check_tunnel_device
+from ko_tui.backend.cluster.tunnel_devices import BrokenDevice, check_tunnel_device, read_links
 from ko_tui.backend.drops.kernel_counters import failed_tools, parse_kernel_counters
 from ko_tui.backend.flows.openflow import dump_flows
 from ko_tui.backend.guard.modes import STRICT
@@ -124,8 +123,8 @@ def with_kernel_state(cluster: Cluster, node: str, run: CommandRun, counters: No
 def _saved_device(cluster: Cluster, node: str) -> BrokenDevice | None:
     """Return the broken tunnel device that a snapshot has recorded."""
     if not cluster.live:
-        with suppress(KoError):  # the counters are useful without the southbound database too
-            return tunnel_state(cluster, node).device
+        with suppress(KoError):  # the counters are useful without the devices too
+            return check_tunnel_device(cluster, node, read_links(cluster, node))
     return None
 
 

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import time
-from collections.abc import Collection
+from collections.abc import Collection, Iterable
 
 from msgspec.structs import replace
 
@@ -11,6 +11,10 @@ from ko_tui.backend.cluster.addresses import in_networks
 from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.finding import Finding
 from ko_tui.backend.follow.model import PathCapture
+from ko_tui.backend.model.checks import check_subjects
+from ko_tui.backend.model.current import current_model
+from ko_tui.backend.model.problem import Problem
+from ko_tui.backend.network.nodes.subject import NodeSubject
 from ko_tui.backend.status.collect import collect_health
 from ko_tui.backend.status.model import Health, UnreadyObject
 from ko_tui.i18n import join
@@ -46,7 +50,9 @@ def cause_from_status(cluster: Cluster, path: PathCapture, *nodes: str) -> Findi
         if finding.key == "node.address" and not passes_ovn0:
             continue
         if _concerns(finding, _NODE_CHECKS, nodes) or _concerns(finding, _ENDPOINT_CHECKS, ends):
-            return replace(finding, title=join(". ", (finding.title, finding.evidence)), evidence="")
+            return replace(
+                finding, title=join(". ", filter(None, (finding.title, finding.evidence))), evidence=""
+            )
     return None
 
 
@@ -76,3 +82,9 @@ def _cached_health(cluster: Cluster, nodes: Collection[str]) -> Health:
 def _concerns(finding: Finding, checks: tuple[str, ...], names: Collection[str]) -> bool:
     objects = (finding.object, *finding.facts.get("objects", ()))
     return finding.key.startswith(checks) and any(name in names for name in objects if name)
+
+
+def nodes_with(cluster: Cluster, problem_type: type[Problem], nodes: Iterable[str]) -> list[str]:
+    """Return those of some nodes that have a type of problem."""
+    result = check_subjects(current_model(cluster), map(NodeSubject.named, filter(None, nodes)))
+    return [problem.subject.node for problem in result.problems if isinstance(problem, problem_type)]

@@ -4,12 +4,11 @@ from __future__ import annotations
 
 from ko_tui.backend.cluster.chassis import tunnel_address
 from ko_tui.backend.cluster.connection import Cluster
-from ko_tui.backend.cluster.node_state import vswitchd_problem
 from ko_tui.backend.diagnosis.next_steps import gateway_node
 from ko_tui.backend.finding import Finding
 from ko_tui.backend.follow.conntrack import check_conntrack_table
 from ko_tui.backend.follow.evidence import LossEvidence, diagnose_small_sample
-from ko_tui.backend.follow.health import cause_from_status
+from ko_tui.backend.follow.health import cause_from_status, nodes_with
 from ko_tui.backend.follow.kernel import Kernel
 from ko_tui.backend.follow.model import MIN_MTU, CapturePoint, Leg, cause
 from ko_tui.backend.follow.ports import check_link, check_ports
@@ -18,6 +17,7 @@ from ko_tui.backend.follow.segments import is_stalled
 from ko_tui.backend.follow.stale_mac import check_reply_mac
 from ko_tui.backend.follow.switch import explain_switch_loss
 from ko_tui.backend.follow.tunnel.causes import check_tunnel_device, explain_tunnel_loss
+from ko_tui.backend.network.nodes.daemons import SwitchSilent
 
 
 def explain_leg(leg: Leg, evidence: LossEvidence) -> Finding:
@@ -30,9 +30,8 @@ def explain_leg(leg: Leg, evidence: LossEvidence) -> Finding:
         leg, evidence
     ):
         return finding
-    for node in dict.fromkeys((leg.start.node, leg.end.node)):
-        if vswitchd_problem(cluster, node):
-            return cause("ovs_silent", node=node)
+    if silent := nodes_with(cluster, SwitchSilent, (leg.start.node, leg.end.node)):
+        return cause("ovs_silent", node=silent[0])
     if (
         finding := check_ports(leg, evidence)
         or check_tunnel_device(leg, evidence, has_enough=not too_few)

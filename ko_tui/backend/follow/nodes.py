@@ -12,15 +12,16 @@ from msgspec import Struct
 from ko_tui.backend.cluster.all_nodes import map_parallel
 from ko_tui.backend.cluster.chassis import in_userspace, tunnel_types
 from ko_tui.backend.cluster.connection import Cluster
-from ko_tui.backend.cluster.node_state import prefetch_node_state, vswitchd_problem
 from ko_tui.backend.cluster.routes import Link, parse_links
 from ko_tui.backend.cluster.switch_ports import switch_ports
 from ko_tui.backend.cluster.tool_errors import require_success
 from ko_tui.backend.drops.counters import read_drop_counters
 from ko_tui.backend.follow.evidence import LossEvidence
+from ko_tui.backend.follow.health import nodes_with
 from ko_tui.backend.follow.kernel_drops import KernelDrops
 from ko_tui.backend.follow.model import CapturePoint, PathCapture
 from ko_tui.backend.follow.points import nodes_to_watch
+from ko_tui.backend.network.nodes.daemons import SwitchSilent
 from ko_tui.backend.source import Cancel
 from ko_tui.errors import KoError
 from ko_tui.i18n import tr
@@ -70,8 +71,7 @@ def prepare_nodes(cluster: Cluster, paths: Sequence[PathCapture], cancel: Cancel
     nodes = nodes_to_watch(cluster, paths)
     unwatched = dict.fromkeys(nodes[MAX_NODES:], tr("at most {most} nodes are watched", most=MAX_NODES))
     nodes = nodes[:MAX_NODES]
-    prefetch_node_state(cluster, nodes)
-    without_vswitchd = [node for node in nodes if vswitchd_problem(cluster, node)]
+    without_vswitchd = nodes_with(cluster, SwitchSilent, nodes)
     points = {point for path in paths for point in path.points} | {
         CapturePoint("node", node, "") for node in nodes
     }

@@ -5,9 +5,10 @@ from __future__ import annotations
 from msgspec.structs import replace
 
 from ko_tui.backend.cluster.connection import Cluster
-from ko_tui.backend.cluster.node_state import unresponsive_controllers
 from ko_tui.backend.finding import Finding, Severity
+from ko_tui.backend.follow.health import nodes_with
 from ko_tui.backend.follow.model import PLACEHOLDER_MAC, PathCapture, cause
+from ko_tui.backend.network.nodes.daemons import Disconnected
 from ko_tui.backend.source import Cancel
 from ko_tui.backend.trace.model import TracePlan, TraceResult
 from ko_tui.backend.trace.next_hop import NoDestinationMacError
@@ -71,9 +72,7 @@ def explain_unexpected_delivery(cluster: Cluster, path: PathCapture, cancel: Can
         predicted = predict_drop(cluster, path, cancel)
         if predicted is None or path.result.explained.verdict is not Verdict.DROPPED:
             return None
-        if unresponsive := unresponsive_controllers(
-            cluster, dict.fromkeys(point.node for point in path.points)
-        ):
+        if unresponsive := nodes_with(cluster, Disconnected, (point.node for point in path.points)):
             return cause("old_flows", why=predicted.title, node=unresponsive[0])
         if difference := find_openflow_difference(cluster, path, cancel):
             return cause(

@@ -7,7 +7,6 @@ from collections.abc import Sequence
 
 from ko_tui.backend.cluster.chassis import tunnel_address
 from ko_tui.backend.cluster.connection import Cluster
-from ko_tui.backend.cluster.node_state import unresponsive_controllers
 from ko_tui.backend.cluster.switch_ports import BRIDGE, switch_ports
 from ko_tui.backend.diagnosis.kube_ovn_policies import acl_match
 from ko_tui.backend.drops.counters import RuleDrops, read_drop_counters
@@ -16,11 +15,12 @@ from ko_tui.backend.drops.rules import OVS_COUNTERS
 from ko_tui.backend.finding import Finding
 from ko_tui.backend.follow.conntrack import check_conntrack_zones
 from ko_tui.backend.follow.evidence import LossEvidence
-from ko_tui.backend.follow.health import cause_from_status
+from ko_tui.backend.follow.health import cause_from_status, nodes_with
 from ko_tui.backend.follow.kernel_counters import KernelCounter
 from ko_tui.backend.follow.model import MIN_MTU, CapturePoint, Leg, PathCapture, cause
 from ko_tui.backend.follow.ports import check_diverting_filters
 from ko_tui.backend.follow.prediction import find_openflow_difference
+from ko_tui.backend.network.nodes.daemons import Disconnected
 from ko_tui.ovn.packet import Protocol
 from ko_tui.util.regex import regex
 
@@ -85,7 +85,7 @@ def _check_drop_counters(leg: Leg, evidence: LossEvidence) -> Finding | None:
         return cause("no_flow", node=node, table=drops.flow.table)
     if drops.reason == "unknown_mac" and (finding := _check_neighbour_mac(leg, drops, evidence)):
         return finding
-    key = "old_rule" if unresponsive_controllers(evidence.cluster, [node]) else "rule"
+    key = "old_rule" if nodes_with(evidence.cluster, Disconnected, [node]) else "rule"
     return cause(key, node=node, rule=_rule_with_match(drops))
 
 

@@ -14,7 +14,6 @@ from ko_tui.backend.cluster.cache import Cached
 from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.database_size import LARGE_FLOWS
 from ko_tui.backend.cluster.endpoints import Endpoint
-from ko_tui.backend.cluster.node_limit import MAX_NODES, NodeLimit
 from ko_tui.backend.cluster.question import fresh_facts, question
 from ko_tui.backend.crashes import (
     Crash,
@@ -23,6 +22,9 @@ from ko_tui.backend.crashes import (
 from ko_tui.backend.guard.modes import STRICT
 from ko_tui.backend.health.consequences import Roots
 from ko_tui.backend.health.tracing import deciding_tables, trace_connections
+from ko_tui.backend.model.node_limit import MAX_NODES, NodeLimit
+from ko_tui.backend.model.problem import Problem
+from ko_tui.backend.network.ports.inside import InsidePod
 from ko_tui.backend.reach.reachability import EndpointFilter, Reachability, any_endpoint
 from ko_tui.backend.source import Cancel, ExecCancelledError, NotInSnapshotError, RequestCancelledError
 from ko_tui.backend.status.connections import PodConnections
@@ -47,7 +49,7 @@ class _Traced(Struct, frozen=True):
     confirmed_at: float
     tables: Sequence[Table] = ()
     endpoints: Sequence[Endpoint] = ()
-    nodes: Sequence[str] = ()
+    problems: Sequence[Problem] = ()
     pause_until: float = 0.0
 
 
@@ -108,8 +110,7 @@ def _settled(
     cluster: Cluster, health: Health | None, last: _Traced, is_source: EndpointFilter, cancel: Cancel | None
 ) -> _Traced:
     """Trace if anything has changed. A new failure without a known cause must outlast the controller's delay."""
-    nodes = _troubled_nodes(health) if health else []
-    traced = _current(cluster, nodes, last, is_source, cancel)
+    traced = _current(cluster, health, last, is_source, cancel)
     if not cluster.live or traced.connections is last.connections:
         return traced
     roots = Roots(health.findings if health else ())
@@ -122,7 +123,7 @@ def _settled(
         return traced
     with fresh_facts(), question():
         cluster.database("sb", cancel=cancel, max_age=TRACE_AGE)
-        again = _current(cluster, nodes, traced, is_source, cancel)
+        again = _current(cluster, health, traced, is_source, cancel)
     return _without_new_failures(again, traced.connections)
 
 
@@ -143,7 +144,7 @@ def _without_new_failures(traced: _Traced, before: PodConnections) -> _Traced:
 
 
 def _current(
-    cluster: Cluster, nodes: Sequence[str], last: _Traced, is_source: EndpointFilter, cancel: Cancel | None
+    cluster: Cluster, health: Health | None, last: _Traced, is_source: EndpointFilter, cancel: Cancel | None
 ) -> _Traced:
     """Return the last traces if nothing that they depend on has changed, and otherwise new ones."""
     replica = cluster.replica("sb", cancel=cancel)
@@ -154,27 +155,28 @@ def _current(
     endpoints = cluster.inventory(cancel=cancel).endpoints
     pause = STRICT_SECONDS if cluster.options.mode == STRICT else 0.0
     confirmed_at = now() - replica.value.delay
-    if is_unchanged and nodes == last.nodes and endpoints == last.endpoints:
+    problems = health.checked.problems if health else []
+    if is_unchanged and problems == last.problems and endpoints == last.endpoints:
         return replace(last, confirmed_at=confirmed_at, endpoints=endpoints, pause_until=now() + pause)
     cpu_before = time.thread_time()
     load_simulator(cluster, cancel=cancel, max_age=TRACE_AGE)
-    limit = _limit_to(cluster, nodes)
+    limit = limit_to_faulty_nodes(cluster, health)
     connections = trace_connections(
         cluster, Reachability(cluster, cancel=cancel, reasons=False, nodes=limit), is_source
     )
     seconds = time.thread_time() - cpu_before
     pause = max(pause, PAUSE_FACTOR * seconds if seconds > FREE_SECONDS else 0.0)
-    return _Traced(connections, confirmed_at, tables, endpoints, nodes, now() + pause)
+    return _Traced(connections, confirmed_at, tables, endpoints, problems, now() + pause)
 
 
 def limit_to_faulty_nodes(cluster: Cluster, health: Health | None) -> NodeLimit:
     """Return the limit with which traces query only the nodes on which a status has found a fault."""
-    return _limit_to(cluster, _troubled_nodes(health) if health else ())
-
-
-def _limit_to(cluster: Cluster, nodes: Sequence[str]) -> NodeLimit:
     limit = NodeLimit(cluster, 0)
-    limit.require(nodes)
+    if health is not None:
+        limit.require(_troubled_nodes(health))
+        limit.enter(
+            problem.subject.endpoint for problem in health.checked.problems if isinstance(problem, InsidePod)
+        )
     return limit
 
 

@@ -135,9 +135,7 @@ def _cluster_groups(
     cluster: Cluster, nodes: Sequence[str], subnet: str, silent: UnresponsiveNodes, cancel: Cancel | None
 ) -> list[CheckGroup]:
     def check_status() -> list[Finding]:
-        health = collect_health(
-            cluster, nodes=nodes, subnet=subnet, inside_pods=not (nodes or subnet), cancel=cancel
-        )
+        health = collect_health(cluster, nodes=nodes, subnet=subnet, cancel=cancel)
         for chassis in health.chassis:
             if chassis.unreached:
                 silent.add(chassis.node, chassis.problem)
@@ -191,21 +189,18 @@ def _most_serious_message(cluster: Cluster, node: str) -> list[Finding]:
 
 
 def _check_interfaces(cluster: Cluster, node: str, interfaces: Sequence[Row]) -> list[Finding]:
-    """Check the interfaces that have an error: those of pods on the node, and those that deleted pods left behind."""
+    """Check for broken interfaces that deleted pods left behind. Those of existing pods are problems of their NICs."""
     cut_off = _pods_without_device(cluster, node, interfaces)
     leftovers = [
         f"{row['name']}: {row['error']}" for row in interfaces if row["error"] and _pod_of(row) not in cut_off
     ]
-    checks = []
-    if cut_off:
-        namespace, _, name = cut_off[0].partition("/")
-        checks.append(
-            make_finding("interface.pods", about=node, pods=_examples(cut_off), namespace=namespace, pod=name)
+    if cut_off and not leftovers:
+        return []
+    return [
+        make_finding(
+            "interface.errors", "" if leftovers else "ok", about=node, interfaces=_examples(leftovers)
         )
-    if leftovers or not cut_off:
-        case = "" if leftovers else "ok"
-        checks.append(make_finding("interface.errors", case, about=node, interfaces=_examples(leftovers)))
-    return checks
+    ]
 
 
 def _pods_without_device(cluster: Cluster, node: str, interfaces: Sequence[Row]) -> list[str]:

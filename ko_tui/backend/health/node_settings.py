@@ -7,8 +7,8 @@ from functools import partial
 
 from ko_tui.backend.cluster.all_nodes import UnresponsiveNodes
 from ko_tui.backend.cluster.connection import Cluster
-from ko_tui.backend.cluster.node_limit import NodeLimit
 from ko_tui.backend.finding import Finding, Severity, make_finding
+from ko_tui.backend.model.node_limit import NodeLimit
 from ko_tui.backend.operations import env_check, tuning
 from ko_tui.backend.operations.node_checks import NodeChecker
 from ko_tui.backend.source import Cancel

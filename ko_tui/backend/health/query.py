@@ -15,7 +15,9 @@ from ko_tui.backend.drift.difference import Unchecked
 from ko_tui.backend.finding import Finding, Severity
 from ko_tui.backend.health.connections import check_connections
 from ko_tui.backend.health.consequences import with_connections
+from ko_tui.backend.model.findings import finding_of
 from ko_tui.backend.query import Frontend, Query, Result, option, to_json
+from ko_tui.backend.reach.reachability import any_endpoint
 from ko_tui.backend.source import Cancel, RequestCancelledError
 from ko_tui.backend.status.collect import collect_health
 from ko_tui.backend.status.connections import PodConnections
@@ -83,7 +85,6 @@ class StatusResult(Result, frozen=True, kw_only=True):
     waiting: Sequence[WaitingPod]
     unready: Sequence[UnreadyObject]
     not_ready: Mapping[str, str]
-    node_pressure: Mapping[str, Sequence[str]]
     restore: RestoreHealth | None
     mac_bindings: int | None
     logical_flows: int | None
@@ -137,7 +138,7 @@ class Status(Query[StatusResult], frozen=True):
             deep=not self.shallow,
             all_nodes=self.all_nodes,
             repeated=self.watch,
-            inside_pods=not (self.shallow or self.watch),
+            inside_pods=None if self.shallow or self.watch else any_endpoint,
             cancel=cancel,
         )
         health = with_connections(
@@ -189,12 +190,14 @@ def status_result(health: Health, *, saved_at: str = "", cluster_label: str = ""
         nodes_not_queried=sum(not chassis.was_queried for chassis in health.chassis),
         pods_not_read=health.pods_not_read,
         connections=health.connections,
-        faults=health.faults,
+        faults=[
+            *health.faults,
+            *(finding_of(problem, health.namespace) for problem in health.checked.problems),
+        ],
         endpoints=health.endpoints,
         waiting=health.waiting,
         unready=health.unready,
         not_ready=health.not_ready,
-        node_pressure=health.node_pressure,
         restore=health.restore,
         mac_bindings=health.mac_bindings,
         logical_flows=health.logical_flows,

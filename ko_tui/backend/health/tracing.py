@@ -197,7 +197,7 @@ class _Targets:
             destination.title,
             *(name for end in ends for name in (f"{end.vpc}-{end.switch}", end.switch, end.node)),
             *(
-                (result.source.node,) if result.key.startswith("tunnel_") else ()
+                [result.source.node] if result.key.startswith("chassis.") else ()
             ),  # it reaches only local endpoints
         )
 

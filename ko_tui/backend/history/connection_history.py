@@ -11,6 +11,7 @@ from msgspec import Struct
 from msgspec.structs import replace
 
 from ko_tui.backend.cluster.addresses import in_networks
+from ko_tui.backend.cluster.clock import STARTUP_SECONDS
 from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.controller import controller_flags
 from ko_tui.backend.cluster.database_size import LARGE_FLOWS
@@ -18,6 +19,7 @@ from ko_tui.backend.cluster.service_proxy import service_proxy
 from ko_tui.backend.cluster.services import host_of
 from ko_tui.backend.database_log.changes import rule_lookup, service_refs
 from ko_tui.backend.database_log.log import DatabaseLog, read_database_logs
+from ko_tui.backend.diagnosis.model import PATH_UNREAD
 from ko_tui.backend.finding import Finding
 from ko_tui.backend.history.cause import TERMINATION_SECONDS, FlowUpdate, find_cause
 from ko_tui.backend.history.edited_objects import EditedObjects
@@ -25,15 +27,15 @@ from ko_tui.backend.history.new_service import describe_unwritten, service_creat
 from ko_tui.backend.history.past_state import CLOCK_TOLERANCE, NORTHD, NORTHD_SECONDS, TICK, stop_if_cancelled
 from ko_tui.backend.history.replay import MATCH_TABLES, PastTrace, trace_on_state
 from ko_tui.backend.history.target_ports import container_ports, target_ports
+from ko_tui.backend.model.findings import is_of_problem
+from ko_tui.backend.network.ports.binding import Reserved
 from ko_tui.backend.progress import counted
 from ko_tui.backend.source import Cancel
-from ko_tui.backend.status.clock import STARTUP_SECONDS
 from ko_tui.backend.trace.model import TracePlan, TraceResult
 from ko_tui.backend.trace.next_hop import PhysicalMacError, WrongGatewayError
 from ko_tui.backend.trace.plan import UNKNOWN_MAC, make_plan
-from ko_tui.backend.trace.pod_interfaces import interface_findings
 from ko_tui.backend.trace.request import TraceRequest
-from ko_tui.backend.trace.whole import trace_whole_path
+from ko_tui.backend.trace.whole import trace_whole_path, with_return_path
 from ko_tui.i18n import N_, tr
 from ko_tui.ovn.explain.changes import ObjectChange, PossibleCause, find_possible_causes
 from ko_tui.ovn.explain.deltas import MERGE_SECONDS, UNFINISHED_SECONDS
@@ -67,12 +69,14 @@ class ConnectionHistory(Struct, frozen=True):
 
     states: Sequence[StateChange]
     log: DatabaseLog  # the southbound one
-    inside_pods: Sequence[Finding] = ()  # what is wrong there now, or unknown; no database records since when
+    present_problems: Sequence[Finding] = ()  # of nodes and pods; no database records since when
 
     @property
     def works(self) -> bool | None:
         """Whether the connection works now; None if that is unknown."""
-        return not any(finding.verdict for finding in self.inside_pods) and self.states[0].works
+        if not self.present_problems:
+            return self.states[0].works
+        return False if self.present_problems[0].verdict is Verdict.DROPPED else None
 
 
 class _Retrace(FlowUpdate, frozen=True):
@@ -110,13 +114,24 @@ def connection_history(
     if not cluster.is_past and states[-1].works and _backends(states[-1].result):
         present = replay.trace_present(north_log.history)
         states[-1] = replace(states[-1], works=present.works, text=present.text, result=present.result)
-    states[-1] = _judge_claimed_port(cluster, plan, states[-1])
     if any(_backends(state.result) for state in states) or _is_unused_cluster_ip(cluster, plan):
         states = list(_judge_target_ports(cluster, _judge_missing_vip(cluster, plan, states)))
     states = _since_service_creation(cluster, plan, list(_judge_lost_snat(states)))
     newest_first = _mark_brief_states(_without_first_steps(_join_steps(states)))[::-1]
-    inside_pods = interface_findings(cluster, plan) if newest_first[0].works else []
-    return ConnectionHistory(newest_first, south_log, inside_pods)
+    return ConnectionHistory(newest_first, south_log, _present_problems(cluster, plan, newest_first[0]))
+
+
+def _present_problems(cluster: Cluster, plan: TracePlan, last: StateChange) -> list[Finding]:
+    """Return what the nodes and pods add to the last state of the databases, as ``trace`` reports it."""
+    if last.works is False or not cluster.has_node_outputs:
+        return []
+    local = replace(plan, request=replace(plan.request, engine="local"))
+    present = with_return_path(cluster, trace_whole_path(cluster, None, local))
+    parts = (present, present.return_path.result) if present.return_path else (present,)
+    for finding in (part.diagnosis.of_packet for part in parts):
+        if is_of_problem(finding) or finding.key == PATH_UNREAD:
+            return [finding] if last.works or finding.verdict is Verdict.DROPPED else []
+    return []
 
 
 def _plan_to_replay(cluster: Cluster, request: TraceRequest) -> TracePlan:
@@ -217,7 +232,7 @@ def _state_change(retrace: _Retrace, find_changes: _ChangeFinder, edits: EditedO
     trace = retrace.after
     state = StateChange(transaction.time, trace.works, trace.text, trace.result, transaction.comment)
     # A node that claims or releases a port does not act on a northbound change, unless that reserves the port.
-    is_reserved = trace.result is not None and trace.result.diagnosis.find({"requested_chassis"}) is not None
+    is_reserved = trace.result is not None and trace.result.diagnosis.find({Reserved.key}) is not None
     ports = {name.decode() for name in retrace.before.footprint.names | trace.footprint.names}
     if transaction.comment == NORTHD or is_reserved:
         ports |= set(map(host_of, _backends(retrace.before.result) | _backends(trace.result)))
@@ -259,16 +274,6 @@ def _is_unused_cluster_ip(cluster: Cluster, plan: TracePlan) -> bool:
     """Return whether the destination is an address of the Service range that no Service has now."""
     service_range = controller_flags(cluster).service_cluster_ip_range or ""
     return plan.destination.kind == "address" and in_networks(plan.packet.ip_dst, service_range)
-
-
-def _judge_claimed_port(cluster: Cluster, plan: TracePlan, state: StateChange) -> StateChange:
-    """Return the last state. If another node has an end's port, the interfaces of its own node decide."""
-    if cluster.is_past or state.result is None or not state.result.diagnosis.find({"other_node"}):
-        return state
-    present = trace_whole_path(cluster, None, plan)
-    if not present.diagnosis.find({"only_other_node"}):
-        return state
-    return replace(state, works=False, text=present.whole.headline)
 
 
 def _judge_missing_vip(

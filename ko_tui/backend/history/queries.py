@@ -185,7 +185,11 @@ class When(Query[WhenResult], frozen=True):
             history=history,
             now=cluster_time(cluster),
             ok=history.works,
-            findings=[*history.inside_pods, *_state_findings(history.states[0]), *_log_findings(history.log)],
+            findings=[
+                *history.present_problems,
+                *_state_findings(history.states[0]),
+                *_log_findings(history.log),
+            ],
         )
 
 

@@ -1,62 +1,59 @@
-"""Assign what the bindings, the status and the comparison show to ports, nodes, subnets and Services.
+"""Assign what the checks, the status and the comparison show to endpoints.
 
-A fault of such an object applies to each endpoint there if texts/checks.toml has the key ``network.KEY``.
+A fault of a subnet or Service applies to each endpoint there if texts/checks.toml has the key ``network.KEY``.
 """
 
 from __future__ import annotations
 
-from collections.abc import Collection, Hashable, Iterator, Mapping
+from collections.abc import Hashable, Mapping, Sequence
 
-from ko_tui.backend.cluster.port_bindings import PortBindings
+from ko_tui.backend.cluster.endpoints import Endpoint
 from ko_tui.backend.drift.difference import Difference
 from ko_tui.backend.drift.findings import difference_findings
 from ko_tui.backend.drift.policies.by_hand import IS_GENERAL
 from ko_tui.backend.finding import Finding, Severity, make_finding
+from ko_tui.backend.model.checks import CheckResult, with_dependencies
+from ko_tui.backend.model.model import Model
+from ko_tui.backend.model.problem import Problem
+from ko_tui.backend.network.ports.subject import Nic
 from ko_tui.backend.status.faults import fault_name
 from ko_tui.backend.status.model import Health
 from ko_tui.catalog import has_text
 
 FaultsByObject = Mapping[tuple[str, str], Finding]
-"""By the family of the fault, such as ``port`` or ``node``, and the name of the object."""
-_IN_BINDINGS = ("port.missing", "port.unbound")  # for these, the bindings are more recent than the status
+"""By the family of the fault, such as ``subnet``, and the name of the object."""
 
 
-def faults_by_object(
-    bindings: PortBindings | None, health: Health | None, unrecorded: Collection[str]
-) -> FaultsByObject:
-    """Return the faults. A snapshot has no output for the ``unrecorded`` nodes, so they do not count as silent."""
-    faults = (
-        *(_binding_faults(bindings) if bindings else ()),
-        *(_status_faults(health, unrecorded) if health else ()),
-    )
+def faults_by_object(health: Health | None) -> FaultsByObject:
+    """Return the faults of subnets and Services."""
     return {
-        (key.partition(".")[0], name): make_finding(f"network.{key}")
-        for key, name in faults
-        if has_text(f"checks.network.{key}.title")
+        (fault.key.partition(".")[0], fault_name(fault)): make_finding(f"network.{fault.key}")
+        for fault in (health.faults if health else ())
+        if has_text(f"checks.network.{fault.key}.title")
     }
 
 
-def _binding_faults(bindings: PortBindings) -> Iterator[tuple[str, str]]:
-    """Yield the key of each fault that the bindings show, and the name of the port."""
-    for port in bindings.unbound():
-        yield "port.unbound", port.name
-    for groups in bindings.shared().values():
-        for group in groups:
-            yield from (("port.shared_address", name) for name in group)
+def problems_by_endpoint(
+    model: Model, result: CheckResult, endpoints: Sequence[Endpoint]
+) -> dict[str, list[Problem]]:
+    """Return the problems of each endpoint's NIC and of what it depends on, causes first, by its key.
 
-
-def _status_faults(health: Health, unrecorded: Collection[str]) -> Iterator[tuple[str, str]]:
-    """Yield the key of each fault that the status shows, and the name of the object."""
-    for fault in health.faults:
-        if fault.key == "chassis.tunnel_route":  # its name is that of a pair of nodes
-            yield fault.key, fault.object
-        elif fault.key not in _IN_BINDINGS:
-            yield fault.key, fault_name(fault)
-    for node in health.not_ready:
-        yield "node.not_ready", node
-    for chassis in health.chassis:
-        if not chassis.is_healthy and chassis.node not in unrecorded:
-            yield "chassis.silent", chassis.node
+    A pod on the network of its node has those of the node's port.
+    """
+    if not result.by_subject:
+        return {}
+    by_name = {(type(subject), subject.name): problems for subject, problems in result.by_subject.items()}
+    nodes = {endpoint.name: endpoint for endpoint in endpoints if endpoint.kind == "node"}
+    by_key = {}
+    for endpoint in endpoints:
+        nic = nodes.get(endpoint.node, endpoint) if endpoint.host_network else endpoint
+        subjects = with_dependencies(model, [Nic.of(nic)])
+        problems = [
+            problem for subject in subjects for problem in by_name.get((type(subject), subject.name), ())
+        ]
+        if shown := [problem for problem in problems if problem.brief]:
+            by_key[endpoint.key] = sorted(shown, key=result.causes.__contains__)
+    return by_key
 
 
 def differences_by_name(health: Health) -> dict[str, list[Finding]]:

@@ -12,6 +12,7 @@ from ko_tui.backend.crashes import (
     Crash,
 )
 from ko_tui.backend.finding import Finding
+from ko_tui.backend.model.problem import Problem
 from ko_tui.backend.status.connections import PodConnections
 from ko_tui.backend.status.model import Health
 from ko_tui.ovn.ovsdb.database import Table
@@ -41,7 +42,10 @@ class NetworkFacts(Struct):
     nics: Sequence[Endpoint] = ()  # if all needed endpoints are of one pod: only what concerns it is read
     without_network: Sequence[Endpoint] = ()
     bindings_table: Table | None = None  # the source of the bindings, if the database is followed
-    started: frozenset[str] | None = None  # the endpoints that ran when cached bindings were read
+    problems: Mapping[
+        str, Sequence[Problem]
+    ] = {}  # endpoint -> those of its NIC, and of what that depends on
+    enters_pods: bool = False  # whether to look into the needed pods, if they are few
     is_past: bool = False  # an earlier time, of which only OVN's databases are known
     is_saved: bool = False
     is_stale: bool = False  # a copy of a database may lack the latest changes

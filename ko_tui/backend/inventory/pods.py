@@ -19,17 +19,16 @@ from ko_tui.backend.crashes import (
 )
 from ko_tui.backend.finding import PASSED, RANK, Finding, Severity, make_finding
 from ko_tui.backend.inventory.pod_groups import PodGroup, group_pods
-from ko_tui.backend.inventory.port_states import read_states
+from ko_tui.backend.inventory.port_states import port_states, read_facts
 from ko_tui.backend.query import Frontend, Query, Result, all_ok, argument, option
 from ko_tui.backend.source import Cancel
 from ko_tui.backend.stale_copies import with_stale_findings
 from ko_tui.backend.status.connections import describe_unread_pods
-from ko_tui.backend.status.pod_addresses import address_states
 from ko_tui.errors import UsageError
 from ko_tui.i18n import english, tr
 
 # The states that a cancelled read causes.
-_UNREAD = ("network.unread", "network.inside_unread", "network.chassis.silent")
+_UNREAD = ("network.unread", "network.inside_unread", "network.node_unread")
 
 
 class NetworkRow(Struct, frozen=True, kw_only=True):
@@ -149,13 +148,12 @@ class Pods(Query[PodsResult], frozen=True):
             raise UsageError(
                 tr("No pods match {name!r}.", name=self.pods), tr("To list all pods: ko-tui pods")
             )
-        states = read_states(cluster, cancel, only={endpoint.key for endpoint in selected})
-        inside, skipped = address_states(cluster, selected, states, cancel)
-        states |= inside
+        facts = read_facts(cluster, cancel, only={endpoint.key for endpoint in selected})
+        states = port_states(facts.endpoints, facts)
         if cancel.cancelled:
             unread = [key for key, state in states.items() if state.key in _UNREAD]
             states |= dict.fromkeys(unread, make_finding("network.cancelled"))
-        if skipped:
+        if facts.health and (skipped := facts.health.pods_not_read):
             frontend.note(describe_unread_pods(skipped))
         pairs = [(endpoint, states[endpoint.key]) for endpoint in selected if endpoint.key in states]
         if self.problems:

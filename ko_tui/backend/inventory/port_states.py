@@ -8,17 +8,22 @@ from __future__ import annotations
 
 import time
 from collections import defaultdict, deque
-from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
 from functools import partial
 from itertools import count
 from operator import is_
 
+from msgspec.structs import replace
+
 from ko_tui.backend import progress
 from ko_tui.backend.cluster.background import background_work
+from ko_tui.backend.cluster.cache import Cached
+from ko_tui.backend.cluster.clock import scheduled_seconds
 from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.database_size import is_large
-from ko_tui.backend.cluster.endpoints import NODE_PORT, Endpoint
+from ko_tui.backend.cluster.endpoints import ENDED_PHASES, Endpoint
 from ko_tui.backend.cluster.lookup import endpoints_on
+from ko_tui.backend.cluster.pods import DEFAULT_NAMESPACE
 from ko_tui.backend.cluster.port_bindings import MAX_AGE, port_bindings
 from ko_tui.backend.crashes import (
     Crash,
@@ -31,21 +36,32 @@ from ko_tui.backend.guard.modes import STRICT
 from ko_tui.backend.health.connections import PAUSE_FACTOR, limit_to_faulty_nodes
 from ko_tui.backend.health.consequences import Roots, pod_state, unverified_states, without_false_intent
 from ko_tui.backend.health.tracing import deciding_tables, trace_connections
-from ko_tui.backend.inventory.endpoint_faults import FaultsByObject, differences_by_name, faults_by_object
+from ko_tui.backend.inventory.endpoint_faults import (
+    FaultsByObject,
+    differences_by_name,
+    faults_by_object,
+    problems_by_endpoint,
+)
 from ko_tui.backend.inventory.network_facts import NetworkFacts
 from ko_tui.backend.inventory.pod_peers import with_filtered_senders, with_target_backends
 from ko_tui.backend.inventory.policy_check import PolicyCheck
+from ko_tui.backend.model.budget import Budget, has_own_netns
+from ko_tui.backend.model.checks import check_subjects
+from ko_tui.backend.model.current import current_model
+from ko_tui.backend.model.findings import brief_finding, is_of_problem, pod_finding
+from ko_tui.backend.model.model import Model
+from ko_tui.backend.model.pods import INSIDE_PODS
+from ko_tui.backend.model.problem import Problem
+from ko_tui.backend.network.ports.rows import Missing
+from ko_tui.backend.network.ports.subject import Nic, needs_port
 from ko_tui.backend.reach.classes import has_own_port
 from ko_tui.backend.reach.reachability import Reachability
 from ko_tui.backend.source import PODS, Cancel, ExecCancelledError, RequestCancelledError
 from ko_tui.backend.stale_copies import stale_findings
-from ko_tui.backend.status.clock import scheduled_seconds
 from ko_tui.backend.status.collect import collect_health
 from ko_tui.backend.status.drift import with_pod_drift
-from ko_tui.backend.status.model import DRIFT, PORTS, Health
-from ko_tui.backend.status.pod_addresses import has_inside
+from ko_tui.backend.status.model import CHASSIS, DRIFT, NODE_CONDITIONS, PORTS, Health
 from ko_tui.backend.status.pod_network import pod_network
-from ko_tui.backend.status.ports import ENDED_PHASES
 from ko_tui.backend.trace.simulator_cache import is_followed, load_simulator
 from ko_tui.backend.views import Pod
 from ko_tui.catalog import has_text
@@ -62,11 +78,12 @@ RETRY_SECONDS = 60.0  # until connections are traced again after an error
 MAX_EXPLAINED = 20  # endpoints without a network whose missing step is looked up
 UPDATE_SECONDS = 2.0  # between the states that a long trace yields
 
-_NO_NETWORK = frozenset({"network.starting", "network.port.missing", "network.port.unbound"})
+_NO_NETWORK = frozenset({"network.starting", "port.missing"})
 """The states that a missing step can explain."""
 _AFTER_TRACING = frozenset({"network.well", "network.node_unqueried", "network.inside_skipped"})
 """The states of an endpoint whose connections were traced without a finding."""
 
+_Describe = Callable[[Problem, str], Finding]
 NetworkStates = dict[str, Finding]
 """By the key of the endpoint."""
 
@@ -87,7 +104,7 @@ def read_facts(
     nics: Sequence[Endpoint] = (),
 ) -> NetworkFacts:
     """Read all three parts; see :class:`NetworkFacts` for ``only`` and ``nics``."""
-    facts = NetworkFacts(only=only, nics=nics)
+    facts = NetworkFacts(only=only, nics=nics, enters_pods=True)
     for read in (read_ports, read_findings, read_connections):
         deque(read(cluster, facts, cancel), maxlen=0)
     return facts
@@ -95,7 +112,9 @@ def read_facts(
 
 def endpoint_problems(endpoint: Endpoint, facts: NetworkFacts) -> list[Finding]:
     """Return all problems of an endpoint, causes first; or its state, if that is unknown."""
-    problems = [] if endpoint.phase in ENDED_PHASES else _problems(endpoint, facts, _faults(facts))
+    problems = (
+        [] if endpoint.phase in ENDED_PHASES else _problems(endpoint, facts, _faults(facts), pod_finding)
+    )
     if not all(map(is_policy_note, problems)):
         return problems
     states = port_states([endpoint], facts).values()
@@ -103,7 +122,7 @@ def endpoint_problems(endpoint: Endpoint, facts: NetworkFacts) -> list[Finding]:
 
 
 def _faults(facts: NetworkFacts) -> FaultsByObject:
-    return faults_by_object(facts.bindings, facts.health, _unrecorded_nodes(facts))
+    return faults_by_object(facts.health)
 
 
 def port_states(endpoints: Iterable[Endpoint], facts: NetworkFacts) -> NetworkStates:
@@ -113,9 +132,10 @@ def port_states(endpoints: Iterable[Endpoint], facts: NetworkFacts) -> NetworkSt
     defaults_by_node = dict.fromkeys(_unrecorded_nodes(facts), make_finding("network.unrecorded"))
     if default is not None and default.key == "network.well":
         defaults_by_node |= dict.fromkeys(_unqueried_nodes(facts), make_finding("network.node_unqueried"))
+    defaults_by_node |= _unread_nodes(facts)
     is_given_up = facts.tracing_done and not facts.traced_on
     untraced = make_finding("network.untraced" if is_given_up else "network.checking")
-    inside_skipped = make_finding("network.inside_skipped")  # until address_states has read the pod
+    inside_skipped = make_finding("network.inside_skipped")
     states: NetworkStates = {}
     if facts.only is not None:
         endpoints = [endpoint for endpoint in endpoints if endpoint.key in facts.only]
@@ -125,7 +145,10 @@ def port_states(endpoints: Iterable[Endpoint], facts: NetworkFacts) -> NetworkSt
         elif endpoint.kind == "address" or endpoint.phase in ENDED_PHASES:
             continue
         else:
-            state = _state(_problems(endpoint, facts, faults), defaults_by_node.get(endpoint.node, default))
+            state = _state(
+                _problems(endpoint, facts, faults, brief_finding),
+                defaults_by_node.get(endpoint.node, default),
+            )
         if state is not None:
             states[endpoint.key] = _after_tracing(endpoint, state, facts, inside_skipped) or untraced
     return states
@@ -137,7 +160,12 @@ def _after_tracing(
     """Return a state, limited to what was read and traced; None if it depends on traces that are missing."""
     if state.key not in _AFTER_TRACING:
         return state
-    if state.key == "network.well" and not facts.is_saved and has_inside(endpoint):
+    if (
+        state.key == "network.well"
+        and not facts.is_saved
+        and has_own_netns(endpoint)
+        and not (facts.health and endpoint.pod_key in facts.health.entered_pods)
+    ):
         state = unread
     return facts.unverified.get(endpoint.key, state) if _is_traced(endpoint, facts) else None
 
@@ -165,10 +193,12 @@ def _worst(problems: Sequence[Finding]) -> Finding | None:
     return min(problems, key=lambda problem: RANK[problem.severity]) if problems else None
 
 
-def _problems(endpoint: Endpoint, facts: NetworkFacts, faults: FaultsByObject) -> list[Finding]:
+def _problems(
+    endpoint: Endpoint, facts: NetworkFacts, faults: FaultsByObject, describe: _Describe
+) -> list[Finding]:
     """Return the problems of an endpoint, causes first. Without a port, that is the only one."""
     key = endpoint.key
-    problems = _port_problems(endpoint, facts, faults)
+    problems = _port_problems(endpoint, facts, faults, describe)
     if problems and problems[0].key in _NO_NETWORK:
         return [facts.missing_steps.get(key, problems[0])]
     problems += facts.differences.get(key) or facts.differences.get(endpoint.lsp, ())
@@ -176,31 +206,20 @@ def _problems(endpoint: Endpoint, facts: NetworkFacts, faults: FaultsByObject) -
     return [*problems, facts.blocked[key]] if key in facts.blocked else problems
 
 
-def _port_problems(endpoint: Endpoint, facts: NetworkFacts, faults: FaultsByObject) -> list[Finding]:
+def _port_problems(
+    endpoint: Endpoint, facts: NetworkFacts, faults: FaultsByObject, describe: _Describe
+) -> list[Finding]:
     """Return what is wrong with an endpoint's port, its node and its subnet."""
     if endpoint.phase == "Pending" and not facts.is_past:
         return [make_finding("network.starting")]
     if endpoint.ips and not endpoint.lsp and not endpoint.host_network:
         return [make_finding("network.other_cni")]
-    port = f"{NODE_PORT}{endpoint.node}" if endpoint.host_network else endpoint.lsp
-    if facts.bindings is not None and port not in facts.bindings.ports:
-        return [_state_without_port(endpoint, facts)]
-    objects = (
-        ("port", endpoint.key),
-        ("port", port),
-        ("port", f"{endpoint.namespace}/{endpoint.vm}"),
-        ("node", endpoint.node),
-        ("chassis", endpoint.node),
-        ("subnet", endpoint.switch),
-    )
-    return [faults[key] for key in objects if key in faults]
-
-
-def _state_without_port(endpoint: Endpoint, facts: NetworkFacts) -> Finding:
-    if facts.is_past:
-        return make_finding("network.port.absent")
-    is_newer_than_bindings = facts.started is not None and endpoint.key not in facts.started
-    return make_finding("network.unread" if is_newer_than_bindings else "network.port.missing")
+    problems = facts.problems.get(endpoint.key, ())
+    if facts.is_past and any(isinstance(problem, Missing) for problem in problems):
+        return [make_finding("network.port.absent")]
+    namespace = facts.health.namespace if facts.health else DEFAULT_NAMESPACE
+    findings = [describe(problem, namespace) for problem in problems]
+    return [*findings, *filter(None, [faults.get(("subnet", endpoint.switch))])]
 
 
 def _state_without_faults(facts: NetworkFacts) -> Finding | None:
@@ -212,7 +231,7 @@ def _state_without_faults(facts: NetworkFacts) -> Finding | None:
     is_read = (
         facts.bindings is not None
         and facts.health is not None
-        and facts.health.unread.keys().isdisjoint((PORTS, DRIFT))
+        and facts.health.unread.keys().isdisjoint((PORTS, DRIFT, CHASSIS, NODE_CONDITIONS))
         and not any(item.is_error for item in facts.health.drift.unchecked)
     )
     if not is_read or facts.trace_failed:
@@ -229,6 +248,19 @@ def _unrecorded_nodes(facts: NetworkFacts) -> set[str]:
     if not facts.is_saved or facts.health is None or facts.bindings is None:
         return set()
     return {chassis.node for chassis in facts.health.chassis if chassis.unreached}
+
+
+def _unread_nodes(facts: NetworkFacts) -> dict[str, Finding]:
+    """Return the state of the endpoints on each node where a command has failed."""
+    errors = facts.health.checked.errors if facts.health and not facts.is_saved else ()
+    return {
+        error.node: replace(
+            make_finding("network.inside_unread" if error.source == INSIDE_PODS else "network.node_unread"),
+            evidence=error.reason,
+        )
+        for error in errors
+        if error.node and (error.is_error or error.source != INSIDE_PODS)
+    }
 
 
 def _unqueried_nodes(facts: NetworkFacts) -> list[str]:
@@ -252,9 +284,15 @@ def read_ports(
     large = is_large(cluster)
     facts.is_past = cluster.is_past
     facts.is_saved = not cluster.live
-    bindings_changed = _update_bindings(cluster, facts, endpoints, large=large)
+    bindings_changed = _update_bindings(cluster, facts, large=large)
     if bindings_changed or endpoints is not facts.endpoints:
         facts.endpoints = endpoints
+        if facts.health is None:  # until then, the databases alone show the problems
+            model = Model(cluster, budget=Budget())
+            nics = (
+                nic for nic in endpoints if needs_port(nic) and (facts.needs(nic.key) or nic.kind == "node")
+            )
+            facts.problems = problems_by_endpoint(model, check_subjects(model, map(Nic.of, nics)), endpoints)
         yield port_states(endpoints, facts)
         facts.without_network = _without_network(facts)
     # The steps are read on the nodes, so an earlier time has none.
@@ -265,9 +303,7 @@ def read_ports(
 
 
 @background_work()
-def _update_bindings(
-    cluster: Cluster, facts: NetworkFacts, endpoints: Sequence[Endpoint], *, large: bool
-) -> bool:
+def _update_bindings(cluster: Cluster, facts: NetworkFacts, *, large: bool) -> bool:
     """Read the bindings, and return whether they have changed."""
     before = facts.bindings
     try:
@@ -281,20 +317,16 @@ def _update_bindings(
     except KoError:
         return False  # the states become "could not be read", or show their age
     facts.read_at["ports"] = now()
-    if facts.bindings is before:
-        return False
-    facts.started = _started(endpoints) if large else None
-    return True
-
-
-def _started(endpoints: Sequence[Endpoint]) -> frozenset[str]:
-    return frozenset(endpoint.key for endpoint in endpoints if endpoint.phase != "Pending")
+    return facts.bindings is not before
 
 
 def _without_network(facts: NetworkFacts) -> list[Endpoint]:
-    states = port_states(facts.endpoints, NetworkFacts(facts.bindings, is_past=facts.is_past))
-    keys = {key for key, state in states.items() if state.key in _NO_NETWORK and facts.needs(key)}
-    return [endpoint for endpoint in facts.endpoints if endpoint.key in keys]
+    missing = {key for key, problems in facts.problems.items() if isinstance(problems[0], Missing)}
+    return [
+        nic
+        for nic in facts.endpoints
+        if (nic.phase == "Pending" or nic.key in missing) and facts.needs(nic.key)
+    ]
 
 
 def _missing_steps(cluster: Cluster, endpoints: Iterable[Endpoint]) -> dict[str, Finding]:
@@ -331,10 +363,16 @@ def _first_missing_step(cluster: Cluster, endpoint: Endpoint) -> Finding | None:
         return make_finding("network.containers")
     if step is not None and step.key == "pod.kubelet":
         return make_finding("pod.kubelet", "short", **step.facts)
-    if step is not None and step.key == "pod.node" and endpoint.node:
-        return make_finding("network.node.not_ready")
     if step is not None and has_text(f"checks.network.{step.key}.title"):
-        return make_finding(f"network.{step.key}")
+        return replace(make_finding(f"network.{step.key}"), key=step.key)
+    if step is not None and is_of_problem(step):
+        model = current_model(cluster)
+        problems = problems_by_endpoint(model, check_subjects(model, [Nic.of(endpoint)]), [endpoint]).get(
+            endpoint.key, ()
+        )
+        return next(
+            (brief_finding(problem, model.namespace) for problem in problems if problem.key == step.key), step
+        )
     return step
 
 
@@ -345,16 +383,21 @@ def read_findings(
     before = facts.health
     if not cluster.is_past:
         max_age = STRICT_MAX_AGE if cluster.options.mode == STRICT else HEALTH_MAX_AGE
-        read = partial(_read_health, cluster, facts.nics, cancel)
+        read = partial(_read_health, cluster, facts, cancel)
         try:
-            health = cluster.cache.get(
-                ("health", *facts.nics) if facts.nics else "health", read, max_age=max_age
+            health = (
+                Cached(read(), now())
+                if facts.enters_pods
+                else cluster.cache.get("health", read, max_age=max_age)
             )
         except KoError:
             pass  # the states become "could not be read", or show their age
         else:
             if health.value is not facts.health:
                 facts.differences = differences_by_name(health.value)
+                facts.problems = problems_by_endpoint(
+                    current_model(cluster), health.value.checked, facts.endpoints
+                )
             facts.health = health.value
             facts.read_at["findings"] = health.taken_at
     if not facts.complete or facts.health is not before:
@@ -362,12 +405,16 @@ def read_findings(
         yield port_states(facts.endpoints, facts)
 
 
-def _read_health(cluster: Cluster, nics: Sequence[Endpoint], cancel: Cancel | None) -> Health:
+def _read_health(cluster: Cluster, facts: NetworkFacts, cancel: Cancel | None) -> Health:
     """Return the status; with the ``nics`` of a pod, only what their packets pass through."""
+    nics = facts.nics
+    inside_pods = (lambda nic: facts.needs(nic.key)) if facts.enters_pods else None
     if not nics:
-        return collect_health(cluster, cancel=cancel)
+        return collect_health(cluster, inside_pods=inside_pods, cancel=cancel)
     drift = cluster.pool.submit(lambda: run_check(pod_drift, cluster, nics, cancel=cancel))
-    health = collect_health(cluster, nodes=[nics[0].node], packets=True, cancel=cancel)
+    health = collect_health(
+        cluster, nodes=[nics[0].node], packets=True, inside_pods=inside_pods, cancel=cancel
+    )
     outcome = drift.result()
     if isinstance(outcome, Crash):
         health.crashes.append(outcome)

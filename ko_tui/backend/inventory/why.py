@@ -26,14 +26,13 @@ from ko_tui.backend.inventory.network_facts import NetworkFacts
 from ko_tui.backend.inventory.pod_prefetch import prefetch_for_pod
 from ko_tui.backend.inventory.port_states import endpoint_problems, is_policy_note, read_facts, read_states
 from ko_tui.backend.inventory.whois import Whois, WhoisResult, whois
+from ko_tui.backend.network.ports.inside import AddressRemoved, MacChanged
 from ko_tui.backend.query import Frontend, Query, argument, connection_argument, option
 from ko_tui.backend.reach.reach_query import ReachQuery, ReachResult
 from ko_tui.backend.report_result import ReportResult, report_result
 from ko_tui.backend.source import PODS, Cancel
 from ko_tui.backend.status.connections import TARGET_NAMES, TARGET_PHRASES
 from ko_tui.backend.status.object_states.applied_subnets import other_subnet_faults
-from ko_tui.backend.status.pod_addresses import address_states
-from ko_tui.backend.status.pod_interface import check_inside_pod
 from ko_tui.backend.status.pod_network import pod_network
 from ko_tui.backend.trace.query import TraceQuery
 from ko_tui.backend.trace.reports import AnyTraceReport
@@ -44,9 +43,8 @@ from ko_tui.util.suggestions import did_you_mean
 
 _WITH_NETWORK = ("connection.dns", "connection.api", "connection.unchecked")
 """The problems of a pod whose port works."""
-_WITHOUT_NETWORK = ("connection.gateway", "pod.inside")
+_WITHOUT_NETWORK = ("connection.gateway",)
 _SHOWN_AS_STEPS = ("network.other_cni", "paths.unverified")
-_INSIDE_POD = ("pod.inside", "pod.no_default_route")
 
 
 WhyResult = ReportResult | AnyTraceReport | ReachResult | WhoisResult
@@ -132,8 +130,6 @@ def _worst_pod(cluster: Cluster, name: str, cancel: Cancel, frontend: Frontend) 
     if len(keys) < 2:
         return "".join(keys)
     states = read_states(cluster, cancel, only=set(keys))
-    inside, _ = address_states(cluster, pods, states, cancel)
-    states |= inside
     worst = min(keys, key=lambda key: RANK[states[key].severity if key in states else Severity.UNKNOWN])
     if worst in states and states[worst].severity in PASSED:
         frontend.note(
@@ -185,18 +181,25 @@ def explain_network(cluster: Cluster, nic: Endpoint, cancel: Cancel | None = Non
 
 def _check_running(cluster: Cluster, nics: Sequence[Endpoint], cancel: Cancel | None) -> list[Finding]:
     """Return what works for a pod that has been set up, and then its problems, causes first."""
-    inside = cluster.pool.submit(lambda: findings_of(check_inside_pod, cluster, nics))
     facts = read_facts(cluster, cancel, only={nic.key for nic in nics}, nics=nics)
     problems = (problem for nic in nics for problem in endpoint_problems(nic, facts))
     checks = [
-        *inside.result(),
+        *_inside_steps(nics, facts),
         *findings_of(other_subnet_faults, cluster.source.get(PODS, nics[0].namespace, nics[0].name)),
         *dict.fromkeys(problem for problem in problems if problem.key not in _SHOWN_AS_STEPS),
     ]
     checks = without_repeated_crashes([*checks, *facts.crashes])
-    if not any(check.key in (*_INSIDE_POD, CRASHED) and check.severity not in PASSED for check in checks):
-        checks += _path_steps(nics[0], facts)  # the traces take addresses and routes for granted
+    if not any(check.key == CRASHED for check in checks):
+        checks += _path_steps(nics[0], facts)
     return sorted(checks, key=lambda check: check.severity not in PASSED)
+
+
+def _inside_steps(nics: Sequence[Endpoint], facts: NetworkFacts) -> Iterator[Finding]:
+    """Yield the step that the pod has its addresses, if that was read."""
+    problems = (problem for nic in nics for problem in facts.problems.get(nic.key, ()))
+    is_read = facts.health is not None and nics[0].pod_key in facts.health.entered_pods
+    if is_read and not any(isinstance(problem, (AddressRemoved, MacChanged)) for problem in problems):
+        yield make_finding("pod.inside", address=", ".join(ip for nic in nics if nic.lsp for ip in nic.ips))
 
 
 def _path_steps(nic: Endpoint, facts: NetworkFacts) -> Iterator[Finding]:

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Hashable, Mapping, Sequence
 from itertools import compress, count, filterfalse
 from operator import is_not
 from typing import Any, NamedTuple
@@ -12,7 +12,7 @@ from ko_tui.backend.cluster.kinds import KINDS
 from ko_tui.backend.model.unread import UnreadError
 from ko_tui.backend.objects import KubeObject
 from ko_tui.backend.progress import current_cancel
-from ko_tui.backend.source import ForbiddenError, NotFoundError, NotInSnapshotError, RequestCancelledError
+from ko_tui.backend.source import NotFoundError
 from ko_tui.errors import KoError
 from ko_tui.ovn.ovsdb.database import Table
 
@@ -93,17 +93,15 @@ def list_kind(cluster: Cluster, kind: str, namespace: str | None = None) -> Sequ
     except NotFoundError:
         return ()
     except KoError as error:
-        raise not_checked(error) from None
+        raise UnreadError.of(error, kind) from None
     if not listing.complete:
-        raise UnreadError(listing.reason, is_error=cluster.live)
+        raise UnreadError(listing.reason, is_error=cluster.live, source=kind)
     return listing.items
 
 
-def not_checked(error: KoError) -> UnreadError:
-    """Return the reason for a failed read. Raises the error itself if the request was cancelled."""
-    if isinstance(error, RequestCancelledError):
-        raise error
-    return UnreadError(error.what, is_error=not isinstance(error, (ForbiddenError, NotInSnapshotError)))
+def changed_keys(old: Mapping[Hashable, Any], new: Mapping[Hashable, Any]) -> list[Hashable]:
+    """Return the keys that were added, removed or changed."""
+    return [*(old.keys() - new.keys()), *(key for key, value in new.items() if old.get(key) != value)]
 
 
 def row_changes(old: Table, new: Table) -> list[Change]:

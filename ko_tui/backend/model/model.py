@@ -1,21 +1,29 @@
-"""The objects and rows that a comparison reads. Each read is recorded, so that a change repeats only its readers."""
+"""One state of a cluster, read on demand. Each read is recorded, so that a change repeats only its readers."""
 
 from __future__ import annotations
 
 from collections import defaultdict
-from collections.abc import Callable, Collection, Hashable, Iterable, Iterator, Sequence
-from contextlib import contextmanager
+from collections.abc import Callable, Collection, Hashable, Iterable, Iterator, Mapping, Sequence
+from contextlib import contextmanager, suppress
+from functools import cached_property, partial
 from itertools import product
+from math import inf
 from sys import intern
 from typing import Any, Generic, TypeVar, cast
 
-from ko_tui.backend.cluster.connection import Cluster
+from ko_tui.backend.cluster.all_nodes import map_parallel
+from ko_tui.backend.cluster.cache import THIS_QUESTION
+from ko_tui.backend.cluster.connection import ROWS_AGE, Cluster
 from ko_tui.backend.cluster.controller import controller_flags, controller_release
 from ko_tui.backend.cluster.kinds import KINDS
-from ko_tui.backend.model.changes import Change, ObjectStore, list_kind, not_checked, row_changes
+from ko_tui.backend.cluster.pods import DEFAULT_NAMESPACE
+from ko_tui.backend.controller_flags import ControllerFlags
+from ko_tui.backend.crashes import run_check
+from ko_tui.backend.model.budget import Budget
+from ko_tui.backend.model.changes import Change, ObjectStore, changed_keys, list_kind, row_changes
 from ko_tui.backend.model.readers import Readers, Reads
 from ko_tui.backend.model.releases import NEWEST_RELEASE, OLDEST_RELEASE
-from ko_tui.backend.model.unread import UnreadError
+from ko_tui.backend.model.unread import SkippedError, UnreadError
 from ko_tui.backend.objects import KubeObject
 from ko_tui.backend.source import NotFoundError
 from ko_tui.errors import KoError
@@ -25,6 +33,9 @@ from ko_tui.ovn.ovsdb.rows import Row
 
 T = TypeVar("T")
 V = TypeVar("V", bound=Hashable)
+
+MAX_GETS = 40  # single objects of a kind that a narrow model requests, before it lists the kind
+_Call = tuple[Any, ...]  # a function, followed by its arguments after the model
 
 
 class Index(Generic[V]):
@@ -99,25 +110,133 @@ class _RecordingDatabase(Database):
 
 
 class Model:
-    """The objects of a cluster and its northbound database. Callers must not change what it returns.
+    """One state of a cluster: live, saved, past, or after a change. Callers must not change what it returns.
 
-    A read of a kind that cannot be listed raises UnreadError; a kind that is not installed has no objects.
-    Reads through ``cluster`` are not recorded: declare them with :meth:`objects`. A state that ``is_narrow`` requests
-    single objects and namespaces in place of whole kinds, and cannot be updated.
+    A failed read raises UnreadError; a kind that is not installed has no objects. Reads through ``cluster`` are not
+    recorded: put them into a fact (``facts.py``). A model that ``is_narrow`` requests single objects and namespaces in
+    place of whole kinds, and lasts for one question. One that ``is_fresh`` uses no fact from before its question.
+    Commands run only within the ``budget``; without one, wherever a check needs them. Threads may share a model that
+    is never updated.
     """
 
-    def __init__(self, cluster: Cluster, database: Database, *, is_narrow: bool = False) -> None:
+    def __init__(
+        self,
+        cluster: Cluster,
+        database: Database | None = None,
+        *,
+        is_narrow: bool = False,
+        budget: Budget | None = None,
+        is_fresh: bool = False,
+    ) -> None:
         self.cluster = cluster
-        self.flags = controller_flags(cluster)
-        self.image_release = controller_release(cluster)
-        self._database = database
+        self.budget = budget
+        self.read_at: dict[str, float] = {}  # of the oldest fact of each node, by ``clock.now``
+        self.settled: dict[
+            Hashable, bool | UnreadError
+        ] = {}  # whether a difference has lasted, by its identity
+        self._northbound = database
+        self._is_fresh = is_fresh
+        self._facts: dict[_Call, Any] = {}
+        self._requested: dict[str, set[str]] = defaultdict(set)  # the keys of single objects, by kind
         self._is_narrow = is_narrow
         self._stores: dict[str, ObjectStore] = {}
         self._indexes: dict[Index[Any], _IndexContents] = {}
         self._read_columns: dict[str, set[tuple[str, ...]]] = defaultdict(set)  # by table
-        self._shared: dict[Hashable, Any] = {}
-        self._shared_readers = Readers[Hashable]()
+        self._shared: dict[_Call, Any] = {}
+        self._shared_readers = Readers[_Call]()
         self._reads: Reads = set()
+
+    @cached_property
+    def flags(self) -> ControllerFlags:
+        """The flags of kube-ovn-controller."""
+        return controller_flags(self.cluster)
+
+    @cached_property
+    def image_release(self) -> tuple[int, int] | None:
+        """The release in the image tag of kube-ovn-controller."""
+        return controller_release(self.cluster)
+
+    @cached_property
+    def namespace(self) -> str:
+        """The namespace of Kube-OVN, for advice; its default if that is unknown."""
+        with suppress(KoError):
+            return self.cluster.namespace
+        return DEFAULT_NAMESPACE
+
+    @property
+    def _database(self) -> Database:
+        if self._northbound is None:
+            try:
+                self._northbound = self.cluster.database("nb", max_age=self.max_age(ROWS_AGE))
+            except KoError as error:
+                raise UnreadError.of(error, "OVN_Northbound") from None
+        return self._northbound
+
+    def max_age(self, usual: float) -> float:
+        """Return how many seconds old a cached value may be that a fact is made from."""
+        return THIS_QUESTION if self._is_fresh else usual
+
+    def node_max_age(self, node: str, usual: float) -> float:
+        """Return :meth:`max_age` for the output of a command on a node. A model of the whole cluster reads it again."""
+        if self.budget is not None and node in self.budget.kept:
+            return inf
+        return self.max_age(usual) if self._is_narrow else THIS_QUESTION
+
+    def may_query(self, node: str) -> bool:
+        """Return whether the model has the output of commands on a node."""
+        self._reads.add(hash((Budget, node)))
+        if not node or not self.cluster.has_node_outputs:
+            return False
+        return self.budget is None or node in self.budget.nodes or node in self.budget.kept
+
+    def may_enter(self, pod: str) -> bool:
+        """Return whether commands may run in the network namespace of ``NAMESPACE/POD``."""
+        self._reads.add(hash(Budget))
+        return (self.budget is None or pod in self.budget.pods) and self.cluster.has_node_outputs
+
+    def read(self, fact: Callable[..., T], *arguments: Any) -> T:
+        """Return ``fact(model, *arguments)``, which is called once, and again by each :meth:`update`.
+
+        The caller is repeated only if the result then differs.
+        """
+        call = (fact, *arguments)
+        self._reads.add(hash(call))
+        value: T | UnreadError = self._facts[call] if call in self._facts else self._fetch(call)
+        if isinstance(value, UnreadError):
+            raise value.with_traceback(None)
+        return value
+
+    def entry(self, fact: Callable[[Model], Mapping[str, T]], key: str) -> T | None:
+        """Return one entry of a fact, or None. Changes of the other entries do not repeat the caller."""
+        call = (fact,)
+        self._reads.add(hash((call, key)))
+        self._reads.add(hash((call, None)))
+        entries: Mapping[str, T] | UnreadError = (
+            self._facts[call] if call in self._facts else self._fetch(call)
+        )
+        if isinstance(entries, UnreadError):
+            raise entries.with_traceback(None)
+        return entries.get(key)
+
+    def _fetch(self, call: _Call) -> Any:
+        fact, *arguments = call
+        try:
+            with self.recording():  # only its result decides about the caller
+                value = fact(self, *arguments)
+        except UnreadError as error:
+            value = error
+        return self._facts.setdefault(call, value)
+
+    def read_ahead(self, reads: Collection[Callable[[], Any]]) -> None:
+        """Call functions that read facts, in parallel. Their errors are left to the code that needs the facts."""
+
+        def read_quietly(read: Callable[[], Any]) -> None:
+            with suppress(UnreadError):
+                run_check(read)
+
+        if reads:
+            with self.recording():
+                list(map_parallel(reads, read_quietly))
 
     @property
     def release(self) -> tuple[int, int]:
@@ -132,20 +251,21 @@ class Model:
 
     def has_all(self, kind: str) -> bool:
         """Return whether the whole kind is listed anyway, so that an index of it costs no request."""
-        return not self._is_narrow or kind in self._stores
+        return not self._is_narrow or kind in self._stores or len(self._requested[kind]) > MAX_GETS
 
     def object(self, kind: str, key: str) -> KubeObject | None:
         """Return the object ``namespace/name`` or ``name``, or None."""
         self._reads.add(hash((kind, key)))
         if self.has_all(kind):
             return self._store(kind).by_key.get(key)
+        self._requested[kind].add(key)
         namespace, _, name = key.rpartition("/")
         try:
             return self.cluster.source.get(KINDS[kind], namespace, name) if name else None
         except NotFoundError:
             return None
         except KoError as error:
-            raise not_checked(error) from None
+            raise UnreadError.of(error, kind) from None
 
     def objects(self, kind: str, namespace: str = "") -> Collection[KubeObject]:
         """Return the objects of a kind, or those in a namespace. Any change of one of them repeats the caller."""
@@ -187,8 +307,8 @@ class Model:
             contents = self._indexes[index] = _IndexContents(index, self.items(index.source, index.columns))
         return contents.values.get(key, ())
 
-    def shared(self, function: Callable[..., T], *arguments: Hashable) -> T:
-        """Return ``function(state, *arguments)``, which is called again only after something that it read changes."""
+    def shared(self, function: Callable[..., T], *arguments: Any) -> T:
+        """Return ``function(model, *arguments)``, which is called again only after something that it read changes."""
         key = (function, *arguments)
         self._reads.add(hash(key))
         if key not in self._shared:
@@ -203,6 +323,19 @@ class Model:
                 self._reads = outer
             self._shared_readers.put(key, reads)
         return cast(T, self._shared[key])
+
+    def has_shared(self, function: Callable[..., Any], *arguments: Hashable) -> bool:
+        """Return whether :meth:`shared` has its result already."""
+        return (function, *arguments) in self._shared
+
+    def discard_unused(self, function: Callable[..., Any]) -> None:
+        """Forget those results of a function that no other shared value has read, if the model has been updated."""
+        if not self._shared_readers.is_indexed:
+            return
+        for call in [call for call in self._shared if call[0] is function]:
+            if not any(self._shared_readers.of([hash(call)])):
+                del self._shared[call]
+                self._shared_readers.put(call, ())
 
     def items(self, source: str, columns: Sequence[str] = ()) -> Iterable[Any]:
         """Return the objects of a kind or the rows of a table, without recording the read."""
@@ -225,10 +358,47 @@ class Model:
         """The kinds that have been listed."""
         return self._stores.keys()
 
-    def update(self, database: Database) -> tuple[Reads, dict[str, set[str]]]:
-        """Take a newer database and the current objects. Return the outdated reads, and the keys that changed."""
-        old_database = self._database
-        self._database = database
+    def set_budget(self, budget: Budget) -> None:
+        """Replace the budget, and read the facts again. Within a question, only those of new nodes cost a command."""
+        old = self.budget or Budget()
+        self.budget = budget
+        outdated = {hash((Budget, node)) for node in (old.nodes | old.kept) ^ (budget.nodes | budget.kept)}
+        if old.pods != budget.pods:
+            outdated.add(hash(Budget))
+        self._forget_shared(outdated)
+        self._forget_shared(self._update_facts())
+
+    def _update_facts(self) -> Reads:
+        """Read the facts again that a shared value depends on, and return the outdated reads."""
+        readers = self._shared_readers
+        used = {
+            call: old
+            for call, old in self._facts.items()
+            if any(readers.of([hash(call), hash((call, None))]))
+        }
+        self._facts = {}
+        self.read_at = {}
+        self.read_ahead([partial(self.read, *call) for call in used])
+        outdated: Reads = set()
+        for call, old in used.items():
+            new = self._facts.get(call, SkippedError())
+            if new is old or new == old:
+                continue
+            outdated.add(hash(call))
+            if isinstance(old, Mapping) and isinstance(new, Mapping):
+                outdated.update(hash((call, key)) for key in changed_keys(old, new))
+            else:
+                outdated.add(hash((call, None)))
+        return outdated
+
+    def update(self, database: Database | None = None) -> tuple[Reads, dict[str, set[str]]]:
+        """Take the current objects and facts, and a newer northbound database. Raises ClusterError.
+
+        The results of nodes are kept until :meth:`set_budget`. Return the outdated reads, and the keys that changed.
+        """
+        self.settled = {}
+        if self.budget is not None:
+            self.budget = Budget(kept=self.budget.nodes | self.budget.kept, pods=self.budget.pods)
         outdated: Reads = set()
         changed: dict[str, set[str]] = {}
         for kind, store in self._stores.items():
@@ -239,8 +409,7 @@ class Model:
             changed[kind] = {change.key for change in changes}
             outdated.update(hash((kind, key.rpartition("/")[0], None)) for key in changed[kind])
             outdated.update(self._update_indexes(kind, changes))
-        for table in database.tables:
-            changes = row_changes(old_database.table(table), database.table(table))
+        for table, changes in self._update_northbound(database).items():
             changed[table] = {change.key for change in changes}
             outdated.update(self._update_indexes(table, changes))
             outdated.update(self._outdated_rows(table, changes))
@@ -248,14 +417,23 @@ class Model:
             outdated.update(hash((source, key)) for key in keys)
             outdated.update([hash((source, "", None))] if keys else ())
         self._forget_shared(outdated)
+        self._forget_shared(self._update_facts())
         return outdated, changed
 
+    def _update_northbound(self, database: Database | None) -> dict[str, list[Change]]:
+        old = self._northbound
+        if old is None:
+            return {}
+        new = self._northbound = database or self.cluster.database("nb")
+        return {table: row_changes(old.table(table), new.table(table)) for table in new.tables}
+
     def close(self) -> None:
-        """Free the memory at once: shared values and failures refer back to the state. Do not use it afterwards."""
+        """Free the memory at once: shared values and failures refer back to the model. Do not use it afterwards."""
         self._shared.clear()
+        self._facts.clear()
         self._stores.clear()
         self._indexes.clear()
-        self._shared_readers = Readers[Hashable]()
+        self._shared_readers = Readers[_Call]()
 
     def _outdated_rows(self, table: str, changes: Sequence[Change]) -> Iterator[int]:
         for (uuid, old, new), columns in product(changes, self._read_columns[table]):

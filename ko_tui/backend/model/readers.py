@@ -21,12 +21,12 @@ class Readers(Generic[K]):
     def __init__(self) -> None:
         self._reads: dict[K, Collection[int]] = {}
         self._keys: dict[int, K | set[K]] = {}
-        self._is_indexed = False
+        self.is_indexed = False
 
     def of(self, reads: Collection[int]) -> Iterator[K]:
         """Yield the keys that have made one of these reads."""
-        if reads and not self._is_indexed:
-            self._is_indexed = True
+        if reads and not self.is_indexed:
+            self.is_indexed = True
             for key in self._reads:
                 self._index(key)
         for read in filter(self._keys.__contains__, reads):
@@ -38,7 +38,7 @@ class Readers(Generic[K]):
         earlier = self._reads.pop(key, ())
         if reads:
             self._reads[key] = array("q", list(reads))
-        if not self._is_indexed:
+        if not self.is_indexed:
             return
         for read in earlier:
             keys = self._keys[read]

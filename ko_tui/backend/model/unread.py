@@ -2,11 +2,57 @@
 
 from __future__ import annotations
 
+from ko_tui.backend.source import (
+    ExecCancelledError,
+    ForbiddenError,
+    NotInSnapshotError,
+    RequestCancelledError,
+)
+from ko_tui.errors import KoError, PolicyRefusal
+
 
 class UnreadError(Exception):
-    """A fact could not be read or predicted. ``reason`` is a sentence."""
+    """A fact could not be read or predicted. ``reason`` is a sentence.
 
-    def __init__(self, reason: str, *, is_error: bool = False) -> None:
+    With ``is_error``, a read has failed that normally works. Otherwise it is not allowed, or not in a snapshot.
+    ``source`` names what was read, ``node`` where, and ``cause`` is the error of that read.
+    """
+
+    def __init__(
+        self,
+        reason: str,
+        *,
+        is_error: bool = False,
+        source: str = "",
+        node: str = "",
+        cause: KoError | None = None,
+    ) -> None:
         super().__init__(reason)
         self.reason = reason
         self.is_error = is_error
+        self.source = source
+        self.node = node
+        self.cause = cause
+
+    @classmethod
+    def of(cls, error: KoError, source: str, node: str = "") -> UnreadError:
+        """Return the error for a failed read of ``source``. Raises ``error`` itself if it is a cancellation."""
+        if isinstance(error, (RequestCancelledError, ExecCancelledError)):
+            raise error
+        is_error = not isinstance(error, (ForbiddenError, PolicyRefusal, NotInSnapshotError))
+        return cls(error.what, is_error=is_error, source=source, node=node, cause=error)
+
+    @property
+    def advice(self) -> str:
+        return self.cause.next_step if self.cause else ""
+
+    @property
+    def is_not_saved(self) -> bool:
+        return isinstance(self.cause, NotInSnapshotError)
+
+
+class SkippedError(UnreadError):
+    """A fact is outside of the model's budget. The code that set the budget reports what it left out."""
+
+    def __init__(self) -> None:
+        super().__init__("")

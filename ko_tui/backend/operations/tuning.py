@@ -8,10 +8,15 @@ from typing import Annotated, Any, Literal
 
 from ko_tui.backend.cluster.all_nodes import node_runner
 from ko_tui.backend.cluster.connection import Cluster
+from ko_tui.backend.cluster.pods import DEFAULT_NAMESPACE
 from ko_tui.backend.cluster.routes import Link, parse_links
 from ko_tui.backend.cluster.switch_ports import encap_settings
 from ko_tui.backend.cluster.tool_errors import ToolFailedError, lacks_file, require_success
+from ko_tui.backend.cluster.tunnel_devices import mtu_facts
 from ko_tui.backend.finding import Finding, OnFindings, Report, make_finding, quiet, unread
+from ko_tui.backend.model.findings import finding_of
+from ko_tui.backend.network.nodes.subject import NodeSubject
+from ko_tui.backend.network.nodes.tunnels import SmallMtu
 from ko_tui.backend.operations.kernel_modules import module_plan, remove_module
 from ko_tui.backend.operations.node_checks import check_all_nodes
 from ko_tui.backend.query import Frontend, Live, Need, Probe, Query, Write, argument, option
@@ -22,7 +27,6 @@ from ko_tui.i18n import tr
 from ko_tui.util.regex import regex
 
 GOVERNOR_FILE = "/sys/devices/system/cpu/cpu0/cpufreq/scaling_governor"
-TUNNEL_OVERHEAD = {"geneve": 58, "vxlan": 50, "stt": 72}  # bytes that a tunnel over IPv4 adds to a packet
 _GET_SETTINGS = ("ovs-vsctl", "--timeout=10", "get", "Open_vSwitch", ".", "other_config", "external_ids")
 _DEVICE_NAME = regex(r"^[A-Za-z0-9_.-]{1,15}$")
 
@@ -165,25 +169,9 @@ def _offloads(output: str, nic: str, node: str) -> list[Finding]:
     ]
 
 
-def mtu_facts(links: Iterable[Link], nic: str, tunnel_type: str = "geneve") -> dict[str, Any]:
-    """Return the facts of the finding ``mtu.ovn0``.
-
-    ``inner`` is the MTU of pods and ``outer`` that of the tunnel device ``nic``, each 0 if the device is missing.
-    ``highest`` is the largest MTU that pods may have.
-    """
-    mtus = {link.name: link.mtu for link in links}
-    outer = mtus.get(nic, 0)
-    return {
-        "inner": mtus.get("ovn0", 0),
-        "nic": nic,
-        "outer": outer,
-        "highest": outer - TUNNEL_OVERHEAD.get(tunnel_type, 0),
-    }
-
-
 def _mtu(facts: dict[str, Any], node: str) -> Finding:
     """Check that the tunnel device can carry the largest packets of pods."""
-    case = "skipped"
-    if facts["inner"] and facts["outer"]:
-        case = "ok" if facts["inner"] <= facts["highest"] else ""
+    case = "ok" if facts["inner"] and facts["outer"] else "skipped"
+    if case == "ok" and facts["inner"] > facts["highest"]:
+        return finding_of(SmallMtu(NodeSubject.named(node), **facts), DEFAULT_NAMESPACE)
     return make_finding("mtu.ovn0", case, about=node, node=node, **facts)

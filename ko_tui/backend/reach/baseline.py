@@ -14,8 +14,8 @@ from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.endpoints import Endpoint
 from ko_tui.backend.cluster.listing import inventory_findings, list_objects
 from ko_tui.backend.cluster.lookup import service_ports
-from ko_tui.backend.cluster.node_limit import NodeLimit
 from ko_tui.backend.finding import Finding
+from ko_tui.backend.model.node_limit import NodeLimit
 from ko_tui.backend.objects import KubeObject
 from ko_tui.backend.reach.connectivity import backend_addresses
 from ko_tui.backend.reach.connectivity_file import ConnectivityTest, format_destination

@@ -12,7 +12,7 @@ from typing import NamedTuple
 
 from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.endpoints import Endpoint
-from ko_tui.backend.cluster.node_limit import NodeLimit
+from ko_tui.backend.model.node_limit import NodeLimit
 from ko_tui.backend.progress import check_cancelled
 from ko_tui.backend.reach.classes import EndpointClasses
 from ko_tui.backend.reach.tracer import DestinationTracer

@@ -9,8 +9,8 @@ from typing import Annotated
 
 from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.listing import inventory_findings
-from ko_tui.backend.cluster.node_limit import NodeLimit
 from ko_tui.backend.finding import Finding, Severity
+from ko_tui.backend.model.node_limit import NodeLimit
 from ko_tui.backend.progress import step
 from ko_tui.backend.query import Frontend, Query, Result, all_ok, argument, option
 from ko_tui.backend.reach.baseline import make_baseline

@@ -2,24 +2,28 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Collection, Hashable, Iterable, Iterator, Sequence
+from collections.abc import Callable, Collection, Hashable, Iterable, Iterator, Mapping, Sequence
 from functools import cache, partial
 
 from msgspec.structs import replace
 
-from ko_tui.backend.cluster.all_nodes import map_parallel
 from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.endpoints import Endpoint, by_address
-from ko_tui.backend.cluster.node_state import TunnelState, interfaces_down
 from ko_tui.backend.cluster.unchecked_policies import unchecked_policies
 from ko_tui.backend.diagnosis.cause import rules_selecting
-from ko_tui.backend.diagnosis.facts import ClusterFacts, pods_without_interface
+from ko_tui.backend.diagnosis.facts import ClusterFacts
 from ko_tui.backend.diagnosis.nat_gateway import treats_alike
 from ko_tui.backend.finding import Finding
+from ko_tui.backend.model.budget import Budget
+from ko_tui.backend.model.checks import check_subjects, with_dependencies
+from ko_tui.backend.model.current import current_model
+from ko_tui.backend.model.model import Model
+from ko_tui.backend.model.nodes import chassis_of
+from ko_tui.backend.network.nodes.subject import NodeSubject
+from ko_tui.backend.network.ports.subject import Nic, needs_port
 from ko_tui.backend.progress import check_cancelled, step
 from ko_tui.backend.trace.connection_check import ConnectionCheck
 from ko_tui.backend.trace.request import TraceRequest
-from ko_tui.backend.trace.sender_port import needs_port
 from ko_tui.backend.trace.simulator_cache import SIMULATOR_LOCK
 from ko_tui.i18n import N_
 from ko_tui.ovn.simulate.equivalence import EquivalenceClasses
@@ -52,6 +56,14 @@ class EndpointClasses:
         self.all = self._footprints.masks.all
         self._on_node = self.partition(self.all, lambda endpoint: endpoint.node)
         self._by_rules: dict[Hashable, dict[Hashable, int]] = {}
+        self._conditions: dict[Budget | None, Mapping[str, Hashable]] = {}
+
+    def conditions(self) -> Mapping[str, Hashable]:
+        """Return a value for each endpoint that a problem sets apart in the current model, by its key."""
+        model = current_model(self._cluster)
+        if model.budget not in self._conditions:
+            self._conditions = {model.budget: _conditions(model, self.endpoints)}
+        return self._conditions[model.budget]
 
     def mask(self, endpoints: Iterable[Endpoint]) -> int:
         """Return the mask of some endpoints."""
@@ -146,21 +158,16 @@ class EndpointClasses:
 def _members(cluster: Cluster, endpoints: Sequence[Endpoint]) -> list[Member]:
     """Return the endpoints with what, besides the flows, the rules of a diagnosis read about them."""
     facts = ClusterFacts(cluster)
-    ports = facts.bindings.ports
-    in_conflict = {name for groups in facts.bindings.shared().values() for group in groups for name in group}
+    condition = _conditions(Model(cluster, is_narrow=True, budget=Budget()), endpoints)
     settings = cache(partial(_node_settings, facts))
     members = []
     for endpoint in endpoints:
         check_cancelled()
-        chassis = ports[endpoint.lsp].chassis if endpoint.lsp in ports else ""
-        claimant = (facts.node_names or {}).get(chassis)
         kind = (
             (endpoint.kind, endpoint.vpc, endpoint.switch, endpoint.gateway, endpoint.cidr, endpoint.vlan),
             (endpoint.security_groups, tuple(nic.cidr for nic in endpoint.attached)),
-            settings(endpoint.node) if claimant == endpoint.node else (endpoint.node, claimant),
-            endpoint.lsp not in ports and needs_port(cluster, endpoint),
-            endpoint.lsp in in_conflict and endpoint.lsp,
-            endpoint.lsp in ports and ports[endpoint.lsp].mac not in ("", endpoint.mac) and endpoint.lsp,
+            settings(endpoint.node),
+            condition.get(endpoint.key),
             facts.read("NetworkPolicy", partial(unchecked_policies, cluster, endpoint)),
         )
         members.append(Member(endpoint.lsp, _addresses(endpoint), shared(kind), endpoint.uid))
@@ -168,34 +175,23 @@ def _members(cluster: Cluster, endpoints: Sequence[Endpoint]) -> list[Member]:
 
 
 def _node_settings(facts: ClusterFacts, node: str) -> Hashable:
-    mappings = facts.bridge_mappings(node)
-    networks = None if mappings is None else frozenset(mappings)
-    return frozenset(facts.tunnel_types(node) or ()), networks, facts.in_userspace(node)
+    chassis = facts.read("Chassis", partial(chassis_of, facts.model, node))
+    return chassis and (chassis.tunnel_types, frozenset(chassis.bridges or ()), chassis.in_userspace)
 
 
-def node_condition(cluster: Cluster) -> Callable[[Endpoint], Hashable]:
-    """Return a function with equal values for endpoints whose nodes, as they are now, pass packets alike."""
-    facts = ClusterFacts(cluster)
-
-    @cache
-    def with_broken_tunnels() -> set[str]:
-        nodes = set[str]()
-        for node, state in map_parallel([*(facts.node_names or {}).values()], facts.tunnel_state):
-            if isinstance(state, TunnelState) and (state.device or state.unrouted):
-                nodes |= {node, *state.unrouted}
-        return nodes
-
-    @cache
-    def of_node(node: str) -> tuple[str, frozenset[str]] | None:
-        down = frozenset(interfaces_down(cluster, node).values()).union(pods_without_interface(facts, node))
-        is_special = down or facts.node_fault(node, by_tunnel=True) or node in with_broken_tunnels()
-        return (node, down) if is_special else None
-
-    def of_endpoint(endpoint: Endpoint) -> Hashable:
-        condition = of_node(endpoint.node)
-        return condition and (condition[0], endpoint.lsp in condition[1] and endpoint.lsp)
-
-    return of_endpoint
+def _conditions(model: Model, endpoints: Sequence[Endpoint]) -> dict[str, Hashable]:
+    """Return the subjects with a problem, or a failed read, that each endpoint depends on; no entry if it has none."""
+    nics = list(map(Nic.of, filter(needs_port, endpoints)))
+    result = check_subjects(model, nics)
+    problems = [*result.problems, *result.expected, *result.passing]
+    problems = [problem for problem in problems if problem.verdict is not None]
+    nodes = {node for problem in problems if len(problem.nodes) > 1 for node in problem.nodes}
+    nodes.update(error.node for error in result.errors if error.is_error and error.node)
+    special = {*(problem.subject for problem in problems), *map(NodeSubject.named, nodes)}
+    if not special:
+        return {}
+    affecting = ((nic.name, special.intersection(with_dependencies(model, [nic]))) for nic in nics)
+    return {key: frozenset(subjects) for key, subjects in affecting if subjects}
 
 
 def has_own_port(endpoint: Endpoint) -> bool:

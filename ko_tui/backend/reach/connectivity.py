@@ -17,11 +17,11 @@ from ko_tui.backend.cluster.background import background_work
 from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.endpoints import Endpoint
 from ko_tui.backend.cluster.lookup import find_destination, service_ports
-from ko_tui.backend.cluster.node_limit import NodeLimit
 from ko_tui.backend.cluster.packet_findings import POLICY_DRIFT
 from ko_tui.backend.cluster.service_proxy import service_proxy
 from ko_tui.backend.cluster.services import host_of, ready_endpoints
 from ko_tui.backend.diagnosis.cause import allowing_rule
+from ko_tui.backend.model.node_limit import NodeLimit
 from ko_tui.backend.reach.connectivity_file import (
     ConnectivityTest,
     InvalidTestsError,

@@ -15,7 +15,7 @@ from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.endpoints import Endpoint
 from ko_tui.backend.cluster.listing import list_in_parallel
 from ko_tui.backend.cluster.lookup import service_ports
-from ko_tui.backend.cluster.node_limit import NodeLimit
+from ko_tui.backend.model.node_limit import NodeLimit
 from ko_tui.backend.progress import step
 from ko_tui.backend.reach.reachability import EndpointFilter, Reachability, any_endpoint
 from ko_tui.backend.reach.result import Reach, ReachState

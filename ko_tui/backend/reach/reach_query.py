@@ -11,10 +11,10 @@ from msgspec.structs import replace
 from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.label_selectors import parse_label_selector
 from ko_tui.backend.cluster.lookup import find_destination
-from ko_tui.backend.cluster.node_limit import MAX_NODES, NodeLimit
 from ko_tui.backend.cluster.options import SessionOptions
 from ko_tui.backend.cluster.selection import check_filter, endpoint_filter, pod_filter
 from ko_tui.backend.finding import Finding
+from ko_tui.backend.model.node_limit import MAX_NODES, NodeLimit
 from ko_tui.backend.progress import step
 from ko_tui.backend.query import Frontend, Query, Result, all_ok, connection_argument, option
 from ko_tui.backend.reach.grid import (

@@ -14,13 +14,16 @@ from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.endpoints import Endpoint
 from ko_tui.backend.cluster.listing import list_in_parallel
 from ko_tui.backend.cluster.lookup import find_destination
-from ko_tui.backend.cluster.node_limit import NodeLimit
-from ko_tui.backend.cluster.node_state import checked_senders, prefetch_node_state, unresponsive_controllers
 from ko_tui.backend.cluster.service_proxy import proxy_class, service_proxy
-from ko_tui.backend.cluster.services import backend_nodes
+from ko_tui.backend.cluster.services import backend_nodes, backend_pods
 from ko_tui.backend.diagnosis.cause import Blocker, find_cause
 from ko_tui.backend.diagnosis.network_policies import Peer
-from ko_tui.backend.finding import Finding, Severity
+from ko_tui.backend.model.budget import MAX_POD_EXECS
+from ko_tui.backend.model.checks import check_subjects
+from ko_tui.backend.model.node_limit import NodeLimit
+from ko_tui.backend.model.nodes import OPEN_VSWITCH
+from ko_tui.backend.network.nodes.subject import NodeSubject
+from ko_tui.backend.network.ports.subject import Nic, needs_port
 from ko_tui.backend.reach.backend_traces import ServiceClasses
 from ko_tui.backend.reach.blockers import Blockers, ProtocolPort
 from ko_tui.backend.reach.classes import EndpointClasses, has_own_port
@@ -32,7 +35,7 @@ from ko_tui.backend.trace.default_port import with_default_port
 from ko_tui.backend.trace.request import TraceRequest, check_request
 from ko_tui.backend.trace.simulator_cache import load_simulator
 from ko_tui.errors import UsageError
-from ko_tui.i18n import english, join, tr
+from ko_tui.i18n import english, tr
 from ko_tui.ovn.object_ref import ObjectRef
 from ko_tui.ovn.simulate.port_masks import lowest_bit
 
@@ -161,17 +164,17 @@ class Reachability:
         sources = [source for source in sources if source.kind != "node" or self.nodes.allows(source.node)]
         # Before the traces, which then reuse the memory of the comparison.
         drift = read_policy_drift(self._cluster) if self._names_rules else None
+        ends = [*sources, destination, *self._backends(destination)] if len(sources) <= MAX_POD_EXECS else []
+        if self._names_rules:
+            self.nodes.enter([destination])
+            self.nodes.enter(ends)
         with self.nodes.applied():
-            prefetch_node_state(self._cluster, queried)
-            self.checked_nodes = checked_senders(self._cluster, queried, receivers)
-            warnings = self._controller_warnings(queried)
+            self.checked_nodes = self._check_ends(ends, queried, receivers)
             results = self._trace_all(request, destination, sources, on_progress)
         why = tr("Not checked: the routes of these nodes were not read.")
         results += [Reach.undecided(source, "node_not_checked", why) for source in unchecked]
         if drift:
             results = with_policy_drift(self._cluster, drift, results, request, destination, self.endpoints)
-        if warnings:
-            results = [_with_warnings(result, destination, warnings) for result in results]
         return sorted(
             results,
             key=lambda result: (
@@ -193,6 +196,24 @@ class Reachability:
             count=count,
         )
         return replace(Reach.undecided(result.source, "nodes_not_checked", why), tried=result.tried)
+
+    def _check_ends(
+        self, ends: Sequence[Endpoint], queried: Sequence[str], receivers: Sequence[str]
+    ) -> frozenset[str]:
+        """Check NICs and nodes in parallel. Return the nodes that were read; none unless all ``receivers`` were."""
+        if not self._cluster.live:
+            return frozenset(queried)
+        result = check_subjects(
+            self.nodes.model, [*map(Nic.of, filter(needs_port, ends)), *map(NodeSubject.named, queried)]
+        )
+        checked = frozenset(queried).difference(
+            error.node for error in result.errors if error.source == OPEN_VSWITCH
+        )
+        return checked if checked.issuperset(receivers) else frozenset()
+
+    def _backends(self, destination: Endpoint) -> list[Endpoint]:
+        keys = backend_pods(self._cluster, destination).values() if self._cluster.live else ()
+        return [self.endpoints[key] for key in keys if key in self.endpoints]
 
     def _receivers(self, destination: Endpoint) -> list[str]:
         """Return the node of a destination, or those of its endpoints. Every source depends on them."""
@@ -254,7 +275,7 @@ class Reachability:
         if classes is None:
             yield from ([tracer.trace(source).reach] for source in sources)
             return
-        group_of = self._grouping(destination, tracer.node_condition)
+        group_of = self._grouping(destination, classes.conditions())
         for group, remaining in classes.partition(classes.mask(sources), group_of).items():
             while remaining:
                 first = remaining & -remaining
@@ -269,7 +290,7 @@ class Reachability:
                 yield for_sources(traced.reach, classes.members(alike | first))
 
     def _grouping(
-        self, destination: Endpoint, condition: Callable[[Endpoint], Hashable]
+        self, destination: Endpoint, conditions: Mapping[str, Hashable]
     ) -> Callable[[Endpoint], Hashable]:
         """Return a function for what sources must have in common, besides a footprint, to share a trace."""
         has_proxy = destination.kind == "service" and service_proxy(self._cluster)
@@ -279,7 +300,7 @@ class Reachability:
             # A node's own routes decide whether its packets enter OVN.
             if source.kind == "node" or is_same_pod or source.nic_to(destination.ips) is not source:
                 return source.key
-            return condition(source), has_proxy and proxy_class(self._cluster, source, destination)
+            return conditions.get(source.key), has_proxy and proxy_class(self._cluster, source, destination)
 
         return group_of
 
@@ -287,42 +308,12 @@ class Reachability:
     def _cancelled(self) -> bool:
         return self._cancel is not None and self._cancel.cancelled
 
-    def _controller_warnings(self, nodes: Iterable[str]) -> dict[str, str]:
-        """Return a warning for each node that may not have the latest flows, by its name."""
-        return {
-            node: tr(
-                "ovn-controller on {node} does not respond or is not connected: the node may not have "
-                "the latest rules yet.",
-                node=node,
-            )
-            for node in unresponsive_controllers(self._cluster, nodes)
-        }
-
 
 def _prefetch_for_reasons(cluster: Cluster, cancel: Cancel | None) -> None:
     """Read as a whole what the reasons of many sources would otherwise request row by row and object by object."""
     cluster.prefetch_database("sb", cancel=cancel)
     cluster.prefetch_database("nb", cancel=cancel)
     list_in_parallel(cluster, ("Namespace", "Subnet", "NetworkPolicy"))
-
-
-def _with_warnings(result: Reach, destination: Endpoint, warnings: Mapping[str, str]) -> Reach:
-    """Return a result with the warnings for the nodes of its source and its destination."""
-    nodes = dict.fromkeys((result.source.node, destination.node))
-    sentences = [warnings[node] for node in nodes if node in warnings]
-    if result.finding is not None:
-        return replace(
-            result, finding=replace(result.finding, title=join(" ", (_as_sentence(result.why), *sentences)))
-        )
-    if sentences:
-        return replace(
-            result, finding=Finding(Severity.WARNING, "controller_unresponsive", join(" ", sentences))
-        )
-    return result
-
-
-def _as_sentence(text: str) -> str:
-    return text if text.endswith((".", "。")) else tr("{text}.", text=text)
 
 
 def possible_sources(endpoints: Iterable[Endpoint], destination: Endpoint) -> list[Endpoint]:

@@ -5,7 +5,7 @@ If a packet arrives, its reply is traced too. For a Service every backend is tri
 
 from __future__ import annotations
 
-from collections.abc import Callable, Hashable, Mapping, Sequence
+from collections.abc import Hashable, Mapping, Sequence
 from functools import cached_property, partial
 from typing import NamedTuple
 
@@ -14,7 +14,6 @@ from msgspec.structs import replace
 from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.endpoints import Endpoint, by_address
 from ko_tui.backend.cluster.lookup import NotTraceableError
-from ko_tui.backend.cluster.node_state import prefetch_node_state
 from ko_tui.backend.cluster.pods import ComponentNotFoundError
 from ko_tui.backend.cluster.services import host_of, stale_endpoints
 from ko_tui.backend.crashes import (
@@ -27,7 +26,7 @@ from ko_tui.backend.diagnosis.endpoint_rules import check_pod_runs
 from ko_tui.backend.finding import Finding
 from ko_tui.backend.progress import check_cancelled
 from ko_tui.backend.reach.backend_traces import BackendTrace, PoolBackend, PoolTraces, TracesByKind
-from ko_tui.backend.reach.classes import EndpointClasses, node_condition
+from ko_tui.backend.reach.classes import EndpointClasses
 from ko_tui.backend.reach.intent import is_blocked_by_policy, separate_vpcs
 from ko_tui.backend.reach.result import NameSwap, Reach, ReachState, cause_for
 from ko_tui.backend.source import Cancel, ExecTimeoutError, PodUnreachableError
@@ -228,17 +227,16 @@ class DestinationTracer:
         return self._proxy_pools[addresses]
 
     def _backends(self, addresses: BackendPool) -> list[PoolBackend]:
-        prefetch_node_state(self._cluster, (pod.node for pod in map(self._pod_at, addresses) if pod))
         stale = self._stale_backends(addresses)
         return [self._backend(address, address in stale) for address in addresses]
 
     def _backend(self, address: str, is_stale: bool) -> PoolBackend:
         pod = self._pod_at(address)
         number = self._number_of(pod)
-        if pod is None or number is None:
+        if pod is None or number is None or self._classes is None:
             return PoolBackend(address, pod, None, (address, is_stale))
         host, port = split_port(address)
-        kind = port, pod.ips.index(host), is_stale, pod.ready or pod.node, self.node_condition(pod)
+        kind = port, pod.ips.index(host), is_stale, self._classes.conditions().get(pod.key)
         return PoolBackend(address, pod, number, kind)
 
     def _trace_backends(
@@ -277,7 +275,7 @@ class DestinationTracer:
             if first.diagnosis.verdict is Verdict.PARTLY:
                 check.partial = first.diagnosis.deciding
         with collecting_crashes() as crashes:
-            result = check.check_backend(first, backend.address, backend.pod)
+            result = check.check_backend(first, backend.address)
         if crash := next(iter(crashes), None) or _crash_in(first):  # other sources share this result
             result = BackendCheck(crash, is_open=True)
         of_source.last_lost = check.last_lost or of_source.last_lost
@@ -292,11 +290,6 @@ class DestinationTracer:
 
     def _number_of(self, endpoint: Endpoint | None) -> int | None:
         return self._classes.numbers.get(endpoint.key) if self._classes and endpoint else None
-
-    @cached_property
-    def node_condition(self) -> Callable[[Endpoint], Hashable]:
-        """A function with equal values for endpoints whose nodes pass packets alike."""
-        return node_condition(self._cluster)
 
     def _stale_backends(self, backends: Sequence[str]) -> Sequence[str]:
         service = self._destination

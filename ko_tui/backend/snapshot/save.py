@@ -29,7 +29,6 @@ from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.controller import controller_container
 from ko_tui.backend.cluster.databases import SCHEMA, DatabaseName
 from ko_tui.backend.cluster.kinds import CLUSTER_POLICY_KINDS, CUSTOM_GROUPS, LAST_APPLIED
-from ko_tui.backend.cluster.node_limit import NodeLimit
 from ko_tui.backend.cluster.pods import CENTRAL, CONTROLLER, OVS_LABELS, node_ips
 from ko_tui.backend.cluster.switch_ports import LIST_INTERFACES
 from ko_tui.backend.cluster.tool_calls import prepare_call
@@ -44,6 +43,8 @@ from ko_tui.backend.database_log.files import content_argv, fetch_log, prefer_lo
 from ko_tui.backend.diagnosis.nat_gateway import record_gateways
 from ko_tui.backend.events import Event
 from ko_tui.backend.flows.openflow import DUMP_FLOWS, DUMP_GROUPS, DUMP_SECONDS
+from ko_tui.backend.model.budget import has_own_netns
+from ko_tui.backend.model.node_limit import NodeLimit
 from ko_tui.backend.objects import KubeObject, Metadata
 from ko_tui.backend.operations.daemon_logs import read_daemon_logs
 from ko_tui.backend.operations.members import describe_unreached
@@ -295,7 +296,12 @@ class _Saver(Struct):
     def _save_health(self, nodes: _Nodes) -> None:
         only = () if nodes.are_all else nodes.chosen
         health = collect_health(
-            self.recorded, all_nodes=nodes.are_all, nodes=only, logs=True, cancel=self.cancel
+            self.recorded,
+            all_nodes=nodes.are_all,
+            nodes=only,
+            logs=True,
+            inside_pods=has_own_netns,
+            cancel=self.cancel,
         )
         for database, members in health.members.items():
             if unreached := describe_unreached(members):

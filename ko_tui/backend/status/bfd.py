@@ -17,10 +17,11 @@ from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.port_bindings import PortBinding, PortBindings, port_bindings
 from ko_tui.backend.cluster.tool_errors import require_success
 from ko_tui.backend.finding import Finding
+from ko_tui.backend.model.nodes import TIMEOUT
+from ko_tui.backend.model.ports import ROWS_MAX_AGE
 from ko_tui.backend.source import Cancel
 from ko_tui.backend.status.faults import make_fault
-from ko_tui.backend.status.nodes import NODE_MAX_AGE, TIMEOUT
-from ko_tui.backend.status.ports import ROWS_MAX_AGE
+from ko_tui.backend.status.nodes import NODE_MAX_AGE
 from ko_tui.backend.status.schedule import NodeChoice
 from ko_tui.errors import KoError
 from ko_tui.i18n import tr

@@ -11,14 +11,15 @@ from functools import partial
 from typing import NamedTuple
 
 from ko_tui.backend.cluster.all_nodes import map_parallel
+from ko_tui.backend.cluster.clock import is_recent
 from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.runner import kubectl_line
 from ko_tui.backend.finding import Finding
+from ko_tui.backend.model.nodes import TIMEOUT
 from ko_tui.backend.source import PODS, Cancel, PodRef
-from ko_tui.backend.status.clock import is_recent
 from ko_tui.backend.status.faults import make_fault
 from ko_tui.backend.status.model import Health
-from ko_tui.backend.status.nodes import NODE_MAX_AGE, TIMEOUT
+from ko_tui.backend.status.nodes import NODE_MAX_AGE
 from ko_tui.backend.status.schedule import NodeChoice
 from ko_tui.backend.views import Pod
 from ko_tui.errors import KoError

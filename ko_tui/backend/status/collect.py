@@ -5,7 +5,7 @@ from __future__ import annotations
 import math
 import threading
 import time
-from collections.abc import Callable, Collection, Sequence
+from collections.abc import Callable, Collection, Iterator, Sequence
 from functools import partial
 from typing import NamedTuple, cast
 
@@ -15,6 +15,7 @@ from ko_tui.backend.cluster.all_nodes import map_parallel
 from ko_tui.backend.cluster.background import background_work
 from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.database_size import SIZE_AGE
+from ko_tui.backend.cluster.endpoints import Endpoint
 from ko_tui.backend.cluster.pods import CENTRAL
 from ko_tui.backend.cluster.question import question
 from ko_tui.backend.crashes import (
@@ -22,6 +23,8 @@ from ko_tui.backend.crashes import (
     run_check,
 )
 from ko_tui.backend.finding import RANK, Severity
+from ko_tui.backend.model.budget import Budget, choose_pods
+from ko_tui.backend.model.model import Model
 from ko_tui.backend.objects import KubeObject
 from ko_tui.backend.source import Cancel
 from ko_tui.backend.status import central
@@ -35,7 +38,6 @@ from ko_tui.backend.status.drift import add_drift
 from ko_tui.backend.status.failed_pods import read_failed_pods
 from ko_tui.backend.status.health_check_sources import health_check_faults
 from ko_tui.backend.status.held_back import read_held_back
-from ko_tui.backend.status.interfaces import add_interface_faults
 from ko_tui.backend.status.invalid_rows import invalid_row_faults
 from ko_tui.backend.status.load_balancer_pods import pending_load_balancers
 from ko_tui.backend.status.lost_endpoints import add_lost_endpoints
@@ -43,31 +45,28 @@ from ko_tui.backend.status.model import (
     CHASSIS,
     DRIFT,
     LOAD_BALANCERS,
-    NODE_CONDITIONS,
     PORTS,
-    TUNNELS,
     Health,
 )
 from ko_tui.backend.status.nat_gateways import GATEWAYS, add_gateway_faults
-from ko_tui.backend.status.node_logs import rejected_flow_faults, repeated_messages
-from ko_tui.backend.status.nodes import (
-    add_node_conditions,
-    list_nodes,
-    read_chassis,
-    stray_chassis,
-    with_error,
-)
+from ko_tui.backend.status.node_logs import repeated_messages
+from ko_tui.backend.status.nodes import list_nodes
 from ko_tui.backend.status.object_states.collect import add_object_states
 from ko_tui.backend.status.placement import read_omitted_nodes
-from ko_tui.backend.status.pod_addresses import POD_ADDRESSES, add_address_faults
-from ko_tui.backend.status.ports import add_port_faults, disabled_ports
 from ko_tui.backend.status.raft_rules import check_raft
 from ko_tui.backend.status.raft_state import is_unknown
 from ko_tui.backend.status.routing import routing_faults
 from ko_tui.backend.status.rules import evaluate_health
 from ko_tui.backend.status.schedule import MAX_NODES, THIS_STATUS, NodeChoice, Schedule, session_schedule
 from ko_tui.backend.status.services import add_empty_services
-from ko_tui.backend.status.southbound import add_untranslated_rows, misplaced_ports
+from ko_tui.backend.status.southbound import add_untranslated_rows
+from ko_tui.backend.status.subjects import (
+    add_checked,
+    add_entered_pods,
+    check_scope,
+    endpoints_in_scope,
+    status_model,
+)
 from ko_tui.backend.status.suspects import faulty_nodes, node_versions, pod_versions, suspect_nodes
 from ko_tui.backend.status.timeline import record_timeline
 from ko_tui.backend.status.trends import HealthTrends
@@ -96,7 +95,7 @@ def collect_health(
     subnet: str = "",
     packets: bool = False,
     logs: bool = True,
-    inside_pods: bool = False,
+    inside_pods: Callable[[Endpoint], bool] | None = None,
     cancel: Cancel | None = None,
 ) -> Health:
     """Return the current state with its findings. Parts that could not be read are in ``Health.unread``.
@@ -105,7 +104,7 @@ def collect_health(
     ``nodes`` limits the state to these nodes, however many, and the control plane; ``subnet`` then also leaves out
     other subnets. ``packets`` reads only what packets pass through. ``logs`` reads the logs of the nodes. A status
     that is ``repeated``, as each of an open screen is, follows the databases and keeps earlier results.
-    ``inside_pods`` reads the pods that ``pod_addresses.py`` chooses. Raises KoError if the cluster is unreachable.
+    ``inside_pods`` selects the pods to look into, if they are few. Raises KoError if the cluster is unreachable.
     """
     health = Health(time.time(), cluster.namespace, central_namespace=cluster.central_namespace)
     is_scheduled = deep and cluster.live and not (nodes or all_nodes)
@@ -119,7 +118,7 @@ def collect_health(
     central.add_pod_states(health, central_pods)
     parts = [
         *_central_parts(cluster, health, central_pods, schedule, packets=packets),
-        *_logical_network_parts(cluster, health, nodes if packets else (), subnet, cancel),
+        *_logical_network_parts(cluster, health, cancel),
         *(() if packets else _control_plane_parts(cluster, health, nodes, cancel)),
     ]
     if not packets:
@@ -128,7 +127,7 @@ def collect_health(
         )
     others_read = threading.Event()
 
-    def choose() -> NodeChoice:
+    def choose(model: Model) -> NodeChoice:
         if not deep:
             return NodeChoice()
         names = list(nodes) or [node.name for node in list_nodes(cluster)]
@@ -138,9 +137,10 @@ def collect_health(
             others_read.wait()
         if not is_scheduled:
             return NodeChoice(names)
-        return schedule.choose_nodes(
-            node_versions(cluster), suspect_nodes(cluster, health) if must_choose else ()
+        suspects = (
+            suspect_nodes(cluster, health, check_scope(model, nodes, subnet).problems) if must_choose else ()
         )
+        return schedule.choose_nodes(node_versions(cluster), suspects)
 
     def read_others() -> None:
         try:
@@ -149,17 +149,20 @@ def collect_health(
             others_read.set()
 
     def read_nodes() -> None:
-        choice = choose()
-        _add_nodes(cluster, health, nodes, choice, logs and not packets, cancel)
-        if choice.nodes and not packets:
-            speakers = _Part(N_("BGP speakers"), partial(add_speaker_faults, cluster, health, choice, cancel))
-            _read_parts([speakers], health, cancel)
+        with status_model(cluster, is_repeated=is_repeated) as model:
+            try:
+                choice = choose(model)
+            except KoError as error:  # the ports can still be checked
+                health.unread[CHASSIS] = error.what
+                choice = NodeChoice()
+            subjects = _Part(PORTS, partial(_add_subjects, model, health, nodes, subnet, choice, inside_pods))
+            _read_parts(
+                [subjects, *_node_parts(cluster, health, choice, cancel, logs=logs, packets=packets)],
+                health,
+                None,
+            )
 
     _read_parts([_Part("", read_others), _Part(CHASSIS, read_nodes)], health, None)
-    if inside_pods and cluster.live:
-        _read_parts(
-            [_Part(POD_ADDRESSES, partial(add_address_faults, cluster, health, cancel))], health, cancel
-        )
     if not packets:  # last, since they depend on the faults of pods and on the comparison
         last = [
             _Part("EndpointSlices", partial(add_lost_endpoints, cluster, health, cancel)),
@@ -197,35 +200,35 @@ def _add_invalid_rows(cluster: Cluster, health: Health) -> None:
         health.faults.extend(invalid_row_faults(cluster))
 
 
-def _add_nodes(
-    cluster: Cluster,
+def _add_subjects(
+    model: Model,
     health: Health,
     nodes: Collection[str],
+    subnet: str,
     choice: NodeChoice,
-    logs: bool,
-    cancel: Cancel | None,
+    inside_pods: Callable[[Endpoint], bool] | None,
 ) -> None:
-    """Add the state of ``nodes``, or of all, with what commands show on the chosen ones."""
-    errors: dict[str, KoError] = {}
+    """Check the ports and nodes, with what commands show on the chosen nodes."""
+    pods: list[Endpoint] = []
+    if inside_pods:
+        pods = list(filter(inside_pods, endpoints_in_scope(model.cluster, nodes)))
+    model.set_budget(Budget(frozenset(choice.due), frozenset(choice.kept), choose_pods(pods)))
+    add_checked(model, health, check_scope(model, nodes, subnet), nodes)
+    if inside_pods:
+        add_entered_pods(model, health, pods)
 
-    def add_interfaces() -> None:
-        errors.update(add_interface_faults(cluster, health, choice, cancel))
 
-    parts = [_Part(CHASSIS, lambda: health.chassis.extend(read_chassis(cluster, nodes, choice, cancel)))]
-    if choice.nodes:
-        parts.append(_Part(TUNNELS, add_interfaces))
-        parts.append(
-            _Part(N_("BFD sessions"), lambda: health.faults.extend(stale_sessions(cluster, choice, cancel)))
-        )
-        parts.append(
-            _Part("logs", lambda: health.faults.extend(rejected_flow_faults(cluster, choice, cancel)))
-        )
+def _node_parts(
+    cluster: Cluster, health: Health, choice: NodeChoice, cancel: Cancel | None, *, logs: bool, packets: bool
+) -> Iterator[_Part]:
+    if not choice.nodes:
+        return
+    yield _Part(N_("BFD sessions"), lambda: health.faults.extend(stale_sessions(cluster, choice, cancel)))
+    if packets:
+        return
+    yield _Part(N_("BGP speakers"), partial(add_speaker_faults, cluster, health, choice, cancel))
     if logs:
-        parts.append(_Part("logs", lambda: health.faults.extend(repeated_messages(cluster, choice, cancel))))
-    _read_parts(parts, health, cancel)
-    for index, chassis in enumerate(health.chassis):
-        if chassis.node in errors and not chassis.problem:
-            health.chassis[index] = with_error(chassis, errors[chassis.node])
+        yield _Part("logs", lambda: health.faults.extend(repeated_messages(cluster, choice, cancel)))
 
 
 def _central_parts(
@@ -249,14 +252,8 @@ def _central_parts(
     ]
 
 
-def _logical_network_parts(
-    cluster: Cluster, health: Health, nodes: Collection[str], subnet: str, cancel: Cancel | None
-) -> list[_Part]:
-    node = min(nodes) if len(nodes) == 1 else ""
+def _logical_network_parts(cluster: Cluster, health: Health, cancel: Cancel | None) -> list[_Part]:
     return [
-        _Part(PORTS, lambda: health.faults.extend(disabled_ports(cluster))),
-        _Part(PORTS, lambda: health.faults.extend(misplaced_ports(cluster, cancel, node))),
-        _Part(PORTS, partial(add_port_faults, cluster, health, subnet, cancel)),
         _Part(N_("Kube-OVN objects"), partial(add_objects, cluster, health, cancel)),
         _Part(N_("Kube-OVN objects"), lambda: health.faults.extend(routing_faults(cluster, cancel))),
         _Part(N_("BFD sessions"), lambda: health.faults.extend(bfd_faults(cluster))),
@@ -276,8 +273,6 @@ def _control_plane_parts(
         _Part("components", add_components),
         _Part("leases", lambda: health.leases.extend(read_leases(cluster, cancel))),
         _Part(N_("leader endpoints"), partial(central.add_leader_endpoints, cluster, health)),
-        _Part(N_("stray chassis"), lambda: health.faults.extend(stray_chassis(cluster))),
-        _Part(NODE_CONDITIONS, partial(add_node_conditions, cluster, health)),
         _Part("restore", partial(central.add_restore, cluster, health)),
         _Part(N_("object states"), partial(add_object_states, cluster, health, cancel)),
         _Part(N_("waiting pods"), lambda: health.waiting.extend(read_waiting_pods(cluster))),

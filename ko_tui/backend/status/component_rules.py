@@ -4,10 +4,10 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
+from ko_tui.backend.cluster.clock import STARTUP_SECONDS, format_duration
 from ko_tui.backend.cluster.pods import CENTRAL, CONTROLLER
 from ko_tui.backend.finding import Finding, Severity, make_finding
-from ko_tui.backend.status.clock import STARTUP_SECONDS, format_duration
-from ko_tui.backend.status.faults import join_first
+from ko_tui.backend.model.findings import join_first
 from ko_tui.backend.status.model import ComponentHealth, Health, WaitingPod
 from ko_tui.backend.status.raft_rules import check_raft
 from ko_tui.i18n import tr

@@ -7,11 +7,11 @@ from typing import Any
 
 from msgspec.structs import replace
 
+from ko_tui.backend.cluster.clock import is_recent
 from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.finding import Finding
 from ko_tui.backend.objects import KubeObject
 from ko_tui.backend.source import KUBE_OVN_KINDS, Cancel
-from ko_tui.backend.status.clock import is_recent
 from ko_tui.backend.status.faults import make_fault
 from ko_tui.backend.status.model import Health, UnreadyObject
 from ko_tui.backend.status.object_states.addresses import why_unassignable

@@ -12,9 +12,9 @@ from ko_tui.backend.drift.compare import cluster_drift
 from ko_tui.backend.drift.difference import USUAL_DELAY, Difference, Drift
 from ko_tui.backend.drift.findings import difference_findings, group_differences, is_fault
 from ko_tui.backend.finding import Finding, make_finding
+from ko_tui.backend.model.findings import join_first
 from ko_tui.backend.source import Cancel
 from ko_tui.backend.status.drift_evidence import RecentWrites, add_evidence, forget_ended
-from ko_tui.backend.status.faults import join_first
 from ko_tui.backend.status.model import DRIFT, Health
 
 MAX_EXPLAINED = 5  # findings for which the logs and events are searched

@@ -13,6 +13,7 @@ from ko_tui.backend.cluster.clock import cluster_now
 from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.database_size import SMALL_MB
 from ko_tui.backend.cluster.kinds import KINDS
+from ko_tui.backend.cluster.pod_events import last_network_event
 from ko_tui.backend.database_log.log import read_database_log
 from ko_tui.backend.drift.difference import Difference
 from ko_tui.backend.drift.progress import last_change
@@ -20,7 +21,6 @@ from ko_tui.backend.finding import Finding
 from ko_tui.backend.source import EVENTS
 from ko_tui.backend.status.object_states.lists import kubectl_command
 from ko_tui.backend.status.pod_messages import controller_errors, is_failed_attempt
-from ko_tui.backend.status.waiting_pods import last_network_event
 from ko_tui.errors import KoError
 from ko_tui.i18n import join, tr
 from ko_tui.ovn.object_ref import ObjectRef

@@ -13,18 +13,17 @@ from typing import NamedTuple
 from msgspec.structs import replace
 
 from ko_tui.backend.cluster.all_nodes import map_parallel
-from ko_tui.backend.cluster.clock import seconds_since
+from ko_tui.backend.cluster.clock import STARTUP_SECONDS, scheduled_seconds, seconds_since
 from ko_tui.backend.cluster.connection import Cluster
+from ko_tui.backend.cluster.pod_events import pending_pods
 from ko_tui.backend.cluster.pods import describe_container
 from ko_tui.backend.containers import ContainerStatus
 from ko_tui.backend.events import Event
 from ko_tui.backend.operations.daemon_logs import TAIL
 from ko_tui.backend.source import EVENTS, Cancel, ForbiddenError, PodRef
-from ko_tui.backend.status.clock import STARTUP_SECONDS, scheduled_seconds
 from ko_tui.backend.status.components import component_pods
 from ko_tui.backend.status.model import ComponentHealth, FailedPod, PodFailure
 from ko_tui.backend.status.nodes import list_nodes
-from ko_tui.backend.status.waiting_pods import pending_pods
 from ko_tui.backend.views import Pod
 from ko_tui.errors import KoError
 from ko_tui.i18n import tr

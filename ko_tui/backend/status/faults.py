@@ -7,14 +7,11 @@ from typing import Any
 
 from msgspec.structs import replace
 
-from ko_tui.backend.cluster.connection import Cluster
-from ko_tui.backend.cluster.tunnel_devices import BrokenDevice
 from ko_tui.backend.finding import Finding, make_finding
+from ko_tui.backend.model.findings import summarize
 from ko_tui.backend.objects import KubeObject
-from ko_tui.i18n import join, tr
+from ko_tui.i18n import tr
 from ko_tui.ovn.object_ref import ObjectRef
-
-MAX_NAMES = 10  # objects that one finding lists
 
 
 def make_fault(
@@ -37,21 +34,6 @@ def make_object_fault(
     """Return a fault whose cause is a Kubernetes object; see :func:`make_fault`."""
     fault = make_fault(key, item.key, seen, case=case, kind=kind, **facts)
     return replace(fault, cause=ObjectRef(kind, item.name, namespace=item.namespace))
-
-
-def tunnel_device_fault(cluster: Cluster, node: str, device: BrokenDevice) -> Finding:
-    """Return the fault of a node whose tunnel device is not up."""
-    return make_fault(
-        "chassis.tunnel_device",
-        node,
-        device.error or device.name,
-        case="" if device.state == "down" else device.state,
-        node=node,
-        device=device.name,
-        port=device.port,
-        namespace=cluster.namespace,
-        pod=cluster.ovs(node).name,
-    )
 
 
 def merge_faults(faults: Sequence[Finding]) -> Finding:
@@ -78,25 +60,6 @@ def affected_objects(fault: Finding) -> set[str]:
     """Return the names of the object that has a fault, and of the nodes and owners that it concerns."""
     nodes = {str(fault.facts[fact]) for fact in ("node", "other") if fault.facts.get(fact)}
     return {fault.object or fault_name(fault), *nodes, *fault.facts.get("owners", ())}
-
-
-def summarize(observations: Sequence[tuple[str, str]]) -> str:
-    """Return pairs of a name and what was seen there as one text. What is the same for all is written once."""
-    names = [name for name, _ in observations]
-    distinct = {seen for _, seen in observations}
-    if distinct == {""}:
-        return join_first(names, ", ")
-    if len(observations) == 1:
-        return distinct.pop()
-    if len(distinct) == 1:
-        return tr("{seen}: {names}", seen=distinct.pop(), names=join_first(names, ", "))
-    return join_first([join(": ", (name, seen)) if seen else name for name, seen in observations])
-
-
-def join_first(texts: Sequence[str], separator: str = "; ") -> str:
-    """Join the first MAX_NAMES texts, with an ellipsis if there are more."""
-    joined = join(separator, texts[:MAX_NAMES])
-    return f"{joined} ..." if len(texts) > MAX_NAMES else joined
 
 
 def _describe(key: str, about: str, facts: Mapping[str, Any]) -> Finding:

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
+from ko_tui.backend.cluster.clock import format_duration
 from ko_tui.backend.finding import Finding, make_finding
-from ko_tui.backend.status.clock import format_duration
 from ko_tui.backend.status.model import Health
 from ko_tui.backend.status.trends import HealthTrends
 

@@ -11,8 +11,8 @@ from collections.abc import Iterator
 from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.port_bindings import port_bindings
 from ko_tui.backend.finding import Finding
+from ko_tui.backend.model.ports import ROWS_MAX_AGE
 from ko_tui.backend.status.faults import make_fault
-from ko_tui.backend.status.ports import ROWS_MAX_AGE
 from ko_tui.i18n import tr
 
 _COLUMNS = ("ip", "logical_port", "src_ip", "src_mac")

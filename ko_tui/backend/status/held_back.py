@@ -9,10 +9,10 @@ from collections.abc import Iterator
 
 from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.controller import controller_flags
+from ko_tui.backend.cluster.pod_events import needs_address, pending_pods
 from ko_tui.backend.source import NAMESPACES, SUBNETS
 from ko_tui.backend.status.nodes import list_nodes
 from ko_tui.backend.status.object_states.addresses import AddressRanges, packed
-from ko_tui.backend.status.waiting_pods import needs_address, pending_pods
 from ko_tui.backend.views import Subnet
 
 _SWITCH = "ovn.kubernetes.io/logical_switch"

@@ -9,12 +9,11 @@ from __future__ import annotations
 import re
 from collections.abc import Iterator
 
-from ko_tui.backend.cluster.clock import seconds_since
+from ko_tui.backend.cluster.clock import STARTUP_SECONDS, seconds_since
 from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.controller import controller_flags
 from ko_tui.backend.finding import Finding
 from ko_tui.backend.source import PODS, SERVICES
-from ko_tui.backend.status.clock import STARTUP_SECONDS
 from ko_tui.backend.status.faults import make_object_fault
 from ko_tui.backend.status.pod_messages import controller_errors
 from ko_tui.backend.views import Pod, Service

@@ -13,7 +13,7 @@ from math import inf
 
 import msgspec
 
-from ko_tui.backend.cluster.clock import cluster_now
+from ko_tui.backend.cluster.clock import STARTUP_SECONDS, cluster_now
 from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.database_size import SMALL_MB
 from ko_tui.backend.cluster.services import SERVICE_NAME_LABEL, TRIGGERED_AT, host_of
@@ -23,10 +23,10 @@ from ko_tui.backend.drift.findings import is_fault
 from ko_tui.backend.drift.progress import last_change
 from ko_tui.backend.finding import Finding, Severity
 from ko_tui.backend.guard.modes import STRICT
+from ko_tui.backend.model.findings import join_first
 from ko_tui.backend.objects import KubeObject
 from ko_tui.backend.source import ENDPOINT_SLICES, PODS, SERVICES, Cancel, NotInSnapshotError
-from ko_tui.backend.status.clock import STARTUP_SECONDS
-from ko_tui.backend.status.faults import affected_objects, join_first, make_fault
+from ko_tui.backend.status.faults import affected_objects, make_fault
 from ko_tui.backend.status.model import Health
 from ko_tui.backend.views import Pod, Service
 from ko_tui.i18n import tr
@@ -59,7 +59,10 @@ def _troubled_pods(health: Health) -> set[str]:
     """Return the names in the faults and differences, and the pods that wait for an address."""
     faults = (fault for fault in health.faults if fault.severity in (Severity.CRITICAL, Severity.WARNING))
     affected = (difference.affected for difference in health.drift.differences if is_fault(difference))
-    return {pod.pod for pod in health.waiting}.union(*map(affected_objects, faults), *affected)
+    subjects = {
+        problem.subject.name for problem in health.checked.problems if problem.severity is not Severity.INFO
+    }
+    return {pod.pod for pod in health.waiting}.union(subjects, *map(affected_objects, faults), *affected)
 
 
 def _unready_services(cluster: Cluster, cancel: Cancel | None) -> list[tuple[Service, Sequence[KubeObject]]]:

@@ -14,6 +14,11 @@ from ko_tui.backend.crashes import (
 )
 from ko_tui.backend.drift.difference import Drift
 from ko_tui.backend.finding import RANK, Finding, Severity, is_consequence
+from ko_tui.backend.model.checks import CheckResult
+from ko_tui.backend.model.nodes import CONNECTED
+from ko_tui.backend.model.problem import Problem
+from ko_tui.backend.network.nodes.conditions import NotReady
+from ko_tui.backend.network.nodes.subject import NodeSubject
 from ko_tui.backend.operations.members import RaftMember, describe_unreached
 from ko_tui.backend.status.connections import PodConnections
 from ko_tui.backend.status.raft_state import accepts_writes, is_down
@@ -22,7 +27,6 @@ from ko_tui.i18n import N_, english, join, tr
 if TYPE_CHECKING:
     from ko_tui.ovn.explain.log_ending import LogEnding
 
-CONNECTED = "connected"  # ovn-controller's connection-status while it has the southbound database
 
 # The parts of the state that other code looks up in Health.unread.
 TUNNELS = "tunnels"
@@ -34,12 +38,6 @@ DRIFT = N_("northbound rows")
 LOAD_BALANCERS = N_("load balancers")
 
 _EXIT_CODES = {Severity.CRITICAL: 2, Severity.WARNING: 1, Severity.UNKNOWN: 3}  # as Nagios plugins have them
-_LOSING_PACKETS = (
-    "chassis.flows_rejected",
-    "chassis.tunnel_device",
-    "chassis.tunnel_route",
-    "chassis.address",
-)
 _ALWAYS_NEEDED = ("ovn-central", "kube-ovn-controller", "kube-ovn-cni")
 
 
@@ -146,10 +144,6 @@ class LeaseHealth(Struct, frozen=True):
     behind: float = 0.0  # seconds by which the holder's clock is behind the API server's
 
 
-NodeFailure = Literal["", "no_pod", "not_saved", "not_running", "stuck"]
-"""The node has no ready Open vSwitch pod, or its ovn-controller is not running, or is stuck."""
-
-
 class ChassisHealth(Struct, frozen=True):
     """A node as OVN sees it. ``controller``, ``flows`` and ``pod`` are empty if the node was not queried."""
 
@@ -162,8 +156,6 @@ class ChassisHealth(Struct, frozen=True):
     problem: str = ""
     pod: str = ""  # where Open vSwitch and ovn-controller run
     unreached: str = ""  # the advice if no command reached the node, which may still be healthy
-    stuck: float = 0.0  # seconds for which other nodes have had a configuration that this one lacks
-    failure: NodeFailure = ""
 
     @property
     def was_queried(self) -> bool:
@@ -179,15 +171,6 @@ class ChassisHealth(Struct, frozen=True):
     def is_healthy(self) -> bool:
         """Whether the node is registered and, if it was queried, responds and is connected."""
         return self.registered and not self.problem and not self.is_disconnected
-
-    @property
-    def controller_state(self) -> str:
-        """``controller`` without the details, which are in the findings."""
-        if self.failure == "not_running":
-            return tr("not running")
-        if self.failure == "stuck":
-            return tr("no response")
-        return self.controller.partition(":")[0]
 
 
 class LeaderEndpoint(Struct, frozen=True):
@@ -291,10 +274,8 @@ class Health(Struct):
     endpoints: list[LeaderEndpoint] = field(default_factory=list)
     waiting: list[WaitingPod] = field(default_factory=list)
     unready: list[UnreadyObject] = field(default_factory=list)
-    not_ready: dict[str, str] = field(default_factory=dict)  # node -> the message of its Ready condition
-    node_pressure: dict[str, list[str]] = field(
-        default_factory=dict
-    )  # a condition like DiskPressure -> nodes
+    checked: CheckResult = field(default_factory=CheckResult)
+    entered_pods: set[str] = field(default_factory=set)  # those that the checks have looked into
     restore: RestoreHealth | None = None
     mac_bindings: int | None = None
     logical_flows: int | None = None
@@ -317,6 +298,19 @@ class Health(Struct):
 
     def __post_init__(self) -> None:
         self.central_namespace = self.central_namespace or self.namespace
+
+    @property
+    def not_ready(self) -> dict[str, str]:
+        """The message of each node that is not ready."""
+        return {
+            problem.subject.name: problem.message
+            for problem in self.checked.problems
+            if isinstance(problem, NotReady)
+        }
+
+    @property
+    def node_problems(self) -> list[Problem]:
+        return [problem for problem in self.checked.problems if isinstance(problem.subject, NodeSubject)]
 
     @property
     def severity(self) -> Severity | None:
@@ -436,22 +430,13 @@ class Health(Struct):
 
     def working_nodes(self) -> set[str]:
         """Return the nodes whose chassis is healthy, and has no fault that loses packets."""
-        impaired = {fault.object for fault in self.faults if fault.key in _LOSING_PACKETS}
+        impaired = {problem.subject.name for problem in self.node_problems if problem.verdict}
         return {chassis.node for chassis in self.chassis if chassis.is_healthy} - impaired
-
-    def ovs_pod(self, node: str) -> str:
-        """Return the pod in which Open vSwitch and ovn-controller of a node run; "" if it is not known."""
-        return next((chassis.pod for chassis in self.chassis if chassis.node == node), "")
 
     def keep_nodes(self, nodes: Collection[str]) -> None:
         """Remove what concerns only other nodes."""
-        self.not_ready = {node: why for node, why in self.not_ready.items() if node in nodes}
         self.faults = [fault for fault in self.faults if fault.facts.get("node", "") in ("", *nodes)]
         self.omitted = [item for item in self.omitted if item.node in nodes]
-        for condition, affected in list(self.node_pressure.items()):
-            self.node_pressure[condition] = [node for node in affected if node in nodes]
-            if not self.node_pressure[condition]:
-                del self.node_pressure[condition]
 
     def keep_subnet(self, subnet: str) -> None:
         """Remove what concerns only other subnets."""

@@ -13,7 +13,7 @@ from typing import NamedTuple
 from msgspec.structs import replace
 
 from ko_tui.backend.cluster.all_nodes import map_parallel
-from ko_tui.backend.cluster.clock import seconds_since
+from ko_tui.backend.cluster.clock import STARTUP_SECONDS, seconds_since
 from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.listing import list_objects
 from ko_tui.backend.cluster.question import fresh_facts, question
@@ -22,10 +22,10 @@ from ko_tui.backend.diagnosis.nat_gateway import NAT_GATEWAY
 from ko_tui.backend.drift.difference import Unchecked
 from ko_tui.backend.finding import Finding
 from ko_tui.backend.json_fields import text_field
+from ko_tui.backend.model.findings import join_first
 from ko_tui.backend.objects import KubeObject
 from ko_tui.backend.source import Cancel, ForbiddenError, NotInSnapshotError
-from ko_tui.backend.status.clock import STARTUP_SECONDS
-from ko_tui.backend.status.faults import join_first, make_fault
+from ko_tui.backend.status.faults import make_fault
 from ko_tui.backend.status.model import Health
 from ko_tui.backend.status.object_states.lists import kubectl_command
 from ko_tui.backend.status.schedule import THIS_STATUS

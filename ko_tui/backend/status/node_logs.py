@@ -9,13 +9,13 @@ from functools import partial
 from ko_tui.backend.cluster.all_nodes import map_parallel
 from ko_tui.backend.cluster.clock import cluster_now
 from ko_tui.backend.cluster.connection import Cluster
-from ko_tui.backend.cluster.rejected_flows import RejectedFlow, rejected_flow
 from ko_tui.backend.cluster.tool_errors import ToolFailedError, lacks_file, require_success
 from ko_tui.backend.finding import Finding
+from ko_tui.backend.model.nodes import TIMEOUT
 from ko_tui.backend.operations.daemon_logs import TAIL, LogLine, read_daemon_logs
 from ko_tui.backend.source import Cancel, ForbiddenError, NotInSnapshotError, ProgramStartError
 from ko_tui.backend.status.faults import make_fault
-from ko_tui.backend.status.nodes import NODE_MAX_AGE, TIMEOUT
+from ko_tui.backend.status.nodes import NODE_MAX_AGE
 from ko_tui.backend.status.schedule import NodeChoice
 from ko_tui.errors import KoError, PolicyRefusal
 from ko_tui.i18n import tr
@@ -85,25 +85,3 @@ def _message_fault(node: str, message: LogMessage, *, is_recent: bool) -> Findin
     return make_fault(
         key, node, seen, case=message.key, node=node, means=message.meaning, step=message.next_step
     )
-
-
-def rejected_flow_faults(cluster: Cluster, choice: NodeChoice, cancel: Cancel | None) -> Iterator[Finding]:
-    """Yield a fault for each chosen node that rejects flows of an ovn-northd from another release.
-
-    Raises KoError after the faults if the log of a node with another release could not be read.
-    """
-    outcomes = list(map_parallel(choice.nodes, partial(rejected_flow, cluster), cancel=cancel))
-    for node, flow in outcomes:
-        if isinstance(flow, RejectedFlow):
-            yield make_fault(
-                "chassis.flows_rejected",
-                node,
-                flow.error,
-                node=node,
-                own=flow.own,
-                central=flow.central,
-                namespace=cluster.namespace,
-            )
-    for _, error in outcomes:
-        if isinstance(error, KoError):
-            raise error

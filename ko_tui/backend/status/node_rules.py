@@ -2,18 +2,29 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping
+from collections.abc import Collection, Iterator, Mapping
 
-from ko_tui.backend.finding import Finding, make_finding
-from ko_tui.backend.status.faults import join_first, make_fault, merge_faults, summarize
-from ko_tui.backend.status.model import CONNECTED, ChassisHealth, Health
+from msgspec.structs import replace
+
+from ko_tui.backend.finding import Finding, caused_by, make_finding
+from ko_tui.backend.model.findings import cluster_findings, summarize
+from ko_tui.backend.model.problem import Problem
+from ko_tui.backend.network.nodes.conditions import NotReady
+from ko_tui.backend.network.nodes.daemons import ControllerStopped, Disconnected, NotSaved, OvsPodNotReady
+from ko_tui.backend.network.ports.rows import Disabled, Missing, SharedAddress, WrongMac
+from ko_tui.backend.network.ports.subject import PortProblem
+from ko_tui.backend.status.model import Health
 from ko_tui.backend.status.raft_rules import redundancy_effect
 from ko_tui.backend.status.raft_state import lost_servers
-from ko_tui.i18n import tr
+from ko_tui.i18n import join
 from ko_tui.util.regex import regex
 
-MAX_NB_CFG_LAG = 2
-STUCK_SECONDS = 60.0  # the time that a node may take to apply a configuration that others have
+_DIFFERENCES = {
+    Missing.key: ("drift.port_missing", "drift.node_port"),
+    WrongMac.key: ("drift.port_addresses",),
+    Disabled.key: ("enabled",),
+}
+"""The keys or columns of the differences that name the same fault, by the key of a problem."""
 _POD_IN_ERROR = regex(r" in \S+/\S+(?= (?:within|was) )")
 
 
@@ -37,14 +48,8 @@ def check_unreached_nodes(health: Health) -> Iterator[Finding]:
     )
 
 
-def check_unsaved_nodes(health: Health) -> Iterator[Finding]:
-    """Yield one finding for the nodes that a snapshot has no output of. That is not a fault of the cluster."""
-    if nodes := _unsaved_nodes(health):
-        yield make_finding("node.not_saved", about=nodes[0], count=len(nodes), node=nodes[0])
-
-
 def _unsaved_nodes(health: Health) -> list[str]:
-    return [chassis.node for chassis in health.chassis if chassis.failure == "not_saved"]
+    return [problem.subject.name for problem in health.checked.problems if isinstance(problem, NotSaved)]
 
 
 def _unreached_errors(health: Health) -> dict[str, str]:
@@ -63,39 +68,46 @@ def _first_advice(health: Health, nodes: Mapping[str, str]) -> str:
     return next(filter(None, advice))
 
 
-def check_node_pressure(health: Health) -> Iterator[Finding]:
-    """Yield a finding for each kind of pressure, such as DiskPressure."""
-    for pressure, nodes in health.node_pressure.items():
-        yield make_finding(
-            "node.pressure",
-            pressure,
-            pressure=pressure,
-            count=len(nodes),
-            node=nodes[0],
-            nodes=", ".join(nodes),
+def check_problems(health: Health) -> Iterator[Finding]:
+    """Yield the findings of the problems of ports and nodes, without those that another finding covers."""
+    result = health.checked
+    differing = {(item.key, item.row) for item in health.drift.differences}
+    differing |= {(item.column, item.row) for item in health.drift.differences}
+    problems = [problem for problem in result.problems if not _is_covered(health, problem, differing)]
+    for finding in cluster_findings(problems, result.causes, health.namespace):
+        if finding.key == NotReady.key and (effect := _effect_on_databases(health)):
+            yield replace(finding, effect=join(" ", (finding.effect, effect)))
+        elif finding.key == SharedAddress.key and (root := _wrong_port(health)):
+            yield caused_by(replace(finding, next_step=""), root)
+        else:
+            yield finding
+
+
+def _is_covered(health: Health, problem: Problem, differing: Collection[tuple[str, str]]) -> bool:
+    if isinstance(problem, PortProblem):
+        return any((name, problem.subject.port) in differing for name in _DIFFERENCES.get(problem.key, ()))
+    if isinstance(problem, OvsPodNotReady):
+        return any(
+            component.name.startswith("ovs-ovn") and component.lacks_pods for component in health.components
         )
-
-
-def check_node_readiness(health: Health) -> Iterator[Finding]:
-    """Yield one finding for the nodes that are not ready, with the effect on the databases that run there."""
-    if not health.not_ready:
-        return
-    first = next(iter(health.not_ready))
-    effect = _effect_on_databases(health)
-    # The kubelet reports "container runtime network not ready" if the CNI plugin is missing.
-    lacks_network = any("network" in message.lower() for message in health.not_ready.values())
-    yield make_finding(
-        "node.not_ready",
-        "databases" if effect else "",
-        "unreached" if health.not_ready.keys() <= _unreached_errors(health).keys() else "",
-        "network" if lacks_network else "",
-        about=first,
-        count=len(health.not_ready),
-        node=first,
-        seen=summarize(list(health.not_ready.items())),
-        databases=effect,
-        namespace=health.namespace,
+    # Without a leader, no node can be connected.
+    return (
+        isinstance(problem, Disconnected)
+        and not isinstance(problem, ControllerStopped)
+        and not health.has_leader("sb")
     )
+
+
+def _wrong_port(health: Health) -> Finding | None:
+    """Return the finding of wrong or leftover ports, if one of them has each of the shared addresses."""
+    shared = [problem for problem in health.checked.problems if isinstance(problem, SharedAddress)]
+    for finding in health.drift_findings:
+        if finding.key in ("drift.port_addresses", "drift.former_router"):
+            differences = (item for item in health.drift.differences if item.key == finding.key)
+            owners = {owner for item in differences for owner in (item.row, *item.affected)}
+            if all(owners.intersection(problem.owners) for problem in shared):
+                return finding
+    return None
 
 
 def _effect_on_databases(health: Health) -> str:
@@ -106,103 +118,3 @@ def _effect_on_databases(health: Health) -> str:
         if any(member.node in health.not_ready for member in server.silent_members)
     ]
     return redundancy_effect(lost) if lost else ""
-
-
-def check_registration(health: Health) -> Iterator[Finding]:
-    """Yield one finding for the nodes without a chassis."""
-    if nodes := [chassis.node for chassis in health.chassis if not chassis.registered]:
-        case = "all" if len(nodes) == len(health.chassis) else ""
-        yield make_finding(
-            "chassis.missing", case, count=len(nodes), nodes=join_first(nodes, ", "), objects=nodes
-        )
-
-
-def check_silent_nodes(health: Health) -> Iterator[Finding]:
-    """Yield one finding for the nodes whose Open vSwitch does not respond, unless another finding explains that."""
-    daemonset_lacks_pods = any(
-        component.name.startswith("ovs-ovn") and component.lacks_pods for component in health.components
-    )
-
-    def is_explained(chassis: ChassisHealth) -> bool:
-        if chassis.unreached or chassis.node in health.not_ready:
-            return True
-        return daemonset_lacks_pods and chassis.failure == "no_pod"
-
-    silent = {
-        chassis.node: chassis.problem
-        for chassis in health.chassis
-        if chassis.problem and not is_explained(chassis)
-    }
-    yield from _chassis_finding(health, "chassis.silent", silent)
-
-
-def check_controller_connections(health: Health) -> Iterator[Finding]:
-    """Yield one finding for the nodes whose ovn-controller is not connected to the southbound database."""
-    affected = [chassis for chassis in health.chassis if chassis.is_disconnected and not chassis.problem]
-    if not health.has_leader("sb"):  # then none can be connected, and the database has its own finding
-        affected = [chassis for chassis in affected if chassis.failure == "not_running"]
-    failures = {chassis.failure for chassis in affected}
-    case = {"not_running": "down", "stuck": "hangs"}.get(failures.pop(), "") if len(failures) == 1 else ""
-    seen = {chassis.node: chassis.controller for chassis in affected}
-    yield from _chassis_finding(health, "chassis.disconnected", seen, case)
-
-
-def check_flow_counts(health: Health) -> Iterator[Finding]:
-    """Yield one finding for the connected nodes whose br-int has no flows."""
-    connected = (chassis for chassis in health.chassis if not chassis.problem and not chassis.is_disconnected)
-    empty = {chassis.node: "0 flows" for chassis in connected if chassis.flows == 0}
-    yield from _chassis_finding(health, "chassis.no_flows", empty)
-
-
-def check_config_lag(health: Health) -> Iterator[Finding]:
-    """Yield one finding for the nodes that no longer apply changes, and one for those that are only behind."""
-    stuck = {}
-    behind = {}
-    for chassis in health.chassis:
-        if is_stuck(health, chassis):
-            stuck[chassis.node] = tr(
-                "connected, but no change applied for {minutes:.0f} min (nb_cfg lag {lag})",
-                minutes=chassis.stuck / 60,
-                lag=chassis.lag,
-            )
-        elif (chassis.lag or 0) > MAX_NB_CFG_LAG:
-            behind[chassis.node] = tr("nb_cfg lag {lag}", lag=chassis.lag)
-    yield from _chassis_finding(health, "chassis.stuck", stuck)
-    yield from _chassis_finding(health, "chassis.lag", behind)
-
-
-def is_stuck(health: Health, chassis: ChassisHealth) -> bool:
-    """Return whether ovn-controller is connected, but has not applied for STUCK_SECONDS what other nodes have."""
-    is_connected = chassis.controller == CONNECTED and not chassis.problem
-    return is_connected and chassis.node not in health.not_ready and chassis.stuck > STUCK_SECONDS
-
-
-def _chassis_finding(health: Health, key: str, seen: Mapping[str, str], case: str = "") -> Iterator[Finding]:
-    """Yield the finding ``key`` for the nodes in ``seen``, if there are any. Its advice is about the first."""
-    if not seen:
-        return
-    pod = health.ovs_pod(next(iter(seen)))
-    advice = _log_advice(health, next(iter(seen)), pod)
-    largest_lag = max(chassis.lag or 0 for chassis in health.chassis)
-    faults = [
-        make_fault(
-            key, node, text, case=case, most=largest_lag, log=advice, pod=pod, namespace=health.namespace
-        )
-        for node, text in seen.items()
-    ]
-    yield merge_faults(faults)
-
-
-def _log_advice(health: Health, node: str, pod: str) -> str:
-    if not pod:
-        return tr(
-            "kubectl get pods -n {namespace} -o wide --field-selector spec.nodeName={node}",
-            namespace=health.namespace,
-            node=node,
-        )
-    return tr(
-        "kubectl logs -n {namespace} {pod} may show why. If it does not recover, delete that "
-        "pod: its DaemonSet restarts Open vSwitch and ovn-controller.",
-        namespace=health.namespace,
-        pod=pod,
-    )

@@ -4,13 +4,12 @@ from __future__ import annotations
 
 from collections.abc import Collection, Iterator, Sequence
 
-from msgspec.structs import replace
-
-from ko_tui.backend.finding import Finding, caused_by, make_finding
+from ko_tui.backend.finding import Finding, make_finding
+from ko_tui.backend.model.findings import join_first
+from ko_tui.backend.network.ports.rows import SharedAddress
 from ko_tui.backend.status.custom_resources import CHECKED_KINDS, NAT_KIND_PREFIXES
-from ko_tui.backend.status.faults import affected_objects, fault_name, join_first, merge_faults
+from ko_tui.backend.status.faults import affected_objects, fault_name, merge_faults
 from ko_tui.backend.status.model import Health, UnreadyObject
-from ko_tui.backend.status.node_rules import is_stuck
 from ko_tui.backend.status.object_states.lists import kubectl_command
 from ko_tui.backend.status.routing import is_named_by_difference
 from ko_tui.backend.status.services import EMPTY_SERVICE
@@ -20,41 +19,22 @@ from ko_tui.i18n import tr
 def check_faults(health: Health) -> Iterator[Finding]:
     """Yield one finding for each key and case of the faults, without those of objects that are not ready anyway."""
     unready = health.not_ready.keys() | {item.name for item in health.unready}
-    # A stuck ovn-controller creates no tunnels.
-    without_tunnels = unready | {chassis.node for chassis in health.chassis if is_stuck(health, chassis)}
-    without_ports = {item.owner.path for item in health.drift.differences if item.key == "drift.port_missing"}
-    explained_objects = {"chassis.tunnel": without_tunnels, "port.missing": unready | without_ports}
     groups: dict[tuple[str, str], list[Finding]] = {}
     for fault in health.faults:
         if is_named_by_difference(fault, health.drift):
             continue
-        explained = explained_objects.get(fault.key, unready)
-        if fault.key != EMPTY_SERVICE and not _is_explained(health, fault, explained):
+        if fault.key != EMPTY_SERVICE and not _is_explained(health, fault, unready):
             groups.setdefault((fault.key, fault.facts["case"]), []).append(fault)
     for key in sorted(groups):
-        faults = sorted(groups[key], key=fault_name)
-        root = _wrong_port(health, faults) if key[0] == "port.shared_address" else None
-        finding = merge_faults(faults)
-        yield finding if root is None else caused_by(replace(finding, next_step=""), root)
-
-
-def _wrong_port(health: Health, shared: Sequence[Finding]) -> Finding | None:
-    """Return the finding of wrong or leftover ports, if one of them has each of the ``shared`` addresses."""
-    for finding in health.drift_findings:
-        if finding.key in ("drift.port_addresses", "drift.former_router"):
-            differences = (item for item in health.drift.differences if item.key == finding.key)
-            owners = {owner for item in differences for owner in (item.row, *item.affected)}
-            if all(owners.intersection(fault.facts["owners"]) for fault in shared):
-                return finding
-    return None
+        yield merge_faults(sorted(groups[key], key=fault_name))
 
 
 def _is_explained(health: Health, fault: Finding, unready: Collection[str]) -> bool:
     """Return whether a fault concerns an object that is not ready, or repeats what the ports show."""
     if fault.key == "address.duplicate":
         return any(
-            other.key == "port.shared_address" and fault_name(other) == fault_name(fault)
-            for other in health.faults
+            isinstance(other, SharedAddress) and other.address == fault_name(fault)
+            for other in health.checked.problems
         )
     if fault.cause is None or fault.cause.kind == "Node":
         return not affected_objects(fault).isdisjoint(unready)

@@ -4,15 +4,14 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
 
-from ko_tui.backend.cluster.clock import seconds_since
+from ko_tui.backend.cluster.clock import STARTUP_SECONDS, seconds_since
 from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.daemon_placement import placement_obstacles
 from ko_tui.backend.cluster.pods import CNI, OVS_LABELS
 from ko_tui.backend.finding import Finding, make_finding
+from ko_tui.backend.model.findings import join_first, summarize
 from ko_tui.backend.source import DAEMONSETS
-from ko_tui.backend.status.clock import STARTUP_SECONDS
 from ko_tui.backend.status.components import component_pods
-from ko_tui.backend.status.faults import join_first, summarize
 from ko_tui.backend.status.model import ComponentHealth, Health, OmittedNode
 from ko_tui.backend.status.nodes import list_nodes
 from ko_tui.backend.views import Node, Pod

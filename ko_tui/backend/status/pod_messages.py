@@ -8,9 +8,9 @@ from functools import cached_property
 from operator import itemgetter
 
 from ko_tui.backend.cluster.connection import Cluster
+from ko_tui.backend.cluster.pod_events import last_network_event
 from ko_tui.backend.cluster.pods import CNI, CONTROLLER, tool_container
 from ko_tui.backend.source import PodRef
-from ko_tui.backend.status.waiting_pods import last_network_event
 from ko_tui.backend.views import Pod
 from ko_tui.errors import KoError
 from ko_tui.util.regex import regex

@@ -12,11 +12,10 @@ from functools import partial
 
 from msgspec.structs import replace
 
-from ko_tui.backend.cluster.chassis import node_names
 from ko_tui.backend.cluster.connection import Cluster
-from ko_tui.backend.cluster.endpoints import Endpoint, logical_port
+from ko_tui.backend.cluster.endpoints import ENDED_PHASES, Endpoint, logical_port
+from ko_tui.backend.cluster.pod_events import last_kubelet_event, waits_for_kubelet
 from ko_tui.backend.cluster.pods import CNI, CONTROLLER, OvsNotReadyError, why_not_running
-from ko_tui.backend.cluster.switch_ports import interface_of
 from ko_tui.backend.crashes import (
     Crash,
     findings_of,
@@ -24,21 +23,31 @@ from ko_tui.backend.crashes import (
 )
 from ko_tui.backend.events import Event
 from ko_tui.backend.finding import Finding, Report, Severity, make_finding
+from ko_tui.backend.model.checks import check_subjects
+from ko_tui.backend.model.current import current_model
+from ko_tui.backend.model.findings import finding_of, pod_finding
+from ko_tui.backend.model.model import Model
+from ko_tui.backend.model.nodes import bridge
+from ko_tui.backend.model.pods import INSIDE_PODS
+from ko_tui.backend.model.problem import Problem
+from ko_tui.backend.network.nodes.conditions import NotReady
+from ko_tui.backend.network.nodes.subject import NodeSubject
+from ko_tui.backend.network.ports.binding import Misplaced, Unbound, Unplugged
+from ko_tui.backend.network.ports.interface import InterfaceDown, InterfaceLost
+from ko_tui.backend.network.ports.rows import Disabled, Missing
+from ko_tui.backend.network.ports.subject import Nic
 from ko_tui.backend.source import KUBE_OVN_KINDS, NAMESPACES, NODES, PODS, SUBNETS, NotFoundError
-from ko_tui.backend.status.faults import make_fault
 from ko_tui.backend.status.pod_messages import ComponentMessages, log_tail
 from ko_tui.backend.status.pod_requests import find_refusal, unusable_addresses
-from ko_tui.backend.status.ports import ENDED_PHASES
-from ko_tui.backend.status.waiting_pods import last_kubelet_event, waits_for_kubelet
 from ko_tui.backend.views import DEFAULT_PROVIDER, Node, Pod, Subnet
 from ko_tui.errors import KoError
 from ko_tui.i18n import tr
 from ko_tui.ovn.explain.logs import kube_ovn_message, parse_line
-from ko_tui.ovn.ovsdb.rows import Row, many
 
 IPS = KUBE_OVN_KINDS["IP"]
 _REFUSABLE_STEPS = ("port.missing", "pod.written")
 _BLAMED_SUBNET_FACTS = {"pod.parent": "subnet", "subnet.full": "name"}  # by the key of a cause
+_CUT_OFF = (Missing, Disabled, Unbound, Misplaced, InterfaceDown, InterfaceLost)
 _StepReader = Callable[[], list[Finding]]
 
 
@@ -132,7 +141,6 @@ def _steps(
     """Yield each step with the component that is responsible for it. Unless ``ahead``, it is read when it is needed."""
     readers = list(_step_readers(cluster, pod, nics))
     if ahead and cluster.live and nics[0].node:
-        cluster.pool.submit(node_names, cluster)
         readers = [(component, cluster.pool.submit(read).result) for component, read in readers]
     for component, read in readers:
         yield from ((component, step) for step in findings_of(read))
@@ -146,8 +154,7 @@ def _step_readers(cluster: Cluster, pod: Pod, nics: Sequence[Endpoint]) -> Itera
         yield CONTROLLER, partial(_written_steps, cluster, pod, nic)
         yield "", partial(_address_steps, cluster, pod, nic)
     for nic in nics:
-        yield CNI, partial(_as_list, _interface_step, cluster, nic)
-        yield CNI, partial(_as_list, _binding_step, cluster, nic)
+        yield CNI, partial(_connection_steps, cluster, nic)
     yield (
         CNI,
         lambda: [make_finding("pod.started", "ok" if pod.ip else "", node=nics[0].node, address=pod.ip)],
@@ -176,10 +183,12 @@ def _scheduling_step(cluster: Cluster, pod: Pod, nic: Endpoint) -> Finding:
         node = Node(cluster.source.get(NODES, "", nic.node))
     except NotFoundError:
         return make_finding("pod.missing_node", node=nic.node)
-    if node.is_ready:
+    if node.is_ready or pod.ip:  # a pod that runs keeps its network without the kubelet
         return make_finding("pod.node", "ok", node=nic.node)
     ready = node.condition("Ready")
-    return make_finding("pod.node", "lost", node=nic.node, why=ready.message if ready else "")
+    return finding_of(
+        NotReady(NodeSubject.named(nic.node), ready.message if ready else ""), cluster.namespace
+    )
 
 
 def _annotations(pod: Pod, nic: Endpoint) -> dict[str, str]:
@@ -193,10 +202,7 @@ def _annotations(pod: Pod, nic: Endpoint) -> dict[str, str]:
 def _port_steps(cluster: Cluster, pod: Pod, nic: Endpoint) -> list[Finding]:
     ports = cluster.rows("nb", "Logical_Switch_Port", ("name", "enabled"), where=(f'name="{nic.lsp}"',)).value
     missing = "" if any(_annotations(pod, nic).values()) else "unhandled"
-    steps = [make_finding("port.missing", "ok" if ports else missing, name=nic.key, seen=nic.lsp)]
-    if any(False in many(port["enabled"]) for port in ports):
-        steps.append(make_fault("port.disabled", nic.lsp, "enabled=false", command="lsp-set-enabled"))
-    return steps
+    return [make_finding("port.missing", "ok" if ports else missing, name=nic.key, seen=nic.lsp)]
 
 
 def _written_steps(cluster: Cluster, pod: Pod, nic: Endpoint) -> list[Finding]:
@@ -225,21 +231,31 @@ def _subnet_step(cluster: Cluster, nic: Endpoint) -> Finding:
     return make_finding("pod.subnet", namespace=nic.namespace)
 
 
-def _interface_step(cluster: Cluster, nic: Endpoint) -> Finding:
-    interface = min(interface_of(cluster, nic), key=lambda row: bool(row["error"]), default=None)
-    if interface is None:
-        released = _release_time(cluster, nic)
-        return make_finding(
-            "pod.interface", "released" if released else "", port=nic.lsp, node=nic.node, time=released
-        )
-    case = "ok"
-    if interface["error"]:
-        case = "error"
-    elif interface.get("link_state") == "down" and interface["type"] != "internal":
-        case = "down"
-    return make_finding(
-        "pod.interface", case, name=interface["name"], why=interface["error"], port=nic.lsp, node=nic.node
-    )
+def _connection_steps(cluster: Cluster, nic: Endpoint) -> list[Finding]:
+    """Return the problem that cuts a NIC off from OVN, or else its interface and its binding. Raises KoError."""
+    model = current_model(cluster)
+    subject = Nic.of(nic)
+    result = check_subjects(model, [subject])
+    for problem in result.by_subject.get(subject, ()):
+        if isinstance(problem, _CUT_OFF):
+            return [_with_release_time(model, nic, problem)]
+    if result.crashes:
+        return [*result.crashes]
+    for error in result.unread.get(subject, ()):
+        if error.cause is not None and error.source != INSIDE_PODS:
+            raise error.cause
+    interface = bridge(model, nic.node).by_port.get(nic.lsp) if model.may_query(nic.node) else None
+    steps = [make_finding("pod.interface", name=interface.name)] if interface else []
+    rows = cluster.rows("sb", "Port_Binding", where=(f'logical_port="{nic.lsp}"',)).value
+    is_late = any(row.get("up") is False for row in rows)
+    return [*steps, make_finding("pod.binding", "late" if is_late else "", port=nic.lsp, node=nic.node)]
+
+
+def _with_release_time(model: Model, nic: Endpoint, problem: Problem) -> Finding:
+    finding = pod_finding(problem, model.namespace)
+    if isinstance(problem, Unplugged) and not problem.error and (time := _release_time(model.cluster, nic)):
+        return replace(finding, evidence=tr("ovn-controller released the port at {time}", time=time))
+    return finding
 
 
 def _release_time(cluster: Cluster, nic: Endpoint) -> str:
@@ -250,27 +266,6 @@ def _release_time(cluster: Cluster, nic: Endpoint) -> str:
         return ""
     day, time, action = events[-1]
     return f"{day} {time}" if action == "Releasing" else ""
-
-
-def _binding_step(cluster: Cluster, nic: Endpoint) -> Finding:
-    bindings = cluster.rows("sb", "Port_Binding", where=(f'logical_port="{nic.lsp}"',)).value
-    if not bindings:
-        return make_finding("pod.binding", "absent", port=nic.lsp, node=nic.node)
-    binding = bindings[0]
-    nodes = [node_names(cluster).get(str(chassis), "") for chassis in many(binding["chassis"])]
-    requested = str((binding["options"] or {}).get("requested-chassis", ""))
-    case = _binding_case(binding, nic.node, nodes, requested)
-    return make_finding(
-        "pod.binding", case, port=nic.lsp, node=nic.node, there=", ".join(nodes), kept=requested
-    )
-
-
-def _binding_case(binding: Row, node: str, bound_to: Sequence[str], requested: str) -> str:
-    if not bound_to:
-        return "requested" if requested and node not in requested.split(",") else ""
-    if node not in bound_to:
-        return "other"
-    return "late" if binding.get("up") is False else "ok"
 
 
 def _explained(

@@ -5,9 +5,9 @@ from __future__ import annotations
 from collections.abc import Callable, Collection, Sequence
 from functools import partial
 
+from ko_tui.backend.cluster.clock import STARTUP_SECONDS
 from ko_tui.backend.cluster.pods import CNI
 from ko_tui.backend.finding import Finding, caused_by
-from ko_tui.backend.status.clock import STARTUP_SECONDS
 from ko_tui.backend.status.model import FailedPod, Health
 from ko_tui.backend.status.placement import OVS
 

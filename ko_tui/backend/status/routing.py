@@ -5,17 +5,17 @@ from __future__ import annotations
 from collections.abc import Collection, Iterator, Sequence
 
 from ko_tui.backend.cluster.addresses import in_networks, parse_address
+from ko_tui.backend.cluster.clock import is_recent
 from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.controller import controller_flags, controller_release
 from ko_tui.backend.cluster.row_query import RowQuery
 from ko_tui.backend.cluster.static_routes import POD_GATEWAY_PRIORITY, looping_policies, unused_routes
 from ko_tui.backend.drift.difference import Difference, Drift
 from ko_tui.backend.finding import Finding
+from ko_tui.backend.model.ports import ROWS_MAX_AGE
 from ko_tui.backend.model.releases import is_recorded
 from ko_tui.backend.source import NODES, SUBNETS, Cancel
-from ko_tui.backend.status.clock import is_recent
 from ko_tui.backend.status.faults import make_fault
-from ko_tui.backend.status.ports import ROWS_MAX_AGE
 from ko_tui.backend.views import Node, Subnet
 from ko_tui.catalog import text_for
 from ko_tui.i18n import N_, tr
@@ -114,9 +114,7 @@ def _vip_faults(subnet: Subnet, vips: Sequence[str], default_vpc: str) -> list[F
 
 
 def is_named_by_difference(fault: Finding, drift: Drift) -> bool:
-    """Return whether the comparison has a finding for a disabled port, or for why a router cannot use a route."""
-    if fault.key == "port.disabled":
-        return any((item.row, item.column) == (fault.object, "enabled") for item in drift.differences)
+    """Return whether the comparison has a finding for why a router cannot use a route."""
     return fault.key == "route.unused" and any(
         item.facts.get("router") == fault.object
         and item.case in _LINK_CASES

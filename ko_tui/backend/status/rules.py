@@ -40,9 +40,6 @@ RULES: tuple[Callable[[Health], Iterator[Finding]], ...] = (
     raft_membership.check_node_ips,
     placement.check_omitted_nodes,
     node_rules.check_unreached_nodes,
-    node_rules.check_unsaved_nodes,
-    node_rules.check_node_pressure,
-    node_rules.check_node_readiness,
     central_rules.check_leader_labels,
     central_rules.check_northd_standbys,
     central_rules.check_active_northd,
@@ -50,11 +47,7 @@ RULES: tuple[Callable[[Health], Iterator[Finding]], ...] = (
     component_rules.check_leases,
     component_rules.check_waiting_pods,
     component_rules.check_components,
-    node_rules.check_registration,
-    node_rules.check_silent_nodes,
-    node_rules.check_controller_connections,
-    node_rules.check_flow_counts,
-    node_rules.check_config_lag,
+    node_rules.check_problems,
     drift.check_drift,
     object_rules.check_faults,
     central_rules.check_leader_services,
@@ -102,14 +95,14 @@ def passed_checks(health: Health) -> Iterator[Finding]:
     for chassis in health.chassis:
         if chassis.node in working and chassis.node not in health.not_ready:
             yield make_finding(
-                "node.not_ready", "ok", about=chassis.node, node=chassis.node, address=chassis.tunnel_ip
+                "node.not_ready", about=chassis.node, node=chassis.node, address=chassis.tunnel_ip
             )
     if health.connections:
         for check in health.connections.checks:
             if check.reached and not (check.failed or check.partly):
                 yield _passed_connections(check)
     if PORTS not in health.unread and not any(finding.key.startswith("port.") for finding in health.findings):
-        yield make_finding("port.unbound", "ok")
+        yield make_finding("port.unbound")
 
 
 def _passed_connections(check: TargetCheck) -> Finding:

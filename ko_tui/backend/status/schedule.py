@@ -18,7 +18,7 @@ from ko_tui.util.clock import now
 
 MAX_NODES = 16  # that one status queries
 MAX_SUSPECTS = 12  # of these; the rest is a sample of the others
-NODE_EXECS = 6
+NODE_EXECS = 5
 THIS_STATUS = 0.001  # as a maximum age in the cache: read since the question began
 KEPT_SECONDS = 1800.0  # after which a node counts as not queried again
 SAMPLE_SECONDS = 60.0  # for which repeated commands take the same sample, so that they use the cache

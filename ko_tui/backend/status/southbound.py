@@ -1,4 +1,4 @@
-"""Find the changes that ovn-northd has not translated in its usual time, and ports that are bound to the wrong node."""
+"""Find the changes that ovn-northd has not translated in its usual time."""
 
 from __future__ import annotations
 
@@ -6,12 +6,8 @@ from collections.abc import Mapping, Sequence
 from operator import is_
 from typing import NamedTuple
 
-from ko_tui.backend.cluster.chassis import node_names
 from ko_tui.backend.cluster.clock import cluster_now
 from ko_tui.backend.cluster.connection import Cluster
-from ko_tui.backend.cluster.endpoints import Endpoint
-from ko_tui.backend.cluster.lookup import endpoints_on
-from ko_tui.backend.cluster.port_bindings import PortBinding, port_bindings
 from ko_tui.backend.database_log.files import LargeLog, NoHistory
 from ko_tui.backend.database_log.log import read_database_log
 from ko_tui.backend.drift.southbound import (
@@ -21,12 +17,10 @@ from ko_tui.backend.drift.southbound import (
     mismatches,
     read_southbound,
 )
-from ko_tui.backend.finding import Finding
 from ko_tui.backend.guard.modes import STRICT
-from ko_tui.backend.source import Cancel, ForbiddenError, NotInSnapshotError
+from ko_tui.backend.source import Cancel, NotInSnapshotError
 from ko_tui.backend.status.faults import make_fault
 from ko_tui.backend.status.model import Health
-from ko_tui.backend.status.ports import ROWS_MAX_AGE, SETTLE_SECONDS
 from ko_tui.i18n import tr
 
 NORTHD_DELAY = 30.0  # seconds; a full run of ovn-northd takes about 10 in a large cluster
@@ -120,44 +114,3 @@ def _describe(mismatch: Mismatch) -> str:
     if mismatch.is_stale:
         return tr("the SB database still has {member}", member=mismatch.member)
     return tr("the SB database lacks {member}", member=mismatch.member)
-
-
-def misplaced_ports(cluster: Cluster, cancel: Cancel | None = None, node: str = "") -> list[Finding]:
-    """Return a fault for each running pod or node whose port is bound to another node. Raises KoError.
-
-    With a ``node``, the pods of other nodes are left out.
-    """
-    try:
-        endpoints = (
-            endpoints_on(cluster, node, cancel) if node else cluster.inventory(cancel=cancel).endpoints
-        )
-    except (ForbiddenError, NotInSnapshotError):
-        return []  # the comparison of the pods reports that they were not checked
-    nodes = {endpoint.name for endpoint in endpoints if endpoint.kind == "node"}
-    hosts = {uuid: name for uuid, name in node_names(cluster).items() if name in nodes}
-    ports = port_bindings(cluster, max_age=ROWS_MAX_AGE).ports
-    suspects = [endpoint for endpoint in endpoints if _other_node(endpoint, ports.get(endpoint.lsp), hosts)]
-    if not suspects:
-        return []
-    # A pod may have been recreated on another node since the ports were cached.
-    ports = port_bindings(cluster, max_age=SETTLE_SECONDS).ports
-    return [
-        _misplaced_fault(endpoint, other)
-        for endpoint in suspects
-        if (other := _other_node(endpoint, ports.get(endpoint.lsp), hosts))
-    ]
-
-
-def _misplaced_fault(endpoint: Endpoint, other: str) -> Finding:
-    seen = tr("runs on {node}, bound to {other}", node=endpoint.node, other=other)
-    return make_fault(
-        "port.misplaced", endpoint.key, seen, port=endpoint.lsp, node=endpoint.node, other=other
-    )
-
-
-def _other_node(endpoint: Endpoint, port: PortBinding | None, hosts: Mapping[str, str]) -> str:
-    """Return the node that has claimed the port in place of the endpoint's, or "". A VM's port moves before its pod."""
-    if port is None or endpoint.vm or not (endpoint.kind == "node" or endpoint.phase == "Running"):
-        return ""
-    host = hosts.get(port.chassis, "")
-    return host if endpoint.node and host != endpoint.node else ""

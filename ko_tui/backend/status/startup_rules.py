@@ -6,7 +6,7 @@ from collections.abc import Iterator, Sequence
 
 from ko_tui.backend.cluster.pods import CENTRAL, CNI, CONTROLLER
 from ko_tui.backend.finding import Finding, caused_by, make_finding
-from ko_tui.backend.status.faults import join_first
+from ko_tui.backend.model.findings import join_first
 from ko_tui.backend.status.model import ComponentHealth, FailedPod, Health
 from ko_tui.i18n import join, tr
 

@@ -5,16 +5,16 @@ from __future__ import annotations
 from collections.abc import Hashable, Iterable
 from contextlib import suppress
 
+from ko_tui.backend.cluster.chassis import read_chassis
 from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.pods import CNI, OVS_LABELS
-from ko_tui.backend.status.faults import affected_objects
+from ko_tui.backend.finding import Severity
+from ko_tui.backend.model.nodes import CHASSIS_AGE
+from ko_tui.backend.model.problem import Problem
 from ko_tui.backend.status.model import Health
-from ko_tui.backend.status.nodes import list_nodes, read_chassis
-from ko_tui.backend.status.schedule import NodeChoice
+from ko_tui.backend.status.nodes import list_nodes
 from ko_tui.backend.views import Pod
 from ko_tui.errors import KoError
-
-_NODE_FAULTS = ("port.", "chassis.", "node.", "mtu.", "log.repeated")  # prefixes of their keys
 
 
 def node_versions(cluster: Cluster) -> dict[str, Hashable]:
@@ -30,29 +30,41 @@ def pod_versions(pods: Iterable[Pod]) -> Hashable:
     return frozenset((pod.uid, pod.restarts, pod.is_ready, frozenset(pod.labels.items())) for pod in pods)
 
 
-def suspect_nodes(cluster: Cluster, health: Health) -> list[str]:
+def suspect_nodes(cluster: Cluster, health: Health, problems: Iterable[Problem]) -> list[str]:
     """Return the nodes that look wrong, ordered by how much a command there can show. Raises KoError.
 
-    ``health`` has the faults of the ports and the conditions of the nodes. A lag is only one sign among others:
+    ``problems`` are those that the databases and the objects show. A lag is only one sign among others:
     nb_cfg rises when a client waits for the nodes (ovn-nb(5)), which kube-ovn-controller 1.16 does not do.
     """
-    chassis = read_chassis(cluster, (), NodeChoice())
     served = {pod.node for pod in _node_pods(cluster, *OVS_LABELS) if pod.is_ready}
     suspects = [
-        *(state.node for state in chassis if state.lag or not state.registered),
-        *sorted(faulty_nodes(health)),
-        *(state.node for state in chassis if state.node not in served),
+        *(
+            name
+            for chassis in read_chassis(cluster, CHASSIS_AGE).local
+            if chassis.lag
+            for name in chassis.node_names
+        ),
+        *(
+            node
+            for problem in sorted(problems, key=lambda problem: problem.key.startswith("node."))
+            for node in problem.nodes
+        ),
+        *(node.name for node in list_nodes(cluster) if node.name not in served),
         *sorted(pod.node for pod in _node_pods(cluster, CNI) if not pod.is_ready),
         *(pod.node for pod in health.waiting if pod.cause),
-        *health.not_ready,
     ]
     return list(dict.fromkeys(suspects))
 
 
 def faulty_nodes(health: Health) -> set[str]:
-    """Return the names in the faults of nodes and of their ports. Some are not those of nodes."""
-    faults = (fault for fault in health.faults if fault.key.startswith(_NODE_FAULTS))
-    return {name for fault in faults for name in affected_objects(fault)}
+    """Return the nodes that a problem of a node or a port concerns, or that keep logging an error."""
+    nodes = {
+        node
+        for problem in health.checked.problems
+        if problem.severity is not Severity.INFO
+        for node in problem.nodes
+    }
+    return nodes.union(fault.object for fault in health.faults if fault.key == "log.repeated")
 
 
 def _node_pods(cluster: Cluster, *apps: str) -> list[Pod]:

@@ -20,7 +20,6 @@ from ko_tui.backend.trace.next_hop import WrongGatewayError
 from ko_tui.backend.trace.options import TraceOptions
 from ko_tui.backend.trace.ping_note import note_ping
 from ko_tui.backend.trace.plan import make_plan, prepare_trace
-from ko_tui.backend.trace.pod_interfaces import with_pod_interfaces
 from ko_tui.backend.trace.reporting import trace_report
 from ko_tui.backend.trace.reports import (
     AnyTraceReport,
@@ -70,7 +69,6 @@ def run_command(query: TraceOptions, cluster: Cluster, cancel: Cancel, frontend:
     result = _with_options(query, cluster, result, cancel)
     if is_round_trip:
         result = with_return_path(cluster, result, cancel=cancel)
-        result = with_pod_interfaces(cluster, result)
         result = with_name_lookup(cluster, result, cancel, frontend)
     return _report(query, cluster, result, cancel)
 

@@ -14,7 +14,6 @@ from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.endpoints import Endpoint
 from ko_tui.backend.cluster.packet_findings import verdict_finding
 from ko_tui.backend.diagnosis.cause import UNNAMED_CAUSES, CauseDetail, find_cause
-from ko_tui.backend.diagnosis.endpoint_rules import check_node_ready
 from ko_tui.backend.diagnosis.model import LOST_REPLY
 from ko_tui.backend.diagnosis.nat_gateway import GatewayPass
 from ko_tui.backend.finding import Finding
@@ -38,6 +37,12 @@ class BackendCheck(Struct, frozen=True):
 
     problem: Finding | None
     is_open: bool = False
+
+    @property
+    def verdict(self) -> Verdict:
+        if self.problem is None:
+            return Verdict.DELIVERED
+        return (self.problem.verdict or Verdict.UNKNOWN) if self.is_open else Verdict.DROPPED
 
 
 class ConnectionCheck:
@@ -99,10 +104,8 @@ class ConnectionCheck:
         title = tr("Delivered, but the reply is lost: {reason}", reason=path.why)
         return verdict_finding(LOST_REPLY, Verdict.DROPPED, title)
 
-    def check_backend(
-        self, first: TraceResult | TracePlan, backend: str, pod: Endpoint | None
-    ) -> BackendCheck:
-        """Return whether the endpoint ``ADDRESS:PORT`` of a Service responds. ``pod`` has that address, if known.
+    def check_backend(self, first: TraceResult | TracePlan, backend: str) -> BackendCheck:
+        """Return whether the endpoint ``ADDRESS:PORT`` of a Service responds.
 
         ``first`` is a trace to the Service, which is used again if its packet went to this endpoint. If OVN is known
         to balance the packet, its plan is enough.
@@ -112,8 +115,6 @@ class ConnectionCheck:
         except NoDestinationMacError as error:  # a proxy has chosen an address that no port has
             return BackendCheck(verdict_finding(error.reason, Verdict.DROPPED, error.what))
         problem = self.find_problem(result)
-        if problem is None and pod is not None and (lost_node := check_node_ready(pod, result.facts)):
-            return BackendCheck(lost_node)
         diagnosis = result.diagnosis
         if not diagnosis.is_by_flows and diagnosis.verdict in (Verdict.LEFT, Verdict.UNKNOWN):
             return BackendCheck(for_any_source(diagnosis.deciding), is_open=True)

@@ -15,16 +15,17 @@ from msgspec import Struct
 
 from ko_tui.backend.cluster.addresses import in_networks, parse_networks
 from ko_tui.backend.cluster.background import is_background_work
+from ko_tui.backend.cluster.cache import THIS_QUESTION
 from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.endpoints import Endpoint
 from ko_tui.backend.cluster.lookup import owner_of_address
-from ko_tui.backend.cluster.node_state import pod_netns
 from ko_tui.backend.cluster.port_bindings import PortBinding, PortBindings, current_bindings, port_bindings
 from ko_tui.backend.cluster.runner import CommandRun
+from ko_tui.backend.cluster.switch_ports import switch_ports
 from ko_tui.backend.cluster.tool_errors import require_success
 from ko_tui.backend.diagnosis.facts import ClusterFacts
 from ko_tui.backend.diagnosis.node_rules import check_physical_network
-from ko_tui.backend.drift.compare import THIS_QUESTION, drift_of
+from ko_tui.backend.drift.compare import drift_of
 from ko_tui.backend.drift.findings import difference_findings
 from ko_tui.backend.source import SUBNETS, NotInSnapshotError
 from ko_tui.backend.trace.request import TraceRequest
@@ -309,7 +310,9 @@ def _probe(cluster: Cluster, source: Endpoint, address: str) -> ChosenMac:
     if fault := check_physical_network(source, source.node, facts.bindings.localnet_of(source.lsp), facts):
         raise PhysicalMacError(fault.title, fault.next_step)
     _check_probe_allowed(cluster, address)
-    netns, lookup = pod_netns(cluster, source.node, source.lsp)
+    listing = switch_ports(cluster, source.node)
+    lookup = listing.run
+    netns = next((port.netns for port in listing.ports if port.lsp == source.lsp), "")
     if not netns:
         raise NoDestinationMacError(
             tr(

@@ -19,9 +19,10 @@ from ko_tui.backend.cluster.routes import in_netns, route_to
 from ko_tui.backend.cluster.runner import CommandRun
 from ko_tui.backend.cluster.switch_ports import BRIDGE, SwitchPort, SwitchPorts, switch_ports
 from ko_tui.backend.cluster.tool_errors import require_success
-from ko_tui.backend.diagnosis.facts import unread_finding
 from ko_tui.backend.finding import Finding
 from ko_tui.backend.flows.openflow import flows_by_cookie
+from ko_tui.backend.model.findings import unread_finding
+from ko_tui.backend.model.unread import UnreadError
 from ko_tui.backend.source import Cancel, NotInSnapshotError
 from ko_tui.backend.trace.model import TracePlan, TraceResult
 from ko_tui.backend.trace.ofproto_choice import packet_to_backend
@@ -306,5 +307,5 @@ def _check_sender(cluster: Cluster, plan: TracePlan, port: SwitchPort) -> Findin
     except (NotInSnapshotError, PolicyRefusal):  # the trace then makes no claim about the inside of the pod
         pass
     except KoError as error:
-        return unread_finding(tr("The network of {pod}", pod=source.key), error)
+        return unread_finding(UnreadError.of(error, tr("The network of {pod}", pod=source.key)))
     return None

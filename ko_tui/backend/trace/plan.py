@@ -20,7 +20,6 @@ from ko_tui.backend.cluster.lookup import (
     pods_of,
     service_ports,
 )
-from ko_tui.backend.cluster.node_state import prefetch_node_state, unresponsive_controllers
 from ko_tui.backend.cluster.pods import OVS_LABELS
 from ko_tui.backend.cluster.policies import namespace_labels
 from ko_tui.backend.cluster.port_bindings import port_bindings
@@ -31,6 +30,9 @@ from ko_tui.backend.diagnosis.expected_acls import PortFilter
 from ko_tui.backend.diagnosis.facts import NoFacts
 from ko_tui.backend.diagnosis.rules import endpoints_decide
 from ko_tui.backend.diagnosis.traced_packet import WORKLOAD_KINDS
+from ko_tui.backend.model.checks import prefetch, with_dependencies
+from ko_tui.backend.model.current import current_model
+from ko_tui.backend.network.ports.subject import Nic, needs_port
 from ko_tui.backend.source import Cancel
 from ko_tui.backend.trace.default_port import with_default_port
 from ko_tui.backend.trace.entrance import find_entrance
@@ -99,10 +101,9 @@ def prefetch_path(cluster: Cluster, source: Endpoint, destination: Endpoint) -> 
     """Begin to read the nodes and policies of both endpoints; for a Service, also its endpoints and their pods."""
     if not cluster.live:
         return
-    nodes = {source.node, destination.node} - {""}
-    cluster.pool.submit(prefetch_node_state, cluster, nodes)
-    for node in nodes:
-        cluster.pool.submit(unresponsive_controllers, cluster, (node,))
+    model = current_model(cluster)
+    nics = map(Nic.of, filter(needs_port, (source, destination)))
+    cluster.pool.submit(prefetch, model, with_dependencies(model, nics))
     for end, peer in ((source, destination), (destination, source)):
         if end.lsp and end.kind in WORKLOAD_KINDS:
             cluster.pool.submit(_read_policies, cluster, end, peer)

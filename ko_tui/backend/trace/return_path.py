@@ -20,6 +20,7 @@ from ko_tui.backend.cluster.lookup import (
 from ko_tui.backend.diagnosis.details import with_cluster_options
 from ko_tui.backend.diagnosis.model import NextStep
 from ko_tui.backend.diagnosis.next_steps import delivered_step, next_step
+from ko_tui.backend.model.findings import is_of_problem
 from ko_tui.backend.source import Cancel, NotFoundError
 from ko_tui.backend.trace.model import ReturnPath, TracePlan, TraceResult
 from ko_tui.backend.trace.next_hop import WrongGatewayError
@@ -121,10 +122,11 @@ def why_reply_is_lost(reply: TraceResult, request: TraceResult) -> str:
     """Return why a reply does not reach the sender of the request, as the end of a sentence; "" if it does."""
     sender = request.plan.source
     outputs = reply.parts[-1].flows.trace.outputs
-    if sender.lsp in outputs:  # the flows deliver it, but a tunnel may be broken in one direction
-        diagnoses = (part.diagnosis for part in reply.parts if part.diagnosis.verdict is Verdict.DROPPED)
-        in_tunnel = (diagnosis for diagnosis in diagnoses if diagnosis.of_packet.key.startswith("tunnel_"))
-        return next((diagnosis.headline for diagnosis in in_tunnel), "")
+    if sender.lsp in outputs:  # the flows deliver it, but a problem can affect one direction
+        drops = (
+            part.diagnosis.of_packet for part in reply.parts if part.diagnosis.verdict is Verdict.DROPPED
+        )
+        return next((drop.title for drop in drops if is_of_problem(drop)), "")
     explained = reply.whole
     if difference := reply.parts[-1].diagnosis.network_difference:
         return difference.title  # the route that the reply takes instead is not at fault

@@ -3,21 +3,22 @@
 from __future__ import annotations
 
 from ko_tui.backend.cluster.connection import Cluster
-from ko_tui.backend.cluster.endpoints import Endpoint
 from ko_tui.backend.cluster.lookup import NotTraceableError, missing_port
-from ko_tui.backend.cluster.lost_interfaces import is_new
-from ko_tui.backend.source import PODS
+from ko_tui.backend.model.checks import check_subjects
+from ko_tui.backend.model.current import current_model
+from ko_tui.backend.model.findings import path_finding
+from ko_tui.backend.network.ports.rows import Missing
+from ko_tui.backend.network.ports.subject import Nic, needs_port
 from ko_tui.backend.stale_copies import stale_findings
 from ko_tui.backend.trace.model import TracePlan
-from ko_tui.backend.views import Pod
-from ko_tui.errors import KoError
-from ko_tui.i18n import N_, tr
+from ko_tui.i18n import N_
 
 
 class NoSenderPortError(NotTraceableError):
     """A running pod has no logical port, so none of its packets arrive."""
 
     title = N_("No logical port")
+    reason = Missing.key
     exit_code = 1
 
 
@@ -26,20 +27,11 @@ def sender_port_error(cluster: Cluster, plan: TracePlan) -> NotTraceableError:
     source = plan.source
     if source.lsp != plan.packet.inport:
         return missing_port(plan.packet.inport)
-    if not needs_port(cluster, source):
-        return missing_port(source.lsp, source.key)
-    return NoSenderPortError(
-        tr("{pod} has no logical port in OVN.", pod=source.key),
-        tr("Find the reason: ko-tui why {key}", key=source.key),
-    )
-
-
-def needs_port(cluster: Cluster, nic: Endpoint) -> bool:
-    """Return whether the copy must have the port of a NIC: it is current, and the pod neither starts nor ends."""
-    if nic.phase != "Running" or cluster.is_past or stale_findings(cluster):
-        return False
-    try:
-        pod = Pod(cluster.source.get(PODS, nic.namespace, nic.name))
-    except KoError:  # the result stays unknown
-        return False
-    return not pod.is_terminating and not is_new(cluster, pod)
+    model = current_model(cluster)
+    is_current = needs_port(source) and not (cluster.is_past or stale_findings(cluster))
+    problems = check_subjects(model, [Nic.of(source)]).problems if is_current else ()
+    for problem in problems:
+        if isinstance(problem, Missing):
+            finding = path_finding(problem, problem.verdict, model.namespace)
+            return NoSenderPortError(finding.title, finding.next_step)
+    return missing_port(source.lsp, source.key)

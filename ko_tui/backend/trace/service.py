@@ -3,25 +3,24 @@
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
-from concurrent.futures import CancelledError
-from contextlib import suppress
 
 from msgspec.structs import replace
 
 from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.endpoints import Endpoint, by_address
 from ko_tui.backend.cluster.lookup import nics_by_port_binding, owner_of_address, pods_of
-from ko_tui.backend.cluster.node_limit import NodeLimit
-from ko_tui.backend.cluster.node_state import prefetch_node_state
 from ko_tui.backend.cluster.packet_findings import info_note, verdict_finding, warning_note
 from ko_tui.backend.cluster.services import backend_pods, host_of, not_an_endpoint
 from ko_tui.backend.diagnosis.install_rules import PAST_PROXY, PROXY_NOTE
 from ko_tui.backend.diagnosis.model import ENDPOINT_NOTES, SERVICE_SUMMARY, Diagnosis, NextStep
 from ko_tui.backend.diagnosis.next_steps import next_step
 from ko_tui.backend.finding import Finding, Severity
+from ko_tui.backend.model.checks import check_subjects
+from ko_tui.backend.model.node_limit import NodeLimit
+from ko_tui.backend.network.ports.subject import Nic, needs_port
 from ko_tui.backend.progress import counted
 from ko_tui.backend.source import Cancel, ExecCancelledError, RequestCancelledError
-from ko_tui.backend.trace.connection_check import ConnectionCheck
+from ko_tui.backend.trace.connection_check import BackendCheck, ConnectionCheck
 from ko_tui.backend.trace.crashed_checks import trace_check
 from ko_tui.backend.trace.deciding_packet import SECOND_PACKET
 from ko_tui.backend.trace.local import simulate_verdict
@@ -33,10 +32,10 @@ from ko_tui.backend.trace.simulator_cache import COPY_NOTE, STALE_NOTE, update_s
 from ko_tui.catalog import text_for
 from ko_tui.errors import KoError
 from ko_tui.i18n import N_, tr
-from ko_tui.ovn.verdict import Verdict
+from ko_tui.ovn.verdict import Verdict, combined_verdict
 
 MAX_NAMED = 3  # endpoints in one sentence
-MAX_NODES = 30  # of the endpoints, whose state is read; each takes two execs
+MAX_NODES = 30  # of the endpoints, whose state is read; each takes four execs
 
 Problems = Mapping[str, str]
 """Why each endpoint does not respond; "" if it does. An endpoint for which that is not known is left out."""
@@ -57,19 +56,23 @@ def with_endpoints(cluster: Cluster, result: TraceResult, *, cancel: Cancel | No
         return result
     nodes = NodeLimit(cluster, MAX_NODES)
     try:
-        problems = _check_endpoints(cluster, result, nodes, cancel)
+        checks = _check_endpoints(cluster, result, nodes, cancel)
     except (ExecCancelledError, RequestCancelledError):
         raise
     except KoError as error:
         return _with_unchecked_endpoints(cluster, result, error)
+    problems = {backend: _title(check.problem) for backend, check in checks.items() if not check.is_open}
+    unknown = [backend for backend, check in checks.items() if check.verdict is Verdict.UNKNOWN]
     choices = _choices(cluster, plan, endpoints, problems)
     service = plan.request.destination if result.balanced else plan.service.key
     needs_summary = _needs_summary(result.diagnosis, problems)
-    if endpoint := _better_endpoint(result, choices, needs_summary=needs_summary):
+    if unknown and not any(problems.values()):
+        result = _trace_to(cluster, plan.request, unknown[0], cancel)
+    elif endpoint := _better_endpoint(result, choices, needs_summary=needs_summary):
         result = _trace_to(cluster, plan.request, endpoint, cancel)
     diagnosis = result.packet_diagnosis
     if needs_summary:
-        diagnosis = _with_summary(cluster, result, problems, _headline(service, problems, len(endpoints)))
+        diagnosis = _with_summary(cluster, result, checks, _headline(service, problems, len(endpoints)))
         diagnosis = _with_unread_nodes(diagnosis, service, nodes)
     flows = replace(result.flows, endpoints=dict(problems))
     return replace(result, flows=flows, packet_diagnosis=diagnosis, choices=choices)
@@ -108,7 +111,7 @@ def _trace_to(cluster: Cluster, request: TraceRequest, endpoint: str, cancel: Ca
 
 def _check_endpoints(
     cluster: Cluster, result: TraceResult, nodes: NodeLimit, cancel: Cancel | None
-) -> Problems:
+) -> Mapping[str, BackendCheck]:
     """Simulate a connection to each endpoint. Only the ``nodes`` within the limit are read. Raises KoError."""
     if error := update_simulator(cluster, cancel):
         raise error
@@ -124,20 +127,17 @@ def _check_endpoints(
     if result.balanced:  # its packet went to the endpoint itself
         result = simulate_verdict(cluster, make_plan(cluster, result.plan.request), cancel=cancel)
     nodes.require((*result.flows.nodes, result.plan.source.node))
-    admitted = nodes.admit(pod.node for pod in pods.values())
-    readiness = [
-        cluster.pool.submit(result.facts.is_node_ready, node) for node in {pod.node for pod in pods.values()}
-    ]
-    prefetch_node_state(cluster, admitted)
-    with suppress(CancelledError):  # futures.wait() would hang if closing the session cancels one
-        for reading in readiness:
-            reading.exception()
+    nodes.admit(pod.node for pod in pods.values())
+    nodes.enter([result.plan.source])
+    nodes.enter(pods.values())
     with nodes.applied():
-        checks = {
-            backend: check.check_backend(result, backend, pods.get(backend))
+        check_subjects(
+            nodes.model, map(Nic.of, filter(needs_port, pods.values()))
+        )  # in parallel, for the traces
+        return {
+            backend: check.check_backend(result, backend)
             for backend in counted(endpoints, N_("{done:,} of {count:,} endpoints traced"))
         }
-    return {backend: _title(check.problem) for backend, check in checks.items() if not check.is_open}
 
 
 def _with_unchecked_endpoints(cluster: Cluster, result: TraceResult, error: KoError) -> TraceResult:
@@ -226,9 +226,9 @@ def _headline(service: str, problems: Problems, count: int) -> str:
     responding = sum(not problem for problem in problems.values())
     if len(problems) < count:
         return tr(
-            "{respond} of {traced} traced endpoints of {end} are reachable; it has {count}.",
+            "{respond} of {count} endpoints of {end} are reachable, and {unknown} unknown.",
             end=service,
-            traced=len(problems),
+            unknown=count - len(problems),
             count=count,
             respond=responding,
         )
@@ -242,21 +242,32 @@ def _headline(service: str, problems: Problems, count: int) -> str:
     return tr("Delivered: {count} of {count} endpoints of {end} are reachable.", end=service, count=count)
 
 
-def _with_summary(cluster: Cluster, result: TraceResult, problems: Problems, headline: str) -> Diagnosis:
+def _with_summary(
+    cluster: Cluster, result: TraceResult, checks: Mapping[str, BackendCheck], headline: str
+) -> Diagnosis:
     """Return the diagnosis of the shown endpoint, preceded by the verdict on the whole Service."""
     diagnosis = result.packet_diagnosis
     service = result.plan.service
-    responding = [endpoint for endpoint, problem in problems.items() if not problem]
-    verdict = diagnosis.verdict
-    if len(responding) < len(problems):
-        may_work = responding or len(problems) < len(result.service_endpoints)
-        verdict = Verdict.PARTLY if may_work else Verdict.DROPPED
+    responding = [endpoint for endpoint, check in checks.items() if check.problem is None]
+    problems = {
+        endpoint: _title(check.problem)
+        for endpoint, check in checks.items()
+        if check.verdict is not Verdict.LEFT
+    }
+    verdict = combined_verdict(check.verdict for check in checks.values())
+    if verdict is Verdict.DELIVERED:
+        verdict = diagnosis.verdict  # which may be that the packet leaves OVN
+    elif any(problems.values()):
         diagnosis = _with_failures(cluster, service, diagnosis, problems)
     if responding:
         text = tr("Reachable: {endpoints}.", endpoints=_name_endpoints(cluster, service, responding))
         diagnosis = diagnosis.followed_by(info_note("responding_endpoints", text, endpoints=responding))
     summary = verdict_finding(
-        SERVICE_SUMMARY, verdict, headline, traced=len(problems), responding=len(responding)
+        SERVICE_SUMMARY,
+        verdict,
+        headline,
+        traced=sum(not check.is_open for check in checks.values()),
+        responding=len(responding),
     )
     return diagnosis.preceded_by(summary)
 

@@ -16,9 +16,9 @@ from ko_tui.backend.cluster.kinds import KINDS
 from ko_tui.backend.cluster.object_cache import whole_object
 from ko_tui.backend.finding import Finding, unread
 from ko_tui.backend.json_fields import Fields
+from ko_tui.backend.model.findings import join_first
 from ko_tui.backend.objects import KubeObject
 from ko_tui.backend.source import ForbiddenError, NotFoundError, NotInSnapshotError
-from ko_tui.backend.status.faults import join_first
 from ko_tui.backend.what_if.kubectl_apply import last_applied, merge_with_existing
 from ko_tui.backend.what_if.mirrored_endpoints import mirrored_slice
 from ko_tui.backend.what_if.validation import (

@@ -70,14 +70,13 @@ def connection_history_lines(history: ConnectionHistory, now: float) -> list[Lin
                 " itself may have changed; OVN's databases do not record that."
             )
         )
-    unread = [finding.title for finding in history.inside_pods if finding.verdict is None]
-    notes = text_lines(*unread, *origin_notes(history.log, now), tone="dim")
+    notes = text_lines(*origin_notes(history.log, now), tone="dim")
     return [*_pod_fault_lines(history), *lines, BLANK, *notes]
 
 
 def _pod_fault_lines(history: ConnectionHistory) -> list[Line]:
     """Return the fault inside a pod that breaks a connection which works in OVN; no lines without one."""
-    fault = next((finding for finding in history.inside_pods if finding.verdict), None)
+    fault = next((finding for finding in history.present_problems if finding.verdict), None)
     if fault is None:
         return []
     return [

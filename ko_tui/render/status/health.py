@@ -195,7 +195,7 @@ def _node_table(health: Health, width: int) -> list[Line]:
 
 
 def _node_cells(chassis: ChassisHealth, name_width: int) -> list[Piece]:
-    controller = chassis.controller_state or ("?" if chassis.was_queried else tr("not queried"))
+    controller = chassis.controller or ("?" if chassis.was_queried else tr("not queried"))
     tone: Tone = "" if chassis.was_queried else "dim"
     return [
         (cut(one_line(chassis.node), name_width - 1, middle=True), ""),

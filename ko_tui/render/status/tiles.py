@@ -13,12 +13,13 @@ from typing import TYPE_CHECKING, NamedTuple
 from rich.cells import cell_len
 
 from ko_tui.backend.drift.findings import is_fault
-from ko_tui.backend.finding import is_consequence
+from ko_tui.backend.finding import Severity, is_consequence
 from ko_tui.backend.health.consequences import UNREACHABLE
+from ko_tui.backend.network.nodes.daemons import MAX_NB_CFG_LAG
+from ko_tui.backend.network.ports.subject import PortProblem
 from ko_tui.backend.status.faults import fault_name
 from ko_tui.backend.status.lost_endpoints import LOST_ENDPOINTS
 from ko_tui.backend.status.model import LOAD_BALANCERS, NODE_CONDITIONS, PORTS, TUNNELS
-from ko_tui.backend.status.node_rules import MAX_NB_CFG_LAG
 from ko_tui.backend.status.raft_state import is_unknown, leads
 from ko_tui.backend.status.services import EMPTY_SERVICE
 from ko_tui.backend.status.timeline import extend_timeline
@@ -46,7 +47,18 @@ _KEY_PREFIXES = {
     "databases": ("raft.", "database.", "storage.", "label.", "endpoint.", "central.", "restore.", "growth."),
     "control": ("northd.", "controller.", "component.", "version.", "clock."),
     "nodes": ("node.", "chassis.", "bfd.", "log.", "mtu."),
-    "pods": ("port.", "service.", "subnet.", "nat.", "object.", "route.", "drift.", UNREACHABLE, TESTS),
+    "pods": (
+        "port.",
+        "pod.",
+        "service.",
+        "subnet.",
+        "nat.",
+        "object.",
+        "route.",
+        "drift.",
+        UNREACHABLE,
+        TESTS,
+    ),
 }
 
 
@@ -220,7 +232,7 @@ def _faulty_nodes(health: Health) -> set[str]:
     """Return the nodes with a fault of their own, or under pressure."""
     faults = [fault for fault in health.faults if fault.key.startswith(_KEY_PREFIXES["nodes"])]
     names = {fault.facts.get("node", fault_name(fault)) for fault in faults if fault.key != "log.earlier"}
-    return names.union(*health.node_pressure.values())
+    return names.union(problem.subject.name for problem in health.node_problems)
 
 
 def _node_state(node: ChassisHealth, health: Health, *, faulty: bool) -> tuple[str, str]:
@@ -321,7 +333,11 @@ def _faulty_objects(health: Health, test: Callable[[str], bool]) -> list[str]:
 
 def _faulty_ports(health: Health) -> list[str]:
     """Return the pods whose ports have a fault; for a port without a pod, its own name."""
-    faults = (fault.object or fault_name(fault) for fault in health.faults if fault.key.startswith("port."))
+    faults = (
+        problem.label
+        for problem in health.checked.problems
+        if isinstance(problem, PortProblem) and problem.severity is not Severity.INFO
+    )
     differences = (item for item in health.drift.differences if item.owner.kind == "Pod" and is_fault(item))
     return list(dict.fromkeys([*faults, *(item.owner.path for item in differences if "port" in item.facts)]))
 

@@ -6,6 +6,7 @@ from collections.abc import Iterator
 
 from msgspec import UNSET
 
+from ko_tui.backend.network.ports.rows import Missing
 from ko_tui.backend.trace.model import TraceResult
 from ko_tui.backend.trace.options import TraceOptions
 from ko_tui.backend.trace.reports import (
@@ -61,7 +62,7 @@ def render_trace(report: AnyTraceReport, query: TraceOptions, page: Page) -> Ite
 
 def _unsent_output(report: UnsentReport) -> Iterator[Block]:
     yield [(f"{glyphs().bad} {visible(report.headline)}", "bad")]
-    if report.findings[0].key != "no_port":
+    if report.findings[0].key not in ("no_port", Missing.key):
         yield [(tr("The gateway does not reply to the sender, so the packet is never sent."), "strong")]
     yield Unfolded(next_step_lines(finding.next_step for finding in report.findings)[1:])
 

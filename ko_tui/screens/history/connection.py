@@ -71,8 +71,8 @@ class HistoryScreen(DetailsScreen[StateChange]):
         self.pane.display = True
         headline = plain(connection_history_lines(history, self._cluster_time)[0])
         self.mark_loaded(headline.rstrip(".。"))
-        inside_pods = [finding.title for finding in history.inside_pods]
-        self.notices.show(join(" ", (*inside_pods, *origin_notes(history.log, self._cluster_time))))
+        present_problems = [finding.title for finding in history.present_problems]
+        self.notices.show(join(" ", (*present_problems, *origin_notes(history.log, self._cluster_time))))
         self.show_details()
 
     def show_details(self) -> None:

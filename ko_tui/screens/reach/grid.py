@@ -9,8 +9,8 @@ from typing import TYPE_CHECKING, ClassVar, cast
 
 from textual.widget import Widget
 
-from ko_tui.backend.cluster.node_limit import NodeLimit
 from ko_tui.backend.cluster.selection import endpoint_filter, pod_filter
+from ko_tui.backend.model.node_limit import NodeLimit
 from ko_tui.backend.query import to_json
 from ko_tui.backend.reach.grid import (
     GROUPINGS,

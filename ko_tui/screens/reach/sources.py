@@ -8,8 +8,8 @@ from typing import TYPE_CHECKING, ClassVar
 from msgspec.structs import replace
 from textual.widget import Widget
 
-from ko_tui.backend.cluster.node_limit import NodeLimit
 from ko_tui.backend.cluster.selection import pod_filter
+from ko_tui.backend.model.node_limit import NodeLimit
 from ko_tui.backend.progress import step
 from ko_tui.backend.reach.policy_drift import failed_comparison
 from ko_tui.backend.reach.reachability import reach

@@ -9,11 +9,11 @@ from typing import Annotated, Any, ClassVar, Literal
 import pytest
 from msgspec import UNSET, Struct, UnsetType
 
+from ko_tui import JSON_SCHEMA
 from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.options import SessionOptions
 from ko_tui.backend.history.past_state import cluster_at
 from ko_tui.backend.query import (
-    JSON_SCHEMA,
     Frontend,
     Live,
     Need,

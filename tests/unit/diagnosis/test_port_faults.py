@@ -9,9 +9,7 @@ from typing import Any
 
 import pytest
 
-from ko_tui.backend.cluster import node_state
 from ko_tui.backend.cluster.cache import TtlCache
-from ko_tui.backend.cluster.node_state import NodeToolOutput, unresponsive_controllers
 from ko_tui.backend.cluster.options import SessionOptions
 from ko_tui.backend.cluster.port_bindings import PortBinding, PortBindings, port_bindings
 from ko_tui.backend.cluster.routes import KernelRoute
@@ -24,6 +22,7 @@ from ko_tui.backend.finding import Severity
 from ko_tui.backend.flows.logical import datapaths
 from ko_tui.backend.health.diagnose import diagnose
 from ko_tui.backend.health.query import Status, status_result
+from ko_tui.backend.model.nodes import node_state
 from ko_tui.backend.query import to_json
 from ko_tui.backend.reach import classes
 from ko_tui.backend.reach.reachability import reach
@@ -31,7 +30,6 @@ from ko_tui.backend.session import Session
 from ko_tui.backend.snapshot.source import SnapshotSource
 from ko_tui.backend.source import SUBNETS, ForbiddenError, Listing, NotInSnapshotError, Resource
 from ko_tui.backend.status.collect import collect_health
-from ko_tui.backend.status.ports import interface_faults
 from ko_tui.backend.trace.model import TraceResult
 from ko_tui.backend.trace.next_hop import NoDestinationMacError, ProbeNotAllowedError
 from ko_tui.backend.trace.reporting import trace_report

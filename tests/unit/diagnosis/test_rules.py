@@ -10,7 +10,7 @@ from msgspec.structs import replace
 from ko_tui.backend.cluster.endpoints import Endpoint
 from ko_tui.backend.cluster.packet_findings import packet_finding
 from ko_tui.backend.cluster.port_bindings import PortBinding
-from ko_tui.backend.diagnosis import endpoint_rules, facts, node_rules, port_rules, route_rules, service_rules
+from ko_tui.backend.diagnosis import endpoint_rules, facts, node_rules, route_rules, service_rules
 from ko_tui.backend.diagnosis.details import TUNNEL_NOT_SHOWN
 from ko_tui.backend.diagnosis.facts import ClusterFacts
 from ko_tui.backend.diagnosis.model import flow_notes

@@ -15,7 +15,7 @@ from ko_tui.backend.drift.findings import difference_findings
 from ko_tui.backend.drift.incremental import IncrementalComparison
 from ko_tui.backend.drift.registry import COMPARISONS
 from ko_tui.backend.inventory.whois import whois
-from ko_tui.backend.status.ports import disabled_ports
+from ko_tui.backend.model.ports import disabled_ports
 from ko_tui.ovn.object_ref import ObjectRef
 from tests.changed_rows import ChangedCluster
 from tests.saved import open_model

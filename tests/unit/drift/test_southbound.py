@@ -12,7 +12,7 @@ from ko_tui.backend.database_log.files import LargeLog, NoHistory
 from ko_tui.backend.drift.southbound import Mismatch, mismatches, read_southbound
 from ko_tui.backend.status import southbound
 from ko_tui.backend.status.model import Health
-from ko_tui.backend.status.southbound import NORTHD_DELAY, add_untranslated_rows, misplaced_ports
+from ko_tui.backend.status.southbound import NORTHD_DELAY, add_untranslated_rows
 from tests.changed_rows import ChangedCluster
 from tests.saved import uncached
 

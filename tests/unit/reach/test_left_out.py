@@ -9,15 +9,14 @@ from typing import Any
 
 import pytest
 
-from ko_tui.backend.cluster import lost_interfaces
 from ko_tui.backend.cluster.lookup import NotTraceableError
-from ko_tui.backend.cluster.node_limit import NodeLimit
 from ko_tui.backend.cluster.options import SessionOptions
 from ko_tui.backend.cluster.port_bindings import port_bindings
 from ko_tui.backend.cluster.replica import Replica
 from ko_tui.backend.finding import Severity
 from ko_tui.backend.inventory import port_states
 from ko_tui.backend.inventory.pods import Pods
+from ko_tui.backend.model.node_limit import NodeLimit
 from ko_tui.backend.query import Query, Result
 from ko_tui.backend.reach import baseline, reachability
 from ko_tui.backend.reach.check_query import Check

@@ -25,7 +25,6 @@ from ko_tui.backend.source import ENDPOINT_SLICES
 from ko_tui.backend.status.connections import FailedPodConnection, PodConnections, TargetCheck
 from ko_tui.backend.status.lost_endpoints import add_lost_endpoints
 from ko_tui.backend.status.model import ComponentHealth, Health, WaitingPod
-from ko_tui.backend.status.pod_interface import compare_interfaces
 from ko_tui.backend.status.stopped_controller import with_stopped_controller
 from ko_tui.ovn.object_ref import ObjectRef
 from ko_tui.util.escaping import utc_time

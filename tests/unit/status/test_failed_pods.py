@@ -11,7 +11,6 @@ import msgspec
 import pytest
 
 from ko_tui.backend.cluster.clock import cluster_now
-from ko_tui.backend.cluster.node_state import node_fault
 from ko_tui.backend.finding import Finding, Severity
 from ko_tui.backend.objects import KubeObject, Metadata
 from ko_tui.backend.snapshot.redaction.text import TextRedactor
@@ -22,7 +21,6 @@ from ko_tui.backend.status.faults import make_fault
 from ko_tui.backend.status.held_back import read_held_back
 from ko_tui.backend.status.installation import check_controller_log
 from ko_tui.backend.status.model import ChassisHealth, Health, UnreadyObject
-from ko_tui.backend.status.node_logs import rejected_flow_faults
 from ko_tui.backend.status.placement import read_omitted_nodes
 from ko_tui.backend.status.rules import evaluate_health
 from ko_tui.backend.status.schedule import NodeChoice

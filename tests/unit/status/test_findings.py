@@ -27,7 +27,6 @@ from ko_tui.backend.status.model import (
     RestoreHealth,
     WaitingPod,
 )
-from ko_tui.backend.status.nodes import with_error
 from ko_tui.backend.status.raft_state import DISCONNECTED, is_unknown
 from ko_tui.backend.status.rules import evaluate_health
 from ko_tui.backend.status.trends import HealthTrends

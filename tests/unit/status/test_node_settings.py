@@ -9,9 +9,9 @@ from typing import Any
 import pytest
 
 from ko_tui.backend.cluster.all_nodes import UnresponsiveNodes
-from ko_tui.backend.cluster.node_limit import MAX_NODES
 from ko_tui.backend.finding import Finding, Severity
 from ko_tui.backend.health import node_settings
+from ko_tui.backend.model.node_limit import MAX_NODES
 from ko_tui.backend.status.check_groups import run_groups
 
 NODES = [f"node-{number}" for number in range(400)]
@@ -23,7 +23,7 @@ def two_warnings_per_node(monkeypatch: pytest.MonkeyPatch) -> None:
         return [Finding(Severity.WARNING, key, "", object=node) for key in ("mtu", "sysctl")]
 
     monkeypatch.setattr(node_settings, "NODE_CHECKERS", {"env-check": checker})
-    monkeypatch.setattr("ko_tui.backend.cluster.node_limit._suspect_nodes", lambda _: set())
+    monkeypatch.setattr("ko_tui.backend.model.node_limit._suspect_nodes", lambda _: set())
 
 
 def check(earlier: Sequence[Finding] = (), mode: str = "read-only", unresponsive: str = "") -> list[Finding]:

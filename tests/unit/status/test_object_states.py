@@ -15,7 +15,6 @@ from ko_tui.backend.finding import Finding
 from ko_tui.backend.source import ForbiddenError, Listing, Resource
 from ko_tui.backend.status import object_rules
 from ko_tui.backend.status.model import Health
-from ko_tui.backend.status.nodes import add_node_conditions
 from ko_tui.backend.status.object_states import collect, events
 from ko_tui.backend.status.object_states.lists import ObjectLists
 from ko_tui.backend.status.object_states.references import REFERENCES

@@ -12,10 +12,10 @@ from msgspec.structs import replace
 from ko_tui.backend.cluster.endpoints import Endpoint
 from ko_tui.backend.cluster.switch_ports import SwitchPort
 from ko_tui.backend.finding import make_finding
+from ko_tui.backend.model.budget import MAX_UNREADY, choose_pods
 from ko_tui.backend.objects import KubeObject
 from ko_tui.backend.source import ForbiddenError
-from ko_tui.backend.status import pod_addresses, pod_interface
-from ko_tui.backend.status.pod_addresses import MAX_EXECS, MAX_UNREADY, address_states, choose_pods
+from ko_tui.backend.writers.policies.workloads import pod_addresses
 from ko_tui.errors import ClusterError
 
 POD = Endpoint(

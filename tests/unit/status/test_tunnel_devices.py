@@ -19,10 +19,8 @@ from ko_tui.backend.drops.query import DropsResult
 from ko_tui.backend.finding import Severity
 from ko_tui.backend.follow.model import PathCapture
 from ko_tui.backend.follow.prediction import predict_reply_loss
-from ko_tui.backend.reach.classes import node_condition
 from ko_tui.backend.session import Session
 from ko_tui.backend.source import Cancel, PodRef
-from ko_tui.backend.status.interfaces import add_interface_faults
 from ko_tui.backend.status.model import Health
 from ko_tui.backend.status.schedule import NodeChoice
 from ko_tui.backend.trace.request import parse_words

@@ -15,8 +15,9 @@ from ko_tui.backend.cluster.addresses import parse_networks
 from ko_tui.backend.cluster.controller import controller_flags
 from ko_tui.backend.cluster.endpoints import has_port
 from ko_tui.backend.finding import Finding
+from ko_tui.backend.model.findings import join_first
 from ko_tui.backend.objects import KubeObject
-from ko_tui.backend.status.faults import join_first, make_fault, make_object_fault
+from ko_tui.backend.status.faults import make_fault, make_object_fault
 from ko_tui.backend.status.object_states.lists import ObjectLists, kubectl_command
 from ko_tui.backend.views import Node, Pod, Subnet
 from ko_tui.i18n import tr

@@ -8,11 +8,12 @@ from __future__ import annotations
 from collections.abc import Iterator
 from functools import partial
 
+from ko_tui.backend.cluster.clock import format_duration
 from ko_tui.backend.finding import Finding
+from ko_tui.backend.model.findings import join_first
 from ko_tui.backend.objects import KubeObject
 from ko_tui.backend.source import KUBE_OVN_KINDS
-from ko_tui.backend.status.clock import format_duration
-from ko_tui.backend.status.faults import join_first, make_object_fault
+from ko_tui.backend.status.faults import make_object_fault
 from ko_tui.backend.status.object_states.addresses import describe_holder
 from ko_tui.backend.status.object_states.ip_objects import used_addresses
 from ko_tui.backend.status.object_states.lists import ObjectLists

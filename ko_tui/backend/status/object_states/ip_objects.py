@@ -8,10 +8,11 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Iterator
 
+from ko_tui.backend.cluster.clock import STARTUP_SECONDS
 from ko_tui.backend.finding import Finding
+from ko_tui.backend.model.findings import join_first
 from ko_tui.backend.objects import KubeObject
-from ko_tui.backend.status.clock import STARTUP_SECONDS
-from ko_tui.backend.status.faults import join_first, make_object_fault
+from ko_tui.backend.status.faults import make_object_fault
 from ko_tui.backend.status.object_states.addresses import (
     ADDRESS_FIELDS,
     RESERVED_LABEL,

@@ -12,12 +12,11 @@ from typing import NamedTuple
 from msgspec import Struct
 
 from ko_tui.backend.cluster.all_nodes import map_parallel
-from ko_tui.backend.cluster.clock import cluster_now
+from ko_tui.backend.cluster.clock import STARTUP_SECONDS, cluster_now
 from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.kinds import KINDS
 from ko_tui.backend.objects import KubeObject
 from ko_tui.backend.source import Cancel, ForbiddenError, NotFoundError, NotInSnapshotError
-from ko_tui.backend.status.clock import STARTUP_SECONDS
 from ko_tui.errors import ClusterError, KoError
 from ko_tui.i18n import tr
 

@@ -4,19 +4,21 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Iterator
 from contextlib import contextmanager, suppress
-from contextvars import ContextVar
 
-from ko_tui.backend.cluster.chassis import lagging_nodes
+from ko_tui.backend.cluster.chassis import read_chassis
 from ko_tui.backend.cluster.connection import Cluster
+from ko_tui.backend.cluster.endpoints import Endpoint
 from ko_tui.backend.cluster.pods import OVS_LABELS
+from ko_tui.backend.cluster.question import question
 from ko_tui.backend.finding import Finding, make_finding
+from ko_tui.backend.model.budget import MAX_POD_EXECS, Budget, choose_pods
+from ko_tui.backend.model.current import using_model
+from ko_tui.backend.model.model import Model
 from ko_tui.backend.views import Pod
 from ko_tui.errors import KoError
 from ko_tui.i18n import join
 
-MAX_NODES = 5  # each takes three execs, and more if its kernel's routes are needed
-
-_applied: ContextVar[NodeLimit | None] = ContextVar("node limit", default=None)
+MAX_NODES = 5  # each takes four execs, and more if its kernel's routes are needed
 
 
 class NodeLimit:
@@ -35,6 +37,8 @@ class NodeLimit:
         self._offered: set[str] = set()
         self._all_receivers = all_receivers
         self._receivers: set[str] = set()
+        self._pods = frozenset[str]()
+        self.model = Model(cluster, is_narrow=True, budget=Budget() if cluster.live else None)
 
     def admit(self, nodes: Iterable[str], *, receivers: Iterable[str] = ()) -> list[str]:
         """Admit nodes while there is room, and return those of them that may be queried.
@@ -59,6 +63,11 @@ class NodeLimit:
         """Admit nodes even beyond the limit, because the user has named them."""
         self._admitted.update(filter(None, nodes))
         self._offered |= self._admitted
+
+    def enter(self, endpoints: Iterable[Endpoint]) -> None:
+        """Allow a look into pods on admitted nodes, as far as ``choose_pods`` does."""
+        if len(self._pods) < MAX_POD_EXECS:
+            self._pods |= choose_pods(nic for nic in endpoints if nic.node in self._admitted)
 
     def allows(self, node: str) -> bool:
         """Return whether a node may be queried."""
@@ -93,18 +102,12 @@ class NodeLimit:
 
     @contextmanager
     def applied(self) -> Iterator[None]:
-        """Within the block and its ``map_parallel`` threads, ``node_state`` has no data for the other nodes."""
-        token = _applied.set(self)
-        try:
+        """Make :attr:`model` the current model within the block, with the nodes and pods that were admitted."""
+        budget = Budget(self.admitted, pods=self._pods)
+        with question(), using_model(self.model):
+            if self.model.budget not in (None, budget):
+                self.model.set_budget(budget)
             yield
-        finally:
-            _applied.reset(token)
-
-
-def may_query(node: str) -> bool:
-    """Return whether the limit that applies to the caller, if there is one, allows a node."""
-    limit = _applied.get()
-    return limit is None or limit.allows(node)
 
 
 def _suspect_nodes(cluster: Cluster) -> set[str]:
@@ -112,5 +115,5 @@ def _suspect_nodes(cluster: Cluster) -> set[str]:
     suspects: set[str] = set()
     with suppress(KoError):  # this only decides the order
         suspects.update(pod.node for pod in map(Pod, cluster.app_pods(*OVS_LABELS)) if not pod.is_ready)
-        suspects.update(lagging_nodes(cluster))
+        suspects.update(chassis.hostname for chassis in read_chassis(cluster).rows if chassis.lag)
     return suspects

@@ -1,0 +1,272 @@
+"""Run the checks of subjects. Every command gets its problems from here."""
+
+from __future__ import annotations
+
+from collections.abc import Hashable, Iterable, Iterator, Mapping, Sequence
+from contextlib import suppress
+from functools import cached_property
+from math import inf
+
+from msgspec import Struct
+
+from ko_tui.backend.crashes import Crash, report_crashes, run_check
+from ko_tui.backend.model.budget import Budget
+from ko_tui.backend.model.model import Model
+from ko_tui.backend.model.problem import Problem
+from ko_tui.backend.model.settling import lasting
+from ko_tui.backend.model.subject import Check, Subject
+from ko_tui.backend.model.unread import SkippedError, UnreadError
+from ko_tui.backend.progress import check_cancelled, current_cancel
+from ko_tui.util.clock import now
+
+CONFIRMED_SECONDS = 30.0  # for which a difference that has lasted needs no second reading
+SNAPSHOT_SECONDS = 10.0  # a subject that is younger may be missing in a part of a snapshot
+MAX_KEPT_NODES = 12  # whose earlier results one confirmation reads again
+
+
+class CheckResult(Struct, dict=True):
+    """What the checks of some subjects have found. Callers must not change it.
+
+    ``expected`` are the problems of subjects in transition: they affect packets, but are not faults. ``causes`` has the
+    first cause of each consequence. A subject that is in ``unread`` may have further problems; its key is None if not
+    all subjects are known. After a crash, any subject may.
+    """
+
+    problems: list[Problem] = []
+    expected: list[Problem] = []
+    passing: list[Problem] = []  # differences that the model has, but that did not last
+    causes: dict[Problem, Problem] = {}
+    unread: dict[Subject | None, list[UnreadError]] = {}
+    crashes: list[Crash] = []
+
+    @cached_property
+    def by_subject(self) -> Mapping[Subject, Sequence[Problem]]:
+        """The ``problems`` and the ``expected`` ones of each subject that has any."""
+        problems: dict[Subject, list[Problem]] = {}
+        for problem in (*self.problems, *self.expected):
+            problems.setdefault(problem.subject, []).append(problem)
+        return problems
+
+    @property
+    def errors(self) -> list[UnreadError]:
+        """The reads that failed, one for each source and node."""
+        distinct = {(error.source, error.node): error for errors in self.unread.values() for error in errors}
+        return list(distinct.values())
+
+
+def check_subjects(model: Model, subjects: Iterable[Subject]) -> CheckResult:
+    """Check subjects and all that they depend on. Raises only when cancelled.
+
+    On a live cluster, this waits to confirm new differences between two sources.
+    """
+    return _judge(model, _find(model, with_dependencies(model, subjects)))
+
+
+def check_all(model: Model, *types: type[Subject]) -> CheckResult:
+    """Return :func:`check_subjects` for every subject of some types. It repeats only what an update affects."""
+    result = model.shared(_find_all, types)
+    model.discard_unused(_check_group)
+    return _judge(model, result)
+
+
+def prefetch(model: Model, subjects: Iterable[Subject]) -> None:
+    """Run the slow reads of subjects in parallel. The model keeps their results and errors."""
+    if model.cluster.live:
+        reads = [read for subject in subjects for read in subject.slow_reads(model)]
+        model.read_ahead(reads)
+
+
+def with_dependencies(model: Model, subjects: Iterable[Subject]) -> list[Subject]:
+    """Return the subjects, followed by all that they depend on, each once."""
+    ordered = list(dict.fromkeys(subjects))
+    seen = set(ordered)
+    for subject in ordered:  # which grows meanwhile
+        for dependency in subject.depends_on(model):
+            if dependency not in seen:
+                seen.add(dependency)
+                ordered.append(dependency)
+    return ordered
+
+
+def _find_all(model: Model, types: Sequence[type[Subject]]) -> CheckResult:
+    subjects: list[Subject] = []
+    errors = []
+    for subject_type in types:
+        try:
+            subjects += subject_type.all(model)
+        except UnreadError as error:
+            errors.append(error)
+    result = _find(model, with_dependencies(model, subjects))
+    if errors:
+        result.unread[None] = errors
+    return result
+
+
+def _find(model: Model, subjects: Iterable[Subject]) -> CheckResult:
+    """Run the checks. Subjects of one type on one node are a group, which is checked again as a whole."""
+    by_place: dict[Hashable, list[Subject]] = {}
+    for subject in subjects:
+        by_place.setdefault((type(subject), subject.node), []).append(subject)
+    groups = list(map(tuple, by_place.values()))
+    prefetch(
+        model, (subject for group in groups if not model.has_shared(_check_group, group) for subject in group)
+    )
+    result = CheckResult()
+    for group in groups:
+        part = model.shared(_check_group, group)
+        result.problems += part.problems
+        result.unread |= part.unread
+        result.crashes += part.crashes
+    return result
+
+
+def _check_group(model: Model, subjects: Sequence[Subject]) -> CheckResult:
+    check_cancelled()
+    result = CheckResult()
+    for function in subjects[0].checks():
+        remaining = iter(subjects)
+        while crash := run_check(_apply, model, function, remaining, result):
+            result.crashes.append(crash)
+    return result
+
+
+def _apply(model: Model, function: Check[Subject], subjects: Iterator[Subject], result: CheckResult) -> None:
+    for subject in subjects:
+        try:
+            result.problems.extend(function(model, subject))
+        except SkippedError:
+            continue
+        except UnreadError as error:
+            result.unread.setdefault(subject, []).append(error.with_traceback(None))
+
+
+def _judge(model: Model, first: CheckResult) -> CheckResult:
+    """Return a first reading with only the differences that last, and with the causes."""
+    report_crashes(first.crashes)
+    if not first.problems:
+        return first
+    result = CheckResult(unread=dict(first.unread), crashes=first.crashes)
+    suspects = []
+    for problem in first.problems:
+        try:
+            if problem.subject.is_in_transition(model):
+                result.expected.append(problem)
+            elif problem.delay:
+                suspects.append(problem)
+            else:
+                result.problems.append(problem)
+        except UnreadError as error:
+            _add_unread(result, problem.subject, error)
+    _add_lasting(model, suspects, result)
+    result.problems.sort(key=lambda problem: (problem.key, problem.subject.name))
+    result.causes = _first_causes(model, result)
+    return result
+
+
+def _add_unread(result: CheckResult, subject: Subject, error: UnreadError) -> None:
+    result.unread[subject] = [*result.unread.get(subject, ()), error]
+
+
+def _add_lasting(model: Model, suspects: Sequence[Problem], result: CheckResult) -> None:
+    if not model.cluster.live:
+        for problem in suspects:
+            is_new = not model.cluster.is_past and _is_younger(model, problem.subject, SNAPSHOT_SECONDS)
+            (result.expected if is_new else result.problems).append(problem)
+        return
+    suspects = [
+        problem
+        for problem in suspects
+        if problem.is_in_flows or not _is_newer_than_its_node(model, problem.subject)
+    ]
+    _confirm(model, [problem for problem in suspects if problem.identity not in model.settled])
+    for problem in suspects:
+        outcome = model.settled[problem.identity]
+        if isinstance(outcome, UnreadError):
+            _add_unread(result, problem.subject, outcome)
+        (result.problems if outcome is True else result.passing).append(problem)
+
+
+def _is_newer_than_its_node(model: Model, subject: Subject) -> bool:
+    """Return whether a subject was set up after the results that are kept of its node."""
+    is_kept = model.budget is not None and subject.node in model.budget.kept
+    return is_kept and _is_younger(model, subject, now() - model.read_at.get(subject.node, inf))
+
+
+def _is_younger(model: Model, subject: Subject, seconds: float) -> bool:
+    with suppress(UnreadError):  # such as in a database file without objects
+        return subject.age(model) < seconds
+    return False
+
+
+def _confirm(model: Model, suspects: Sequence[Problem]) -> None:
+    """Record in ``model.settled`` which suspects last. The session remembers those for the next questions."""
+    if not suspects:
+        return
+    cache = model.cluster.cache
+    earlier: Mapping[Hashable, float] = cache.get(_confirm, dict, max_age=inf).value
+    confirmed = {identity: time for identity, time in earlier.items() if now() - time < CONFIRMED_SECONDS}
+    outcomes: dict[Hashable, bool | UnreadError] = {
+        problem.identity: problem.identity in confirmed for problem in suspects
+    }
+
+    def read_again(problems: Sequence[Problem]) -> list[Problem]:
+        again = _read_again(model, problems)
+        errors = {subject.name: errors[0] for subject, errors in again.unread.items() if subject}
+        outcomes.update((problem.identity, errors.get(problem.subject.name, False)) for problem in problems)
+        return again.problems
+
+    if new := [problem for problem in suspects if problem.identity not in confirmed]:
+        outcomes.update((problem.identity, True) for problem in lasting(new, read_again, current_cancel()))
+    model.settled.update(outcomes)
+    cache.put(
+        _confirm, confirmed | {identity: now() for identity, lasts in outcomes.items() if lasts is True}
+    )
+
+
+def _read_again(model: Model, problems: Sequence[Problem]) -> CheckResult:
+    """Check the subjects of problems on a new model, unless they are gone or have begun to change."""
+    fresh = Model(model.cluster, is_narrow=True, budget=_budget_for(model, problems), is_fresh=True)
+    subjects = []
+    unread: dict[Subject | None, list[UnreadError]] = {}
+    for earlier in dict.fromkeys(problem.subject for problem in problems):
+        try:
+            if (subject := earlier.in_model(fresh)) and not subject.is_in_transition(fresh):
+                subjects.append(subject)
+        except UnreadError as error:
+            unread[earlier] = [error]
+    result = _find(fresh, subjects)
+    result.unread |= unread
+    return result
+
+
+def _budget_for(model: Model, problems: Sequence[Problem]) -> Budget:
+    """Return the part of a model's budget that problems concern."""
+    nodes = {node for problem in problems for node in problem.nodes if model.may_query(node)}
+    kept = sorted(nodes & model.budget.kept) if model.budget else []
+    owners = filter(None, (problem.subject.owner for problem in problems))
+    pods = frozenset(owner.path for owner in owners if model.may_enter(owner.path))
+    return Budget(frozenset(nodes.difference(kept[MAX_KEPT_NODES:])), pods=pods)
+
+
+def _first_causes(model: Model, result: CheckResult) -> dict[Problem, Problem]:
+    """Return the first cause of each problem that one of its subject, or of a dependency, explains."""
+    direct: dict[Problem, Problem] = {}
+    for subject, problems in result.by_subject.items():
+        candidates = [
+            cause
+            for dependency in reversed(with_dependencies(model, [subject]))
+            for cause in result.by_subject.get(dependency, ())
+            if type(cause).explains is not Problem.explains
+        ]
+        for problem in problems:
+            for cause in candidates:
+                if cause.explains(problem) and _root(direct, cause) != problem:
+                    direct[problem] = cause
+                    break
+    return {problem: _root(direct, problem) for problem in direct}
+
+
+def _root(causes: Mapping[Problem, Problem], problem: Problem) -> Problem:
+    while problem in causes:
+        problem = causes[problem]
+    return problem

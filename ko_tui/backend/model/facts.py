@@ -1,0 +1,46 @@
+"""Declare what a model reads from a cluster, and what it derives from that."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from functools import wraps
+from typing import TypeVar, TypeVarTuple
+
+from ko_tui.backend.model.model import Model
+from ko_tui.backend.model.unread import UnreadError
+from ko_tui.errors import KoError
+
+T = TypeVar("T")
+Ts = TypeVarTuple("Ts")
+
+
+def fact(source: str) -> Callable[[Callable[[Model, *Ts], T]], Callable[[Model, *Ts], T]]:
+    """Decorate a function that reads ``source`` through ``model.cluster``; see :meth:`Model.read`.
+
+    Its arguments must be hashable. A KoError becomes an UnreadError.
+    """
+
+    def decorate(function: Callable[[Model, *Ts], T]) -> Callable[[Model, *Ts], T]:
+        def read(model: Model, *arguments: *Ts) -> T:
+            try:
+                return function(model, *arguments)
+            except KoError as error:
+                raise UnreadError.of(error, source) from None
+
+        @wraps(function)
+        def held(model: Model, *arguments: *Ts) -> T:
+            return model.read(read, *arguments)
+
+        return held
+
+    return decorate
+
+
+def derived(function: Callable[[Model, *Ts], T]) -> Callable[[Model, *Ts], T]:
+    """Decorate a function of the model alone. It is called again only after something that it has read changes."""
+
+    @wraps(function)
+    def held(model: Model, *arguments: *Ts) -> T:
+        return model.shared(function, *arguments)
+
+    return held

@@ -1,0 +1,121 @@
+"""The output forms of problems: for the cluster, for one pod, and for one packet."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Mapping, Sequence
+
+from msgspec.structs import replace
+
+from ko_tui.backend.cluster.packet_findings import SEVERITY_OF
+from ko_tui.backend.finding import Finding, Severity, caused_by, plain_facts
+from ko_tui.backend.model.problem import Problem
+from ko_tui.backend.model.unread import UnreadError
+from ko_tui.i18n import english, join, tr
+from ko_tui.ovn.verdict import Verdict
+
+MAX_NAMES = 10  # objects that one finding lists
+
+
+def finding_of(problem: Problem, namespace: str) -> Finding:
+    """Return the finding of one problem. ``namespace`` is that of Kube-OVN."""
+    facts = problem.facts() | {"count": 1, "objects": sorted({problem.subject.name, *problem.nodes})}
+    title, evidence, effect, advice = (
+        tr(text, namespace=namespace, **facts) if text else ""
+        for text in (problem.title, problem.evidence, problem.effect, problem.advice)
+    )
+    subject = problem.subject
+    return Finding(
+        problem.severity,
+        problem.key,
+        title,
+        evidence,
+        effect,
+        advice,
+        subject.name,
+        plain_facts(facts),
+        subject.owner,
+    )
+
+
+def cluster_findings(
+    problems: Iterable[Problem], causes: Mapping[Problem, Problem], namespace: str
+) -> list[Finding]:
+    """Return one finding for all problems of a type that have the same type of cause, marked as its consequence."""
+    groups: dict[tuple[type, type | None], list[Problem]] = {}
+    for problem in problems:
+        cause = causes.get(problem)
+        groups.setdefault((type(problem), type(cause) if cause else None), []).append(problem)
+    merged = {types: _merged(group, namespace) for types, group in groups.items()}
+    findings = []
+    for (_, cause_type), finding in merged.items():
+        root = merged.get((cause_type, None)) if cause_type else None
+        findings.append(caused_by(finding, root) if root else finding)
+    return findings
+
+
+def _merged(problems: Sequence[Problem], namespace: str) -> Finding:
+    first = problems[0]
+    finding = finding_of(first, namespace)
+    by_label = {problem.label: problem for problem in problems}
+    objects = sorted({name for problem in problems for name in (problem.subject.name, *problem.nodes)})
+    finding = replace(finding, facts={**finding.facts, "count": len(by_label), "objects": objects})
+    if len(by_label) == 1:
+        return finding
+    seen = [(label, tr(problem.evidence, **problem.facts())) for label, problem in by_label.items()]
+    return replace(
+        finding, title=tr(first.many, **first.facts(), count=len(by_label)), evidence=summarize(seen)
+    )
+
+
+def pod_finding(problem: Problem, namespace: str) -> Finding:
+    """Return the finding for a pod that a problem concerns. If it loses packets, it is critical for that pod."""
+    finding = finding_of(problem, namespace)
+    loses_packets = problem.verdict is Verdict.DROPPED and problem.severity is Severity.WARNING
+    return replace(finding, severity=Severity.CRITICAL) if loses_packets else finding
+
+
+def brief_finding(problem: Problem, namespace: str) -> Finding:
+    """Return :func:`pod_finding` with a title that fits into a row."""
+    return replace(pod_finding(problem, namespace), title=tr(problem.brief, **problem.facts()))
+
+
+def path_finding(problem: Problem, verdict: Verdict | None, namespace: str) -> Finding:
+    """Return the finding for a packet that a problem affects. Its title is whole sentences."""
+    finding = finding_of(problem, namespace)
+    title = tr("{text}.", text=finding.title)
+    if verdict is not Verdict.DROPPED and finding.effect:
+        title = join(" ", (title, finding.effect))
+    severity = Severity.WARNING if verdict is None else SEVERITY_OF[verdict]
+    return replace(finding, severity=severity, title=title, verdict=verdict)
+
+
+def is_of_problem(finding: Finding) -> bool:
+    """Return whether a finding is about a subject, and not about a packet itself."""
+    return "subject" in finding.facts
+
+
+def unread_finding(error: UnreadError) -> Finding:
+    """Return the finding that a fact could not be read."""
+    name = tr("{name} ({node})", name=tr(error.source), node=error.node) if error.node else tr(error.source)
+    title = tr("{name} could not be read: {why}", name=name, why=error.reason)
+    facts = {"name": english(name), "node": error.node}
+    return Finding(Severity.UNKNOWN, "unread", title, next_step=error.advice, facts=facts)
+
+
+def summarize(observations: Sequence[tuple[str, str]]) -> str:
+    """Return pairs of a name and what was seen there as one text. What is the same for all is written once."""
+    names = [name for name, _ in observations]
+    distinct = {seen for _, seen in observations}
+    if distinct == {""}:
+        return join_first(names, ", ")
+    if len(observations) == 1:
+        return distinct.pop()
+    if len(distinct) == 1:
+        return tr("{seen}: {names}", seen=distinct.pop(), names=join_first(names, ", "))
+    return join_first([join(": ", (name, seen)) if seen else name for name, seen in observations])
+
+
+def join_first(texts: Sequence[str], separator: str = "; ") -> str:
+    """Join the first MAX_NAMES texts, with an ellipsis if there are more."""
+    joined = join(separator, texts[:MAX_NAMES])
+    return f"{joined} ..." if len(texts) > MAX_NAMES else joined

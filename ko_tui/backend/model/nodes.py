@@ -1,0 +1,257 @@
+"""The facts about nodes: their chassis, daemons, interfaces and routes. All functions raise UnreadError.
+
+Sources: ovs-vswitchd(8), ovn-controller(8), ovs-vswitchd.conf.db(5).
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Callable, Mapping, Sequence
+from contextlib import suppress
+from functools import wraps
+from ipaddress import ip_network
+from math import inf
+from typing import TypeVar, TypeVarTuple
+
+from msgspec import Struct
+
+from ko_tui.backend.cluster.addresses import in_networks, split_addresses
+from ko_tui.backend.cluster.chassis import Chassis, ChassisTable, read_chassis
+from ko_tui.backend.cluster.clock import cluster_now
+from ko_tui.backend.cluster.connection import Cluster
+from ko_tui.backend.cluster.rejected_flows import rejected_flow
+from ko_tui.backend.cluster.routes import Link, route_to
+from ko_tui.backend.cluster.runner import CommandRun
+from ko_tui.backend.cluster.switch_ports import Bridge, read_bridge
+from ko_tui.backend.cluster.tunnel_devices import has_kernel_datapath, peers_without_route, read_links
+from ko_tui.backend.model.budget import Budget
+from ko_tui.backend.model.facts import fact
+from ko_tui.backend.model.model import Model
+from ko_tui.backend.model.unread import SkippedError, UnreadError
+from ko_tui.backend.source import NotInSnapshotError
+from ko_tui.backend.views import Node, StatusCondition
+from ko_tui.errors import KoError
+from ko_tui.ovn.output.daemon_errors import silence_kind, why_silent
+
+T = TypeVar("T")
+Ts = TypeVarTuple("Ts")
+
+OPEN_VSWITCH = "Open vSwitch"
+CONNECTED = "connected"  # ovn-controller's connection-status while it has the southbound database
+MAX_AGE = 10.0  # seconds
+CHASSIS_AGE = 5.0  # seconds
+TIMEOUT = 8.0  # seconds for one command
+_VSWITCHD = ("ovs-appctl", "-T", "2", "-t", "ovs-vswitchd")
+_VSWITCHD_VERSION = (*_VSWITCHD, "version")
+
+
+class NoResponse(Struct, frozen=True):
+    """Why a daemon did not respond to its control tool."""
+
+    why: str
+    is_stopped: bool = False
+    is_stuck: bool = False
+
+    @classmethod
+    def of(cls, run: CommandRun) -> NoResponse:
+        kind = silence_kind(run.stdout, run.stderr)
+        return cls(why_silent(run.stdout, run.stderr), kind == "not_running", kind == "stuck")
+
+
+def node_fact(function: Callable[[Cluster, str, *Ts], T]) -> Callable[[Model, str, *Ts], T]:
+    """Decorate a function that runs commands on a node. Outside of the model's budget, it raises SkippedError.
+
+    Errors are cached like results, so that an unreachable node delays only one question.
+    """
+
+    def fetch(cluster: Cluster, node: str, *arguments: *Ts) -> T | UnreadError:
+        try:
+            return function(cluster, node, *arguments)
+        except KoError as error:
+            return UnreadError.of(error, OPEN_VSWITCH, node)
+
+    def read(model: Model, node: str, *arguments: *Ts) -> T:
+        if not model.may_query(node):
+            raise SkippedError
+        key = (function, node, *arguments)
+        cached = model.cluster.cache.get(
+            key, lambda: fetch(model.cluster, node, *arguments), max_age=model.node_max_age(node, MAX_AGE)
+        )
+        model.read_at[node] = min(cached.taken_at, model.read_at.get(node, inf))
+        if isinstance(cached.value, UnreadError):
+            raise cached.value
+        return cached.value
+
+    @wraps(function)
+    def held(model: Model, node: str, *arguments: *Ts) -> T:
+        if not model.may_query(node):
+            raise SkippedError
+        return model.read(read, node, *arguments)
+
+    return held
+
+
+@fact("Chassis")
+def chassis_table(model: Model) -> ChassisTable:
+    """Return all chassis."""
+    return read_chassis(model.cluster, model.max_age(CHASSIS_AGE))
+
+
+def chassis_of(model: Model, node: str) -> Chassis | None:
+    """Return the chassis of a node, or None."""
+    return chassis_table(model).by_node.get(node)
+
+
+@fact("Chassis")
+def lag_seconds(model: Model) -> float:
+    """Return for how long the first node has had the configuration that others lack; 0 if that is unknown."""
+    table = chassis_table(model)
+    is_behind = any(chassis.lag for chassis in table.rows)
+    return max(0.0, cluster_now(model.cluster) - table.applied_at) if is_behind and table.applied_at else 0.0
+
+
+@fact("Pod")
+def ovs_pod_name(model: Model, node: str) -> str:
+    """Return the pod in which Open vSwitch and ovn-controller of a node run."""
+    return model.cluster.ovs(node).name
+
+
+@node_fact
+def controller_status(cluster: Cluster, node: str) -> str | NoResponse:
+    """Return the connection-status of ovn-controller."""
+    argv = ("ovn-appctl", "-T", "5", "-t", "ovn-controller", "connection-status")
+    run = cluster.run(cluster.ovs(node), argv, timeout=TIMEOUT)
+    return NoResponse.of(run) if run.exit_code else run.stdout.strip()
+
+
+@node_fact
+def flow_count(cluster: Cluster, node: str) -> int | NoResponse:
+    """Return the number of flows in br-int."""
+    ovs = cluster.ovs(node)
+    run = cluster.run(ovs, ("ovs-ofctl", "--timeout=5", "dump-aggregate", "br-int"), timeout=TIMEOUT)
+    if flows := re.search(r"flow_count=(\d+)", run.stdout):
+        return int(flows[1])
+    silence = NoResponse.of(run)
+    if silence.is_stopped or silence.is_stuck:
+        return silence
+    with suppress(
+        NotInSnapshotError
+    ):  # ovs-ofctl has the same error for a missing bridge and a missing daemon
+        if (version := cluster.run(ovs, _VSWITCHD_VERSION, timeout=TIMEOUT)).exit_code:
+            return NoResponse.of(version)
+    return silence
+
+
+@node_fact
+def bridge(cluster: Cluster, node: str) -> Bridge:
+    """Return the interfaces of Open vSwitch."""
+    return read_bridge(cluster, node)
+
+
+@node_fact
+def links(cluster: Cluster, node: str) -> Sequence[Link]:
+    """Return the devices of the kernel, with their addresses."""
+    return read_links(cluster, node)
+
+
+def unrouted_peers(model: Model, node: str) -> set[str]:
+    """Return the nodes to whose tunnel addresses the kernel datapath has no route."""
+    return _unrouted_peers(model, node) if has_kernel_datapath(links(model, node)) else set()
+
+
+@node_fact
+def _unrouted_peers(cluster: Cluster, node: str) -> set[str]:
+    table = read_chassis(cluster)
+    own = table.by_node.get(node)
+    if own is None:
+        return set()
+    addresses = {peer.hostname: peer.addresses for peer in table.peers_of(own)}
+    return peers_without_route(cluster, node, addresses | {node: own.addresses})
+
+
+@node_fact
+def bridge_nics(cluster: Cluster, node: str, name: str) -> Sequence[str]:
+    """Return the NICs of the bridge to a physical network."""
+    run = cluster.run(cluster.ovs(node), ("ovs-vsctl", "--timeout=2", "list-ifaces", name), timeout=TIMEOUT)
+    return [nic for nic in run.stdout.split() if not nic.startswith("patch-")]
+
+
+def device_to(model: Model, node: str, address: str) -> str:
+    """Return the device through which a node sends to an address; "" without a route.
+
+    Open vSwitch 3.5 omits routes whose source address is on another device, so the kernel confirms any result but ovn0.
+    """
+    matching = [
+        (ip_network(prefix, strict=False).prefixlen, device)
+        for prefix, device in _copied_routes(model, node)
+        if in_networks(address, prefix)
+    ]
+    return "ovn0" if matching and max(matching)[1] == "ovn0" else _kernel_device_to(model, node, address)
+
+
+@node_fact
+def _copied_routes(cluster: Cluster, node: str) -> Sequence[tuple[str, str]]:
+    """Return the prefix and the device of each route that ovs-vswitchd has copied from the kernel."""
+    run = cluster.run(cluster.ovs(node), (*_VSWITCHD, "ovs/route/show"), timeout=TIMEOUT)
+    return re.findall(r"(?m)^\w+: (\S+) dev (\S+)", run.stdout)
+
+
+@node_fact
+def _kernel_device_to(cluster: Cluster, node: str, address: str) -> str:
+    return route_to(cluster, cluster.ovs(node), address).interface
+
+
+@node_fact
+def ovs_release(cluster: Cluster, node: str) -> tuple[int, int] | None:
+    """Return the release of ovs-vswitchd, such as (3, 5); None if it does not respond."""
+    output = cluster.run(cluster.ovs(node), _VSWITCHD_VERSION, timeout=TIMEOUT).stdout
+    version = re.search(r"\(Open vSwitch\) (\d+)\.(\d+)", output)
+    return (int(version[1]), int(version[2])) if version else None
+
+
+last_rejected_flow = node_fact(rejected_flow)
+
+
+@fact(OPEN_VSWITCH)
+def ports_on_several_nodes(model: Model) -> Mapping[str, Sequence[str]]:
+    """Return the nodes of each logical port that has a working interface on more than one node of the budget."""
+    nodes_of: dict[str, list[str]] = {}
+    budget = model.budget or Budget()
+    for node in sorted(budget.nodes | budget.kept):
+        with suppress(UnreadError):  # the checks of that node report it
+            for port, interface in bridge(model, node).by_port.items():
+                if interface.works:
+                    nodes_of.setdefault(port, []).append(node)
+    return {port: nodes for port, nodes in nodes_of.items() if len(nodes) > 1}
+
+
+class NodeState(Struct, frozen=True):
+    """What a Node reports, without its heartbeats."""
+
+    conditions: Sequence[StatusCondition]
+    port: str  # in the join subnet
+    join_addresses: Sequence[str]
+    tunnel_interface: str
+
+
+@fact("Node")
+def all_node_names(model: Model) -> Sequence[str]:
+    """Return the names of the Kubernetes nodes."""
+    return [node.name for node in model.objects("Node")]
+
+
+@fact("Node")
+def node_state(model: Model, name: str) -> NodeState | None:
+    """Return the state of a Kubernetes node; None if it does not exist."""
+    if model.cluster.is_past:
+        raise SkippedError
+    item = model.object("Node", name)
+    if item is None:
+        return None
+    node = Node(item)
+    return NodeState(
+        node.conditions,
+        node.ovn_annotation("port_name"),
+        split_addresses(node.ovn_annotation("ip_address")),
+        node.ovn_annotation("tunnel_interface"),
+    )

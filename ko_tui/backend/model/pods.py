@@ -1,0 +1,103 @@
+"""The facts inside a pod's network namespace. All functions raise UnreadError.
+
+A VM, a sandbox such as gVisor, and a DPDK application keep their addresses elsewhere. Older snapshots lack them.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Sequence
+from typing import TypeVar
+
+from ko_tui.backend.cluster.addresses import parse_address
+from ko_tui.backend.cluster.connection import Cluster
+from ko_tui.backend.cluster.endpoints import Endpoint
+from ko_tui.backend.cluster.object_cache import whole_object
+from ko_tui.backend.cluster.pods import ComponentNotFoundError
+from ko_tui.backend.cluster.routes import Link, in_netns, parse_links, route_to
+from ko_tui.backend.cluster.tool_errors import require_success
+from ko_tui.backend.guard.modes import STRICT
+from ko_tui.backend.model.budget import has_own_netns
+from ko_tui.backend.model.facts import fact
+from ko_tui.backend.model.model import Model
+from ko_tui.backend.model.nodes import TIMEOUT, bridge, node_fact
+from ko_tui.backend.model.unread import SkippedError, UnreadError
+from ko_tui.backend.objects import KubeObject
+from ko_tui.backend.source import PODS, NotFoundError
+from ko_tui.backend.views import Pod
+from ko_tui.i18n import N_
+
+T = TypeVar("T")
+
+INSIDE_PODS = N_("addresses inside pods")
+_OUTSIDE = {4: "192.0.2.1", 6: "2001:db8::1"}  # only looked up: no packet is sent
+_ROUTE_ANNOTATIONS = (".kubernetes.io/default_route", ".kubernetes.io/routes")
+
+
+def pod_links(model: Model, nic: Endpoint) -> Sequence[Link]:
+    """Return the devices in the pod of a NIC."""
+    return _inside(model, nic, lambda netns: _links(model, nic.node, netns))
+
+
+def has_route(model: Model, nic: Endpoint, address: str) -> bool:
+    """Return whether the pod of a NIC has a route to an address."""
+    if model.cluster.options.mode == STRICT:
+        raise SkippedError
+    return _inside(model, nic, lambda netns: _has_route(model, nic.node, netns, address))
+
+
+def lacks_default_route(model: Model, nic: Endpoint) -> bool:
+    """Return whether a NIC is the first of its pod, and that has no route out in its first IP family."""
+    address = parse_address(nic.ips[0]) if nic.ips and nic.kind == "pod" else None
+    return address is not None and not has_route(model, nic, _OUTSIDE[address.version])
+
+
+def has_own_routes(model: Model, nic: Endpoint) -> bool:
+    """Return whether annotations replace the routes that Kube-OVN gives a pod."""
+    pod = _whole_pod(model, nic)
+    return pod is not None and any(name.endswith(_ROUTE_ANNOTATIONS) for name in pod.annotations)
+
+
+def may_enter(model: Model, nic: Endpoint) -> bool:
+    """Return whether the model may read inside the pod of a NIC."""
+    return model.may_enter(nic.pod_key) and has_own_netns(nic)
+
+
+def uses_host_kernel(model: Model, nic: Endpoint) -> bool:
+    """Return whether the same pod still runs, and not in a sandbox."""
+    item = _whole_pod(model, nic)
+    return item is not None and Pod(item).is_running and not item.spec.get("runtimeClassName")
+
+
+@fact("Pod")
+def _whole_pod(model: Model, nic: Endpoint) -> KubeObject | None:
+    try:
+        item = whole_object(model.cluster.source, PODS, nic.namespace, nic.name)
+    except NotFoundError:
+        return None
+    return item if item.metadata.uid == nic.uid else None
+
+
+def _inside(model: Model, nic: Endpoint, read: Callable[[str], T]) -> T:
+    interface = bridge(model, nic.node).by_port.get(nic.lsp) if may_enter(model, nic) else None
+    if interface is None or not (interface.works and interface.netns) or interface.kind.startswith("dpdk"):
+        raise SkippedError
+    try:
+        return read(interface.netns)
+    except UnreadError as error:
+        is_absent = isinstance(
+            error.cause, ComponentNotFoundError
+        )  # kube-ovn-cni, without which a pod keeps its network
+        if is_absent or error.cause is None or error.is_not_saved or not uses_host_kernel(model, nic):
+            raise SkippedError from None
+        raise UnreadError.of(error.cause, INSIDE_PODS, nic.node) from None
+
+
+@node_fact
+def _links(cluster: Cluster, node: str, netns: str) -> Sequence[Link]:
+    run = cluster.run(cluster.cni(node), in_netns(netns, "ip", "addr", "show"), timeout=TIMEOUT)
+    return parse_links(require_success(run).stdout)
+
+
+@node_fact
+def _has_route(cluster: Cluster, node: str, netns: str, address: str) -> bool:
+    return bool(route_to(cluster, cluster.cni(node), address, netns=netns).hop)

@@ -1,0 +1,135 @@
+"""The facts about logical ports and their owners. All functions raise UnreadError."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+from functools import partial
+
+from ko_tui.backend.cluster.clock import STARTUP_SECONDS, is_recent, scheduled_seconds
+from ko_tui.backend.cluster.connection import ROWS_AGE
+from ko_tui.backend.cluster.endpoints import NODE_PORT, Endpoint, node_endpoint, pod_endpoints
+from ko_tui.backend.cluster.lookup import endpoint_of_port, owner_of_port
+from ko_tui.backend.cluster.pod_events import needs_address, pending_pods, waits_for_kubelet
+from ko_tui.backend.cluster.port_bindings import PortBinding, PortBindings, port_bindings
+from ko_tui.backend.model.facts import fact
+from ko_tui.backend.model.model import Model
+from ko_tui.backend.progress import current_cancel
+from ko_tui.backend.source import VMIS
+from ko_tui.errors import KoError
+
+BINDINGS = "Port_Binding"
+SWITCH_PORTS = "Logical_Switch_Port"
+ROUTER_PORTS = "Logical_Router_Port"
+ROWS_MAX_AGE = 60.0  # seconds for which rows are cached, unless a change of their database is seen
+MAX_EVENT_LOOKUPS = 5  # pending pods whose events are read
+EVENT_MAX_AGE = 120.0  # seconds
+
+
+@fact(BINDINGS)
+def all_bindings(model: Model) -> PortBindings:
+    """Return all ports. A change of any of them repeats the caller."""
+    return port_bindings(model.cluster, max_age=model.max_age(ROWS_MAX_AGE))
+
+
+def binding(model: Model, port: str) -> PortBinding | None:
+    """Return a port of the southbound database, or None."""
+    return model.entry(_bindings_by_name, port)
+
+
+def _bindings_by_name(model: Model) -> Mapping[str, PortBinding]:
+    return all_bindings(model).ports
+
+
+def unbound_port(model: Model, port: str) -> PortBinding | None:
+    """Return a port if it is on no node although it needs one."""
+    return model.entry(_unbound_by_name, port)
+
+
+def _unbound_by_name(model: Model) -> Mapping[str, PortBinding]:
+    return {port.name: port for port in all_bindings(model).unbound()}
+
+
+@fact(BINDINGS)
+def address_conflicts(model: Model) -> Mapping[str, Mapping[str, tuple[str, ...]]]:
+    """Return the owners of each address that a port shares with others on its switch, by port and address."""
+    conflicts: dict[str, dict[str, tuple[str, ...]]] = {}
+    for (_, address), ports in all_bindings(model).conflicts.items():
+        owners = tuple(sorted(_owner_name(model, port) for port in ports))
+        for port in ports:
+            conflicts.setdefault(port, {})[address] = owners
+    return conflicts
+
+
+def _owner_name(model: Model, port: str) -> str:
+    """Return the pod or VM behind a port as it is typed in commands; otherwise the name of the port."""
+    owner = owner_of_port(model.cluster, port)
+    if owner is None or owner.kind not in ("Pod", "VirtualMachine"):
+        return port
+    return f"{owner.path}@{owner.detail}" if owner.detail else owner.path
+
+
+@fact(BINDINGS)
+def networks_needed(model: Model) -> Mapping[str, set[str]]:
+    """Return the physical networks on which each chassis has a port or a gateway, by the UUID of the chassis."""
+    return all_bindings(model).networks_needed
+
+
+@fact("OVN_Northbound")
+def disabled_ports(model: Model, table: str) -> frozenset[str]:
+    """Return the names of the rows of SWITCH_PORTS or ROUTER_PORTS that have ``enabled=false`` (ovn-nb(5))."""
+    rows = model.cluster.rows(
+        "nb", table, ("name",), where=("enabled=false",), max_age=model.max_age(ROWS_AGE)
+    )
+    return frozenset(row["name"] for row in rows.value)
+
+
+@fact("Pod")
+def all_endpoints(model: Model) -> Sequence[Endpoint]:
+    """Return all pods, NICs, VMs, nodes and Services."""
+    return model.cluster.inventory(cancel=current_cancel()).endpoints
+
+
+@fact("Pod")
+def nic_of_port(model: Model, port: str) -> Endpoint | None:
+    """Return the pod, VM or node that has a logical port, or None."""
+    node = model.object("Node", port.removeprefix(NODE_PORT)) if port.startswith(NODE_PORT) else None
+    nic = node_endpoint(node) if node else endpoint_of_port(model.cluster, port)
+    return nic if nic is not None and nic.lsp == port else None
+
+
+def current_nic(model: Model, nic: Endpoint) -> Endpoint | None:
+    """Return a NIC as the model has it; None if its pod or node was deleted or replaced."""
+    if nic.kind == "node":
+        node = model.object("Node", nic.name)
+        return node_endpoint(node) if node else None
+    pod = model.object("Pod", nic.pod_key)
+    nics = pod_endpoints(pod) if pod else ()
+    return next((other for other in nics if (other.lsp, other.uid) == (nic.lsp, nic.uid)), None)
+
+
+@fact("Pod")
+def kubelet_failures(model: Model) -> Mapping[str, str]:
+    """Return why the kubelet has not requested a network, by the key of the pod. Only a few pods are looked up."""
+    cluster = model.cluster
+    connected = (pod for pod in pending_pods(cluster) if pod.node and not pod.ip and not needs_address(pod))
+    overdue = [pod for pod in connected if scheduled_seconds(cluster, pod) > STARTUP_SECONDS]
+    reasons = {}
+    for pod in overdue[:MAX_EVENT_LOOKUPS]:
+        read = partial(waits_for_kubelet, cluster, pod)
+        if event := cluster.cache.get(("kubelet event", pod.uid), read, max_age=EVENT_MAX_AGE).value:
+            reasons[pod.key] = event.reason
+    return reasons
+
+
+@fact("VirtualMachineInstance")
+def node_after_migration(model: Model, namespace: str, vm: str) -> str | None:
+    """Return the node of a VM; None if it may be migrating."""
+    try:
+        status = model.cluster.source.get(VMIS, namespace, vm).status
+    except KoError:
+        return None  # reading KubeVirt's objects is optional
+    if migration := status.get("migrationState"):
+        ended = str(migration.get("endTimestamp") or "")
+        if not ended or is_recent(model.cluster, ended):
+            return None
+    return str(status.get("nodeName") or "")

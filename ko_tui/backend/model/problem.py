@@ -1,0 +1,76 @@
+"""A problem: what a check has found, with its texts and its effect on packets."""
+
+from __future__ import annotations
+
+from collections.abc import Hashable, Sequence
+from typing import ClassVar
+
+from msgspec import Struct
+from msgspec.structs import asdict
+
+from ko_tui.backend.finding import Severity
+from ko_tui.backend.model.path import PacketPath
+from ko_tui.backend.model.subject import Subject
+from ko_tui.ovn.verdict import Verdict
+
+
+class Problem(Struct, frozen=True):
+    """Each problem is a subclass, with hashable fields. A variant with other texts is a subclass with the same key.
+
+    The texts are templates of the fields, and of {name} and {node} of the subject, {count} of merged problems, and
+    {namespace} of Kube-OVN.
+    """
+
+    subject: Subject
+
+    key: ClassVar[str]
+    """Stable, and the same in the output of every command."""
+    severity: ClassVar[Severity] = Severity.WARNING
+    """For the cluster."""
+    verdict: ClassVar[Verdict | None] = None
+    """For a packet that it affects; None if packets pass."""
+    is_in_flows: ClassVar[bool] = False
+    """Whether it changes what the logical flows do, so that it can be the reason for their drop."""
+    delay: ClassVar[float] = 0.0
+    """For a difference between two sources: the seconds that the responsible daemon needs. See ``settling.py``."""
+
+    title: ClassVar[str]
+    many: ClassVar[str]
+    """The title for several subjects."""
+    brief: ClassVar[str] = ""
+    """A few words for the row of a pod that has it, or depends on its subject. Without them, pods do not show it."""
+    evidence: ClassVar[str] = ""
+    effect: ClassVar[str] = ""
+    advice: ClassVar[str] = ""
+
+    @property
+    def label(self) -> str:
+        """Its name in a list of such problems. Those with the same label count once."""
+        return self.subject.name
+
+    @property
+    def identity(self) -> Hashable:
+        """A value that stays the same for as long as the problem lasts."""
+        return self.key, self.subject.name, self.label
+
+    @property
+    def nodes(self) -> Sequence[str]:
+        """The nodes that it concerns."""
+        return (self.subject.node,) if self.subject.node else ()
+
+    def facts(self) -> dict[str, object]:
+        """Return the values for its texts and for JSON."""
+        subject = self.subject
+        return {"name": subject.name, "node": subject.node, **asdict(self), "subject": subject.name}
+
+    def affects(self, path: PacketPath) -> bool:
+        """Return whether it affects a packet that has the subject on its path. Raises UnreadError."""
+        return self.verdict is not None
+
+    def verdict_on(self, path: PacketPath) -> Verdict | None:
+        """Return what happens to a packet that it affects. With None, the problem is only a note."""
+        return self.verdict
+
+    def explains(self, other: Problem) -> bool:
+        """Return whether it causes another problem of its subject, or of one that depends on its subject."""
+        return False

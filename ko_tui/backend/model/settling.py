@@ -1,0 +1,61 @@
+"""Decide whether a difference between two sources is a problem.
+
+The sources are read at different moments, and a daemon needs time to bring one in line with the other. So a difference
+counts only if it is still there after that time, and after both were read again.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Hashable, Iterable, Sequence
+from typing import Protocol, TypeVar
+
+from ko_tui.backend.cluster.question import fresh_facts, question
+from ko_tui.backend.progress import step
+from ko_tui.backend.source import Cancel, RequestCancelledError
+from ko_tui.i18n import N_, tr
+
+WAITS = (2.0, 3.0, 5.0)  # seconds before each further reading
+
+
+class Suspect(Protocol):
+    """A difference. Those with the same ``key`` are the work of one queue, which needs up to ``delay`` seconds."""
+
+    @property
+    def key(self) -> str: ...
+    @property
+    def identity(self) -> Hashable: ...
+    @property
+    def delay(self) -> float: ...
+
+
+S = TypeVar("S", bound=Suspect)
+
+
+def lasting(
+    suspects: Sequence[S],
+    read_again: Callable[[Sequence[S]], Iterable[S]],
+    cancel: Cancel | None,
+    is_idle: Callable[[Sequence[S]], bool] = lambda _: False,
+) -> list[S]:
+    """Wait and return the suspects that ``read_again`` still finds. Raises RequestCancelledError.
+
+    The wait ends after their delay, or when their daemon makes no progress: two readings in a row agree, or it
+    ``is_idle``. While a queue is being worked off, none of its suspects counts.
+    """
+    waited = 0.0
+    stalled: list[S] = []
+    with step(N_("Rechecking differences between OVN and Kubernetes")):
+        for number, longest in enumerate(WAITS):
+            seconds = min(longest, max(suspect.delay for suspect in suspects))
+            if (cancel or Cancel()).wait(seconds):
+                raise RequestCancelledError(tr("Stopped."))
+            waited += seconds
+            with fresh_facts(), question():
+                current = {difference.identity for difference in read_again(suspects)}
+            advancing = {suspect.key for suspect in suspects if suspect.identity not in current}
+            suspects = [suspect for suspect in suspects if suspect.identity in current]
+            stalled = [suspect for suspect in suspects if suspect.key not in advancing]
+            is_overdue = all(suspect.delay <= waited for suspect in suspects)
+            if len(stalled) == len(suspects) and (number or is_overdue or is_idle(suspects)):
+                break
+    return stalled

@@ -1,0 +1,100 @@
+"""Check what a Kubernetes node reports about itself."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+from ko_tui.backend.model.model import Model
+from ko_tui.backend.model.nodes import node_state
+from ko_tui.backend.model.path import PacketPath
+from ko_tui.backend.model.problem import Problem
+from ko_tui.backend.network.nodes.subject import NodeSubject
+from ko_tui.backend.views import StatusCondition
+from ko_tui.i18n import N_
+from ko_tui.ovn.verdict import Verdict
+
+
+class NotReady(Problem, frozen=True):
+    key = "node.not_ready"
+    verdict = Verdict.UNKNOWN
+    title = N_("Node {node} is not ready")
+    many = N_("{count} nodes are not ready")
+    brief = N_("its node is not ready")
+    evidence = "{message}"
+    effect = N_("No pods are scheduled there, and those that run there may not respond.")
+    advice = N_("kubectl describe node {node} shows when it began. Then check the machine and its kubelet.")
+    message: str
+
+    def affects(self, path: PacketPath) -> bool:
+        return self.subject.node == path.end_nodes[1]
+
+    def explains(self, other: Problem) -> bool:
+        return not isinstance(other, UnderPressure)
+
+
+class NoNetworkPlugin(NotReady, frozen=True):
+    advice = N_(
+        "The kube-ovn-cni pod there sets up the network plugin. To find it: kubectl get pods -n "
+        "{namespace} -o wide --field-selector spec.nodeName={node}"
+    )
+
+    def explains(self, other: Problem) -> bool:
+        return False  # the machine works
+
+
+class UnderPressure(Problem, frozen=True):
+    key = "node.pressure"
+    title = N_("{pressure} on {node}")
+    many = N_("{count} nodes are under pressure")
+    evidence = N_("its kubelet reports {pressure}")
+    effect = N_("Pods are evicted there, including Kube-OVN's.")
+    advice = N_("kubectl describe node {node} shows when it began. Free up resources on that machine.")
+    pressure: str
+
+
+class DiskPressure(UnderPressure, frozen=True):
+    many = N_("{pressure} on {count} nodes")
+    effect = N_("Pods are evicted there, including Kube-OVN's. If the disk fills up, the databases stop.")
+
+
+class NetworkUnavailable(Problem, frozen=True):
+    key = "node.network"
+    title = N_("Node {name} reports NetworkUnavailable")
+    many = N_("{count} nodes report NetworkUnavailable")
+    evidence = "{message}"
+    effect = N_("New pods are not scheduled there. The node may not reach pods.")
+    advice = N_("Check the node: ko-tui diagnose node {name}")
+    message: str
+
+
+class NoJoinPort(Problem, frozen=True):
+    key = "node.no_port"
+    title = N_("Node {node} has no port in the join subnet")
+    many = N_("{count} nodes have no port in the join subnet")
+    effect = N_("Pods cannot reach it or leave the cluster through it.")
+    advice = N_("kube-ovn-controller has not set it up; see its log.")
+
+
+@NodeSubject.check
+def check_conditions(model: Model, node: NodeSubject) -> Iterator[Problem]:
+    """Check that a node is ready and has its resources, and that kube-ovn-controller has set it up."""
+    state = node_state(model, node.name)
+    if state is None:
+        return
+    if not state.port:
+        yield NoJoinPort(node)
+    yield from filter(None, (_problem_of(node, condition) for condition in state.conditions))
+
+
+def _problem_of(node: NodeSubject, condition: StatusCondition) -> Problem | None:
+    if condition.type == "Ready" and not condition.is_true:
+        message = (condition.message or condition.reason).rstrip(".")
+        # The kubelet reports "container runtime network not ready" until the plugin is installed.
+        return NoNetworkPlugin(node, message) if "network" in message.lower() else NotReady(node, message)
+    if not condition.is_true:
+        return None
+    if condition.type == "NetworkUnavailable":
+        return NetworkUnavailable(node, ": ".join(filter(None, (condition.reason, condition.message))))
+    if condition.type == "DiskPressure":
+        return DiskPressure(node, condition.type)
+    return UnderPressure(node, condition.type) if condition.type.endswith("Pressure") else None

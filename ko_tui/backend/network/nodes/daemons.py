@@ -1,0 +1,241 @@
+"""Check ovs-vswitchd and ovn-controller of a node."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+from ko_tui.backend.cluster.pods import OvsNotReadyError
+from ko_tui.backend.finding import Severity
+from ko_tui.backend.model.model import Model
+from ko_tui.backend.model.nodes import (
+    CONNECTED,
+    NoResponse,
+    bridge,
+    chassis_of,
+    controller_status,
+    flow_count,
+    lag_seconds,
+    last_rejected_flow,
+    ovs_pod_name,
+)
+from ko_tui.backend.model.path import PacketPath
+from ko_tui.backend.model.problem import Problem
+from ko_tui.backend.model.unread import UnreadError
+from ko_tui.backend.network.nodes.subject import NodeSubject
+from ko_tui.backend.source import is_inconclusive
+from ko_tui.i18n import N_
+from ko_tui.ovn.verdict import Verdict
+
+MAX_NB_CFG_LAG = 2
+STUCK_SECONDS = 60.0  # the time that a node may take to apply a configuration that others have
+_READ_LOG = N_(
+    "kubectl logs -n {namespace} {pod} may show why. If it does not recover, delete that pod: its "
+    "DaemonSet restarts Open vSwitch and ovn-controller."
+)
+
+
+class NotSaved(Problem, frozen=True):
+    key = "node.not_saved"
+    severity = Severity.UNKNOWN
+    title = N_("The snapshot has no output from node {node}")
+    many = N_("The snapshot has no output from {count} nodes")
+    effect = N_("The state of OVN and Open vSwitch there is unknown; they may be healthy.")
+    advice = N_("Select the nodes with --nodes when you save a snapshot.")
+
+    def affects(self, path: PacketPath) -> bool:
+        return True
+
+
+class Silent(Problem, frozen=True):
+    key = "chassis.silent"
+    verdict = Verdict.UNKNOWN
+    title = N_("Node {node} does not respond")
+    many = N_("{count} nodes do not respond")
+    brief = N_("its node does not respond")
+    evidence = "{why}"
+    effect = N_(
+        "Existing connections continue, except on a userspace datapath (DPDK). New ones may fail, and "
+        "changes do not reach the node."
+    )
+    advice = N_("kubectl get pods -n {namespace} -o wide --field-selector spec.nodeName={node}")
+    why: str
+
+    def explains(self, other: Problem) -> bool:
+        return isinstance(other, Behind) or other.delay > 0
+
+
+class OvsPodNotReady(Silent, frozen=True):
+    pass
+
+
+class SwitchSilent(Silent, frozen=True):
+    title = N_("ovs-vswitchd on {node} does not respond")
+    advice = _READ_LOG
+    pod: str
+
+
+class SwitchStopped(SwitchSilent, frozen=True):
+    title = N_("ovs-vswitchd on {node} is not running")
+    effect = N_("Existing connections continue, but new ones may fail.")
+
+
+class UserspaceSwitchStopped(SwitchStopped, frozen=True):
+    verdict = Verdict.DROPPED
+    effect = N_("Pods there have no network.")
+
+
+class NoFlows(Problem, frozen=True):
+    key = "chassis.no_flows"
+    severity = Severity.CRITICAL
+    verdict = Verdict.DROPPED
+    title = N_("br-int on {node} has no flows")
+    many = N_("br-int on {count} nodes has no flows")
+    brief = N_("its node has no flows")
+    effect = N_("All pod traffic there is dropped.")
+    advice = N_("Restart ovn-controller there; check whether ovs-vswitchd was restarted.")
+
+
+class Disconnected(Problem, frozen=True):
+    key = "chassis.disconnected"
+    verdict = Verdict.UNKNOWN
+    title = N_("ovn-controller on {node} is not connected")
+    many = N_("ovn-controller on {count} nodes is not connected")
+    brief = N_("changes do not reach its node")
+    evidence = "{status}"
+    effect = N_("The flows there may be stale, and new pods get no network.")
+    advice = N_("See its log, the southbound leader, and the certificates when TLS is on.")
+    status: str
+    pod: str
+
+    def explains(self, other: Problem) -> bool:
+        return isinstance(other, Behind) or other.key == "chassis.tunnel"
+
+
+class ControllerSilent(Disconnected, frozen=True):
+    title = N_("ovn-controller on {node} does not respond")
+    many = N_("ovn-controller on {count} nodes does not respond")
+    advice = _READ_LOG
+
+
+class ControllerStopped(Disconnected, frozen=True):
+    title = N_("ovn-controller on {node} is not running")
+    many = N_("ovn-controller on {count} nodes is not running")
+    advice = _READ_LOG
+
+
+class Stuck(Problem, frozen=True):
+    key = "chassis.stuck"
+    verdict = Verdict.UNKNOWN
+    title = N_("ovn-controller on {node} is stuck")
+    many = N_("ovn-controller on {count} nodes is stuck")
+    brief = Disconnected.brief
+    evidence = N_("connected, but no change applied for {minutes:.0f} min (nb_cfg lag {lag})")
+    effect = Disconnected.effect
+    advice = N_(
+        "Replace its pod, which briefly interrupts traffic there: kubectl delete pod -n {namespace} {pod}"
+    )
+    lag: int
+    minutes: int
+    pod: str
+
+    def explains(self, other: Problem) -> bool:
+        return other.key == "chassis.tunnel"
+
+
+class Behind(Problem, frozen=True):
+    key = "chassis.lag"
+    title = N_("Node {node} is {lag} configurations behind")
+    many = N_("{count} nodes are several configurations behind")
+    evidence = N_("nb_cfg lag {lag}")
+    effect = N_("Recent changes are not in effect there yet.")
+    advice = N_("Check the load of ovn-controller and ovs-vswitchd on {node}.")
+    lag: int
+
+
+class FlowsRejected(Problem, frozen=True):
+    key = "chassis.flows_rejected"
+    severity = Severity.CRITICAL
+    verdict = Verdict.UNKNOWN
+    title = N_("ovn-controller ({own}) cannot parse flows of ovn-northd ({central}) on {node}")
+    many = N_("ovn-controller ({own}) cannot parse flows of ovn-northd ({central}) on {count} nodes")
+    brief = N_("flows are missing on its node")
+    evidence = "{error}"
+    effect = N_("These flows are missing there, so packets may be lost.")
+    advice = N_(
+        "Run the same release in ovs-ovn and ovn-central. List the images: kubectl get -n {namespace} "
+        "daemonsets,deployments -o wide"
+    )
+    error: str
+    own: str
+    central: str
+
+
+@NodeSubject.check
+def check_switch(model: Model, node: NodeSubject) -> Iterator[Problem]:
+    """Check that ovs-vswitchd and its database respond, and that br-int has flows."""
+    try:
+        flows = flow_count(model, node.name)
+        if isinstance(flows, NoResponse):
+            yield _silent_switch(model, node, flows)
+        elif flows == 0:
+            yield NoFlows(node)
+        else:
+            bridge(model, node.name)
+    except UnreadError as error:
+        if error.is_not_saved:
+            yield NotSaved(node)
+        elif isinstance(error.cause, OvsNotReadyError):
+            yield OvsPodNotReady(node, error.reason)
+        elif error.node and error.is_error and error.cause and not is_inconclusive(error.cause):
+            yield Silent(node, error.reason)
+        else:
+            raise
+
+
+def _silent_switch(model: Model, node: NodeSubject, silence: NoResponse) -> Problem:
+    pod = ovs_pod_name(model, node.name)
+    if not silence.is_stopped:
+        return SwitchSilent(node, silence.why, pod)
+    chassis = chassis_of(model, node.name)
+    if chassis is not None and chassis.in_userspace:
+        return UserspaceSwitchStopped(node, silence.why, pod)
+    return SwitchStopped(node, silence.why, pod)
+
+
+@NodeSubject.check
+def check_controller(model: Model, node: NodeSubject) -> Iterator[Problem]:
+    """Check that ovn-controller responds, and is connected to the southbound database."""
+    status = controller_status(model, node.name)
+    if status == CONNECTED or isinstance(flow_count(model, node.name), NoResponse):
+        return
+    pod = ovs_pod_name(model, node.name)
+    if not isinstance(status, NoResponse):
+        yield Disconnected(node, status, pod)
+    elif status.is_stopped:
+        yield ControllerStopped(node, status.why, pod)
+    else:
+        yield ControllerSilent(node, status.why, pod)
+
+
+@NodeSubject.check
+def check_lag(model: Model, node: NodeSubject) -> Iterator[Problem]:
+    """Check that ovn-controller applies the configuration (nb_cfg) that other nodes have."""
+    chassis = chassis_of(model, node.name)
+    if chassis is None or not chassis.lag:
+        return
+    seconds = lag_seconds(model)
+    if (
+        seconds > STUCK_SECONDS
+        and model.may_query(node.name)
+        and controller_status(model, node.name) == CONNECTED
+    ):
+        yield Stuck(node, chassis.lag, round(seconds / 60), ovs_pod_name(model, node.name))
+    elif chassis.lag > MAX_NB_CFG_LAG:
+        yield Behind(node, chassis.lag)
+
+
+@NodeSubject.check
+def check_release(model: Model, node: NodeSubject) -> Iterator[Problem]:
+    """Check that ovn-controller accepts the flows of an ovn-northd from another release."""
+    if flow := last_rejected_flow(model, node.name):
+        yield FlowsRejected(node, flow.error, flow.own, flow.central)

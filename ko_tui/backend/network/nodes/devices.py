@@ -1,0 +1,114 @@
+"""Check a node's devices to the pods and to the physical networks."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Iterator
+
+from ko_tui.backend.cluster.addresses import parse_address
+from ko_tui.backend.cluster.routes import devices_by_address
+from ko_tui.backend.model.model import Model
+from ko_tui.backend.model.nodes import bridge, bridge_nics, chassis_of, links, node_state
+from ko_tui.backend.model.path import PacketPath
+from ko_tui.backend.model.ports import networks_needed
+from ko_tui.backend.model.problem import Problem
+from ko_tui.backend.network.nodes.subject import CONTROLLER_DELAY, NodeSubject
+from ko_tui.i18n import N_
+from ko_tui.ovn.verdict import Verdict
+
+
+class NoJoinAddress(Problem, frozen=True):
+    key = "node.address"
+    verdict = Verdict.DROPPED
+    delay = CONTROLLER_DELAY
+    title = N_("Node {node} lacks its address in the join subnet")
+    many = N_("{count} nodes lack their address in the join subnet")
+    evidence = N_("no device that is up has {addresses}")
+    effect = N_("Pods cannot reach the node or leave the cluster through it.")
+    advice = N_(
+        "kube-ovn-cni sets up ovn0 when it starts. Restart its pod: kubectl delete pods -n {namespace} -l "
+        "app=kube-ovn-cni --field-selector spec.nodeName={node}"
+    )
+    port: str
+    addresses: tuple[str, ...]
+
+    def affects(self, path: PacketPath) -> bool:
+        has_family = any((":" in address) == (":" in path.destination) for address in self.addresses)
+        return has_family and path.passes(self.port)
+
+
+class NoBridgeMapping(Problem, frozen=True):
+    key = "chassis.mapping"
+    verdict = Verdict.DROPPED
+    title = N_("Node {node} is not connected to physical network {networks}")
+    many = N_("{count} nodes are not connected to a physical network")
+    evidence = N_("ovn-bridge-mappings lacks {networks}")
+    effect = N_("Underlay pods and gateways there have no external network.")
+    advice = N_(
+        "Restart kube-ovn-cni there, which sets it: kubectl delete pods -n {namespace} -l app=kube-ovn-cni "
+        "--field-selector spec.nodeName={node}"
+    )
+    networks: tuple[str, ...]
+
+    def affects(self, path: PacketPath) -> bool:
+        return any(path.exit == (self.subject.node, network) for network in self.networks)
+
+
+class NicDown(Problem, frozen=True):
+    key = "node.interface"
+    verdict = Verdict.DROPPED
+    title = N_("Interface {interface} of node {node} is down")
+    many = N_("{count} node interfaces are down")
+    evidence = "link_state=down"
+    effect = N_("The physical network or the tunnels that use it do not work on that node.")
+    advice = N_("Check its state on {node}: ip link show {interface}")
+    interface: str
+
+    @property
+    def label(self) -> str:
+        return f"{self.subject.name} ({self.interface})"
+
+    def affects(self, path: PacketPath) -> bool:
+        """Return whether the packet leaves by the bridge of this NIC, and that has no other NIC that works."""
+        node = self.subject.node
+        chassis = chassis_of(path.model, node)
+        if path.exit is None or path.exit[0] != node or chassis is None:
+            return False
+        name = (chassis.bridges or {}).get(path.exit[1])
+        nics = bridge_nics(path.model, node, name) if name else ()
+        return self.interface in nics and set(nics).issubset(bridge(path.model, node).nics_down)
+
+
+@NodeSubject.check
+def check_join_address(model: Model, node: NodeSubject) -> Iterator[Problem]:
+    """Check that the node has its addresses in the join subnet."""
+    devices = devices_by_address(links(model, node.name))
+    state = node_state(model, node.name)
+    if state is None:
+        return
+    if missing := tuple(address for address in state.join_addresses if parse_address(address) not in devices):
+        yield NoJoinAddress(node, state.port, missing)
+
+
+@NodeSubject.check
+def check_bridge_mappings(model: Model, node: NodeSubject) -> Iterator[Problem]:
+    """Check that the node has a bridge to each physical network on which it has a port or a gateway."""
+    if chassis := chassis_of(model, node.name):
+        yield from missing_mappings(model, node, networks_needed(model).get(chassis.uuid, ()))
+
+
+def missing_mappings(model: Model, node: NodeSubject, networks: Iterable[str]) -> Iterator[Problem]:
+    """Yield the problem that a node has no bridge to some of these physical networks (ovn-controller(8))."""
+    chassis = chassis_of(model, node.name)
+    if (
+        chassis is not None
+        and chassis.bridges is not None
+        and (missing := set(networks) - chassis.bridges.keys())
+    ):
+        yield NoBridgeMapping(node, tuple(sorted(missing)))
+
+
+@NodeSubject.check
+def check_nics(model: Model, node: NodeSubject) -> Iterator[Problem]:
+    """Check that the NICs of the node's bridges are up."""
+    for name in bridge(model, node.name).nics_down:
+        yield NicDown(node, name)

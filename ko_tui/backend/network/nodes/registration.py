@@ -1,0 +1,98 @@
+"""Check that each node has one chassis, and each chassis a node."""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Iterable, Iterator
+from typing import Self
+
+from ko_tui.backend.finding import Severity
+from ko_tui.backend.model.model import Model
+from ko_tui.backend.model.nodes import all_node_names, chassis_table
+from ko_tui.backend.model.path import PacketPath
+from ko_tui.backend.model.problem import Problem
+from ko_tui.backend.model.subject import Subject
+from ko_tui.backend.network.nodes.subject import CONTROLLER_DELAY, NodeSubject
+from ko_tui.i18n import N_
+from ko_tui.ovn.verdict import Verdict
+
+
+class NoChassis(Problem, frozen=True):
+    """ovn-controller removes its chassis when it is stopped. The node keeps its flows, but not its tunnels."""
+
+    key = "chassis.missing"
+    verdict = Verdict.DROPPED
+    is_in_flows = True
+    delay = CONTROLLER_DELAY
+    title = N_("Node {node} has no chassis")
+    many = N_("{count} nodes without a chassis")
+    brief = N_("its node has no chassis")
+    effect = N_("Pods there reach only each other.")
+    advice = N_(
+        "ovn-controller was stopped, or has not registered. See its log on {node}, and external_ids:ovn-remote."
+    )
+
+    def affects(self, path: PacketPath) -> bool:
+        return bool(path.unbound_port or path.exit) or path.end_nodes[0] == path.end_nodes[1]
+
+    def verdict_on(self, path: PacketPath) -> Verdict | None:
+        source, destination = path.end_nodes
+        if source == destination and not path.exit:
+            return None
+        return Verdict.DROPPED if destination else Verdict.UNKNOWN
+
+    def explains(self, other: Problem) -> bool:
+        return other.key == "port.unbound"
+
+
+class NoChassisAtAll(NoChassis, frozen=True):
+    severity = Severity.CRITICAL
+
+
+class StrayChassis(Problem, frozen=True):
+    key = "chassis.stray"
+    delay = CONTROLLER_DELAY
+    title = N_("{count} chassis without a matching node")
+    many = title
+    evidence = "{name}"
+    effect = N_("Other nodes keep tunnels to them, and ports may be bound to nodes that no longer exist.")
+    advice = N_(
+        "List them with ko-tui sbctl show. Remove stale ones with ko-tui --allow-write sbctl chassis-del NAME"
+    )
+
+
+class RepeatedChassis(StrayChassis, frozen=True):
+    evidence = N_("{name}: {times} times")
+    times: int
+
+
+class ChassisHost(Subject, frozen=True):
+    """The host name of one or more chassis."""
+
+    chassis: int
+
+    @classmethod
+    def all(cls, model: Model) -> Iterable[Self]:
+        counts = Counter(chassis.hostname for chassis in chassis_table(model).local)
+        return [cls(hostname, "", count) for hostname, count in counts.items()]
+
+    def in_model(self, model: Model) -> Self | None:
+        return next((host for host in self.all(model) if host.name == self.name), None)
+
+
+@NodeSubject.check
+def check_chassis(model: Model, node: NodeSubject) -> Iterator[Problem]:
+    """Check that the node's ovn-controller has registered."""
+    table = chassis_table(model)
+    if node.name not in table.by_hostname:
+        yield NoChassis(node) if table.local else NoChassisAtAll(node)
+
+
+@ChassisHost.check
+def check_host(model: Model, host: ChassisHost) -> Iterator[Problem]:
+    """Check that a host name is that of a Kubernetes node, and has only one chassis."""
+    nodes = all_node_names(model)
+    if host.chassis > 1:
+        yield RepeatedChassis(host, host.chassis)
+    elif not any(name in nodes for name in chassis_table(model).by_node[host.name].node_names):
+        yield StrayChassis(host)

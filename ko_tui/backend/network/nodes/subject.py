@@ -1,0 +1,47 @@
+"""A node as a subject."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterable
+from functools import partial
+from typing import Self
+
+from ko_tui.backend.model.model import Model
+from ko_tui.backend.model.nodes import (
+    all_node_names,
+    bridge,
+    controller_status,
+    flow_count,
+    last_rejected_flow,
+    node_state,
+    unrouted_peers,
+)
+from ko_tui.backend.model.subject import Subject
+from ko_tui.ovn.object_ref import ObjectRef
+
+CONTROLLER_DELAY = 1.0  # seconds in which ovn-controller follows a change of its node or of the database
+
+
+class NodeSubject(Subject, frozen=True):
+    """A Kubernetes node, with its chassis and its Open vSwitch."""
+
+    @classmethod
+    def named(cls, name: str) -> Self:
+        return cls(name, name)
+
+    @classmethod
+    def all(cls, model: Model) -> Iterable[Self]:
+        return map(cls.named, all_node_names(model))
+
+    @property
+    def owner(self) -> ObjectRef:
+        return ObjectRef("Node", self.name)
+
+    def slow_reads(self, model: Model) -> Iterable[Callable[[], object]]:
+        if not model.may_query(self.name):
+            return ()
+        facts = (controller_status, flow_count, bridge, unrouted_peers, last_rejected_flow, node_state)
+        return [partial(read, model, self.name) for read in facts]
+
+    def in_model(self, model: Model) -> Self | None:
+        return self if node_state(model, self.name) else None

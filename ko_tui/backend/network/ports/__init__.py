@@ -1,0 +1,5 @@
+"""Logical ports: their rows, their bindings, their interfaces, and the pods behind them."""
+
+from ko_tui.backend.network.ports import binding, inside, interface, migration, rows
+
+__all__ = ["binding", "inside", "interface", "migration", "rows"]

@@ -1,0 +1,186 @@
+"""Check that a port is bound to the right node, and only there (ovn-sb(5), Port_Binding)."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+from contextlib import suppress
+
+from ko_tui.backend.cluster.port_bindings import PortBinding
+from ko_tui.backend.finding import Severity
+from ko_tui.backend.model.model import Model
+from ko_tui.backend.model.nodes import bridge, chassis_table, ports_on_several_nodes
+from ko_tui.backend.model.path import PacketPath
+from ko_tui.backend.model.ports import binding, kubelet_failures, unbound_port
+from ko_tui.backend.model.problem import Problem
+from ko_tui.backend.model.unread import UnreadError
+from ko_tui.backend.network.nodes.subject import CONTROLLER_DELAY
+from ko_tui.backend.network.ports.subject import Nic, Port, PortProblem
+from ko_tui.i18n import N_
+from ko_tui.ovn.verdict import Verdict
+
+
+class Unbound(PortProblem, frozen=True):
+    key = "port.unbound"
+    is_in_flows = True
+    delay = CONTROLLER_DELAY
+    title = N_("The port of {name} is not bound to any node")
+    many = N_("The ports of {count} pods are not bound to any node")
+    brief = N_("no node has this port")
+    evidence = N_("it runs on {node}")
+    advice = N_(
+        "Check ovn-controller on {node}: kubectl ko appctl {node} -t ovn-controller connection-status"
+    )
+
+    def affects(self, path: PacketPath) -> bool:
+        return path.unbound_port == self.subject.port
+
+
+class Unexplained(Unbound, frozen=True):
+    advice = N_("Find the cause and its fix: ko-tui why {name}")
+
+
+class Unplugged(Unbound, frozen=True):
+    title = N_("The port of {name} is not bound: it has no working interface on {node}")
+    brief = N_("no interface on the node")
+    evidence = "{error}"
+    advice = N_("Recreate the pod.")
+    error: str
+
+
+class NeverPlugged(Unplugged, frozen=True):
+    effect = N_("kube-ovn-cni has not connected the pod.")
+    advice = N_(
+        "kube-ovn-cni retries every few seconds. If its error persists, delete the kube-ovn-cni pod on {node}."
+    )
+
+
+class NodeUnbound(Unbound, frozen=True):
+    many = N_("The ports of {count} nodes are not bound")
+    evidence = ""
+    effect = N_("Pods cannot reach the node or leave the cluster through it.")
+    advice = N_(
+        "Check that the node has its interface. If not, see the kube-ovn-cni log there. kubectl ko vsctl "
+        "{node} find Interface external_ids:iface-id={port}"
+    )
+
+
+class Reserved(Unbound, frozen=True):
+    key = "port.reserved"
+    title = N_("{name} runs on {node}, but its port is reserved for {requested}")
+    many = N_("The ports of {count} pods are reserved for other nodes")
+    brief = N_("its port is reserved for another node")
+    evidence = N_("requested-chassis is {requested}")
+    advice = N_(
+        "Bind it to its node: kubectl ko nbctl set Logical_Switch_Port {port} options:requested-chassis={node}"
+    )
+    requested: str
+
+
+class NotStarted(Unbound, frozen=True):
+    key = "pod.not_started"
+    severity = Severity.INFO
+    delay = 0.0
+    title = N_("{name} is not connected yet: the kubelet has not started it")
+    many = N_("{count} pods are not connected yet: the kubelet has not started them")
+    brief = N_("not started by the kubelet: {reason}")
+    evidence = "{reason}"
+    effect = N_("This is not a network fault.")
+    advice = Unexplained.advice
+    reason: str
+
+
+class GatewayUnbound(Unbound, frozen=True):
+    key = "port.gateway"
+    title = N_("The gateway port {name} is not bound to any node")
+    many = N_("{count} gateway ports are not bound to any node")
+    evidence = ""
+    effect = N_("Traffic through the gateway is dropped.")
+    advice = N_("Check the gateway nodes of the port: kubectl ko nbctl lrp-get-gateway-chassis {router_port}")
+    router_port: str
+
+
+class Misplaced(PortProblem, frozen=True):
+    """Its own node may take the port back at any time."""
+
+    key = "port.misplaced"
+    verdict = Verdict.UNKNOWN
+    delay = CONTROLLER_DELAY
+    title = N_("{name} runs on {node}, but {other} has claimed its port")
+    many = N_("Other nodes have claimed the ports of {count} pods")
+    brief = N_("another node has claimed its port")
+    evidence = N_("runs on {node}, claimed by {other}")
+    effect = N_("Connections fail whenever that node has the port.")
+    advice = N_(
+        "Remove the stale interface. To find it: kubectl ko vsctl {other} find Interface external_ids:iface-id={port}"
+    )
+    other: str
+
+    @property
+    def nodes(self) -> Sequence[str]:
+        return self.subject.node, self.other
+
+
+class OnlyElsewhere(Misplaced, frozen=True):
+    verdict = Verdict.DROPPED
+    title = N_("{name} runs on {node}, but only {other} has an interface for its port")
+    effect = PortProblem.effect
+    advice = N_(
+        "Remove the stale interface, and recreate the pod. To find it: kubectl ko vsctl {other} find "
+        "Interface external_ids:iface-id={port}"
+    )
+
+
+@Port.check
+def check_bound(model: Model, subject: Port) -> Iterator[Problem]:
+    """Check that the port of a NIC or a gateway is on a node. That of a stopped VM or a deleted pod need not be."""
+    port = unbound_port(model, subject.port)
+    if port is None:
+        return
+    if isinstance(subject, Nic):
+        yield _why_unbound(model, subject, port)
+    elif port.type in ("chassisredirect", "l3gateway"):
+        yield GatewayUnbound(subject, port.name.removeprefix("cr-"))
+
+
+def _why_unbound(model: Model, nic: Nic, port: PortBinding) -> Problem:
+    is_pending = nic.endpoint.phase == "Pending"
+    if is_pending and (reason := kubelet_failures(model).get(nic.endpoint.pod_key)):
+        return NotStarted(nic, reason)
+    if requested := port.other_requested_hosts(nic.node):
+        return Reserved(nic, requested)
+    if nic.endpoint.kind == "node":
+        return NodeUnbound(nic)
+    try:
+        interface = bridge(model, nic.node).by_port.get(nic.port)
+    except UnreadError:
+        return Unexplained(nic)
+    if interface is None:
+        return NeverPlugged(nic, "") if is_pending else Unplugged(nic, "")
+    return Unbound(nic) if interface.works else Unplugged(nic, interface.error)
+
+
+@Nic.check
+def check_node(model: Model, nic: Nic) -> Iterator[Problem]:
+    """Check that no other node has claimed the port, or has an interface with which it can."""
+    port = binding(model, nic.port)
+    if port is None or not nic.node or len(port.hosts) > 1:  # a VM is migrating
+        return
+    if (
+        port.bound and not nic.endpoint.vm and not is_bound_to(model, port, nic.node)
+    ):  # a VM's port moves before its pod
+        other = chassis_table(model).hostnames.get(port.chassis, port.chassis)
+        yield OnlyElsewhere(nic, other) if _lacks_interface(model, nic) else Misplaced(nic, other)
+    elif nodes := ports_on_several_nodes(model).get(nic.port):
+        yield Misplaced(nic, next(node for node in nodes if node != nic.node))
+
+
+def is_bound_to(model: Model, port: PortBinding, node: str) -> bool:
+    """Return whether a chassis of a node has claimed a port."""
+    host = chassis_table(model).hostnames.get(port.chassis, "")
+    return node in (host, host.partition(".")[0])
+
+
+def _lacks_interface(model: Model, nic: Nic) -> bool:
+    with suppress(UnreadError):
+        return nic.port not in bridge(model, nic.node).by_port
+    return False

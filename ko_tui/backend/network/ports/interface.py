@@ -1,0 +1,57 @@
+"""Check the interface of a bound port on its node."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+from ko_tui.backend.model.model import Model
+from ko_tui.backend.model.nodes import bridge
+from ko_tui.backend.model.ports import binding
+from ko_tui.backend.model.problem import Problem
+from ko_tui.backend.network.nodes.subject import CONTROLLER_DELAY
+from ko_tui.backend.network.ports.binding import is_bound_to
+from ko_tui.backend.network.ports.inside import InsidePod
+from ko_tui.backend.network.ports.subject import Nic, PortProblem
+from ko_tui.i18n import N_
+
+
+class InterfaceDown(PortProblem, frozen=True):
+    key = "port.down"
+    delay = CONTROLLER_DELAY  # it is down while kube-ovn-cni sets it up
+    title = N_("Interface {interface} of {name} is down on {node}")
+    many = N_("The interfaces of {count} pods are down")
+    brief = N_("its interface is down")
+    evidence = N_("{interface} on {node}")
+    advice = N_("On {node}: ip link set {interface} up. If it stays down, recreate the pod.")
+    interface: str
+
+    def explains(self, other: Problem) -> bool:
+        return isinstance(other, InsidePod)
+
+
+class InterfaceLost(PortProblem, frozen=True):
+    """ovn-controller releases such a port at once, unless it is stuck or disconnected."""
+
+    key = "port.interface_lost"
+    delay = CONTROLLER_DELAY
+    title = N_("{name} has no working interface on {node}")
+    many = N_("{count} pods have no working interface on their nodes")
+    brief = N_("no interface on the node")
+    evidence = "{error}"
+    advice = N_("Check ovn-controller on {node}, which has not released the port. Then recreate the pod.")
+    error: str
+
+
+@Nic.check
+def check_interface(model: Model, nic: Nic) -> Iterator[Problem]:
+    """Check that the interface exists and is up. A migrating VM and a nested port need none on their node."""
+    interface = bridge(model, nic.node).by_port.get(nic.port)
+    if interface is not None and interface.works:
+        if interface.is_down:
+            yield InterfaceDown(nic, interface.name)
+        return
+    port = binding(model, nic.port)
+    if port is None or port.type or port.tag or len(port.hosts) > 1 or nic.endpoint.kind == "node":
+        return
+    if is_bound_to(model, port, nic.node):
+        yield InterfaceLost(nic, interface.error if interface else "")

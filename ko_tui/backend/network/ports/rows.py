@@ -1,0 +1,115 @@
+"""Check that a port exists, is enabled, and has addresses of its own."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+from ko_tui.backend.model.model import Model
+from ko_tui.backend.model.path import PacketPath
+from ko_tui.backend.model.ports import ROUTER_PORTS, SWITCH_PORTS, address_conflicts, binding, disabled_ports
+from ko_tui.backend.model.problem import Problem
+from ko_tui.backend.network.nodes.subject import CONTROLLER_DELAY
+from ko_tui.backend.network.ports.subject import Nic, Port, PortProblem
+from ko_tui.i18n import N_
+from ko_tui.ovn.verdict import Verdict
+
+
+class Missing(PortProblem, frozen=True):
+    key = "port.missing"
+    is_in_flows = True
+    delay = CONTROLLER_DELAY
+    title = N_("{name} has no logical port in OVN")
+    many = N_("{count} pods or nodes have no logical port in OVN")
+    brief = N_("no logical port in OVN")
+    evidence = N_("the SB database lacks {port}")
+    advice = N_("Find the cause and its fix: ko-tui why {name}")
+
+    def affects(self, path: PacketPath) -> bool:
+        return True
+
+
+class WrongMac(PortProblem, frozen=True):
+    key = "port.mac"
+    is_in_flows = True
+    delay = CONTROLLER_DELAY
+    title = N_("{name} has the MAC address {own}, but its port {port} has {mac} in OVN")
+    many = N_("The ports of {count} pods have the wrong MAC address")
+    brief = N_("its port has another MAC address")
+    advice = N_("See how to correct the port: ko-tui why {name}")
+    own: str
+    mac: str
+
+    def affects(self, path: PacketPath) -> bool:
+        return path.sender != self.subject.port or bool(path.receivers)  # a sender loses only the replies
+
+
+class Disabled(PortProblem, frozen=True):
+    key = "port.disabled"
+    is_in_flows = True
+    title = N_("Port {port} is disabled")
+    many = N_("{count} ports are disabled")
+    brief = N_("its port is disabled")
+    evidence = "enabled=false"
+    effect = N_("OVN drops all its packets.")
+    advice = N_("Enable it: kubectl ko nbctl {command} {port} enabled")
+    command: str
+
+    def affects(self, path: PacketPath) -> bool:
+        return not path.is_filtered
+
+
+class NicDisabled(Disabled, frozen=True):
+    title = N_("Port {port} of {name} is disabled")
+
+
+class SharedAddress(PortProblem, frozen=True):
+    key = "port.shared_address"
+    verdict = Verdict.UNKNOWN
+    is_in_flows = True
+    delay = CONTROLLER_DELAY  # the address of a deleted pod is free before its port is gone
+    title = N_("{address} is assigned to several ports: {owners}")
+    many = N_("{count} addresses are assigned to several ports")
+    brief = N_("another port has its address")
+    evidence = "{owners}"
+    effect = N_("Connections fail at random.")
+    advice = N_(
+        "Recreate the pod that does not own the address. To find the owner: kubectl get ips.kubeovn.io | "
+        "grep -w {address}"
+    )
+    address: str
+    owners: tuple[str, ...]
+
+    @property
+    def label(self) -> str:
+        return self.address
+
+    def affects(self, path: PacketPath) -> bool:
+        return self.address in path.addresses
+
+
+@Nic.check
+def check_exists(model: Model, nic: Nic) -> Iterator[Problem]:
+    """Check that the southbound database has the port, and for a pod with its MAC address."""
+    port = binding(model, nic.port)
+    pod = nic.endpoint
+    if port is None:
+        yield Missing(nic)
+    elif port.mac not in ("", pod.mac) and pod.mac and pod.kind in ("pod", "attachment"):
+        yield WrongMac(nic, pod.mac, port.mac)
+
+
+@Port.check
+def check_enabled(model: Model, port: Port) -> Iterator[Problem]:
+    """Check that the port was not disabled by hand."""
+    if port.port in disabled_ports(model, SWITCH_PORTS):
+        variant = NicDisabled if isinstance(port, Nic) else Disabled
+        yield variant(port, "lsp-set-enabled")
+    elif not isinstance(port, Nic) and port.port in disabled_ports(model, ROUTER_PORTS):
+        yield Disabled(port, "lrp-set-enabled")
+
+
+@Port.check
+def check_addresses(model: Model, port: Port) -> Iterator[Problem]:
+    """Check that no other port of the switch has one of its IP or MAC addresses."""
+    for address, owners in address_conflicts(model).get(port.port, {}).items():
+        yield SharedAddress(port, address, owners)

@@ -1,0 +1,113 @@
+"""Logical ports as subjects."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterable
+from contextlib import suppress
+from functools import partial
+from math import inf
+from typing import ClassVar, Self
+
+from ko_tui.backend.cluster.clock import STARTUP_SECONDS, scheduled_seconds, seconds_since
+from ko_tui.backend.cluster.endpoints import ENDED_PHASES, Endpoint
+from ko_tui.backend.model.model import Model
+from ko_tui.backend.model.path import PacketPath
+from ko_tui.backend.model.pods import lacks_default_route, may_enter, pod_links
+from ko_tui.backend.model.ports import ROUTER_PORTS, all_bindings, all_endpoints, current_nic, disabled_ports
+from ko_tui.backend.model.problem import Problem
+from ko_tui.backend.model.subject import Subject
+from ko_tui.backend.model.unread import UnreadError
+from ko_tui.backend.network.nodes.subject import NodeSubject
+from ko_tui.backend.views import Pod
+from ko_tui.i18n import N_
+from ko_tui.ovn.object_ref import ObjectRef
+from ko_tui.ovn.verdict import Verdict
+
+
+class Port(Subject, frozen=True):
+    """A logical port. One of a pod, VM or node is a :class:`Nic`."""
+
+    port: str
+
+    @classmethod
+    def named(cls, port: str) -> Self:
+        return cls(port, "", port)
+
+    @classmethod
+    def all(cls, model: Model) -> Iterable[Self]:
+        """Return the ports that do not belong to a NIC. If the pods cannot be listed, that is all of them."""
+        names = set(all_bindings(model).ports)
+        with suppress(UnreadError):  # the checks report it
+            names |= disabled_ports(model, ROUTER_PORTS)
+        with suppress(UnreadError):
+            names.difference_update(nic.lsp for nic in all_endpoints(model) if needs_port(nic))
+        return map(cls.named, sorted(names))
+
+
+class Nic(Port, frozen=True, cache_hash=True):
+    """The port of a pod, VM or node."""
+
+    endpoint: Endpoint
+
+    @classmethod
+    def of(cls, endpoint: Endpoint) -> Self:
+        return cls(endpoint.key, endpoint.node, endpoint.lsp, endpoint)
+
+    @classmethod
+    def all(cls, model: Model) -> Iterable[Self]:
+        return map(cls.of, filter(needs_port, all_endpoints(model)))
+
+    @property
+    def owner(self) -> ObjectRef:
+        kind = "Node" if self.endpoint.kind == "node" else "Pod"
+        return ObjectRef(kind, self.endpoint.name, namespace=self.endpoint.namespace)
+
+    def depends_on(self, model: Model) -> Iterable[Subject]:
+        return [NodeSubject.named(self.node)] if self.node else ()
+
+    def slow_reads(self, model: Model) -> Iterable[Callable[[], object]]:
+        if not may_enter(model, self.endpoint):
+            return ()
+        return [partial(read, model, self.endpoint) for read in (pod_links, lacks_default_route)]
+
+    def in_model(self, model: Model) -> Self | None:
+        endpoint = current_nic(model, self.endpoint)
+        return self.of(endpoint) if endpoint and needs_port(endpoint) else None
+
+    def is_in_transition(self, model: Model) -> bool:
+        if self.endpoint.phase != "Pending":
+            return self.endpoint.phase in ENDED_PHASES
+        pod = model.object("Pod", self.endpoint.pod_key)
+        return not self.node or pod is None or scheduled_seconds(model.cluster, Pod(pod)) <= STARTUP_SECONDS
+
+    def age(self, model: Model) -> float:
+        item = None if self.endpoint.kind == "node" else model.object("Pod", self.endpoint.pod_key)
+        if item is None:
+            return inf
+        sandbox = Pod(item).condition("PodReadyToStartContainers")
+        since = (sandbox.since if sandbox else "") or item.metadata.creation_timestamp
+        return seconds_since(model.cluster, since) if since else inf
+
+
+def needs_port(endpoint: Endpoint) -> bool:
+    """Return whether kube-ovn-controller has set up a port for a pod, VM or node, and should still have it."""
+    return (
+        bool(endpoint.lsp)
+        and endpoint.kind != "address"
+        and not (endpoint.why_untraceable or endpoint.host_network)
+    )
+
+
+class PortProblem(Problem, frozen=True):
+    """A problem for the packets that a port sends or receives."""
+
+    subject: Port
+
+    verdict: ClassVar[Verdict | None] = Verdict.DROPPED
+    effect = N_("Affected pods have no network.")
+
+    def facts(self) -> dict[str, object]:
+        return super().facts() | {"port": self.subject.port}
+
+    def affects(self, path: PacketPath) -> bool:
+        return path.passes(self.subject.port)

@@ -1,0 +1,126 @@
+"""Add the problems of ports and nodes to a status."""
+
+from __future__ import annotations
+
+import threading
+from collections.abc import Collection, Iterable, Iterator, Sequence
+from contextlib import contextmanager, suppress
+from math import inf
+
+from msgspec.structs import replace
+
+from ko_tui.backend.cluster.connection import Cluster
+from ko_tui.backend.cluster.endpoints import Endpoint
+from ko_tui.backend.cluster.lookup import endpoints_on
+from ko_tui.backend.model.budget import Budget, has_own_netns
+from ko_tui.backend.model.checks import CheckResult, check_all, check_subjects
+from ko_tui.backend.model.model import Model
+from ko_tui.backend.model.nodes import (
+    OPEN_VSWITCH,
+    NoResponse,
+    all_node_names,
+    bridge,
+    chassis_of,
+    controller_status,
+    flow_count,
+    ovs_pod_name,
+)
+from ko_tui.backend.model.pods import INSIDE_PODS, pod_links
+from ko_tui.backend.model.ports import all_bindings
+from ko_tui.backend.model.subject import Subject
+from ko_tui.backend.model.unread import UnreadError
+from ko_tui.backend.network.nodes.registration import ChassisHost
+from ko_tui.backend.network.nodes.subject import NodeSubject
+from ko_tui.backend.network.ports.subject import Nic, Port, needs_port
+from ko_tui.backend.source import ForbiddenError, NotInSnapshotError, advice_for_inconclusive
+from ko_tui.backend.status.model import CHASSIS, NODE_CONDITIONS, PORTS, TUNNELS, ChassisHealth, Health
+from ko_tui.i18n import tr
+
+_ALL_SUBJECTS = (NodeSubject, ChassisHost, Nic, Port)
+_PARTS = {"Chassis": CHASSIS, "Node": NODE_CONDITIONS, OPEN_VSWITCH: TUNNELS, INSIDE_PODS: INSIDE_PODS}
+"""The name in ``Health.unread`` by the source of a fact. Any other is PORTS."""
+
+
+@contextmanager
+def status_model(cluster: Cluster, *, is_repeated: bool) -> Iterator[Model]:
+    """Provide a current model of the whole cluster. A repeated status updates its last one, one thread at a time."""
+    if not is_repeated:
+        yield Model(cluster, budget=Budget())
+        return
+    with cluster.cache.get("status lock", threading.Lock, max_age=inf).value:
+        model = cluster.cache.get("status model", lambda: Model(cluster, budget=Budget()), max_age=inf).value
+        cluster.cache.forget("status model")  # an update that fails leaves none
+        model.cluster = cluster
+        model.update()
+        yield model
+        cluster.cache.put("status model", model)
+
+
+def check_scope(model: Model, nodes: Collection[str], subnet: str) -> CheckResult:
+    """Check some ``nodes`` with their NICs, or only those in a ``subnet``; without nodes, everything."""
+    if not nodes:
+        return check_all(model, *_ALL_SUBJECTS)
+    endpoints = endpoints_in_scope(model.cluster, nodes)
+    nics = (nic for nic in endpoints if nic.node in nodes and subnet in ("", nic.switch) and needs_port(nic))
+    subjects: list[Subject] = [*map(NodeSubject.named, nodes), *map(Nic.of, nics)]
+    with suppress(UnreadError):  # the checks of the nodes report it
+        subjects += ChassisHost.all(model)
+        subjects += (Port.named(port.name) for port in all_bindings(model).ports.values() if port.type)
+    return check_subjects(model, subjects)
+
+
+def endpoints_in_scope(cluster: Cluster, nodes: Collection[str]) -> Sequence[Endpoint]:
+    """Return endpoints that include those on some nodes, or all; none if pods may not be listed. Raises KoError."""
+    with suppress(ForbiddenError, NotInSnapshotError):  # the comparison reports that
+        return endpoints_on(cluster, min(nodes)) if len(nodes) == 1 else cluster.inventory().endpoints
+    return ()
+
+
+def add_checked(model: Model, health: Health, result: CheckResult, nodes: Collection[str]) -> None:
+    """Add the result of the checks, and a row for each of the ``nodes``, or for all."""
+    health.checked = result
+    health.crashes += result.crashes
+    with suppress(UnreadError):  # it is among the errors of the result
+        health.chassis = [_chassis_row(model, node) for node in nodes or all_node_names(model)]
+    silent = {chassis.node for chassis in health.chassis if chassis.problem}
+    for error in result.errors:
+        # The comparison reports the pods that may not be listed, and ``pods_not_read`` those that may not be entered.
+        is_reported = not error.is_error and error.source in ("Pod", INSIDE_PODS)
+        if not is_reported and error.node not in silent:
+            health.unread[_PARTS.get(error.source, PORTS)] = error.reason
+
+
+def add_entered_pods(model: Model, health: Health, endpoints: Iterable[Endpoint]) -> None:
+    """Record which of some pods the checks have looked into."""
+    pods = {nic.pod_key: nic for nic in endpoints if has_own_netns(nic)}
+    for key, nic in pods.items():
+        with suppress(UnreadError):
+            pod_links(model, nic)
+            health.entered_pods.add(key)
+    if health.entered_pods or model.cluster.live:
+        health.pods_not_read = len(pods) - len(health.entered_pods)
+
+
+def _chassis_row(model: Model, node: str) -> ChassisHealth:
+    row = ChassisHealth(node, registered=False)
+    if chassis := chassis_of(model, node):
+        row = ChassisHealth(node, True, next(iter(chassis.addresses), ""), chassis.lag)
+    try:
+        row = _with_daemons(model, row)
+        if not row.problem:
+            bridge(model, node)
+    except UnreadError as error:
+        if error.cause is not None:
+            row = replace(row, problem=error.reason, unreached=advice_for_inconclusive(error.cause))
+    return row
+
+
+def _with_daemons(model: Model, row: ChassisHealth) -> ChassisHealth:
+    status = controller_status(model, row.node)
+    flows = flow_count(model, row.node)
+    if isinstance(status, NoResponse):
+        status = tr("not running") if status.is_stopped else tr("no response")
+    row = replace(row, controller=status, pod=ovs_pod_name(model, row.node))
+    if isinstance(flows, NoResponse):
+        return replace(row, problem=tr("ovs-vswitchd: {problem}", problem=flows.why))
+    return replace(row, flows=flows)
