@@ -1,9 +1,8 @@
-"""Render the reachability grid as lines, CSV or HTML."""
+"""Render the reachability grid as lines or CSV."""
 
 from __future__ import annotations
 
 import csv
-import html
 import io
 from collections import Counter
 from collections.abc import Iterable, Iterator, Sequence
@@ -38,11 +37,6 @@ _GAP = "  "
 _MAX_NAMED_SOURCES = 3
 _MAX_NAMED_SERVICES = 2
 _MAX_REASONS = 3
-_MAX_TOOLTIP_REASONS = 5
-_STYLE = """body{background:#14171d;color:#d6dae2;font:14px/1.45 system-ui,sans-serif;margin:2em}
-table{border-collapse:collapse}td,th{padding:.3em .8em;border:1px solid #3a4352;text-align:left}
-th{color:#7aa2d6;position:sticky;top:0;background:#14171d}
-.good{color:#8fbf7f}.bad{color:#ec7a7a}.warn{color:#e0b46c}.dim{color:#8b93a1}"""
 
 
 def render_reach(result: ReachResult, query: ReachQuery, page: Page) -> Iterable[Block]:
@@ -52,8 +46,6 @@ def render_reach(result: ReachResult, query: ReachQuery, page: Page) -> Iterable
         return [*reach_lines(result.sources, max_names), *_trace_advice(result, query, page)]
     if query.csv:
         return [Verbatim(grid_csv(result.columns, result.grouping))]
-    if query.html:
-        return [Verbatim(grid_html(result.columns, result.grouping, result.cluster_label))]
     return [
         _grid_summary(result),
         Unfolded(grid_lines(result.columns, result.grouping, page.width)),
@@ -244,31 +236,3 @@ def grid_csv(columns: Sequence[GridColumn], by: Grouping) -> str:
     for name in group_names(columns, by):
         writer.writerow([name, *(cell_piece(column.cells(by).get(name))[0] for column in columns)])
     return output.getvalue()
-
-
-def grid_html(columns: Sequence[GridColumn], by: Grouping, cluster: str = "") -> str:
-    """Return the grid as an HTML page. The reasons are the tooltips of the cells."""
-    title = _escape(tr("Reachability of Services {cluster}", cluster=cluster)).strip()
-    headings = "".join(f"<th>{_escape(column.target.title)}</th>" for column in columns)
-    rows = [f"<tr><th>{_escape(tr(HEADINGS[by]))}</th>{headings}</tr>"]
-    names = group_names(columns, by)
-    for name, *cells in zip(names, *(_html_cells(column, by, names) for column in columns), strict=True):
-        rows.append(f"<tr><th>{_escape(name)}</th>{''.join(cells)}</tr>")
-    return (
-        f'<!doctype html><html><head><meta charset="utf-8"><title>{title}</title><style>{_STYLE}</style></head>'
-        f"<body><h1>{title}</h1><table>{''.join(rows)}</table></body></html>\n"
-    )
-
-
-def _html_cells(column: GridColumn, by: Grouping, names: Sequence[str]) -> list[str]:
-    groups = column.groups(by)
-    cells = []
-    for name in names:
-        text, tone = cell_piece(column.cells(by).get(name))
-        tooltip = cell_reasons_text(groups.get(name, ()), _MAX_TOOLTIP_REASONS)
-        cells.append(f'<td class="{tone}" title="{_escape(tooltip)}">{_escape(text)}</td>')
-    return cells
-
-
-def _escape(text: str) -> str:
-    return html.escape(visible(text))

@@ -51,7 +51,6 @@ SCREEN_EQUIVALENTS: Mapping[str, str] = {
     "--compare": N_("Type :compare on the result."),
     "--raw": N_("Press R on the result."),
     "--csv": N_("Press s to save the view."),
-    "--html": N_("Press s to save the view."),
     "--help": N_("Press ? for help."),
 }
 """For an option that is refused, what does the same on the screen."""

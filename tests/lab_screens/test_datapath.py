@@ -79,7 +79,7 @@ async def test_the_openflow_of_a_trace_as_a_tree(running: Running, running_lab: 
         await driven.press("tab", "r")
         await driven.until(lambda: topics(driven).count("datapath") == 2)
         assert "Refreshed." in driven.text()
-        for form, words in (("txt", "=== OpenFlow"), ("md", "## OpenFlow"), ("html", "<h2>OpenFlow</h2>")):
+        for form, words in (("txt", "=== OpenFlow"), ("md", "## OpenFlow")):
             exported = export(screen.result, FORMATS[f".{form}"], None, 0.0)
             assert words in exported and "sent out of web-0.default" in exported
         facts = json.loads(export(screen.result, "json", None, 0.0))

@@ -11,7 +11,6 @@ from ko_tui.backend.cluster.options import SessionOptions
 from ko_tui.backend.session import Session, open_session
 from ko_tui.backend.trace.request import parse_line
 from ko_tui.backend.trace.simulator_cache import load_simulator, lock_simulator
-from ko_tui.cli.entry import main
 from ko_tui.ovn.verdict import Verdict
 from tests.lab.places import until
 from tests.lab.running import RunningLab
@@ -72,12 +71,6 @@ def test_a_session_that_stays_gets_what_is_written_and_nothing_else(running_lab:
         nbctl("acl-del", *acl)
         nbctl("--wait=sb", "remove", "Logical_Switch", "ovn-default", "other_config", "vlan-passthru")
         session.close()
-
-
-def test_both_engines_agree(running_lab: RunningLab, capsys: pytest.CaptureFixture[str]) -> None:
-    words = ["--kubeconfig", str(running_lab.kubeconfig), "--context", "admin", "trace"]
-    assert main([*words, "default/client", "default/server", "tcp", "8080", "--engine", "both"]) == 0
-    assert "  ! " not in capsys.readouterr().out
 
 
 def test_the_local_engine_says_how_old_its_contents_are(session: Session) -> None:

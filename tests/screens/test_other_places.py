@@ -165,12 +165,11 @@ async def test_a_result_by_its_keys(running: Running, tmp_path: Path) -> None:
         await driven.command(f"export {tmp_path}/way.md")
         await driven.sees("Saved to")
         assert "server" in (tmp_path / "way.md").read_text()
-        for form in ("txt", "html"):
-            await driven.command(f"export {tmp_path}/way.{form}")
-            await driven.sees(f"way.{form}")
-            written = (tmp_path / f"way.{form}").read_text()
-            assert re.search(r"Traced 20\d\d-.* UTC, cluster model-1.12.kosnap, by local, OVN \d", written)
-            assert "DELIVERED: Delivered" not in written and "DROPPED: Dropped" not in written
+        await driven.command(f"export {tmp_path}/way.txt")
+        await driven.sees("way.txt")
+        written = (tmp_path / "way.txt").read_text()
+        assert re.search(r"Traced 20\d\d-.* UTC, cluster model-1.12.kosnap, by local, OVN \d", written)
+        assert "DELIVERED: Delivered" not in written and "DROPPED: Dropped" not in written
         (tmp_path / "closed").write_text("")
         await driven.command(f"save {tmp_path}/closed/x.txt")
         await driven.sees("Cannot write (Not a directory)")

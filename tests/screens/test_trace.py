@@ -242,15 +242,13 @@ async def test_packets_of_a_saved_cluster_cannot_be_followed(running: Running) -
 async def test_it_is_saved_in_every_form(running: Running, tmp_path: Path) -> None:
     async with running() as driven:
         await driven.traced(DNS)
-        for suffix in ("txt", "md", "json", "html"):
+        for suffix in ("txt", "md", "json"):
             path = tmp_path / f"kept.{suffix}"
             driven.app.screen.take_save(str(path))
             text = path.read_text()
             assert "10.16.0.4" in text, suffix
         facts = json.loads((tmp_path / "kept.json").read_text())
         assert facts["verdict"] == "delivered" and facts["stages"]
-        page = (tmp_path / "kept.html").read_text()
-        assert page.startswith("<!doctype html>") and "<script" not in page and "<img" not in page
         driven.app.screen.take_save(str(tmp_path / "kept.txt"))
         await driven.until(lambda: "File exists" in driven.text())
         await driven.press("s", "tab", "enter")

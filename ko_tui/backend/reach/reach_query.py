@@ -46,13 +46,12 @@ class ReachResult(Result, frozen=True):
     cannot. For the grid, ``ok`` is True if every cell is known, and the nodes of all endpoints were queried.
     """
 
-    not_in_json = ("columns", "grouping", "cluster_label")
+    not_in_json = ("columns", "grouping")
     also_in_json = ("services",)
 
     sources: Sequence[Reach] = ()
     columns: Sequence[GridColumn] = ()
     grouping: Grouping = "namespace"
-    cluster_label: str = ""
 
     @property
     def services(self) -> list[ServiceSummary]:
@@ -82,7 +81,6 @@ class ReachQuery(Query[ReachResult], frozen=True):
         option("rows of the table (default: namespace; with --from: pod)", group=_GRID),
     ] = ""
     csv: Annotated[bool, option("print CSV", group=_GRID)] = False
-    html: Annotated[bool, option("print an HTML page", group=_GRID)] = False
 
     def validate(self, options: SessionOptions) -> None:
         check_filter("--from", self.sources)
@@ -156,7 +154,6 @@ class ReachQuery(Query[ReachResult], frozen=True):
         return ReachResult(
             columns=columns,
             grouping=self._grouping,
-            cluster_label=cluster.source.info.label,
             ok=True if is_complete and not nodes.misses_receivers else None,
         )
 

@@ -141,7 +141,6 @@ class TraceResult(Struct, frozen=True, dict=True):
     duration_ms: float = 0.0
     engine: Engine = "ovn-trace"
     printed: str = ""  # the output of ovn-trace in the requested forms
-    differences: tuple[str, ...] = ()  # between ovn-trace and the simulator, with the engine "both"
     datapath: DatapathTrace | None = None  # the same packet in the OpenFlow of the nodes, if that was traced
     return_path: ReturnPath | None = None  # the reply, if that was traced
     cluster: str = ""  # the context or file of the other cluster, if the trace ran there

@@ -66,7 +66,7 @@ class TraceOptions(Query[AnyTraceReport], frozen=True):
     src_mac: Annotated[str, option("source MAC (default: the pod's own)", metavar="MAC", group=_PACKET)] = ""
     select_id: Annotated[str, option("ECMP next hop to use", metavar="NUMBER", group=_PACKET)] = ""
     engine: Annotated[
-        Literal["", "ovn-trace", "local", "both"],
+        Literal["", "ovn-trace", "local"],
         option("default: ovn-trace; local on a large cluster", group=_PACKET),
     ] = ""
 
@@ -168,9 +168,7 @@ class TraceOptions(Query[AnyTraceReport], frozen=True):
         if self.json or self.compare:
             problem = tr("--json has its own format.") if self.json else tr("--compare has its own format.")
             raise UsageError(problem, tr("Omit --{views}.", views=name))
-        is_simulated = any(
-            (self.is_offline, self.engine in ("local", "both"), options.snapshot, options.demo)
-        )
+        is_simulated = any((self.is_offline, self.engine == "local", options.snapshot, options.demo))
         if self.needs_ovn_trace and is_simulated:
             raise UsageError(
                 tr("--{views} needs ovn-trace, and this packet is traced by ko-tui.", views=name),

@@ -67,7 +67,6 @@ def continue_trace(
         packet_diagnosis=diagnosis.without_notes({TUNNEL_NOT_SHOWN}) if rest.flows.nodes else diagnosis,
         continued=Continuation(headline, _in_cluster(rest, name)),
         duration_ms=result.duration_ms + rest.duration_ms,
-        differences=(*result.differences, *rest.differences),
     )
 
 

@@ -37,7 +37,7 @@ from ko_tui.ovn.packet import (
 )
 from ko_tui.util.regex import regex
 
-Engine = Literal["ovn-trace", "local", "both"]
+Engine = Literal["ovn-trace", "local"]
 ENGINES: tuple[Engine, ...] = get_args(Engine)
 OutputForm = Literal["detailed", "summary", "minimal"]  # the forms in which ovn-trace(8) prints a trace
 OUTPUT_FORMS: tuple[OutputForm, ...] = get_args(OutputForm)

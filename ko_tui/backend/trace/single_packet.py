@@ -1,4 +1,4 @@
-"""Trace one packet with the engine of its request: ovn-trace, the simulator, or both."""
+"""Trace one packet with the engine of its request: ovn-trace or the simulator."""
 
 from __future__ import annotations
 
@@ -16,7 +16,6 @@ from ko_tui.backend.cluster.tool_errors import refused_by_follower
 from ko_tui.backend.diagnosis.facts import ClusterFacts
 from ko_tui.backend.source import Cancel
 from ko_tui.backend.trace.engine import EngineProposal, propose_engine
-from ko_tui.backend.trace.engine_comparison import compare_with_local
 from ko_tui.backend.trace.local import explain_flows, run_local, simulate_like_ovn_trace
 from ko_tui.backend.trace.model import TracePlan, TraceResult
 from ko_tui.backend.trace.ovn_trace import OvnTraceRun, check_trace, may_be_wrong, run_ovn_trace
@@ -90,8 +89,7 @@ def _trace_in_cluster(
         return _simulate_without_quorum(cluster, real.plan, cancel)
     if facts.bindings.ports and plan.packet.inport not in facts.bindings.ports:
         raise sender_port_error(cluster, plan)
-    result = _with_run(simulated or _explain_output(real, facts, cancel, copy_error), real, started)
-    return compare_with_local(cluster, result, cancel=cancel) if plan.request.engine == "both" else result
+    return _with_run(simulated or _explain_output(real, facts, cancel, copy_error), real, started)
 
 
 def _simulate_without_quorum(cluster: Cluster, plan: TracePlan, cancel: Cancel | None) -> TraceResult:

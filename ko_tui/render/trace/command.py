@@ -92,8 +92,6 @@ def _explained_output(result: TraceResult, query: TraceOptions, page: Page) -> I
         from ko_tui.render.openflow import datapath_lines  # only --ovs needs it
 
         yield from [BLANK, *datapath_lines(result.datapath, everything=False)]
-    for difference in result.differences:
-        yield [(visible(difference), "warn")]
     commands = command_lines(result, next_steps=not query.why_not, commands=is_verbose)
     if is_verbose:
         yield Unfolded(commands)

@@ -1,8 +1,7 @@
-"""Export an explained trace as text, Markdown, JSON, or a self-contained HTML page."""
+"""Export an explained trace as text, Markdown or JSON."""
 
 from __future__ import annotations
 
-import html
 import time
 from collections.abc import Sequence
 from typing import TYPE_CHECKING
@@ -12,7 +11,7 @@ from ko_tui.render.lines import BLANK, Line, plain
 from ko_tui.render.openflow import datapath_lines
 from ko_tui.render.trace.commands import shell_commands
 from ko_tui.render.trace.path import picture
-from ko_tui.render.trace.stages import sections, stage_facts, stage_lines, trace_lines
+from ko_tui.render.trace.stages import sections, stage_lines, trace_lines
 from ko_tui.render.trace.verdict import return_path_piece, verdict_sentences
 from ko_tui.util.escaping import json_text, visible
 
@@ -21,14 +20,7 @@ if TYPE_CHECKING:
     from ko_tui.backend.trace.model import TraceResult
 
 
-FORMATS = {".txt": "text", ".md": "markdown", ".json": "json", ".html": "html"}
-_STYLE = """body{background:#14171d;color:#d6dae2;font:14px/1.45 system-ui,sans-serif;margin:2em auto;
-max-width:72em;padding:0 1em}
-pre{font:13px/1.25 ui-monospace,monospace;white-space:pre-wrap;margin:.2em 0}pre.way{white-space:pre;overflow-x:auto}
-h2{font-size:1.05em;border-bottom:1px solid #3a4352;margin-top:1.6em}details{margin:.15em 0}summary{cursor:pointer}
-.dim{color:#8b93a1}.name{color:#8fbcbb}.good{color:#8fbf7f}.bad{color:#ec7a7a;font-weight:bold}.warn{color:#e0b46c}
-.change{color:#6fd0e6}
-.accent{color:#b3a1e0}.head{color:#7aa2d6;font-weight:bold}.strong{font-weight:bold}.code{color:#b9c4d6}"""
+FORMATS = {".txt": "text", ".md": "markdown", ".json": "json"}
 
 
 def export(result: TraceResult, file_format: str, info: SourceInfo | None, taken_at: float) -> str:
@@ -43,7 +35,7 @@ def export(result: TraceResult, file_format: str, info: SourceInfo | None, taken
 
         return json_text(to_json(trace_report(result, info, taken_at)), indent=2) + "\n"
     origin = describe_origin(result, info.label if info is not None else "", taken_at)
-    return {"markdown": as_markdown, "html": as_html}.get(file_format, as_text)(result, origin)
+    return as_markdown(result, origin) if file_format == "markdown" else as_text(result, origin)
 
 
 def describe_origin(result: TraceResult, cluster: str, taken_at: float) -> str:
@@ -65,7 +57,7 @@ def summary_lines(result: TraceResult) -> list[str]:
     verdict = " ".join(filter(None, verdict_sentences(explained)))
     causes = filter(None, (explained.cause, explained.decided))
     return_path = [] if result.return_path is None else [return_path_piece(result.return_path)[0]]
-    notes = (f"! {note}" for note in (*explained.notes, *result.differences))
+    notes = (f"! {note}" for note in explained.notes)
     steps = (f"> {step}" for step in explained.next_steps if not (explained.why and "--why-not" in step))
     return [
         visible(line) for line in (result.plan.request.line(), verdict, *return_path, *causes, *notes, *steps)
@@ -104,44 +96,6 @@ def as_markdown(result: TraceResult, origin: str = "") -> str:
     return "\n".join([*lines, "", f"## {tr('Commands')}", *_fenced(_commands(result))]) + "\n"
 
 
-def as_html(result: TraceResult, origin: str = "") -> str:
-    """Return an HTML page with a collapsible section for each stage."""
-    trace = result.whole
-    facts = stage_facts(result.whole)
-    packet, verdict, *notes = summary_lines(result)
-    tone = "bad" if trace.verdict == "dropped" else "good"
-    parts = [
-        "<!doctype html><html><head><meta charset='utf-8'>",
-        f"<title>{html.escape(packet)}</title><style>{_STYLE}</style></head><body>",
-        f"<h1>{html.escape(packet)}</h1><p class='{tone}'>{html.escape(verdict)}</p>",
-        *(f"<p class='warn'>{html.escape(note)}</p>" for note in notes),
-        *([f"<p class='dim'>{html.escape(origin)}</p>"] if origin else []),
-        f"<pre class='way'>{_html(picture(trace.hops, 140, nodes=trace.nodes))}</pre>",
-    ]
-    for title, number in sections(trace):
-        if title:
-            parts.append(f"<h2>{html.escape(title)}</h2>")
-        stage = trace.stages[number]
-        lines = stage_lines(trace, number)
-        name = html.escape(visible(stage.stage.name))
-        # Expand only the stages that change the packet or end its path.
-        opened = " open" if facts[number].ends or facts[number].header_changed else ""
-        parts.append(
-            f"<details{opened}><summary><span class='dim'>{stage.stage.table}</span> <span class='name'>{name}</span> "
-            f"{html.escape(visible(stage.title))}</summary><pre>{_html(lines[1:])}</pre></details>"
-        )
-    if result.datapath is not None:
-        parts.append(f"<h2>OpenFlow</h2><pre>{_html(datapath_lines(result.datapath))}</pre>")
-    commands = "\n".join(_commands(result))
-    raw = visible("\n".join(part.explained.trace.text for part in result.parts))
-    parts += [
-        f"<h2>{tr('Commands')}</h2><pre>{html.escape(commands)}</pre>",
-        f"<h2>{tr('Raw')}</h2><details><summary>{tr('ovn-trace output')}</summary><pre>",
-        f"{html.escape(raw)}</pre></details></body></html>\n",
-    ]
-    return "\n".join(parts)
-
-
 def _plain(lines: Sequence[Line]) -> list[str]:
     return [plain(line).rstrip() for line in lines]
 
@@ -157,10 +111,3 @@ def _escape_markdown(text: str) -> str:
 def _fenced(lines: Sequence[str]) -> list[str]:
     """Return a Markdown code block, preceded by an empty line."""
     return ["", "```", *(line.replace("```", "'''") for line in lines), "```"]
-
-
-def _html(lines: Sequence[Line]) -> str:
-    def span(text: str, tone: str) -> str:
-        return f"<span class='{tone}'>{html.escape(text)}</span>" if tone else html.escape(text)
-
-    return "\n".join("".join(span(text, tone) for text, tone in line) for line in lines)

@@ -64,7 +64,6 @@ def _doubt_lines(result: TraceResult, keys: Mapping[str, str]) -> list[Line]:
     if (count := len(doubts) - MAX_WARNINGS) > 0:
         more = plural(count, "{count} more note: type :shell", "{count} more notes: type :shell")
         lines += text_lines(more, tone="dim", indent="   ")
-    lines += warnings(result.differences[:MAX_WARNINGS])
     return lines + (summary_lines(result.datapath)[:2] if result.datapath is not None else [])
 
 

@@ -21,7 +21,6 @@ LABEL_CELLS = 12
 _ENGINES = {
     "ovn-trace": N_("ovn-trace, in an ovn-central pod"),
     "local": N_("ko-tui, on a copy of the SB database"),
-    "both": N_("ovn-trace and ko-tui, compared"),
 }
 
 

@@ -29,7 +29,6 @@ from ko_tui.render.grid import (
     cell_reason_lines,
     cell_reasons_text,
     grid_csv,
-    grid_html,
     grid_lines,
 )
 from ko_tui.render.lines import Line, plain, text_lines
@@ -81,7 +80,7 @@ class GridScreen(BaseScreen):
     enter_hint = N_("who and why")
     topic = "grid"
     activity = N_("tracing to all Services")
-    file_suffixes = (".csv", ".html", ".json", ".txt")
+    file_suffixes = (".csv", ".json", ".txt")
     commands: ClassVar[tuple[Command, ...]] = (
         Command(
             "grid.by", Shortcut.GROUP, N_("Group sources by namespace, subnet, node or pod"), N_("group by")
@@ -242,9 +241,6 @@ class GridScreen(BaseScreen):
     def file_text(self, path: Path) -> str:
         if path.suffix == ".csv":
             return grid_csv(self.columns, self.grouping)
-        if path.suffix == ".html":
-            label = self.session.source.info.label if self.session is not None else ""
-            return grid_html(self.columns, self.grouping, label)
         if path.suffix == ".json":
             return self.raw_text()[0] + "\n"
         return "\n".join(plain(line).rstrip() for line in grid_lines(self.columns, self.grouping, 160)) + "\n"

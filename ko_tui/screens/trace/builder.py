@@ -70,7 +70,7 @@ class BuilderScreen(FormScreen):
         Command(
             "builder.engine",
             None,
-            N_("Trace with the next engine: auto, ovn-trace, local, both"),
+            N_("Trace with the next engine: auto, ovn-trace, local"),
             colon=("engine",),
             usage="auto|ovn-trace|local|both",
         ),

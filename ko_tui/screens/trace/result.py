@@ -99,10 +99,10 @@ class TraceScreen(VerdictScreen):
         Command(
             "trace.export",
             None,
-            N_("Save to FILE: .txt, .md, .json or .html"),
+            N_("Save to FILE: .txt, .md or .json"),
             action="save",
             colon=("export",),
-            usage="FILE.html",
+            usage="FILE.md",
             complete="file",
         ),
     )

@@ -43,7 +43,7 @@ class VerdictScreen(BaseScreen):
     """A screen that holds a trace result, and shows its verdict in the widget ``#verdict``."""
 
     mode = "trace"
-    file_suffixes = (".txt", ".md", ".json", ".html")
+    file_suffixes = (".txt", ".md", ".json")
 
     def __init__(self, result: TraceResult) -> None:
         super().__init__()

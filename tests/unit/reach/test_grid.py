@@ -11,7 +11,7 @@ from ko_tui.backend.query import to_json
 from ko_tui.backend.reach.grid import GridColumn, grid_targets, group_names, reach_grid, summarize_grid
 from ko_tui.backend.source import Cancel
 from ko_tui.cli.entry import main
-from ko_tui.render.grid import cell_piece, grid_csv, grid_html, grid_lines
+from ko_tui.render.grid import cell_piece, grid_csv, grid_lines
 from ko_tui.render.lines import plain
 from tests.saved import ON_MODEL, open_model
 
@@ -50,10 +50,6 @@ def test_a_cell_tells_what_is_not_certain(columns: list[GridColumn]) -> None:
 
 def test_files(columns: list[GridColumn]) -> None:
     assert grid_csv(columns, "namespace").splitlines()[2] == "vpc2,n/a,n/a"
-    page = grid_html(columns, "namespace")
-    assert (
-        '<td class="bad" title="' in page and "No load balancer of subnet vpc2-net (VPC vpc2) serves" in page
-    )
     (first, _) = to_json(summarize_grid(columns, "namespace"))
     cells = json.loads(json.dumps(first["from"]))
     assert cells["vpc2"]["reached"] == 0 and "vpc2/tenant-a" in next(iter(cells["vpc2"]["reasons"].values()))

@@ -96,7 +96,7 @@ def test_the_reply_comes_back_from_there(zones: Path, capsys: pytest.CaptureFixt
     assert "Return path" not in capsys.readouterr().out
 
 
-@pytest.mark.parametrize("form", ["text", "markdown", "html"])
+@pytest.mark.parametrize("form", ["text", "markdown"])
 def test_exports_tell_the_whole_way(zones: Path, form: str) -> None:
     session, result = traced(zones, "client 10.17.0.12 tcp 80")
     text = export(result, form, session.info, 0.0)

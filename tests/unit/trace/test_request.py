@@ -79,7 +79,7 @@ def test_a_request_of_every_part_reads_back() -> None:
         "[fd00::2]:53", "", "fd00::7", "00:00:00:00:00:02", select_id=3,
     )  # fmt: skip
     assert parse_line(whole.line()) == whole
-    assert parse_line("a/b c/d tcp 80 engine=both --src_ip=10.0.0.1").engine == "both"
+    assert parse_line("a/b c/d tcp 80 engine=local --src_ip=10.0.0.1").engine == "local"
 
 
 @pytest.mark.parametrize("word", ["-6", "family=IPv6", "family=6"])
