@@ -23,7 +23,9 @@ from pathlib import Path
 from ko_tui.backend.cluster.leader import role_command
 from ko_tui.backend.cluster.options import SessionOptions
 from ko_tui.backend.session import Session, open_session
+from ko_tui.backend.trace.plan import prepare_trace
 from ko_tui.backend.trace.request import parse_line
+from ko_tui.backend.trace.whole import trace_request
 from tests.lab.cluster import why_unavailable
 from tests.lab.running import RunningLab
 
@@ -36,7 +38,7 @@ def ours(lab: RunningLab) -> tuple[float, Session]:
     """Seconds for a session that knows nothing yet: everything is found anew."""
     session = open_session(SessionOptions(kubeconfig=str(lab.kubeconfig), context="admin"))
     began = time.perf_counter()
-    session.trace(session.plan(parse_line(LINE)))
+    trace_request(session, parse_line(LINE))
     return time.perf_counter() - began, session
 
 
@@ -114,7 +116,7 @@ def main() -> None:
         return
     with RunningLab() as lab:
         _, session = ours(lab)
-        plan = session.plan(parse_line(LINE))
+        plan = prepare_trace(session, parse_line(LINE))
         nb, sb = session.leader("nb"), session.leader("sb")
         router_port = ("ovn-nbctl", "--format=json", "--columns=name,mac", "find", "Logical_Router_Port")
         chain = [

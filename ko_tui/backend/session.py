@@ -2,40 +2,23 @@
 
 from __future__ import annotations
 
-import math
-from collections.abc import Sequence
 from copy import copy
-from functools import partial
 from pathlib import Path
-from typing import TYPE_CHECKING, cast
+from typing import cast
 
 from msgspec.structs import replace
 
 from ko_tui.backend.cluster.audit import AuditLog
-from ko_tui.backend.cluster.background import background_work
-from ko_tui.backend.cluster.cache import Cached
 from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.options import SessionOptions
 from ko_tui.backend.cluster.remote_central import RemoteCentralSource
-from ko_tui.backend.flows.logical import DatapathInfo, datapaths, load_flows
 from ko_tui.backend.kube.kubeconfig import Impersonation, load_kubeconfig
-from ko_tui.backend.source import Cancel, Source
+from ko_tui.backend.source import Source
 from ko_tui.config import ConfigError, config_path, load
-
-if TYPE_CHECKING:
-    from ko_tui.backend.reach.connectivity import ConnectivityResult
-    from ko_tui.backend.trace.model import ReturnPath, TracePlan, TraceResult
-    from ko_tui.backend.trace.request import TraceRequest
-    from ko_tui.ovn.object_ref import ObjectRef
-    from ko_tui.ovn.output.lflow_list import FlowStore
-    from ko_tui.ovn.simulate.conntrack import Tracker
 
 
 class Session(Cluster):
-    """An open cluster, with the steps that the screens combine in their own ways. Commands are queries instead.
-
-    A step imports its modules at its first use, so that the first screen does not wait for the simulator.
-    """
+    """An open cluster that owns the other clusters of its options: that of ``continue_in``, and earlier snapshots."""
 
     other: Session | None = None  # the cluster behind a transit switch (--continue-in)
 
@@ -44,77 +27,6 @@ class Session(Cluster):
         super().close()
         for other in filter(None, (self.other, *self.earlier_snapshots)):
             other.close()
-
-    def places(self, result: TraceResult) -> list[tuple[Session, TraceResult]]:
-        """Return the parts of a trace, each with its cluster."""
-        return [(self.other if part.cluster and self.other else self, part) for part in result.parts]
-
-    def plan(self, request: TraceRequest, *, cancel: Cancel | None = None) -> TracePlan:
-        """Resolve a request to a packet and commands, with reasons. Raises UsageError or ClusterError kinds."""
-        from ko_tui.backend.trace.plan import prepare_trace
-
-        return prepare_trace(self, request, cancel)
-
-    @background_work()
-    def preview(self, request: TraceRequest) -> TracePlan:
-        """Return :meth:`plan` without a download. Raises ProbeNotAllowedError where it would send an ARP request."""
-        from ko_tui.backend.trace.plan import make_plan
-
-        return make_plan(self, request)
-
-    def trace(
-        self, plan: TracePlan, *, cancel: Cancel | None = None, connections: Tracker | None = None
-    ) -> TraceResult:
-        """Run a plan and explain the trace. A reply meets the ``connections`` of its request.
-
-        Raises ClusterError kinds; a dropped packet is a result.
-        """
-        from ko_tui.backend.trace.whole import trace_whole_path
-
-        return trace_whole_path(self, self.other, plan, cancel=cancel, connections=connections)
-
-    def return_path(self, result: TraceResult, *, cancel: Cancel | None = None) -> ReturnPath | None:
-        """Trace the reply of a delivered packet; return None where it cannot be judged."""
-        from ko_tui.backend.trace.whole import check_return_path
-
-        return check_return_path(self, result, cancel=cancel)
-
-    def with_return_path(self, result: TraceResult, *, cancel: Cancel | None = None) -> TraceResult:
-        """Return a trace with its :meth:`return_path`, or with an unknown verdict if that fails."""
-        from ko_tui.backend.trace.whole import with_return_path
-
-        return with_return_path(self, result, cancel=cancel)
-
-    def flow_objects(self, uuids: Sequence[str], *, cancel: Cancel | None = None) -> dict[str, ObjectRef]:
-        """Return the object behind each logical flow that has one, by the flow's UUID (first eight digits)."""
-        from ko_tui.backend.flows.owners import flow_objects
-
-        return flow_objects(self, uuids, cancel=cancel)
-
-    def datapaths(self, *, refresh: bool = False) -> Cached[list[DatapathInfo]]:
-        """Return every logical switch and router."""
-        return datapaths(self, 0.0 if refresh else 60.0)
-
-    def flows(
-        self,
-        datapath: str,
-        *,
-        refresh: bool = False,
-        cancel: Cancel | None = None,
-    ) -> Cached[FlowStore]:
-        """Return the logical flows of one datapath (name or UUID), or of all if it is ""."""
-        read = partial(load_flows, self, datapath, cancel=cancel)
-        return self.cache.get(("flows", datapath), read, max_age=0.0 if refresh else 300.0)
-
-    def network_tests(self, path: str, *, cancel: Cancel | None = None) -> list[ConnectivityResult]:
-        """Return the results of a file of connectivity tests, simulated again only when something has changed.
-
-        Raises UsageError when the file is wrong, and ClusterError kinds.
-        """
-        from ko_tui.backend.reach.connectivity import WatchedTests
-
-        watched = self.cache.get(("network tests", path), lambda: WatchedTests(path), max_age=math.inf).value
-        return watched.results(self, cancel=cancel)
 
 
 def open_session(options: SessionOptions) -> Session:

@@ -133,12 +133,13 @@ def cell_reason_lines(column: GridColumn, by: Grouping, name: str) -> list[Line]
     return lines
 
 
-def cell_reasons_text(results: Iterable[Reach], limit: int = 1) -> str:
-    """Return the most frequent reasons of a cell. If there are several, each has its number of sources."""
+def cell_reasons_text(results: Iterable[Reach]) -> str:
+    """Return the most frequent reason in a cell, with its number of sources if there are other reasons."""
     reasons = failure_reasons(results)
-    if len(reasons) == 1:
-        return reasons[0][0]
-    return "; ".join(f"{why} ({len(sources)})" for why, sources in reasons[:limit])
+    if not reasons:
+        return ""
+    why, sources = reasons[0]
+    return why if len(reasons) == 1 else f"{why} ({len(sources)})"
 
 
 def name_width(names: Sequence[str], by: str) -> int:

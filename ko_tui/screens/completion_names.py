@@ -19,7 +19,9 @@ _KINDS = ("endpoint", "node", "datapath", "context", "namespace")
 def read_names(kind: str, session: Session, cancel: Cancel) -> list[str]:
     """Return the names of a kind, as they are typed. Raises KoError."""
     if kind == "datapath":
-        return [datapath.name for datapath in session.datapaths().value]
+        from ko_tui.backend.flows.logical import datapaths  # the : line opens without the backend
+
+        return [datapath.name for datapath in datapaths(session).value]
     if kind == "context":
         return list(load_kubeconfig(session.options.kubeconfig or None).contexts)
     endpoints = session.inventory(cancel=cancel).endpoints

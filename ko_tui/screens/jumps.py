@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
+from ko_tui.backend.flows.logical import datapaths
 from ko_tui.backend.flows.pipeline import TracedFlows
 from ko_tui.i18n import tr
 from ko_tui.ovn.explain.dataflow import omitted_tables
@@ -16,15 +17,23 @@ if TYPE_CHECKING:
 
     from ko_tui.backend.flows.logical import DatapathInfo
     from ko_tui.backend.session import Session
+    from ko_tui.backend.source import Cancel
+    from ko_tui.backend.trace.model import TraceResult
     from ko_tui.backend.trace.request import TraceRequest
     from ko_tui.ovn.explain.model import ExplainedStage
 
 
 def open_trace(screen: BaseScreen, request: TraceRequest) -> None:
     """Trace a packet, and open the result."""
+
+    def trace(session: Session, cancel: Cancel) -> TraceResult:
+        from ko_tui.backend.trace.whole import trace_request  # loads the simulator
+
+        return trace_request(session, request, cancel=cancel)
+
     screen.run_task(
         "trace",
-        lambda session, cancel: session.trace(session.plan(request), cancel=cancel),
+        trace,
         lambda result: screen.app.push_screen(make_screen("trace result", result)),
         label=tr("tracing"),
         opens_screen=True,
@@ -51,7 +60,7 @@ def open_traced_flows(screen: BaseScreen, selected: ExplainedStage, stages: Sequ
 
     screen.run_task(
         "jump",
-        lambda session, _cancel: session.datapaths().value,
+        lambda session, _cancel: datapaths(session).value,
         show,
         label=tr("looking for its datapath"),
         opens_screen=True,
@@ -80,6 +89,6 @@ def _find_datapath(session: Session, match: str, stage: str) -> str:
     """Return the datapath that an OpenFlow match selects, else the first one that has the stage, else ""."""
     tunnel_key = logical_keys(match).get("metadata")
     kind = "router" if stage.startswith("lr_") else "switch"
-    datapaths = [datapath for datapath in session.datapaths().value if datapath.kind == kind]
-    selected = [datapath for datapath in datapaths if datapath.tunnel_key == tunnel_key]
-    return next((datapath.name for datapath in selected or datapaths), "")
+    of_kind = [datapath for datapath in datapaths(session).value if datapath.kind == kind]
+    selected = [datapath for datapath in of_kind if datapath.tunnel_key == tunnel_key]
+    return next((datapath.name for datapath in selected or of_kind), "")

@@ -19,7 +19,9 @@ _OBJECT_KINDS = {"node": "Node", "service": "Service"}  # every other endpoint i
 
 def flow_object(session: Session, uuid: str) -> ObjectRef | None:
     """Return the northbound row behind a logical flow, with its owners; None if the flow has none."""
-    return session.flow_objects([uuid]).get(uuid)
+    from ko_tui.backend.flows.owners import flow_objects  # the first paint must not wait for it
+
+    return flow_objects(session, [uuid]).get(uuid)
 
 
 def object_of_endpoint(endpoint: Endpoint) -> ObjectRef:

@@ -19,6 +19,7 @@ from ko_tui.backend.history.connection_history import connection_history
 from ko_tui.backend.history.past_state import cluster_with_databases
 from ko_tui.backend.session import Session
 from ko_tui.backend.trace.request import TraceRequest, parse_words
+from ko_tui.backend.trace.whole import check_return_path, trace_request
 from ko_tui.backend.what_if.ovn_copy import OvnCopy
 from ko_tui.backend.what_if.writers import WRITERS
 from ko_tui.backend.writers.manifests import ObjectManifest
@@ -47,8 +48,8 @@ def works(session: Session, copy: OvnCopy, request: TraceRequest) -> bool:
     """Whether a connection works now, with its reply."""
     now = cluster_with_databases(session, copy.databases())
     try:
-        result = now.trace(now.plan(request))
-        back = now.return_path(result) if result.explained.arrives else None
+        result = trace_request(now, request)
+        back = check_return_path(now, result) if result.explained.arrives else None
         return result.whole.arrives and not (back and back.why)
     except KoError:
         return False

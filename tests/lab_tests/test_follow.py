@@ -22,6 +22,7 @@ from ko_tui.backend.follow.probe import first_probe_port
 from ko_tui.backend.session import Session, open_session
 from ko_tui.backend.source import Cancel
 from ko_tui.backend.trace.request import parse_line
+from ko_tui.backend.trace.whole import trace_request
 from ko_tui.render.follow import follow_lines
 from ko_tui.render.lines import plain
 from tests.lab.cluster import Lab
@@ -46,7 +47,7 @@ def session(running_lab: RunningLab, tmp_path: Path, monkeypatch: pytest.MonkeyP
 
 
 def probe(session: Session, packet: str) -> tuple[PathCapture, ...]:
-    return follow(session, session.trace(session.plan(parse_line(packet))), probe=True)
+    return follow(session, trace_request(session, parse_line(packet)), probe=True)
 
 
 def text(ways: tuple[PathCapture, ...]) -> str:
@@ -390,7 +391,7 @@ def test_each_endpoint_of_a_service_is_followed(session: Session, running_lab: R
 @pytest.mark.parametrize("late", [0.0, 1.2], ids=["at once", "late"])
 def test_packets_of_the_pod_itself(session: Session, running_lab: RunningLab, late: float) -> None:
     """A busy cluster may pass on late what a capture has seen: that is no loss."""
-    result = session.trace(session.plan(parse_line("default/client default/web-0 icmp")))
+    result = trace_request(session, parse_line("default/client default/web-0 icmp"))
     pings, slow = Cancel(), {"pod": session.ovs("kube-ovn-worker2").name, "command": "tcpdump"}
 
     def start(_: str) -> None:
@@ -409,7 +410,7 @@ def test_packets_of_the_pod_itself(session: Session, running_lab: RunningLab, la
 @pytest.mark.parametrize("known", [True, False], ids=["known", "unknown"])
 def test_packets_from_outside(session: Session, running_lab: RunningLab, known: bool) -> None:
     """Until the gateway knows the MAC address of the next hop, OVN keeps a few replies and drops the others."""
-    result = session.trace(session.plan(parse_line(f"{OUTSIDE} 203.0.113.10 icmp")))
+    result = trace_request(session, parse_line(f"{OUTSIDE} 203.0.113.10 icmp"))
     cluster, pings = running_lab.cluster, Cancel()
     controller = cluster.node_place("kube-ovn-worker2").daemon("ovn-controller")
 

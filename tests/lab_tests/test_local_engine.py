@@ -11,6 +11,7 @@ from ko_tui.backend.cluster.options import SessionOptions
 from ko_tui.backend.session import Session, open_session
 from ko_tui.backend.trace.request import parse_line
 from ko_tui.backend.trace.simulator_cache import load_simulator, lock_simulator
+from ko_tui.backend.trace.whole import trace_request
 from ko_tui.ovn.verdict import Verdict
 from tests.lab.places import until
 from tests.lab.running import RunningLab
@@ -52,7 +53,7 @@ def test_a_session_that_stays_gets_what_is_written_and_nothing_else(running_lab:
 
     def verdict() -> Verdict:
         session.cache.renew()
-        return session.trace(session.plan(request)).explained.verdict
+        return trace_request(session, request).explained.verdict
 
     acl = ("ovn-default", "to-lport", "3999", "tcp.dst == 8080")
     vlan = "other_config:vlan-passthru=true"
@@ -75,6 +76,6 @@ def test_a_session_that_stays_gets_what_is_written_and_nothing_else(running_lab:
 
 def test_the_local_engine_says_how_old_its_contents_are(session: Session) -> None:
     request = replace(parse_line("default/client default/server icmp"), engine="local")
-    result = session.trace(session.plan(request))
+    result = trace_request(session, request)
     assert result.explained.verdict is Verdict.DELIVERED
     assert any("a copy of the SB database from" in note for note in result.explained.notes)

@@ -15,10 +15,13 @@ from ko_tui.backend.cluster.options import SessionOptions
 from ko_tui.backend.cluster.runner import CommandRun, CommandRunner
 from ko_tui.backend.cluster.tool_calls import prepare_call
 from ko_tui.backend.cluster.tools import run_tool
+from ko_tui.backend.flows.logical import logical_flows
 from ko_tui.backend.operations.backup import backup
 from ko_tui.backend.session import Session
 from ko_tui.backend.source import Cancel, ExecCancelledError
+from ko_tui.backend.trace.plan import prepare_trace
 from ko_tui.backend.trace.request import parse_line
+from ko_tui.backend.trace.whole import trace_whole_path
 from ko_tui.ovn.verdict import Verdict
 from tests.integration.source_lab import opened
 from tests.lab.places import until
@@ -88,11 +91,11 @@ def test_a_tool_follows_and_says_nothing_of_the_way(moving: Moving, database: Da
 
 def test_rows_and_a_trace_follow(moving: Moving) -> None:
     session = moving.session
-    plan = session.plan(parse_line(LINE))
+    plan = prepare_trace(session, parse_line(LINE))
     session.leader("nb")
     for database in ("nb", "sb"):
         moving.move(database)
-    assert session.trace(plan).explained.verdict is Verdict.DELIVERED
+    assert trace_whole_path(session, session.other, plan).explained.verdict is Verdict.DELIVERED
     assert session.rows("nb", "Logical_Router", ("name",)).value
     [traced] = moving.of("ovn-trace")  # it runs on any current member, so it is not repeated
     assert traced.exit_code == 0 and "--no-leader-only" in traced.argv
@@ -144,12 +147,12 @@ def test_a_lead_that_goes_on_moving_is_said(moving: Moving, tmp_path: Path) -> N
 def test_a_leader_that_dies_under_a_trace(moving: Moving) -> None:
     """Its pod stays and says nothing more: the election is waited for, and the trace is the whole one."""
     session, cluster = moving.session, moving.lab.cluster
-    plan = session.plan(parse_line(LINE))
+    plan = prepare_trace(session, parse_line(LINE))
     session.leader("sb")
     dead = cluster.leader("sb")
     cluster.kill_raft_member(dead, "sb")
     try:
-        result = session.trace(plan)
+        result = trace_whole_path(session, session.other, plan)
         assert result.explained.verdict is Verdict.DELIVERED
         assert not [note for note in result.explained.notes if "out of date" in note]
         assert result.commands[-1].pod.name != moving.pod(dead)
@@ -161,7 +164,7 @@ def test_a_cut_in_the_middle_of_a_list_is_never_half_a_list(moving: Moving) -> N
     """The stream breaks once: what came before is dropped, and the whole comes from another member."""
     moving.session.options = SessionOptions(no_cache=True)
     with moving.lab.faults.active("cut_stream", command="gzip", after=30_000, times=1) as fault:
-        again = moving.session.flows("ovn-cluster").value.flows("ovn-cluster")
+        again = logical_flows(moving.session, "ovn-cluster").value.flows("ovn-cluster")
     whole = moving.lab.cluster.sbctl("lflow-list", "ovn-cluster").count("\n  table=")
     assert fault.hits == 1 and len(again) == whole > 100
 
@@ -183,7 +186,7 @@ def test_waiting_for_an_election_is_cancelled_at_once(
 ) -> None:
     session, cluster = moving.session, moving.lab.cluster
     others = set(threading.enumerate())
-    plan = session.plan(parse_line(LINE))
+    plan = prepare_trace(session, parse_line(LINE))
     session.leader("sb")
     dead = [cluster.leader("sb")]
     dead.append((dead[0] + 1) % 3)
@@ -193,7 +196,7 @@ def test_waiting_for_an_election_is_cancelled_at_once(
 
     def trace() -> None:
         try:
-            ended.append(session.trace(plan, cancel=cancel))
+            ended.append(trace_whole_path(session, session.other, plan, cancel=cancel))
         except ExecCancelledError as error:
             ended.append(error)
 

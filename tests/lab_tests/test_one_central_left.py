@@ -14,11 +14,13 @@ import pytest
 from ko_tui.app import KoTuiApp
 from ko_tui.backend.cluster.options import SessionOptions
 from ko_tui.backend.cluster.runner import CommandRunner
+from ko_tui.backend.flows.logical import logical_flows
 from ko_tui.backend.kube.client import LiveSource
 from ko_tui.backend.kube.exec_stream import ExecTiming
 from ko_tui.backend.session import Session
 from ko_tui.backend.source import ExecResult, PodRef
 from ko_tui.backend.trace.request import parse_line
+from ko_tui.backend.trace.whole import trace_request
 from ko_tui.ovn.verdict import Verdict
 from tests.integration.source_lab import opened
 from tests.lab.central_pods import DAEMONS, daemon_pid
@@ -122,7 +124,7 @@ def test_every_member_is_in_the_table(left: RunningLab, line: CommandLine, datab
 
 def test_a_trace_is_made_of_what_is_left_and_says_so(left: RunningLab) -> None:
     with session_on(left) as session:
-        result = session.trace(session.plan(parse_line("default/client default/server icmp")))
+        result = trace_request(session, parse_line("default/client default/server icmp"))
     assert result.explained.verdict is Verdict.DELIVERED and result.engine == "local"
     notes = "\n".join(result.explained.notes)
     assert "has lost quorum" in notes and "may be stale" in notes and central(left)[SURVIVOR] in notes
@@ -179,7 +181,9 @@ def test_conditions_and_records_mean_what_they_mean_to_the_tools(
 
 def test_flows_of_a_datapath(left: RunningLab, running_lab: RunningLab) -> None:
     with session_on(left) as session, session_on(running_lab) as whole:
-        here, there = (len(one.flows("ovn-default").value.flows("ovn-default")) for one in (session, whole))
+        here, there = (
+            len(logical_flows(one, "ovn-default").value.flows("ovn-default")) for one in (session, whole)
+        )
         assert here == there > 100
 
 

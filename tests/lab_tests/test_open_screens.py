@@ -8,8 +8,10 @@ from pathlib import Path
 import pytest
 
 from ko_tui.backend.inventory.port_states import read_states
+from ko_tui.backend.reach.connectivity import watched_results
 from ko_tui.backend.session import Session
 from ko_tui.backend.trace.next_hop import ProbeNotAllowedError
+from ko_tui.backend.trace.plan import prepare_trace, preview_plan
 from ko_tui.backend.trace.request import parse_line
 from tests.integration.source_lab import opened
 from tests.lab.running import RunningLab
@@ -39,7 +41,7 @@ def test_network_tests(watched: Watched, tmp_path: Path) -> None:
     session, words = watched
     file = tmp_path / "tests.toml"
     file.write_text('[[test]]\nname = "out"\nto = "default/server icmp"\nallow = "default/underlay"\n')
-    (result,) = session.network_tests(str(file))
+    (result,) = watched_results(session, str(file))
     assert len(result.unknown) == 1
     assert "arping" not in words
 
@@ -48,7 +50,7 @@ def test_the_trace_form_probes_only_when_the_trace_is_run(watched: Watched) -> N
     session, words = watched
     request = parse_line("default/underlay 198.51.100.7 icmp")
     with pytest.raises(ProbeNotAllowedError):
-        session.preview(request)
+        preview_plan(session, request)
     assert "arping" not in words
-    session.plan(request)
+    prepare_trace(session, request)
     assert "arping" in words

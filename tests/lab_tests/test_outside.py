@@ -17,7 +17,9 @@ from ko_tui.backend.reach.reachability import reach
 from ko_tui.backend.session import Session, open_session
 from ko_tui.backend.source import PODS, kube_ovn
 from ko_tui.backend.trace.model import TraceResult
+from ko_tui.backend.trace.plan import prepare_trace
 from ko_tui.backend.trace.request import parse_line, parse_words
+from ko_tui.backend.trace.whole import trace_request
 from ko_tui.backend.what_if.ovn_copy import OvnCopy
 from ko_tui.backend.what_if.repairs import Repair, find_repairs
 from ko_tui.backend.what_if.trial import prepare_change, try_change
@@ -60,7 +62,7 @@ def session(running_lab: RunningLab, tmp_path: Path, monkeypatch: pytest.MonkeyP
 
 
 def traced(session: Session, packet: str) -> TraceResult:
-    return session.trace(session.plan(parse_line(packet)))
+    return trace_request(session, parse_line(packet))
 
 
 @pytest.mark.parametrize(
@@ -110,7 +112,7 @@ def test_a_node_port_of_local_endpoints(running_lab: RunningLab, session: Sessio
 
 def test_what_nothing_leads_to(session: Session) -> None:
     with pytest.raises(Exception, match="default/client cannot be reached from outside"):
-        session.plan(parse_line(f"{OUTSIDE} default/client icmp"))
+        prepare_trace(session, parse_line(f"{OUTSIDE} default/client icmp"))
 
 
 # -- A VPC NAT gateway, with the chains that Kube-OVN makes --
@@ -241,7 +243,7 @@ def test_in_through_the_gateway(lab_cluster: Lab, session: Session, gateway: str
     result = traced(session, f"{OUTSIDE} {EIP} tcp 8022")
     assert result.explained.trace.outputs == ["tenant-b.vpc2"] and result.plan.packet.dst_port == 8080
     with pytest.raises(Exception, match=f"has no DNAT rule for {EIP} and this port"):
-        session.plan(parse_line(f"{OUTSIDE} {EIP} tcp 99"))
+        prepare_trace(session, parse_line(f"{OUTSIDE} {EIP} tcp 99"))
 
 
 @pytest.fixture
@@ -479,4 +481,4 @@ def test_ipv6_through_an_egress_gateway(lab_cluster: Lab, session: Session, egre
 
 def test_a_nat_gateway_has_no_ipv6(session: Session, gateway: str) -> None:
     with pytest.raises(Exception, match="a VpcNatGateway translates IPv4 only"):
-        session.plan(parse_line(f"{OUTSIDE6} 2001:db8::20 tcp 8022"))
+        prepare_trace(session, parse_line(f"{OUTSIDE6} 2001:db8::20 tcp 8022"))

@@ -24,6 +24,7 @@ from ko_tui.backend.snapshot.save import save_snapshot
 from ko_tui.backend.source import PODS, ForbiddenError, PodRef, Resource, program_name
 from ko_tui.backend.status.collect import collect_health
 from ko_tui.backend.trace.request import parse_line
+from ko_tui.backend.trace.whole import trace_request
 from ko_tui.errors import PolicyRefusal
 from tests.integration.test_preflight import RBAC
 from tests.lab.api.identity import User
@@ -62,7 +63,7 @@ def test_reading_works_and_stays_within_the_admission_policy(
     assert member.namespace == "kube-system"
     assert collect_health(member)
     for line in ("default/client default/server icmp", "default/client svc/kube-system/kube-dns udp 53"):
-        assert member.trace(member.plan(parse_line(line))).explained
+        assert trace_request(member, parse_line(line)).explained
     assert env_check(member).checks and tuning_check(member).checks
     assert diagnose(member, "all").checks
     collected = collect_logs(member, "all", tmp_path / "logs.tar.gz")

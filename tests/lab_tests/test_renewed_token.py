@@ -18,6 +18,7 @@ from ko_tui.backend.kube.client import open_live
 from ko_tui.backend.session import Session
 from ko_tui.backend.source import NODES, PODS, Cancel, PodRef, UnauthorizedError, WatchEvent
 from ko_tui.backend.trace.request import parse_line
+from ko_tui.backend.trace.whole import trace_request
 from ko_tui.errors import KoError
 from ko_tui.ovn.verdict import Verdict
 from tests.integration.source_lab import changed_config, opened
@@ -187,7 +188,7 @@ def test_between_the_commands_of_a_trace(running_lab: RunningLab, tmp_path: Path
     with opened(running_lab, "x", kubeconfig=issuer.config) as source:
         session = Session(source, SessionOptions(), audit=note)
         session.pool = cast("ThreadPoolExecutor", OneByOne())
-        result = session.trace(session.plan(parse_line("default/client default/server icmp")))
+        result = trace_request(session, parse_line("default/client default/server icmp"))
         assert result.explained.verdict is Verdict.DELIVERED
         assert "ovn-trace" in ran and issuer.runs >= 2
         session.close()

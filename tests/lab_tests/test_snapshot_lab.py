@@ -17,6 +17,7 @@ from ko_tui.backend.snapshot.save import save_snapshot
 from ko_tui.backend.snapshot.source import open_snapshot
 from ko_tui.backend.status.collect import collect_health
 from ko_tui.backend.trace.request import parse_line
+from ko_tui.backend.trace.whole import trace_request
 from ko_tui.ovn.simulate.random_choices import strip_flow_line
 from ko_tui.ovn.verdict import Verdict
 from tests.crash_check import recording_crashes
@@ -54,7 +55,7 @@ def sessions(
 @pytest.mark.parametrize("line", REQUESTS)
 def test_a_saved_cluster_gives_the_live_clusters_trace(sessions: tuple[Session, Session], line: str) -> None:
     request = parse_line(line)
-    live, saved = (session.trace(session.plan(request)).explained for session in sessions)
+    live, saved = (trace_request(session, request).explained for session in sessions)
     assert live.verdict is not Verdict.UNKNOWN
     assert saved.verdict is live.verdict
     assert strip_flow_line(saved.trace.text) == strip_flow_line(live.trace.text)

@@ -12,6 +12,7 @@ from ko_tui.backend.session import Session, open_session
 from ko_tui.backend.trace import ovn_trace
 from ko_tui.backend.trace.model import TraceFailedError
 from ko_tui.backend.trace.request import parse_line
+from ko_tui.backend.trace.whole import trace_request
 from ko_tui.cli.entry import main
 from ko_tui.errors import KoError
 from ko_tui.ovn.verdict import Verdict
@@ -32,7 +33,7 @@ def session(running_lab: RunningLab) -> Iterator[Session]:
 
 
 def trace(session: Session) -> Verdict:
-    return session.trace(session.plan(parse_line(LINE))).explained.verdict
+    return trace_request(session, parse_line(LINE)).explained.verdict
 
 
 @pytest.mark.sample(every=3)
@@ -101,7 +102,7 @@ def test_ovn_trace_spares_the_leader_whatever_the_labels(
     real = session.leader("sb").pod
     getattr(running_lab.labels, fault)("sb")
     session.cache.forget()
-    result = session.trace(session.plan(parse_line("default/client svc/default/web tcp 80")))
+    result = trace_request(session, parse_line("default/client svc/default/web tcp 80"))
     assert result.explained.arrives and result.commands[-1].pod != real
 
 
@@ -146,7 +147,7 @@ def test_a_dead_leader_and_then_no_quorum() -> None:
                 30,
             )
             session.cache.forget()
-            result = session.trace(session.plan(parse_line(LINE)))
+            result = trace_request(session, parse_line(LINE))
             assert result.explained.verdict is Verdict.DELIVERED
             assert any("may be stale" in note for note in result.explained.notes)
             assert "--no-leader-only" in result.commands[-1].argv

@@ -9,8 +9,10 @@ from msgspec.structs import replace
 
 from ko_tui.backend.cluster.options import SessionOptions
 from ko_tui.backend.session import Session, open_session
+from ko_tui.backend.trace.plan import prepare_trace
 from ko_tui.backend.trace.request import parse_line
 from ko_tui.backend.trace.return_path import reply_request
+from ko_tui.backend.trace.whole import check_return_path, trace_request, trace_whole_path
 from ko_tui.ovn.output.ovn_trace import parse
 from ko_tui.ovn.verdict import Verdict
 from tests.lab.places import until
@@ -76,8 +78,8 @@ JOURNEYS = [
 def test_journeys(
     session: Session, line: str, changes: dict[str, object], verdict: Verdict | None, end: str
 ) -> None:
-    plan = session.plan(replace(parse_line(line), **changes))  # type: ignore[arg-type]
-    result = session.trace(plan)
+    plan = prepare_trace(session, replace(parse_line(line), **changes))  # type: ignore[arg-type]
+    result = trace_whole_path(session, session.other, plan)
     explained = result.explained
     printed = result.commands[-1].stdout
     assert holds_lines(parse(printed), printed) and explained.trace.text == printed
@@ -96,21 +98,19 @@ def test_journeys(
 
 
 def test_what_next_asks_the_cluster_that_is_open(session: Session) -> None:
-    steps = session.trace(
-        session.plan(parse_line("default/server prod/api-6b9f7 tcp 80"))
-    ).explained.next_steps
+    steps = trace_request(session, parse_line("default/server prod/api-6b9f7 tcp 80")).explained.next_steps
     where = f"--kubeconfig {session.options.kubeconfig} --context admin"
     assert steps[0].endswith(f"kubectl {where} describe networkpolicy -n prod np1")
 
 
 def test_source_nat_is_traced(session: Session) -> None:
-    result = session.trace(session.plan(parse_line("default/dhcp-pod 203.0.113.1 icmp")))
+    result = trace_request(session, parse_line("default/dhcp-pod 203.0.113.1 icmp"))
     assert any("ct_snat" in action for stage in result.explained.stages for action in stage.stage.actions)
 
 
 def test_a_chosen_backend(session: Session) -> None:
     request = replace(parse_line("default/client svc/default/web tcp 80"), backend="10.16.0.13:8080")
-    result = session.trace(session.plan(request))
+    result = trace_request(session, request)
     assert result.explained.trace.outputs == ["web-1.default"]
 
 
@@ -127,24 +127,24 @@ def test_what_cannot_be_traced_says_why(session: Session) -> None:
         ("node//nosuch 10.16.0.1", "Node 'nosuch' not found"),
     ):
         with pytest.raises(KoError) as caught:
-            session.plan(parse_line(line))
+            prepare_trace(session, parse_line(line))
         assert word in f"{caught.value.what} {caught.value.next_step}"
         assert caught.value.next_step
 
 
 def test_the_underlay_gateway_is_asked_on_the_wire(session: Session) -> None:
-    plan = session.plan(parse_line("default/underlay 198.51.100.7 icmp"))
+    plan = prepare_trace(session, parse_line("default/underlay 198.51.100.7 icmp"))
     mac = next(r for r in plan.reasons if r.field == "dst MAC")
     assert "replied to" in mac.why
     assert any("arping" in run.argv for run in plan.commands)
 
 
 def test_the_reply_of_a_service_connection(session: Session) -> None:
-    forward = session.trace(session.plan(parse_line("default/server svc/default/web tcp 80")))
+    forward = trace_request(session, parse_line("default/server svc/default/web tcp 80"))
     reply = reply_request(session, forward)
     assert reply.ct and reply.ct[0] == "est,rpl"
     assert reply.src_port == 8080
-    back = session.trace(session.plan(reply))
+    back = trace_request(session, reply)
     assert back.explained.trace.outputs == ["server.default"]
 
 
@@ -160,7 +160,7 @@ def test_the_reply_of_a_service_connection(session: Session) -> None:
     ],
 )
 def test_whether_the_answer_comes_back(session: Session, line: str, why: str | None) -> None:
-    found = session.return_path(session.trace(session.plan(parse_line(line))))
+    found = check_return_path(session, trace_request(session, parse_line(line)))
     if why is None:
         assert found is None
     else:
@@ -168,8 +168,8 @@ def test_whether_the_answer_comes_back(session: Session, line: str, why: str | N
 
 
 def test_what_answers_from_outside_comes_in_by_the_node(session: Session) -> None:
-    there = session.trace(session.plan(parse_line("default/client 203.0.113.1 icmp")))
-    back = session.trace(session.plan(reply_request(session, there)))
+    there = trace_request(session, parse_line("default/client 203.0.113.1 icmp"))
+    back = trace_request(session, reply_request(session, there))
     assert back.plan.packet.ip_src == "203.0.113.1"
     assert back.explained.trace.outputs == ["client.default"]
     assert back.explained.notes[0].startswith("This is the reply of 203.0.113.1")
@@ -180,12 +180,12 @@ def test_the_path_after_an_assumed_arp_reply_is_that_of_ovn_trace_after_a_real_o
 ) -> None:
     cluster = running_lab.cluster
     request = parse_line("default/dhcp-pod 203.0.113.1 tcp 443")
-    real = session.trace(session.plan(request)).explained
+    real = trace_request(session, request).explained
     (row,) = cluster.sbctl("--bare", "--columns=_uuid", "find", "MAC_Binding", "ip=203.0.113.1").split()
     cluster.sbctl("set", "MAC_Binding", row, "ip=203.0.113.99")
     try:
         session.cache.forget()
-        assumed = session.trace(session.plan(replace(request, engine="local"))).explained.resumed
+        assumed = trace_request(session, replace(request, engine="local")).explained.resumed
     finally:
         cluster.sbctl("set", "MAC_Binding", row, "ip=203.0.113.1")
         session.cache.forget()

@@ -18,7 +18,9 @@ from ko_tui.backend.trace.model import TraceResult
 from ko_tui.backend.trace.ofproto import NoDatapathTrace, trace_datapath
 from ko_tui.backend.trace.ofproto_counts import live_counts
 from ko_tui.backend.trace.ofproto_model import DatapathTrace
+from ko_tui.backend.trace.plan import prepare_trace
 from ko_tui.backend.trace.request import TraceRequest, parse_line
+from ko_tui.backend.trace.whole import trace_request
 from ko_tui.cli.entry import main
 from ko_tui.errors import ClusterError
 from ko_tui.ovn.output.ofproto_trace import parse
@@ -43,7 +45,7 @@ def session(running_lab: RunningLab) -> Iterator[Session]:
 
 def traced(session: Session, line: str, **changes: object) -> TraceResult:
     request = replace(parse_line(line), **changes)  # type: ignore[arg-type]
-    result = session.trace(session.plan(request))
+    result = trace_request(session, request)
     return replace(result, datapath=trace_datapath(session, result))
 
 
@@ -199,7 +201,7 @@ def test_a_saved_cluster_has_no_switch(capsys: pytest.CaptureFixture[str]) -> No
             e for e in saved.inventory().endpoints if e.kind == "pod" and e.lsp and not e.why_untraceable
         )
         other = next(e for e in saved.inventory().endpoints if e.kind == "pod" and e.lsp and e is not source)
-        result = saved.trace(saved.plan(TraceRequest(source.key, other.key)))
+        result = trace_request(saved, TraceRequest(source.key, other.key))
         with pytest.raises(NoDatapathTrace) as caught:
             trace_datapath(saved, result)
         assert "snapshot" in caught.value.what
@@ -315,7 +317,7 @@ def test_what_the_pod_itself_does_not_send_is_told(
     running_lab: RunningLab, session: Session, change: str, back: str, key: str
 ) -> None:
     source, cluster = "default/client", running_lab.cluster
-    mac = session.plan(parse_line(f"{source} default/dhcp-pod icmp")).source.mac
+    mac = prepare_trace(session, parse_line(f"{source} default/dhcp-pod icmp")).source.mac
     assert cluster.ping(source, "10.17.0.5")
     cluster.run_in_pod(source, "ip", *change.split())
     try:

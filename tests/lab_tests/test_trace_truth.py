@@ -15,8 +15,9 @@ from msgspec.structs import replace
 from ko_tui.backend.cluster.options import SessionOptions
 from ko_tui.backend.reach.reachability import reach
 from ko_tui.backend.session import Session, open_session
+from ko_tui.backend.trace.plan import prepare_trace
 from ko_tui.backend.trace.request import parse_line, parse_words
-from ko_tui.backend.trace.whole import trace_whole_reply
+from ko_tui.backend.trace.whole import check_return_path, trace_request, trace_whole_path, trace_whole_reply
 from ko_tui.errors import KoError
 from ko_tui.ovn.verdict import Verdict
 from tests.lab.places import send_signal, until
@@ -49,13 +50,13 @@ def session(running_lab: RunningLab) -> Iterator[Session]:
 def traced(session: Session, line: str) -> str:
     """ "" when the way there and the way back are both delivered, else what stands against it."""
     try:
-        there = session.trace(session.plan(parse_line(line)))
+        there = trace_request(session, parse_line(line))
     except KoError as error:
         return error.what
     if there.explained.verdict is not Verdict.DELIVERED:
         return there.explained.headline
-    back = session.return_path(
-        there
+    back = check_return_path(
+        session, there
     )  # None for a hairpin: its reply is told by learned flows, which ovn-trace lacks
     return back.why if back is not None else ""
 
@@ -93,7 +94,7 @@ def test_a_pod_with_a_floating_address_answers_other_subnets_through_it(
 ) -> None:
     """Its route by source address is longer than the way to the other subnet: a request arrives, its reply does not."""
     line = "default/dhcp-pod default/web-0 tcp 8080"
-    there = session.trace(session.plan(parse_line(line)))
+    there = trace_request(session, parse_line(line))
     assert there.explained.verdict is Verdict.DELIVERED
     assert "Static route src-ip 10.16.0.12/32" in traced(session, line)
     assert running_lab.cluster.ask("default/dhcp-pod", EIP_TARGET, 8080, seconds=0.3) == ""
@@ -103,10 +104,10 @@ def test_another_pod_with_the_address_that_was_meant_is_told(session: Session) -
     """vpc2 has the same addresses as the default VPC: default/server and vpc2/tenant-b share one."""
     for engine in ("ovn-trace", "local"):
         request = replace(parse_line("vpc2/tenant-a default/server tcp 22"), engine=engine)
-        result = session.trace(session.plan(request))
+        result = trace_request(session, request)
         assert result.explained.trace.outputs == [pod("vpc2/tenant-b").lsp]
         assert result.explained.headline == "default/server is in VPC ovn-cluster, not in VPC vpc2."
-    well = session.trace(session.plan(parse_line("default/client default/server tcp 22")))
+    well = trace_request(session, parse_line("default/client default/server tcp 22"))
     assert not any("did not come" in note for note in well.explained.notes)
 
 
@@ -125,7 +126,7 @@ def test_another_pod_with_the_address_that_was_meant_is_told(session: Session) -
 def test_a_ping_does_what_the_trace_says_or_the_trace_says_why_not(
     running_lab: RunningLab, session: Session, source: str, address: str, arrives: bool, why: str
 ) -> None:
-    explained = session.trace(session.plan(parse_line(f"{source} {address} icmp"))).explained
+    explained = trace_request(session, parse_line(f"{source} {address} icmp")).explained
     cluster = running_lab.cluster
     assert (cluster.ping if arrives else cluster.unanswered)(source.removeprefix("node//"), address)
     told = " ".join([explained.headline, *explained.notes[:1]])
@@ -157,7 +158,7 @@ def test_what_fails_is_not_called_connected(running_lab: RunningLab, session: Se
         assert not running_lab.cluster.ask(source, address, int(what[1]), seconds=0.5)
     assert (
         traced(session, line)
-        or "the pod's routes" in session.trace(session.plan(parse_line(line))).explained.notes[0]
+        or "the pod's routes" in trace_request(session, parse_line(line)).explained.notes[0]
     )
     try:
         found = reach(
@@ -221,7 +222,7 @@ def test_the_verdict_is_what_happens_in_a_rare_state(running_lab: RunningLab, st
         line = f"default/client {address} tcp {port}"
         against = traced(session, line)
         assert bool(against) is not connects, against
-        reply = trace_whole_reply(session, session.trace(session.plan(parse_line(line)))).explained
+        reply = trace_whole_reply(session, trace_request(session, parse_line(line))).explained
         assert reply.arrives is connects
     finally:
         session.close()
@@ -235,8 +236,8 @@ def test_a_service_of_the_overlay_called_from_the_underlay(running_lab: RunningL
     with closing(
         open_session(SessionOptions(kubeconfig=str(running_lab.kubeconfig), context="admin"))
     ) as session:
-        plan = session.plan(parse_line("default/underlay svc/kube-system/kube-dns udp 53"))
-        endpoints = session.trace(plan).explained.endpoints
+        plan = prepare_trace(session, parse_line("default/underlay svc/kube-system/kube-dns udp 53"))
+        endpoints = trace_whole_path(session, session.other, plan).explained.endpoints
     assert len(endpoints) == 2 and all("has no route to" in why for why in endpoints.values())
 
 
@@ -246,7 +247,7 @@ def test_what_nodes_lose_is_told() -> None:
         session = open_session(SessionOptions(kubeconfig=str(lab.kubeconfig), context="admin"))
         try:
             (address,) = next(service.ips for service in SERVICES if service.session)
-            there = session.trace(session.plan(parse_line(f"default/client {address} tcp 80"))).explained
+            there = trace_request(session, parse_line(f"default/client {address} tcp 80")).explained
             assert there.verdict is Verdict.PARTLY
             assert "first connection of each client times out" in there.headline
             answers = [bool(lab.cluster.ask("default/client", address, 80)) for _ in range(2)]
@@ -283,7 +284,7 @@ def test_a_route_whose_bfd_session_is_down_is_named(running_lab: RunningLab) -> 
         )
         cluster.sync()
         found = open_session(SessionOptions(kubeconfig=str(running_lab.kubeconfig), context="admin"))
-        explained = found.trace(found.plan(parse_line("default/client 8.8.8.8 icmp"))).explained
+        explained = trace_request(found, parse_line("default/client 8.8.8.8 icmp")).explained
         found.close()
         assert "is not used: its BFD session is down" in explained.cause
     finally:

@@ -6,6 +6,7 @@ import pytest
 
 from ko_tui.backend.cluster.options import SessionOptions
 from ko_tui.backend.session import Session
+from ko_tui.backend.trace.plan import prepare_trace
 from ko_tui.backend.trace.request import parse_line
 from tests.integration.source_lab import opened
 from tests.lab.running import RunningLab
@@ -18,7 +19,7 @@ PING = ("default/client", "default/server", "icmp")
 def by_itself(lab: RunningLab, *options: str) -> str:
     with opened(lab) as source:
         session = Session(source, SessionOptions())
-        tool, *words = session.plan(parse_line(" ".join(PING))).ovn_trace
+        tool, *words = prepare_trace(session, parse_line(" ".join(PING))).ovn_trace
         run = session.run(session.leader("sb").pod, (tool, *options, *words))
         session.close()
     return run.stdout

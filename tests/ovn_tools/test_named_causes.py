@@ -12,6 +12,7 @@ from ko_tui.backend.inventory.network_map import network_map
 from ko_tui.backend.session import Session
 from ko_tui.backend.status.collect import collect_health
 from ko_tui.backend.trace.request import parse_line
+from ko_tui.backend.trace.whole import trace_request
 from tests.unit.made_faults import Fault, model_with
 
 pytestmark = pytest.mark.skipif(
@@ -40,7 +41,7 @@ def cluster(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Session]:
 
 
 def told(cluster: Session, line: str) -> str:
-    explained = cluster.trace(cluster.plan(parse_line(line))).explained
+    explained = trace_request(cluster, parse_line(line)).explained
     return "\n".join([explained.headline, explained.cause, *explained.notes])
 
 

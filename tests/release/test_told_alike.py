@@ -14,6 +14,7 @@ from ko_tui.backend.follow.packets import follow
 from ko_tui.backend.reach.reachability import reach
 from ko_tui.backend.session import open_session
 from ko_tui.backend.trace.request import parse_line, parse_words
+from ko_tui.backend.trace.whole import check_return_path, trace_request
 from ko_tui.ovn.verdict import Verdict
 from ko_tui.render.follow import follow_lines
 from ko_tui.render.lines import plain
@@ -171,8 +172,8 @@ def test_the_same_is_told(running_lab: RunningLab, name: str) -> None:
     with made(running_lab, state):
         session = open_session(options)
         try:
-            result = session.trace(session.plan(parse_line(state.packet)))
-            back = session.return_path(result)
+            result = trace_request(session, parse_line(state.packet))
+            back = check_return_path(session, result)
             (one,) = reach(session, parse_words(["all", *words]), is_source=lambda end: end.key == source)
             followed = "\n".join(map(plain, follow_lines(follow(session, result, probe=True))))
         finally:

@@ -13,7 +13,9 @@ import pytest
 
 from ko_tui.backend import progress
 from ko_tui.backend.source import ApiUnavailableError, Cancel
+from ko_tui.backend.trace.plan import prepare_trace
 from ko_tui.backend.trace.request import parse_line
+from ko_tui.backend.trace.whole import trace_request
 from ko_tui.config import Settings
 from ko_tui.render.glyphs import glyphs
 from ko_tui.render.trace.commands import shell_commands, trace_command
@@ -222,8 +224,8 @@ async def test_raw_and_exact_commands_are_one_key_away(running: Running) -> None
 
 def test_copied_commands_are_lines_for_a_shell() -> None:
     session = open_model()
-    result = session.trace(session.plan(parse_line("default/server prod/api tcp 80")))
-    odd = session.plan(parse_line("default/server prod/api tcp 80 ttl=1"))
+    result = trace_request(session, parse_line("default/server prod/api tcp 80"))
+    odd = prepare_trace(session, parse_line("default/server prod/api tcp 80 ttl=1"))
     first, second = shell_commands(result)[:2]
     assert first == "kubectl ko trace default/server 10.16.0.20 tcp 80"
     assert tuple(shlex.split(second)) == result.plan.ovn_trace
@@ -400,12 +402,15 @@ async def test_all_fields_leave_room_for_the_matches(running: Running) -> None:
 
 
 @pytest.mark.slow
-async def test_a_stopped_trace_leaves_one_in_its_fields(running: Running) -> None:
+async def test_a_stopped_trace_leaves_one_in_its_fields(
+    running: Running, monkeypatch: pytest.MonkeyPatch
+) -> None:
     async with running() as driven:
         screen = await in_builder(driven)
         screen.ko.trace_history.add("default/somebody -> 10.0.0.1 tcp 1", verdict="dropped")
-        session = screen.session
-        session.trace = lambda _plan, cancel: cancel.wait(20)
+        monkeypatch.setattr(
+            "ko_tui.screens.trace.builder.trace_whole_path", lambda *_, cancel: cancel.wait(20)
+        )
         driven.app.screen.run_line(f"trace {CLIENT} 10.96.0.10 tcp 53")
         await driven.sees("tracing")
         await driven.press("ctrl+c")

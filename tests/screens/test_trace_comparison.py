@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from msgspec.structs import replace
 
+from ko_tui.backend.trace.whole import trace_request
 from ko_tui.screens.tasks import TaskResult
 from ko_tui.screens.text import TextScreen
 from ko_tui.widgets.text_view import TextView
@@ -50,10 +51,8 @@ async def test_a_trace_made_again_says_whether_the_way_changed(running: Running)
         await driven.press("r")
         await driven.sees("same path")
         # As if it had been let through until now.
-        allowed = screen.ko.session_holder.session().trace(
-            screen.ko.session_holder.session().plan(
-                replace(screen.result.plan.request, source="default/client")
-            )
+        allowed = trace_request(
+            screen.ko.session_holder.session(), replace(screen.result.plan.request, source="default/client")
         )
         screen.result = allowed
         await driven.command("compare before")

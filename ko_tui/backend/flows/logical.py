@@ -50,8 +50,8 @@ def stage_hint(flow: Row) -> str:
     return str((flow["external_ids"] or {}).get("stage-hint", ""))
 
 
-def datapaths(cluster: Cluster, max_age: float = 60.0) -> Cached[list[DatapathInfo]]:
-    """Return all datapaths, switches first, cached for ``max_age`` seconds. Raises ClusterError."""
+def datapaths(cluster: Cluster, *, refresh: bool = False) -> Cached[list[DatapathInfo]]:
+    """Return all datapaths, switches first. Raises ClusterError."""
 
     def read() -> list[DatapathInfo]:
         rows = cluster.rows(
@@ -62,7 +62,7 @@ def datapaths(cluster: Cluster, max_age: float = 60.0) -> Cached[list[DatapathIn
             key=lambda datapath: (datapath.kind == "router", _natural_key(datapath.name)),
         )
 
-    return cluster.cache.get("datapaths", read, max_age=max_age)
+    return cluster.cache.get("datapaths", read, max_age=0.0 if refresh else 60.0)
 
 
 def flow_counts(cluster: Cluster, max_age: float = 120.0) -> Cached[dict[str, int]]:
@@ -70,8 +70,15 @@ def flow_counts(cluster: Cluster, max_age: float = 120.0) -> Cached[dict[str, in
     return cluster.cache.get("flow-counts", partial(_count_flows, cluster), max_age=max_age)
 
 
-def load_flows(cluster: Cluster, datapath: str, *, cancel: Cancel | None = None) -> FlowStore:
+def logical_flows(
+    cluster: Cluster, datapath: str, *, refresh: bool = False, cancel: Cancel | None = None
+) -> Cached[FlowStore]:
     """Return the logical flows of a datapath, given by name or UUID, or of all for "". Raises ClusterError."""
+    read = partial(_read_flows, cluster, datapath, cancel)
+    return cluster.cache.get(("flows", datapath), read, max_age=0.0 if refresh else 300.0)
+
+
+def _read_flows(cluster: Cluster, datapath: str, cancel: Cancel | None) -> FlowStore:
     database = cluster.database("sb", cancel=cancel)
     store = FlowStore()
     lines = lflow_list(database, [datapath] if datapath else [], uuids=True)

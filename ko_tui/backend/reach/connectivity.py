@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import math
 import time
 import weakref
 from collections.abc import Iterator, Mapping, Sequence
@@ -421,3 +422,9 @@ class WatchedTests:
             self._checked_tests = tests
             self._checked_network = network
         return results
+
+
+def watched_results(cluster: Cluster, path: str, *, cancel: Cancel | None = None) -> list[ConnectivityResult]:
+    """Return :meth:`WatchedTests.results` for a file. All screens of a cluster share them."""
+    watched = cluster.cache.get(("network tests", path), lambda: WatchedTests(path), max_age=math.inf).value
+    return watched.results(cluster, cancel=cancel)

@@ -8,6 +8,7 @@ from collections.abc import Callable, Iterable, Sequence
 from msgspec.structs import replace
 
 from ko_tui.backend.cluster.addresses import in_networks
+from ko_tui.backend.cluster.background import background_work
 from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.controller import controller_flags
 from ko_tui.backend.cluster.endpoints import Endpoint
@@ -84,6 +85,12 @@ def make_plan(cluster: Cluster, request: TraceRequest) -> TracePlan:
     """Return the plan for a request. Raises UsageError and kinds of ClusterError."""
     request = check_request(request)
     return plan_between(cluster, request, *_find_endpoints(cluster, request))
+
+
+@background_work()
+def preview_plan(cluster: Cluster, request: TraceRequest) -> TracePlan:
+    """Return :func:`make_plan`, but raise ProbeNotAllowedError where that would send an ARP request."""
+    return make_plan(cluster, request)
 
 
 def _find_endpoints(cluster: Cluster, request: TraceRequest) -> tuple[Endpoint, Endpoint]:

@@ -13,8 +13,8 @@ from ko_tui.backend.trace.endpoint_selection import with_selection_note
 from ko_tui.backend.trace.model import ReturnPath, TracePlan, TraceResult
 from ko_tui.backend.trace.neighbour import with_path_after_reply
 from ko_tui.backend.trace.other_cluster import continue_trace, trace_reply_between, trace_return_path_between
-from ko_tui.backend.trace.plan import make_plan
-from ko_tui.backend.trace.request import OutputForm
+from ko_tui.backend.trace.plan import make_plan, prepare_trace
+from ko_tui.backend.trace.request import OutputForm, TraceRequest
 from ko_tui.backend.trace.return_path import reply_request, trace_return_path
 from ko_tui.backend.trace.run import run_trace
 from ko_tui.backend.trace.service import with_endpoints
@@ -22,6 +22,11 @@ from ko_tui.errors import KoError
 from ko_tui.i18n import tr
 from ko_tui.ovn.simulate.conntrack import Tracker
 from ko_tui.ovn.verdict import Verdict
+
+
+def trace_request(cluster: Cluster, request: TraceRequest, *, cancel: Cancel | None = None) -> TraceResult:
+    """Resolve a request to a packet, and trace its whole path. Raises UsageError and ClusterError."""
+    return trace_whole_path(cluster, cluster.other, prepare_trace(cluster, request, cancel), cancel=cancel)
 
 
 def trace_whole_path(

@@ -6,6 +6,7 @@ import shlex
 from typing import TYPE_CHECKING
 
 from ko_tui.backend.cluster.runner import kubectl_line
+from ko_tui.backend.flows.logical import datapaths
 from ko_tui.ovn.object_ref import ObjectRef
 
 if TYPE_CHECKING:
@@ -14,7 +15,7 @@ if TYPE_CHECKING:
 
 def datapath_object(session: Session, name: str) -> ObjectRef | None:
     """Return the Subnet or Vpc of a logical switch or router, else its northbound row; None if it is not found."""
-    datapath = next((datapath for datapath in session.datapaths().value if datapath.name == name), None)
+    datapath = next((datapath for datapath in datapaths(session).value if datapath.name == name), None)
     if datapath is None:
         return None
     kind, _, owner = datapath.kubernetes.partition(" ")

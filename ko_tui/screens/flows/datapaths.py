@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING, ClassVar
 from textual.widget import Widget
 from textual.widgets import Static
 
-from ko_tui.backend.flows.logical import DatapathInfo, flow_counts
+from ko_tui.backend.flows.logical import DatapathInfo, datapaths, flow_counts
 from ko_tui.i18n import N_, tr
 from ko_tui.render.columns import Column
 from ko_tui.screens.flows.datapath_links import datapath_object, sbctl_command
@@ -108,7 +108,7 @@ class PipelineScreen(TableScreen[DatapathInfo]):
         return f"{matching:,}" if total is None else tr("{count:,} of {total:,}", count=matching, total=total)
 
     def fetch(self, session: Session, cancel: Cancel, *, fresh: bool) -> Cached[list[DatapathInfo]]:
-        return session.datapaths(refresh=fresh)
+        return datapaths(session, refresh=fresh)
 
     def show_result(self, result: Cached[list[DatapathInfo]]) -> None:
         self.table.show(result.value)

@@ -6,7 +6,7 @@ from collections.abc import Iterable, Sequence
 from functools import partial
 from typing import TYPE_CHECKING, ClassVar
 
-from ko_tui.backend.flows.logical import DatapathInfo
+from ko_tui.backend.flows.logical import DatapathInfo, logical_flows
 from ko_tui.backend.flows.owners import FlowOwners, find_owners
 from ko_tui.backend.flows.pipeline import Pipelines, RuleTable, TracedFlows
 from ko_tui.backend.flows.subjects import Subjects, find_subjects, nodes_of_match, set_members
@@ -111,7 +111,7 @@ class FlowsScreen(BrowserScreen[Twins]):
     def fetch(self, session: Session, cancel: Cancel, *, fresh: bool) -> LoadedFlows:
         if self.is_jump and not fresh:
             return self.loaded
-        flows = session.flows(self.datapath.name, refresh=fresh, cancel=cancel)
+        flows = logical_flows(session, self.datapath.name, refresh=fresh, cancel=cancel)
         return load_flows(session, flows, self.datapath, self._traced, cancel)
 
     def show_result(self, result: LoadedFlows) -> None:

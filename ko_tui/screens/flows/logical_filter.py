@@ -7,6 +7,7 @@ from collections.abc import Callable, Mapping, Sequence
 from functools import partial
 from typing import TYPE_CHECKING
 
+from ko_tui.backend.flows.logical import logical_flows
 from ko_tui.backend.flows.pipeline import TracedFlows
 from ko_tui.backend.flows.subjects import PLAIN_WORDS, find_subjects
 from ko_tui.ovn.explain.dataflow import is_register, registers_read, registers_written, share_bits
@@ -102,7 +103,7 @@ class FlowSearch:
     ) -> dict[str, int]:
         """Return the number of matching flows by the UUID of each datapath that has any. This reads all flows."""
         names = find_subjects(session, text).names
-        flows = session.flows("", cancel=cancel)
+        flows = logical_flows(session, "", cancel=cancel)
         stages = {datapath: flows.value.stages(datapath.uuid) for datapath in datapaths}
         is_described = (
             sum(len(stage.lines) for own in stages.values() for stage in own) <= MAX_DESCRIBED_TOTAL

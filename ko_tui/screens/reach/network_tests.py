@@ -10,6 +10,7 @@ from msgspec import Struct
 from msgspec.structs import replace
 from textual.widget import Widget
 
+from ko_tui.backend.reach.connectivity import watched_results
 from ko_tui.backend.reach.failures import path_reason
 from ko_tui.i18n import N_, tr
 from ko_tui.render.columns import Column
@@ -88,7 +89,7 @@ class NetworkTestsScreen(TableScreen[TestedPath]):
         return (tr("tests of {file}", file=self.ko.settings.network_tests),)
 
     def fetch(self, session: Session, cancel: Cancel, *, fresh: bool) -> list[ConnectivityResult]:
-        return session.network_tests(self.ko.settings.network_tests, cancel=cancel)
+        return watched_results(session, self.ko.settings.network_tests, cancel=cancel)
 
     def show_result(self, result: list[ConnectivityResult]) -> None:
         broken = [TestedPath(test, path) for test in result for path in test.broken]

@@ -95,10 +95,13 @@ class StatusScreen(OverviewScreen):
 
     def _run_tests(self, session: Session, cancel: Cancel) -> Finding:
         # The first paint must not wait for the backend. The same applies to the other imports in functions.
+        from ko_tui.backend.reach.connectivity import watched_results
         from ko_tui.render.status.problems import network_tests_error, network_tests_finding
 
         try:
-            return network_tests_finding(session.network_tests(self.ko.settings.network_tests, cancel=cancel))
+            return network_tests_finding(
+                watched_results(session, self.ko.settings.network_tests, cancel=cancel)
+            )
         except KoError as error:
             return network_tests_error(error)
 

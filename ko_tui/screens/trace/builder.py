@@ -12,7 +12,9 @@ from textual.widgets import Input
 
 from ko_tui.backend.cluster.lookup import allowed_ports
 from ko_tui.backend.trace.engine import EngineProposal, propose_engine
+from ko_tui.backend.trace.plan import prepare_trace
 from ko_tui.backend.trace.request import TraceRequest, parse_line
+from ko_tui.backend.trace.whole import trace_whole_path
 from ko_tui.errors import KoError
 from ko_tui.i18n import N_, tr
 from ko_tui.render.trace.commands import trace_command
@@ -337,7 +339,9 @@ class BuilderScreen(FormScreen):
         self.notices.clear()
 
         def trace(session: Session, cancel: Cancel) -> TraceResult:
-            return session.trace(plan or session.plan(request, cancel=cancel), cancel=cancel)
+            return trace_whole_path(
+                session, session.other, plan or prepare_trace(session, request, cancel=cancel), cancel=cancel
+            )
 
         def open_result(result: TraceResult) -> None:
             remember_trace(self, request, str(result.whole.verdict))

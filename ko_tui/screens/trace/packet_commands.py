@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING
 
 from ko_tui.backend.follow.packets import CannotFollowError, require_live_cluster, require_sender_in_cluster
 from ko_tui.backend.trace.request import parse_other
-from ko_tui.backend.trace.whole import trace_whole_reply
+from ko_tui.backend.trace.whole import trace_request, trace_whole_reply
 from ko_tui.i18n import tr
 from ko_tui.render.lines import Line
 from ko_tui.render.trace.comparison import BEFORE, two_traces_lines
@@ -129,7 +129,7 @@ class PacketCommands:
             return
 
         def trace_other(session: Session, cancel: Cancel) -> TraceResult:
-            return session.trace(session.plan(parse_other(args, result.plan.request)), cancel=cancel)
+            return trace_request(session, parse_other(args, result.plan.request), cancel=cancel)
 
         self._screen.run_task(
             "trace",

@@ -10,7 +10,9 @@ from msgspec import Struct
 
 from ko_tui.backend.cluster.background import background_work
 from ko_tui.backend.cluster.services import backend_pods
+from ko_tui.backend.trace.plan import preview_plan
 from ko_tui.backend.trace.preview import adapt_plan, can_adapt, trace_by_flows
+from ko_tui.backend.trace.whole import trace_whole_path, with_return_path
 from ko_tui.i18n import tr
 from ko_tui.render.lines import BLANK, Line
 from ko_tui.render.trace.plan import plan_lines, problem_lines, waiting_lines
@@ -125,7 +127,7 @@ def _make_preview(
     request: TraceRequest, previous: Preview | None, session: Session, cancel: Cancel
 ) -> Preview:
     if previous is None:
-        plan = session.preview(request)
+        plan = preview_plan(session, request)
         backends: Sequence[str] = [*backend_pods(session, plan.service).values()]
     else:
         plan = adapt_plan(session, previous.plan, request)
@@ -137,6 +139,6 @@ def _trace(session: Session, plan: TracePlan, cancel: Cancel) -> TraceResult | N
     """Return the full trace with its reply for a snapshot; for a live cluster, what the flows alone decide."""
     if session.live:
         return trace_by_flows(session, plan)
-    result = session.trace(plan, cancel=cancel)
+    result = trace_whole_path(session, session.other, plan, cancel=cancel)
     has_replies = bool(result.explained.endpoints)  # the verdict on a Service includes them
-    return result if has_replies else session.with_return_path(result, cancel=cancel)
+    return result if has_replies else with_return_path(session, result, cancel=cancel)

@@ -9,8 +9,10 @@ from msgspec.structs import replace
 from textual.widget import Widget
 from textual.widgets import Static
 
+from ko_tui.backend.flows.owners import flow_objects
 from ko_tui.backend.trace.replay import replay_trace
 from ko_tui.backend.trace.service import with_endpoint
+from ko_tui.backend.trace.whole import cluster_of, trace_request
 from ko_tui.i18n import N_, tr
 from ko_tui.ovn.explain.model import Weight
 from ko_tui.ovn.explain.rail import make_rail
@@ -158,10 +160,11 @@ class TraceScreen(VerdictScreen):
 
         def find(session: Session, _cancel: Cancel) -> list[dict[str, ObjectRef]]:
             return [
-                cluster.flow_objects(
-                    [stage.stage.uuid for stage in part.explained.stages if stage.stage.uuid]
+                flow_objects(
+                    cluster_of(session, part),
+                    [stage.stage.uuid for stage in part.explained.stages if stage.stage.uuid],
                 )
-                for cluster, part in session.places(result)
+                for part in result.parts
             ]
 
         def attach(objects_by_part: list[dict[str, ObjectRef]]) -> None:
@@ -230,7 +233,7 @@ class TraceScreen(VerdictScreen):
 
         def trace(session: Session, cancel: Cancel) -> TraceResult:
             session.cache.renew()
-            return session.trace(session.plan(request), cancel=cancel)
+            return trace_request(session, request, cancel=cancel)
 
         def show(result: TraceResult) -> None:
             self.previous_result = self.result
@@ -252,8 +255,8 @@ class TraceScreen(VerdictScreen):
 
         def compare(session: Session, cancel: Cancel) -> list[Line]:
             is_in_second_cluster = number >= len(result.explained.stages)
-            cluster, part = session.places(result)[1 if is_in_second_cluster else 0]
-            with replay_trace(cluster, part, cancel=cancel) as replay:
+            part = result.parts[1 if is_in_second_cluster else 0]
+            with replay_trace(cluster_of(session, part), part, cancel=cancel) as replay:
                 return stage_why_not_lines(replay, stage)
 
         def show(lines: list[Line]) -> None:

@@ -16,6 +16,7 @@ from ko_tui.backend.trace.ofproto import trace_datapath
 from ko_tui.backend.trace.pod_interfaces import with_pod_interfaces
 from ko_tui.backend.trace.replay import replay_trace
 from ko_tui.backend.trace.simulator_cache import MAX_AGE, southbound_is_cached
+from ko_tui.backend.trace.whole import with_return_path
 from ko_tui.i18n import N_, tr
 from ko_tui.ovn.explain.verdict import main_outcome
 from ko_tui.ovn.simulate.drop_reason import dropped_branches
@@ -80,7 +81,7 @@ class VerdictScreen(BaseScreen):
             self.show_verdict()
 
         def check(session: Session, cancel: Cancel) -> TraceResult:
-            checked = with_pod_interfaces(session, session.with_return_path(result, cancel=cancel))
+            checked = with_pod_interfaces(session, with_return_path(session, result, cancel=cancel))
             return with_name_lookup(session, checked, cancel, Frontend())
 
         self.run_task("way-back", check, add, label=tr("tracing the reply"))

@@ -21,7 +21,9 @@ from ko_tui.backend.objects import KubeObject, Metadata
 from ko_tui.backend.reach.reachability import reach
 from ko_tui.backend.session import Session
 from ko_tui.backend.source import NETWORK_POLICIES, NotFoundError
+from ko_tui.backend.trace.plan import prepare_trace
 from ko_tui.backend.trace.request import parse_line, parse_words
+from ko_tui.backend.trace.whole import trace_request, trace_whole_path
 from ko_tui.backend.views import Subnet, Vpc
 from ko_tui.errors import UsageError
 from ko_tui.ovn.explain.objects import ObjectNames
@@ -64,20 +66,20 @@ def session() -> Iterator[Session]:
     ],
 )
 def test_of_traces_in_the_model(session: Session, line: str, cause: str) -> None:
-    assert session.trace(session.plan(parse_line(line))).explained.cause == cause
+    assert trace_request(session, parse_line(line)).explained.cause == cause
 
 
 def test_the_next_step_after_a_route_is_the_route(session: Session) -> None:
-    explained = session.trace(
-        session.plan(parse_line("default/web-0 svc/kube-system/kube-dns udp 53"))
-    ).explained
+    explained = trace_request(session, parse_line("default/web-0 svc/kube-system/kube-dns udp 53")).explained
     assert explained.next_steps[0].startswith("Show it: kubectl ko nbctl list Logical_Router_Static_Route ")
 
 
 def test_a_packet_to_a_service_counts_as_one_to_its_endpoint(session: Session) -> None:
     """ovn-trace may leave open to which."""
-    plan = session.plan(parse_line("default/client svc/kube-system/kube-dns udp 53"))
-    packet = with_first_backend({"ip4.dst": "?", "udp.dst": "?"}, session.trace(plan).traced)
+    plan = prepare_trace(session, parse_line("default/client svc/kube-system/kube-dns udp 53"))
+    packet = with_first_backend(
+        {"ip4.dst": "?", "udp.dst": "?"}, trace_whole_path(session, session.other, plan).traced
+    )
     assert packet == {"ip4.dst": "10.16.0.4", "udp.dst": "53"}
 
 
@@ -89,7 +91,7 @@ def test_endpoints_that_a_service_has_lost_are_named() -> None:
         for address, port in (("10.16.0.10", 8080), ("10.16.0.13", 9999))  # of one the port has changed
     ]
     session.cache.get(("endpoint slices", "default", "web"), lambda: current)
-    explained = session.trace(session.plan(parse_line("default/server svc/default/web tcp 80"))).explained
+    explained = trace_request(session, parse_line("default/server svc/default/web tcp 80")).explained
     lost = "svc/default/web no longer has this endpoint, but OVN still sends connections to it."
     assert explained.headline == "1 of 3 endpoints of svc/default/web are reachable."
     assert explained.cause == f"10.16.0.12 (default/web-0), 10.16.0.13 (default/web-1): {lost}"
@@ -129,13 +131,13 @@ def test_a_policy_that_ovn_has_otherwise(
         monkeypatch.setattr(session.source, "get", without_policies)
     else:
         session.cache.get(("object", "NetworkPolicy", "prod/np1"), lambda: named("np1", spec))
-    explained = session.trace(session.plan(parse_line("default/server prod/api tcp 80"))).explained
+    explained = trace_request(session, parse_line("default/server prod/api tcp 80")).explained
     assert explained.cause == f"{cause} Check the kube-ovn-controller log."
 
 
 def test_a_name_that_several_pods_begin_with_is_refused(session: Session) -> None:
     with pytest.raises(UsageError) as caught:
-        session.plan(parse_line("default/client kube-system/coredns udp 53"))
+        prepare_trace(session, parse_line("default/client kube-system/coredns udp 53"))
     assert caught.value.what == "2 pods begin with kube-system/coredns."
     assert "kube-system/coredns-7d9c4-abcde, kube-system/coredns-7d9c4-fghij" in caught.value.next_step
 
@@ -292,4 +294,7 @@ def test_a_policy_is_found_although_its_namespace_has_hyphens() -> None:
 
 
 def test_a_service_comes_before_the_pods_with_its_name_as_a_prefix(session: Session) -> None:
-    assert session.plan(parse_line("default/client default/web tcp 80")).destination.key == "svc/default/web"
+    assert (
+        prepare_trace(session, parse_line("default/client default/web tcp 80")).destination.key
+        == "svc/default/web"
+    )

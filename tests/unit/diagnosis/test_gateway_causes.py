@@ -27,6 +27,7 @@ from ko_tui.backend.status.object_rules import check_faults
 from ko_tui.backend.status.routing import routing_faults
 from ko_tui.backend.trace.endpoint_selection import hashed_fields
 from ko_tui.backend.trace.request import parse_line
+from ko_tui.backend.trace.whole import trace_request
 from ko_tui.ovn.output.listings import parse_groups
 from tests.changed_model import changed_model
 from tests.changed_rows import ChangedCluster
@@ -48,7 +49,7 @@ def real(shared: ChangedCluster) -> Iterator[ChangedCluster]:
 
 
 def diagnosis_of(session: Session, line: str) -> Diagnosis:
-    return session.trace(session.plan(parse_line(line))).diagnosis
+    return trace_request(session, parse_line(line)).diagnosis
 
 
 def change_gets(session: Session, resource: object, change: Any) -> None:

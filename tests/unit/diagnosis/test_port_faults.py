@@ -34,8 +34,10 @@ from ko_tui.backend.status.collect import collect_health
 from ko_tui.backend.status.ports import interface_faults
 from ko_tui.backend.trace.model import TraceResult
 from ko_tui.backend.trace.next_hop import NoDestinationMacError, ProbeNotAllowedError
+from ko_tui.backend.trace.plan import prepare_trace
 from ko_tui.backend.trace.reporting import trace_report
 from ko_tui.backend.trace.request import parse_line, parse_words
+from ko_tui.backend.trace.whole import check_return_path, trace_request
 from ko_tui.ovn.explain.trace import explain_trace
 from ko_tui.ovn.output.ovn_trace import parse
 from ko_tui.ovn.output.trace_model import MISROUTED, Outcome, Trace
@@ -50,7 +52,7 @@ GATEWAY = "cr-ovn-cluster-ovn-external"
 
 
 def traced(session: Session, line: str) -> TraceResult:
-    return session.trace(session.plan(parse_line(line)))
+    return trace_request(session, parse_line(line))
 
 
 @pytest.mark.parametrize(
@@ -74,7 +76,7 @@ def test_no_packet_goes_by_a_port_without_a_node(port: str, line: str, owner: st
     assert result.explained.verdict is Verdict.DROPPED
     assert result.explained.headline == f"Dropped: port {owner} is not bound to any node."
     assert result.explained.hops[-1].name == port
-    assert result.explained.next_steps and session.return_path(result) is None
+    assert result.explained.next_steps and check_return_path(session, result) is None
     document = json.loads(json.dumps(to_json(trace_report(result, session.info, 0.0))))
     assert document["verdict"] == "dropped"
 
@@ -200,7 +202,7 @@ def test_whether_a_packet_reaches_an_address_of_two_ports_is_unknown(
     explained = result.explained
     owners = f"{address} is assigned to several ports: Pod default/server, Pod default/web-0"
     assert explained.verdict is Verdict.UNKNOWN and explained.headline.startswith(owners)
-    assert f"grep -w {address}" in explained.next_steps[0] and session.return_path(result) is None
+    assert f"grep -w {address}" in explained.next_steps[0] and check_return_path(session, result) is None
     source, *words = line.split()
     (one,) = reach(session, parse_words(["all", *words]), is_source=lambda end: end.key == source)
     assert (one.reached, one.why, one.key) == (None, explained.headline, "shared_address")
@@ -401,7 +403,7 @@ def test_what_leaves_for_the_physical_network_is_lost_when_a_pod_has_the_address
     address: str, lost: bool
 ) -> None:
     session = changed_model()
-    plan = session.plan(parse_line(f"default/web-0 {address} tcp 80"))
+    plan = prepare_trace(session, parse_line(f"default/web-0 {address} tcp 80"))
     port = "localnet.ovn-external"
     trace = Trace("", outcomes=[Outcome(Verdict.DELIVERED, "ovn-external", port=port, port_type="localnet")])
     stop_where_misrouted(trace, plan.source, address, "", port_bindings(session))
@@ -733,13 +735,13 @@ def test_a_vlan_that_is_another_in_ovn_is_told() -> None:
     )
     session = changed_model(("sb", "Port_Binding", "localnet.vlan100", {"tag": 101}))
     with pytest.raises(NoDestinationMacError, match=told) as raised:
-        session.plan(parse_line(line))
+        prepare_trace(session, parse_line(line))
     (one,) = reach(
         session, parse_words(["all", *line.split()[1:]]), is_source=lambda end: end.name == "underlay"
     )
     assert (raised.value.exit_code, one.reached, str(one.why)) == (1, False, raised.value.what)
     with pytest.raises(ProbeNotAllowedError) as unknown:
-        changed_model().plan(parse_line(line))
+        prepare_trace(changed_model(), parse_line(line))
     assert unknown.value.exit_code == 3
 
 

@@ -7,6 +7,7 @@ import pytest
 from ko_tui.backend.flows.owners import NorthboundRows
 from ko_tui.backend.reach.reachability import reach
 from ko_tui.backend.trace.request import parse_line, parse_words
+from ko_tui.backend.trace.whole import trace_request
 from ko_tui.errors import KoError
 from ko_tui.ovn.explain.northbound import find_owner
 from ko_tui.ovn.explain.objects import owner_label
@@ -97,7 +98,7 @@ def test_a_pair_of_the_model_has_the_same_reason_in_reach_and_trace(destination:
             continue
         compared += 1
         try:
-            result = session.trace(session.plan(parse_line(f"{one.source.key} {destination}")))
+            result = trace_request(session, parse_line(f"{one.source.key} {destination}"))
         except KoError as error:
             assert one.why in error.what
             continue

@@ -18,7 +18,9 @@ from ko_tui.backend.diagnosis.rules import RULES, apply_rules, diagnose, logical
 from ko_tui.backend.diagnosis.traced_packet import EcmpSplit, Observations, TracedPacket
 from ko_tui.backend.finding import Severity
 from ko_tui.backend.source import ForbiddenError, NotFoundError
+from ko_tui.backend.trace.plan import prepare_trace
 from ko_tui.backend.trace.request import parse_line
+from ko_tui.backend.trace.whole import trace_request, trace_whole_path
 from ko_tui.ovn.explain.model import ExplainedTrace
 from ko_tui.ovn.explain.trace import explain_trace
 from ko_tui.ovn.output.trace_model import Outcome, Trace
@@ -230,18 +232,18 @@ def test_an_unreadable_fact_differs_from_an_absent_one() -> None:
 
 def test_unreadable_port_bindings_give_no_good_verdict(monkeypatch: pytest.MonkeyPatch) -> None:
     session = changed_model()
-    allowed = session.plan(parse_line("default/client default/server tcp 80"))
-    refused = session.plan(parse_line("default/server prod/api tcp 80"))
+    allowed = prepare_trace(session, parse_line("default/client default/server tcp 80"))
+    refused = prepare_trace(session, parse_line("default/server prod/api tcp 80"))
     monkeypatch.setattr(facts, "port_bindings", raising(ForbiddenError("denied")))
-    result = session.trace(allowed)
+    result = trace_whole_path(session, session.other, allowed)
     assert (result.works, result.diagnosis.reason_key) == (None, "unread_bindings")
     assert result.diagnosis.find({"unread"}).facts == {"name": "Port_Binding"}
-    assert session.trace(refused).diagnosis.reason_key == "acl"
+    assert trace_whole_path(session, session.other, refused).diagnosis.reason_key == "acl"
 
 
 def test_the_note_on_a_gateway_has_its_key() -> None:
     session = changed_model()
-    result = session.trace(session.plan(parse_line("default/dhcp-pod 8.8.8.8 icmp")))
+    result = trace_request(session, parse_line("default/dhcp-pod 8.8.8.8 icmp"))
     assert TUNNEL_NOT_SHOWN in {note.key for note in flow_notes(explain_trace(result.flows.trace))}
     assert result.diagnosis.find({TUNNEL_NOT_SHOWN}) is None
 
@@ -256,7 +258,7 @@ def test_the_note_on_a_gateway_has_its_key() -> None:
 )
 def test_the_path_of_a_packet_to_its_sender_is_only_the_sender(ends: str) -> None:
     session = changed_model()
-    result = session.trace(session.plan(parse_line(f"{ends} tcp 22")))
+    result = trace_request(session, parse_line(f"{ends} tcp 22"))
     assert result.diagnosis.deciding.key == "to_itself"
     assert [hop.name for hop in result.whole.hops] == [result.plan.source.lsp]
 

@@ -12,7 +12,9 @@ from msgspec.structs import replace
 
 from ko_tui.backend.drift.compare import cluster_drift
 from ko_tui.backend.drift.findings import difference_findings
+from ko_tui.backend.trace.plan import prepare_trace
 from ko_tui.backend.trace.request import parse_line
+from ko_tui.backend.trace.whole import check_return_path, trace_request, trace_whole_path
 from tests.changed_rows import ChangedCluster
 from tests.recordings import FOLDER, read_records
 from tests.saved import uncached
@@ -186,7 +188,7 @@ def test_a_route_to_a_zone_whose_gateway_left_the_transit_switch(shared: Changed
 def trace_notes(cluster: ChangedCluster, words: str) -> list[str]:
     """Return the objects that a trace names as out of step."""
     session = cluster.session
-    notes = session.trace(session.plan(parse_line(words))).diagnosis.notes
+    notes = trace_request(session, parse_line(words)).diagnosis.notes
     return [note.cause.path for note in notes if note.cause and note.key.startswith("drift.")]
 
 
@@ -246,8 +248,8 @@ def test_objects_that_the_controller_has_not_applied() -> None:
     assert trace_notes(cluster, "default/client central/batch tcp 22") == ["ovn-cluster"]
     assert not trace_notes(cluster, "default/client central/batch tcp 23")
     assert trace_notes(cluster, "default/client svc/shop/web tcp 81") == ["shop/web"]
-    left_to_a_node = cluster.session.plan(parse_line("default/client svc/shop/web tcp 81"))
-    assert cluster.session.trace(left_to_a_node).works is None
+    left_to_a_node = prepare_trace(cluster.session, parse_line("default/client svc/shop/web tcp 81"))
+    assert trace_whole_path(cluster.session, cluster.session.other, left_to_a_node).works is None
 
 
 def test_the_rows_of_a_missing_subnet_are_not_to_be_removed_while_they_have_ports() -> None:
@@ -295,7 +297,7 @@ def test_a_lost_reply_names_the_missing_row() -> None:
     lost = [("Logical_Flow", row["_uuid"], None) for row in flows if row["priority"] == 31000]
     uncached(session)._databases["sb"] = south.changed(lost)
     without(POLICY, '"ip4.dst == 10.18.0.0/24"')(cluster)
-    path = session.return_path(session.trace(session.plan(parse_line("central/batch default/client icmp"))))
+    path = check_return_path(session, trace_request(session, parse_line("central/batch default/client icmp")))
     assert path is not None
     difference = path.result.diagnosis.network_difference
     assert difference is not None and (difference.object, difference.title) == ("central-net", path.why)
@@ -303,7 +305,7 @@ def test_a_lost_reply_names_the_missing_row() -> None:
 
 def test_a_source_route_to_the_router_itself_is_not_blamed(shared: ChangedCluster) -> None:
     request = replace(parse_line("tenant-b/b1 198.51.100.7 icmp"), ct=("est,rpl",) * 4)
-    diagnosis = shared.session.trace(shared.session.plan(request)).diagnosis
+    diagnosis = trace_request(shared.session, request).diagnosis
     assert diagnosis.next_steps[0].key == "own_hop"
     assert "198.51.100.7" in diagnosis.causes[0].title
 

@@ -14,6 +14,7 @@ from ko_tui.backend.cluster.options import SessionOptions
 from ko_tui.backend.drops.acl_samples import decode_acl_sample, listen_to_acls
 from ko_tui.backend.drops.listeners import SampleStream
 from ko_tui.backend.drops.packets import DropSample, SampleResolver
+from ko_tui.backend.flows.logical import datapaths
 from ko_tui.backend.operations.temporary.collectors import COLLECTOR_SET, DOMAIN
 from ko_tui.backend.operations.temporary.drop_sampling import plan_sampling, table_behind_tunnels
 from ko_tui.backend.session import Session
@@ -85,7 +86,7 @@ def sample(stage: str, source: str, destination: str, **fields: object) -> DropS
         if flow["external_ids"]["stage-name"] == stage and flow["match"] == "reg8[17] == 1"
     )
     mac = {ip: end.mac for end in session.inventory().endpoints for ip in end.ips}
-    datapath = next(each.tunnel_key for each in session.datapaths().value if each.name == "ovn-default")
+    datapath = next(each.tunnel_key for each in datapaths(session).value if each.name == "ovn-default")
     known = {
         "observation_point_id": cookie,
         "src_mac": mac[source],

@@ -28,10 +28,12 @@ from ko_tui.backend.drops.packets import DroppedPacket
 from ko_tui.backend.drops.query import parse_duration
 from ko_tui.backend.drops.rules import CookieRows, RuleResolver
 from ko_tui.backend.flows.logical import datapaths
+from ko_tui.backend.flows.owners import flow_objects
 from ko_tui.backend.guard.tables import ALL_FLOWS
 from ko_tui.backend.session import Session
 from ko_tui.backend.source import Cancel, PodRef
 from ko_tui.backend.trace.request import parse_words
+from ko_tui.backend.trace.whole import trace_request
 from ko_tui.cli.entry import main
 from ko_tui.errors import UsageError
 from ko_tui.ovn.explain.objects import owner_label
@@ -162,7 +164,7 @@ def test_a_default_route_whose_bfd_session_is_down_is_named_as_a_trace_does(pref
         ("Logical_Router", str(router["_uuid"]), {"name": "vpc2", "static_routes": ["uuid", route]}),
     ]
     uncached(session)._databases["nb"] = database.changed(changes)
-    result = session.trace(session.plan(parse_words(["vpc2/tenant-a", "8.8.4.4", "icmp"])))
+    result = trace_request(session, parse_words(["vpc2/tenant-a", "8.8.4.4", "icmp"]))
     traced = result.explained
     outcome = main_outcome(traced.trace)
     assert outcome is not None and outcome.decided is not None
@@ -182,7 +184,7 @@ def test_a_shared_flow_has_no_object_of_one_subnet() -> None:
     session = open_model()
     rows = session.rows("sb", "Logical_Flow", ("_uuid", "external_ids", "logical_datapath")).value
     shared = {str(row["_uuid"])[:8]: row for row in rows if not row["logical_datapath"]}
-    found = session.flow_objects(list(shared))
+    found = flow_objects(session, list(shared))
     session.close()
     stages = {shared[uuid]["external_ids"]["stage-name"] for uuid in found}
     assert {"ls_in_lb", "ls_out_acl"} <= stages  # a load balancer and a port group are shared too

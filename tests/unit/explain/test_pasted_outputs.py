@@ -11,6 +11,7 @@ import pytest
 
 from ko_tui.backend.explain.text import explain_text
 from ko_tui.backend.trace.request import parse_line
+from ko_tui.backend.trace.whole import trace_request
 from ko_tui.cli.entry import main
 from ko_tui.ovn.explain.objects import port_group_object
 from ko_tui.ovn.explain.trace import explain_trace
@@ -237,9 +238,7 @@ def test_a_cluster_gives_its_names_and_its_release(
 ) -> None:
     session = changed_model()
     (port,) = session.rows("sb", "Port_Binding", ("chassis",), where=("logical_port=web-0.default",)).value
-    end = main_outcome(
-        session.trace(session.plan(parse_line("default/server prod/api tcp 80"))).explained.trace
-    )
+    end = main_outcome(trace_request(session, parse_line("default/server prod/api tcp 80")).explained.trace)
     assert end is not None and end.decided is not None
     flow = FLOW.replace("0x0", f"0x{end.decided.uuid}").replace("table=0", "table=46")
     record = f"$ list\nchassis             : {port['chassis']}\nlogical_port        : web-0.default\n"

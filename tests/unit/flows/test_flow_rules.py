@@ -13,6 +13,7 @@ import pytest
 from rich.cells import cell_len
 
 from ko_tui.backend.cluster.options import SessionOptions
+from ko_tui.backend.flows.logical import datapaths, logical_flows
 from ko_tui.backend.flows.openflow import dump_flows
 from ko_tui.backend.flows.openflow_tables import openflow_tables
 from ko_tui.backend.flows.pipeline import (
@@ -54,7 +55,9 @@ def model() -> Session:
 
 @pytest.fixture(scope="module")
 def switch(model: Session) -> Pipelines:
-    return build_pipelines(model.flows("ovn-default").value.stages("ovn-default"), cached_endpoints(model))
+    return build_pipelines(
+        logical_flows(model, "ovn-default").value.stages("ovn-default"), cached_endpoints(model)
+    )
 
 
 def table_of(pipelines: Pipelines, stage: str) -> RuleTable[Twins]:
@@ -149,10 +152,10 @@ def repeated_rows(rows: TableRows[Any]) -> list[str]:
 @pytest.mark.parametrize("snapshot", SNAPSHOTS, ids=lambda path: path.stem)
 def test_rows_are_distinct_and_have_their_values(snapshot: Path) -> None:
     with closing(open_session(SessionOptions(snapshot=str(snapshot)))) as session:
-        store = session.flows("").value
+        store = logical_flows(session, "").value
         endpoints = cached_endpoints(session)
-        datapaths = session.datapaths().value
-    assert_readable([build_pipelines(store.stages(datapath.uuid), endpoints) for datapath in datapaths])
+        listed = datapaths(session).value
+    assert_readable([build_pipelines(store.stages(datapath.uuid), endpoints) for datapath in listed])
 
 
 @pytest.mark.parametrize("file", sorted((FIXTURES / "flows").glob("*.xz")), ids=lambda path: path.stem)
@@ -161,14 +164,14 @@ def test_rows_of_other_releases_are_distinct_and_have_their_values(file: Path) -
     store = FlowStore()
     store.feed(printed)
     store.finish()
-    datapaths = {flow.datapath for flow in parse_flows(printed.decode())}
-    assert_readable([build_pipelines(store.stages(datapath)) for datapath in datapaths])
+    listed = {flow.datapath for flow in parse_flows(printed.decode())}
+    assert_readable([build_pipelines(store.stages(datapath)) for datapath in listed])
 
 
-def assert_readable(datapaths: list[Pipelines]) -> None:
-    assert any(pipelines.count for pipelines in datapaths)
+def assert_readable(listed: list[Pipelines]) -> None:
+    assert any(pipelines.count for pipelines in listed)
     repeated = set()
-    for rules in map(LogicalRules, datapaths):
+    for rules in map(LogicalRules, listed):
         for table in rules.pipelines.tables:
             repeated.update(repeated_rows(TableRows(table.groups, rules.row)))
             for twins in table.rules:
@@ -198,7 +201,9 @@ def test_openflow_registers_have_the_names_and_values_of_their_logical_flows() -
     """ovn-controller made these flows from the logical ones."""
     with closing(open_session(SessionOptions(demo=True))) as session:
         dump = dump_flows(session, "kube-ovn-worker2")
-        logical = {flow.uuid: flow for flow in session.flows("").value.flows("ovn-cluster", "lr_in_policy")}
+        logical = {
+            flow.uuid: flow for flow in logical_flows(session, "").value.flows("ovn-cluster", "lr_in_policy")
+        }
     context = MatchContext(dump.version or DEFAULT, "lr_in_policy")
     names = set()
     for flow in (flow for flow in dump.flows if flow.cookie in logical):
@@ -253,21 +258,21 @@ def test_an_address_does_not_find_longer_ones() -> None:
 
 
 def test_the_search_of_all_flows_finds_what_each_datapath_finds(model: Session) -> None:
-    datapaths = [datapath for datapath in model.datapaths().value if datapath.name == "ovn-default"]
-    loaded = load_flows(model, model.flows(""), datapaths[0], TracedFlows(), Cancel())
+    listed = [datapath for datapath in datapaths(model).value if datapath.name == "ovn-default"]
+    loaded = load_flows(model, logical_flows(model, ""), listed[0], TracedFlows(), Cancel())
     assert loaded.rules.pipelines.names.addresses["10.16.0.10"].name == "client", "vpc2 has this address too"
     search = FlowSearch()
     for text in ("ARP reply", "np1", "svc/web", "server arp", "db-0 icmp"):
         tables = loaded.rules.pipelines.matching(
             flow_test(text, find_subjects(model, text).names, loaded.row_texts)
         )
-        assert search.count_matching(model, text, datapaths, Cancel()) == {
-            datapaths[0].uuid: sum(table.count for table in tables)
+        assert search.count_matching(model, text, listed, Cancel()) == {
+            listed[0].uuid: sum(table.count for table in tables)
         }
 
 
 def test_the_nodes_of_a_match_are_those_of_its_ports(model: Session) -> None:
-    (key,) = (datapath.tunnel_key for datapath in model.datapaths().value if datapath.name == "ovn-default")
+    (key,) = (datapath.tunnel_key for datapath in datapaths(model).value if datapath.name == "ovn-default")
     assert nodes_of_match(model, "outport == @np1.prod && ip", key) == ["kube-ovn-worker2"]
     assert len(nodes_of_match(model, "ip", key)) == 3
 

@@ -36,6 +36,7 @@ from ko_tui.backend.session import Session
 from ko_tui.backend.source import Cancel, PodRef
 from ko_tui.backend.status.model import Health
 from ko_tui.backend.trace.request import parse_line
+from ko_tui.backend.trace.whole import trace_request
 from ko_tui.errors import ClusterError
 from ko_tui.ovn.frame import frame
 from ko_tui.ovn.output.dump_flows import OpenFlow
@@ -67,7 +68,7 @@ def no_status(monkeypatch: pytest.MonkeyPatch) -> None:
 
 
 def way(session: Session, packet: str, *places: CapturePoint) -> PathCapture:
-    return PathCapture(session.trace(session.plan(parse_line(packet))), list(places))
+    return PathCapture(trace_request(session, parse_line(packet)), list(places))
 
 
 def test_other_clients_do_not_fill_the_captures(session: Session) -> None:

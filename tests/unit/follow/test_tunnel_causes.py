@@ -35,6 +35,7 @@ from ko_tui.backend.source import PodRef
 from ko_tui.backend.status.model import Health
 from ko_tui.backend.trace.model import TraceResult
 from ko_tui.backend.trace.request import parse_line
+from ko_tui.backend.trace.whole import trace_request
 from ko_tui.errors import ClusterError
 from ko_tui.render.follow import point_lines
 from ko_tui.render.lines import plain
@@ -82,7 +83,7 @@ class RecordedNodes(Node):
 @pytest.fixture(scope="module")
 def ping() -> Iterator[TraceResult]:
     session = open_model()
-    yield session.trace(session.plan(parse_line("default/client default/web-0 icmp")))
+    yield trace_request(session, parse_line("default/client default/web-0 icmp"))
     session.close()
 
 

@@ -7,6 +7,7 @@ from pathlib import Path
 import pytest
 
 from ko_tui.backend.trace.request import parse_line
+from ko_tui.backend.trace.whole import trace_request
 from ko_tui.cli.entry import main
 from ko_tui.cli.messages import confirm
 from ko_tui.i18n import set_language, tr
@@ -53,7 +54,7 @@ def test_a_pod_reaches_itself_by_each_port_of_its_service(port: str) -> None:
     pod = "kube-system/coredns-7d9c4-abcde"
     session = open_model()
     try:
-        result = session.trace(session.plan(parse_line(f"{pod} 10.96.0.10 {port} backend=10.16.0.4")))
+        result = trace_request(session, parse_line(f"{pod} 10.96.0.10 {port} backend=10.16.0.4"))
         explained = result.explained
         assert explained.verdict is Verdict.DELIVERED
         assert explained.trace.outputs == ["coredns-7d9c4-abcde.kube-system"]
@@ -74,9 +75,7 @@ def test_a_pod_reaches_itself_by_each_port_of_its_service(port: str) -> None:
 def test_a_given_endpoint_makes_no_service(packet: str, reached: str, note: str) -> None:
     session = open_model()
     try:
-        explained = session.trace(
-            session.plan(parse_line(f"default/client {packet} backend=10.16.0.4"))
-        ).explained
+        explained = trace_request(session, parse_line(f"default/client {packet} backend=10.16.0.4")).explained
         assert explained.trace.outputs == [reached]
         assert note in "\n".join([explained.headline, *explained.notes])
         assert not any("10.16.0.4" in hop.note for hop in explained.hops)

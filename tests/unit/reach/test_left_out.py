@@ -21,6 +21,7 @@ from ko_tui.backend.inventory.pods import Pods
 from ko_tui.backend.query import Query, Result
 from ko_tui.backend.reach import baseline, reachability
 from ko_tui.backend.reach.check_query import Check
+from ko_tui.backend.reach.connectivity import watched_results
 from ko_tui.backend.reach.reach_query import ReachQuery
 from ko_tui.backend.session import Session, open_session
 from ko_tui.backend.snapshot.archive import FORMAT, SnapshotManifest, write_archive
@@ -98,7 +99,7 @@ def test_the_dashboard_counts_the_nodes_that_were_left_out(
 ) -> None:
     file = tmp_path / "network.toml"
     file.write_text(text)
-    finding = network_tests_finding(model.network_tests(str(file)))
+    finding = network_tests_finding(watched_results(model, str(file)))
     assert finding.severity is severity and finding.title.endswith("nodes not queried")
 
 

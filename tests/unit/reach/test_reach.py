@@ -16,6 +16,7 @@ from ko_tui.backend.session import Session
 from ko_tui.backend.source import PODS, Cancel
 from ko_tui.backend.trace import gateway
 from ko_tui.backend.trace.request import parse_words
+from ko_tui.backend.trace.whole import trace_request
 from ko_tui.cli.entry import main
 from ko_tui.errors import UsageError
 from ko_tui.i18n import tr
@@ -52,7 +53,7 @@ def test_a_policy_lets_one_in_and_names_itself_to_the_others(model: Session) -> 
 def test_a_pod_sends_by_its_nic_in_the_receiver_s_subnet(model: Session) -> None:
     found = reached(model, "default/multi-peer@net1 icmp")
     assert found["default/multi"].reached is True and found["default/client"].reached is None
-    result = model.trace(model.plan(parse_words(["default/multi", "10.20.0.6", "icmp"])))
+    result = trace_request(model, parse_words(["default/multi", "10.20.0.6", "icmp"]))
     assert result.plan.source.key.startswith("default/multi@net1") and result.explained.arrives
 
 
@@ -69,7 +70,7 @@ def test_a_missing_policy_for_the_pods_of_a_node_is_named(model: Session) -> Non
 def test_a_virtual_address_that_only_port_security_has_gets_no_policy_of_the_node() -> None:
     changed = changed_model(("sb", "Port_Binding", "client.default", {"port_security": ["set", []]}))
     words = ["default/client", "8.8.8.8", "icmp", "src-ip=10.16.0.99"]
-    explained = changed.trace(changed.plan(parse_words(words))).explained
+    explained = trace_request(changed, parse_words(words)).explained
     told = "No policy of router ovn-cluster sends packets from 10.16.0.99 to kube-ovn-worker: "
     assert explained.headline.startswith(told)
 
@@ -83,7 +84,7 @@ def test_a_pod_that_its_port_group_lacks_is_named() -> None:
         found["default/server"].reached is False
         and "ovn.default.kube.ovn.worker," in found["default/server"].why
     )
-    explained = changed.trace(changed.plan(parse_words(["default/server", "8.8.8.8", "icmp"]))).explained
+    explained = trace_request(changed, parse_words(["default/server", "8.8.8.8", "icmp"])).explained
     assert (
         explained.headline == found["default/server"].why and "kube-ovn-controller" in explained.next_steps[0]
     )
@@ -111,7 +112,7 @@ def test_a_route_with_several_next_hops_is_judged_by_all(model: Session, hop: st
     ]
     both = changed_model(changed("ovn.default", str(policy["match"]), select, "lr_in_policy", 15), *members)
     found = reached(both, "8.8.8.8 icmp")["default/server"]
-    explained = both.trace(both.plan(parse_words(["default/server", "8.8.8.8", "icmp"]))).explained
+    explained = trace_request(both, parse_words(["default/server", "8.8.8.8", "icmp"])).explained
     assert explained.verdict == verdict and found.reached is (False if verdict == "partly" else None)
     if verdict == "partly":
         assert found.key == "next_hops" and found.why == explained.headline
@@ -119,7 +120,7 @@ def test_a_route_with_several_next_hops_is_judged_by_all(model: Session, hop: st
             "Arrives via only 1 of 2 ECMP next hops: No port has 100.64.0.99"
         )
         chosen = parse_words(["default/server", "8.8.8.8", "icmp", "select-id=1"])
-        assert both.trace(both.plan(chosen)).explained.verdict == "left"
+        assert trace_request(both, chosen).explained.verdict == "left"
     else:
         assert "The route has 2 ECMP next hops; the trace shows one." in explained.notes
 

@@ -26,6 +26,7 @@ from ko_tui.backend.status.interfaces import add_interface_faults
 from ko_tui.backend.status.model import Health
 from ko_tui.backend.status.schedule import NodeChoice
 from ko_tui.backend.trace.request import parse_words
+from ko_tui.backend.trace.whole import trace_request, with_return_path
 from ko_tui.ovn.verdict import Verdict
 from tests.changed_model import model_in_kernel
 
@@ -66,7 +67,7 @@ class Worker:
         return [(fault.key, fault.object, fault.severity) for fault in faults]
 
     def trace(self, line: str) -> tuple[Verdict | None, str]:
-        deciding = self.session.trace(self.session.plan(parse_words(line.split()))).diagnosis.deciding
+        deciding = trace_request(self.session, parse_words(line.split())).diagnosis.deciding
         return deciding.verdict, deciding.key
 
 
@@ -119,8 +120,8 @@ def test_no_route_to_one_node_in_status_trace_and_reach() -> None:
 )
 def test_only_the_reply_has_no_route(routes: str, works: bool, key: str) -> None:
     session = Worker(routes=routes).session
-    request = session.trace(session.plan(parse_words(["default/web-0", "default/client", "icmp"])))
-    result = session.with_return_path(request)
+    request = trace_request(session, parse_words(["default/web-0", "default/client", "icmp"]))
+    result = with_return_path(session, request)
     assert request.diagnosis.verdict is Verdict.DELIVERED and result.return_path is not None
     assert (result.works, result.return_path.result.diagnosis.reason_key) == (works, key)
     assert predict_reply_loss(session, PathCapture(request, []), Cancel()) is None  # OVN is not blamed

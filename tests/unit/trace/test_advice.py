@@ -14,7 +14,9 @@ from ko_tui.backend.diagnosis.route_rules import leaves_ovn
 from ko_tui.backend.session import Session
 from ko_tui.backend.source import SUBNETS
 from ko_tui.backend.trace.model import TracePlan, TraceResult
+from ko_tui.backend.trace.plan import prepare_trace
 from ko_tui.backend.trace.request import parse_line
+from ko_tui.backend.trace.whole import check_return_path, trace_request
 from ko_tui.backend.views import Subnet
 from ko_tui.ovn.explain.model import ExplainedTrace
 from ko_tui.ovn.explain.objects import ObjectNames
@@ -38,7 +40,7 @@ def next_steps(plan: TracePlan, flows: ExplainedTrace, facts: ClusterFacts | Non
 
 
 def traced(session: Session, line: str) -> TraceResult:
-    return session.trace(session.plan(parse_line(line)))
+    return trace_request(session, parse_line(line))
 
 
 @pytest.mark.parametrize(
@@ -77,10 +79,10 @@ def test_where_to_look_now(model: Session, line: str, words: list[str]) -> None:
 
 def test_nobody_replies_to_all(model: Session) -> None:
     group = traced(model, "default/client 224.0.0.5 udp 99")
-    assert group.explained.arrives and model.return_path(group) is None
+    assert group.explained.arrives and check_return_path(model, group) is None
     request = traced(model, "default/client 255.255.255.255 udp 67")
     assert request.explained.headline == "OVN does not answer DHCP requests of this port."
-    assert request.explained.verdict is Verdict.UNKNOWN and model.return_path(request) is None
+    assert request.explained.verdict is Verdict.UNKNOWN and check_return_path(model, request) is None
 
 
 def test_port_security_names_the_annotation_of_the_nic(model: Session) -> None:
@@ -127,7 +129,7 @@ def test_a_capture_names_the_nic(model: Session) -> None:
 
 
 def test_a_policy_whose_name_is_not_told_is_not_guessed(model: Session) -> None:
-    plan = model.plan(parse_line("default/client prod/api-6b9f7 tcp 8080"))
+    plan = prepare_trace(model, parse_line("default/client prod/api-6b9f7 tcp 8080"))
     text = ending("egress", "net", "ls_out_acl", "outport == @a.b.prod && ip", 3000)
     steps = next_steps(plan, explain_trace(parse(text)))
     assert "kubectl get networkpolicy -n prod" in steps[0]
@@ -305,7 +307,7 @@ ENDINGS = {
 @pytest.mark.parametrize("case", ENDINGS)
 def test_every_ending_has_its_place(model: Session, case: str, lang: str) -> None:
     text, wanted = ENDINGS[case]
-    plan = model.plan(parse_line("default/client default/web-0 tcp 80"))
+    plan = prepare_trace(model, parse_line("default/client default/web-0 tcp 80"))
     explained = explain_trace(parse(text))  # type: ignore[arg-type]
     steps = next_steps(plan, explained)  # type: ignore[arg-type]
     assert steps and wanted in steps[0], steps
@@ -320,7 +322,7 @@ def test_a_flow_below_all_routes_is_no_route() -> None:
 
 
 def test_without_endpoints_there_is_none(model: Session) -> None:
-    plan = model.plan(parse_line("default/client default/web-0 tcp 80"))
+    plan = prepare_trace(model, parse_line("default/client default/web-0 tcp 80"))
     bare = replace(plan, source=replace(plan.source, ips=()))
     text = ENDINGS["receiver"][0].replace("egress", "ingress").replace("ls_out", "ls_in")
     assert next_steps(bare, explain_trace(parse(text))) == []

@@ -14,7 +14,9 @@ from ko_tui.backend.objects import KubeObject, Metadata
 from ko_tui.backend.session import Session, open_session
 from ko_tui.backend.snapshot.source import open_snapshot
 from ko_tui.backend.source import NotInSnapshotError
+from ko_tui.backend.trace.plan import prepare_trace
 from ko_tui.backend.trace.request import parse_line
+from ko_tui.backend.trace.whole import trace_request
 from ko_tui.errors import KoError
 from tests.saved import MODEL_FILE, open_model
 
@@ -71,7 +73,7 @@ def test_the_ports_are_those_that_kubernetes_names(whole: Session, alone: Sessio
     ],
 )
 def test_a_trace_is_the_same(whole: Session, alone: Session, line: str) -> None:
-    made = [session.trace(session.plan(parse_line(line))) for session in (whole, alone)]
+    made = [trace_request(session, parse_line(line)) for session in (whole, alone)]
     if "node//" in line:  # a node has other addresses here: those of its port
         assert {m.explained.verdict for m in made} == {made[0].explained.verdict}
         return
@@ -89,9 +91,9 @@ def test_a_port_goes_by_its_own_name_too(alone: Session) -> None:
 
 def test_what_is_not_there_is_said(alone: Session, tmp_path: Path) -> None:
     with pytest.raises(KoError, match="No port of this database belongs to 'default/nobody'"):
-        alone.plan(parse_line("default/nobody 8.8.8.8 icmp"))
+        prepare_trace(alone, parse_line("default/nobody 8.8.8.8 icmp"))
     with pytest.raises(NotInSnapshotError) as met:
-        alone.plan(parse_line("default/client svc/kube-system/kube-dns udp 53"))
+        prepare_trace(alone, parse_line("default/client svc/kube-system/kube-dns udp 53"))
     assert "address and port" in met.value.next_step
     northbound = tmp_path / "ovnnb.db"
     northbound.write_bytes(archive_member("db/nb.db"))

@@ -11,6 +11,7 @@ import pytest
 
 from ko_tui.backend.session import Session
 from ko_tui.backend.trace.request import parse_line
+from ko_tui.backend.trace.whole import trace_request
 from ko_tui.cli.entry import main
 from ko_tui.ovn.explain.comparison import TraceComparison, compare, comparison_rows
 from tests.saved import ON_MODEL, open_model
@@ -24,7 +25,7 @@ def model() -> Iterator[Session]:
 
 
 def compared(model: Session, *lines: str) -> TraceComparison:
-    a, b = (model.trace(model.plan(parse_line(line))).explained for line in lines)
+    a, b = (trace_request(model, parse_line(line)).explained for line in lines)
     return compare(a, b)
 
 

@@ -7,6 +7,7 @@ from collections.abc import Iterator
 import pytest
 
 from ko_tui.backend.session import Session
+from ko_tui.backend.trace.plan import prepare_trace
 from ko_tui.backend.trace.request import parse_line, parse_words
 from ko_tui.errors import UsageError
 from ko_tui.screens.trace.fields import request_of, values_of
@@ -40,7 +41,7 @@ def test_every_way_to_enter_a_connection(model: Session, words: str, protocol: s
     in_shell = parse_words(args)
     in_form = request_of(dict(zip(("source", "destination", "protocol", "port"), args, strict=False)))
     for request in (in_shell, in_form, request_of(values_of(in_shell)), parse_words([in_shell.line()])):
-        packet = model.plan(request).packet
+        packet = prepare_trace(model, request).packet
         assert (packet.protocol, packet.dst_port) == (protocol, port)
 
 
@@ -49,4 +50,4 @@ def test_every_way_to_enter_a_connection(model: Session, words: str, protocol: s
 )
 def test_a_port_is_not_guessed(model: Session, words: str) -> None:
     with pytest.raises(UsageError, match="port"):
-        model.plan(parse_line(f"client {words}"))
+        prepare_trace(model, parse_line(f"client {words}"))

@@ -10,6 +10,7 @@ from ko_tui.backend.diagnosis.facts import ClusterFacts
 from ko_tui.backend.snapshot.source import SnapshotSource
 from ko_tui.backend.trace.local import simulate_like_ovn_trace
 from ko_tui.backend.trace.request import parse_line
+from ko_tui.backend.trace.whole import trace_request
 from tests.changed_model import changed_model
 from tests.saved import uncached
 
@@ -45,7 +46,7 @@ def notes(*flows: tuple[str, str]) -> list[str]:
         }
         rows.append(("Logical_Flow", f"00000000-0000-4000-8000-00000000000{number}", row))
     source._databases["sb"] = database.changed(rows)
-    result = session.trace(session.plan(parse_line("vpc2/tenant-a 198.51.100.7 icmp")))
+    result = trace_request(session, parse_line("vpc2/tenant-a 198.51.100.7 icmp"))
     found = [note for note in result.explained.notes if "several flows of priority" in note]
     printed = result.explained.trace.text
     live = simulate_like_ovn_trace(session, result.plan, lambda: printed, ClusterFacts(session), None)

@@ -12,6 +12,7 @@ from ko_tui.backend.cluster.options import SessionOptions
 from ko_tui.backend.session import Session, in_context, open_session
 from ko_tui.backend.trace.model import TraceResult
 from ko_tui.backend.trace.request import parse_line
+from ko_tui.backend.trace.whole import trace_request
 from ko_tui.cli.entry import main
 from ko_tui.render.trace.export import export
 
@@ -43,7 +44,7 @@ def traced(zones: Path, line: str, other: str | Path = "az2-sb.db") -> tuple[Ses
     session = open_session(
         SessionOptions(snapshot=str(zones / "az1-sb.db"), continue_in=str(zones / other) if other else "")
     )
-    result = session.trace(session.plan(parse_line(line)))
+    result = trace_request(session, parse_line(line))
     session.close()
     return session, result
 

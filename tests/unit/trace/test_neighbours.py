@@ -12,7 +12,9 @@ from ko_tui.backend.cluster.options import SessionOptions
 from ko_tui.backend.reach.reachability import reach
 from ko_tui.backend.session import Session, open_session
 from ko_tui.backend.trace.next_hop import NoDestinationMacError
+from ko_tui.backend.trace.plan import prepare_trace
 from ko_tui.backend.trace.request import parse_line, parse_words
+from ko_tui.backend.trace.whole import check_return_path, trace_request
 from ko_tui.cli.entry import main
 from tests.changed_model import changed_model
 from tests.saved import MODEL_FILE, open_model
@@ -29,7 +31,7 @@ def with_vip(parent: list[Any] | str) -> Session:
 
 def test_a_packet_to_a_virtual_address_goes_to_the_port_that_has_claimed_it() -> None:
     session = with_vip("web-1.default")
-    plan = session.plan(parse_line(VIP))
+    plan = prepare_trace(session, parse_line(VIP))
     assert plan.packet.eth_dst == "00:00:00:9d:fb:8b"
     reason = next(reason for reason in plan.reasons if reason.field == "dst MAC")
     assert reason.why == "10.16.0.50 is a virtual address; web-1.default has it now."
@@ -37,7 +39,7 @@ def test_a_packet_to_a_virtual_address_goes_to_the_port_that_has_claimed_it() ->
 
 def test_a_virtual_address_that_no_port_has_claimed_names_those_that_may() -> None:
     with pytest.raises(NoDestinationMacError) as caught:
-        with_vip(["set", []]).plan(parse_line(VIP))
+        prepare_trace(with_vip(["set", []]), parse_line(VIP))
     assert caught.value.what == "No port has claimed the virtual address 10.16.0.50 (hostile.default)."
     assert "web-0.default, web-1.default" in caught.value.next_step
 
@@ -53,7 +55,7 @@ def test_a_virtual_address_that_no_port_has_claimed_names_those_that_may() -> No
 )
 def test_facts_of_the_ends_need_no_mac_address(line: str, key: str) -> None:
     session = changed_model()
-    diagnosis = session.trace(session.plan(parse_line(line))).diagnosis
+    diagnosis = trace_request(session, parse_line(line)).diagnosis
     (found,) = reach(
         session, parse_words(["all", *line.split()[1:]]), is_source=lambda end: end.key == line.split()[0]
     )
@@ -63,7 +65,7 @@ def test_facts_of_the_ends_need_no_mac_address(line: str, key: str) -> None:
 
 def test_a_look_at_what_is_learned_leaves_the_packet_as_it_is() -> None:
     session = open_model()
-    result = session.trace(session.plan(parse_line("default/server 10.16.0.1 arp-reply")))
+    result = trace_request(session, parse_line("default/server 10.16.0.1 arp-reply"))
     (step,) = [one for one in result.explained.stages if one.stage.name == "lr_in_lookup_neighbor"]
     assert "eth.dst" not in step.changed and not step.assumptions
 
@@ -73,7 +75,7 @@ def test_a_southbound_database_alone_has_the_neighbours(tmp_path: Path) -> None:
     file = tmp_path / "sb.db"
     file.write_bytes(zipfile.ZipFile(MODEL_FILE).read("db/sb.db"))
     session = open_session(SessionOptions(snapshot=str(file)))
-    result = session.trace(session.plan(parse_line("default/client 10.16.0.11 tcp 80")))
+    result = trace_request(session, parse_line("default/client 10.16.0.11 tcp 80"))
     assert result.explained.trace.outputs == ["server.default"]
 
 
@@ -81,12 +83,12 @@ def test_a_pod_whose_gateway_has_changed_cannot_leave_its_subnet() -> None:
     router = {"mac": "00:00:00:63:d8:e3 10.17.0.254/16"}
     session = changed_model(("sb", "Port_Binding", "ovn-cluster-dhcp-net", router))
     with pytest.raises(NoDestinationMacError) as caught:
-        session.plan(parse_line("default/dhcp-pod default/client tcp 80"))
+        prepare_trace(session, parse_line("default/dhcp-pod default/client tcp 80"))
     assert caught.value.what == (
         "default/dhcp-pod uses gateway 10.17.0.1, but the gateway of subnet dhcp-net is 10.17.0.254."
     )
-    answered = session.trace(session.plan(parse_line("default/client default/dhcp-pod tcp 80")))
-    back = session.return_path(answered)
+    answered = trace_request(session, parse_line("default/client default/dhcp-pod tcp 80"))
+    back = check_return_path(session, answered)
     assert back is not None and back.why == caught.value.what, "it cannot reply either"
     found = {
         one.source.key: one for one in reach(session, parse_words(["all", "default/dhcp-pod", "tcp", "80"]))
@@ -105,7 +107,7 @@ def test_a_route_past_the_subnet_of_the_receiver_is_named(line: str) -> None:
     )
     flow = {"match": "ip4.dst == 10.17.0.0/24", "actions": actions}
     session = changed_model(("sb", "Logical_Flow", str(row["_uuid"]), flow))
-    explained = session.trace(session.plan(parse_line(line))).explained
+    explained = trace_request(session, parse_line(line)).explained
     assert explained.headline == ("Dropped: routed to node/kube-ovn-worker instead of the receiver's subnet.")
     assert explained.cause == (
         "Static route 10.17.0.0/24 → 100.64.0.3 on ovn-cluster takes precedence over the receiver's subnet."
@@ -126,7 +128,7 @@ def test_a_receiver_whose_port_or_mac_address_ovn_lacks_is_named(column: str, va
         ("sb", "Logical_Flow", str(row["_uuid"]), {"match": "eth.dst == 00:00:00:00:00:01"}),
         ("sb", "Port_Binding", "server.default", {column: value}),
     )
-    explained = session.trace(session.plan(parse_line("default/client default/server tcp 80"))).explained
+    explained = trace_request(session, parse_line("default/client default/server tcp 80")).explained
     assert cause in explained.headline
 
 
@@ -137,7 +139,8 @@ def test_a_wrong_gateway_is_a_verdict_and_not_an_error(
         ("sb", "Port_Binding", "ovn-cluster-dhcp-net", {"mac": "00:00:00:63:d8:e3 10.17.0.254/16"})
     )
     monkeypatch.setattr(
-        "ko_tui.backend.trace.command.prepare_trace", lambda _, request, cancel: session.plan(request)
+        "ko_tui.backend.trace.command.prepare_trace",
+        lambda _, request, cancel: prepare_trace(session, request),
     )
     assert main(["--demo", "trace", "default/dhcp-pod", "default/client", "tcp", "80"]) == 1
     printed = capsys.readouterr()

@@ -10,8 +10,10 @@ from msgspec import structs
 
 from ko_tui.backend.session import Session
 from ko_tui.backend.source import PODS
+from ko_tui.backend.trace.plan import prepare_trace
 from ko_tui.backend.trace.request import parse_line
 from ko_tui.backend.trace.return_path import reply_request
+from ko_tui.backend.trace.whole import trace_request, trace_whole_path
 from ko_tui.cli.entry import main
 from ko_tui.errors import UsageError
 from ko_tui.ovn.verdict import Verdict
@@ -26,15 +28,15 @@ def session() -> Iterator[Session]:
 
 
 def test_a_service_without_a_port_brings_its_first(session: Session) -> None:
-    plan = session.plan(parse_line("default/client svc/kube-system/kube-dns udp"))
+    plan = prepare_trace(session, parse_line("default/client svc/kube-system/kube-dns udp"))
     assert plan.packet.dst_port == 53
     assert any(r.field == "dst port" and "using the first port" in r.why for r in plan.reasons)
 
 
 def test_a_service_without_a_protocol_brings_its_first_port(session: Session) -> None:
-    plan = session.plan(parse_line("default/client svc/kube-system/kube-dns"))
+    plan = prepare_trace(session, parse_line("default/client svc/kube-system/kube-dns"))
     assert (plan.packet.protocol, plan.packet.dst_port) == ("udp", 53)
-    pinged = session.trace(session.plan(parse_line("default/client svc/kube-system/kube-dns icmp")))
+    pinged = trace_request(session, parse_line("default/client svc/kube-system/kube-dns icmp"))
     assert "do not reply to ping" in pinged.explained.headline
 
 
@@ -46,7 +48,7 @@ def test_a_service_without_a_protocol_brings_its_first_port(session: Session) ->
     ],
 )
 def test_a_service_or_node_needs_no_kind(session: Session, named: str, meant: str) -> None:
-    assert session.plan(parse_line(f"default/client {named} udp 53")).destination.key == meant
+    assert prepare_trace(session, parse_line(f"default/client {named} udp 53")).destination.key == meant
 
 
 @pytest.mark.parametrize(
@@ -54,14 +56,14 @@ def test_a_service_or_node_needs_no_kind(session: Session, named: str, meant: st
     [("svc/default/web", "10.16.0.12"), ("10.96.0.100", "10.16.0.12"), ("svc/default/web", "web-0")],
 )
 def test_an_endpoint_without_a_port_has_the_service_s(session: Session, end: str, backend: str) -> None:
-    plan = session.plan(parse_line(f"default/client {end} tcp 80 backend={backend}"))
+    plan = prepare_trace(session, parse_line(f"default/client {end} tcp 80 backend={backend}"))
     assert plan.lb_dst == "10.16.0.12:8080"
-    assert "10.16.0.12:8080" in session.trace(plan).explained.hops[1].note
+    assert "10.16.0.12:8080" in trace_whole_path(session, session.other, plan).explained.hops[1].note
 
 
 def test_a_service_of_another_protocol_says_what_it_serves(session: Session) -> None:
     with pytest.raises(UsageError) as met:
-        session.plan(parse_line("default/client svc/default/web udp"))
+        prepare_trace(session, parse_line("default/client svc/default/web udp"))
     assert "80/TCP" in met.value.next_step
 
 
@@ -75,9 +77,9 @@ def test_a_service_of_another_protocol_says_what_it_serves(session: Session) -> 
     ],
 )
 def test_broadcast_and_multicast_do_not_go_to_the_router(session: Session, address: str, mac: str) -> None:
-    plan = session.plan(parse_line(f"default/client {address} udp 5353"))
+    plan = prepare_trace(session, parse_line(f"default/client {address} udp 5353"))
     assert plan.packet.eth_dst == mac
-    assert len(session.trace(plan).explained.trace.outputs) > 5
+    assert len(trace_whole_path(session, session.other, plan).explained.trace.outputs) > 5
 
 
 def test_the_select_id_reaches_ovn_trace(capsys: pytest.CaptureFixture[str]) -> None:
@@ -89,14 +91,14 @@ def test_the_select_id_reaches_ovn_trace(capsys: pytest.CaptureFixture[str]) -> 
 def test_the_reply(session: Session, capsys: pytest.CaptureFixture[str]) -> None:
     assert main([ON_MODEL, "trace", "default/client", "default/server", "tcp", "80", "--reply", "--raw"]) == 0
     assert "tcp.src == 80" in (raw := capsys.readouterr().out) or "tp_src=80" in raw
-    there = session.trace(session.plan(parse_line("default/client default/server tcp 80")))
-    back = session.trace(session.plan(reply_request(session, there)))
+    there = trace_request(session, parse_line("default/client default/server tcp 80"))
+    back = trace_request(session, reply_request(session, there))
     assert back.explained.verdict is Verdict.DELIVERED
     assert back.explained.trace.outputs == ["client.default"]
 
 
 def test_the_reply_of_a_hairpin_is_not_made_up(session: Session) -> None:
-    there = session.trace(session.plan(parse_line("default/client svc/default/hairpin tcp 80")))
+    there = trace_request(session, parse_line("default/client svc/default/hairpin tcp 80"))
     assert there.explained.trace.outputs == ["client.default"]
     with pytest.raises(UsageError, match="returned to its sender"):
         reply_request(session, there)
@@ -125,19 +127,22 @@ def test_json_says_what_was_asked_where_and_when(capsys: pytest.CaptureFixture[s
 def test_a_request_to_a_dhcp_server_comes_from_where_a_client_sends_it(
     session: Session, line: str, source: str, port: int
 ) -> None:
-    packet = session.plan(parse_line(line)).packet
+    packet = prepare_trace(session, parse_line(line)).packet
     assert (packet.ip_src, packet.src_port) == (source, port)
 
 
 def test_ovn_answers_a_dhcp_request_without_a_word_about_its_source(session: Session) -> None:
-    result = session.trace(session.plan(parse_line("default/dhcp-pod 255.255.255.255 udp 67")))
+    result = trace_request(session, parse_line("default/dhcp-pod 255.255.255.255 udp 67"))
     assert result.explained.verdict is Verdict.REPLIED
     assert not result.explained.notes and not result.explained.next_steps
 
 
 @pytest.mark.parametrize("address", ["10.16.0.13", "fd00:10:16::d"])
 def test_a_pod_has_its_ipv6_address_too(session: Session, address: str) -> None:
-    assert session.plan(parse_line(f"default/client {address} tcp 80")).destination.key == "default/web-1"
+    assert (
+        prepare_trace(session, parse_line(f"default/client {address} tcp 80")).destination.key
+        == "default/web-1"
+    )
 
 
 def test_a_pod_of_another_cni_is_traced_by_its_kube_ovn_nic(
@@ -149,6 +154,6 @@ def test_a_pod_of_another_cni_is_traced_by_its_kube_ovn_nic(
     pod = structs.replace(real, metadata=structs.replace(real.metadata, annotations=notes))
     monkeypatch.setattr(session.source, "get", lambda *_: pod)
     assert (
-        session.plan(parse_line("default/multi 10.20.0.6 icmp")).packet.inport
+        prepare_trace(session, parse_line("default/multi 10.20.0.6 icmp")).packet.inport
         == "multi.default.net1.default.ovn"
     )

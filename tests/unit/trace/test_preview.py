@@ -7,8 +7,10 @@ from typing import Any
 import pytest
 
 from ko_tui.backend.session import Session
+from ko_tui.backend.trace.plan import prepare_trace
 from ko_tui.backend.trace.preview import adapt_plan, can_adapt, trace_by_flows
 from ko_tui.backend.trace.request import parse_line
+from ko_tui.backend.trace.whole import trace_whole_path
 from tests.saved import open_model, uncached
 
 
@@ -43,10 +45,10 @@ def go_live(session: Session, monkeypatch: pytest.MonkeyPatch) -> None:
 def test_a_changed_field_needs_no_request(
     model: Session, monkeypatch: pytest.MonkeyPatch, ends: str, packet: str
 ) -> None:
-    first = model.plan(parse_line(f"{ends} tcp 1"))
+    first = prepare_trace(model, parse_line(f"{ends} tcp 1"))
     request = parse_line(f"{ends} {packet}")
-    planned = model.plan(request)
-    traced = model.trace(planned)
+    planned = prepare_trace(model, request)
+    traced = trace_whole_path(model, model.other, planned)
     go_live(model, monkeypatch)
     assert can_adapt(first, request)
     plan = adapt_plan(model, first, request)
@@ -58,10 +60,12 @@ def test_a_changed_field_needs_no_request(
 
 @pytest.mark.parametrize("other", ["default/server prod/api tcp 80", "default/client prod/api arp request"])
 def test_other_ends_or_another_next_hop_are_looked_up(model: Session, other: str) -> None:
-    assert not can_adapt(model.plan(parse_line("default/client prod/api tcp 80")), parse_line(other))
+    assert not can_adapt(
+        prepare_trace(model, parse_line("default/client prod/api tcp 80")), parse_line(other)
+    )
 
 
 def test_flows_are_not_read_for_a_preview(model: Session, monkeypatch: pytest.MonkeyPatch) -> None:
-    plan = model.plan(parse_line("default/client prod/api tcp 80"))
+    plan = prepare_trace(model, parse_line("default/client prod/api tcp 80"))
     go_live(model, monkeypatch)
     assert trace_by_flows(model, plan) is None

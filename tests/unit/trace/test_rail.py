@@ -11,6 +11,7 @@ from ko_tui.backend.session import Session
 from ko_tui.backend.trace.model import TraceResult
 from ko_tui.backend.trace.request import parse_line
 from ko_tui.backend.trace.service import with_endpoint
+from ko_tui.backend.trace.whole import trace_request
 from ko_tui.ovn.explain.catalogue import meaning_of
 from ko_tui.ovn.explain.dataflow import find_next_reader, find_setter, registers_read
 from ko_tui.ovn.explain.model import Remark, Weight
@@ -46,7 +47,7 @@ def model() -> Session:
 
 
 def traced(session: Session, line: str) -> TraceResult:
-    return session.trace(session.plan(parse_line(line)))
+    return trace_request(session, parse_line(line))
 
 
 def index_of(rail: Rail, name: str) -> int:

@@ -12,7 +12,9 @@ from ko_tui.backend.cluster.lookup import NotTraceableError
 from ko_tui.backend.objects import KubeObject, Metadata
 from ko_tui.backend.session import Session
 from ko_tui.backend.source import Resource
+from ko_tui.backend.trace.plan import prepare_trace
 from ko_tui.backend.trace.request import parse_line
+from ko_tui.backend.trace.whole import trace_request
 from ko_tui.ovn.verdict import Verdict
 from tests.changed_model import changed_model
 from tests.saved import uncached
@@ -63,7 +65,7 @@ def model(monkeypatch: pytest.MonkeyPatch) -> Iterator[Session]:
 
 
 def test_in_from_outside(model: Session) -> None:
-    result = model.trace(model.plan(parse_line(f"203.0.113.1 {EIP} tcp 80")))
+    result = trace_request(model, parse_line(f"203.0.113.1 {EIP} tcp 80"))
     assert result.plan.source.key == "default/server" and result.plan.packet.ip_dst == "10.16.0.12"
     assert result.plan.reasons[1].why == (
         f"NAT gateway default/server translates {EIP} to one of 2 backends: 10.16.0.12:8080, 10.16.0.13:8080."
@@ -71,7 +73,7 @@ def test_in_from_outside(model: Session) -> None:
 
 
 def test_an_endpoint_may_be_chosen_without_its_port(model: Session) -> None:
-    plan = model.plan(parse_line(f"203.0.113.1 {EIP} tcp 80 backend=10.16.0.13"))
+    plan = prepare_trace(model, parse_line(f"203.0.113.1 {EIP} tcp 80 backend=10.16.0.13"))
     assert (plan.packet.ip_dst, plan.packet.dst_port, plan.warnings) == ("10.16.0.13", 8080, ())
 
 
@@ -84,10 +86,10 @@ def test_an_endpoint_may_be_chosen_without_its_port(model: Session) -> None:
 )
 def test_a_port_without_a_rule(model: Session, port: int, step: str) -> None:
     with pytest.raises(NotTraceableError, match=f"has no DNAT rule for {EIP} and this port") as raised:
-        model.plan(parse_line(f"203.0.113.1 {EIP} tcp {port}"))
+        prepare_trace(model, parse_line(f"203.0.113.1 {EIP} tcp {port}"))
     assert raised.value.next_step == step
 
 
 def test_rules_that_were_not_saved_give_no_verdict(model: Session) -> None:
-    diagnosis = model.trace(model.plan(parse_line(f"203.0.113.1 {EIP} tcp 80"))).diagnosis
+    diagnosis = trace_request(model, parse_line(f"203.0.113.1 {EIP} tcp 80")).diagnosis
     assert (diagnosis.verdict, diagnosis.deciding.key) == (Verdict.UNKNOWN, "gateway_unread")

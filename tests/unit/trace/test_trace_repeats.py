@@ -11,9 +11,11 @@ from ko_tui.backend.cluster import node_state
 from ko_tui.backend.reach.reachability import reach
 from ko_tui.backend.session import Session
 from ko_tui.backend.trace.model import TraceResult
+from ko_tui.backend.trace.plan import prepare_trace
 from ko_tui.backend.trace.request import parse_line, parse_words
 from ko_tui.backend.trace.return_path import reply_request
 from ko_tui.backend.trace.run import run_trace
+from ko_tui.backend.trace.whole import check_return_path, trace_request, trace_whole_path
 from ko_tui.cli.entry import main
 from ko_tui.ovn.verdict import Verdict
 from tests.changed_model import changed_model, model_in_kernel
@@ -28,7 +30,7 @@ def model() -> Iterator[Session]:
 
 
 def traced(session: Session, line: str) -> TraceResult:
-    return session.trace(session.plan(parse_line(line)))
+    return trace_request(session, parse_line(line))
 
 
 def test_a_service_with_session_affinity_is_reached(model: Session) -> None:
@@ -91,8 +93,8 @@ def test_affinity_changes_nothing_in_reach(model: Session) -> None:
 def test_an_endpoint_with_affinity_may_reach_itself(model: Session) -> None:
     line = "default/web-1 svc/default/sticky tcp 80"
     for backend in ("10.16.0.12:8080", "10.16.0.13:8080"):
-        plan = model.plan(parse_line(line))
-        result = model.trace(replace(plan, lb_dst=backend))
+        plan = prepare_trace(model, parse_line(line))
+        result = trace_whole_path(model, model.other, replace(plan, lb_dst=backend))
         assert result.explained.verdict is Verdict.DELIVERED, backend
 
 
@@ -105,22 +107,23 @@ def test_the_reply_of_a_ping_is_an_echo_reply(
 ) -> None:
     result = traced(model, f"default/client default/server icmp family={family}")
     assert request_type in result.plan.packet.microflow()
-    back = model.return_path(result)
+    back = check_return_path(model, result)
     assert back is not None and not back.why
     assert reply_type in back.result.plan.packet.microflow()
-    assert reply_type in model.plan(reply_request(model, result)).packet.microflow()
+    assert reply_type in prepare_trace(model, reply_request(model, result)).packet.microflow()
 
 
 def test_a_reply_that_waits_for_a_next_hop_is_not_lost(model: Session) -> None:
     """The router asks for the MAC address of the sender outside first."""
     result = traced(model, "203.0.113.1 203.0.113.10 tcp 8080")
-    assert result.explained.verdict is Verdict.DELIVERED and model.return_path(result) is None
+    assert result.explained.verdict is Verdict.DELIVERED and check_return_path(model, result) is None
 
 
 def test_the_sender_as_its_own_endpoint_is_named(model: Session) -> None:
     """A load balancer with several endpoints chose the sender."""
     result = run_trace(
-        model, model.plan(parse_line("kube-system/coredns-7d9c4-abcde svc/kube-system/kube-dns udp 53"))
+        model,
+        prepare_trace(model, parse_line("kube-system/coredns-7d9c4-abcde svc/kube-system/kube-dns udp 53")),
     )
     assert result.explained.trace.outputs == ["coredns-7d9c4-abcde.kube-system"]
     (balanced,) = [step for step in result.explained.stages if step.stage.name == "ls_in_lb"]

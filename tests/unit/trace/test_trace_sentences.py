@@ -8,6 +8,7 @@ import pytest
 
 from ko_tui.backend.session import Session
 from ko_tui.backend.trace.request import parse_line
+from ko_tui.backend.trace.whole import trace_request
 from ko_tui.ovn.explain.model import ExplainedStage, ExplainedTrace
 from ko_tui.ovn.explain.trace import explain_trace
 from ko_tui.ovn.output.ovn_trace import parse
@@ -25,7 +26,7 @@ def model() -> Iterator[Session]:
 
 
 def traced(session: Session, line: str) -> ExplainedTrace:
-    return session.trace(session.plan(parse_line(line))).explained
+    return trace_request(session, parse_line(line)).explained
 
 
 @pytest.mark.parametrize(

@@ -13,9 +13,11 @@ from ko_tui.backend.diagnosis.model import Diagnosis
 from ko_tui.backend.diagnosis.rules import logical_flows
 from ko_tui.backend.session import Session
 from ko_tui.backend.trace.model import TraceResult
+from ko_tui.backend.trace.plan import prepare_trace
 from ko_tui.backend.trace.replay import replay_trace
 from ko_tui.backend.trace.request import parse_line
 from ko_tui.backend.trace.simulator_cache import lock_simulator
+from ko_tui.backend.trace.whole import trace_request
 from ko_tui.ovn.explain.trace import explain_trace
 from ko_tui.ovn.simulate.options import SimulationOptions
 from ko_tui.ovn.verdict import Verdict
@@ -42,7 +44,7 @@ def session() -> Iterator[Session]:
 
 def traced(session: Session, choice: int) -> TraceResult:
     """The result of an ``ovn-trace`` that chose this endpoint of the Service."""
-    plan = session.plan(parse_line("default/server svc/default/web tcp 80"))
+    plan = prepare_trace(session, parse_line("default/server svc/default/web tcp 80"))
     packet = plan.packet
     with lock_simulator(session) as simulator:
         made = simulator.run(
@@ -90,7 +92,7 @@ def test_a_drop_that_has_gone_since_is_told(session: Session) -> None:
 )
 def test_a_packet_that_no_flow_drops(line: str, headline: str) -> None:
     model = open_model()
-    result = model.trace(model.plan(parse_line(line)))
+    result = trace_request(model, parse_line(line))
     assert result.explained.headline == headline
     with replay_trace(model, result) as replay:
         assert [plain(each) for each in why_not_lines(replay.why_not())] == ["No flow drops this packet."]
@@ -101,7 +103,7 @@ def test_a_packet_that_no_flow_drops(line: str, headline: str) -> None:
 def test_a_lookup_changes_no_address() -> None:
     """``lookup_arp`` only looks whether the binding is known; ``get_arp`` writes the MAC address."""
     model = open_model()
-    stages = model.trace(model.plan(parse_line("default/server 10.16.0.1 arp-reply"))).explained.stages
+    stages = trace_request(model, parse_line("default/server 10.16.0.1 arp-reply")).explained.stages
     model.close()
     (lookup,) = (step for step in stages if step.stage.name == "lr_in_lookup_neighbor")
     assert "eth.dst" not in lookup.changed and not lookup.assumptions
