@@ -18,24 +18,20 @@ from ko_tui.cli.help import (
     DESCRIPTION,
     ERROR_NOTE,
     EXIT_STATUSES,
-    MAIN_GROUPS,
     MONITORING_NOTE,
-    OTHER_GROUPS,
     example_lines,
     exit_status_help,
 )
 from ko_tui.cli.parser import screen_parser
 from ko_tui.cli.tool_help import tool_usage
-from ko_tui.queries import QUERIES
+from ko_tui.queries import QUERIES, Group, commands_in
+from ko_tui.query_loader import load_query
 
 DOCS = Path(__file__).parent
 COLUMNS = "100"
-GROUPS = {
-    title: [name for name in names if name in QUERIES]
-    for title, names in (MAIN_GROUPS | OTHER_GROUPS).items()
-}
+GROUPS = {group.value: commands_in(group) for group in Group}
 COMMANDS = [name for names in GROUPS.values() for name in names]
-WITH_JSON = [name for name in COMMANDS if QUERIES[name].load_query().output_formats]
+WITH_JSON = [name for name in COMMANDS if load_query(QUERIES[name]).output_formats]
 
 _NAMES = """\
 | Name | Meaning |
@@ -82,7 +78,7 @@ def generated_files() -> dict[Path, str]:
         "ko-tui.1": _man_page(),
     }
     for name in WITH_JSON:
-        schema = result_schema(name, QUERIES[name].load_query())
+        schema = result_schema(name, load_query(QUERIES[name]))
         files[f"reference/schemas/{name}.json"] = json.dumps(schema, indent=1) + "\n"
     return {DOCS / name: content for name, content in files.items()}
 

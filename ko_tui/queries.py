@@ -2,15 +2,11 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Mapping
-from importlib import import_module
-from typing import TYPE_CHECKING, Any, NamedTuple
+from collections.abc import Mapping
+from enum import StrEnum
+from typing import Any, NamedTuple
 
 from ko_tui.i18n import N_
-
-if TYPE_CHECKING:
-    from ko_tui.backend.query import Query, Result
-    from ko_tui.render.page import Block, Page
 
 
 class ToolSpec(NamedTuple):
@@ -30,38 +26,77 @@ class ToolSpec(NamedTuple):
     as_text: bool = False
 
 
-class CommandEntry(NamedTuple):
-    """A command. ``query`` and ``renderer`` are ``"module:name"``, so that a command imports only itself."""
+class Group(StrEnum):
+    """The headings of ``ko-tui --help``."""
 
+    CAUSE = N_("Find the cause")
+    LOOK = N_("Look around")
+    CHANGE = N_("Test a change")
+    KUBECTL_KO = N_("From kubectl ko")
+    ADMINISTRATION = N_("Administration")
+
+
+class CommandEntry(NamedTuple):
+    """A command. ``query`` and ``renderer`` are ``"module:name"``, so that a command imports only itself.
+
+    ``examples`` start its help: arguments with the names of the demo, each with a comment or "".
+    """
+
+    group: Group | None  # None for an alias, which the help does not list
     summary: str
     query: str
+    examples: Mapping[str, str]
     renderer: str = ""
     tools: tuple[ToolSpec, ...] = ()
-
-    def load_query(self) -> type[Query[Result]]:
-        """Import and return the class of the query."""
-        query: type[Query[Result]] = _load(self.query)
-        return query
-
-    def load_renderer(self) -> Callable[[Any, Any, Page], Iterable[Block]]:
-        """Import and return the function that renders a result."""
-        renderer: Callable[[Any, Any, Page], Iterable[Block]] = _load(self.renderer)
-        return renderer
-
-
-def _load(reference: str) -> Any:
-    module, _, name = reference.partition(":")
-    return getattr(import_module(module), name)
+    all_namespaces: bool = False  # whether its help lists -A
 
 
 _DESTINATION = {"destination": "words", "protocol": "words", "port": "words"}
 _CONNECTION = {"source": "words", **_DESTINATION}
 
 QUERIES: dict[str, CommandEntry] = {
+    "status": CommandEntry(
+        Group.CAUSE,
+        N_("check the health of the network"),
+        query="ko_tui.backend.health.query:Status",
+        renderer="ko_tui.render.status.health:render_status",
+        examples={
+            "": N_("Check the network, and list the most serious problems first"),
+            "-o prometheus": N_("Print each finding as a metric"),
+        },
+        tools=(
+            ToolSpec(
+                "Is the network's control plane healthy? Next: why for a pod, trace for a connection.",
+                keep=("severity", "headline", "partial", "findings"),
+            ),
+        ),
+    ),
+    "why": CommandEntry(
+        Group.CAUSE,
+        N_("find out why a pod, an address or a connection fails"),
+        query="ko_tui.backend.inventory.why:Why",
+        renderer="ko_tui.render.why:render_why",
+        examples={
+            "tenant-b -n vpc2": N_("Find out why a pod has no network"),
+            "default/server prod/api tcp 80": N_("Find out why a connection fails"),
+            "10.16.0.13": N_("Check the pod or Service that has an address"),
+        },
+        tools=(
+            ToolSpec(
+                "Why does a pod have no network, or stay in ContainerCreating? Next: status.", keep=("title",)
+            ),
+        ),
+    ),
     "trace": CommandEntry(
+        Group.CAUSE,
         N_("trace a packet and explain every stage"),
-        "ko_tui.backend.trace.query:TraceQuery",
-        "ko_tui.render.trace.command:render_trace",
+        query="ko_tui.backend.trace.query:TraceQuery",
+        renderer="ko_tui.render.trace.command:render_trace",
+        examples={
+            "default/server prod/api tcp 80": N_("Trace a packet from one pod to another"),
+            "client http://web.default.svc.cluster.local -v": N_("Trace to a Service, and print every stage"),
+            "sts/web 8.8.8.8 udp 53": N_("Trace from one pod of a workload to an external address"),
+        },
         tools=(
             ToolSpec(
                 "Why does a connection fail? Next: fix, when, or follow if it is delivered.",
@@ -77,75 +112,43 @@ QUERIES: dict[str, CommandEntry] = {
             ),
         ),
     ),
-    "ovn-trace": CommandEntry(
-        N_("alias of trace"),
-        "ko_tui.backend.trace.query:TraceQuery",
-        "ko_tui.render.trace.command:render_trace",
-    ),
-    "reach": CommandEntry(
-        N_("show which pods can connect to a destination"),
-        "ko_tui.backend.reach.reach_query:ReachQuery",
-        "ko_tui.render.grid:render_reach",
+    "follow": CommandEntry(
+        Group.CAUSE,
+        N_("count real packets, and find where they are lost"),
+        query="ko_tui.backend.follow.query:Follow",
+        renderer="ko_tui.render.follow:render_follow",
+        examples={
+            "default/client svc/web tcp 80 --for 30": N_("Count the packets of a connection for 30 seconds")
+        },
         tools=(
             ToolSpec(
-                "Who can connect to a pod or Service? Those that cannot come first. Next: trace.",
-                parameters=_DESTINATION,
-                as_text=True,
+                "Where are the real packets of a connection lost? Needs traffic. Next: drops.",
+                parameters=_CONNECTION,
             ),
         ),
     ),
-    "why": CommandEntry(
-        N_("find out why a pod, an address or a connection fails"),
-        "ko_tui.backend.inventory.why:Why",
-        "ko_tui.render.why:render_why",
+    "when": CommandEntry(
+        Group.CAUSE,
+        N_("find the change that broke a connection"),
+        query="ko_tui.backend.history.queries:When",
+        renderer="ko_tui.render.history.connection:render_when",
+        examples={"default/client svc/empty tcp 80": N_("Find the change that broke a connection")},
         tools=(
             ToolSpec(
-                "Why does a pod have no network, or stay in ContainerCreating? Next: status.", keep=("title",)
-            ),
-        ),
-    ),
-    "whois": CommandEntry(
-        N_("find the owner of an IP or MAC address"),
-        "ko_tui.backend.inventory.whois:Whois",
-        "ko_tui.render.whois:render_whois",
-        tools=(ToolSpec("Who has an IP or MAC address? Also finds objects by name. Next: trace."),),
-    ),
-    "pods": CommandEntry(
-        N_("list pods with their network state, problems first"),
-        "ko_tui.backend.inventory.pods:Pods",
-        "ko_tui.render.pods:render_pods",
-        tools=(
-            ToolSpec("Which pods have a network problem? Next: why, or trace.", fixed={"problems": True}),
-        ),
-    ),
-    "map": CommandEntry(
-        N_("show VPCs, subnets and gateways as a tree"),
-        "ko_tui.backend.inventory.network_map:NetworkMap",
-        "ko_tui.render.network_map:render_map",
-        tools=(ToolSpec("Which VPCs, subnets and gateways exist, and how are they connected? Next: trace."),),
-    ),
-    "test": CommandEntry(
-        N_("run a file of connectivity tests"),
-        "ko_tui.backend.reach.check_query:Check",
-        "ko_tui.render.connectivity:render_check",
-        tools=(ToolSpec("Do these connectivity tests pass? Next: trace.", parameters={"tests": "file"}),),
-    ),
-    "what-if": CommandEntry(
-        N_("show which connections a change would break or allow"),
-        "ko_tui.backend.what_if.what_if_query:WhatIf",
-        "ko_tui.render.what_if:render_what_if",
-        tools=(
-            ToolSpec(
-                "Which connections would a manifest break or allow? Nothing is applied.",
-                parameters={"manifests": "file"},
-                as_text=True,
+                "When did a connection start or stop working, and which change caused it? Next: fix.",
+                parameters=_CONNECTION,
             ),
         ),
     ),
     "fix": CommandEntry(
+        Group.CAUSE,
         N_("propose changes that make a connection work"),
-        "ko_tui.backend.what_if.fix_query:Fix",
-        "ko_tui.render.repairs:render_fix",
+        query="ko_tui.backend.what_if.fix_query:Fix",
+        renderer="ko_tui.render.repairs:render_fix",
+        examples={
+            "default/server prod/api tcp 80": N_("List the repairs for a connection"),
+            "default/server prod/api tcp 80 --manifest 1": N_("Print the first repair as a manifest"),
+        },
         tools=(
             ToolSpec(
                 "Which change of an object would make a connection work? Nothing is applied. Patches are for "
@@ -155,54 +158,16 @@ QUERIES: dict[str, CommandEntry] = {
             ),
         ),
     ),
-    "follow": CommandEntry(
-        N_("count real packets, and find where they are lost"),
-        "ko_tui.backend.follow.query:Follow",
-        "ko_tui.render.follow:render_follow",
-        tools=(
-            ToolSpec(
-                "Where are the real packets of a connection lost? Needs traffic. Next: drops.",
-                parameters=_CONNECTION,
-            ),
-        ),
-    ),
-    "when": CommandEntry(
-        N_("find the change that broke a connection"),
-        "ko_tui.backend.history.queries:When",
-        "ko_tui.render.history.connection:render_when",
-        tools=(
-            ToolSpec(
-                "When did a connection start or stop working, and which change caused it? Next: fix.",
-                parameters=_CONNECTION,
-            ),
-        ),
-    ),
-    "changes": CommandEntry(
-        N_("show what changed in the network, and when"),
-        "ko_tui.backend.history.queries:Changes",
-        "ko_tui.render.history.changes:render_changes",
-        tools=(ToolSpec("What changed in the network, and when? Next: when.", parameters={"time": "since"}),),
-    ),
-    "drops": CommandEntry(
-        N_("count dropped packets by node and rule"),
-        "ko_tui.backend.drops.query:Drops",
-        "ko_tui.render.drops:render_drops",
-        tools=(
-            ToolSpec(
-                "Which packets are dropped on all nodes, and by which rule? Next: trace.",
-                parameters={"time": "duration"},
-            ),
-        ),
-    ),
-    "acl-sample": CommandEntry(
-        N_("show the NetworkPolicy behind an ACL sample of OVN"),
-        "ko_tui.backend.drops.acl_samples:AclSample",
-        "ko_tui.render.drops:render_acl_sample",
-    ),
     "explain": CommandEntry(
+        Group.CAUSE,
         N_("explain a term of OVN, or pasted logs and output"),
-        "ko_tui.backend.explain.query:Explain",
-        "ko_tui.render.explain.command:render_explain",
+        query="ko_tui.backend.explain.query:Explain",
+        renderer="ko_tui.render.explain.command:render_explain",
+        examples={
+            "'reg0[2]'": N_("Look up a table, register, field or action"),
+            "ovn-controller.log": N_("Explain a log or saved output; without a file, read standard input"),
+            "--match 'ip4 && reg0[7] == 1'": N_("Explain the match of a logical flow"),
+        },
         tools=(
             ToolSpec(
                 "What does an output or a log of OVN, Open vSwitch, Kube-OVN or a node mean? Next: whois.",
@@ -211,122 +176,284 @@ QUERIES: dict[str, CommandEntry] = {
             ),
         ),
     ),
-    "mcp": CommandEntry(
-        N_("run a read-only MCP server for assistants"),
-        "ko_tui.cli.mcp.query:ServeMcp",
+    "pods": CommandEntry(
+        Group.LOOK,
+        N_("list pods with their network state, problems first"),
+        query="ko_tui.backend.inventory.pods:Pods",
+        renderer="ko_tui.render.pods:render_pods",
+        examples={
+            "--problems": N_("List the pods with a network problem, in all namespaces"),
+            "-n default -l app=web -o wide": N_("List pods by label, with their MAC address, subnet and VPC"),
+            "--field-selector spec.nodeName=kube-ovn-worker": N_("List the pods on a node"),
+        },
+        all_namespaces=True,
+        tools=(
+            ToolSpec("Which pods have a network problem? Next: why, or trace.", fixed={"problems": True}),
+        ),
     ),
-    "status": CommandEntry(
-        N_("check the health of the network"),
-        "ko_tui.backend.health.query:Status",
-        "ko_tui.render.status.health:render_status",
+    "reach": CommandEntry(
+        Group.LOOK,
+        N_("show which pods can connect to a destination"),
+        query="ko_tui.backend.reach.reach_query:ReachQuery",
+        renderer="ko_tui.render.grid:render_reach",
+        examples={
+            "prod/api tcp 80": N_("Show which pods can connect to a pod"),
+            "web.default:80 -l role=client": N_("Check only the sources that have a label"),
+            "-n kube-system": N_("Show a table for all Services of a namespace"),
+        },
+        all_namespaces=True,
         tools=(
             ToolSpec(
-                "Is the network's control plane healthy? Next: why for a pod, trace for a connection.",
-                keep=("severity", "headline", "partial", "findings"),
+                "Who can connect to a pod or Service? Those that cannot come first. Next: trace.",
+                parameters=_DESTINATION,
+                as_text=True,
             ),
         ),
     ),
+    "whois": CommandEntry(
+        Group.LOOK,
+        N_("find the owner of an IP or MAC address"),
+        query="ko_tui.backend.inventory.whois:Whois",
+        renderer="ko_tui.render.whois:render_whois",
+        examples={"203.0.113.10": N_("Find the owner of an address")},
+        tools=(ToolSpec("Who has an IP or MAC address? Also finds objects by name. Next: trace."),),
+    ),
+    "drops": CommandEntry(
+        Group.LOOK,
+        N_("count dropped packets by node and rule"),
+        query="ko_tui.backend.drops.query:Drops",
+        renderer="ko_tui.render.drops:render_drops",
+        examples={
+            "": N_("Read the drop counters once"),
+            "-w": N_("Watch the rates until Ctrl-C"),
+            "--for 30s --node kube-ovn-worker": N_("Count the drops on one node for 30 seconds"),
+        },
+        tools=(
+            ToolSpec(
+                "Which packets are dropped on all nodes, and by which rule? Next: trace.",
+                parameters={"time": "duration"},
+            ),
+        ),
+    ),
+    "changes": CommandEntry(
+        Group.LOOK,
+        N_("show what changed in the network, and when"),
+        query="ko_tui.backend.history.queries:Changes",
+        renderer="ko_tui.render.history.changes:render_changes",
+        examples={
+            "--since 2h": N_("List the changes of the last two hours"),
+            "svc/default/empty": N_("List the changes of one object"),
+        },
+        all_namespaces=True,
+        tools=(ToolSpec("What changed in the network, and when? Next: when.", parameters={"time": "since"}),),
+    ),
+    "map": CommandEntry(
+        Group.LOOK,
+        N_("show VPCs, subnets and gateways as a tree"),
+        query="ko_tui.backend.inventory.network_map:NetworkMap",
+        renderer="ko_tui.render.network_map:render_map",
+        examples={"": N_("Show all VPCs with their subnets and gateways")},
+        tools=(ToolSpec("Which VPCs, subnets and gateways exist, and how are they connected? Next: trace."),),
+    ),
+    "what-if": CommandEntry(
+        Group.CHANGE,
+        N_("show which connections a change would break or allow"),
+        query="ko_tui.backend.what_if.what_if_query:WhatIf",
+        renderer="ko_tui.render.what_if:render_what_if",
+        examples={
+            "-f policy.yaml": N_("Predict the effect of applying a manifest"),
+            "-f policy.yaml --delete": N_("Predict the effect of deleting its objects"),
+            "-- nbctl acl-del ovn-default": N_("Predict the effect of an ovn-nbctl command"),
+        },
+        tools=(
+            ToolSpec(
+                "Which connections would a manifest break or allow? Nothing is applied.",
+                parameters={"manifests": "file"},
+                as_text=True,
+            ),
+        ),
+    ),
+    "test": CommandEntry(
+        Group.CHANGE,
+        N_("run a file of connectivity tests"),
+        query="ko_tui.backend.reach.check_query:Check",
+        renderer="ko_tui.render.connectivity:render_check",
+        examples={
+            "--write network.toml": N_("Generate tests from the current state"),
+            "network.toml --junit report.xml": N_("Run them, and write a report for CI"),
+        },
+        tools=(ToolSpec("Do these connectivity tests pass? Next: trace.", parameters={"tests": "file"}),),
+    ),
     "nb": CommandEntry(
+        Group.KUBECTL_KO,
         N_("NB database: status, kick, backup, dbstatus, restore"),
-        "ko_tui.backend.status.database_query:NorthboundQuery",
-        "ko_tui.render.database:render_database",
+        query="ko_tui.backend.status.database_query:NorthboundQuery",
+        renderer="ko_tui.render.database:render_database",
+        examples={"status": "", "backup nb.db": ""},
     ),
     "sb": CommandEntry(
+        Group.KUBECTL_KO,
         N_("SB database: status, kick, backup, dbstatus"),
-        "ko_tui.backend.status.database_query:SouthboundQuery",
-        "ko_tui.render.database:render_database",
+        query="ko_tui.backend.status.database_query:SouthboundQuery",
+        renderer="ko_tui.render.database:render_database",
+        examples={"status": "", "backup sb.db": ""},
     ),
     "nbctl": CommandEntry(
+        Group.KUBECTL_KO,
         N_("run ovn-nbctl on the NB leader"),
-        "ko_tui.backend.operations.tool_query:RunTool",
+        query="ko_tui.backend.operations.tool_query:RunTool",
+        examples={"show": "", "lr-route-list ovn-cluster": ""},
     ),
     "sbctl": CommandEntry(
+        Group.KUBECTL_KO,
         N_("run ovn-sbctl on the SB leader"),
-        "ko_tui.backend.operations.tool_query:RunTool",
+        query="ko_tui.backend.operations.tool_query:RunTool",
+        examples={"show": "", "lflow-list ovn-default": ""},
     ),
     "icnbctl": CommandEntry(
+        Group.KUBECTL_KO,
         N_("run ovn-ic-nbctl on the interconnection leader"),
-        "ko_tui.backend.operations.tool_query:RunTool",
+        query="ko_tui.backend.operations.tool_query:RunTool",
+        examples={"show": ""},
     ),
     "icsbctl": CommandEntry(
+        Group.KUBECTL_KO,
         N_("run ovn-ic-sbctl on the interconnection leader"),
-        "ko_tui.backend.operations.tool_query:RunTool",
+        query="ko_tui.backend.operations.tool_query:RunTool",
+        examples={"show": ""},
     ),
     "vsctl": CommandEntry(
+        Group.KUBECTL_KO,
         N_("run ovs-vsctl on a node"),
-        "ko_tui.backend.operations.tool_query:RunTool",
+        query="ko_tui.backend.operations.tool_query:RunTool",
+        examples={"kube-ovn-worker show": ""},
     ),
     "ofctl": CommandEntry(
+        Group.KUBECTL_KO,
         N_("run ovs-ofctl on a node"),
-        "ko_tui.backend.operations.tool_query:RunTool",
+        query="ko_tui.backend.operations.tool_query:RunTool",
+        examples={"kube-ovn-worker dump-flows br-int": ""},
     ),
     "dpctl": CommandEntry(
+        Group.KUBECTL_KO,
         N_("run ovs-dpctl on a node"),
-        "ko_tui.backend.operations.tool_query:RunTool",
+        query="ko_tui.backend.operations.tool_query:RunTool",
+        examples={"kube-ovn-worker show": ""},
     ),
     "appctl": CommandEntry(
+        Group.KUBECTL_KO,
         N_("run ovs-appctl on a node"),
-        "ko_tui.backend.operations.tool_query:RunTool",
-    ),
-    "tcpdump": CommandEntry(
-        N_("capture packets of pods, VMs and nodes"),
-        "ko_tui.backend.capture.query:Tcpdump",
-        "ko_tui.render.capture:render_tcpdump",
-    ),
-    "diagnose": CommandEntry(
-        N_("check the health of Kube-OVN"),
-        "ko_tui.backend.health.diagnose_query:Diagnose",
-        "ko_tui.render.report:render_diagnosis",
-    ),
-    "env-check": CommandEntry(
-        N_("check node settings that cause known problems"),
-        "ko_tui.backend.operations.env_check:EnvCheck",
-        "ko_tui.render.report:render_report",
-    ),
-    "tuning": CommandEntry(
-        N_("check the performance settings of every node"),
-        "ko_tui.backend.operations.tuning:Tuning",
-        "ko_tui.render.report:render_tuning",
+        query="ko_tui.backend.operations.tool_query:RunTool",
+        examples={"kube-ovn-worker dpif/show": ""},
     ),
     "log": CommandEntry(
+        Group.KUBECTL_KO,
         N_("collect logs of every node into one archive"),
-        "ko_tui.backend.operations.log_query:Log",
-        "ko_tui.render.log_archive:render_log",
+        query="ko_tui.backend.operations.log_query:Log",
+        renderer="ko_tui.render.log_archive:render_log",
+        examples={"all -o logs.tar.gz": ""},
+    ),
+    "tcpdump": CommandEntry(
+        Group.KUBECTL_KO,
+        N_("capture packets of pods, VMs and nodes"),
+        query="ko_tui.backend.capture.query:Tcpdump",
+        renderer="ko_tui.render.capture:render_tcpdump",
+        examples={"default/client -c 10 udp port 53": "", "default/client -w client.pcap": ""},
+    ),
+    "diagnose": CommandEntry(
+        Group.KUBECTL_KO,
+        N_("check the health of Kube-OVN"),
+        query="ko_tui.backend.health.diagnose_query:Diagnose",
+        renderer="ko_tui.render.report:render_diagnosis",
+        examples={"all": "", "node kube-ovn-worker --no-probes": ""},
+    ),
+    "env-check": CommandEntry(
+        Group.KUBECTL_KO,
+        N_("check node settings that cause known problems"),
+        query="ko_tui.backend.operations.env_check:EnvCheck",
+        renderer="ko_tui.render.report:render_report",
+        examples={"--all": ""},
+    ),
+    "tuning": CommandEntry(
+        Group.KUBECTL_KO,
+        N_("check the performance settings of every node"),
+        query="ko_tui.backend.operations.tuning:Tuning",
+        renderer="ko_tui.render.report:render_tuning",
+        examples={"check": ""},
     ),
     "reload": CommandEntry(
+        Group.KUBECTL_KO,
         N_("restart the components of Kube-OVN, one at a time"),
-        "ko_tui.backend.operations.reload_query:Reload",
-        "ko_tui.render.operations:render_reload",
+        query="ko_tui.backend.operations.reload_query:Reload",
+        renderer="ko_tui.render.operations:render_reload",
+        examples={"--allow-write": ""},
     ),
     "perf": CommandEntry(
+        Group.KUBECTL_KO,
         N_("measure latency and throughput between nodes; creates pods"),
-        "ko_tui.backend.operations.perf.query:Perf",
-        "ko_tui.render.perf:render_perf",
+        query="ko_tui.backend.operations.perf.query:Perf",
+        renderer="ko_tui.render.perf:render_perf",
+        examples={"--allow-write --parts pod,host": ""},
     ),
-    "cleanup": CommandEntry(
-        N_("remove what interrupted runs left in the cluster"),
-        "ko_tui.backend.operations.temporary.query:Cleanup",
-        "ko_tui.render.operations:render_cleanup",
+    "acl-sample": CommandEntry(
+        Group.KUBECTL_KO,
+        N_("show the NetworkPolicy behind an ACL sample of OVN"),
+        query="ko_tui.backend.drops.acl_samples:AclSample",
+        renderer="ko_tui.render.drops:render_acl_sample",
+        examples={"decode 0x640abcde000000c8": "", "listen --node kube-ovn-worker": ""},
     ),
     "snapshot": CommandEntry(
+        Group.ADMINISTRATION,
         N_("save the state of a cluster to a file"),
-        "ko_tui.backend.snapshot.query:SnapshotQuery",
-        "ko_tui.render.snapshot:render_snapshot",
+        query="ko_tui.backend.snapshot.query:SnapshotQuery",
+        renderer="ko_tui.render.snapshot:render_snapshot",
+        examples={"save incident.kosnap --redact": "", "show incident.kosnap": ""},
+    ),
+    "cleanup": CommandEntry(
+        Group.ADMINISTRATION,
+        N_("remove what interrupted runs left in the cluster"),
+        query="ko_tui.backend.operations.temporary.query:Cleanup",
+        renderer="ko_tui.render.operations:render_cleanup",
+        examples={"": "", "--allow-write": ""},
     ),
     "rbac": CommandEntry(
+        Group.ADMINISTRATION,
         N_("print the RBAC that ko-tui needs"),
-        "ko_tui.backend.operations.rbac_query:Rbac",
-        "ko_tui.render.page:render_text",
+        query="ko_tui.backend.operations.rbac_query:Rbac",
+        renderer="ko_tui.render.page:render_text",
+        examples={"--read-only --group sre": ""},
     ),
     "preflight": CommandEntry(
+        Group.ADMINISTRATION,
         N_("check what your user is allowed to do"),
-        "ko_tui.backend.operations.preflight_query:Preflight",
-        "ko_tui.render.operations:render_preflight",
+        query="ko_tui.backend.operations.preflight_query:Preflight",
+        renderer="ko_tui.render.operations:render_preflight",
+        examples={"--as jane": ""},
     ),
     "config": CommandEntry(
+        Group.ADMINISTRATION,
         N_("print the configuration, with every setting documented"),
-        "ko_tui.cli.config:ShowConfig",
-        "ko_tui.render.page:render_text",
+        query="ko_tui.cli.config:ShowConfig",
+        renderer="ko_tui.render.page:render_text",
+        examples={"--defaults": "", "--keys": ""},
+    ),
+    "mcp": CommandEntry(
+        Group.ADMINISTRATION,
+        N_("run a read-only MCP server for assistants"),
+        query="ko_tui.cli.mcp.query:ServeMcp",
+        examples={"--context prod": ""},
+    ),
+    "ovn-trace": CommandEntry(
+        None,
+        N_("alias of trace"),
+        query="ko_tui.backend.trace.query:TraceQuery",
+        renderer="ko_tui.render.trace.command:render_trace",
+        examples={"default/client 10.16.0.11 icmp --raw": N_("Print the raw output of ovn-trace")},
     ),
 }
-"""By name. ``cli/help.py`` groups them."""
+"""By name, in the order of the help."""
+
+
+def commands_in(group: Group) -> list[str]:
+    """Return the names of the commands under a heading of the help."""
+    return [name for name, command in QUERIES.items() if command.group is group]

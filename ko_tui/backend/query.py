@@ -30,8 +30,7 @@ parts; ``whois`` is a short example of each.
 renderer reads from ``query``.
 
 **3. An entry in** ``ko_tui.queries.QUERIES``. That puts it on the command line and the ``:`` line, and with
-``tools=(ToolSpec("What it answers."),)`` into MCP. The help needs its group in ``cli/help.py``, and an example in
-``command_examples.py``.
+``tools=(ToolSpec("What it answers."),)`` into MCP. It also has the group and the examples for the help.
 
 The type of a field decides how it is parsed, so its names must be imported at run time:
 

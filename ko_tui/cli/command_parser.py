@@ -24,15 +24,14 @@ from ko_tui.cli.global_options import (
 from ko_tui.cli.help import example_lines
 from ko_tui.cli.parser import add_global_options
 from ko_tui.cli.tool_help import tool_help
-from ko_tui.command_examples import EXAMPLES
 from ko_tui.errors import KoError
 from ko_tui.i18n import tr
 from ko_tui.queries import QUERIES
+from ko_tui.query_loader import load_query
 from ko_tui.query_parser import ArgumentsError, QueryParser
 from ko_tui.render.help_formatter import HelpFormatter, fold_help
 from ko_tui.util.suggestions import did_you_mean
 
-_LISTS = ("pods", "reach", "changes")
 _HELP = {"--help", "-h"}
 
 
@@ -40,7 +39,7 @@ class CommandParser(QueryParser):
     """The parser of ``ko-tui NAME``. Its help starts with examples, and has only the command's own options."""
 
     def __init__(self, name: str) -> None:
-        query_type = QUERIES[name].load_query()
+        query_type = load_query(QUERIES[name])
         # argparse makes a formatter for each option, and one without a width looks up that of the terminal.
         super().__init__(
             f"ko-tui {name}", query_type, usage="", formatter_class=partial(HelpFormatter, width=80)
@@ -58,13 +57,15 @@ class CommandParser(QueryParser):
 
 def help_parser(name: str) -> QueryParser:
     """Return a parser with what the help of a command lists: its own options, and ``-n`` if that has an effect."""
-    query_type = QUERIES[name].load_query()
+    query_type = load_query(QUERIES[name])
     arguments = [_usage_of(field) for field in query_fields(query_type) if field.parameter.is_positional]
     usage = " ".join(["ko-tui", name, *arguments, "[OPTION ...]"])
     parser = QueryParser(f"ko-tui {name}", query_type, usage=usage, formatter_class=HelpFormatter)
     parser.description = "\n".join(fold_help(tr(query_type.help()), get_terminal_size().columns - 2))
     if "--namespace" in query_type.cluster_options:
-        add_global_options(parser, NAMESPACE_OPTIONS if name in _LISTS else NAMESPACE_OPTIONS[:1])
+        add_global_options(
+            parser, NAMESPACE_OPTIONS if QUERIES[name].all_namespaces else NAMESPACE_OPTIONS[:1]
+        )
     add_global_options(parser, optional_options(query_type.cluster_options))
     return parser
 
@@ -89,11 +90,11 @@ def parse_command(
         return parser.parse_query([*before, *parser.query_type.rewrite_args(after, MessageFrontend())])
     except ArgumentsError as error:
         hint = tr("  See {program} --help.", program=f"ko-tui {name}")
-        example = tr("Example: {line}", line=f"ko-tui {name} {next(iter(EXAMPLES[name]))}".rstrip())
+        example = tr("Example: {line}", line=f"ko-tui {name} {next(iter(QUERIES[name].examples))}".rstrip())
         line = correct(name, [*before, *after]) if correct and name not in TOOLS else ""
         details = [f"  {detail}" for detail in ([did_you_mean(line)] if line else [*error.details, example])]
         print(f"ko-tui {name}: {error.problem}", *details, hint, sep="\n", file=sys.stderr)
-        raise SystemExit(QUERIES[name].load_query().error_status or error.exit_code) from None
+        raise SystemExit(load_query(QUERIES[name]).error_status or error.exit_code) from None
 
 
 def _parse_tool_options(name: str, before: list[str], after: list[str]) -> Any:

@@ -18,6 +18,7 @@ from ko_tui.cli.signals import cancel_on_signal
 from ko_tui.errors import KoError
 from ko_tui.i18n import N_, tr
 from ko_tui.queries import CommandEntry
+from ko_tui.query_loader import load_renderer
 from ko_tui.render.formats import structured_text
 from ko_tui.render.page import Page
 from ko_tui.util.escaping import visible
@@ -113,7 +114,7 @@ class TerminalFrontend(MessageFrontend):
                 is_wide = self._query.output_format == "wide" and not max_rows
                 page = Page(0 if is_wide else output.terminal_size()[0], self.options)
                 output.print_blocks(
-                    self._command.load_renderer()(value, self._query, page),
+                    load_renderer(self._command)(value, self._query, page),
                     fold=not is_wide,
                     max_rows=max_rows,
                 )

@@ -5,33 +5,12 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 from unicodedata import east_asian_width
 
-from ko_tui.command_examples import EXAMPLES
 from ko_tui.i18n import N_, tr
-from ko_tui.queries import QUERIES
+from ko_tui.queries import QUERIES, Group, commands_in
 from ko_tui.render.help_formatter import fold_help
 
 DESCRIPTION = N_("Troubleshoot Kube-OVN networks. Without a command, the terminal UI starts.")
-MAIN_GROUPS = {
-    N_("Find the cause"): ("status", "why", "trace", "follow", "when", "fix", "explain"),
-    N_("Look around"): ("pods", "reach", "whois", "drops", "changes", "map"),
-    N_("Test a change"): ("what-if", "test"),
-}
-OTHER_GROUPS = {
-    N_("From kubectl ko"): (
-        *("nb", "sb", "nbctl", "sbctl", "icnbctl", "icsbctl", "vsctl", "ofctl", "dpctl", "appctl", "log"),
-        *("tcpdump", "diagnose", "env-check", "tuning", "reload", "perf", "acl-sample"),
-    ),
-    N_("Administration"): (
-        "snapshot",
-        "cleanup",
-        "rbac",
-        "preflight",
-        "config",
-        "mcp",
-        "completion",
-        "version",
-    ),
-}
+_BRIEF_GROUPS = (Group.KUBECTL_KO, Group.ADMINISTRATION)
 """These are listed without their summaries, so that the help fits on 24 rows."""
 
 EXIT_STATUSES = {
@@ -57,12 +36,19 @@ _GROUP_WIDTH = 17
 def overview() -> str:
     """Return the text of ``ko-tui --help``."""
     lines = [tr(DESCRIPTION), ""]
-    for title, names in MAIN_GROUPS.items():
-        lines += _beside(tr(title), [f"{name:<9}{tr(QUERIES[name].summary)}" for name in names], _GROUP_WIDTH)
-    for title, names in OTHER_GROUPS.items():
-        lines += _beside(tr(title), fold_help(" ".join(names), _WIDTH - _GROUP_WIDTH), _GROUP_WIDTH)
+    for group in Group:
+        lines += _beside(tr(group.value), _command_rows(group), _GROUP_WIDTH)
     lines += ["", tr("More help: ko-tui COMMAND --help, ko-tui options, ko-tui help exit-status")]
     return "\n".join(lines)
+
+
+def _command_rows(group: Group) -> list[str]:
+    names = commands_in(group)
+    if group is Group.ADMINISTRATION:
+        names += ["completion", "version"]
+    if group in _BRIEF_GROUPS:
+        return fold_help(" ".join(names), _WIDTH - _GROUP_WIDTH)
+    return [f"{name:<8} {tr(QUERIES[name].summary)}" for name in names]
 
 
 def exit_status_help() -> str:
@@ -77,7 +63,7 @@ def exit_status_help() -> str:
 
 def example_lines(command: str) -> Iterator[str]:
     """Yield the examples of a command, as the lines of a shell script."""
-    for arguments, comment in EXAMPLES[command].items():
+    for arguments, comment in QUERIES[command].examples.items():
         if comment:
             yield f"# {tr(comment)}"
         yield f"ko-tui {command} {arguments}".rstrip()

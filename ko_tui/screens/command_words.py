@@ -13,6 +13,7 @@ from ko_tui.errors import UsageError
 from ko_tui.i18n import N_, tr
 from ko_tui.ovn.packet import is_address
 from ko_tui.queries import QUERIES
+from ko_tui.query_loader import load_query
 from ko_tui.util.regex import regex
 
 
@@ -116,7 +117,7 @@ def screen_options(mode: str) -> list[ScreenOption]:
 
 
 def _query_option(mode: str, flag: str) -> ScreenOption:
-    query_type = QUERIES[_QUERY_NAMES.get(mode, mode)].load_query()
+    query_type = load_query(QUERIES[_QUERY_NAMES.get(mode, mode)])
     field = next(field for field in query_fields(query_type) if flag in field.flags)
     names = (flag, *(name for name in field.flags if name != flag))
     return ScreenOption(names, field.value_type is not bool, field.choices)

@@ -15,6 +15,7 @@ from ko_tui.i18n import tr
 from ko_tui.ovn.explain.glossary import term_names
 from ko_tui.ovn.packet import TRANSPORTS
 from ko_tui.queries import QUERIES
+from ko_tui.query_loader import load_query
 from ko_tui.screens.command_routes import INLINE_COMMANDS, ROUTED_COMMANDS, find_route
 from ko_tui.screens.command_words import option_names
 from ko_tui.screens.completion_names import request_names
@@ -86,7 +87,7 @@ def _options(name: str, command: Command | None, typed: str) -> list[str]:
     if not typed.startswith("-"):
         return []
     if name in INLINE_COMMANDS:
-        fields = (field for field in query_fields(QUERIES[name].load_query()) if not field.parameter.hidden)
+        fields = (field for field in query_fields(load_query(QUERIES[name])) if not field.parameter.hidden)
         return [flag for field in fields for flag in field.flags if flag.startswith(typed)]
     return option_names(command.id.removeprefix("go."), typed) if command else []
 

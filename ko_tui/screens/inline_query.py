@@ -13,6 +13,7 @@ from ko_tui.backend.source import Cancel
 from ko_tui.errors import KoError, UsageError
 from ko_tui.i18n import tr
 from ko_tui.queries import QUERIES
+from ko_tui.query_loader import load_query, load_renderer
 from ko_tui.query_parser import QueryParser
 from ko_tui.render.blocks import block_lines, verbatim_lines
 from ko_tui.render.formats import structured_text
@@ -52,7 +53,7 @@ def run_inline(
 
 def _make_parser(name: str, columns: int) -> QueryParser:
     parser = QueryParser(
-        f":{name}", QUERIES[name].load_query(), formatter_class=partial(HelpFormatter, width=columns)
+        f":{name}", load_query(QUERIES[name]), formatter_class=partial(HelpFormatter, width=columns)
     )
     parser.set_defaults(namespace="", large=False)
     if "--namespace" in parser.query_type.cluster_options:
@@ -98,7 +99,7 @@ class _ScreenFrontend(Frontend):
         if self._query.prints_json:
             self.lines += verbatim_lines(structured_text(item, self._query, json_indent=2))
         else:
-            blocks = QUERIES[self._name].load_renderer()(item, self._query, self._page)
+            blocks = load_renderer(QUERIES[self._name])(item, self._query, self._page)
             for line in block_lines(blocks, self.note):
                 self.lines.append(line)
 

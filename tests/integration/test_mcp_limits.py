@@ -41,13 +41,14 @@ from ko_tui.backend.source import RequestCancelledError
 from ko_tui.cli import main
 from ko_tui.cli.mcp import server
 from ko_tui.queries import QUERIES
+from ko_tui.query_loader import load_query
 
 def execute(self, cluster, cancel, frontend):
     if cancel.wait(30):
         pathlib.Path(sys.argv[1]).touch()
     raise RequestCancelledError("cancelled")
 
-QUERIES["whois"].load_query().execute = execute
+load_query(QUERIES["whois"]).execute = execute
 server.TIMEOUT_SECONDS = 0.5
 main(["--demo", "mcp"])
 """

@@ -19,6 +19,7 @@ from ko_tui.backend.session import Session
 from ko_tui.backend.snapshot.source import demo_path, open_snapshot
 from ko_tui.cli.command_parser import parse_command
 from ko_tui.queries import QUERIES
+from ko_tui.query_loader import load_renderer
 from ko_tui.render.page import Page
 from tests.odd_values.edits import Edit, FieldPath, object_edits, row_edits
 
@@ -125,6 +126,6 @@ def run(session: Session, command: str) -> Result:
     query, args = _parse(command)
     session.options = msgspec.structs.replace(session.options, namespace=args.namespace or "")
     result = query.run(session)
-    list(QUERIES[command.split()[0]].load_renderer()(result, query, Page(100, session.options)))
+    list(load_renderer(QUERIES[command.split()[0]])(result, query, Page(100, session.options)))
     to_json(result)
     return result

@@ -1,5 +1,8 @@
 """The command lines whose output on the demo is recorded. Each runs in ``inputs/``."""
 
+from ko_tui.queries import QUERIES
+from ko_tui.query_loader import load_query
+
 WITH_JSON = {
     "trace-delivered": "trace default/client default/server icmp",
     "trace-dropped": "trace default/server prod/api tcp 80",
@@ -16,12 +19,10 @@ WITH_JSON = {
     "whois-pod": "whois 10.16.0.11",
     "whois-free": "whois 10.16.0.200",
     "pods": "pods",
-    "map": "map",
     "test": "test network.toml --all",
     "follow": "follow default/client default/server icmp",
     "when": "when default/client svc/default/empty tcp 80",
     "changes": "changes --all",
-    "drops": "drops",
     "acl-sample": "acl-sample decode 200",
     "explain-trace": "explain ../../fixtures/pasted/ko-trace-receiver-drops.txt",
     "explain-match": "explain --match 'ip4.src == 10.16.0.0/16 && tcp.dst == 80 && reg0[7] == 1'",
@@ -32,7 +33,6 @@ WITH_JSON = {
     "env-check": "env-check",
     "tuning": "tuning check",
     "perf": "perf",
-    "cleanup": "cleanup",
     "preflight": "preflight",
 }
 """Recorded as text and with ``--json``."""
@@ -42,7 +42,6 @@ TEXT_ONLY = {
     "pods-wide": "pods -l role=client -o wide",
     "trace-verbose": "trace default/server prod/api tcp 80 -v",
     "ovn-trace": "ovn-trace default/client default/server icmp --raw",
-    "nbctl": "nbctl show",
     "sbctl": "sbctl show",
     "icnbctl": "icnbctl show",
     "icsbctl": "icsbctl show",
@@ -64,3 +63,15 @@ WITH_NORTHD = {
     "fix": "fix default/server prod/api tcp 80",
 }
 """As WITH_JSON, but they start ovn-northd, so ``make test-lab`` compares them."""
+
+
+def _add_examples() -> None:
+    """Add the first example of each command that has no line above."""
+    listed = {line.split()[0] for line in (WITH_JSON | TEXT_ONLY | WITH_NORTHD).values()}
+    for name, command in QUERIES.items():
+        if name not in listed and name != "mcp":  # a server, tested in tests/integration
+            lines = WITH_JSON if "json" in load_query(command).output_formats else TEXT_ONLY
+            lines[name] = f"{name} {next(iter(command.examples))}".rstrip()
+
+
+_add_examples()

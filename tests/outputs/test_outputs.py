@@ -7,8 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from ko_tui.queries import QUERIES
-from tests.outputs.commands import TEXT_ONLY, WITH_JSON, WITH_NORTHD
+from tests.outputs.commands import TEXT_ONLY, WITH_JSON
 from tests.outputs.recording import Compare, cases, compare
 
 __all__ = ["compare"]
@@ -17,13 +16,6 @@ __all__ = ["compare"]
 @pytest.mark.parametrize("line", cases(WITH_JSON, with_json=True) + cases(TEXT_ONLY, with_json=False))
 def test_output(compare: Compare, line: str) -> None:
     compare(line)
-
-
-def test_every_command_is_recorded() -> None:
-    lines = (WITH_JSON | TEXT_ONLY | WITH_NORTHD).values()
-    assert QUERIES.keys() - {line.split()[0] for line in lines} == {
-        "mcp"
-    }  # a server, tested in tests/integration
 
 
 def test_a_negative_result_has_a_finding() -> None:

@@ -13,54 +13,12 @@ from msgspec import Struct, field
 
 from ko_tui.backend.guard.modes import Mode
 from ko_tui.i18n import Phrase
+from ko_tui.queries import QUERIES
 from ko_tui.util.regex import regex
 
 if TYPE_CHECKING:
     import argparse
 
-COMMAND_NAMES = (
-    "acl-sample",
-    "appctl",
-    "changes",
-    "cleanup",
-    "config",
-    "diagnose",
-    "dpctl",
-    "drops",
-    "env-check",
-    "explain",
-    "fix",
-    "follow",
-    "icnbctl",
-    "icsbctl",
-    "log",
-    "map",
-    "mcp",
-    "nb",
-    "nbctl",
-    "ofctl",
-    "ovn-trace",
-    "perf",
-    "pods",
-    "preflight",
-    "rbac",
-    "reach",
-    "reload",
-    "sb",
-    "sbctl",
-    "snapshot",
-    "status",
-    "tcpdump",
-    "test",
-    "trace",
-    "tuning",
-    "vsctl",
-    "what-if",
-    "when",
-    "whois",
-    "why",
-)
-"""The keys of ``ko_tui.queries.QUERIES``, which the backend may not import. A test compares the two."""
 
 # Matches after "kubectl" if ovn-central is named before the next kubectl command. Such a command needs the context
 # of --central-context, because ovn-central then runs in another cluster.
@@ -69,7 +27,7 @@ _PROGRAM_AT_START = regex(r"^(?:kubectl|ko-tui)(?= )")
 # Commands within a sentence; "kubectl ko" and "ko-tui" alone are only names there.
 _PROGRAM_IN_SENTENCE = regex(
     r"\bkubectl(?= (?:delete|describe|edit|exec|get|label|logs|rollout|scale) )"
-    rf"|\bko-tui(?= (?:--allow-write|{'|'.join(COMMAND_NAMES)})\b)"
+    rf"|\bko-tui(?= (?:--allow-write|{'|'.join(QUERIES)})\b)"
 )
 
 

@@ -16,6 +16,7 @@ from ko_tui.cli.mcp.shared_session import SharedSession
 from ko_tui.cli.mcp.shorten import MAX_TEXT, shorten
 from ko_tui.cli.mcp.tools import DEFAULT_ANSWER, MAX_ANSWER, McpTool, find_tool
 from ko_tui.errors import KoError
+from ko_tui.query_loader import load_renderer
 from ko_tui.render.blocks import block_lines
 from ko_tui.render.lines import plain
 from ko_tui.render.page import Page
@@ -99,7 +100,7 @@ def _data(tool: McpTool, query: Query[Result], page: Page, recorder: _Recorder) 
         return {}
     if not tool.spec.as_text:
         return {key: value for key, value in to_json(recorder.result).items() if key != "schema"}
-    blocks = tool.command.load_renderer()(recorder.result, query, page)
+    blocks = load_renderer(tool.command)(recorder.result, query, page)
     texts = (plain(line).rstrip() for line in block_lines(blocks, recorder.note))
     rows = [row for text in texts for row in text.splitlines() if row]
     return {"headline": rows[0], "lines": rows[1:]} if rows else {}

@@ -13,6 +13,7 @@ from ko_tui.cli.mcp.shorten import MAX_TEXT
 from ko_tui.errors import UsageError
 from ko_tui.i18n import tr
 from ko_tui.queries import QUERIES, CommandEntry, ToolSpec
+from ko_tui.query_loader import load_query
 
 DEFAULT_ANSWER = 2_000  # characters
 MAX_ANSWER = 50_000
@@ -76,7 +77,7 @@ class McpTool(NamedTuple):
 
     def parameters(self) -> dict[str, ToolParameter]:
         """Return the parameters by name."""
-        fields = {field.name: field for field in query_fields(self.command.load_query())}
+        fields = {field.name: field for field in query_fields(load_query(self.command))}
         targets = self.spec.parameters or {name: name for name, field in fields.items() if field.required}
         parameters = {name: ToolParameter(name, fields[target]) for name, target in targets.items()}
         return parameters | {"most": ToolParameter("most", None)}
@@ -103,7 +104,7 @@ class McpTool(NamedTuple):
         """Return the JSON Schema of an answer. No key of its data is required, since any may be cut."""
         properties: dict[str, Any] = {"headline": {"type": "string"}, "lines": {"type": "array"}}
         if not self.spec.as_text:
-            properties = result_properties(self.command.load_query())
+            properties = result_properties(load_query(self.command))
         properties |= {"messages": {"type": "array"}, "incomplete": {"type": "object"}}
         return {
             "type": "object",
@@ -121,7 +122,7 @@ class McpTool(NamedTuple):
         if "port" in arguments:
             arguments = {"protocol": "tcp", **arguments}
         values = _field_values(parameters, arguments, folder)
-        query = self.command.load_query()(**self.spec.fixed, **values, json=not self.spec.as_text)
+        query = load_query(self.command)(**self.spec.fixed, **values, json=not self.spec.as_text)
         if any(isinstance(need, Write) for need in query.needs()):
             raise UsageError(tr("MCP is read-only."))
         return query

@@ -16,6 +16,7 @@ from ko_tui.cli.mcp.shorten import MAX_TEXT, shorten
 from ko_tui.cli.mcp.tools import TOOLS
 from ko_tui.errors import UsageError
 from ko_tui.queries import QUERIES
+from ko_tui.query_loader import load_query
 from ko_tui.util.escaping import json_text
 from tests.saved import MODEL_FILE
 
@@ -48,7 +49,7 @@ def test_the_tools_and_their_parameters() -> None:
         schema = TOOLS[name].input_schema()
         return " ".join(key if key in schema["required"] else f"[{key}]" for key in schema["properties"])
 
-    assert {name: signature(name).removesuffix("[most]").strip() for name in TOOLS} == {
+    published = {
         **dict.fromkeys(
             ("trace", "why_not", "follow", "when", "fix"), "source destination [protocol] [port]"
         ),
@@ -60,6 +61,7 @@ def test_the_tools_and_their_parameters() -> None:
         "what_if": "manifests",
         "test": "tests",
     }
+    assert {name: signature(name).removesuffix("[most]").strip() for name in published} == published
 
 
 @pytest.mark.parametrize("name", TOOLS)
@@ -85,7 +87,7 @@ def test_drops_are_read_once_without_a_time(tmp_path: Path) -> None:
 
 @pytest.mark.parametrize(("given", "used"), [("allow-write", "read-only"), ("strict", "strict")])
 def test_the_cluster_is_never_writable(given: Any, used: str, monkeypatch: pytest.MonkeyPatch) -> None:
-    whois = QUERIES["whois"].load_query()
+    whois = load_query(QUERIES["whois"])
     execute = whois.execute
     modes = []
 

@@ -31,6 +31,7 @@ from ko_tui.backend.source import Cancel
 from ko_tui.errors import NotConfirmed, PolicyRefusal, UsageError
 from ko_tui.i18n import Phrase
 from ko_tui.queries import QUERIES
+from ko_tui.query_loader import load_query, load_renderer
 from ko_tui.query_parser import ArgumentsError, QueryParser
 from ko_tui.render.lines import Line, plain
 from ko_tui.screens.inline_query import run_inline
@@ -121,8 +122,8 @@ def test_json_is_english_and_has_only_what_is_declared() -> None:
 @pytest.mark.parametrize("name", QUERIES)
 def test_every_command_can_be_loaded(name: str) -> None:
     command = QUERIES[name]
-    assert issubclass(command.load_query(), Query)
-    assert not command.renderer or callable(command.load_renderer())
+    assert issubclass(load_query(command), Query)
+    assert not command.renderer or callable(load_renderer(command))
 
 
 @pytest.fixture

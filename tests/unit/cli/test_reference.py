@@ -13,7 +13,6 @@ from rich.cells import cell_len
 from docs import reference
 from ko_tui.cli.command_parser import CommandParser, parse_command
 from ko_tui.cli.help import overview
-from ko_tui.command_examples import EXAMPLES
 from ko_tui.i18n import set_language
 from ko_tui.queries import QUERIES
 
@@ -35,8 +34,8 @@ def test_the_list_of_commands_fits_on_a_small_screen(code: str) -> None:
 @pytest.mark.parametrize("name", QUERIES)
 def test_the_help_starts_with_valid_examples(name: str) -> None:
     first_paragraph = CommandParser(name).format_help().partition("\n\n")[0]
-    assert first_paragraph.count(f"  ko-tui {name}") == len(EXAMPLES[name]) > 0
-    for arguments in EXAMPLES[name]:
+    assert first_paragraph.count(f"  ko-tui {name}") == len(QUERIES[name].examples) > 0
+    for arguments in QUERIES[name].examples:
         parse_command(name, [], shlex.split(arguments))
 
 

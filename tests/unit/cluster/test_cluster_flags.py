@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from ko_tui.backend.cluster.options import COMMAND_NAMES, SessionOptions
+from ko_tui.backend.cluster.options import SessionOptions
 from ko_tui.i18n import set_language, tr
 from ko_tui.queries import QUERIES
 
@@ -39,7 +39,6 @@ def test_commands_that_a_sentence_names() -> None:
 
 
 def test_every_command_is_recognized_in_a_sentence() -> None:
-    assert sorted(COMMAND_NAMES) == sorted(QUERIES)
     for name in QUERIES:
         sentence = SessionOptions(demo=True).add_cluster_flags_to_advice(f"Run ko-tui {name}.")
         assert sentence == f"Run ko-tui --demo {name}."

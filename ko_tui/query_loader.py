@@ -1,0 +1,29 @@
+"""Import the query and the renderer that an entry of ``queries.QUERIES`` names."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterable
+from importlib import import_module
+from typing import TYPE_CHECKING, Any
+
+if TYPE_CHECKING:
+    from ko_tui.backend.query import Query, Result
+    from ko_tui.queries import CommandEntry
+    from ko_tui.render.page import Block, Page
+
+
+def load_query(command: CommandEntry) -> type[Query[Result]]:
+    """Import and return the class of a command's query."""
+    query: type[Query[Result]] = _load(command.query)
+    return query
+
+
+def load_renderer(command: CommandEntry) -> Callable[[Any, Any, Page], Iterable[Block]]:
+    """Import and return the function that renders a command's result."""
+    renderer: Callable[[Any, Any, Page], Iterable[Block]] = _load(command.renderer)
+    return renderer
+
+
+def _load(reference: str) -> Any:
+    module, _, name = reference.partition(":")
+    return getattr(import_module(module), name)
