@@ -5,6 +5,7 @@ BIN    := $(VENV)/bin
 DEMO   := $(VENV)/.demo
 STAMP  := $(VENV)/.ready
 DOCS   := $(VENV)/.docs
+MO     := $(patsubst %.po,%.mo,$(wildcard ko_tui/locale/*/LC_MESSAGES/*.po))
 ARGS   ?=
 PIP    := $(if $(shell command -v uv 2>/dev/null),uv pip install --python $(BIN)/python,$(BIN)/python -m pip install --disable-pip-version-check) -c constraints.txt
 
@@ -35,7 +36,7 @@ tests = $(if $(filter tests/%,$(ARGS)),,$(1)) $(ARGS)
 
 # Exit status 1 and 3 are answers ("no" and "unknown"), and the demo has faults on purpose.
 ## make demo: open ko-tui on the bundled snapshot (no cluster, no root, no OVN); ARGS=status: run a command on it
-demo: $(DEMO)
+demo: $(DEMO) $(MO)
 	@$(BIN)/python -m ko_tui --demo $(ARGS); status=$$?; case $$status in 1 | 3) ;; *) exit $$status ;; esac
 
 ## make test: parsers, rules, the simulator, every command and screen on the demo; as any user, without OVN
@@ -142,10 +143,13 @@ $(DEMO): pyproject.toml constraints.txt
 	fi
 	@$(BIN)/python -c 'import tomllib; print(*tomllib.load(open("pyproject.toml", "rb"))["project"]["dependencies"], sep="\n")' \
 	  | grep -v '^kubernetes' > $(VENV)/demo.txt
-	@$(PIP) --no-compile -r $(VENV)/demo.txt
+	@$(PIP) --no-compile -r $(VENV)/demo.txt babel
 	@touch $(DEMO)
 
-$(STAMP): pyproject.toml constraints.txt | $(DEMO)
+%.mo: %.po | $(DEMO)
+	@$(BIN)/pybabel -q compile -i $< -o $@
+
+$(STAMP): pyproject.toml constraints.txt | $(DEMO) $(MO)
 	@echo "Installing linters and test tools into $(VENV), once."
 	@$(PIP) --no-compile -e '.[dev]'
 	@touch $(STAMP)
@@ -156,7 +160,7 @@ $(DOCS): $(STAMP)
 	@touch $(DOCS)
 
 clean:
-	rm -rf $(VENV) .mypy_cache .ruff_cache .pytest_cache .hypothesis dist build
+	rm -rf $(VENV) $(MO) .mypy_cache .ruff_cache .pytest_cache .hypothesis dist build
 
 ## make screenshots: record the pictures in docs/screens from a real terminal on a fresh lab
 screenshots: $(STAMP)

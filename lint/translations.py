@@ -81,11 +81,12 @@ def check(language: str, messages: set[Message], *, update: bool) -> Iterator[st
     """Yield what is wrong with the catalogue of a language. With ``update``, write its files first."""
     path = po_path(language)
     catalog = updated(read_catalog(path), messages)
-    for file, content in zip((path, path.with_suffix(".mo")), serialize(catalog), strict=True):
-        if update:
-            file.write_bytes(content)
-        elif file.read_bytes() != content:
-            yield f"{file.name} is out of date. Run make translations."
+    po, mo = serialize(catalog)
+    if update:
+        path.write_bytes(po)
+        path.with_suffix(".mo").write_bytes(mo)
+    elif path.read_bytes() != po:
+        yield f"{path.name} is out of date. Run make translations."
     yield from (f"{path.relative_to(PACKAGE.parent)}: {mistake}" for mistake in mistakes(catalog))
 
 
