@@ -81,6 +81,7 @@ lint: $(STAMP)
 	@$(BIN)/mypy
 	@$(BIN)/lint-imports
 	@$(BIN)/python -m lint.limits
+	@$(BIN)/python -m lint.shared_helpers
 	@$(BIN)/python -m lint.translations
 
 ## make format: format the code, and drop the exceptions to the limits that are no longer needed

@@ -22,8 +22,8 @@ from ko_tui.backend.source import Cancel
 from tests.lab.places import LabFailed, until
 from tests.lab.running import RunningLab
 from tests.lab.scale import ScaleLab
-from tests.lab_tests.test_dropped_packets import receiving
-from tests.lab_tests.test_drops import KINDS, PACKETS, Kind, named, rules, send
+from tests.support.drop_samples import receiving
+from tests.support.drop_traffic import KINDS, PACKETS, Kind, named, rules, send
 
 SECONDS = 2.0
 NODE = "kube-ovn-worker"

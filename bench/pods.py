@@ -16,7 +16,7 @@ from tests.lab.cluster import why_unavailable
 from tests.lab.places import until
 from tests.lab.running import RunningLab
 from tests.lab.topology import WORKER
-from tests.lab_tests.test_why import STATES, BrokenPod
+from tests.support.broken_pods import STATES, BrokenPod
 
 PODS = int(os.environ.get("PODS", "5000"))
 

@@ -32,6 +32,8 @@ if TYPE_CHECKING:
 
 __all__ = ["checked_execs", "crashed_checks", "no_crashed_checks", "only_permitted_execs"]
 
+pytest.register_assert_rewrite("tests.support")
+
 settings.register_profile(
     "any machine", deadline=None, derandomize=True, suppress_health_check=[HealthCheck.too_slow]
 )

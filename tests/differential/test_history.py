@@ -29,7 +29,7 @@ from ko_tui.util.escaping import utc_time
 from tests.differential.history import one_history
 from tests.lab.topology import NODES, mac
 from tests.saved import open_model
-from tests.unit.history.test_history import history, rewritten
+from tests.support.history import history, rewritten
 
 START = 1_797_940_000.0
 PAIR = "default/client default/server tcp 80"

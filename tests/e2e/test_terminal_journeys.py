@@ -2,41 +2,16 @@
 
 from __future__ import annotations
 
-import os
 from pathlib import Path
 
 import pytest
 
-from tests.e2e.terminal import PROGRAM, Terminal, why_unavailable
+from tests.e2e.terminal import PROGRAM, Terminal
+from tests.support.terminal_form import compose, needs_tmux
+
+__all__ = ["needs_tmux"]
 
 pytestmark = pytest.mark.e2e
-
-
-@pytest.fixture(autouse=True)
-def _tmux() -> None:
-    reason = why_unavailable()
-    if reason and os.environ.get("CI") == "true":
-        pytest.fail(reason)
-    if reason:
-        pytest.skip(reason)
-
-
-def compose(terminal: Terminal) -> str:
-    """Choose default/client, trace to the web Service, read the result."""
-    terminal.wait("default", "client", "10.16.0.10")
-    terminal.keys("/")
-    terminal.type("client")
-    terminal.wait("› /client", "1 of ")
-    terminal.keys("Enter")
-    terminal.wait("t trace from")
-    terminal.keys("t")
-    terminal.wait("From", "default/client")
-    terminal.type("kube-dns")
-    terminal.wait("svc/kube-system/kube-dns")
-    terminal.keys("Enter")
-    terminal.wait("svc/kube-system/kube-dns", "Enter traces this packet")
-    terminal.keys("Enter")
-    return terminal.wait("Delivered: 2 of 2 endpoints", "ls_in_lb", "Picks an endpoint")
 
 
 def test_the_demo_needs_nothing(tmp_path: Path) -> None:

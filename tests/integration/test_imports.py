@@ -12,13 +12,7 @@ import grimp
 import pytest
 
 import ko_tui.backend
-
-
-def loaded_by(statement: str) -> set[str]:
-    """The names of all modules loaded after ``statement`` in a fresh interpreter."""
-    code = f"import sys\n{statement}\nprint(' '.join(sys.modules))"
-    done = subprocess.run([sys.executable, "-c", code], capture_output=True, text=True, check=True)
-    return set(done.stdout.split())
+from tests.support.imports import loaded_by
 
 
 def test_import_contracts_are_kept() -> None:

@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 
 from ko_tui.cli.entry import main
-from tests.unit.trace.test_interconnection import CONFIG, zones
+from tests.support.interconnection import CONFIG, zones
 
 __all__ = ["zones"]
 

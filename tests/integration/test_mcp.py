@@ -18,7 +18,7 @@ from ko_tui.cli.mcp.shorten import MAX_TEXT
 from ko_tui.cli.mcp.tools import DEFAULT_ANSWER, TOOLS
 from tests.lab.handle import ApiOnlyLab
 from tests.saved import ON_MODEL
-from tests.unit.cli.test_mcp import API
+from tests.support.mcp_arguments import API
 
 SERVER = StdioServerParameters(command=sys.executable, args=["-m", "ko_tui", ON_MODEL, "mcp"])
 WEB = {"destination": "svc/default/web", "protocol": "tcp", "port": 80}

@@ -17,7 +17,7 @@ from ko_tui.backend.session import Session
 from ko_tui.cli.entry import main
 from tests.changed_model import NO_NODE, changed_model
 from tests.saved import ON_MODEL, open_model
-from tests.unit.inventory.test_port_states import model
+from tests.support.model_session import model
 
 __all__ = ["model"]
 

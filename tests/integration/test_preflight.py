@@ -16,12 +16,9 @@ from ko_tui.cli.entry import main
 from tests.integration.source_lab import changed_config, lab, module_lab, opened
 from tests.lab.api.identity import User
 from tests.lab.handle import ApiOnlyLab
+from tests.support.rbac_resources import RBAC
 
 __all__ = ["lab", "module_lab"]
-RBAC = {
-    kind: Resource("rbac.authorization.k8s.io", "v1", kind.lower() + "s", "Cluster" not in kind)
-    for kind in ("Role", "RoleBinding", "ClusterRole", "ClusterRoleBinding")
-}
 CENTRAL = "ovn-central-5f7b8d9c6d-2kx7p"
 
 

@@ -7,7 +7,7 @@ import shlex
 from ko_tui.backend.cluster.row_query import RowQuery, query_argv
 from ko_tui.backend.guard.expressions import SEPARATOR
 from tests.lab.api.admission import Admission
-from tests.unit.guard.test_rbac import ALLOWED, OTHER, QUERY, READER, REFUSED, policies
+from tests.support.admission import ALLOWED, OTHER, QUERY, READER, REFUSED, policies
 
 __all__ = ["policies"]
 

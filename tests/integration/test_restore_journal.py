@@ -16,7 +16,7 @@ from ko_tui.backend.operations.restore.journal import (
     load,
     save,
 )
-from tests.unit.operations.test_restore_journal import at, journals
+from tests.support.restore_journals import at, journals
 
 
 @given(journals)

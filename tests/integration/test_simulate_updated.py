@@ -15,7 +15,7 @@ from ko_tui.ovn.ovsdb.database import Database
 from ko_tui.ovn.ovsdb.file import loads
 from ko_tui.ovn.simulate.flow_index import FlowTable
 from ko_tui.ovn.simulate.simulator import Simulator
-from tests.unit.ovn.test_simulate_recorded import VERSIONS, asked, member, runs
+from tests.support.recorded_traces import VERSIONS, asked, member, runs
 
 ROUNDS, LOST, TRACED = 6, 25, 8
 Change = tuple[str, str, dict[str, Any] | None]

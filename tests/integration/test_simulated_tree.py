@@ -9,7 +9,7 @@ from msgspec.structs import replace
 
 from ko_tui.ovn.output.ovn_trace import parse
 from ko_tui.ovn.output.trace_model import Block, Stage, Trace, TraceNode
-from tests.unit.ovn.test_simulate_recorded import VERSIONS, asked, runs, simulator
+from tests.support.recorded_traces import VERSIONS, asked, runs, simulator
 
 
 def shape(nodes: list[TraceNode]) -> list[Any]:

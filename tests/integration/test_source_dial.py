@@ -4,11 +4,8 @@ real."""
 from __future__ import annotations
 
 import contextlib
-import ipaddress
 import socket
-import struct
 import threading
-from collections.abc import Callable, Iterator
 
 import pytest
 
@@ -17,100 +14,13 @@ from ko_tui.backend.kube.connect import Dialer
 from ko_tui.backend.kube.limiter import ConcurrencyLimiter
 from ko_tui.backend.kube.proxy import Proxy, bypasses_proxy, proxy_for
 from ko_tui.backend.source import ApiUnavailableError, Cancel
-
-Handler = Callable[[socket.socket], None]
-
-
-@contextlib.contextmanager
-def server(handler: Handler) -> Iterator[int]:
-    """A TCP server on loopback; ``handler`` gets each connection in a thread."""
-    listener = socket.create_server(("127.0.0.1", 0))
-
-    def accept() -> None:
-        while True:
-            try:
-                connection, _ = listener.accept()
-            except OSError:
-                return
-            threading.Thread(target=handler, args=(connection,), daemon=True).start()
-
-    threading.Thread(target=accept, daemon=True).start()
-    try:
-        yield listener.getsockname()[1]
-    finally:
-        listener.shutdown(socket.SHUT_RDWR)
-        listener.close()
+from tests.support.proxies import exactly, http_proxy, server, socks_proxy
 
 
 def echo(connection: socket.socket) -> None:
     with connection:
         while data := connection.recv(1000):
             connection.sendall(data)
-
-
-def exactly(connection: socket.socket, count: int) -> bytes:
-    got = b""
-    while len(got) < count:
-        got += connection.recv(count - len(got))
-    return got
-
-
-def relay(one: socket.socket, other: socket.socket) -> None:
-    def copy() -> None:
-        with contextlib.suppress(OSError):
-            while data := other.recv(1000):
-                one.sendall(data)
-
-    threading.Thread(target=copy, daemon=True).start()
-    with contextlib.suppress(OSError):
-        while data := one.recv(1000):
-            other.sendall(data)
-    other.close()
-
-
-def http_proxy(seen: list[str], answer: str = "HTTP/1.1 200 OK\r\nX: y\r\n\r\n") -> Handler:
-    def handle(connection: socket.socket) -> None:
-        request = b""
-        while not request.endswith(b"\r\n\r\n"):
-            request += connection.recv(1)
-        seen.append(request.decode())
-        host, _, port = request.split()[1].decode().rpartition(":")
-        connection.sendall(answer.encode())
-        if "200" in answer:
-            relay(connection, socket.create_connection((host, int(port))))
-        connection.close()
-
-    return handle
-
-
-def socks_proxy(seen: list[object], *, user: str = "", code: int = 0) -> Handler:
-    def handle(connection: socket.socket) -> None:
-        methods = exactly(connection, exactly(connection, 2)[1])
-        if user:
-            if 2 not in methods:
-                connection.sendall(b"\x05\xff")
-                return
-            connection.sendall(b"\x05\x02")
-            name = exactly(connection, exactly(connection, 2)[1])
-            secret = exactly(connection, exactly(connection, 1)[0])
-            seen.append((name, secret))
-            connection.sendall(b"\x01\x00" if name.decode() == user else b"\x01\x01")
-        else:
-            connection.sendall(b"\x05\x00")
-        kind = exactly(connection, 4)[3]
-        host = (
-            exactly(connection, exactly(connection, 1)[0]).decode()
-            if kind == 3
-            else str(ipaddress.ip_address(exactly(connection, 4 if kind == 1 else 16)))
-        )
-        (port,) = struct.unpack("!H", exactly(connection, 2))
-        seen.append((kind, host))
-        connection.sendall(bytes([5, code, 0, 1]) + b"\x00" * 6)
-        if not code:
-            relay(connection, socket.create_connection((host, port)))
-        connection.close()
-
-    return handle
 
 
 def talks(dialler: Dialer) -> bool:

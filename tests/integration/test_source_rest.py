@@ -9,7 +9,7 @@ import socket
 import ssl
 import sys
 import threading
-from collections.abc import Iterator, Sequence
+from collections.abc import Sequence
 from pathlib import Path
 from typing import Any
 from urllib.parse import urlsplit
@@ -43,8 +43,9 @@ from tests.integration.source_lab import changed_config, lab, module_lab, opened
 from tests.lab.api.identity import MASTERS, User
 from tests.lab.handle import ApiOnlyLab
 from tests.lab.places import until
+from tests.support.large_lists import many
 
-__all__ = ["lab", "module_lab", "source"]
+__all__ = ["lab", "many", "module_lab", "source"]
 
 
 def test_lists_and_objects(source: LiveSource) -> None:
@@ -110,33 +111,6 @@ def test_logs(lab: ApiOnlyLab, source: LiveSource) -> None:
 
 
 # -- pages ---------------------------------------------------------------------------------------------------------
-
-
-def fill(lab: ApiOnlyLab, count: int) -> None:
-    kind = lab.server.catalogue.of("Pod")
-    lab.server.store.load(
-        kind,
-        (
-            {
-                "apiVersion": "v1",
-                "kind": "Pod",
-                "metadata": {"name": f"p{n:06}", "namespace": "many", "labels": {"app": "many"}},
-                "spec": {
-                    "nodeName": "n1",
-                    "containers": [{"name": "c", "env": [{"name": "A", "value": "x" * 50}]}],
-                },
-                "status": {"phase": "Running", "podIP": f"10.{n >> 16}.{n >> 8 & 255}.{n & 255}"},
-            }
-            for n in range(count)
-        ),
-    )
-
-
-@pytest.fixture(scope="module")
-def many() -> Iterator[ApiOnlyLab]:
-    with ApiOnlyLab(populate=False) as crowded:
-        fill(crowded, 50_000)
-        yield crowded
 
 
 def test_an_expired_page_starts_the_list_again(many: ApiOnlyLab) -> None:
@@ -453,7 +427,7 @@ def test_insecure_only_when_told(lab: ApiOnlyLab, recwarn: pytest.WarningsRecord
 
 
 def test_through_a_proxy_all_three_ways(lab: ApiOnlyLab) -> None:
-    from tests.integration.test_source_dial import http_proxy, server, socks_proxy
+    from tests.support.proxies import http_proxy, server, socks_proxy
 
     said: list[str] = []
     asked: list[object] = []
@@ -476,7 +450,7 @@ def test_through_a_proxy_that_speaks_tls(
     lab: ApiOnlyLab, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """TLS to the proxy, TLS to the server inside it, and megabytes both ways."""
-    from tests.integration.test_source_dial import http_proxy, server
+    from tests.support.proxies import http_proxy, server
 
     certificate, key = lab.server.authority.server()
     (tmp_path / "proxy.pem").write_bytes(certificate + key)
@@ -517,7 +491,7 @@ def test_through_a_proxy_that_speaks_tls(
 
 def test_a_server_that_hangs_up_amid_the_handshake(lab: ApiOnlyLab) -> None:
     """As one does that starts, or is too busy: asked once more, and never told as a certificate that is bad."""
-    from tests.integration.test_source_dial import relay, server
+    from tests.support.proxies import relay, server
 
     hang_up = [True]
     address = urlsplit(lab.url)

@@ -6,7 +6,7 @@ import multiprocessing
 from pathlib import Path
 
 from ko_tui.backend.status.timeline import record_timeline
-from tests.unit.status.test_timeline import START, cluster, file, query
+from tests.support.timeline import START, cluster, file, query
 
 __all__ = ["file"]
 

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from tests.integration.test_imports import loaded_by
+from tests.support.imports import loaded_by
 
 
 def test_english_reads_no_file() -> None:

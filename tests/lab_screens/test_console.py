@@ -9,7 +9,7 @@ from ko_tui.backend.session import open_session
 from ko_tui.widgets.prompt import PromptLine
 from tests.lab.running import RunningLab
 from tests.screens.conftest import Running
-from tests.screens.test_console import STARTS, give
+from tests.support.console_screen import STARTS, give
 
 
 @pytest.mark.lab

@@ -9,6 +9,7 @@ import pytest
 
 from ko_tui.backend.cluster.options import SessionOptions
 from ko_tui.backend.session import Session, open_session
+from ko_tui.config import Settings
 from ko_tui.render.flows.pipeline import flows_of
 from ko_tui.render.trace.export import FORMATS, export
 from ko_tui.screens.flows.logical import FlowsScreen
@@ -22,7 +23,8 @@ from tests.lab.release import ingress_table
 from tests.lab.running import RunningLab
 from tests.screens.conftest import Driven, Running
 from tests.screens.driving import drives
-from tests.screens.test_datapath import START
+
+START = Settings(start="trace")
 
 lab = pytest.mark.lab
 SAME_NODE = "default/client default/server icmp"

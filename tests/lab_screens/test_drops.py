@@ -10,15 +10,17 @@ import pytest
 from ko_tui.backend.cluster.options import SessionOptions
 from ko_tui.backend.operations.temporary.collectors import COLLECTOR_SET
 from ko_tui.backend.session import Session, open_session
+from ko_tui.config import Settings
 from ko_tui.screens.confirmation import TypedConfirmation
 from ko_tui.screens.drops.counters import DropsScreen
 from ko_tui.screens.drops.packets import PacketsScreen
 from ko_tui.screens.trace.builder import BuilderScreen
 from tests.lab.running import RunningLab
-from tests.lab_tests.test_drops import KINDS, send
 from tests.screens.conftest import Running
 from tests.screens.driving import drives
-from tests.screens.test_drops import STARTS
+from tests.support.drop_traffic import KINDS, send
+
+STARTS = Settings(start="drops")
 
 
 @pytest.mark.slow

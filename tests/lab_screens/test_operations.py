@@ -16,7 +16,7 @@ from ko_tui.screens.tasks import Progress, TaskResult
 from tests.lab.running import RunningLab
 from tests.screens.conftest import Running
 from tests.screens.driving import drives
-from tests.screens.test_operations import STARTS, begin
+from tests.support.operations_screen import STARTS, begin
 
 
 def on(lab: RunningLab, mode: Any = "read-only") -> Callable[[], Session]:

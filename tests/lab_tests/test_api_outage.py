@@ -20,7 +20,7 @@ from tests.lab.outage import Relay
 from tests.lab.places import run, until
 from tests.lab.running import RunningLab
 from tests.lab_tests.command_line import Process
-from tests.lab_tests.test_ops_tcpdump import WEB0, remote
+from tests.support.captures import WEB0, remote
 
 pytestmark = pytest.mark.lab
 PING = 98  # bytes of a frame with an echo request of the usual size

@@ -19,8 +19,8 @@ from ko_tui.config import Settings
 from ko_tui.screens.capture.screen import CaptureScreen
 from ko_tui.screens.trace.result import TraceScreen
 from tests.lab.running import RunningLab
-from tests.lab_tests.test_ops_tcpdump import remote
 from tests.screens.conftest import Driven
+from tests.support.captures import remote
 
 pytestmark = pytest.mark.lab
 

@@ -16,7 +16,7 @@ from tests.lab.places import until
 from tests.lab.running import RunningLab
 from tests.lab.topology import NODES, WORKER
 from tests.lab_tests.command_line import CommandLine
-from tests.lab_tests.test_drops import KINDS, REPLACED, send
+from tests.support.drop_traffic import KINDS, REPLACED, send
 
 pytestmark = pytest.mark.lab
 

@@ -14,7 +14,7 @@ from tests.lab.places import end, run, until
 from tests.lab.running import RunningLab
 from tests.lab.topology import NAMESPACE, NODES
 from tests.lab_tests.command_line import CommandLine
-from tests.lab_tests.test_replica import control, program
+from tests.support.replicas import control, program
 
 pytestmark = pytest.mark.lab
 

@@ -5,30 +5,17 @@ from __future__ import annotations
 import re
 import signal
 from collections.abc import Iterator
-from contextlib import contextmanager, suppress
+from contextlib import contextmanager
 from pathlib import Path
 
 import pytest
 
-from tests.lab.places import alive, run, until
+from tests.lab.places import run, until
 from tests.lab.running import RunningLab
-from tests.lab.topology import NODES
 from tests.lab_tests.command_line import CommandLine, Process
+from tests.support.captures import CLIENT, SERVER, WEB0, remote
 
 pytestmark = pytest.mark.lab
-CLIENT, SERVER, WEB0 = "10.16.0.10", "10.16.0.11", "10.16.0.12"
-
-
-def remote(lab: RunningLab) -> list[int]:
-    """Every tcpdump, and every timeout(1) over one, that runs in the lab's pods."""
-    found = []
-    for node in NODES:
-        for pid in lab.cluster.node_place(node.name).pids():
-            with suppress(OSError):
-                words = Path(f"/proc/{pid}/cmdline").read_bytes().split(b"\0")
-                if b"tcpdump" in words and alive(pid):
-                    found.append(pid)
-    return found
 
 
 @contextmanager

@@ -13,15 +13,10 @@ from tests.lab.places import until
 from tests.lab.running import RunningLab
 from tests.lab.topology import NAMESPACE, NODES, WORKER
 from tests.lab_tests.command_line import CommandLine
+from tests.support.audit_log import audited
 
 pytestmark = pytest.mark.lab
 Change = Callable[[dict[str, Any]], None]
-
-
-def audited(line: CommandLine) -> list[dict[str, Any]]:
-    """What ko-tui has written down of the commands it ran, oldest first."""
-    (file,) = line.state.rglob("audit*.jsonl")
-    return [json.loads(text) for text in file.read_text().splitlines()]
 
 
 def pods_of(lab: RunningLab, node: str, *apps: str) -> list[str]:

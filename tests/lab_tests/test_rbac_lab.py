@@ -26,9 +26,9 @@ from ko_tui.backend.status.collect import collect_health
 from ko_tui.backend.trace.request import parse_line
 from ko_tui.backend.trace.whole import trace_request
 from ko_tui.errors import PolicyRefusal
-from tests.integration.test_preflight import RBAC
 from tests.lab.api.identity import User
 from tests.lab.running import RunningLab
+from tests.support.rbac_resources import RBAC
 
 pytestmark = pytest.mark.lab
 POLICY = ("admissionregistration.k8s.io", "v1")

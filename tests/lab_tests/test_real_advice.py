@@ -20,7 +20,7 @@ from tests.drift.mutation_run import names_any, problems
 from tests.lab.kube_ovn.lab import ControllerLab
 from tests.lab.kube_ovn.programs import has_controller
 from tests.lab.places import until
-from tests.lab_tests.test_real_drift import drift, session_of
+from tests.support.controller_drift import drift, session_of
 
 pytestmark = [
     pytest.mark.lab,

@@ -11,12 +11,12 @@ import pytest
 
 from ko_tui.backend.cluster.options import SessionOptions
 from ko_tui.backend.session import open_session
-from tests.lab.api.store import Object, at
 from tests.lab.kube_ovn.lab import ControllerLab
 from tests.lab.kube_ovn.programs import has_controller
 from tests.lab.places import until
 from tests.lab_tests.command_line import CommandLine
-from tests.lab_tests.test_trace_truth import traced
+from tests.support.controller_objects import WEB_FROM_PAY, address_of, new_pod
+from tests.support.round_trip import traced
 
 pytestmark = [
     pytest.mark.lab,
@@ -24,15 +24,6 @@ pytestmark = [
 ]
 
 SOURCES = ("default/client", "pay-ments/api", "priv/vault", "tenant-a/a2")
-WEB_FROM_PAY = {
-    "apiVersion": "networking.k8s.io/v1",
-    "kind": "NetworkPolicy",
-    "metadata": {"name": "web-from-pay", "namespace": "shop"},
-    "spec": {
-        "podSelector": {"matchLabels": {"app": "web"}},
-        "ingress": [{"from": [{"namespaceSelector": {"matchLabels": {"team": "pay"}}}]}],
-    },
-}
 
 Connection = tuple[str, str, int]
 
@@ -43,16 +34,6 @@ def lab() -> Iterator[ControllerLab]:
         running.listen("pay-ments/db", 5432)
         running.listen("pay-ments/db", 22)
         yield running
-
-
-def new_pod(name: str, annotations: dict[str, str]) -> Object:
-    metadata = {"name": name, "namespace": "default", "annotations": annotations}
-    spec = {"containers": [{"name": "c", "image": "app:1"}]}
-    return {"apiVersion": "v1", "kind": "Pod", "metadata": metadata, "spec": spec}
-
-
-def address_of(lab: ControllerLab, pod: str) -> str:
-    return at(lab.objects.get(f"Pod/{pod}"), "status.podIP")
 
 
 def checked_connections(lab: ControllerLab, connections: list[Connection]) -> set[Connection]:

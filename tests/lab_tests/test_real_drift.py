@@ -9,16 +9,15 @@ from contextlib import closing
 
 import pytest
 
-from ko_tui.backend.cluster.options import SessionOptions
 from ko_tui.backend.drift.compare import cluster_drift
 from ko_tui.backend.drift.difference import Drift
 from ko_tui.backend.finding import Finding
-from ko_tui.backend.session import Session, open_session
 from ko_tui.backend.status.collect import collect_health
 from tests.lab.kube_ovn.lab import ControllerLab
 from tests.lab.kube_ovn.programs import has_controller
 from tests.lab.places import until
-from tests.lab_tests.test_real_controller import WEB_FROM_PAY, address_of, new_pod
+from tests.support.controller_drift import drift, session_of
+from tests.support.controller_objects import WEB_FROM_PAY, address_of, new_pod
 
 pytestmark = [
     pytest.mark.lab,
@@ -36,15 +35,6 @@ def lab() -> Iterator[ControllerLab]:
     with ControllerLab() as running:
         until(lambda: not drift(running).in_progress, "the new objects to age", 90, 1)
         yield running
-
-
-def session_of(lab: ControllerLab, *, is_long_lived: bool = False) -> Session:
-    return open_session(SessionOptions(kubeconfig=str(lab.kubeconfig), is_long_lived=is_long_lived))
-
-
-def drift(lab: ControllerLab) -> Drift:
-    with closing(session_of(lab)) as session:
-        return cluster_drift(session)
 
 
 def only_finding(lab: ControllerLab) -> Finding:

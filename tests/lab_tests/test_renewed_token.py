@@ -27,7 +27,8 @@ from tests.lab.handle import ApiOnlyLab
 from tests.lab.places import until
 from tests.lab.running import RunningLab
 from tests.lab.scale import ScaleLab
-from tests.lab_tests.test_pods_live import QUICK, ask, own_files, pod, pods_screen
+from tests.screens.conftest import own_files
+from tests.support.pods_screen import QUICK, ask, pod, pods_screen
 
 __all__ = ["own_files"]
 V1 = "client.authentication.k8s.io/v1"

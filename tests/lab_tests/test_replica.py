@@ -5,9 +5,8 @@ from __future__ import annotations
 import random
 import subprocess
 import sys
-from collections import Counter
 from collections.abc import Iterator
-from contextlib import contextmanager, suppress
+from contextlib import suppress
 from pathlib import Path
 from typing import Any
 
@@ -19,65 +18,23 @@ from ko_tui.backend.cluster.background import background_work
 from ko_tui.backend.cluster.cache import Cached
 from ko_tui.backend.cluster.databases import SCHEMA, DatabaseName
 from ko_tui.backend.cluster.followers import find_reader
-from ko_tui.backend.cluster.options import SessionOptions, SessionTiming
+from ko_tui.backend.cluster.options import SessionTiming
 from ko_tui.backend.cluster.replica_cache import cache_path, save_replica
 from ko_tui.backend.cluster.row_query import QueryFailedError, RowQuery
 from ko_tui.backend.cluster.runner import CommandRun
-from ko_tui.backend.kube.client import open_live
-from ko_tui.backend.session import Session, read_only_view
+from ko_tui.backend.session import read_only_view
 from ko_tui.backend.source import ForbiddenError, PodRef
 from ko_tui.backend.trace.simulator_cache import load_simulator
 from ko_tui.ovn.ovsdb.database import Database
 from ko_tui.ovn.ovsdb.file import loads
 from ko_tui.ovn.ovsdb.rows import parse_table
-from tests.lab.places import Place, until
+from tests.lab.places import until
 from tests.lab.round_trips import PATIENT
 from tests.lab.running import RunningLab
-from tests.lab.topology import NODES
+from tests.support.replicas import Program, control, program
 
 pytestmark = pytest.mark.lab
 MOMENT = 0.001  # a maximum age that has passed at each poll
-KINDS = ("cluster/status", "gzip", "tail", "head", "query", "backup")
-
-
-class Program(Session):
-    """One run of ko-tui, with the commands that it sends."""
-
-    def __init__(self, lab: RunningLab, **options: Any) -> None:
-        options.setdefault("timing", PATIENT)
-        self.lab = lab
-        self.runs: list[CommandRun] = []
-        source = open_live(str(lab.kubeconfig), "admin", None)
-        super().__init__(source, SessionOptions(**options), audit=lambda run, *_: self.runs.append(run))
-
-    def sent(self) -> dict[str, int]:
-        """Return how many commands of each kind have ended since the last call."""
-        runs, self.runs = self.runs, []
-        return Counter(next(kind for kind in KINDS if kind in run.argv) for run in runs)
-
-    def member(self, pod: PodRef) -> int:
-        node = self.lab.get("Pod", pod.name, pod.namespace)["spec"]["nodeName"]
-        return [known.name for known in NODES].index(node)
-
-    def copied_member(self, name: DatabaseName) -> int:
-        replica = self.replica(name).value
-        assert replica.file is not None
-        return self.member(replica.file.pod)
-
-    def mark(self) -> str:
-        """Return what :func:`write_mark` wrote last, from the copy."""
-        replica = self.replica("nb", max_age=0.0).value
-        assert not replica.doubt
-        return str(replica.database.find("NB_Global")[0]["external_ids"].get("mark"))
-
-
-@contextmanager
-def program(lab: RunningLab, **options: Any) -> Iterator[Program]:
-    opened = Program(lab, **options)
-    try:
-        yield opened
-    finally:
-        opened.close()
 
 
 @pytest.fixture
@@ -89,10 +46,6 @@ def lab(changed_lab: RunningLab) -> Iterator[RunningLab]:
 
 def write_mark(lab: RunningLab, mark: str) -> None:
     lab.cluster.nbctl("set", "NB_Global", ".", f"external_ids:mark={mark}")
-
-
-def control(place: Place, *command: str) -> None:
-    place.run("ovn-appctl", "-t", "/var/run/ovn/ovnnb_db.ctl", *command)
 
 
 def contents(database: Database) -> dict[str, dict[str, str]]:

@@ -19,7 +19,7 @@ from ko_tui.errors import PolicyRefusal
 from tests.integration.source_lab import opened
 from tests.lab.running import RunningLab
 from tests.lab_tests.command_line import CommandLine
-from tests.lab_tests.test_ops_tool_places import audited
+from tests.support.audit_log import audited
 
 pytestmark = pytest.mark.lab
 

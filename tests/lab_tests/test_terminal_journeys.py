@@ -9,10 +9,10 @@ import pytest
 
 from tests.e2e import ssh
 from tests.e2e.terminal import PROGRAM, Terminal
-from tests.e2e.test_terminal_journeys import _tmux, compose
 from tests.lab.running import RunningLab
+from tests.support.terminal_form import compose, needs_tmux
 
-__all__ = ["_tmux"]
+__all__ = ["needs_tmux"]
 
 
 pytestmark = pytest.mark.e2e

@@ -17,12 +17,13 @@ from ko_tui.backend.reach.reachability import reach
 from ko_tui.backend.session import Session, open_session
 from ko_tui.backend.trace.plan import prepare_trace
 from ko_tui.backend.trace.request import parse_line, parse_words
-from ko_tui.backend.trace.whole import check_return_path, trace_request, trace_whole_path, trace_whole_reply
+from ko_tui.backend.trace.whole import trace_request, trace_whole_path, trace_whole_reply
 from ko_tui.errors import KoError
 from ko_tui.ovn.verdict import Verdict
 from tests.lab.places import send_signal, until
 from tests.lab.running import RunningLab
 from tests.lab.topology import EIP_TARGET, LISTENERS, SERVICES, pod
+from tests.support.round_trip import traced
 
 pytestmark = pytest.mark.lab
 
@@ -45,20 +46,6 @@ def session(running_lab: RunningLab) -> Iterator[Session]:
     found = open_session(SessionOptions(kubeconfig=str(running_lab.kubeconfig), context="admin"))
     yield found
     found.close()
-
-
-def traced(session: Session, line: str) -> str:
-    """ "" when the way there and the way back are both delivered, else what stands against it."""
-    try:
-        there = trace_request(session, parse_line(line))
-    except KoError as error:
-        return error.what
-    if there.explained.verdict is not Verdict.DELIVERED:
-        return there.explained.headline
-    back = check_return_path(
-        session, there
-    )  # None for a hairpin: its reply is told by learned flows, which ovn-trace lacks
-    return back.why if back is not None else ""
 
 
 def contradicted(lab: RunningLab, predicted: Mapping[Connection, bool]) -> list[Connection]:

@@ -9,7 +9,7 @@ import pytest
 
 from ko_tui.cli.entry import main
 from tests.saved import ON_MODEL
-from tests.unit.what_if.test_limits import ANP, SUBNET
+from tests.support.manifests import ANP, SUBNET
 
 needs_ovn = pytest.mark.skipif(
     not shutil.which("ovn-northd", path="/usr/bin:/usr/sbin"), reason="OVN is not installed"

@@ -11,7 +11,7 @@ from typing import Any
 import pytest
 
 from ko_tui.ovn.ovsdb.file import load
-from tests.unit.ovn.test_ovsdb_file import SCHEMA
+from tests.support.ovsdb_schema import SCHEMA
 
 
 @pytest.mark.skipif(shutil.which("ovsdb-tool") is None, reason="Open vSwitch is not installed here")

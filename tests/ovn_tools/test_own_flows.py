@@ -11,8 +11,8 @@ import pytest
 
 from ko_tui.backend.snapshot.archive import Archive, write_archive
 from ko_tui.cli.entry import main
-from tests.ovn_tools.test_what_if import needs_ovn
 from tests.recordings import FOLDER
+from tests.support.ovn_programs import needs_ovn
 
 STOCK = FOLDER / "real-v1.16.2.kosnap"
 PATCHED_FLOWS = FOLDER / "real-v1.16.2-patched-sb.db.xz"

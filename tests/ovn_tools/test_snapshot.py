@@ -33,7 +33,7 @@ from ko_tui.errors import UsageError
 from ko_tui.ovn.simulate.simulator import Simulator
 from tests.differential.ovn import ScratchOvn
 from tests.redaction import all_text, redact
-from tests.unit.snapshot.test_snapshot import pod
+from tests.support.component_pods import pod
 
 needs_ovn = pytest.mark.skipif(shutil.which("ovn-northd") is None, reason="OVN is not installed here")
 

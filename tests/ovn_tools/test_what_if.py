@@ -19,13 +19,10 @@ from ko_tui.backend.what_if.what_if_query import WhatIf
 from ko_tui.cli.entry import main
 from tests.lab.places import until
 from tests.saved import MODEL_FILE, ON_MODEL
-from tests.unit.what_if.test_what_if import GROUP, model, told_of
+from tests.support.ovn_programs import needs_ovn
+from tests.support.what_if import GROUP, model, told_of
 
 __all__ = ["model"]
-
-
-PATH = "/usr/bin:/usr/sbin"
-needs_ovn = pytest.mark.skipif(not shutil.which("ovn-northd", path=PATH), reason="OVN is not installed")
 
 
 @needs_ovn

@@ -14,7 +14,7 @@ from tests.e2e.terminal import PROGRAM, ROOT, Terminal, why_unavailable
 from tests.lab.places import until
 from tests.lab.running import RunningLab
 from tests.lab_tests.command_line import cluster
-from tests.lab_tests.test_ops_tcpdump import WEB0, remote
+from tests.support.captures import WEB0, remote
 
 pytestmark = pytest.mark.lab
 # In a mount namespace of its own the small disk goes when its last process does.

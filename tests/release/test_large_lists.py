@@ -9,8 +9,8 @@ from ko_tui.backend.source import (
     PODS,
 )
 from tests.integration.source_lab import opened, source
-from tests.integration.test_source_rest import many
 from tests.lab.handle import ApiOnlyLab
+from tests.support.large_lists import many
 
 __all__ = ["many", "source"]
 

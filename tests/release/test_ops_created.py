@@ -27,11 +27,11 @@ from ko_tui.backend.session import Session, open_session
 from ko_tui.backend.source import Cancel
 from ko_tui.cli.entry import main
 from tests.e2e.terminal import PROGRAM, Terminal, why_unavailable
-from tests.integration.test_preflight import RBAC
 from tests.lab.api.identity import User
 from tests.lab.places import NETNS, LabFailed, until
 from tests.lab.running import RunningLab
 from tests.lab.topology import CONTROL, NAMESPACE, WORKER, WORKER2
+from tests.support.rbac_resources import RBAC
 
 pytestmark = pytest.mark.lab
 

@@ -23,12 +23,12 @@ from ko_tui.backend.operations.temporary.leftovers import find_leftovers
 from ko_tui.backend.session import Session, open_session
 from ko_tui.backend.status.collect import collect_health
 from ko_tui.cli.entry import main
-from tests.integration.test_preflight import RBAC
 from tests.lab.api import execution
 from tests.lab.api.store import Entry
 from tests.lab.places import end, until
 from tests.lab.running import RunningLab
 from tests.lab.topology import NAMESPACE, NODES
+from tests.support.rbac_resources import RBAC
 from tests.unit.restore_model import record, uuid
 
 pytestmark = pytest.mark.lab

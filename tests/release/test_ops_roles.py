@@ -11,11 +11,11 @@ import yaml
 
 from ko_tui.backend.guard.rbac import PROFILES, rbac_objects
 from ko_tui.backend.kube.client import open_live
-from tests.integration.test_preflight import RBAC
 from tests.lab.api.identity import User
 from tests.lab.places import until
 from tests.lab.running import RunningLab
 from tests.lab_tests.command_line import CommandLine
+from tests.support.rbac_resources import RBAC
 
 pytestmark = pytest.mark.lab
 ROLES = PROFILES

@@ -9,22 +9,22 @@ import pytest
 from ko_tui.backend.operations.restore.journal import PUT_BACK
 from ko_tui.backend.operations.restore.steps import RestoreStoppedError
 from ko_tui.errors import UsageError
-from tests.unit.operations.test_restore_steps import (
+from tests.support.restore_cases import (
     Case,
-    _no_waiting_for_the_disk,
     again,
     begin,
     by_case,
     die_in,
     fail_at,
     length,
+    no_fsync,
     restored,
     run,
     undone,
 )
 from tests.unit.restore_model import Killed
 
-__all__ = ["_no_waiting_for_the_disk"]
+__all__ = ["no_fsync"]
 
 
 @by_case

@@ -12,7 +12,7 @@ from ko_tui.backend.session import Session
 from tests.saved import open_model
 from tests.screens.conftest import Running
 from tests.screens.driving import drives
-from tests.unit.history.test_history import history, recorded
+from tests.support.history import history, recorded
 
 SET_UP = 1798007070.0  # when the recorded lab was ready, and a few changes made
 

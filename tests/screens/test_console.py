@@ -13,7 +13,6 @@ from textual.events import Hide
 
 from ko_tui.backend.cluster.options import SessionOptions
 from ko_tui.backend.session import Session
-from ko_tui.config import Settings
 from ko_tui.render.lines import plain
 from ko_tui.screens.console.completion import complete_tool_call, typed_node
 from ko_tui.screens.console.differences import differences
@@ -23,8 +22,8 @@ from tests.saved import open_model
 from tests.screens.conftest import Driven, Running
 from tests.screens.driving import drives
 from tests.screens.recorded import OPTIONS, Recorded
+from tests.support.console_screen import STARTS, give
 
-STARTS = Settings(start="console")
 KNOWN = {
     "node": ["worker", "worker2"],
     "datapath": ["ovn-default"],
@@ -57,18 +56,6 @@ async def console(
             lambda: {"node", "datapath"} <= set(driven.app.completion_names), "names for completion"
         )
         yield driven, source
-
-
-async def give(driven: Driven, line: str, *, look: bool = True) -> None:
-    """Type a line at the console's own sign, and go to its output."""
-    screen = driven.app.screen
-    if not screen.query_one(PromptLine).sign:
-        await driven.press("e")
-    await driven.paste(line)
-    await driven.press("enter")
-    if look and not line.startswith((":", "watch")):
-        await driven.until(lambda: screen.last == line and screen.query_one(PromptLine).sign)
-        await driven.press("escape")
 
 
 async def test_a_reopened_prompt_keeps_the_focus_after_a_late_hide(running: Running) -> None:

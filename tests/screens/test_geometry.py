@@ -16,19 +16,17 @@ from ko_tui.backend.source import ApiUnavailableError
 from ko_tui.config import Settings
 from ko_tui.ovn.output.lflow_list import FlowStore
 from ko_tui.render.lines import plain
-from ko_tui.screens.base import BaseScreen
 from ko_tui.screens.confirmation import TypedConfirmation
 from ko_tui.screens.dialogs import Window
 from ko_tui.screens.flows.logical import FlowsScreen
 from ko_tui.screens.text import TextScreen
-from ko_tui.widgets.bars import CrumbBar, KeyBar
+from ko_tui.widgets.bars import CrumbBar
 from ko_tui.widgets.prompt import PromptLine
-from ko_tui.widgets.text_view import TextView
 from tests.saved import open_model
-from tests.screens.conftest import Driven, Running
+from tests.screens.conftest import Running
 from tests.screens.recorded import NODES, OPTIONS, Recorded, _pod, kube
+from tests.support.geometry import SMALL, fits
 
-SMALL = (60, 15)
 NAMES = {
     "markup": "[/foo]",
     "colour": "[red]x[/red]",
@@ -41,26 +39,6 @@ NAMES = {
     "lines": "a\tb\nc",
 }
 FORBIDDEN = "\x1b\x07\x9b\u202e\u200f\u2066\u200b"
-
-
-def fits(driven: Driven, size: tuple[int, int], where: str) -> str:
-    """Everything is within the terminal, the fixed lines are there; gives the screen."""
-    screen = driven.app.screen
-    shown = driven.text()
-    lines = shown.split("\n")
-    assert len(lines) <= size[1], where
-    assert all(cell_len(line) <= size[0] for line in lines), where
-    for widget in screen.walk_children():
-        if widget.display and widget.region.area and widget.visible and widget.parent is screen:
-            assert screen.region.contains_region(widget.region), (where, widget)
-    if isinstance(screen, BaseScreen):
-        assert screen.query_one(CrumbBar).region.height == 1 and screen.query_one(KeyBar).region.height == 1
-        assert "esc" in lines[-1] or "enter" in lines[-1] or "help" in lines[-1] or "find" in lines[-1], where
-        for view in screen.query(TextView):
-            if view.unfolded is not None:
-                room = view.scrollable_content_region.width
-                assert all(cell_len(text) <= room for text in view.texts), (where, "prose is cut")
-    return shown
 
 
 @pytest.mark.sample(every=3)

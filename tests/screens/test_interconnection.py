@@ -10,7 +10,7 @@ from ko_tui.render.lines import plain
 from ko_tui.screens.text import TextScreen
 from tests.screens.conftest import Running
 from tests.screens.driving import drives
-from tests.unit.trace.test_interconnection import unpacked
+from tests.support.interconnection import unpacked
 
 
 @drives(

@@ -8,15 +8,9 @@ from ko_tui.config import Settings
 from ko_tui.screens.operations.definitions import OPERATIONS
 from ko_tui.screens.tasks import TaskError, TaskResult
 from tests.saved import open_model
-from tests.screens.conftest import Driven, Running
+from tests.screens.conftest import Running
 from tests.screens.driving import drives
-
-STARTS = Settings(start="operations")
-
-
-async def begin(driven: Driven, name: str) -> None:
-    """Start an operation by the name that the list shows."""
-    await driven.command(f"operations {name}")
+from tests.support.operations_screen import STARTS, begin
 
 
 @pytest.mark.sample(every=3)

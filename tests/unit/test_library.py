@@ -9,7 +9,7 @@ import pytest
 
 from ko_tui import ovn
 from ko_tui.errors import UsageError
-from tests.unit.ovn.test_simulate_recorded import member
+from tests.support.recorded_traces import member
 
 
 def test_a_database_is_loaded_from_its_own_file_or_a_saved_cluster(tmp_path: Path) -> None:

@@ -19,8 +19,7 @@ from ko_tui.queries import QUERIES
 from ko_tui.query_loader import load_query
 from ko_tui.util.escaping import json_text
 from tests.saved import MODEL_FILE
-
-API = {"source": "default/server", "destination": "prod/api-6b9f7", "port": 80}
+from tests.support.mcp_arguments import API
 
 
 @pytest.mark.parametrize(

@@ -17,7 +17,7 @@ from ko_tui.backend.cluster.replica_cache import cache_path, is_cached, load_rep
 from ko_tui.backend.source import PodRef, SourceInfo
 from ko_tui.ovn.ovsdb.growing_log import read_start
 from ko_tui.util.files import NewFile
-from tests.unit.ovn.test_growing_log import LOG, START, names
+from tests.support.raft_log import LOG, START, names
 
 INFO = SourceInfo("live", "prod", "../prod", "https://10.0.0.1:6443", "admin")
 FILE = CopiedFile(PodRef("kube-system", "ovn-central-0", "ovn-central"), 400, b"packed", b"end", b"")

@@ -17,7 +17,7 @@ from ko_tui.ovn.simulate.drop_reason import dropped_branches
 from ko_tui.ovn.simulate.random_choices import closest_simulation
 from ko_tui.ovn.verdict import Verdict
 from tests.saved import open_model
-from tests.unit.ovn.test_simulate_recorded import VERSIONS, asked, runs, simulator
+from tests.support.recorded_traces import VERSIONS, asked, runs, simulator
 
 ICMP = "icmp4 {eth.dst <-> eth.src; };"
 

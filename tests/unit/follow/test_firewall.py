@@ -17,7 +17,7 @@ from ko_tui.backend.follow.kernel_counters import READ_COUNTERS
 from ko_tui.backend.follow.kernel_drops import KernelDrops
 from ko_tui.backend.follow.unchecked import FAILED_READ, NO_NFT, collecting_unchecked, failed_read
 from ko_tui.backend.source import PodRef, ProgramStartError
-from tests.unit.follow.test_lost_packets import Node
+from tests.support.followed_paths import Node
 
 FIXTURES = Path(__file__).parents[2] / "fixtures" / "firewall"
 FILTER = "iptables-nft-save -c -t filter"

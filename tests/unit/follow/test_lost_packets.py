@@ -10,9 +10,7 @@ from msgspec.structs import replace
 
 from ko_tui.backend.capture.decode import ACK, RST, SYN, IcmpHeader, PacketId, decode
 from ko_tui.backend.capture.pcap import LINKTYPE_ETHERNET, CapturedPacket
-from ko_tui.backend.cluster.cache import TtlCache
 from ko_tui.backend.cluster.connection import Cluster
-from ko_tui.backend.cluster.inventory import Inventory
 from ko_tui.backend.cluster.runner import CommandRun
 from ko_tui.backend.cluster.switch_ports import SwitchPort, SwitchPorts
 from ko_tui.backend.drops.counters import DropReport, RuleDrops
@@ -36,7 +34,6 @@ from ko_tui.backend.session import Session
 from ko_tui.backend.source import Cancel, PodRef
 from ko_tui.backend.status.model import Health
 from ko_tui.backend.trace.request import parse_line
-from ko_tui.backend.trace.whole import trace_request
 from ko_tui.errors import ClusterError
 from ko_tui.ovn.frame import frame
 from ko_tui.ovn.output.dump_flows import OpenFlow
@@ -44,8 +41,7 @@ from ko_tui.ovn.packet import Packet, Protocol
 from ko_tui.render.follow import follow_lines
 from ko_tui.render.lines import plain
 from tests.saved import open_model
-
-ECHO_REQUEST = IcmpHeader(4, 8)
+from tests.support.followed_paths import CLIENT, ECHO_REQUEST, RECEIVED, SENT, SERVER, Node, loss_of, way
 
 
 def seen(node: str, number: int, time: float) -> ObservedPacket:
@@ -65,10 +61,6 @@ def session() -> Iterator[Session]:
 @pytest.fixture(autouse=True)
 def no_status(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(health, "collect_health", lambda *_, **__: Health(0.0))
-
-
-def way(session: Session, packet: str, *places: CapturePoint) -> PathCapture:
-    return PathCapture(trace_request(session, parse_line(packet)), list(places))
 
 
 def test_other_clients_do_not_fill_the_captures(session: Session) -> None:
@@ -200,44 +192,6 @@ def test_a_full_capture_does_not_mean_that_nothing_was_sent(session: Session) ->
     full = way(session, "default/client default/web-0 tcp 8080", CapturePoint("pod", "n", "client"))
     full.requests, full.replies, full.capture_overflow = [{}], [{}], True
     assert "Too much traffic" in plain(follow_lines([full])[0])
-
-
-CLIENT, SENT = CapturePoint("pod", "a", "default/client", "c"), CapturePoint("tunnel", "a", "tunnel")
-RECEIVED, SERVER = (
-    CapturePoint("tunnel", "b", "tunnel", is_entry=True),
-    CapturePoint("pod", "b", "default/web-0", "w"),
-)
-
-
-class Node(Cluster):
-    """Its commands print what is given here, and fail else."""
-
-    live = False  # its daemons are not asked
-
-    def __init__(self, printed: dict[str, str]) -> None:
-        self.printed, self.cache = printed, TtlCache()
-
-    def ovs(self, node: str, **_: Any) -> PodRef:
-        return PodRef("kube-system", node, "openvswitch")
-
-    cni = ovs
-
-    def inventory(self, **_: Any) -> Inventory:
-        return Inventory((), 0.0)
-
-    def run(self, pod: PodRef, argv: Sequence[str], **_: Any) -> CommandRun:
-        if (text := self.printed.get(" ".join(argv))) is None:
-            raise ClusterError("It cannot run.")
-        warning = "".join(line for line in text.splitlines() if line.startswith("# Warning"))
-        return CommandRun(tuple(argv), pod, text.replace(warning, ""), warning, exit_code=0)
-
-    def rows(self, *_: Any, **__: Any) -> Any:
-        raise ClusterError("It has no database.")
-
-
-def loss_of(path: PathCapture, cluster: Cluster | None = None) -> Finding | None:
-    cluster = cluster or Node({})
-    return find_loss(path, LossEvidence(cluster, DropReport(0.0), KernelDrops(cluster)))
 
 
 def found(way: PathCapture, seen: Sequence[int], cluster: Cluster | None = None) -> Finding:

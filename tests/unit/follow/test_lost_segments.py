@@ -20,7 +20,7 @@ from ko_tui.backend.status.model import Health
 from ko_tui.render.follow import verdict_lines
 from ko_tui.render.lines import plain
 from tests.saved import open_model
-from tests.unit.follow.test_lost_packets import CLIENT, SERVER, loss_of, way
+from tests.support.followed_paths import CLIENT, SERVER, loss_of, way
 
 Segment = tuple[int, int, int]  # IP identification, sequence, bytes of data
 SYN, ACK = 0x02, 0x10

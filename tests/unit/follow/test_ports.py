@@ -24,7 +24,7 @@ from ko_tui.backend.follow.ports import (
 )
 from ko_tui.backend.session import Session
 from tests.saved import open_model
-from tests.unit.follow.test_lost_packets import Node, way
+from tests.support.followed_paths import Node, way
 
 FIXTURES = Path(__file__).parents[2] / "fixtures" / "tc"
 V1 = CapturePoint("pod", "a", "default/client", "v1")

@@ -40,7 +40,7 @@ from ko_tui.errors import ClusterError
 from ko_tui.render.follow import point_lines
 from ko_tui.render.lines import plain
 from tests.saved import open_model
-from tests.unit.follow.test_lost_packets import ECHO_REQUEST, Node
+from tests.support.followed_paths import ECHO_REQUEST, Node
 
 PODS = {
     "a": CapturePoint("pod", "a", "default/client", "pod_h"),

@@ -22,20 +22,12 @@ from ko_tui.backend.guard.expressions import SEPARATOR, capture_pattern, read_on
 from ko_tui.backend.guard.rbac import PROFILES, Profile, cel_string, rbac_objects, rbac_yaml
 from ko_tui.cli.entry import main
 from tests.lab.api.admission import Admission
+from tests.support.admission import ALLOWED, CAPTURER, QUERY, READER, REFUSED, policies
 
-CORPUS = Path(__file__).parents[2] / "fixtures" / "policy"
+__all__ = ["policies"]
+
 LINES = [re2.compile(line.expression) for line in read_only_patterns()]
 CAPTURE = re2.compile(capture_pattern().expression)
-
-
-def corpus(name: str) -> list[tuple[str, ...]]:
-    lines = (CORPUS / name).read_text().splitlines()
-    return [tuple(shlex.split(line)) for line in lines if line.strip() and not line.startswith("#")]
-
-
-ALLOWED, REFUSED = corpus("allowed.txt"), corpus("refused.txt")
-# The policy admits only the transactions that ko-tui itself sends.
-QUERY = [words for words in ALLOWED if "query" in words]
 
 
 def matched(words: tuple[str, ...], *, capture: bool = True) -> bool:
@@ -100,18 +92,6 @@ def test_the_expressions_say_the_same_as_the_client_on_mutations(
 
 
 # -- the policy as the API server evaluates it ---------------------------------------------------------------------
-
-
-@pytest.fixture(scope="module")
-def policies() -> dict[str, Admission]:
-    found = {}
-    for profile in ("read-only", "capture"):
-        loaded = yaml.safe_load_all(rbac_yaml(profile))
-        found[profile] = Admission(next(o for o in loaded if o["kind"] == "ValidatingAdmissionPolicy"))
-    return found
-
-
-READER, CAPTURER, OTHER = ["ko-tui:read-only"], ["ko-tui:capture"], ["system:authenticated"]
 
 
 def test_capture_is_a_profile_of_its_own(policies: dict[str, Admission]) -> None:

@@ -5,10 +5,8 @@ from __future__ import annotations
 import hashlib
 import io
 import json
-import lzma
 from contextlib import closing
 from functools import partial
-from pathlib import Path
 from typing import Any
 
 import msgspec
@@ -28,21 +26,13 @@ from ko_tui.errors import UsageError
 from ko_tui.ovn.explain.changes import find_changes
 from ko_tui.ovn.explain.southbound_changes import find_binding_changes, find_learned_macs
 from ko_tui.ovn.object_ref import ObjectRef
-from ko_tui.ovn.ovsdb.history import History, Transaction, read_history
+from ko_tui.ovn.ovsdb.history import History, Transaction
 from ko_tui.ovn.ovsdb.records import records
 from ko_tui.util.escaping import utc_time
 from tests.saved import ON_MODEL, open_model
+from tests.support.history import history, recorded, rewritten
 
-RECORDED = Path(__file__).parents[2] / "fixtures" / "history"
 SERVICES = {"10.96.0.100": ObjectRef("Service", "web", namespace="default")}
-
-
-def recorded(database: str) -> bytes:
-    return lzma.decompress(RECORDED.joinpath(f"{database}.db.xz").read_bytes())
-
-
-def history(content: bytes) -> History:
-    return read_history(io.BytesIO(content), "nb")
 
 
 def told(known: History, **options: Any) -> list[str]:
@@ -51,17 +41,6 @@ def told(known: History, **options: Any) -> list[str]:
         " ".join([f"{each.object.kind} {each.object.path}: {'; '.join(each.parts)}", *each.commands])
         for each in found
     ]
-
-
-def rewritten(content: bytes, change: Any) -> bytes:
-    """Return a log with each record as ``change(number, record)`` leaves it; None leaves one out."""
-    parts = []
-    for number, (magic, body) in enumerate(records(io.BytesIO(content), "nb")):
-        if (record := change(number, json.loads(body))) is not None:
-            text = json.dumps(record).encode()
-            digest = hashlib.sha1(text).hexdigest()
-            parts.append(f"OVSDB {magic} {len(text)} {digest}\n".encode() + text)
-    return b"".join(parts)
 
 
 def test_each_object_that_changed_is_a_line() -> None:

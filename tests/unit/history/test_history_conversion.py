@@ -28,7 +28,7 @@ from ko_tui.ovn.ovsdb.records import DatabaseFileError
 from ko_tui.render.history.log import origin_notes
 from tests.changed_model import changed_model
 from tests.saved import open_model
-from tests.unit.history.test_history import history, recorded
+from tests.support.history import history, recorded
 
 
 @pytest.fixture

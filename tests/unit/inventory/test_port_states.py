@@ -14,12 +14,9 @@ from ko_tui.backend.session import Session
 from ko_tui.backend.status.faults import make_fault
 from ko_tui.backend.status.model import ChassisHealth, Health
 from ko_tui.render.endpoint import state_piece
-from tests.saved import open_model
+from tests.support.model_session import model
 
-
-@pytest.fixture(scope="module")
-def model() -> Session:
-    return open_model()
+__all__ = ["model"]
 
 
 def all_traced(model: Session, health: Health) -> NetworkFacts:

@@ -6,17 +6,12 @@ import multiprocessing
 import os
 from pathlib import Path
 
-import msgspec
 import pytest
 from hypothesis import given
-from hypothesis import strategies as st
 
 from ko_tui.backend.operations.restore.journal import (
     PUT_BACK,
-    STEPS,
-    CentralNode,
     RestoreJournal,
-    StepEvent,
     journal_path,
     load,
     lock_restore,
@@ -25,27 +20,7 @@ from ko_tui.backend.operations.restore.journal import (
 from ko_tui.backend.operations.restore.progress import next_steps
 from ko_tui.backend.source import SourceInfo
 from ko_tui.errors import UsageError
-
-events = st.builds(
-    StepEvent, st.text(max_size=20), st.sampled_from([*STEPS, PUT_BACK]), st.sampled_from(["begun", "done", "failed"]),
-    st.text(max_size=30),
-)  # fmt: skip
-members = st.lists(
-    st.builds(CentralNode, st.text(max_size=9), st.text(max_size=9), st.lists(st.text(max_size=9))),
-    max_size=3,
-)
-journals = st.builds(
-    RestoreJournal,
-    path=st.just(""), context=st.text(max_size=20), server=st.text(max_size=20), stamp=st.text(max_size=14),
-    namespace=st.text(max_size=10), replicas=st.integers(0, 5), members=members, source=st.text(max_size=10),
-    given=st.text(max_size=10),
-    events=st.lists(events, max_size=12),
-    ended=st.sampled_from(["", "restored", "put back"]),
-)  # fmt: skip
-
-
-def at(journal: RestoreJournal, directory: str) -> RestoreJournal:
-    return msgspec.structs.replace(journal, path=str(Path(directory) / "cluster.json"))
+from tests.support.restore_journals import at, journals
 
 
 @given(journals)

@@ -14,7 +14,7 @@ from ko_tui.ovn.simulate.flow_index import CompiledFlow, FlowIndex, Step
 from ko_tui.ovn.simulate.options import SimulationOptions
 from ko_tui.ovn.simulate.packet_state import State
 from ko_tui.ovn.simulate.signature import required_address, signature
-from tests.unit.ovn.test_simulate_recorded import VERSIONS, asked, member, simulator
+from tests.support.recorded_traces import VERSIONS, asked, member, simulator
 
 
 def steps(version: str) -> Iterator[Step]:

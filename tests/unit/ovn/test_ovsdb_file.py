@@ -14,23 +14,8 @@ from hypothesis import strategies as st
 from ko_tui.errors import KoError, UsageError
 from ko_tui.ovn.ovsdb.file import loads
 from ko_tui.ovn.ovsdb.records import DatabaseFileError, truncation_warning
+from tests.support.ovsdb_schema import SCHEMA
 
-SCHEMA = {
-    "name": "Toy",
-    "version": "1.0.0",
-    "tables": {
-        "T": {
-            "columns": {
-                "name": {"type": "string"},
-                "number": {"type": "integer"},
-                "maybe": {"type": {"key": "string", "min": 0}},
-                "many": {"type": {"key": "string", "min": 0, "max": "unlimited"}},
-                "map": {"type": {"key": "string", "value": "string", "min": 0, "max": "unlimited"}},
-                "other": {"type": {"key": {"type": "uuid", "refTable": "T"}, "min": 0}},
-            }
-        }
-    },
-}
 A, B = "aaaaaaaa-0000-4000-8000-000000000001", "bbbbbbbb-0000-4000-8000-000000000002"
 
 

@@ -14,7 +14,7 @@ from ko_tui.ovn.ovsdb.file import loads
 from ko_tui.ovn.simulate.options import SimulationOptions
 from ko_tui.ovn.simulate.simulator import Simulation, Simulator
 from ko_tui.ovn.simulate.walker import TABLES_PER_THREAD, Walker
-from tests.unit.ovn.test_simulate_recorded import member
+from tests.support.recorded_traces import member
 
 SWITCH = "00000000-0000-4000-8000-000000000001"
 IP = 'inport == "p" && ip4.src == 10.0.0.1 && ip4.dst == 10.0.0.2 && ip.ttl == 64 && udp.src == 5 && udp.dst == 53'

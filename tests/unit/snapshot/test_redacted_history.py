@@ -14,7 +14,7 @@ import pytest
 from ko_tui.backend.snapshot.redaction.databases import redact_database, without_comments
 from ko_tui.backend.snapshot.redaction.text import TextRedactor
 from ko_tui.ovn.explain.changes import find_changes
-from tests.unit.history.test_history import history, recorded, rewritten
+from tests.support.history import history, recorded, rewritten
 
 PRIVATE = [
     *("payroll", "ledger", "auditors"),  # a namespace, its pod and its policy

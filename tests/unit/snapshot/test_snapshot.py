@@ -12,7 +12,6 @@ from typing import Any
 import msgspec
 import pytest
 
-from ko_tui.backend.objects import KubeObject, Metadata
 from ko_tui.backend.operations.backup import backup
 from ko_tui.backend.operations.daemon_logs import read_daemon_logs
 from ko_tui.backend.session import Session
@@ -22,20 +21,7 @@ from ko_tui.backend.source import PODS, SERVICES, NotInSnapshotError
 from ko_tui.cli.entry import main
 from ko_tui.errors import KoError, UsageError
 from tests.saved import MODEL_FILE, ON_MODEL
-from tests.unit.ovn.test_simulate_recorded import member
-
-
-def pod(name: str, app: str, namespace: str = "kube-system", **spec: Any) -> KubeObject:
-    labels = {"app": app} | (
-        {"ovn-sb-leader": "true", "ovn-nb-leader": "true"} if app == "ovn-central" else {}
-    )
-    metadata = Metadata(name=name, namespace=namespace, labels=labels, annotations={"a": "10.1.0.10"})
-    containers = [{"name": app, "env": [{"name": "PASSWORD", "value": "hunter2"}]}]
-    return KubeObject(
-        metadata,
-        spec={"nodeName": "node-acme", "containers": containers, **spec},
-        status={"phase": "Running"},
-    )
+from tests.support.recorded_traces import member
 
 
 def test_a_database_file_alone_is_a_source(tmp_path: Path) -> None:

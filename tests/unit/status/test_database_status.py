@@ -9,7 +9,7 @@ import pytest
 from ko_tui.backend.status import database_query
 from ko_tui.cli.entry import main
 from tests.saved import ON_MODEL
-from tests.unit.status.test_findings import cluster
+from tests.support.raft_states import cluster
 
 LOST = "OVN_Northbound has lost quorum"
 

@@ -2,11 +2,7 @@
 
 from __future__ import annotations
 
-import json
-import lzma
-import re
 from collections.abc import Callable
-from pathlib import Path
 from typing import Any
 
 import pytest
@@ -34,35 +30,9 @@ from ko_tui.backend.status.trends import HealthTrends
 from ko_tui.ovn.output.cluster_status import RaftStatus, parse_status
 from ko_tui.ovn.output.daemon_errors import STUCK, silence_kind, why_silent
 from ko_tui.ovn.output.northd_status import parse_northd
+from tests.support.raft_states import cluster, recorded
 
-FIXTURE = Path(__file__).parents[2] / "fixtures" / "raft" / "cluster-status.jsonl.xz"
 RELEASES = (0, 1)  # the fixture holds each situation of 22.03 first, then of 25.03
-
-
-def recorded(release: int) -> dict[str, RaftMember]:
-    """Every recorded member of one release, by the name of its record."""
-    found: list[dict[str, RaftMember]] = [{}, {}]
-    with lzma.open(FIXTURE, "rt") as lines:
-        for line in lines:
-            row = json.loads(line)
-            name = row["name"]
-            status = parse_status(row["stdout"], row["stderr"])
-            problem = status.problem if status.kind in ("silent", "unreadable") else ""
-            node = re.search(r"node\d", name)
-            pod = f"ovn-central-{node[0] if node else name}"
-            storage = "ok" if status.kind == "clustered" else ""
-            found[name in found[0]][name] = RaftMember(pod, "n", True, status, storage, problem)
-    return found[release]
-
-
-def cluster(release: int, situation: str, database: DatabaseName = "nb") -> Health:
-    health = Health(0.0)
-    pattern = f"cluster-status-{database}-node"
-    health.members[database] = [
-        m for name, m in recorded(release).items() if name.startswith(pattern) and name.endswith(situation)
-    ]
-    assert len(health.members[database]) == 3
-    return health
 
 
 def keys(health: Health) -> list[str]:

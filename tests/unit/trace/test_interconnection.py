@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import json
-import tarfile
 from pathlib import Path
 
 import pytest
@@ -15,29 +14,9 @@ from ko_tui.backend.trace.request import parse_line
 from ko_tui.backend.trace.whole import trace_request
 from ko_tui.cli.entry import main
 from ko_tui.render.trace.export import export
+from tests.support.interconnection import CONFIG, FIXTURES, zones
 
-FIXTURES = Path(__file__).parents[2] / "fixtures" / "southbound"
-
-CONFIG = {
-    "apiVersion": "v1",
-    "kind": "Config",
-    "clusters": [{"name": "c", "cluster": {"server": "https://127.0.0.1:1"}}],
-    "users": [{"name": "u", "user": {"token": "t"}}],
-    "contexts": [{"name": "az2", "context": {"cluster": "c", "user": "u"}}],
-}
-
-
-def unpacked(folder: Path) -> Path:
-    """Unpack the southbound databases of both zones."""
-    with tarfile.open(FIXTURES / "interconnection.tar.xz") as archive:
-        archive.extraction_filter = getattr(tarfile, "data_filter", None)  # since Python 3.11.4
-        archive.extractall(folder)
-    return folder
-
-
-@pytest.fixture(scope="module")
-def zones(tmp_path_factory: pytest.TempPathFactory) -> Path:
-    return unpacked(tmp_path_factory.mktemp("zones"))
+__all__ = ["zones"]
 
 
 def traced(zones: Path, line: str, other: str | Path = "az2-sb.db") -> tuple[Session, TraceResult]:

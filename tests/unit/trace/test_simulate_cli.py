@@ -10,7 +10,7 @@ from typing import Any
 import pytest
 
 from ko_tui.cli.entry import main
-from tests.unit.ovn.test_simulate_recorded import asked, member
+from tests.support.recorded_traces import asked, member
 
 VERSION = "25.03.3"
 

@@ -17,12 +17,11 @@ from ko_tui.backend.what_if.plan import plan_change
 from ko_tui.backend.what_if.validation import ObjectRefusedError
 from ko_tui.backend.writers.manifests import ObjectManifest, UnsupportedChangeError, read_manifests
 from tests.saved import open_model
+from tests.support.manifests import ANP, SUBNET
 
 SG = "{{kind: SecurityGroup, metadata: {{name: a}}, spec: {{ingressRules: [{{ipVersion: ipv4, {}, policy: allow}}]}}}}"
 ANYWHERE = "remoteType: address, remoteAddress: 0.0.0.0/0"
-ANP = "{{kind: AdminNetworkPolicy, metadata: {{name: a}}, spec: {{subject: {{namespaces: {{}}}}, {}}}}}"
 NP = "{{kind: NetworkPolicy, metadata: {{name: a}}, spec: {{podSelector: {{}}, ingress: [{}]}}}}"
-SUBNET = "{{kind: Subnet, metadata: {{name: ovn-default}}, spec: {{{}}}}}"
 VPC = "{{kind: Vpc, metadata: {{name: vpc2}}, spec: {{{}}}}}"
 
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import json
 import shutil
-from collections.abc import Iterator, Sequence
+from collections.abc import Sequence
 from pathlib import Path
 
 import pytest
@@ -28,14 +28,10 @@ from ko_tui.ovn.ovsdb.database import Database
 from ko_tui.ovn.packet import Protocol
 from ko_tui.render.lines import plain
 from ko_tui.render.what_if import comparison_lines
-from tests.saved import ON_MODEL, open_model
+from tests.saved import ON_MODEL
+from tests.support.what_if import GROUP, model, told_of
 
-
-@pytest.fixture(scope="module")
-def model() -> Iterator[Session]:
-    found = open_model()
-    yield found
-    found.close()
+__all__ = ["model"]
 
 
 def compared(model: Session, changed: Database, keys: Sequence[str]) -> NetworkComparison:
@@ -288,16 +284,6 @@ def test_the_endpoints_of_services_are_those_that_kube_ovn_has_written(model: Se
         whole = ObjectManifest("Service", service.name, service.namespace, service.spec)
         WRITERS["Service"].put(model, whole, transaction)
         assert transaction.operations == []
-
-
-UPPER_CASE = "{ipVersion: ipv4, protocol: TCP, priority: 2, remoteType: address, remoteAddress: 1.1.1.1, policy: allow}"
-GROUP = f"{{kind: SecurityGroup, metadata: {{name: unused}}, spec: {{ingressRules: [{UPPER_CASE}]}}}}"
-
-
-def told_of(text: str, tmp_path: Path, capsys: pytest.CaptureFixture[str], *words: str) -> tuple[int, str]:
-    (tmp_path / "change.yaml").write_text(text)
-    status = main([ON_MODEL, "what-if", str(tmp_path / "change.yaml"), *words])
-    return status, "".join(capsys.readouterr())
 
 
 def test_a_refused_file_as_json(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:

@@ -1,0 +1,1 @@
+"""Helpers, data and fixtures that several test modules share."""

@@ -1,0 +1,36 @@
+"""Admission policies, with commands that they allow and refuse."""
+
+from __future__ import annotations
+
+import shlex
+from pathlib import Path
+
+import pytest
+import yaml
+
+from ko_tui.backend.guard.rbac import rbac_yaml
+from tests.lab.api.admission import Admission
+
+CORPUS = Path(__file__).parents[1] / "fixtures" / "policy"
+
+
+def corpus(name: str) -> list[tuple[str, ...]]:
+    lines = (CORPUS / name).read_text().splitlines()
+    return [tuple(shlex.split(line)) for line in lines if line.strip() and not line.startswith("#")]
+
+
+ALLOWED, REFUSED = corpus("allowed.txt"), corpus("refused.txt")
+# The policy admits only the transactions that ko-tui itself sends.
+QUERY = [words for words in ALLOWED if "query" in words]
+
+
+@pytest.fixture(scope="module")
+def policies() -> dict[str, Admission]:
+    found = {}
+    for profile in ("read-only", "capture"):
+        loaded = yaml.safe_load_all(rbac_yaml(profile))
+        found[profile] = Admission(next(o for o in loaded if o["kind"] == "ValidatingAdmissionPolicy"))
+    return found
+
+
+READER, CAPTURER, OTHER = ["ko-tui:read-only"], ["ko-tui:capture"], ["system:authenticated"]

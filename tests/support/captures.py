@@ -1,0 +1,24 @@
+"""Pods of the lab, and the captures that run on its nodes."""
+
+from __future__ import annotations
+
+from contextlib import suppress
+from pathlib import Path
+
+from tests.lab.places import alive
+from tests.lab.running import RunningLab
+from tests.lab.topology import NODES
+
+CLIENT, SERVER, WEB0 = "10.16.0.10", "10.16.0.11", "10.16.0.12"
+
+
+def remote(lab: RunningLab) -> list[int]:
+    """Every tcpdump, and every timeout(1) over one, that runs in the lab's pods."""
+    found = []
+    for node in NODES:
+        for pid in lab.cluster.node_place(node.name).pids():
+            with suppress(OSError):
+                words = Path(f"/proc/{pid}/cmdline").read_bytes().split(b"\0")
+                if b"tcpdump" in words and alive(pid):
+                    found.append(pid)
+    return found

@@ -1,0 +1,67 @@
+"""Nodes and paths for the tests of ``follow``."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from typing import Any
+
+from ko_tui.backend.capture.decode import IcmpHeader
+from ko_tui.backend.cluster.cache import TtlCache
+from ko_tui.backend.cluster.connection import Cluster
+from ko_tui.backend.cluster.inventory import Inventory
+from ko_tui.backend.cluster.runner import CommandRun
+from ko_tui.backend.drops.counters import DropReport
+from ko_tui.backend.finding import Finding
+from ko_tui.backend.follow.evidence import LossEvidence
+from ko_tui.backend.follow.kernel_drops import KernelDrops
+from ko_tui.backend.follow.loss import find_loss
+from ko_tui.backend.follow.model import CapturePoint, PathCapture
+from ko_tui.backend.session import Session
+from ko_tui.backend.source import PodRef
+from ko_tui.backend.trace.request import parse_line
+from ko_tui.backend.trace.whole import trace_request
+from ko_tui.errors import ClusterError
+
+ECHO_REQUEST = IcmpHeader(4, 8)
+
+
+def way(session: Session, packet: str, *places: CapturePoint) -> PathCapture:
+    return PathCapture(trace_request(session, parse_line(packet)), list(places))
+
+
+CLIENT, SENT = CapturePoint("pod", "a", "default/client", "c"), CapturePoint("tunnel", "a", "tunnel")
+RECEIVED, SERVER = (
+    CapturePoint("tunnel", "b", "tunnel", is_entry=True),
+    CapturePoint("pod", "b", "default/web-0", "w"),
+)
+
+
+class Node(Cluster):
+    """Its commands print what is given here, and fail else."""
+
+    live = False  # its daemons are not asked
+
+    def __init__(self, printed: dict[str, str]) -> None:
+        self.printed, self.cache = printed, TtlCache()
+
+    def ovs(self, node: str, **_: Any) -> PodRef:
+        return PodRef("kube-system", node, "openvswitch")
+
+    cni = ovs
+
+    def inventory(self, **_: Any) -> Inventory:
+        return Inventory((), 0.0)
+
+    def run(self, pod: PodRef, argv: Sequence[str], **_: Any) -> CommandRun:
+        if (text := self.printed.get(" ".join(argv))) is None:
+            raise ClusterError("It cannot run.")
+        warning = "".join(line for line in text.splitlines() if line.startswith("# Warning"))
+        return CommandRun(tuple(argv), pod, text.replace(warning, ""), warning, exit_code=0)
+
+    def rows(self, *_: Any, **__: Any) -> Any:
+        raise ClusterError("It has no database.")
+
+
+def loss_of(path: PathCapture, cluster: Cluster | None = None) -> Finding | None:
+    cluster = cluster or Node({})
+    return find_loss(path, LossEvidence(cluster, DropReport(0.0), KernelDrops(cluster)))

@@ -1,0 +1,13 @@
+"""A session on the saved model cluster."""
+
+from __future__ import annotations
+
+import pytest
+
+from ko_tui.backend.session import Session
+from tests.saved import open_model
+
+
+@pytest.fixture(scope="module")
+def model() -> Session:
+    return open_model()

@@ -1,0 +1,56 @@
+"""Drive the pods screen on a live cluster."""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import AsyncIterator
+from contextlib import asynccontextmanager
+from typing import Any
+
+from ko_tui.app import KoTuiApp
+from ko_tui.backend.cluster.options import SessionOptions
+from ko_tui.backend.kube.client import LiveSource
+from ko_tui.backend.kube.kubeconfig import load_kubeconfig
+from ko_tui.backend.kube.watch import Backoff
+from ko_tui.backend.session import Session
+from ko_tui.screens.inventory.pods import PodsScreen
+from tests.lab.handle import ApiOnlyLab
+from tests.screens.conftest import Driven
+
+QUICK = Backoff(initial=0.1, maximum=0.3, reset_after=0.05, read_timeout=10)
+
+
+@asynccontextmanager
+async def pods_screen(
+    lab: ApiOnlyLab, kubeconfig: str = "", context: str = "admin"
+) -> AsyncIterator[tuple[Driven, LiveSource, PodsScreen]]:
+    """The program on the API, when its list has arrived and is followed."""
+    target = load_kubeconfig(kubeconfig or str(lab.kubeconfig), {}).target(context, None)
+    source = LiveSource(target, environment={}, backoff=QUICK)
+    messages: list[Any] = []
+    app = KoTuiApp(lambda: Session(source, SessionOptions(kube_ovn_namespace="kube-system")))
+    async with app.run_test(size=(120, 30), message_hook=messages.append) as pilot:
+        driven = Driven(app, pilot, messages)
+        await driven.sees("live", "client")
+        screen = app.screen
+        assert isinstance(screen, PodsScreen)
+        yield driven, source, screen
+
+
+def pod(name: str, ip: str = "10.16.3.3", phase: str = "Running") -> dict[str, Any]:
+    notes = {"allocated": "true", "ip_address": ip, "logical_switch": "ovn-default"}
+    return {
+        "apiVersion": "v1",
+        "kind": "Pod",
+        "metadata": {
+            "name": name,
+            "namespace": "default",
+            "annotations": {f"ovn.kubernetes.io/{key}": value for key, value in notes.items()},
+        },
+        "spec": {"containers": [{"name": "c", "image": "i"}], "nodeName": "kube-ovn-worker"},
+        "status": {"phase": phase},
+    }
+
+
+async def ask(call: Any, *arguments: Any) -> Any:
+    return await asyncio.to_thread(call, *arguments)

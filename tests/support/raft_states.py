@@ -1,0 +1,43 @@
+"""Recorded states of Raft clusters."""
+
+from __future__ import annotations
+
+import json
+import lzma
+import re
+from pathlib import Path
+
+from ko_tui.backend.cluster.databases import DatabaseName
+from ko_tui.backend.operations.members import RaftMember
+from ko_tui.backend.status.model import (
+    Health,
+)
+from ko_tui.ovn.output.cluster_status import parse_status
+
+FIXTURE = Path(__file__).parents[1] / "fixtures" / "raft" / "cluster-status.jsonl.xz"
+
+
+def recorded(release: int) -> dict[str, RaftMember]:
+    """Every recorded member of one release, by the name of its record."""
+    found: list[dict[str, RaftMember]] = [{}, {}]
+    with lzma.open(FIXTURE, "rt") as lines:
+        for line in lines:
+            row = json.loads(line)
+            name = row["name"]
+            status = parse_status(row["stdout"], row["stderr"])
+            problem = status.problem if status.kind in ("silent", "unreadable") else ""
+            node = re.search(r"node\d", name)
+            pod = f"ovn-central-{node[0] if node else name}"
+            storage = "ok" if status.kind == "clustered" else ""
+            found[name in found[0]][name] = RaftMember(pod, "n", True, status, storage, problem)
+    return found[release]
+
+
+def cluster(release: int, situation: str, database: DatabaseName = "nb") -> Health:
+    health = Health(0.0)
+    pattern = f"cluster-status-{database}-node"
+    health.members[database] = [
+        m for name, m in recorded(release).items() if name.startswith(pattern) and name.endswith(situation)
+    ]
+    assert len(health.members[database]) == 3
+    return health

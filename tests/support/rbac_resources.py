@@ -1,0 +1,10 @@
+"""The API resources of roles and their bindings."""
+
+from __future__ import annotations
+
+from ko_tui.backend.source import Resource
+
+RBAC = {
+    kind: Resource("rbac.authorization.k8s.io", "v1", kind.lower() + "s", "Cluster" not in kind)
+    for kind in ("Role", "RoleBinding", "ClusterRole", "ClusterRoleBinding")
+}

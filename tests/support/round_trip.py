@@ -1,0 +1,23 @@
+"""Trace a request and its reply."""
+
+from __future__ import annotations
+
+from ko_tui.backend.session import Session
+from ko_tui.backend.trace.request import parse_line
+from ko_tui.backend.trace.whole import check_return_path, trace_request
+from ko_tui.errors import KoError
+from ko_tui.ovn.verdict import Verdict
+
+
+def traced(session: Session, line: str) -> str:
+    """ "" when the way there and the way back are both delivered, else what stands against it."""
+    try:
+        there = trace_request(session, parse_line(line))
+    except KoError as error:
+        return error.what
+    if there.explained.verdict is not Verdict.DELIVERED:
+        return there.explained.headline
+    back = check_return_path(
+        session, there
+    )  # None for a hairpin: its reply is told by learned flows, which ovn-trace lacks
+    return back.why if back is not None else ""

@@ -1,0 +1,36 @@
+"""Fill in the trace form in tmux."""
+
+from __future__ import annotations
+
+import os
+
+import pytest
+
+from tests.e2e.terminal import Terminal, why_unavailable
+
+
+@pytest.fixture(autouse=True)
+def needs_tmux() -> None:
+    reason = why_unavailable()
+    if reason and os.environ.get("CI") == "true":
+        pytest.fail(reason)
+    if reason:
+        pytest.skip(reason)
+
+
+def compose(terminal: Terminal) -> str:
+    """Choose default/client, trace to the web Service, read the result."""
+    terminal.wait("default", "client", "10.16.0.10")
+    terminal.keys("/")
+    terminal.type("client")
+    terminal.wait("› /client", "1 of ")
+    terminal.keys("Enter")
+    terminal.wait("t trace from")
+    terminal.keys("t")
+    terminal.wait("From", "default/client")
+    terminal.type("kube-dns")
+    terminal.wait("svc/kube-system/kube-dns")
+    terminal.keys("Enter")
+    terminal.wait("svc/kube-system/kube-dns", "Enter traces this packet")
+    terminal.keys("Enter")
+    return terminal.wait("Delivered: 2 of 2 endpoints", "ls_in_lb", "Picks an endpoint")
