@@ -12,7 +12,7 @@ import pkgutil
 import shutil
 import signal
 import tempfile
-from collections import Counter
+from collections import defaultdict
 from collections.abc import Iterator
 from pathlib import Path
 from typing import TYPE_CHECKING
@@ -25,6 +25,7 @@ from ko_tui import errors
 from ko_tui.i18n import ENGLISH, set_language
 from tests.crash_check import crashed_checks, no_crashed_checks
 from tests.exec_check import checked_execs, only_permitted_execs
+from tests.sampling import VARIABLE, sample_number, sampled
 
 if TYPE_CHECKING:
     from tests.lab.handle import ApiOnlyLab
@@ -90,13 +91,20 @@ def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:
     Tests marked ``early`` come first.
     """
     items.sort(key=lambda item: not item.get_closest_marker("early"))
-    seen = Counter[str]()
+    tests = defaultdict(list)
     for item in items:
         if sample := item.get_closest_marker("sample"):
-            test = item.nodeid.partition("[")[0]
-            if seen[test] % sample.kwargs["every"]:
-                item.add_marker("slow")
-            seen[test] += 1
+            tests[item.nodeid.partition("[")[0], sample.kwargs["every"]].append(item)
+    for (_, every), cases in tests.items():
+        chosen = sampled(len(cases), every, sample_number())
+        for position, case in enumerate(cases):
+            if position not in chosen:
+                case.add_marker("slow")
+
+
+def pytest_report_header() -> str:
+    """Return the setting that selects the same cases on another commit."""
+    return f"sample: {VARIABLE}={sample_number()}"
 
 
 def pytest_sessionstart() -> None:
