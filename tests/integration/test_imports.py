@@ -12,13 +12,7 @@ import grimp
 import pytest
 
 import ko_tui.backend
-
-
-def loaded_by(statement: str) -> set[str]:
-    """The names of all modules loaded after ``statement`` in a fresh interpreter."""
-    code = f"import sys\n{statement}\nprint(' '.join(sys.modules))"
-    done = subprocess.run([sys.executable, "-c", code], capture_output=True, text=True, check=True)
-    return set(done.stdout.split())
+from tests.support.imports import loaded_by
 
 
 def test_import_contracts_are_kept() -> None:
@@ -57,3 +51,9 @@ def test_kubernetes_is_not_loaded_before_it_is_used(module: str) -> None:
 def test_the_kubernetes_models_are_never_loaded() -> None:
     loaded = loaded_by("import ko_tui.backend.kube.client")
     assert not loaded & {"kubernetes.stream", "kubernetes.client.api"}
+
+
+def test_a_working_trace_loads_neither_yaml_nor_the_comparisons() -> None:
+    args = ["--demo", "trace", "client", "web-0", "tcp", "8080"]
+    loaded = loaded_by(f"from ko_tui.cli.entry import main\nassert main({args}) == 0")
+    assert not loaded & {"yaml", "ko_tui.backend.drift.registry", "ko_tui.ovn.explain.logs"}

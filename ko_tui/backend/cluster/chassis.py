@@ -11,8 +11,8 @@ from operator import is_
 
 from msgspec import Struct
 
-from ko_tui.backend.cluster.cache import THIS_QUESTION
 from ko_tui.backend.cluster.connection import Cluster
+from ko_tui.backend.cluster.question import THIS_QUESTION
 from ko_tui.backend.cluster.row_query import RowQuery
 from ko_tui.ovn.ovsdb.rows import Row, many
 

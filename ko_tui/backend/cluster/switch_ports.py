@@ -9,9 +9,9 @@ from functools import cached_property
 from msgspec import Struct, field
 
 from ko_tui.backend.cluster.addresses import split_addresses
-from ko_tui.backend.cluster.cache import THIS_QUESTION
 from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.endpoints import Endpoint
+from ko_tui.backend.cluster.question import THIS_QUESTION
 from ko_tui.backend.cluster.runner import CommandRun
 from ko_tui.backend.cluster.tool_errors import require_success
 from ko_tui.backend.source import Cancel, NotInSnapshotError

@@ -7,12 +7,11 @@ from contextlib import closing
 from functools import partial
 from math import inf
 
-from ko_tui.backend.cluster.cache import THIS_QUESTION
 from ko_tui.backend.cluster.connection import ROWS_AGE, Cluster
 from ko_tui.backend.cluster.endpoints import Endpoint
 from ko_tui.backend.cluster.kinds import KINDS
 from ko_tui.backend.cluster.listing import list_in_parallel
-from ko_tui.backend.cluster.question import question
+from ko_tui.backend.cluster.question import THIS_QUESTION, question
 from ko_tui.backend.drift.comparison import Comparison, ComparisonResult
 from ko_tui.backend.drift.difference import Difference, Drift, Unchecked
 from ko_tui.backend.drift.findings import is_fault

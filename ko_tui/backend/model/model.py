@@ -12,11 +12,11 @@ from sys import intern
 from typing import Any, Generic, TypeVar, cast
 
 from ko_tui.backend.cluster.all_nodes import map_parallel
-from ko_tui.backend.cluster.cache import THIS_QUESTION
 from ko_tui.backend.cluster.connection import ROWS_AGE, Cluster
 from ko_tui.backend.cluster.controller import controller_flags, controller_release
 from ko_tui.backend.cluster.kinds import KINDS
 from ko_tui.backend.cluster.pods import DEFAULT_NAMESPACE
+from ko_tui.backend.cluster.question import THIS_QUESTION
 from ko_tui.backend.controller_flags import ControllerFlags
 from ko_tui.backend.crashes import run_check
 from ko_tui.backend.model.budget import Budget

@@ -8,6 +8,7 @@ from collections.abc import Callable, Iterable, Sequence
 from msgspec.structs import replace
 
 from ko_tui.backend.cluster.addresses import in_networks
+from ko_tui.backend.cluster.background import background_work
 from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.controller import controller_flags
 from ko_tui.backend.cluster.endpoints import Endpoint
@@ -35,7 +36,6 @@ from ko_tui.backend.model.current import current_model
 from ko_tui.backend.network.ports.subject import Nic, needs_port
 from ko_tui.backend.source import Cancel
 from ko_tui.backend.trace.default_port import with_default_port
-from ko_tui.backend.trace.entrance import find_entrance
 from ko_tui.backend.trace.model import FieldReason, InvalidAddressError, TracePlan
 from ko_tui.backend.trace.name_errors import reporting_both_names
 from ko_tui.backend.trace.next_hop import ChosenMac, NoDestinationMacError, choose_mac
@@ -86,6 +86,12 @@ def make_plan(cluster: Cluster, request: TraceRequest) -> TracePlan:
     """Return the plan for a request. Raises UsageError and kinds of ClusterError."""
     request = check_request(request)
     return plan_between(cluster, request, *_find_endpoints(cluster, request))
+
+
+@background_work()
+def preview_plan(cluster: Cluster, request: TraceRequest) -> TracePlan:
+    """Return :func:`make_plan`, but raise ProbeNotAllowedError where that would send an ARP request."""
+    return make_plan(cluster, request)
 
 
 def _find_endpoints(cluster: Cluster, request: TraceRequest) -> tuple[Endpoint, Endpoint]:
@@ -189,6 +195,8 @@ class _Planner:
     def _enter_from_outside(self) -> None:
         """Begin where packets from an address outside of the cluster enter OVN."""
         request = self.request
+        from ko_tui.backend.trace.entrance import find_entrance  # only packets from outside need it
+
         entrance = find_entrance(self.cluster, request, self.source, self.destination)
         self.source = entrance.source
         self.destination = find_endpoint(self.cluster, entrance.address, request.namespace)

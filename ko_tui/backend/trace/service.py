@@ -123,6 +123,7 @@ def _check_endpoints(
         for backend in endpoints
         if len(owners.get(host_of(backend), ())) == 1
     }
+
     check = ConnectionCheck(cluster, {pod.key: pod for pod in known}, cancel)
     if result.balanced:  # its packet went to the endpoint itself
         result = simulate_verdict(cluster, make_plan(cluster, result.plan.request), cancel=cancel)

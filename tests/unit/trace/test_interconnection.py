@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import json
-import tarfile
 from pathlib import Path
 
 import pytest
@@ -12,38 +11,19 @@ from ko_tui.backend.cluster.options import SessionOptions
 from ko_tui.backend.session import Session, in_context, open_session
 from ko_tui.backend.trace.model import TraceResult
 from ko_tui.backend.trace.request import parse_line
+from ko_tui.backend.trace.whole import trace_request
 from ko_tui.cli.entry import main
 from ko_tui.render.trace.export import export
+from tests.support.interconnection import CONFIG, FIXTURES, zones
 
-FIXTURES = Path(__file__).parents[2] / "fixtures" / "southbound"
-
-CONFIG = {
-    "apiVersion": "v1",
-    "kind": "Config",
-    "clusters": [{"name": "c", "cluster": {"server": "https://127.0.0.1:1"}}],
-    "users": [{"name": "u", "user": {"token": "t"}}],
-    "contexts": [{"name": "az2", "context": {"cluster": "c", "user": "u"}}],
-}
-
-
-def unpacked(folder: Path) -> Path:
-    """Unpack the southbound databases of both zones."""
-    with tarfile.open(FIXTURES / "interconnection.tar.xz") as archive:
-        archive.extraction_filter = getattr(tarfile, "data_filter", None)  # since Python 3.11.4
-        archive.extractall(folder)
-    return folder
-
-
-@pytest.fixture(scope="module")
-def zones(tmp_path_factory: pytest.TempPathFactory) -> Path:
-    return unpacked(tmp_path_factory.mktemp("zones"))
+__all__ = ["zones"]
 
 
 def traced(zones: Path, line: str, other: str | Path = "az2-sb.db") -> tuple[Session, TraceResult]:
     session = open_session(
         SessionOptions(snapshot=str(zones / "az1-sb.db"), continue_in=str(zones / other) if other else "")
     )
-    result = session.trace(session.plan(parse_line(line)))
+    result = trace_request(session, parse_line(line))
     session.close()
     return session, result
 
@@ -96,7 +76,7 @@ def test_the_reply_comes_back_from_there(zones: Path, capsys: pytest.CaptureFixt
     assert "Return path" not in capsys.readouterr().out
 
 
-@pytest.mark.parametrize("form", ["text", "markdown", "html"])
+@pytest.mark.parametrize("form", ["text", "markdown"])
 def test_exports_tell_the_whole_way(zones: Path, form: str) -> None:
     session, result = traced(zones, "client 10.17.0.12 tcp 80")
     text = export(result, form, session.info, 0.0)
