@@ -19,16 +19,16 @@ import msgspec
 
 from bench._figures import at_most
 from ko_tui.backend.cluster.connection import Cluster
-from ko_tui.backend.cluster.kinds import KINDS
 from ko_tui.backend.cluster.question import question
 from ko_tui.backend.drift.difference import Difference
 from ko_tui.backend.drift.incremental import IncrementalComparison
 from ko_tui.backend.drift.registry import COMPARISONS
+from ko_tui.backend.kinds.registry import KINDS
+from ko_tui.backend.kinds.subnets import Subnet
 from ko_tui.backend.kube.decoding import read_object
 from ko_tui.backend.objects import KubeObject
 from ko_tui.backend.snapshot.source import open_snapshot
 from ko_tui.backend.source import NODES, SUBNETS, Listing, Resource
-from ko_tui.backend.views import Subnet
 from ko_tui.ovn.ovsdb.database import Database
 from tests.changed_rows import REAL_FILE
 from tests.lab import topology
@@ -61,7 +61,7 @@ class BigSource:
         ):
             if item["kind"] in KINDS:
                 decoded = read_object(msgspec.json.encode(item), "bench")
-                self.of_kind(KINDS[item["kind"]])[decoded.key] = decoded
+                self.of_kind(KINDS[item["kind"]].resource)[decoded.key] = decoded
 
     def __getattr__(self, name: str) -> Any:
         return getattr(self._saved, name)
@@ -83,11 +83,11 @@ class BigSource:
 
     def put(self, kind: str, key: str, item: KubeObject | None) -> None:
         """Replace an object; None deletes it."""
-        self._listings.pop(KINDS[kind], None)
+        self._listings.pop(KINDS[kind].resource, None)
         if item is None:
-            del self.of_kind(KINDS[kind])[key]
+            del self.of_kind(KINDS[kind].resource)[key]
         else:
-            self.of_kind(KINDS[kind])[key] = item
+            self.of_kind(KINDS[kind].resource)[key] = item
 
     def get(self, resource: Resource, namespace: str, name: str) -> KubeObject:
         item = self.of_kind(resource).get(f"{namespace}/{name}".lstrip("/"))
@@ -123,7 +123,7 @@ def changes(source: BigSource, shape: Shape, number: int) -> Iterator[str]:
     """Make one change after the other, and yield its name."""
 
     def edit(kind: str, key: str, change: Callable[[dict[str, Any]], object]) -> None:
-        fields = msgspec.json.decode(msgspec.json.encode(source.of_kind(KINDS[kind])[key]))
+        fields = msgspec.json.decode(msgspec.json.encode(source.of_kind(KINDS[kind].resource)[key]))
         change(fields)
         source.put(kind, key, msgspec.convert(fields, KubeObject))
 

@@ -10,10 +10,10 @@ import msgspec
 
 from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.copied_source import CopiedSource
-from ko_tui.backend.cluster.kinds import KINDS
 from ko_tui.backend.cluster.options import SessionOptions
 from ko_tui.backend.drift.incremental import IncrementalComparison
 from ko_tui.backend.drift.registry import COMPARISONS
+from ko_tui.backend.kinds.registry import KINDS
 from ko_tui.backend.objects import KubeObject
 from ko_tui.backend.session import Session, open_session
 from ko_tui.backend.source import Resource
@@ -107,14 +107,16 @@ class ChangedCluster:
     def edit_object(self, kind: str, key: str, edit: Callable[[dict[str, Any]], object]) -> None:
         """Change an object in its JSON form. If ``edit`` renames it, the result is added as another object."""
         namespace, _, name = key.rpartition("/")
-        fields = msgspec.json.decode(msgspec.json.encode(self._source.get(KINDS[kind], namespace, name)))
+        fields = msgspec.json.decode(
+            msgspec.json.encode(self._source.get(KINDS[kind].resource, namespace, name))
+        )
         edit(fields)
         item = msgspec.convert(fields, KubeObject)
-        self._objects[KINDS[kind], item.key] = item
+        self._objects[KINDS[kind].resource, item.key] = item
         _forget_reads(self.session)
 
     def delete_object(self, kind: str, key: str) -> None:
-        self._objects[KINDS[kind], key] = None
+        self._objects[KINDS[kind].resource, key] = None
         _forget_reads(self.session)
 
     def _mutate(self, table: str, record: str, mutation: list[Any]) -> None:

@@ -9,13 +9,14 @@ from typing import Any, cast
 import msgspec
 
 from ko_tui.backend.cluster.connection import Cluster
-from ko_tui.backend.cluster.kinds import KINDS
 from ko_tui.backend.cluster.object_list import ObjectList, ObjectScope
 from ko_tui.backend.cluster.options import SessionOptions
 from ko_tui.backend.finding import Finding
+from ko_tui.backend.kinds.events import Event
+from ko_tui.backend.kinds.registry import KINDS
 from ko_tui.backend.kube.decoding import read_object
 from ko_tui.backend.objects import KubeObject
-from ko_tui.backend.source import EVENTS, Listing, NotFoundError, Resource, Source, SourceInfo
+from ko_tui.backend.source import Listing, NotFoundError, Resource, Source, SourceInfo
 from ko_tui.backend.status import object_rules
 from ko_tui.backend.status.custom_resources import add_objects
 from ko_tui.backend.status.model import Health
@@ -23,7 +24,7 @@ from ko_tui.backend.status.object_states.collect import add_object_states
 from tests.recordings import FOLDER, Object, Recording, load_recordings
 
 LATER = "2099-01-01T00:00:00Z"  # by then, every recorded state has lasted for long
-_RESOURCES = {**KINDS, "Event": EVENTS}
+_RESOURCES = {kind.kind: kind.resource for kind in (*KINDS.values(), Event)}
 _decoded: dict[int, tuple[Object, KubeObject]] = {}  # by id(): states share most objects
 
 

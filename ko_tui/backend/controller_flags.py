@@ -11,8 +11,8 @@ from collections.abc import Iterator, Mapping, Sequence
 import msgspec
 from msgspec import Struct
 
-from ko_tui.backend.json_fields import Fields, texts_field
-from ko_tui.backend.views import DEFAULT_VPC
+from ko_tui.backend.kinds.base import DEFAULT_VPC
+from ko_tui.backend.kinds.containers import Container
 from ko_tui.util.regex import regex
 
 # The spellings of Go's strconv.ParseBool.
@@ -56,7 +56,7 @@ _UNKNOWN = {field.name: None for field in _FIELDS.values() if field.type is not 
 UNKNOWN_FLAGS = msgspec.structs.replace(ControllerFlags(), **_UNKNOWN)
 
 
-def parse_flags(container: Fields) -> ControllerFlags:
+def parse_flags(container: Container) -> ControllerFlags:
     """Return the flags in the spec of the controller's container. A value from a variable is unknown."""
     words = _command_line(container)
     if words is None:
@@ -71,7 +71,7 @@ def parse_flags(container: Fields) -> ControllerFlags:
     return msgspec.structs.replace(ControllerFlags(), **values)
 
 
-def arguments_to_save(container: Fields) -> list[str] | None:
+def arguments_to_save(container: Container) -> list[str] | None:
     """Return only the arguments that ``parse_flags`` reads, since others may be secret; None if they are unknown."""
     words = _command_line(container)
     if words is None:
@@ -80,12 +80,12 @@ def arguments_to_save(container: Fields) -> list[str] | None:
     return [f"--{flag}={_UNREAD_VALUE if '$' in text else text}" for flag, text in values.items()]
 
 
-def _command_line(container: Fields) -> list[str] | None:
+def _command_line(container: Container) -> list[str] | None:
     """Return the words of a container's command; None if it is missing or a variable may add flags to it."""
-    if "command" not in container and "args" not in container:
+    if container.command is None and container.args is None:
         return None
     # The image's start-controller.sh splits arguments at spaces.
-    words = " ".join([*texts_field(container, "command"), *texts_field(container, "args")]).split()
+    words = " ".join([*(container.command or ()), *(container.args or ())]).split()
     return None if any(word.lstrip("\"'").startswith("$") for word in words) else words
 
 

@@ -1,14 +1,16 @@
 """Kubernetes objects, with the fields that ko-tui reads.
 
 One loose struct serves every kind, so that objects with more or fewer fields still decode. ``spec`` and ``status`` stay
-plain JSON; ``views.py`` has typed access to the common kinds.
+plain JSON; the classes in ``kinds/`` decode them.
 """
 
 from __future__ import annotations
 
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 import msgspec
+
+DEFAULT_PROVIDER = "ovn"
 
 
 class OwnerReference(msgspec.Struct, frozen=True, gc=False):
@@ -45,7 +47,52 @@ class ManagedFields(msgspec.Struct, frozen=True):
     subresource: str = ""
 
 
-class KubeObject(msgspec.Struct, frozen=True, rename="camel"):
+class HasMetadata:
+    """The metadata of an object, whether or not its spec is decoded."""
+
+    __slots__ = ()
+
+    if TYPE_CHECKING:
+
+        @property
+        def metadata(self) -> Metadata: ...
+
+    @property
+    def name(self) -> str:
+        return self.metadata.name
+
+    @property
+    def namespace(self) -> str:
+        return self.metadata.namespace
+
+    @property
+    def key(self) -> str:
+        """``namespace/name``, or the name alone for cluster-scoped objects."""
+        metadata = self.metadata
+        return f"{metadata.namespace}/{metadata.name}" if metadata.namespace else metadata.name
+
+    @property
+    def uid(self) -> str:
+        return self.metadata.uid
+
+    @property
+    def annotations(self) -> dict[str, str]:
+        return self.metadata.annotations
+
+    @property
+    def labels(self) -> dict[str, str]:
+        return self.metadata.labels
+
+    @property
+    def is_terminating(self) -> bool:
+        return bool(self.metadata.deletion_timestamp)
+
+    def ovn_annotation(self, name: str, provider: str = DEFAULT_PROVIDER) -> str:
+        """Return the annotation ``<provider>.kubernetes.io/<name>``, or "" (kube-ovn pkg/util/const.go)."""
+        return self.metadata.annotations.get(f"{provider}.kubernetes.io/{name}", "")
+
+
+class KubeObject(msgspec.Struct, HasMetadata, frozen=True, rename="camel"):
     """Any object of the API. Missing fields are empty."""
 
     metadata: Metadata = msgspec.field(default_factory=Metadata)
@@ -64,32 +111,3 @@ class KubeObject(msgspec.Struct, frozen=True, rename="camel"):
     last_timestamp: str | None = None
     involved_object: dict[str, Any] | None = None
     source: dict[str, Any] | None = None
-
-    @property
-    def name(self) -> str:
-        return self.metadata.name
-
-    @property
-    def namespace(self) -> str:
-        return self.metadata.namespace
-
-    @property
-    def key(self) -> str:
-        """``namespace/name``, or the name alone for cluster-scoped objects."""
-        return f"{self.namespace}/{self.name}" if self.namespace else self.name
-
-    def values(self, names: str) -> list[str]:
-        """Return the distinct values of some fields, first from the status and then from the spec.
-
-        ``names`` are separated by spaces. Comma-separated values are split.
-        """
-        texts = (str(fields.get(name) or "") for fields in (self.status, self.spec) for name in names.split())
-        return list(dict.fromkeys(value for text in texts for value in text.split(",") if value))
-
-    @property
-    def annotations(self) -> dict[str, str]:
-        return self.metadata.annotations
-
-    @property
-    def labels(self) -> dict[str, str]:
-        return self.metadata.labels

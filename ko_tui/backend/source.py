@@ -418,53 +418,12 @@ CRDS = Resource("apiextensions.k8s.io", "v1", "customresourcedefinitions", names
 NET_ATTACH_DEFS = Resource("k8s.cni.cncf.io", "v1", "network-attachment-definitions")
 VMIS = Resource("kubevirt.io", "v1", "virtualmachineinstances")
 
-KUBERNETES_KINDS = (
-    PODS,
-    NODES,
-    NAMESPACES,
-    SERVICES,
-    EVENTS,
-    DEPLOYMENTS,
-    DAEMONSETS,
-    STATEFULSETS,
-    ENDPOINT_SLICES,
-    LEASES,
-    NETWORK_POLICIES,
-    NET_ATTACH_DEFS,
-    VMIS,
-)
 
-
-def kube_ovn(plural: str) -> Resource:
+def kube_ovn(plural: str, *, namespaced: bool = False) -> Resource:
     """Return a resource of kubeovn.io/v1."""
-    return Resource("kubeovn.io", "v1", plural, plural == "vpc-egress-gateways")
+    return Resource("kubeovn.io", "v1", plural, namespaced)
 
 
 SUBNETS = kube_ovn("subnets")
 VPCS = kube_ovn("vpcs")
 SECURITY_GROUPS = kube_ovn("security-groups")
-
-# The kinds of kubeovn.io that kubectl ko diagnose checks (kube-ovn dist/images/kubectl-ko).
-KUBE_OVN_KINDS = {
-    "Vpc": kube_ovn("vpcs"),
-    "Subnet": kube_ovn("subnets"),
-    "IP": kube_ovn("ips"),
-    "Vip": kube_ovn("vips"),
-    "IPPool": kube_ovn("ippools"),
-    "Vlan": kube_ovn("vlans"),
-    "ProviderNetwork": kube_ovn("provider-networks"),
-    "SecurityGroup": kube_ovn("security-groups"),
-    "VpcNatGateway": kube_ovn("vpc-nat-gateways"),
-    "VpcDns": kube_ovn("vpc-dnses"),
-    "SwitchLBRule": kube_ovn("switch-lb-rules"),
-    "IptablesEIP": kube_ovn("iptables-eips"),
-    "IptablesFIPRule": kube_ovn("iptables-fip-rules"),
-    "IptablesSnatRule": kube_ovn("iptables-snat-rules"),
-    "IptablesDnatRule": kube_ovn("iptables-dnat-rules"),
-    "OvnEip": kube_ovn("ovn-eips"),
-    "OvnFip": kube_ovn("ovn-fips"),
-    "OvnSnatRule": kube_ovn("ovn-snat-rules"),
-    "OvnDnatRule": kube_ovn("ovn-dnat-rules"),
-    "QoSPolicy": kube_ovn("qos-policies"),
-    "VpcEgressGateway": kube_ovn("vpc-egress-gateways"),
-}

@@ -7,11 +7,11 @@ from typing import TYPE_CHECKING
 
 from rich.cells import cell_len
 
-from ko_tui.backend.cluster.addresses import in_networks
 from ko_tui.backend.follow.arrival import arrived_count, find_doubt
 from ko_tui.backend.follow.model import CapturePoint, Gap, PathCapture
 from ko_tui.backend.follow.unchecked import has_failed_reads
 from ko_tui.i18n import join, tr
+from ko_tui.ovn.addresses import in_networks
 from ko_tui.ovn.packet import Protocol, is_address
 from ko_tui.render.glyphs import glyphs
 from ko_tui.render.lines import BLANK, Line, padded, spaced, text_lines, warnings

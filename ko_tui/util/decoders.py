@@ -31,5 +31,15 @@ def json_decoder(target: Any) -> msgspec.json.Decoder[Any]:
 
 def convert(value: Any, target: type[T]) -> T:
     """Return plain data as the given type. Raises msgspec.ValidationError if it does not fit."""
-    json_decoder(target)
+    if target not in _decoders:
+        json_decoder(target)
     return msgspec.convert(value, target)
+
+
+def without_nulls(value: Any) -> Any:
+    """Return JSON without the fields and list entries that are null."""
+    if isinstance(value, dict):
+        return {name: without_nulls(child) for name, child in value.items() if child is not None}
+    if isinstance(value, list):
+        return [without_nulls(child) for child in value if child is not None]
+    return value

@@ -25,6 +25,7 @@ from typing import Any
 import yaml
 
 from ko_tui.backend.cluster.options import SessionOptions
+from ko_tui.backend.kinds.registry import OVN_NAT_KINDS
 from ko_tui.backend.reach.network_state import LOST
 from ko_tui.backend.session import Session, open_session
 from ko_tui.backend.trace.request import parse_line
@@ -33,7 +34,6 @@ from ko_tui.backend.what_if.ovn_copy import OvnCopy
 from ko_tui.backend.what_if.repairs import Repair, find_repairs
 from ko_tui.backend.what_if.trial import prepare_change
 from ko_tui.backend.writers.manifests import ObjectManifest, read_manifests
-from ko_tui.backend.writers.nat_rules import OVN_NAT_KINDS
 from ko_tui.ovn.ovsdb.database import Database
 from ko_tui.ovn.ovsdb.file import loads
 from tests.lab.places import LabFailed

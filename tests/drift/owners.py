@@ -5,7 +5,10 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from ko_tui.backend.cluster.connection import Cluster
-from ko_tui.backend.source import KUBE_OVN_KINDS, SERVICES
+from ko_tui.backend.kinds.registry import KUBE_OVN_KINDS
+from ko_tui.backend.kinds.services import SwitchLBRule
+from ko_tui.backend.kinds.subnets import Subnet
+from ko_tui.backend.source import SERVICES
 from ko_tui.ovn.ovsdb.rows import Row, many
 from tests.drift.mutations import Mutation
 
@@ -35,13 +38,13 @@ class Owners:
         for service in cluster.source.list(SERVICES).items:
             for address in service.spec.get("clusterIPs", ()):
                 self._add(address, f"Service {service.key}")
-        for rule in cluster.source.list(KUBE_OVN_KINDS["SwitchLBRule"]).items:
+        for rule in cluster.source.list(SwitchLBRule.resource).items:
             self._add(rule.spec["vip"], f"SwitchLBRule {rule.name}")
             self._add(rule.spec["vip"], f"Service {rule.spec['namespace']}/slr-{rule.name}")
         for kind in _NAT_KINDS:
-            for rule in cluster.source.list(KUBE_OVN_KINDS[kind]).items:
+            for rule in cluster.source.list(KUBE_OVN_KINDS[kind].resource).items:
                 self._add(rule.status["v4Eip"], f"{kind} {rule.name}")
-        self._subnets = [subnet.name for subnet in cluster.source.list(KUBE_OVN_KINDS["Subnet"]).items]
+        self._subnets = [subnet.name for subnet in cluster.source.list(Subnet.resource).items]
 
     def of(self, mutation: Mutation) -> list[str]:
         """Return the owner of the row. For the groups of nodes, which no user has written, a member counts too."""

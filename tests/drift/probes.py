@@ -13,8 +13,9 @@ from dataclasses import dataclass, field
 from typing import NamedTuple
 
 from ko_tui.backend.cluster.connection import Cluster
+from ko_tui.backend.kinds.ovn_nat import OvnEip
 from ko_tui.backend.objects import KubeObject
-from ko_tui.backend.source import KUBE_OVN_KINDS, NODES, PODS, SERVICES
+from ko_tui.backend.source import NODES, PODS, SERVICES
 from ko_tui.ovn.ovsdb.database import Database
 from ko_tui.ovn.ovsdb.rows import many
 from ko_tui.ovn.simulate.conntrack import Tracker, connection_key
@@ -93,7 +94,7 @@ def candidates(cluster: Cluster, hosts: Sequence[Host]) -> Iterator[Probe]:
         rule_address = service.metadata.annotations.get("ovn.kubernetes.io/switch_lb_vip")
         for address in {rule_address, *service.spec.get("clusterIPs", ())} - {None, "None"}:
             targets += [(address, port["protocol"].lower(), port["port"]) for port in service.spec["ports"]]
-    for eip in cluster.source.list(KUBE_OVN_KINDS["OvnEip"]).items:
+    for eip in cluster.source.list(OvnEip.resource).items:
         targets += [(eip.status["v4Ip"], "tcp", port) for port in (80, 8080)]
     for host in hosts:
         yield Probe(host, _DHCP[host.family][1], "dhcp", 0)

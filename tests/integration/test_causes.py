@@ -20,11 +20,11 @@ from ko_tui.backend.database_log.files import log_cache_key
 from ko_tui.backend.database_log.log import DatabaseLog, read_database_logs
 from ko_tui.backend.history.connection_history import StateChange, connection_history
 from ko_tui.backend.history.replay import Footprint, trace_on_state
+from ko_tui.backend.kinds.services import Service
 from ko_tui.backend.objects import KubeObject
 from ko_tui.backend.session import open_session
 from ko_tui.backend.source import SERVICES, Resource
 from ko_tui.backend.trace.request import parse_words
-from ko_tui.backend.views import Service
 from ko_tui.render.history.log import change_line
 from ko_tui.render.lines import plain
 from tests.causes.breaks import BREAKS, SERVICE, WEB

@@ -6,8 +6,8 @@ from contextlib import closing
 from typing import Any
 
 from ko_tui.backend.cluster.clock import cluster_now
-from ko_tui.backend.cluster.kinds import KINDS
 from ko_tui.backend.history.queries import When
+from ko_tui.backend.kinds.services import EndpointSlice
 from ko_tui.ovn.ovsdb.file import DEMO
 from ko_tui.util.escaping import utc_time
 from tests.changed_rows import ChangedCluster
@@ -28,7 +28,7 @@ def test_its_history_begins_with_its_creation() -> None:
 
     with closing(cluster.session) as session:
         cluster.edit_object("Service", "default/web", copy_service)
-        for item in session.source.list(KINDS["EndpointSlice"], namespace="default").items:
+        for item in session.source.list(EndpointSlice.resource, namespace="default").items:
             if item.labels.get(LABEL) == "web":
                 cluster.edit_object("EndpointSlice", item.key, copy_slice)
         (state,) = When(("default/client", "svc/default/late", "tcp", "80")).run(session).history.states

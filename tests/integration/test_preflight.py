@@ -10,6 +10,7 @@ import pytest
 from ko_tui.backend import source as kinds
 from ko_tui.backend.guard.permissions import PERMISSIONS, check_permissions
 from ko_tui.backend.guard.rbac import PROFILES, rbac_objects
+from ko_tui.backend.kinds.registry import KUBE_OVN_KINDS
 from ko_tui.backend.kube.client import LiveSource
 from ko_tui.backend.source import ForbiddenError, PodRef, Resource
 from ko_tui.cli.entry import main
@@ -51,7 +52,7 @@ def test_everything_that_is_read_can_be_read(member: tuple[str, LiveSource], gra
     core = (kinds.PODS, kinds.NODES, kinds.NAMESPACES, kinds.SERVICES, kinds.EVENTS, kinds.DEPLOYMENTS,
             kinds.DAEMONSETS, kinds.STATEFULSETS, kinds.ENDPOINT_SLICES, kinds.NETWORK_POLICIES, kinds.CRDS,
             kinds.NET_ATTACH_DEFS, kinds.VMIS)  # fmt: skip
-    for resource in (*core, *kinds.KUBE_OVN_KINDS.values()):
+    for resource in (*core, *(kind.resource for kind in KUBE_OVN_KINDS.values())):
         source.list(resource)
     assert next(source.watch(kinds.PODS)).type == "ADDED"
     assert source.list(kinds.LEASES, namespace="kube-system").complete

@@ -19,6 +19,7 @@ from ko_tui.backend.drops.counters import read_drop_counters
 from ko_tui.backend.drops.query import DropsResult
 from ko_tui.backend.inventory import why
 from ko_tui.backend.inventory.pods import Pods
+from ko_tui.backend.kinds.pods import Pod
 from ko_tui.backend.kube.client import open_live
 from ko_tui.backend.reach import reachability
 from ko_tui.backend.reach.reach_query import ReachQuery
@@ -27,7 +28,6 @@ from ko_tui.backend.session import Session
 from ko_tui.backend.status import collect, pod_addresses, schedule
 from ko_tui.backend.trace.query import TraceQuery
 from ko_tui.backend.trace.request import TraceRequest
-from ko_tui.backend.views import Pod
 from ko_tui.render.endpoint import state_piece
 from ko_tui.render.glyphs import glyphs
 from ko_tui.render.lines import plain

@@ -11,8 +11,8 @@ import pytest
 
 from ko_tui.backend.drift.findings import is_fault
 from ko_tui.backend.finding import Finding
+from ko_tui.backend.kinds.registry import OVN_NAT_KINDS
 from ko_tui.backend.status.collect import collect_health
-from ko_tui.backend.writers.nat_rules import OVN_NAT_KINDS
 from tests.drift import cluster
 from tests.drift.fault_lab import connects, take
 from tests.drift.faults import FAULTS, Fault, Shell, nbctl, uuid

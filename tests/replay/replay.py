@@ -9,9 +9,9 @@ from typing import Any, Literal, NamedTuple
 
 from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.label_selectors import parse_field_selector, parse_label_selector
+from ko_tui.backend.kinds.pods import Pod
 from ko_tui.backend.objects import KubeObject
 from ko_tui.backend.source import Listing, NotFoundError, Resource, SourceInfo
-from ko_tui.backend.views import Pod
 from ko_tui.backend.what_if.new_pods import PodRequest, Precedent
 from ko_tui.backend.what_if.pod_owners import owner_of
 from ko_tui.backend.what_if.trial import AppliedChange, prepare_change

@@ -7,7 +7,7 @@ from typing import Any
 
 import msgspec
 
-from ko_tui.backend.cluster.kinds import KINDS
+from ko_tui.backend.kinds.registry import KINDS
 from ko_tui.backend.kube.decoding import read_object
 from ko_tui.backend.objects import KubeObject
 from ko_tui.backend.source import CRDS
@@ -64,7 +64,7 @@ def _object(item: Object) -> KubeObject:
 
 def _plural(kind: str) -> str:
     if kind in KINDS:
-        return KINDS[kind].plural
+        return KINDS[kind].resource.plural
     irregular = {"NetworkAttachmentDefinition": "network-attachment-definitions", "Endpoints": "endpoints"}
     return irregular.get(kind, f"{kind.lower()}s")
 

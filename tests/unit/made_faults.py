@@ -14,11 +14,11 @@ import yaml
 
 from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.copied_source import ChangedObjects, CopiedSource
-from ko_tui.backend.cluster.kinds import KINDS
 from ko_tui.backend.cluster.optional_reads import list_or_empty
+from ko_tui.backend.kinds.registry import KINDS
 from ko_tui.backend.objects import KubeObject
 from ko_tui.backend.session import Session
-from ko_tui.backend.source import ENDPOINT_SLICES, Resource
+from ko_tui.backend.source import Resource
 from ko_tui.backend.what_if.ovn_copy import OvnCopy
 from ko_tui.backend.what_if.trial import prepare_change
 from ko_tui.backend.writers.manifests import read_manifests
@@ -102,7 +102,7 @@ def mistyped_fip(field: str) -> Fault:
 def _changed(model: Session, text: str) -> ChangedObjects:
     found: dict[tuple[Resource, str], KubeObject | None] = {}
     for item in yaml.safe_load(text) or ():
-        new, kind = msgspec.convert(item, KubeObject), KINDS.get(item["kind"], ENDPOINT_SLICES)
+        new, kind = msgspec.convert(item, KubeObject), KINDS[item["kind"]].resource
         old = next((each for each in list_or_empty(model, kind) if each.key == new.key), new)
         whole = msgspec.convert(overlaid(msgspec.to_builtins(old), item), KubeObject)
         found[kind, new.key] = None if item.get("deleted") else whole

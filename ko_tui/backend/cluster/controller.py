@@ -2,15 +2,13 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
-
 from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.pods import CONTROLLER
-from ko_tui.backend.containers import image_release
 from ko_tui.backend.controller_flags import UNKNOWN_FLAGS, ControllerFlags, parse_flags
-from ko_tui.backend.json_fields import Fields, entries_field, text_field
+from ko_tui.backend.kinds.containers import Container, image_release
+from ko_tui.backend.kinds.pods import Pod
+from ko_tui.backend.kinds.workloads import Deployment, Workload
 from ko_tui.backend.source import DEPLOYMENTS
-from ko_tui.backend.views import Pod
 from ko_tui.errors import ClusterError
 
 FLAGS_AGE = 60.0  # seconds
@@ -26,19 +24,20 @@ def controller_flags(cluster: Cluster) -> ControllerFlags:
     return cluster.cache.get("controller flags", parse, max_age=FLAGS_AGE).value
 
 
-def _deployed_container(cluster: Cluster) -> Fields | None:
+def _deployed_container(cluster: Cluster) -> Container | None:
     """Return the controller's container in its Deployment; None if that cannot be read."""
     try:
-        return controller_container(cluster.source.get(DEPLOYMENTS, cluster.namespace, CONTROLLER).spec)
+        return controller_container(
+            Deployment(cluster.source.get(DEPLOYMENTS, cluster.namespace, CONTROLLER))
+        )
     except ClusterError:
         return None
 
 
-def controller_container(deployment_spec: Fields) -> Fields:
-    """Return the container that runs the controller: the one with its name, else the first; {} if there is none."""
-    pod_spec = (deployment_spec.get("template") or {}).get("spec") or {}
-    containers: Sequence[Fields] = entries_field(pod_spec, "containers") or [{}]
-    return next((entry for entry in containers if entry.get("name") == CONTROLLER), containers[0])
+def controller_container(workload: Workload) -> Container:
+    """Return the container that runs the controller: the one with its name, else the first, else an empty one."""
+    containers = workload.pod_spec.containers or [Container()]
+    return next((container for container in containers if container.name == CONTROLLER), containers[0])
 
 
 def controller_release(cluster: Cluster) -> tuple[int, int] | None:
@@ -48,7 +47,7 @@ def controller_release(cluster: Cluster) -> tuple[int, int] | None:
         deployed = cluster.cache.get(
             "controller container", lambda: _deployed_container(cluster), max_age=FLAGS_AGE
         )
-        return image_release(text_field(deployed.value or {}, "image"))
+        return image_release(deployed.value.image) if deployed.value else None
     for pod in map(Pod, pods):
         main = [container for container in pod.containers if container.name == CONTROLLER]
         for container in main or pod.containers[:1]:

@@ -13,10 +13,13 @@ from typing import Literal
 from msgspec import Struct
 from msgspec.structs import replace
 
-from ko_tui.backend.cluster.addresses import in_networks, split_addresses
-from ko_tui.backend.objects import KubeObject
-from ko_tui.backend.views import DEFAULT_PROVIDER, DEFAULT_VPC, Node, Pod, Service
+from ko_tui.backend.kinds.base import DEFAULT_VPC
+from ko_tui.backend.kinds.nodes import Node
+from ko_tui.backend.kinds.pods import Pod
+from ko_tui.backend.kinds.services import Service
+from ko_tui.backend.objects import DEFAULT_PROVIDER, KubeObject
 from ko_tui.i18n import tr
+from ko_tui.ovn.addresses import in_networks, split_addresses
 from ko_tui.util.sharing import shared
 
 EndpointKind = Literal["pod", "attachment", "vm", "node", "service", "address"]

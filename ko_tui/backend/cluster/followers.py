@@ -18,8 +18,8 @@ from ko_tui.backend.cluster.leader import LEADER_AGE, LEADER_ATTEMPTS, POD_GONE,
 from ko_tui.backend.cluster.pods import CENTRAL, tool_container
 from ko_tui.backend.cluster.runner import CommandRun, RunOptions
 from ko_tui.backend.cluster.tool_errors import lost_server
+from ko_tui.backend.kinds.pods import Pod
 from ko_tui.backend.source import ExecTimeoutError, PodRef
-from ko_tui.backend.views import Pod
 from ko_tui.errors import KoError
 from ko_tui.ovn.output.cluster_status import RaftServer, RaftStatus, parse_status
 

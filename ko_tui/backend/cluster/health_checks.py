@@ -11,8 +11,8 @@ from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.endpoints import Endpoint
 from ko_tui.backend.cluster.northd import northd_release
 from ko_tui.backend.cluster.services import backend_pods, current_endpoints
+from ko_tui.backend.kinds.pods import Pod
 from ko_tui.backend.source import PODS, SERVICES, NotFoundError
-from ko_tui.backend.views import Pod
 from ko_tui.ovn.ovsdb.rows import Row, many
 
 _FIRST_TO_START_OFFLINE = (26, 9)  # in 26.03.1, a new endpoint gets traffic until it fails

@@ -16,6 +16,7 @@ from msgspec import Struct
 from ko_tui.backend.cluster.databases import SCHEMA, DatabaseName
 from ko_tui.backend.cluster.pods import ComponentNotFoundError, tool_container, why_not_running
 from ko_tui.backend.cluster.runner import CommandRun, RunInPod
+from ko_tui.backend.kinds.pods import Pod
 from ko_tui.backend.objects import KubeObject
 from ko_tui.backend.source import (
     ApiUnavailableError,
@@ -29,7 +30,6 @@ from ko_tui.backend.source import (
     UnauthorizedError,
     is_inconclusive,
 )
-from ko_tui.backend.views import Pod
 from ko_tui.errors import KoError, PolicyRefusal
 from ko_tui.i18n import tr
 from ko_tui.ovn.output.cluster_status import RaftStatus, parse_status

@@ -8,8 +8,9 @@ from functools import partial
 from ko_tui.backend.cluster.all_nodes import map_parallel
 from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.inventory import Inventory, describe_incomplete
-from ko_tui.backend.cluster.kinds import KINDS
 from ko_tui.backend.finding import Finding, Severity, unread
+from ko_tui.backend.kinds.base import ObjectT, UndecodableError
+from ko_tui.backend.kinds.registry import KINDS
 from ko_tui.backend.objects import KubeObject
 from ko_tui.backend.progress import current_cancel
 from ko_tui.backend.source import NotFoundError, NotInSnapshotError
@@ -27,7 +28,7 @@ def list_objects(
     that is not installed, or not part of a snapshot, is not a failure.
     """
     try:
-        listing = cluster.source.list(KINDS[kind], namespace=namespace)
+        listing = cluster.source.list(KINDS[kind].resource, namespace=namespace)
     except (NotFoundError, NotInSnapshotError):
         return None
     except KoError as error:
@@ -36,6 +37,17 @@ def list_objects(
     if not listing.complete:
         _add_unread(findings, kind, listing.reason)
     return listing.items
+
+
+def list_decoded(cluster: Cluster, kind: type[ObjectT], findings: list[Finding]) -> list[ObjectT]:
+    """Return the objects of :func:`list_objects` with typed fields. One that does not decode is a failure."""
+    decoded = []
+    for item in list_objects(cluster, kind.kind, findings) or ():
+        try:
+            decoded.append(kind(item))
+        except UndecodableError as error:
+            _add_unread(findings, kind.kind, error.what, error.next_step)
+    return decoded
 
 
 def _add_unread(findings: list[Finding], kind: str, reason: str, advice: str = "") -> None:
@@ -55,6 +67,6 @@ def list_in_parallel(cluster: Cluster, kinds: Iterable[str]) -> None:
 
     The question keeps the lists, and answers later gets from them. Errors are left to the code that needs the objects.
     """
-    resources = [KINDS[kind] for kind in kinds if kind in KINDS and cluster.live]
+    resources = [KINDS[kind].resource for kind in kinds if kind in KINDS and cluster.live]
     request = partial(cluster.source.list, cancel=current_cancel())
     list(map_parallel(resources, request, parallel=PARALLEL_LISTS))

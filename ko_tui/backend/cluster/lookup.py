@@ -10,7 +10,6 @@ from typing import Any, NamedTuple
 
 from msgspec.structs import replace
 
-from ko_tui.backend.cluster.addresses import in_networks
 from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.controller import controller_flags
 from ko_tui.backend.cluster.endpoints import Endpoint, node_endpoint, pod_endpoints, service_endpoint
@@ -22,6 +21,7 @@ from ko_tui.backend.cluster.past_pods import nics_at_the_time
 from ko_tui.backend.cluster.pod_lookup import pod_by_name, pod_by_prefix, pod_not_found, workload_pods
 from ko_tui.backend.cluster.port_bindings import port_bindings
 from ko_tui.backend.cluster.trace_names import object_of, trace_names, with_lookups
+from ko_tui.backend.kinds.services import Service
 from ko_tui.backend.objects import KubeObject
 from ko_tui.backend.source import (
     NODES,
@@ -33,9 +33,9 @@ from ko_tui.backend.source import (
     Resource,
     UnknownNameError,
 )
-from ko_tui.backend.views import Service
 from ko_tui.errors import ClusterError, KoError, UsageError
 from ko_tui.i18n import N_, tr
+from ko_tui.ovn.addresses import in_networks
 from ko_tui.ovn.explain.objects import ObjectNames, pod_of_port, port_object
 from ko_tui.ovn.object_ref import ObjectRef
 from ko_tui.ovn.ovsdb.rows import many

@@ -16,8 +16,8 @@ from ko_tui.backend.cluster.node_limit import may_query
 from ko_tui.backend.cluster.node_state import MAX_AGE, attached_ports
 from ko_tui.backend.cluster.port_bindings import port_bindings
 from ko_tui.backend.cluster.question import fresh_facts
+from ko_tui.backend.kinds.pods import Pod
 from ko_tui.backend.source import PODS
-from ko_tui.backend.views import Pod
 
 NEW_SECONDS = 60.0  # for which a pod may be newer than what was read of OVN
 _BINDINGS_AGE = 60.0  # seconds, as in the status
@@ -33,7 +33,7 @@ def lost_interfaces(cluster: Cluster, node: str) -> Mapping[str, Endpoint]:
 def is_new(cluster: Cluster, pod: Pod) -> bool:
     """Return whether a pod got its network, or else was created, within NEW_SECONDS."""
     sandbox = pod.condition("PodReadyToStartContainers")
-    since = (sandbox.since if sandbox else "") or pod.raw.metadata.creation_timestamp
+    since = (sandbox.since if sandbox else "") or pod.metadata.creation_timestamp
     return bool(since) and seconds_since(cluster, since) < NEW_SECONDS
 
 

@@ -9,8 +9,9 @@ import msgspec
 import yaml
 
 from ko_tui.backend.cluster.connection import Cluster
-from ko_tui.backend.cluster.kinds import KINDS, LAST_APPLIED, PORT_SETTINGS, kubernetes_owner
+from ko_tui.backend.cluster.kinds import LAST_APPLIED, PORT_SETTINGS, kubernetes_owner
 from ko_tui.backend.cluster.object_cache import whole_object
+from ko_tui.backend.kinds.registry import KINDS
 from ko_tui.backend.objects import KubeObject, Metadata
 from ko_tui.backend.source import VMIS, JsonObject, NotFoundError
 from ko_tui.errors import ClusterError
@@ -23,7 +24,7 @@ def read_manifest(cluster: Cluster, reference: ObjectRef) -> tuple[str, str]:
     """Return the title and YAML of an object's Kubernetes owner, or else of its northbound row. Raises ClusterError."""
     owner = kubernetes_owner(reference)
     if owner is not None:
-        resource = KINDS[owner.kind]
+        resource = KINDS[owner.kind].resource
         try:
             item = whole_object(
                 cluster.source, resource, owner.namespace if resource.namespaced else "", owner.name
@@ -69,7 +70,7 @@ def manifest_of(kind: str, item: KubeObject, *, to_apply: bool = False) -> JsonO
     """Return an object in the form of the API. With ``to_apply``, return only what belongs in ``kubectl apply``."""
     if to_apply:
         item = _to_apply(kind, item)
-    resource = KINDS[kind]
+    resource = KINDS[kind].resource
     metadata = {
         "name": item.name,
         "namespace": item.namespace,

@@ -8,6 +8,7 @@ from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.endpoints import workload_of
 from ko_tui.backend.cluster.names import KINDS_BY_ALIAS, describing_command, kind_of
 from ko_tui.backend.cluster.optional_reads import exists, list_or_empty
+from ko_tui.backend.kinds.workloads import Workload
 from ko_tui.backend.objects import KubeObject
 from ko_tui.backend.source import (
     DAEMONSETS,
@@ -85,7 +86,7 @@ def _alternatives(cluster: Cluster, namespace: str, name: str) -> Iterator[str]:
     yield from (pod.key for pod in list_or_empty(cluster, PODS, field_selector=same_name))
     for alias, resource in _WORKLOADS.items():
         workloads = list_or_empty(cluster, resource, field_selector=same_name)
-        yield from (f"{alias}/{item.key}" for item in workloads if item.spec.get("replicas") != 0)
+        yield from (f"{alias}/{item.key}" for item in workloads if Workload(item).spec.replicas != 0)
     yield from (f"svc/{item.key}" for item in list_or_empty(cluster, SERVICES, field_selector=same_name))
     if not exists(cluster, NAMESPACES, "", namespace):
         namespace = similar_namespace(cluster, namespace) or namespace

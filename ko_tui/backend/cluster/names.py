@@ -7,53 +7,32 @@ from itertools import takewhile
 from typing import NamedTuple
 from urllib.parse import urlsplit
 
+from ko_tui.backend.kinds.registry import KINDS, WORKLOAD_KINDS
 from ko_tui.errors import UsageError
 from ko_tui.i18n import tr
 from ko_tui.ovn.packet import is_address, split_port
 from ko_tui.util.regex import regex
 
 _SHORT_NAMES = {
-    "Pod": "po",
-    "Service": "svc",
-    "Node": "no",
-    "Deployment": "deploy",
-    "StatefulSet": "sts",
-    "DaemonSet": "ds",
+    **{
+        name: KINDS[name].aliases[0] for name in ("Pod", "Service", "Node", *WORKLOAD_KINDS, "VirtualMachine")
+    },
     "ReplicaSet": "rs",
     "Job": "job",
-    "VirtualMachine": "vm",
     "VirtualMachineInstance": "vmi",
 }
 KINDS_BY_ALIAS = {
     alias: kind for kind, short in _SHORT_NAMES.items() for alias in (short, kind.lower(), f"{kind.lower()}s")
 }
-WORKLOADS = ("Deployment", "StatefulSet", "DaemonSet", "ReplicaSet", "Job")
-_OTHER_KINDS = {
-    "Namespace": "ns",
-    "Endpoints": "ep endpoint endpointslice endpointslices",
-    "NetworkPolicy": "netpol netpols np networkpolicies policy policies",
-    "AdminNetworkPolicy": "anp adminnetworkpolicies",
-    "BaselineAdminNetworkPolicy": "banp baselineadminnetworkpolicies",
-    "ClusterNetworkPolicy": "cnp clusternetworkpolicies",
-    "SecurityGroup": "sg",
-    "Subnet": "",
-    "Vpc": "",
-    "Vlan": "",
-    "ProviderNetwork": "",
-    "IP": "",
-    "IPPool": "",
-    "Vip": "",
-    "SwitchLBRule": "slr",
-    "VpcNatGateway": "vpcnatgw",
-    "OvnEip": "oeip",
-    "OvnFip": "ofip",
-    "OvnSnatRule": "osnat",
-    "OvnDnatRule": "odnat",
-}
-_ALL_KINDS_BY_ALIAS = KINDS_BY_ALIAS | {
-    alias: kind
-    for kind, aliases in _OTHER_KINDS.items()
-    for alias in (*aliases.split(), kind.lower(), f"{kind.lower()}s")
+WORKLOADS = (*WORKLOAD_KINDS, "ReplicaSet", "Job")
+_ALL_KINDS_BY_ALIAS = {
+    **{
+        alias: name
+        for name, kind in KINDS.items()
+        for alias in (*kind.aliases, name.lower(), kind.resource.plural.replace("-", ""))
+    },
+    **dict.fromkeys(("ep", "endpoint", "endpoints", "endpointslice", "endpointslices"), "Endpoints"),
+    **KINDS_BY_ALIAS,
 }
 
 _DEFAULT_PORTS = {

@@ -10,7 +10,7 @@ from ko_tui.backend.cluster.chassis import lagging_nodes
 from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.pods import OVS_LABELS
 from ko_tui.backend.finding import Finding, make_finding
-from ko_tui.backend.views import Pod
+from ko_tui.backend.kinds.pods import Pod
 from ko_tui.errors import KoError
 from ko_tui.i18n import join
 

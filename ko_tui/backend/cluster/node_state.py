@@ -13,7 +13,6 @@ from functools import lru_cache, partial
 from ipaddress import ip_network
 from typing import NamedTuple
 
-from ko_tui.backend.cluster.addresses import parse_address
 from ko_tui.backend.cluster.all_nodes import map_parallel
 from ko_tui.backend.cluster.chassis import in_userspace, tunnel_addresses, tunnel_addresses_by_node
 from ko_tui.backend.cluster.connection import Cluster
@@ -33,6 +32,7 @@ from ko_tui.backend.cluster.tunnel_devices import (
 from ko_tui.backend.finding import Finding
 from ko_tui.backend.source import NotInSnapshotError
 from ko_tui.errors import ClusterError, KoError
+from ko_tui.ovn.addresses import parse_address
 from ko_tui.ovn.output.daemon_errors import silence_kind, why_silent
 from ko_tui.ovn.ovsdb.rows import Row, parse_table
 from ko_tui.ovn.verdict import Verdict

@@ -6,12 +6,10 @@ import json
 from collections.abc import Mapping
 from typing import NamedTuple
 
-from ko_tui.backend.views import Pod
+from ko_tui.backend.kinds.pods import Pod
 from ko_tui.catalog import has_text, text_for
 from ko_tui.util.regex import regex
 
-DEFAULT_NETWORK_ANNOTATION = "v1.multus-cni.io/default-network"
-NETWORK_ANNOTATIONS = (DEFAULT_NETWORK_ANNOTATION, "k8s.v1.cni.cncf.io/networks")
 OBJECT_NAME = r"[a-z0-9](?:[a-z0-9.-]*[a-z0-9])?"
 _NETWORK = regex(rf"(?:({OBJECT_NAME})/)?({OBJECT_NAME})(?:@{OBJECT_NAME})?")
 # These are shown as fields of the endpoint.

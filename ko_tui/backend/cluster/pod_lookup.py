@@ -10,9 +10,9 @@ from ko_tui.backend.cluster.name_suggestions import suggest_pod
 from ko_tui.backend.cluster.names import WORKLOADS, ResourceName, is_abbreviation, parse_resource
 from ko_tui.backend.cluster.optional_reads import exists, list_or_empty
 from ko_tui.backend.cluster.past_pods import nics_at_the_time
+from ko_tui.backend.kinds.pods import Pod
 from ko_tui.backend.objects import KubeObject
 from ko_tui.backend.source import PODS, NotFoundError, UnknownNameError
-from ko_tui.backend.views import Pod
 from ko_tui.errors import UsageError
 from ko_tui.i18n import tr
 

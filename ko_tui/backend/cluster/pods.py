@@ -4,8 +4,9 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-from ko_tui.backend.containers import ContainerStatus
-from ko_tui.backend.json_fields import entries_field
+from ko_tui.backend.kinds.containers import ContainerStatus
+from ko_tui.backend.kinds.pods import Pod
+from ko_tui.backend.kinds.workloads import Workload
 from ko_tui.backend.objects import KubeObject
 from ko_tui.backend.source import (
     DEPLOYMENTS,
@@ -17,7 +18,6 @@ from ko_tui.backend.source import (
     PodRef,
     Source,
 )
-from ko_tui.backend.views import Pod
 from ko_tui.errors import ClusterError
 from ko_tui.i18n import N_, plural, tr
 
@@ -85,13 +85,9 @@ def describe_container(container: ContainerStatus) -> str:
 
 def node_ips(workload: KubeObject) -> list[str]:
     """Return the addresses in the environment variable NODE_IPS of ovn-central's Deployment or StatefulSet."""
-    pod_spec = (workload.spec.get("template") or {}).get("spec") or {}
-    environment = {
-        variable.get("name"): variable.get("value")
-        for container in entries_field(pod_spec, "containers")
-        for variable in entries_field(container, "env")
-    }
-    addresses = (address.strip() for address in str(environment.get("NODE_IPS") or "").split(","))
+    containers = Workload(workload).pod_spec.containers
+    environment = {variable.name: variable.value for container in containers for variable in container.env}
+    addresses = (address.strip() for address in environment.get("NODE_IPS", "").split(","))
     return list(filter(None, addresses))
 
 

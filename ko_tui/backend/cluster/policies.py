@@ -13,9 +13,9 @@ from typing import Any
 from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.endpoints import pod_endpoints
 from ko_tui.backend.cluster.label_selectors import selector_matches
+from ko_tui.backend.kinds.subnets import Subnet
 from ko_tui.backend.objects import KubeObject
 from ko_tui.backend.source import NAMESPACES, SUBNETS, NotFoundError
-from ko_tui.backend.views import Subnet
 from ko_tui.i18n import join, plural, tr
 
 

@@ -12,11 +12,11 @@ from typing import cast
 from msgspec import Struct
 from msgspec.structs import replace
 
-from ko_tui.backend.cluster.addresses import in_networks
 from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.row_query import RowQuery
 from ko_tui.backend.cluster.row_reader import is_local
 from ko_tui.errors import KoError
+from ko_tui.ovn.addresses import in_networks
 from ko_tui.ovn.ovsdb.database import Database, Table
 from ko_tui.ovn.ovsdb.rows import Row, many
 

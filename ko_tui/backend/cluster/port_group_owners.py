@@ -7,7 +7,7 @@ from contextlib import suppress
 from functools import partial
 
 from ko_tui.backend.cluster.connection import Cluster
-from ko_tui.backend.cluster.kinds import CLUSTER_POLICY_KINDS, KINDS
+from ko_tui.backend.kinds.registry import CLUSTER_POLICY_KINDS, KINDS
 from ko_tui.errors import KoError
 from ko_tui.ovn.explain.northbound import NbRows, describe_row
 from ko_tui.ovn.object_ref import ObjectRef
@@ -46,7 +46,7 @@ def objects_by_port_group(
 
 def _list_by_port_group(cluster: Cluster, kind: str, namespace: str | None) -> dict[str, ObjectRef]:
     try:
-        items = cluster.source.list(KINDS[kind], namespace=namespace).items
+        items = cluster.source.list(KINDS[kind].resource, namespace=namespace).items
     except KoError:
         return {}
     return {
@@ -62,7 +62,7 @@ def _places(name: str, namespaces: Collection[str]) -> Iterator[tuple[str, str |
     for namespace in sorted(namespaces):
         if name.endswith(f".{match_name(namespace)}"):
             yield "NetworkPolicy", namespace
-    yield from ((kind, None) for kind, _ in CLUSTER_POLICY_KINDS)
+    yield from ((kind, None) for kind in CLUSTER_POLICY_KINDS)
 
 
 def _owner_in_rows(cluster: Cluster, name: str) -> ObjectRef | None:

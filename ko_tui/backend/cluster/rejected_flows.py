@@ -10,9 +10,9 @@ from typing import NamedTuple
 
 from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.pods import CENTRAL, OVS_LABELS, ovs_pod, tool_container
-from ko_tui.backend.containers import image_tag
+from ko_tui.backend.kinds.containers import image_tag
+from ko_tui.backend.kinds.pods import Pod
 from ko_tui.backend.source import ForbiddenError, NotInSnapshotError, PodRef
-from ko_tui.backend.views import Pod
 from ko_tui.errors import KoError
 from ko_tui.ovn.explain.logs import MAX_QUOTED, parse_line
 

@@ -7,8 +7,8 @@ from msgspec import Struct
 from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.endpoints import Endpoint, by_address
 from ko_tui.backend.cluster.services import slice_addresses
+from ko_tui.backend.kinds.services import Service
 from ko_tui.backend.source import ENDPOINT_SLICES, PODS, SERVICES
-from ko_tui.backend.views import Service
 from ko_tui.i18n import join, tr
 
 

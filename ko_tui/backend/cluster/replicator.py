@@ -26,8 +26,8 @@ from ko_tui.backend.cluster.replica import Replica
 from ko_tui.backend.cluster.replica_cache import cache_path, is_cached, load_replica, save_replica
 from ko_tui.backend.cluster.tool_errors import ToolFailedError, require_success
 from ko_tui.backend.guard.modes import STRICT
+from ko_tui.backend.kinds.pods import Pod
 from ko_tui.backend.source import Cancel, ExecTimeoutError, ForbiddenError, PodRef, ProgramStartError
-from ko_tui.backend.views import Pod
 from ko_tui.i18n import tr
 from ko_tui.ovn.ovsdb.growing_log import LogPosition, read_more, read_start
 from ko_tui.ovn.ovsdb.records import DatabaseFileError

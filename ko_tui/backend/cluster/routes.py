@@ -7,10 +7,10 @@ import re
 from collections.abc import Mapping
 from typing import NamedTuple
 
-from ko_tui.backend.cluster.addresses import in_networks
 from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.tool_errors import require_success
 from ko_tui.backend.source import Cancel, PodRef
+from ko_tui.ovn.addresses import in_networks
 from ko_tui.util.regex import regex
 
 # The errors of "ip route get". The last two stand for blackhole and prohibit routes.

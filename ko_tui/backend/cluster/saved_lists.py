@@ -10,8 +10,8 @@ from itertools import groupby
 from operator import itemgetter
 from typing import Any, NamedTuple
 
-from ko_tui.backend.cluster.addresses import parse_network
 from ko_tui.backend.cluster.saved_tables import ToolOptions, only_row
+from ko_tui.ovn.addresses import parse_network
 from ko_tui.ovn.ovsdb.database import Database
 from ko_tui.ovn.ovsdb.order import row_order
 from ko_tui.ovn.ovsdb.rows import Row, many

@@ -20,8 +20,9 @@ from ko_tui.backend.cluster.endpoints import Endpoint, logical_port
 from ko_tui.backend.cluster.lookup import find_endpoint, known_port, service_ports
 from ko_tui.backend.cluster.optional_reads import list_or_empty
 from ko_tui.backend.cluster.services import SLICES_AGE, ReadyEndpoint, host_of, ready_endpoints
+from ko_tui.backend.kinds.services import Service
+from ko_tui.backend.objects import DEFAULT_PROVIDER
 from ko_tui.backend.source import DAEMONSETS, SERVICES, NotFoundError
-from ko_tui.backend.views import DEFAULT_PROVIDER
 from ko_tui.ovn.packet import Packet
 
 
@@ -123,7 +124,7 @@ def _is_node_local(cluster: Cluster, service: Endpoint) -> bool:
     """Return whether a Service has ``internalTrafficPolicy: Local``."""
 
     def fetch() -> bool:
-        spec = cluster.source.get(SERVICES, service.namespace, service.name).spec
-        return spec.get("internalTrafficPolicy") == "Local"
+        spec = Service(cluster.source.get(SERVICES, service.namespace, service.name)).spec
+        return spec.internal_traffic_policy == "Local"
 
     return cluster.cache.get(("node-local", service.key), fetch, max_age=SLICES_AGE).value

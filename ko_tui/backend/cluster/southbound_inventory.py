@@ -7,10 +7,10 @@ from typing import NamedTuple
 
 from msgspec.structs import replace
 
-from ko_tui.backend.cluster.addresses import parse_network
 from ko_tui.backend.cluster.endpoints import NODE_PORT, Endpoint
 from ko_tui.backend.cluster.inventory import Inventory
 from ko_tui.i18n import tr
+from ko_tui.ovn.addresses import parse_network
 from ko_tui.ovn.ovsdb.database import Database
 from ko_tui.ovn.ovsdb.rows import Row, many
 from ko_tui.util.clock import now

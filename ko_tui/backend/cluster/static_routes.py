@@ -9,11 +9,11 @@ import re
 from collections.abc import Container, Iterable, Iterator, Mapping, Sequence
 from typing import NamedTuple
 
-from ko_tui.backend.cluster.addresses import in_networks, parse_networks
 from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.row_query import RowQuery
 from ko_tui.catalog import text_for
 from ko_tui.ovn.address_columns import is_plain_address, is_route_hop
+from ko_tui.ovn.addresses import in_networks, parse_networks
 from ko_tui.ovn.explain.model import ExplainedStage
 from ko_tui.ovn.ovsdb.rows import Row, many
 

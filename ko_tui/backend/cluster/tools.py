@@ -11,8 +11,8 @@ from ko_tui.backend.cluster.pods import CENTRAL, ComponentNotFoundError, tool_co
 from ko_tui.backend.cluster.runner import CommandRun
 from ko_tui.backend.cluster.tool_calls import ToolCall, appctl_target
 from ko_tui.backend.guard.arguments import RefusedError
+from ko_tui.backend.kinds.pods import Pod
 from ko_tui.backend.source import ExecError, ExecOptions, PodRef
-from ko_tui.backend.views import Pod
 from ko_tui.i18n import tr
 from ko_tui.util.regex import regex
 

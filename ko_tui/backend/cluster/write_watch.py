@@ -22,8 +22,8 @@ from ko_tui.backend.cluster.long_running import long_command, run_long
 from ko_tui.backend.cluster.pods import CENTRAL, tool_container
 from ko_tui.backend.cluster.question import current_question
 from ko_tui.backend.guard.modes import STRICT
+from ko_tui.backend.kinds.pods import Pod
 from ko_tui.backend.source import Cancel, PodRef
-from ko_tui.backend.views import Pod
 from ko_tui.errors import KoError
 from ko_tui.util.clock import now
 

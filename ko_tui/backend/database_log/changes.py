@@ -13,16 +13,16 @@ from msgspec.structs import replace
 
 from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.database_size import SMALL_MB
-from ko_tui.backend.cluster.kinds import KINDS
 from ko_tui.backend.cluster.lookup import find_source
 from ko_tui.backend.cluster.names import parse_resource, split_destination
 from ko_tui.backend.cluster.object_cache import whole_object
 from ko_tui.backend.cluster.optional_reads import exists
 from ko_tui.backend.database_log.log import PROPAGATION_SECONDS, DatabaseLog, read_database_log
 from ko_tui.backend.database_log.times import cluster_time, parse_time
+from ko_tui.backend.kinds.registry import KINDS
+from ko_tui.backend.kinds.services import Service
 from ko_tui.backend.objects import KubeObject
 from ko_tui.backend.source import NAMESPACES, PODS, SERVICES, Cancel
-from ko_tui.backend.views import Service
 from ko_tui.errors import KoError
 from ko_tui.ovn.explain.changes import ChangeSet, ObjectChange, find_changes
 from ko_tui.ovn.explain.row_owners import RuleLookup
@@ -99,7 +99,7 @@ def rule_lookup(cluster: Cluster) -> RuleLookup:
 
 def _rule_refs(cluster: Cluster, kind: str) -> dict[str, ObjectRef]:
     try:
-        rules = cluster.source.list(KINDS[kind]).items
+        rules = cluster.source.list(KINDS[kind].resource).items
     except KoError:  # their changes are then listed under their Vpc or pod
         return {}
     users = Counter(key for rule in rules for key in _rule_addresses(rule))  # VPCs may use the same addresses
@@ -186,14 +186,16 @@ def _read_objects(cluster: Cluster, kind: str, changes: Sequence[ObjectChange]) 
 
     Many take one list. That of pods has no field managers, so only the latest pods are read.
     """
-    if len(changes) > _MAX_GETS and KINDS[kind] != PODS:
+    if len(changes) > _MAX_GETS and KINDS[kind].resource != PODS:
         with suppress(KoError):
-            return cluster.objects(KINDS[kind])
+            return cluster.objects(KINDS[kind].resource)
     items = []
     for change in changes[:_MAX_GETS]:
         with suppress(KoError):
             items.append(
-                whole_object(cluster.source, KINDS[kind], change.object.namespace, change.object.name)
+                whole_object(
+                    cluster.source, KINDS[kind].resource, change.object.namespace, change.object.name
+                )
             )
     return items
 

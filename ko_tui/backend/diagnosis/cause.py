@@ -13,10 +13,9 @@ from functools import partial
 from msgspec import Struct
 from msgspec.structs import asdict, replace
 
-from ko_tui.backend.cluster.addresses import in_networks
 from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.endpoints import Endpoint
-from ko_tui.backend.cluster.kinds import CLUSTER_POLICY_KINDS, KINDS, kubernetes_owner
+from ko_tui.backend.cluster.kinds import kubernetes_owner
 from ko_tui.backend.cluster.lookup import endpoint_of_port, known_names, owner_of_address
 from ko_tui.backend.cluster.policies import namespace_labels
 from ko_tui.backend.cluster.services import host_of, load_balancer_backends
@@ -42,10 +41,14 @@ from ko_tui.backend.diagnosis.route_rules import router_with_own_next_hop
 from ko_tui.backend.diagnosis.traced_packet import TracedPacket
 from ko_tui.backend.finding import Finding, Severity
 from ko_tui.backend.flows.owners import flow_objects
+from ko_tui.backend.kinds.policies import SecurityGroup
+from ko_tui.backend.kinds.registry import CLUSTER_POLICY_KINDS, KINDS
+from ko_tui.backend.kinds.subnets import Subnet
+from ko_tui.backend.kinds.vpcs import Vpc
 from ko_tui.backend.objects import KubeObject
 from ko_tui.backend.source import PODS, NotFoundError
-from ko_tui.backend.views import Subnet, Vpc
 from ko_tui.i18n import join, tr
+from ko_tui.ovn.addresses import in_networks
 from ko_tui.ovn.explain.priorities import acl_use, port_group
 from ko_tui.ovn.explain.symbolic_packet import UNKNOWN
 from ko_tui.ovn.explain.verdict import packet_at
@@ -298,7 +301,7 @@ class _CauseSearch(Struct, frozen=True):
 
     def _cluster_policy(self, row: ObjectRef, refused: Blocker) -> Finding | None:
         policy = kubernetes_owner(row)
-        if policy is None or policy.kind not in dict(CLUSTER_POLICY_KINDS):
+        if policy is None or policy.kind not in CLUSTER_POLICY_KINDS:
             return None
         text = denying_rule(_get(self.cluster, policy).spec, refused.peer, refused.direction)
         return _cause("cluster_policy", text, policy)
@@ -399,7 +402,7 @@ def rules_selecting(cluster: Cluster, cause: Finding) -> Callable[[Endpoint], Ha
     direction = cause.facts["direction"]
     family = 6 if ":" in cause.facts["peer"]["address"] else 4
     if cause.key == "security_group":
-        specs = [group.spec for group in cluster.source.list(KINDS["SecurityGroup"]).items]
+        specs = [group.spec for group in cluster.source.list(SecurityGroup.resource).items]
         rules = (rule for spec in specs for rule in spec.get(f"{direction}Rules") or ())
         remotes = sorted({str(rule.get("remoteAddress") or "") for rule in rules} - {""})
         return lambda endpoint: tuple(in_networks(endpoint.ip(family), remote) for remote in remotes)
@@ -478,5 +481,5 @@ def _cause(key: str, title: str, culprit: ObjectRef | None, **facts: str) -> Fin
 
 
 def _get(cluster: Cluster, reference: ObjectRef) -> KubeObject:
-    get = partial(cluster.source.get, KINDS[reference.kind], reference.namespace, reference.name)
+    get = partial(cluster.source.get, KINDS[reference.kind].resource, reference.namespace, reference.name)
     return cluster.cache.get(("object", reference.kind, reference.path), get, max_age=MAX_AGE).value

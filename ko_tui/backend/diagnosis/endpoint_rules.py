@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-from ko_tui.backend.cluster.addresses import parse_networks
 from ko_tui.backend.cluster.endpoints import Endpoint
 from ko_tui.backend.cluster.packet_findings import info_note, packet_finding
 from ko_tui.backend.diagnosis.facts import ClusterFacts
@@ -10,6 +9,7 @@ from ko_tui.backend.diagnosis.model import TO_ITSELF
 from ko_tui.backend.diagnosis.traced_packet import WORKLOAD_KINDS, TracedPacket
 from ko_tui.backend.finding import Finding
 from ko_tui.i18n import tr
+from ko_tui.ovn.addresses import parse_networks
 from ko_tui.ovn.packet import Protocol, is_address
 from ko_tui.ovn.verdict import Verdict
 

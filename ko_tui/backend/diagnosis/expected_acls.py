@@ -13,14 +13,15 @@ from typing import NamedTuple
 from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.controller import controller_flags, controller_release
 from ko_tui.backend.cluster.endpoints import Endpoint
-from ko_tui.backend.cluster.kinds import KINDS
 from ko_tui.backend.cluster.policies import namespace_labels, policy_applies
 from ko_tui.backend.drift.difference import owner_ref
 from ko_tui.backend.drift.policies.acls import DROPS
+from ko_tui.backend.kinds.nodes import Node
+from ko_tui.backend.kinds.registry import KINDS
+from ko_tui.backend.kinds.subnets import Subnet
 from ko_tui.backend.model.releases import NEWEST_RELEASE
 from ko_tui.backend.objects import KubeObject
 from ko_tui.backend.source import NotFoundError, NotInSnapshotError
-from ko_tui.backend.views import Node, Subnet
 from ko_tui.backend.writers.northbound import DENY_ALL_GROUP, AclSpec, TrafficDirection
 from ko_tui.backend.writers.policies.admin_policies import admin_policy_rows, is_predictable
 from ko_tui.backend.writers.policies.network_policies import PolicySettings, network_policy_rows
@@ -96,12 +97,12 @@ class PortFilter:
 
     def _get(self, kind: str, namespace: str, name: str) -> KubeObject | None:
         with suppress(NotFoundError, NotInSnapshotError):
-            return self._cluster.source.get(KINDS[kind], namespace, name) if name else None
+            return self._cluster.source.get(KINDS[kind].resource, namespace, name) if name else None
         return None
 
     def _list(self, kind: str, namespace: str | None = None) -> Sequence[KubeObject]:
         with suppress(NotFoundError, NotInSnapshotError):
-            return self._cluster.source.list(KINDS[kind], namespace=namespace).items
+            return self._cluster.source.list(KINDS[kind].resource, namespace=namespace).items
         return ()
 
     def _find_objects(self, pod: KubeObject) -> Iterator[tuple[str, KubeObject]]:

@@ -17,8 +17,10 @@ from ko_tui.backend.cluster.port_bindings import PortBindings, port_bindings
 from ko_tui.backend.cluster.switch_ports import interface_of
 from ko_tui.backend.controller_flags import UNKNOWN_FLAGS, ControllerFlags
 from ko_tui.backend.finding import Finding, Severity
+from ko_tui.backend.kinds.nodes import Node
+from ko_tui.backend.kinds.pods import Pod
+from ko_tui.backend.kinds.subnets import Subnet
 from ko_tui.backend.source import NODES, PODS, SUBNETS, NotFoundError
-from ko_tui.backend.views import Node, Pod, Subnet
 from ko_tui.errors import KoError
 from ko_tui.i18n import tr
 from ko_tui.ovn.explain.objects import ObjectNames

@@ -4,10 +4,11 @@ from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
 
-from ko_tui.backend.cluster.addresses import in_networks
 from ko_tui.backend.diagnosis.network_policies import SIDES, Peer, Spec
-from ko_tui.backend.views import Subnet, Vpc
+from ko_tui.backend.kinds.subnets import Subnet
+from ko_tui.backend.kinds.vpcs import Vpc
 from ko_tui.i18n import tr
+from ko_tui.ovn.addresses import in_networks
 from ko_tui.ovn.explain.priorities import ACL_OFFSET
 from ko_tui.ovn.output.trace_model import Stage
 from ko_tui.util.regex import regex

@@ -14,26 +14,26 @@ from math import inf
 from msgspec import Struct
 from msgspec.structs import replace
 
-from ko_tui.backend.cluster.addresses import in_networks, parse_networks
 from ko_tui.backend.cluster.all_nodes import map_parallel
 from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.pods import tool_container
 from ko_tui.backend.cluster.routes import interface_by_routes, parse_links, route_to
 from ko_tui.backend.cluster.runner import CommandRun
 from ko_tui.backend.cluster.tool_errors import ToolFailedError, require_success
-from ko_tui.backend.json_fields import entries_field, text_field
-from ko_tui.backend.objects import KubeObject
-from ko_tui.backend.source import (
-    KUBE_OVN_KINDS,
-    PODS,
-    Cancel,
-    NotInSnapshotError,
-    ProgramStartError,
-    kube_ovn,
+from ko_tui.backend.kinds.base import ObjectT
+from ko_tui.backend.kinds.nat_gateways import (
+    IptablesDnatRule,
+    IptablesEIP,
+    IptablesFIPRule,
+    IptablesRule,
+    IptablesSnatRule,
 )
-from ko_tui.backend.views import Pod
+from ko_tui.backend.kinds.pods import Pod
+from ko_tui.backend.objects import KubeObject
+from ko_tui.backend.source import PODS, Cancel, NotInSnapshotError, ProgramStartError
 from ko_tui.errors import KoError
 from ko_tui.i18n import tr
+from ko_tui.ovn.addresses import in_networks, parse_networks
 from ko_tui.ovn.output.nat_rules import NatPacket, NatRule, read_rules, read_shared_rules, translating_rule
 from ko_tui.ovn.packet import split_port
 
@@ -154,14 +154,13 @@ def gateway_pods(cluster: Cluster, kind: str) -> list[KubeObject]:
     """Return the running pods of a kind of gateway, the last started first."""
     label = _NAT_LABEL if kind == NAT_GATEWAY else _EGRESS_LABEL
     pods = map(Pod, cluster.source.list(PODS, label_selector=label).items)
-    running = [pod.raw for pod in pods if pod.is_running and not pod.raw.metadata.deletion_timestamp]
+    running = [pod.raw for pod in pods if pod.is_running and not pod.metadata.deletion_timestamp]
     return sorted(running, key=started_at, reverse=True)
 
 
 def started_at(pod: KubeObject) -> str:
     """Return when a container of a pod last started. After a reboot of its node, the pod has no NAT rules."""
-    states = (status.get("state") or {} for status in entries_field(pod.status, "containerStatuses"))
-    starts = (text_field(state.get("running") or {}, "startedAt") for state in states)
+    starts = (status.started_at for status in Pod(pod).container_statuses if status.state == "running")
     return max([pod.metadata.creation_timestamp, *starts])
 
 
@@ -272,7 +271,7 @@ def _requested_rules(cluster: Cluster, pod: KubeObject) -> list[NatRule]:
     if _EGRESS_LABEL in pod.labels:
         return [NatRule("POSTROUTING", {}, "MASQUERADE")]
     rules: dict[tuple[str, ...], NatRule] = {}
-    for _, _, rule in object_rules(cluster, gateway_name(pod)):
+    for _, rule in object_rules(cluster, gateway_name(pod)):
         key = (rule.chain, *rule.matches.values())
         is_shared = key in rules and "--dport" in rule.matches
         rules[key] = replace(rule, to=(*rules[key].to, *rule.to)) if is_shared else rules.get(key, rule)
@@ -284,31 +283,35 @@ def gateway_name(pod: KubeObject) -> str:
     return Pod(pod).ovn_annotation("vpc_nat_gw") or pod.labels.get("app", "").removeprefix("vpc-nat-gw-")
 
 
-def object_rules(cluster: Cluster, gateway: str) -> Iterator[tuple[str, KubeObject, NatRule]]:
-    """Yield each rule that a ready object of a VpcNatGateway stands for, after that object and its kind."""
-    for kind in ("IptablesFIPRule", "IptablesDnatRule", "IptablesSnatRule"):
-        for item in cluster.source.list(KUBE_OVN_KINDS[kind]).items:
-            address = text_field(item.status, "v4ip")
-            if address and item.status.get("ready") and item.status.get("natGwDp") == gateway:
-                yield from ((kind, item, rule) for rule in _rules_of(kind, item, address))
+def object_rules(cluster: Cluster, gateway: str) -> Iterator[tuple[IptablesRule, NatRule]]:
+    """Yield each rule that a ready object of a VpcNatGateway stands for, after that object."""
+    for kind in (IptablesFIPRule, IptablesDnatRule, IptablesSnatRule):
+        for item in _listed(cluster, kind):
+            if item.status.v4_ip and item.is_ready and item.status.gateway == gateway:
+                yield from ((item, rule) for rule in _rules_of(item))
 
 
-def _rules_of(kind: str, item: KubeObject, address: str) -> Iterator[NatRule]:
-    internal = text_field(item.spec, "internalIp") or text_field(item.spec, "internalCIDR")
-    if kind == "IptablesDnatRule":
+def _listed(cluster: Cluster, kind: type[ObjectT]) -> list[ObjectT]:
+    return [kind(item) for item in cluster.source.list(kind.resource).items]
+
+
+def _rules_of(item: IptablesRule) -> Iterator[NatRule]:
+    address = item.status.v4_ip
+    internal = item.internal_side
+    if isinstance(item, IptablesDnatRule):
         protocol, port = _external_port(item)
         matches = {"-d": address, "-p": protocol, "--dport": port}
-        yield NatRule("PREROUTING", matches, "DNAT", (f"{internal}:{item.spec.get('internalPort')}",))
+        yield NatRule("PREROUTING", matches, "DNAT", (f"{internal}:{item.spec.internal_port}",))
         return
-    if kind == "IptablesFIPRule":
+    if isinstance(item, IptablesFIPRule):
         yield NatRule("PREROUTING", {"-d": address}, "DNAT", (internal,))
     for network in [network for network in parse_networks(internal) if network.version == 4][:1]:
         yield NatRule("POSTROUTING", {"-s": str(network)}, "SNAT", (address,))
 
 
-def _external_port(dnat_rule: KubeObject) -> tuple[str, str]:
+def _external_port(dnat_rule: IptablesDnatRule) -> tuple[str, str]:
     """Return protocol and external port of an IptablesDnatRule."""
-    return str(dnat_rule.spec.get("protocol")).lower(), str(dnat_rule.spec.get("externalPort"))
+    return dnat_rule.spec.protocol.lower(), str(dnat_rule.spec.external_port)
 
 
 def interface_to(cluster: Cluster, pod: KubeObject, target: str, cancel: Cancel | None = None) -> str | None:
@@ -364,23 +367,23 @@ def _run(cluster: Cluster, pod: KubeObject, cancel: Cancel | None, *argv: str) -
 
 def find_dnat_object(cluster: Cluster, flow: NatPacket) -> tuple[str, str] | None:
     """Return kind and name of the object that requests a DNAT rule for a packet."""
-    eips = cluster.source.list(kube_ovn("iptables-eips")).items
-    eip_names = {eip.name for eip in eips if flow.destination in eip.values("ip v4ip")}
-    for rule in cluster.source.list(kube_ovn("iptables-dnat-rules")).items:
-        if rule.spec.get("eip") in eip_names and _external_port(rule) == (flow.protocol, str(flow.port)):
-            return "IptablesDnatRule", rule.name
-    for rule in cluster.source.list(kube_ovn("iptables-fip-rules")).items:
-        if rule.spec.get("eip") in eip_names:
-            return "IptablesFIPRule", rule.name
+    eips = {
+        eip.name
+        for eip in _listed(cluster, IptablesEIP)
+        if flow.destination in (eip.status.ip, eip.spec.v4_ip)
+    }
+    for dnat in _listed(cluster, IptablesDnatRule):
+        if dnat.eip in eips and _external_port(dnat) == (flow.protocol, str(flow.port)):
+            return dnat.kind, dnat.name
+    for fip in _listed(cluster, IptablesFIPRule):
+        if fip.eip in eips:
+            return fip.kind, fip.name
     return None
 
 
 def find_snat_object(cluster: Cluster, source: str) -> str | None:
     """Return the name of the IptablesSnatRule that covers a source address."""
-    resource = kube_ovn("iptables-snat-rules")
     rules = cluster.cache.get(
-        "snat objects", lambda: cluster.source.list(resource).items, max_age=MAX_AGE
+        "snat objects", lambda: _listed(cluster, IptablesSnatRule), max_age=MAX_AGE
     ).value
-    return next(
-        (rule.name for rule in rules if in_networks(source, str(rule.spec.get("internalCIDR") or ""))), None
-    )
+    return next((rule.name for rule in rules if in_networks(source, rule.spec.internal_cidr)), None)

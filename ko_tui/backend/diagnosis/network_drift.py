@@ -21,10 +21,10 @@ from ko_tui.backend.drift.difference import Difference, owner_ref
 from ko_tui.backend.drift.findings import difference_findings
 from ko_tui.backend.drift.network.effects import route_match
 from ko_tui.backend.finding import Finding, Severity
+from ko_tui.backend.kinds.registry import OVN_NAT_KINDS
+from ko_tui.backend.kinds.vpcs import Vpc
 from ko_tui.backend.objects import KubeObject
-from ko_tui.backend.views import Vpc
 from ko_tui.backend.writers.load_balancers import BALANCER
-from ko_tui.backend.writers.nat_rules import OVN_NAT_KINDS
 from ko_tui.backend.writers.topology_rows import POLICY, ROUTE, SWITCH
 from ko_tui.backend.writers.vpcs import own_routes
 from ko_tui.i18n import join, tr

@@ -11,10 +11,10 @@ from typing import Any
 
 from msgspec import Struct, field
 
-from ko_tui.backend.cluster.addresses import in_networks
 from ko_tui.backend.cluster.label_selectors import format_selector, selector_matches
 from ko_tui.catalog import text_for
 from ko_tui.i18n import N_, tr
+from ko_tui.ovn.addresses import in_networks
 
 Spec = Mapping[str, Any]  # the spec of an API object, or a part of it
 SIDES = {"ingress": "from", "egress": "to"}  # the key of a rule's peers, by direction

@@ -6,15 +6,14 @@ from itertools import zip_longest
 
 from ko_tui.backend.cluster import node_state
 from ko_tui.backend.cluster.endpoints import Endpoint
-from ko_tui.backend.cluster.kinds import KINDS
 from ko_tui.backend.cluster.packet_findings import packet_finding
 from ko_tui.backend.cluster.port_bindings import PortBindings
 from ko_tui.backend.diagnosis.bindings import nodes_passed
 from ko_tui.backend.diagnosis.facts import ClusterFacts, pods_without_interface
 from ko_tui.backend.diagnosis.traced_packet import TracedPacket
 from ko_tui.backend.finding import Finding
+from ko_tui.backend.kinds.subnets import Subnet, Vlan
 from ko_tui.backend.source import SUBNETS
-from ko_tui.backend.views import Subnet
 from ko_tui.ovn.output.trace_model import Stage, recirculations
 from ko_tui.ovn.verdict import Verdict
 
@@ -68,7 +67,7 @@ def _vlan_id(pod: Endpoint, facts: ClusterFacts) -> str:
 
     def read_id() -> str:
         name = Subnet(source.get(SUBNETS, "", pod.switch)).vlan
-        return name and str(source.get(KINDS["Vlan"], "", name).spec.get("id") or 0)
+        return name and str(Vlan(source.get(Vlan.resource, "", name)).spec.id)
 
     return facts.read("Vlan", read_id) or pod.vlan
 

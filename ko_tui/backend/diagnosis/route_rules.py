@@ -6,7 +6,6 @@ from ipaddress import ip_address
 
 from msgspec.structs import replace
 
-from ko_tui.backend.cluster.addresses import in_networks
 from ko_tui.backend.cluster.endpoints import NODE_PORT
 from ko_tui.backend.cluster.packet_findings import packet_finding
 from ko_tui.backend.cluster.static_routes import NODE_PRIORITY, POD_GATEWAY_PRIORITY
@@ -15,9 +14,10 @@ from ko_tui.backend.diagnosis.facts import ClusterFacts
 from ko_tui.backend.diagnosis.node_rules import too_many_recirculations
 from ko_tui.backend.diagnosis.traced_packet import WORKLOAD_KINDS, TracedPacket
 from ko_tui.backend.finding import Finding
-from ko_tui.backend.views import Subnet
+from ko_tui.backend.kinds.subnets import Subnet
 from ko_tui.catalog import text_for
 from ko_tui.i18n import join, tr
+from ko_tui.ovn.addresses import in_networks
 from ko_tui.ovn.explain.objects import port_object
 from ko_tui.ovn.output.trace_model import Stage
 from ko_tui.ovn.ovsdb.rows import many

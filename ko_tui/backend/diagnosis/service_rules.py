@@ -6,7 +6,6 @@ from functools import partial
 
 from msgspec.structs import replace
 
-from ko_tui.backend.cluster.addresses import in_networks
 from ko_tui.backend.cluster.endpoints import Endpoint
 from ko_tui.backend.cluster.lookup import ServedPort, service_ports
 from ko_tui.backend.cluster.packet_findings import packet_finding
@@ -16,6 +15,7 @@ from ko_tui.backend.diagnosis.route_rules import router_with_own_next_hop
 from ko_tui.backend.diagnosis.traced_packet import WORKLOAD_KINDS, TracedPacket, translates_destination
 from ko_tui.backend.finding import Finding
 from ko_tui.catalog import text_for
+from ko_tui.ovn.addresses import in_networks
 from ko_tui.ovn.packet import PORT_PROTOCOLS, Protocol, split_port
 from ko_tui.ovn.verdict import Verdict
 

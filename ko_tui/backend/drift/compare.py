@@ -9,7 +9,6 @@ from math import inf
 
 from ko_tui.backend.cluster.connection import ROWS_AGE, Cluster
 from ko_tui.backend.cluster.endpoints import Endpoint
-from ko_tui.backend.cluster.kinds import KINDS
 from ko_tui.backend.cluster.listing import list_in_parallel
 from ko_tui.backend.cluster.question import fresh_facts, question
 from ko_tui.backend.drift.comparison import Comparison, ComparisonResult
@@ -20,6 +19,7 @@ from ko_tui.backend.drift.pod_scope import PodScope
 from ko_tui.backend.drift.progress import Sightings, has_recent_input
 from ko_tui.backend.drift.registry import COMPARISONS
 from ko_tui.backend.guard.modes import STRICT
+from ko_tui.backend.kinds.registry import KINDS
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.unread import UnreadError
 from ko_tui.backend.progress import step

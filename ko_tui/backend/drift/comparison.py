@@ -5,11 +5,11 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable, Sequence
 from typing import Any, NamedTuple
 
-from ko_tui.backend.cluster.kinds import KINDS
 from ko_tui.backend.drift.difference import Difference, Unchecked
+from ko_tui.backend.kinds.base import ObjectT, TypedObject, UndecodableError
+from ko_tui.backend.kinds.registry import KINDS
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.unread import UnreadError
-from ko_tui.backend.objects import KubeObject
 from ko_tui.ovn.ovsdb.rows import Row
 
 ComparisonResult = Difference | Unchecked
@@ -36,17 +36,21 @@ class Comparison(NamedTuple):
             outcomes.extend(self.compare(model, subject))
         except UnreadError as error:
             outcomes.append(Unchecked(self.name, error.reason, error.is_error))
+        except UndecodableError as error:
+            outcomes.append(Unchecked(self.name, error.what, is_error=True))
         return outcomes
 
-    def _subject(self, model: Model, key: str) -> KubeObject | Row | None:
+    def _subject(self, model: Model, key: str) -> TypedObject | Row | None:
         if self.source in KINDS:
-            return model.object(self.source, key)
+            return model.object(KINDS[self.source], key)
         return model.row(self.source, key, self.columns) if self.source else None
 
 
-def for_objects(kind: str, compare: Callable[[Model, KubeObject], Iterable[ComparisonResult]]) -> Comparison:
-    """Return the comparison of each object of a kind in ``kinds.KINDS``, including those that are being deleted."""
-    return Comparison(kind, kind, compare)
+def for_objects(
+    kind: type[ObjectT], compare: Callable[[Model, ObjectT], Iterable[ComparisonResult]]
+) -> Comparison:
+    """Return the comparison of each object of a kind, including those that are being deleted."""
+    return Comparison(kind.kind, kind.kind, compare)
 
 
 def for_rows(

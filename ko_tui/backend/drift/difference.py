@@ -7,7 +7,7 @@ from typing import Literal
 
 from msgspec import Struct, field
 
-from ko_tui.backend.objects import KubeObject
+from ko_tui.backend.objects import HasMetadata
 from ko_tui.ovn.object_ref import ObjectRef
 
 DifferenceType = Literal["missing", "stale", "different", "unowned"]
@@ -42,7 +42,7 @@ class Difference(Struct, frozen=True, kw_only=True):
     case: str = ""
     affected: Sequence[str] = ()
     facts: Mapping[str, object] = field(default_factory=dict)
-    inputs: Sequence[KubeObject] = ()
+    inputs: Sequence[HasMetadata] = ()
     delay: float = USUAL_DELAY
 
     @property
@@ -68,6 +68,6 @@ class Drift(Struct, frozen=True):
     unchecked: Sequence[Unchecked] = ()
 
 
-def owner_ref(kind: str, item: KubeObject) -> ObjectRef:
+def owner_ref(kind: str, item: HasMetadata) -> ObjectRef:
     """Return the reference to an object, as the ``owner`` of a difference."""
     return ObjectRef(kind, item.name, namespace=item.namespace)

@@ -6,10 +6,10 @@ from collections.abc import Collection, Iterator, Sequence
 
 from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.controller import controller_flags, controller_release
-from ko_tui.backend.cluster.kinds import KINDS
 from ko_tui.backend.cluster.listing import list_in_parallel
 from ko_tui.backend.drift.comparison import Comparison, ComparisonResult
 from ko_tui.backend.drift.difference import Unchecked
+from ko_tui.backend.kinds.registry import KINDS
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.readers import Readers, Reads
 from ko_tui.backend.model.unread import UnreadError

@@ -6,12 +6,12 @@ from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, S
 from functools import cached_property, partial
 
 from ko_tui.backend.cluster.endpoints import Endpoint
-from ko_tui.backend.cluster.kinds import KINDS
 from ko_tui.backend.cluster.label_selectors import selector_matches
 from ko_tui.backend.drift.policies.by_hand import ACL_PARENTS
 from ko_tui.backend.drift.policies.groups import GROUPS, SET_USERS, SETS
 from ko_tui.backend.drift.policies.targets import PORTS, pod_key
-from ko_tui.backend.json_fields import entries_field
+from ko_tui.backend.kinds.pods import Namespace, Pod
+from ko_tui.backend.kinds.registry import KINDS
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.objects import KubeObject
 from ko_tui.backend.writers.load_balancers import BALANCER
@@ -53,12 +53,15 @@ class PodScope:
             blamed = (ref.path for ref in self._blamed if ref.kind == source)
             return sorted({*self._rules[source](), *blamed})
         if source in KINDS:
-            return sorted(item.key for item in self._model.objects(source))
+            return sorted(item.key for item in self._model.objects(KINDS[source]))
         return sorted(self._model.database.table(source))
 
     def _policies(self, kind: str, should_have_pod: Callable[[KubeObject], bool]) -> Iterator[str]:
-        for item in self._model.objects(kind):
-            if should_have_pod(item) or port_group_of(kind, item.namespace, item.name) in self._group_names:
+        for item in self._model.objects(KINDS[kind]):
+            if (
+                should_have_pod(item.raw)
+                or port_group_of(kind, item.namespace, item.name) in self._group_names
+            ):
                 yield item.key
 
     def _is_security_group(self, group: KubeObject) -> bool:
@@ -74,16 +77,16 @@ class PodScope:
             selector_matches(peer["namespaceSelector"], namespace)
             and selector_matches(peer.get("podSelector") or {}, pod)
             for direction, peers in (("ingress", "from"), ("egress", "to"))
-            for rule in entries_field(policy.spec, direction)
-            for peer in entries_field(rule, peers)
+            for rule in policy.spec.get(direction) or ()
+            for peer in rule.get(peers) or ()
             if peer.get("namespaceSelector") is not None
         )
 
     @cached_property
     def _labels(self) -> tuple[Mapping[str, str], Mapping[str, str]]:
         """The labels of the pod and of its namespace."""
-        pod = self._model.object("Pod", pod_key(self._nics[0]))
-        namespace = self._model.object("Namespace", self._nics[0].namespace)
+        pod = self._model.object(Pod, pod_key(self._nics[0]))
+        namespace = self._model.object(Namespace, self._nics[0].namespace)
         return pod.labels if pod else {}, namespace.labels if namespace else {}
 
     @cached_property

@@ -9,17 +9,19 @@ import shlex
 from collections.abc import Iterable, Iterator, Sequence
 from typing import Any
 
-from ko_tui.backend.cluster.addresses import parse_networks, split_addresses
 from ko_tui.backend.cluster.endpoints import Endpoint, logical_ports
 from ko_tui.backend.drift.difference import Difference, DifferenceType, owner_ref
 from ko_tui.backend.drift.policies.targets import pod_nics
+from ko_tui.backend.kinds.nodes import Node
+from ko_tui.backend.kinds.pods import Pod
+from ko_tui.backend.kinds.subnets import Subnet
 from ko_tui.backend.model.model import Index, Model
 from ko_tui.backend.model.releases import is_recorded
-from ko_tui.backend.objects import KubeObject
-from ko_tui.backend.views import DEFAULT_PROVIDER, Node, Pod, Subnet
+from ko_tui.backend.objects import DEFAULT_PROVIDER
 from ko_tui.backend.writers.policies.node_acls import node_port_group
 from ko_tui.backend.writers.ports import ANY_MAC, SubnetPorts, port_addresses, port_security, subnet_ports
 from ko_tui.i18n import tr
+from ko_tui.ovn.addresses import parse_networks, split_addresses
 from ko_tui.ovn.object_ref import ObjectRef
 from ko_tui.ovn.ovsdb.rows import Row
 from ko_tui.ovn.packet import MAC
@@ -45,20 +47,21 @@ SWITCH_OF_PORT: Index[str] = Index(
     SWITCHES, lambda switch: ((port, switch["name"]) for port in switch["ports"]), ("name", "ports")
 )
 PODS_OF_PORT: Index[tuple[str, bool]] = Index(
-    "Pod", lambda pod: ((port, (pod.key, Pod(pod).has_ended)) for port in logical_ports(pod))
+    "Pod", lambda pod: ((port, (pod.key, pod.has_ended)) for port in logical_ports(pod.raw))
 )
 """The key of each pod that has a port, and whether it has ended."""
 _GROUPS_OF_PORT = Index(GROUPS, _node_group_members, ("name", "ports", "external_ids"))
-_GROUP_OF_NODE: Index[str] = Index("Node", lambda node: ((node.name, node_port_group(Node(node))),))
+_GROUP_OF_NODE: Index[str] = Index("Node", lambda node: ((node.name, node_port_group(node)),))
 _SUBNET_SETTINGS: Index[str] = Index(
     "Subnet",
-    lambda item: ((item.name, repr((item.spec, [item.status.get(f"dhcpV{v}OptionsUUID") for v in (4, 6)]))),),
+    lambda item: (
+        (item.name, repr((item.spec, item.status.dhcp_v4_options_uuid, item.status.dhcp_v6_options_uuid))),
+    ),
 )
 
 
-def compare_pod(model: Model, item: KubeObject) -> Iterator[Difference]:
+def compare_pod(model: Model, pod: Pod) -> Iterator[Difference]:
     """Yield the differences of the ports that the controller has allocated for a pod that has not ended."""
-    pod = Pod(item)
     if pod.is_terminating or pod.has_ended:
         return
     for nic in pod_nics(model, pod.key):
@@ -71,8 +74,8 @@ def _subnet_settings(model: Model, name: str) -> SubnetPorts | None:
     """Return the settings of a Subnet. The counters in its status do not repeat the caller."""
     model.lookup(_SUBNET_SETTINGS, name)
     with model.recording():
-        item = model.object("Subnet", name)
-    return None if item is None else subnet_ports(Subnet(item), model.flags)
+        item = model.object(Subnet, name)
+    return None if item is None else subnet_ports(item, model.flags)
 
 
 class _PodPort:
@@ -226,9 +229,9 @@ class _PodPort:
         )
 
 
-def compare_node(model: Model, item: KubeObject) -> Iterator[Difference]:
+def compare_node(model: Model, node: Node) -> Iterator[Difference]:
     """Yield the differences of a node's port on the join switch, and of its port group."""
-    node = Node(item)
+
     name = node.ovn_annotation("port_name")
     switch = node.ovn_annotation("logical_switch")
     if node.is_terminating or not (
@@ -240,7 +243,7 @@ def compare_node(model: Model, item: KubeObject) -> Iterator[Difference]:
         facts = {"node": node.name, "delete": _delete_command(name)}
         if fields.get("case") == "different":
             facts["command"] = _set_command(name, fields["column"], fields["expected"])
-        return Difference(key=key, owner=owner_ref("Node", item), inputs=[item], facts=facts, **fields)
+        return Difference(key=key, owner=owner_ref("Node", node), inputs=[node], facts=facts, **fields)
 
     port = model.named(PORTS, name, _COLUMNS)
     if port is None:

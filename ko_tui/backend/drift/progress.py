@@ -14,7 +14,7 @@ from ko_tui.backend.cluster.clock import cluster_now
 from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.services import TRIGGERED_AT
 from ko_tui.backend.drift.difference import Difference
-from ko_tui.backend.objects import KubeObject
+from ko_tui.backend.objects import HasMetadata
 
 OVERDUE_DELAYS = 3  # a difference that lasts this many times its delay is not explained by a recent change
 MAX_GAP = 300.0  # seconds between two comparisons, after which a difference may have gone and come back
@@ -27,7 +27,7 @@ def has_recent_input(cluster: Cluster, difference: Difference) -> bool:
     return any(earliest < _age(cluster, item) < difference.delay for item in difference.inputs)
 
 
-def _age(cluster: Cluster, item: KubeObject) -> float:
+def _age(cluster: Cluster, item: HasMetadata) -> float:
     """Return the seconds since an object's last change, which are negative for a time in the future."""
     try:
         changed_at = datetime.fromisoformat(last_change(item)).timestamp()
@@ -36,7 +36,7 @@ def _age(cluster: Cluster, item: KubeObject) -> float:
     return cluster_now(cluster) - changed_at
 
 
-def last_change(item: KubeObject) -> str:
+def last_change(item: HasMetadata) -> str:
     """Return when an object was last changed, as far as it records that, in RFC 3339; "" if it does not."""
     metadata = item.metadata
     edits = (entry.time for entry in metadata.managed_fields if not entry.subresource)

@@ -11,6 +11,10 @@ from itertools import accumulate
 from ko_tui.backend.cluster.endpoints import NODE_PORT
 from ko_tui.backend.drift.difference import Difference
 from ko_tui.backend.drift.ports import PODS_OF_PORT, PORTS, SWITCH_OF_PORT
+from ko_tui.backend.kinds.ips import IP
+from ko_tui.backend.kinds.ovn_nat import OvnEip
+from ko_tui.backend.kinds.pods import Pod
+from ko_tui.backend.kinds.subnets import Subnet
 from ko_tui.backend.model.model import Index, Model
 from ko_tui.backend.writers.northbound import VENDOR_IDS
 from ko_tui.i18n import tr
@@ -21,7 +25,7 @@ COLUMNS = ("name", "type")
 _QUERIER = "mcast-querier."  # followed by the name of its Subnet
 _KEPT_FOR = ("VirtualMachine", "StatefulSet")  # a stopped VM and a pod that is recreated keep their port
 _NODE_NAMES: Index[bool] = Index("Node", lambda node: ((node.name, True),))
-_VIP_PORTS: Index[bool] = Index("Vip", lambda vip: ((f"{vip.name}.{vip.spec.get('namespace') or ''}", True),))
+_VIP_PORTS: Index[bool] = Index("Vip", lambda vip: ((f"{vip.name}.{vip.spec.namespace}", True),))
 """The name of each Vip's port, without the provider that may follow. The namespace can be empty."""
 
 
@@ -35,13 +39,13 @@ def compare_port(model: Model, row: Row) -> Iterator[Difference]:
     is_of_kube_ovn = "pod" in ids or VENDOR_IDS.items() <= ids.items()
     if _has_other_owner(model, name, ids.get("pod", "")):
         return
-    reservation = model.object("IP", name)
-    if reservation is not None and reservation.spec.get("podType") in _KEPT_FOR:
+    reservation = model.object(IP, name)
+    if reservation is not None and reservation.spec.pod_type in _KEPT_FOR:
         return
     switch = ", ".join(model.lookup(SWITCH_OF_PORT, row["_uuid"]))
     if is_of_kube_ovn:
         yield _difference("drift.port_unowned", "reserved" if reservation else "", port, switch)
-    elif model.object("Subnet", switch):  # other switches may belong to another system
+    elif model.object(Subnet, switch):  # other switches may belong to another system
         yield _difference("drift.port_manual", "", port, switch)
 
 
@@ -49,13 +53,13 @@ def _has_other_owner(model: Model, name: str, pod: str) -> bool:
     """Return whether an object needs a port that no pod has in its annotations. ``pod`` is from its external IDs."""
     if name.startswith(NODE_PORT) and model.lookup(_NODE_NAMES, name.removeprefix(NODE_PORT)):
         return True
-    if pod and model.object("Pod", pod):  # the port is written before the annotations
+    if pod and model.object(Pod, pod):  # the port is written before the annotations
         return True
     if any(model.lookup(_VIP_PORTS, prefix) for prefix in accumulate(name.split("."), "{}.{}".format)):
         return True
     owners = (
-        ("OvnEip", name),
-        ("Subnet", name.removeprefix(_QUERIER) if name.startswith(_QUERIER) else ""),
+        (OvnEip, name),
+        (Subnet, name.removeprefix(_QUERIER) if name.startswith(_QUERIER) else ""),
     )
     return any(key and model.object(kind, key) for kind, key in owners)
 

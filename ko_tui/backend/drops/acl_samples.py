@@ -18,6 +18,7 @@ from ko_tui.backend.drops.rules import DropRule, RuleResolver, stand_in_flow
 from ko_tui.backend.finding import Finding, Severity
 from ko_tui.backend.flows.logical import datapaths
 from ko_tui.backend.flows.owners import NorthboundRows
+from ko_tui.backend.kinds.workloads import DaemonSet
 from ko_tui.backend.query import Frontend, Live, Need, Probe, Query, Result, argument, option
 from ko_tui.backend.source import DAEMONSETS, Cancel
 from ko_tui.errors import ClusterError, KoError, UsageError
@@ -207,6 +208,5 @@ def _sampling_group(cluster: Cluster) -> str:
 
 
 def _cni_args(cluster: Cluster) -> list[str]:
-    template = cluster.source.get(DAEMONSETS, cluster.namespace, CNI).spec.get("template") or {}
-    containers = (template.get("spec") or {}).get("containers") or []
-    return [str(arg) for container in containers for arg in container.get("args") or ()]
+    daemon_set = DaemonSet(cluster.source.get(DAEMONSETS, cluster.namespace, CNI))
+    return [arg for container in daemon_set.pod_spec.containers for arg in container.args or ()]

@@ -16,9 +16,9 @@ from ko_tui.backend.drops import kernel_counters
 from ko_tui.backend.drops.node_counters import NO_COOKIE, PORT_SECURITY_ACTIONS, NodeCounters, read_node
 from ko_tui.backend.drops.rules import ROUTINE_REASONS, RuleResolver
 from ko_tui.backend.finding import Finding, Severity, make_finding
+from ko_tui.backend.kinds.pods import Pod
 from ko_tui.backend.source import Cancel, ExecCancelledError, NotInSnapshotError
 from ko_tui.backend.status.faults import join_first, tunnel_device_fault
-from ko_tui.backend.views import Pod
 from ko_tui.errors import KoError
 from ko_tui.i18n import tr
 from ko_tui.ovn.explain.objects import object_json, owner_label

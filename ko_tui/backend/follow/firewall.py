@@ -12,7 +12,6 @@ from itertools import pairwise
 
 from msgspec import Struct
 
-from ko_tui.backend.cluster.addresses import in_networks
 from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.routes import in_netns
 from ko_tui.backend.finding import Finding
@@ -21,6 +20,7 @@ from ko_tui.backend.follow.model import PathCapture
 from ko_tui.backend.follow.unchecked import nftables_not_checked, report_unchecked
 from ko_tui.backend.source import ProgramStartError
 from ko_tui.errors import KoError
+from ko_tui.ovn.addresses import in_networks
 from ko_tui.util.regex import regex
 
 _LEGACY_WARNING = "tables-legacy tables present"  # on the stderr of iptables-nft-save, if it runs as root

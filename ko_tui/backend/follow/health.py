@@ -7,13 +7,13 @@ from collections.abc import Collection
 
 from msgspec.structs import replace
 
-from ko_tui.backend.cluster.addresses import in_networks
 from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.finding import Finding
 from ko_tui.backend.follow.model import PathCapture
 from ko_tui.backend.status.collect import collect_health
 from ko_tui.backend.status.model import Health, UnreadyObject
 from ko_tui.i18n import join
+from ko_tui.ovn.addresses import in_networks
 
 _CACHE_KEY = "health for follow"
 # Prefixes of the keys of findings that lose packets: on a node, and at a pod or its subnet.

@@ -5,7 +5,6 @@ from __future__ import annotations
 from collections.abc import Sequence
 
 from ko_tui.backend.capture.targets import find_capture_target
-from ko_tui.backend.cluster.addresses import in_networks
 from ko_tui.backend.cluster.chassis import node_names
 from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.endpoints import Endpoint
@@ -17,6 +16,7 @@ from ko_tui.backend.follow.conntrack import tracked_endpoints
 from ko_tui.backend.follow.model import CapturePoint, PathCapture
 from ko_tui.backend.trace.model import TraceResult
 from ko_tui.errors import ClusterError
+from ko_tui.ovn.addresses import in_networks
 from ko_tui.ovn.verdict import Verdict
 
 

@@ -11,7 +11,6 @@ from ko_tui.backend.finding import Finding
 from ko_tui.backend.follow.model import CapturePoint, cause
 from ko_tui.backend.follow.traffic_control import TcDrops
 from ko_tui.backend.source import NODES, PODS
-from ko_tui.backend.views import ObjectView
 from ko_tui.errors import KoError
 
 # Qdisc -> the annotations by which Kube-OVN creates it on a port (pkg/ovs/ovs-vsctl_linux.go, 1.15).
@@ -81,4 +80,4 @@ def _endpoint_at(cluster: Cluster, point: CapturePoint) -> Endpoint | None:
 
 def _annotations(cluster: Cluster, endpoint: Endpoint) -> Mapping[str, str]:
     resource = NODES if endpoint.kind == "node" else PODS
-    return ObjectView(cluster.source.get(resource, endpoint.namespace, endpoint.name)).annotations
+    return cluster.source.get(resource, endpoint.namespace, endpoint.name).annotations

@@ -13,7 +13,8 @@ from typing import Literal
 import yaml
 
 from ko_tui.backend.guard.expressions import ArgvPattern, capture_pattern, read_only_patterns
-from ko_tui.backend.source import KUBE_OVN_KINDS, JsonObject
+from ko_tui.backend.kinds.registry import KUBE_OVN_KINDS
+from ko_tui.backend.source import JsonObject
 from ko_tui.util.files import fill_manifests
 
 Profile = Literal["read-only", "capture", "operator"]
@@ -46,6 +47,7 @@ def rbac_objects(
     It applies in every namespace, so also in a ``central_namespace``, where ovn-central has its own Role.
     """
     group = group or f"ko-tui:{profile}"
+    plurals = [kind.resource.plural for kind in KUBE_OVN_KINDS.values()]
     patterns = read_only_patterns()
     if profile == "capture":
         patterns.append(capture_pattern())
@@ -56,7 +58,7 @@ def rbac_objects(
             namespace=namespace,
             central_namespace=central_namespace,
             group=group,
-            kinds=[*(kind.plural for kind in KUBE_OVN_KINDS.values()), *OTHER_KINDS],
+            kinds=list(dict.fromkeys((*plurals, *OTHER_KINDS))),
             is_member=f"{cel_string(group)} in request.userInfo.groups",
             is_known=" || ".join(map(_cel_test, patterns)),
         )

@@ -19,6 +19,7 @@ from ko_tui.backend.finding import Finding, OnFindings, Report, make_finding, qu
 from ko_tui.backend.health.connections import check_connections
 from ko_tui.backend.health.consequences import with_connections
 from ko_tui.backend.health.node_settings import NODE_CHECKERS, settings_groups
+from ko_tui.backend.kinds.subnets import Subnet
 from ko_tui.backend.source import NODES, PODS, SUBNETS, Cancel, NotFoundError
 from ko_tui.backend.status import installation
 from ko_tui.backend.status.check_groups import CheckGroup, run_groups
@@ -26,7 +27,6 @@ from ko_tui.backend.status.collect import collect_health
 from ko_tui.backend.status.node_logs import node_messages
 from ko_tui.backend.status.pinger import PINGER, run_pingers, validate_targets
 from ko_tui.backend.status.rules import passed_checks
-from ko_tui.backend.views import Subnet
 from ko_tui.errors import KoError, UsageError
 from ko_tui.i18n import join, tr
 from ko_tui.ovn.ovsdb.rows import Row, parse_table
@@ -119,8 +119,8 @@ def find_subnet(cluster: Cluster, name: str) -> Subnet:
 
 
 def _subnet_summary(subnet: Subnet) -> Finding:
-    status = subnet.raw.status
-    free = status.get("v4availableIPs", status.get("v6availableIPs", "?"))
+    counts = (subnet.status.v4_available_ips, subnet.status.v6_available_ips)
+    free = next((count for count in counts if count is not None), "?")
     return make_finding(
         "subnet.addresses",
         about=subnet.name,

@@ -11,13 +11,15 @@ from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.controller import controller_flags
 from ko_tui.backend.finding import Finding, OnFindings, OnText, Report, make_finding, quiet
 from ko_tui.backend.health.diagnose import DiagnoseScope, diagnose, find_nodes, find_subnet
+from ko_tui.backend.kinds.nodes import Node
+from ko_tui.backend.kinds.pods import Pod
+from ko_tui.backend.kinds.services import Service
 from ko_tui.backend.objects import KubeObject
 from ko_tui.backend.operations.rollout import RolloutStuckError, Waiter
 from ko_tui.backend.operations.temporary.manifests import RUN_LABEL
 from ko_tui.backend.operations.temporary.run import TemporaryObjects, require_write_access
 from ko_tui.backend.source import DAEMONSETS, NODES, PODS, SERVICES, Cancel, JsonObject, NotFoundError
 from ko_tui.backend.status.pinger import PINGER
-from ko_tui.backend.views import Node, Pod, Service
 from ko_tui.errors import KoError, UsageError
 from ko_tui.i18n import join, tr
 from ko_tui.util.files import fill_manifests

@@ -16,23 +16,17 @@ from ko_tui.backend.crashes import (
     collecting_crashes,
     run_check,
 )
-from ko_tui.backend.objects import KubeObject
+from ko_tui.backend.kinds.base import ObjectT
+from ko_tui.backend.kinds.subnets import Subnet
+from ko_tui.backend.kinds.vpcs import VpcDns
 from ko_tui.backend.progress import step
 from ko_tui.backend.reach.classes import has_own_port
 from ko_tui.backend.reach.intent import SWITCH_LB_RULE, is_blocked_by_policy
 from ko_tui.backend.reach.reachability import EndpointFilter, Reachability, any_endpoint
 from ko_tui.backend.reach.result import Reach
-from ko_tui.backend.source import (
-    KUBE_OVN_KINDS,
-    SUBNETS,
-    ForbiddenError,
-    NotInSnapshotError,
-    RequestCancelledError,
-    Resource,
-)
+from ko_tui.backend.source import ForbiddenError, NotInSnapshotError, RequestCancelledError
 from ko_tui.backend.status.connections import FailedPodConnection, PodConnections, Target, TargetCheck
 from ko_tui.backend.trace.request import EVERY_SOURCE, TraceRequest
-from ko_tui.backend.views import Subnet
 from ko_tui.i18n import N_, tr
 from ko_tui.ovn.object_ref import ObjectRef
 from ko_tui.ovn.ovsdb.database import Database, Table
@@ -76,7 +70,7 @@ class _Targets:
         self._cluster = cluster
         self._tracer = tracer
         self._pods = pods
-        self._subnets = {item.name: Subnet(item) for item in _optional(cluster, SUBNETS)}
+        self._subnets = {item.name: item for item in _optional(cluster, Subnet)}
 
     def gateways(self) -> TargetCheck:
         """Ping the gateway of each NIC, if that is a logical router."""
@@ -116,12 +110,12 @@ class _Targets:
         pods = [pod for pod in self._pods if pod.kind != "attachment"]
         if len(pods) == len(self._in_default_vpc):
             return
-        servers = _optional(self._cluster, KUBE_OVN_KINDS["VpcDns"])
+        servers = _optional(self._cluster, VpcDns)
         services = {
             end.name: end for end in self._tracer.endpoints.values() if end.kind == "service" and end.ips
         }
-        active_last = sorted(servers, key=lambda server: bool(server.status.get("active")))
-        for vpc, name in {server.spec.get("vpc"): server.name for server in active_last}.items():
+        active_last = sorted(servers, key=lambda server: bool(server.status.active))
+        for vpc, name in {server.spec.vpc: server.name for server in active_last}.items():
             clients = [pod for pod in pods if pod.vpc == vpc]
             if (service := services.get(f"{_VPC_DNS}{name}")) is not None:
                 yield self._trace("dns", service, Protocol.UDP, 53, clients)
@@ -206,10 +200,10 @@ class _Targets:
         return by_address(self._tracer.endpoints.values())
 
 
-def _optional(cluster: Cluster, resource: Resource) -> Sequence[KubeObject]:
+def _optional(cluster: Cluster, kind: type[ObjectT]) -> Sequence[ObjectT]:
     """Return the objects of a kind. If they may not be read, none is known, and their targets are not traced."""
     try:
-        return list_optional(cluster, resource, None)
+        return list_optional(cluster, kind)
     except (ForbiddenError, NotInSnapshotError):
         return ()
 

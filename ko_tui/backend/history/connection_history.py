@@ -10,7 +10,6 @@ from itertools import pairwise
 from msgspec import Struct
 from msgspec.structs import replace
 
-from ko_tui.backend.cluster.addresses import in_networks
 from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.controller import controller_flags
 from ko_tui.backend.cluster.database_size import LARGE_FLOWS
@@ -35,6 +34,7 @@ from ko_tui.backend.trace.pod_interfaces import interface_findings
 from ko_tui.backend.trace.request import TraceRequest
 from ko_tui.backend.trace.whole import trace_whole_path
 from ko_tui.i18n import N_, tr
+from ko_tui.ovn.addresses import in_networks
 from ko_tui.ovn.explain.changes import ObjectChange, PossibleCause, find_possible_causes
 from ko_tui.ovn.explain.deltas import MERGE_SECONDS, UNFINISHED_SECONDS
 from ko_tui.ovn.explain.southbound_changes import find_released_ports

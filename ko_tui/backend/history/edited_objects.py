@@ -7,19 +7,20 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
 from datetime import datetime
-from math import inf
 
 from msgspec.structs import replace
 
 from ko_tui.backend.cluster.connection import Cluster
-from ko_tui.backend.cluster.kinds import KINDS
 from ko_tui.backend.cluster.object_cache import whole_object
 from ko_tui.backend.database_log.changes import last_writes
 from ko_tui.backend.database_log.log import PROPAGATION_SECONDS
 from ko_tui.backend.history.cause import TERMINATION_SECONDS, with_pods_first
 from ko_tui.backend.history.past_state import CLOCK_TOLERANCE
+from ko_tui.backend.kinds.pods import Pod
+from ko_tui.backend.kinds.registry import KINDS
+from ko_tui.backend.kinds.services import Service
+from ko_tui.backend.kinds.workloads import Workload
 from ko_tui.backend.objects import KubeObject
-from ko_tui.backend.views import Pod, Service
 from ko_tui.errors import KoError
 from ko_tui.i18n import tr
 from ko_tui.ovn.explain.changes import ObjectChange, PossibleCause
@@ -83,7 +84,7 @@ class EditedObjects:
             for reference, ordinal in _possible_owners(deletion.object):
                 workload = self._read(reference)
                 if workload and _was_scaled_down(workload, ordinal, deletion):
-                    text = tr("scaled to {replicas}", replicas=workload.spec["replicas"])
+                    text = tr("scaled to {replicas}", replicas=Workload(workload).spec.replicas)
                     earliest = min(changes, key=lambda change: change.time)
                     scaled[describe_object(reference)] = _object_change(reference, [text], earliest)
         yield from scaled.values()
@@ -106,7 +107,7 @@ class EditedObjects:
         if service is None or not _is_unedited(service, cause):
             return ""
         was_ready = ready and ready.is_true and ready_since and ready_since < cause.started
-        is_selected = Service(service).selector.items() <= pod.raw.labels.items()
+        is_selected = Service(service).selector.items() <= pod.labels.items()
         if not is_selected and (was_ready or _writer(pod.raw, cause)):
             return tr(
                 "its labels no longer match the selector of {service}", service=describe_object(cause.object)
@@ -118,7 +119,7 @@ class EditedObjects:
         if key not in self._objects:
             try:
                 self._objects[key] = whole_object(
-                    self._cluster.source, KINDS[reference.kind], reference.namespace, reference.name
+                    self._cluster.source, KINDS[reference.kind].resource, reference.namespace, reference.name
                 )
             except KoError:
                 self._objects[key] = None
@@ -148,10 +149,10 @@ def _was_scaled_down(workload: KubeObject, ordinal: int, deletion: ObjectChange)
 
     Its status counts too: the entry for ``kubectl scale`` has no time.
     """
-    first = (workload.spec.get("ordinals") or {}).get("start") or 0
+    spec = Workload(workload).spec
     times = (_seconds(entry.time) for entry in workload.metadata.managed_fields)
     last = max(filter(None, times), default=0.0)
-    is_unwanted = workload.spec.get("replicas", inf) <= ordinal - first
+    is_unwanted = spec.replicas is not None and spec.replicas <= ordinal - spec.ordinals.start
     return is_unwanted and abs(last - deletion.time) <= TERMINATION_SECONDS
 
 

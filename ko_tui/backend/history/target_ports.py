@@ -4,9 +4,9 @@ from __future__ import annotations
 
 from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.services import host_of
+from ko_tui.backend.kinds.pods import Pod
 from ko_tui.backend.source import PODS
 from ko_tui.backend.trace.model import TraceResult
-from ko_tui.backend.views import Pod
 from ko_tui.errors import KoError
 from ko_tui.ovn.packet import split_port
 

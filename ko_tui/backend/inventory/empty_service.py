@@ -6,8 +6,9 @@ from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.endpoints import Endpoint
 from ko_tui.backend.cluster.label_selectors import format_selector
 from ko_tui.backend.finding import Finding, make_finding, unread
+from ko_tui.backend.kinds.pods import Pod
+from ko_tui.backend.kinds.services import Service
 from ko_tui.backend.source import PODS, SERVICES
-from ko_tui.backend.views import Pod, Service
 from ko_tui.errors import ClusterError
 
 SELECTED_PODS = "service.selected_pods"

@@ -3,12 +3,12 @@
 from __future__ import annotations
 
 from collections import defaultdict
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
+from typing import Any
 
 from ko_tui.backend.cluster.all_nodes import map_parallel
 from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.endpoints import Endpoint
-from ko_tui.backend.cluster.kinds import KINDS
 from ko_tui.backend.cluster.port_bindings import port_bindings
 from ko_tui.backend.crashes import (
     run_check,
@@ -19,6 +19,8 @@ from ko_tui.backend.drift.findings import difference_findings
 from ko_tui.backend.drift.network.expected import NETWORK_KINDS
 from ko_tui.backend.finding import Finding, Severity
 from ko_tui.backend.flows.logical import datapaths
+from ko_tui.backend.kinds.base import NatRuleObject, ObjectT
+from ko_tui.backend.kinds.registry import KINDS, kinds_of
 from ko_tui.backend.objects import KubeObject
 from ko_tui.backend.source import Cancel, NotFoundError, NotInSnapshotError
 from ko_tui.backend.status.bfd import bfd_faults
@@ -30,14 +32,15 @@ from ko_tui.errors import KoError
 from ko_tui.i18n import tr
 from ko_tui.ovn.object_ref import ObjectRef
 
-NAT_RULE_KINDS = {
-    "OvnEip": ("OvnFip", "OvnSnatRule", "OvnDnatRule"),
-    "IptablesEIP": ("IptablesFIPRule", "IptablesSnatRule", "IptablesDnatRule"),
-}
-"""By the kind of their EIPs."""
 _KINDS = (
-    *("Vpc", "Subnet", "Vlan", "ProviderNetwork", "VpcNatGateway", *NAT_RULE_KINDS),
-    *(kind for kinds in NAT_RULE_KINDS.values() for kind in kinds),
+    "Vpc",
+    "Subnet",
+    "Vlan",
+    "ProviderNetwork",
+    "VpcNatGateway",
+    "OvnEip",
+    "IptablesEIP",
+    *kinds_of(NatRuleObject),
 )
 _KIND_BY_FAULT = {"subnet.vip": "Subnet", "route.unused": "Vpc", "route.own_hop": "Vpc"}
 
@@ -51,7 +54,7 @@ class MapFacts:
     """Everything that the map needs. Creating it reads the cluster, and raises ClusterError."""
 
     def __init__(self, cluster: Cluster, cancel: Cancel | None) -> None:
-        self.objects = _list_objects(cluster, cancel)
+        self._objects = _list_objects(cluster, cancel)
         """By kind, then by name."""
         self.endpoints: dict[str, list[Endpoint]] = defaultdict(list)
         """By subnet: the endpoints from which a packet can be traced."""
@@ -69,6 +72,10 @@ class MapFacts:
         self._check(objects, lambda: self._add_differences(cluster))
         self._check(objects, lambda: self._add_invalid_rows(cluster))
         self._check(tr("ports"), lambda: self._add_port_problems(cluster))
+
+    def objects(self, kind: type[ObjectT]) -> Mapping[str, ObjectT]:
+        """Return the objects of a kind by name."""
+        return self._objects[kind.kind]
 
     def _check(self, part: str, add_problems: Callable[[], None]) -> None:
         try:
@@ -109,8 +116,8 @@ class MapFacts:
 
     def _add_differences(self, cluster: Cluster) -> None:
         """Add the rows that OVN lacks for each object, or has with other values."""
-        kinds = self.objects.keys() & NETWORK_KINDS
-        subjects = [ObjectRef(kind, name) for kind in sorted(kinds) for name in self.objects[kind]]
+        kinds = self._objects.keys() & NETWORK_KINDS
+        subjects = [ObjectRef(kind, name) for kind in sorted(kinds) for name in self._objects[kind]]
         by_owner: dict[tuple[str, str], list[Difference]] = defaultdict(list)
         for difference in drift_of(cluster, subjects).differences:
             by_owner[difference.owner.kind, difference.owner.path].append(difference)
@@ -136,10 +143,10 @@ def _unread(part: str, error: KoError) -> Finding:
     return Finding(Severity.UNKNOWN, "unread", title, next_step=error.next_step)
 
 
-def _list_objects(cluster: Cluster, cancel: Cancel | None) -> dict[str, dict[str, KubeObject]]:
+def _list_objects(cluster: Cluster, cancel: Cancel | None) -> dict[str, dict[str, Any]]:
     def list_kind(kind: str) -> Sequence[KubeObject]:
         try:
-            return cluster.source.list(KINDS[kind], cancel=cancel).items
+            return cluster.source.list(KINDS[kind].resource, cancel=cancel).items
         except (NotFoundError, NotInSnapshotError):  # an older release or snapshot lacks this kind
             return ()
 
@@ -147,7 +154,7 @@ def _list_objects(cluster: Cluster, cancel: Cancel | None) -> dict[str, dict[str
     for kind, items in map_parallel(_KINDS, list_kind, parallel=4, cancel=cancel):
         if isinstance(items, KoError):
             raise items
-        objects[kind] = {item.name: item for item in items}
+        objects[kind] = {item.name: KINDS[kind](item) for item in items}
     return objects
 
 

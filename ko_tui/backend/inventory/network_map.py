@@ -12,19 +12,23 @@ from collections.abc import Iterator, Mapping, Sequence
 
 from msgspec.structs import replace
 
-from ko_tui.backend.cluster.addresses import parse_networks
 from ko_tui.backend.cluster.chassis import node_names
 from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.controller import controller_flags
 from ko_tui.backend.finding import Finding, Severity
 from ko_tui.backend.inventory.map_entry import MapEntry, all_problems, is_serious
-from ko_tui.backend.inventory.map_facts import NAT_RULE_KINDS, MapFacts, map_problem
-from ko_tui.backend.inventory.owners import ADDRESS_FIELDS, first_address
-from ko_tui.backend.objects import KubeObject
+from ko_tui.backend.inventory.map_facts import MapFacts, map_problem
+from ko_tui.backend.kinds.base import AddressHolder, NatRuleObject
+from ko_tui.backend.kinds.nat_gateways import IptablesEIP, VpcNatGateway
+from ko_tui.backend.kinds.ovn_nat import OvnEip, OvnNatRule
+from ko_tui.backend.kinds.registry import kinds_of
+from ko_tui.backend.kinds.subnets import ProviderNetwork, Subnet, Vlan
+from ko_tui.backend.kinds.vpcs import Vpc
+from ko_tui.backend.objects import DEFAULT_PROVIDER
 from ko_tui.backend.query import Frontend, Query, Result
 from ko_tui.backend.source import Cancel
-from ko_tui.backend.views import DEFAULT_PROVIDER, Subnet, Vpc
 from ko_tui.i18n import join, plural, tr
+from ko_tui.ovn.addresses import parse_networks
 from ko_tui.ovn.object_ref import ObjectRef
 from ko_tui.ovn.ovsdb.rows import Row, many
 
@@ -58,7 +62,7 @@ def network_map(cluster: Cluster, *, cancel: Cancel | None = None) -> list[MapEn
     What could not be checked is a problem of the first entry.
     """
     facts = MapFacts(cluster, cancel)
-    providers = [_provider_entry(facts, provider) for provider in facts.objects["ProviderNetwork"].values()]
+    providers = [_provider_entry(facts, provider) for provider in facts.objects(ProviderNetwork).values()]
     entries = [*_vpc_entries(cluster, facts), *providers]
     if entries:
         entries[0].problems += facts.unread
@@ -76,10 +80,8 @@ def _entry(
 
 
 def _vpc_entries(cluster: Cluster, facts: MapFacts) -> list[MapEntry]:
-    vpcs = {name: _entry(facts, "vpc", "Vpc", name) for name in facts.objects["Vpc"]}
-    subnets = [
-        (subnet.vpc, _subnet_entry(facts, subnet)) for subnet in map(Subnet, facts.objects["Subnet"].values())
-    ]
+    vpcs = {name: _entry(facts, "vpc", "Vpc", name) for name in facts.objects(Vpc)}
+    subnets = [(subnet.vpc, _subnet_entry(facts, subnet)) for subnet in facts.objects(Subnet).values()]
     for name, entry in (*subnets, *_router_gateways(cluster, facts)):
         vpcs.setdefault(name, MapEntry("vpc", name)).entries.append(entry)
     default_vpc = controller_flags(cluster).cluster_router
@@ -129,9 +131,9 @@ def _gateway_node(subnet: Subnet) -> str:
 
 
 def _subnet_details(facts: MapFacts, subnet: Subnet) -> Iterator[str]:
-    if vlan := facts.objects["Vlan"].get(subnet.vlan):
-        provider = vlan.spec.get("provider")
-        if vlan_id := vlan.spec.get("id"):
+    if vlan := facts.objects(Vlan).get(subnet.vlan):
+        provider = vlan.spec.provider
+        if vlan_id := vlan.spec.id:
             yield tr("VLAN {id} on {provider}", id=vlan_id, provider=provider)
         else:
             yield tr("untagged on {provider}", provider=provider)
@@ -188,9 +190,7 @@ def _port_address(binding: Row) -> str:
 
 
 def _gateway_entry(facts: MapFacts, vpc: str, external_subnet: str, address: str, node: str) -> MapEntry:
-    eips = [
-        eip for eip in facts.objects["OvnEip"].values() if eip.spec.get("externalSubnet") == external_subnet
-    ]
+    eips = [eip for eip in facts.objects(OvnEip).values() if eip.spec.external_subnet == external_subnet]
     return MapEntry(
         "gateway",
         external_subnet,
@@ -199,66 +199,68 @@ def _gateway_entry(facts: MapFacts, vpc: str, external_subnet: str, address: str
         problems=list(
             _gateway_problems(facts, external_subnet, node, tr("No node hosts it: external connections fail"))
         ),
-        entries=_nat_entries(facts, "OvnEip", eips, vpc),
+        entries=_nat_entries(facts, OvnEip, eips, vpc),
         ref=ObjectRef("Subnet", external_subnet),
     )
 
 
 def _nat_gateways(facts: MapFacts, vpc: str) -> Iterator[MapEntry]:
     """Yield the gateway pods of a VPC, with their NAT rules."""
-    for name, gateway in facts.objects["VpcNatGateway"].items():
-        if (gateway.spec.get("vpc") or "") == vpc:
-            address = str(gateway.spec.get("lanIp") or "")
+    for name, gateway in facts.objects(VpcNatGateway).items():
+        if gateway.spec.vpc == vpc:
+            address = gateway.spec.lan_ip
             entry = _entry(facts, "gateway", "VpcNatGateway", name, address, [tr("gateway pod")])
-            eips = [eip for eip in facts.objects["IptablesEIP"].values() if eip.spec.get("natGwDp") == name]
-            entry.entries = _nat_entries(facts, "IptablesEIP", eips)
+            eips = [eip for eip in facts.objects(IptablesEIP).values() if eip.spec.gateway == name]
+            entry.entries = _nat_entries(facts, IptablesEIP, eips)
             yield entry
 
 
-def _nat_entries(facts: MapFacts, eip_kind: str, eips: Sequence[KubeObject], vpc: str = "") -> list[MapEntry]:
+def _nat_entries(
+    facts: MapFacts, eip_kind: type[AddressHolder], eips: Sequence[AddressHolder], vpc: str = ""
+) -> list[MapEntry]:
     """Return the NAT rules that use these EIPs, only those of ``vpc`` if it is given, and then the unused EIPs."""
-    addresses = {eip.name: first_address(eip_kind, eip) for eip in eips}
+    addresses = {eip.name: next(iter(eip.addresses), "") for eip in eips}
     entries = []
     used = set()
-    for kind, rule, eip_name in _nat_rules(facts, eip_kind, vpc):
-        if eip_name in addresses:
-            used.add(eip_name)
-            entries.append(_nat_rule_entry(facts, kind, rule, addresses[eip_name]))
+    for rule in _nat_rules(facts, eip_kind, vpc):
+        if rule.eip in addresses:
+            used.add(rule.eip)
+            entries.append(_nat_rule_entry(facts, rule, addresses[rule.eip]))
     for eip in eips:
-        if eip.name not in used and eip.spec.get("type") in (None, "", "nat"):
+        is_for_nat = not isinstance(eip, OvnEip) or eip.spec.type in ("", "nat")
+        if eip.name not in used and is_for_nat:
             entries.append(
-                _entry(facts, "nat", eip_kind, eip.name, addresses[eip.name], [tr("EIP without a rule")])
+                _entry(facts, "nat", eip.kind, eip.name, addresses[eip.name], [tr("EIP without a rule")])
             )
     return entries
 
 
-def _nat_rules(facts: MapFacts, eip_kind: str, vpc: str) -> Iterator[tuple[str, KubeObject, str]]:
-    """Yield each NAT rule with its kind and the name of its EIP, except those of a VPC other than ``vpc``."""
-    for kind in NAT_RULE_KINDS[eip_kind]:
-        for rule in facts.objects[kind].values():
-            if not vpc or rule.spec.get("vpc") in (None, "", vpc):
-                yield kind, rule, str(rule.spec.get("ovnEip") or rule.spec.get("eip") or "")
+def _nat_rules(facts: MapFacts, eip_kind: type[AddressHolder], vpc: str) -> Iterator[NatRuleObject]:
+    """Yield the NAT rules for a kind of EIP, except those of a VPC other than ``vpc``."""
+    for kind in kinds_of(NatRuleObject).values():
+        if kind.eip_kind is eip_kind:
+            yield from (rule for rule in facts.objects(kind).values() if not vpc or rule.vpc in ("", vpc))
 
 
-def _nat_rule_entry(facts: MapFacts, kind: str, rule: KubeObject, address: str) -> MapEntry:
-    internal = next(iter(rule.values(ADDRESS_FIELDS[kind].inner)), "?")
+def _nat_rule_entry(facts: MapFacts, rule: NatRuleObject, address: str) -> MapEntry:
+    internal = next(iter(rule.inner_addresses), "?")
     pod = next((nic.key for nics in facts.endpoints.values() for nic in nics if internal in nic.ips), "")
-    name = str(rule.spec.get("vpcSubnet") or pod)
+    name = (rule.spec.vpc_subnet if isinstance(rule, OvnNatRule) else "") or pod
     target = f"{name} ({internal})" if name else internal
-    entry = _entry(facts, "nat", kind, rule.name, address, [_nat_rule_text(kind, rule, target)])
+    entry = _entry(facts, "nat", rule.kind, rule.name, address, [_nat_rule_text(rule, target)])
     entry.sender = pod
     return entry
 
 
-def _nat_rule_text(kind: str, rule: KubeObject, target: str) -> str:
-    match ADDRESS_FIELDS[kind].role:
+def _nat_rule_text(rule: NatRuleObject, target: str) -> str:
+    match rule.role:
         case "dnat":
             return tr(
                 "DNAT {protocol} {port} to {target} port {internal}",
-                protocol=str(rule.spec.get("protocol") or "tcp").upper(),
-                port=rule.spec.get("externalPort"),
+                protocol=(rule.spec.protocol or "tcp").upper(),
+                port=rule.spec.external_port,
                 target=target,
-                internal=rule.spec.get("internalPort"),
+                internal=rule.spec.internal_port,
             )
         case "snat":
             return tr("SNAT for {target}", target=target)
@@ -266,39 +268,39 @@ def _nat_rule_text(kind: str, rule: KubeObject, target: str) -> str:
 
 
 def _peerings(facts: MapFacts, name: str) -> Iterator[MapEntry]:
-    vpcs = facts.objects["Vpc"]
+    vpcs = facts.objects(Vpc)
     if name not in vpcs:
         return
-    for peering in Vpc(vpcs[name]).peerings:
+    for peering in vpcs[name].peerings:
         remote = peering.remote_vpc
         entry = MapEntry("peering", remote, peering.local_address, ref=ObjectRef("Vpc", name))
         if remote not in vpcs:
             entry.problems.append(
                 map_problem("peering.no_vpc", name, tr("VPC {name} does not exist", name=remote))
             )
-        elif all(back.remote_vpc != name for back in Vpc(vpcs[remote]).peerings):
+        elif all(back.remote_vpc != name for back in vpcs[remote].peerings):
             text = tr("VPC {name} has no matching peering: no packets pass", name=remote)
             entry.problems.append(map_problem("peering.one_way", name, text))
         yield entry
 
 
-def _provider_entry(facts: MapFacts, provider: KubeObject) -> MapEntry:
-    interface = tr("interface {name}", name=provider.spec.get("defaultInterface") or "")
-    nodes = plural(len(provider.status.get("readyNodes") or ()), "{count} node", "{count} nodes")
+def _provider_entry(facts: MapFacts, provider: ProviderNetwork) -> MapEntry:
+    interface = tr("interface {name}", name=provider.spec.default_interface)
+    nodes = plural(len(provider.status.ready_nodes), "{count} node", "{count} nodes")
     entry = _entry(facts, "provider", "ProviderNetwork", provider.name, details=(interface, nodes))
-    vlans = (vlan for vlan in facts.objects["Vlan"].values() if vlan.spec.get("provider") == provider.name)
+    vlans = (vlan for vlan in facts.objects(Vlan).values() if vlan.spec.provider == provider.name)
     entry.entries = [_vlan_entry(facts, vlan) for vlan in vlans]
     return entry
 
 
-def _vlan_entry(facts: MapFacts, vlan: KubeObject) -> MapEntry:
-    vlan_id = vlan.spec.get("id")
+def _vlan_entry(facts: MapFacts, vlan: Vlan) -> MapEntry:
+    vlan_id = vlan.spec.id
     details = [tr("VLAN {id}", id=vlan_id) if vlan_id else tr("untagged")]
-    for subnet in map(Subnet, facts.objects["Subnet"].values()):
+    for subnet in facts.objects(Subnet).values():
         if subnet.vlan == vlan.name:
             details.append(tr("subnet {name}", name=subnet.name))
     entry = _entry(facts, "vlan", "Vlan", vlan.name, details=details)
-    if vlan.status.get("conflict"):
+    if vlan.status.conflict:
         entry.problems.append(
             map_problem("vlan.conflict", vlan.name, tr("Another VLAN object has the same ID"))
         )

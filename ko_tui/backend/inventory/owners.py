@@ -8,23 +8,23 @@ from __future__ import annotations
 import ipaddress
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from functools import partial
-from typing import ClassVar, NamedTuple
+from typing import ClassVar
 
 from msgspec import Struct, field
 
-from ko_tui.backend.cluster.addresses import in_networks
 from ko_tui.backend.cluster.all_nodes import map_parallel
 from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.endpoints import Endpoint, by_address
 from ko_tui.backend.cluster.inventory import Inventory
-from ko_tui.backend.cluster.kinds import KINDS, WORKLOAD_KINDS
 from ko_tui.backend.diagnosis.policy_summary import describe_policy
 from ko_tui.backend.inventory.policies import POLICIES
+from ko_tui.backend.kinds.base import AddressOwner, TypedObject
+from ko_tui.backend.kinds.registry import KINDS, WORKLOAD_KINDS
 from ko_tui.backend.objects import KubeObject
 from ko_tui.backend.source import Cancel, NotFoundError, NotInSnapshotError
-from ko_tui.backend.views import Subnet
 from ko_tui.catalog import text_for
 from ko_tui.errors import KoError
+from ko_tui.ovn.addresses import in_networks
 from ko_tui.ovn.object_ref import ObjectRef
 from ko_tui.ovn.ovsdb.rows import many
 from ko_tui.ovn.packet import MAC, parse_mac, split_port
@@ -32,27 +32,6 @@ from ko_tui.ovn.packet import MAC, parse_mac, split_port
 INDEX_MAX_AGE = 30.0  # seconds for which the index is cached
 
 
-class AddressFields(NamedTuple):
-    """The fields in which a kind has its own addresses, and those that it forwards to, separated by spaces."""
-
-    role: str
-    own: str
-    inner: str = ""
-
-
-ADDRESS_FIELDS = {
-    "Subnet": AddressFields("gateway", "gateway", "cidrBlock"),
-    "Vip": AddressFields("vip", "v4ip v6ip macAddress mac"),
-    "OvnEip": AddressFields("eip", "v4Ip v6Ip macAddress"),
-    "OvnFip": AddressFields("floating_ip", "v4Eip v6Eip", "v4Ip v6Ip"),
-    "OvnSnatRule": AddressFields("snat", "v4Eip v6Eip", "v4IpCidr v6IpCidr"),
-    "OvnDnatRule": AddressFields("dnat", "v4Eip v6Eip", "v4Ip v6Ip"),
-    "IptablesEIP": AddressFields("eip", "ip v4ip v6ip macAddress"),
-    "IptablesFIPRule": AddressFields("floating_ip", "v4ip v6ip", "internalIP internalIp"),
-    "IptablesSnatRule": AddressFields("snat", "v4ip v6ip", "internalCIDR"),
-    "IptablesDnatRule": AddressFields("dnat", "v4ip v6ip", "internalIP internalIp"),
-    "IP": AddressFields("reserved", "ipAddress macAddress"),
-}
 _NAT_ROLES = frozenset({"floating_ip", "snat", "dnat"})
 _ENDPOINT_KINDS = {
     "node": "Node",
@@ -141,11 +120,6 @@ def canonical(text: str) -> str:
         return ""
 
 
-def first_address(kind: str, item: KubeObject) -> str:
-    """Return the first address of an object of ADDRESS_FIELDS; "" if it has none."""
-    return next(iter(item.values(ADDRESS_FIELDS[kind].own)), "")
-
-
 def read_index(cluster: Cluster, *, cancel: Cancel | None = None) -> OwnerIndex:
     """Return the index, at most INDEX_MAX_AGE old. Raises ClusterError if the pods cannot be listed."""
 
@@ -164,8 +138,12 @@ def build_index(
     owners = [owner for endpoint in inventory.endpoints for owner in _endpoint_owners(endpoint)]
     for kind, items in _list_other_kinds(cluster, kinds, cancel):
         if not isinstance(items, KoError):
-            make_owner = _policy_owner if kind in POLICIES else object_owner
-            owners += (make_owner(kind, item, endpoints) for item in items)
+            owners += (
+                _policy_owner(kind, item.raw, endpoints)
+                if kind in POLICIES
+                else object_owner(item, endpoints)
+                for item in items
+            )
         elif not isinstance(items, (NotFoundError, NotInSnapshotError)):
             problems.append(f"{kind}: {items.what}")
     try:
@@ -177,11 +155,11 @@ def build_index(
 
 def _list_other_kinds(
     cluster: Cluster, wanted: Iterable[str], cancel: Cancel | None
-) -> list[tuple[str, Sequence[KubeObject] | KoError]]:
+) -> list[tuple[str, Sequence[TypedObject] | KoError]]:
     """Return the objects, or the error, for each kind that is not an endpoint, in the order of KINDS."""
 
-    def list_kind(kind: str) -> Sequence[KubeObject]:
-        return cluster.source.list(KINDS[kind], cancel=cancel).items
+    def list_kind(kind: str) -> Sequence[TypedObject]:
+        return list(map(KINDS[kind], cluster.source.list(KINDS[kind].resource, cancel=cancel).items))
 
     listed = set(wanted) - _COVERED_BY_ENDPOINTS
     kinds = [kind for kind in KINDS if kind in listed]
@@ -231,25 +209,22 @@ def _policy_owner(kind: str, policy: KubeObject, endpoints: _EndpointsByAddress)
     return Owner("", kind, policy.namespace, policy.name, selects=selects, rules=tuple(rules))
 
 
-def object_owner(kind: str, item: KubeObject, endpoints: _EndpointsByAddress) -> Owner:
+def object_owner(item: TypedObject, endpoints: _EndpointsByAddress) -> Owner:
     """Return an object of Kube-OVN as an owner. ``endpoints`` is used to find the pod behind a NAT rule."""
-    vpc = Subnet(item).vpc if kind == "Subnet" else str(item.spec.get("vpc") or "")
-    fields = ADDRESS_FIELDS.get(kind)
-    if fields is None:
-        return Owner("", kind, item.namespace, item.name, vpc=vpc)
-    own = item.values(fields.own)
-    inner = ",".join(item.values(fields.inner))
+    if not isinstance(item, AddressOwner):
+        return Owner("", item.kind, item.namespace, item.name, vpc=item.vpc)
+    inner = ",".join(item.inner_addresses)
     return Owner(
-        fields.role,
-        kind,
+        item.role,
+        item.kind,
         item.namespace,
         item.name,
-        addresses=tuple(address for address in own if not MAC.fullmatch(address)),
-        mac=next(filter(MAC.fullmatch, own), "").lower(),
-        subnet=str(item.spec.get("subnet") or item.spec.get("externalSubnet") or ""),
-        vpc=vpc,
+        addresses=tuple(item.addresses),
+        mac=next(iter(item.macs), "").lower(),
+        subnet=item.subnet,
+        vpc=item.vpc,
         inner=inner,
-        key=_only_endpoint(endpoints.get(inner.partition(",")[0], ()), vpc),
+        key=_only_endpoint(endpoints.get(inner.partition(",")[0], ()), item.vpc),
     )
 
 

@@ -6,14 +6,15 @@ from collections.abc import Iterator
 
 from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.endpoints import Endpoint
-from ko_tui.backend.cluster.kinds import CLUSTER_POLICY_KINDS, KINDS, list_optional
+from ko_tui.backend.cluster.kinds import list_optional
 from ko_tui.backend.cluster.policies import describe_subnet_rules, policy_applies
 from ko_tui.backend.cluster.related_objects import RelatedObject
 from ko_tui.backend.diagnosis.policy_summary import describe_policy
+from ko_tui.backend.kinds.registry import CLUSTER_POLICY_KINDS, KINDS
 from ko_tui.backend.source import PODS
 from ko_tui.i18n import tr
 
-POLICIES = (*dict(CLUSTER_POLICY_KINDS), "NetworkPolicy", "SecurityGroup")
+POLICIES = (*CLUSTER_POLICY_KINDS, "NetworkPolicy", "SecurityGroup")
 """The kinds that allow or deny traffic."""
 
 
@@ -33,8 +34,8 @@ def _selecting_policies(cluster: Cluster, endpoint: Endpoint) -> Iterator[Relate
     pod = cluster.source.get(PODS, endpoint.namespace, endpoint.name)
     for kind in POLICIES:
         for policy in list_optional(
-            cluster, KINDS[kind], endpoint.namespace if KINDS[kind].namespaced else None
+            cluster, KINDS[kind], endpoint.namespace if KINDS[kind].resource.namespaced else None
         ):
-            if policy_applies(cluster, kind, policy, pod):
-                _, rules = describe_policy(kind, policy.spec, policy.namespace)
+            if policy_applies(cluster, kind, policy.raw, pod):
+                _, rules = describe_policy(kind, policy.raw.spec, policy.namespace)
                 yield RelatedObject(kind, policy.key, "; ".join(rules))

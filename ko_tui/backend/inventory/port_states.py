@@ -35,6 +35,7 @@ from ko_tui.backend.inventory.endpoint_faults import FaultsByObject, differences
 from ko_tui.backend.inventory.network_facts import NetworkFacts
 from ko_tui.backend.inventory.pod_peers import with_filtered_senders, with_target_backends
 from ko_tui.backend.inventory.policy_check import PolicyCheck
+from ko_tui.backend.kinds.pods import Pod
 from ko_tui.backend.reach.classes import has_own_port
 from ko_tui.backend.reach.reachability import Reachability
 from ko_tui.backend.source import PODS, Cancel, ExecCancelledError, RequestCancelledError
@@ -47,7 +48,6 @@ from ko_tui.backend.status.pod_addresses import has_inside
 from ko_tui.backend.status.pod_network import pod_network
 from ko_tui.backend.status.ports import ENDED_PHASES
 from ko_tui.backend.trace.simulator_cache import is_followed, load_simulator
-from ko_tui.backend.views import Pod
 from ko_tui.catalog import has_text
 from ko_tui.errors import KoError
 from ko_tui.i18n import N_

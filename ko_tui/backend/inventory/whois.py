@@ -2,18 +2,15 @@
 
 from __future__ import annotations
 
-import ipaddress
 import re
 from collections.abc import Iterator, Sequence
 from typing import Annotated, ClassVar
 
 from msgspec import Struct
 
-from ko_tui.backend.cluster.addresses import in_networks, parse_networks, split_addresses
 from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.endpoints import node_endpoint
 from ko_tui.backend.cluster.inventory import list_inventory
-from ko_tui.backend.cluster.kinds import KINDS
 from ko_tui.backend.cluster.lookup import find_subject
 from ko_tui.backend.cluster.names import WORKLOADS, kind_of, parse_resource, split_destination
 from ko_tui.backend.cluster.optional_reads import list_or_empty
@@ -21,7 +18,6 @@ from ko_tui.backend.cluster.port_bindings import port_bindings
 from ko_tui.backend.finding import Finding, Severity
 from ko_tui.backend.inventory.candidates import inventory_near
 from ko_tui.backend.inventory.owners import (
-    ADDRESS_FIELDS,
     Owner,
     OwnerIndex,
     build_index,
@@ -29,12 +25,16 @@ from ko_tui.backend.inventory.owners import (
     object_owner,
     read_index,
 )
+from ko_tui.backend.kinds.base import AddressOwner
+from ko_tui.backend.kinds.ips import IP
+from ko_tui.backend.kinds.registry import KINDS, kinds_of
+from ko_tui.backend.kinds.subnets import Subnet
 from ko_tui.backend.query import Frontend, Query, Result, argument
 from ko_tui.backend.source import NODES, Cancel, NotFoundError, NotInSnapshotError, UnknownNameError
 from ko_tui.backend.trace.workloads import choose_pod
-from ko_tui.backend.views import Subnet
 from ko_tui.errors import KoError, UsageError
 from ko_tui.i18n import tr
+from ko_tui.ovn.addresses import in_networks, in_ranges, parse_networks, split_addresses
 from ko_tui.ovn.ovsdb.rows import Row, many
 from ko_tui.ovn.packet import MAC
 from ko_tui.util.regex import regex
@@ -174,7 +174,7 @@ def _small_index(cluster: Cluster, text: str, cancel: Cancel | None) -> OwnerInd
 def _address_index(cluster: Cluster, address: str, cancel: Cancel | None) -> OwnerIndex | None:
     def index_near(*addresses: str) -> OwnerIndex | None:
         inventory = inventory_near(cluster, addresses, cancel)
-        return None if inventory is None else build_index(cluster, inventory, ADDRESS_FIELDS, cancel)
+        return None if inventory is None else build_index(cluster, inventory, kinds_of(AddressOwner), cancel)
 
     index = index_near(address)
     owners = index.find(address) if index else []
@@ -211,10 +211,10 @@ def _reject_malformed_address(text: str) -> None:
 def _reservations(cluster: Cluster, address: str, cancel: Cancel | None) -> list[Owner]:
     """Return the IP objects with an address. They are not in the index, because there is one for every NIC."""
     try:
-        items = cluster.source.list(KINDS["IP"], cancel=cancel).items
+        items = cluster.source.list(IP.resource, cancel=cancel).items
     except (NotFoundError, NotInSnapshotError):
         return []
-    owners = (object_owner("IP", item, {}) for item in items)
+    owners = (object_owner(IP(item), {}) for item in items)
     return [owner for owner in owners if owner.has(address)]
 
 
@@ -237,7 +237,7 @@ def _ports(cluster: Cluster, address: str, problems: list[str]) -> list[Owner]:
 def _containing_subnets(cluster: Cluster, address: str, cancel: Cancel | None) -> list[ContainingSubnet]:
     return [
         ContainingSubnet("excluded" if _is_excluded(subnet, address) else "free", subnet.name, subnet.vpc)
-        for subnet in map(Subnet, cluster.source.list(KINDS["Subnet"], cancel=cancel).items)
+        for subnet in map(Subnet, cluster.source.list(Subnet.resource, cancel=cancel).items)
         if in_networks(address, subnet.cidr_block)
     ]
 
@@ -245,17 +245,7 @@ def _containing_subnets(cluster: Cluster, address: str, cancel: Cancel | None) -
 def _is_excluded(subnet: Subnet, address: str) -> bool:
     """Return whether a subnet never gives an address to a pod: its first and last one, and ``excludeIps``."""
     edges = [str(network[index]) for network in parse_networks(subnet.cidr_block) for index in (0, -1)]
-    return any(_is_in_range(address, ip_range) for ip_range in (*edges, *subnet.excluded_ips))
-
-
-def _is_in_range(address: str, ip_range: str) -> bool:
-    """Return whether an address is in a range that is written as ``FIRST..LAST``, or as one address."""
-    first, _, last = ip_range.partition("..")
-    try:
-        low, ip, high = map(ipaddress.ip_address, (first, address, last or first))
-    except ValueError:
-        return False
-    return low.version == ip.version and int(low) <= int(ip) <= int(high)
+    return in_ranges(address, (*edges, *subnet.excluded_ips))
 
 
 def _exits(cluster: Cluster, address: str) -> Iterator[VpcExit]:

@@ -1,7 +1,7 @@
 """Decode the API server's JSON directly into structs.
 
 For lists and watches of pods, only the fields of ``spec`` and ``status`` that ko-tui reads are decoded. Fifty thousand
-pods then take under a second of CPU time instead of seven. A new property of ``views.Pod`` needs its field here.
+pods then take under a second of CPU time instead of seven. A new field of ``Pod`` must be added here too.
 Commands, arguments and environments are left out, since they may be secret.
 """
 
@@ -16,7 +16,7 @@ from ko_tui.backend.kube.shared_fields import NUMEROUS, with_shared_fields
 from ko_tui.backend.objects import KubeObject, ManagedFields, Metadata
 from ko_tui.backend.source import Resource
 from ko_tui.i18n import tr
-from ko_tui.util.decoders import convert, json_decoder
+from ko_tui.util.decoders import convert, json_decoder, without_nulls
 from ko_tui.util.garbage import gc_paused
 
 T = TypeVar("T")
@@ -123,17 +123,9 @@ def decode(decoder: msgspec.json.Decoder[T], body: bytes, action: str) -> T:
             return decoder.decode(body)
         except msgspec.ValidationError:
             # Custom resources can have null where built-in kinds omit a field.
-            return convert(_without_nulls(msgspec.json.decode(body)), decoder.type)
+            return convert(without_nulls(msgspec.json.decode(body)), decoder.type)
     except JSON_ERRORS as error:
         raise unparsable_response(action, str(error)) from None
-
-
-def _without_nulls(value: Any) -> Any:
-    if isinstance(value, dict):
-        return {name: _without_nulls(child) for name, child in value.items() if child is not None}
-    if isinstance(value, list):
-        return [_without_nulls(child) for child in value if child is not None]
-    return value
 
 
 def read_object(body: bytes, action: str) -> KubeObject:

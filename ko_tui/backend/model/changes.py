@@ -5,10 +5,10 @@ from __future__ import annotations
 from collections.abc import Sequence
 from itertools import compress, count, filterfalse
 from operator import is_not
-from typing import Any, NamedTuple
+from typing import Any, Generic, NamedTuple
 
 from ko_tui.backend.cluster.connection import Cluster
-from ko_tui.backend.cluster.kinds import KINDS
+from ko_tui.backend.kinds.base import ObjectT, TypedObject, UndecodableError
 from ko_tui.backend.model.unread import UnreadError
 from ko_tui.backend.objects import KubeObject
 from ko_tui.backend.progress import current_cancel
@@ -25,13 +25,13 @@ class Change(NamedTuple):
     new: Any
 
 
-class ObjectStore:
-    """The objects of a kind at the last :meth:`update` that could list them. ``failure`` is why the last could not."""
+class ObjectStore(Generic[ObjectT]):
+    """The objects of a kind at the last :meth:`update` that could read them. ``failure`` is why the last could not."""
 
-    def __init__(self, kind: str) -> None:
+    def __init__(self, kind: type[ObjectT]) -> None:
         self.kind = kind
-        self.by_key: dict[str, KubeObject] = {}
-        self.by_namespace: dict[str, dict[str, KubeObject]] = {}
+        self.by_key: dict[str, ObjectT] = {}
+        self.by_namespace: dict[str, dict[str, ObjectT]] = {}
         self._items: Sequence[KubeObject] = ()
         self.failure: UnreadError | None = None
 
@@ -39,20 +39,19 @@ class ObjectStore:
         """List the objects, and return those that changed."""
         try:
             items = list_kind(cluster, self.kind)
+            removed, added = ([], []) if items is self._items else _replaced(self._items, items)
+            decoded = decode_all(self.kind, added)
         except UnreadError as error:
             self.failure = error
             return []
         self.failure = None
-        if items is self._items:
-            return []
-        removed, added = _replaced(self._items, items)
         self._items = items
-        current: dict[str, KubeObject | None] = dict.fromkeys(item.key for item in removed)
-        current |= {item.key: item for item in added}
+        current: dict[str, ObjectT | None] = dict.fromkeys(item.key for item in removed)
+        current |= {item.key: item for item in decoded}
         changes = [self._put(key, item) for key, item in current.items()]
         return [change for change in changes if change.old != change.new]
 
-    def _put(self, key: str, item: KubeObject | None) -> Change:
+    def _put(self, key: str, item: ObjectT | None) -> Change:
         change = Change(key, self.by_key.get(key), item)
         for objects in (self.by_key, self.by_namespace.setdefault(key.rpartition("/")[0], {})):
             if item is None:
@@ -84,11 +83,13 @@ def _count_same(first: Sequence[KubeObject], second: Sequence[KubeObject]) -> in
     return next(compress(count(), map(is_not, first, second)), min(len(first), len(second)))
 
 
-def list_kind(cluster: Cluster, kind: str, namespace: str | None = None) -> Sequence[KubeObject]:
+def list_kind(
+    cluster: Cluster, kind: type[TypedObject], namespace: str | None = None
+) -> Sequence[KubeObject]:
     """Return all objects of a kind; none if it is not installed. Raises UnreadError."""
     try:
         listing = cluster.source.list(
-            KINDS[kind], namespace=namespace, cancel=current_cancel() if cluster.live else None
+            kind.resource, namespace=namespace, cancel=current_cancel() if cluster.live else None
         )
     except NotFoundError:
         return ()
@@ -97,6 +98,14 @@ def list_kind(cluster: Cluster, kind: str, namespace: str | None = None) -> Sequ
     if not listing.complete:
         raise UnreadError(listing.reason, is_error=cluster.live)
     return listing.items
+
+
+def decode_all(kind: type[ObjectT], items: Sequence[KubeObject]) -> list[ObjectT]:
+    """Return objects with typed fields. Raises UnreadError if one of them does not decode."""
+    try:
+        return [kind(item) for item in items]
+    except UndecodableError as error:
+        raise not_checked(error) from None
 
 
 def not_checked(error: KoError) -> UnreadError:

@@ -11,12 +11,12 @@ from typing import Any, Generic, TypeVar, cast
 
 from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.controller import controller_flags, controller_release
-from ko_tui.backend.cluster.kinds import KINDS
-from ko_tui.backend.model.changes import Change, ObjectStore, list_kind, not_checked, row_changes
+from ko_tui.backend.kinds.base import ObjectT
+from ko_tui.backend.kinds.registry import KINDS
+from ko_tui.backend.model.changes import Change, ObjectStore, decode_all, list_kind, not_checked, row_changes
 from ko_tui.backend.model.readers import Readers, Reads
 from ko_tui.backend.model.releases import NEWEST_RELEASE, OLDEST_RELEASE
 from ko_tui.backend.model.unread import UnreadError
-from ko_tui.backend.objects import KubeObject
 from ko_tui.backend.source import NotFoundError
 from ko_tui.errors import KoError
 from ko_tui.i18n import tr
@@ -30,7 +30,7 @@ V = TypeVar("V", bound=Hashable)
 class Index(Generic[V]):
     """Values by key, from the objects of a kind or the rows of a table. Define it once, at module level.
 
-    ``entries`` gets a KubeObject, or a Row with ``columns``, and returns its pairs of key and value. It must read
+    ``entries`` gets a typed object, or a Row with ``columns``, and returns its pairs of key and value. It must read
     nothing else. A comparison that looks up a key is repeated only if the values of that key change.
     """
 
@@ -112,7 +112,7 @@ class Model:
         self.image_release = controller_release(cluster)
         self._database = database
         self._is_narrow = is_narrow
-        self._stores: dict[str, ObjectStore] = {}
+        self._stores: dict[str, ObjectStore[Any]] = {}
         self._indexes: dict[Index[Any], _IndexContents] = {}
         self._read_columns: dict[str, set[tuple[str, ...]]] = defaultdict(set)  # by table
         self._shared: dict[Hashable, Any] = {}
@@ -134,27 +134,27 @@ class Model:
         """Return whether the whole kind is listed anyway, so that an index of it costs no request."""
         return not self._is_narrow or kind in self._stores
 
-    def object(self, kind: str, key: str) -> KubeObject | None:
+    def object(self, kind: type[ObjectT], key: str) -> ObjectT | None:
         """Return the object ``namespace/name`` or ``name``, or None."""
-        self._reads.add(hash((kind, key)))
-        if self.has_all(kind):
-            return self._store(kind).by_key.get(key)
+        self._reads.add(hash((kind.kind, key)))
+        if self.has_all(kind.kind):
+            return self._store(kind.kind).by_key.get(key)
         namespace, _, name = key.rpartition("/")
         try:
-            return self.cluster.source.get(KINDS[kind], namespace, name) if name else None
+            return kind(self.cluster.source.get(kind.resource, namespace, name)) if name else None
         except NotFoundError:
             return None
         except KoError as error:
             raise not_checked(error) from None
 
-    def objects(self, kind: str, namespace: str = "") -> Collection[KubeObject]:
+    def objects(self, kind: type[ObjectT], namespace: str = "") -> Collection[ObjectT]:
         """Return the objects of a kind, or those in a namespace. Any change of one of them repeats the caller."""
-        self._reads.add(hash((kind, namespace, None)))
+        self._reads.add(hash((kind.kind, namespace, None)))
         if not namespace:
-            return self._store(kind).by_key.values()
-        if not self.has_all(kind):
-            return list_kind(self.cluster, kind, namespace)
-        return self._store(kind).by_namespace.get(namespace, {}).values()
+            return self._store(kind.kind).by_key.values()
+        if not self.has_all(kind.kind):
+            return decode_all(kind, list_kind(self.cluster, kind, namespace))
+        return self._store(kind.kind).by_namespace.get(namespace, {}).values()
 
     def row(self, table: str, uuid: str, columns: Sequence[str] = ()) -> Row | None:
         """Return a row, or None. Sets are tuples. ``columns`` limits what is decoded, and what repeats the caller."""
@@ -278,11 +278,11 @@ class Model:
                 for change in changes:
                     yield from (hash((index, key)) for key in contents.replace(change.old, change.new))
 
-    def _store(self, kind: str) -> ObjectStore:
+    def _store(self, kind: str) -> ObjectStore[Any]:
         self._reads.add(hash(kind))
         store = self._stores.get(kind)
         if store is None:
-            store = self._stores[kind] = ObjectStore(kind)
+            store = self._stores[kind] = ObjectStore(KINDS[kind])
             store.update(self.cluster)
         if store.failure is not None:
             raise store.failure.with_traceback(None)

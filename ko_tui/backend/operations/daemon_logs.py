@@ -9,8 +9,8 @@ from msgspec.structs import replace
 
 from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.pods import CONTAINERS, CONTROLLER, tool_container
+from ko_tui.backend.kinds.pods import Pod
 from ko_tui.backend.source import PodRef
-from ko_tui.backend.views import Pod
 from ko_tui.ovn.explain.logs import LogMessage, parse_messages
 from ko_tui.util.regex import regex
 

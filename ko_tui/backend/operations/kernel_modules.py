@@ -11,10 +11,10 @@ import shlex
 from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.pods import CNI, tool_container
 from ko_tui.backend.cluster.tool_errors import require_success
-from ko_tui.backend.containers import image_release, image_tag
 from ko_tui.backend.finding import OnText, quiet
+from ko_tui.backend.kinds.containers import image_release, image_tag
+from ko_tui.backend.kinds.pods import Pod
 from ko_tui.backend.source import PodRef
-from ko_tui.backend.views import Pod
 from ko_tui.errors import ClusterError, UsageError
 from ko_tui.i18n import N_, tr
 

@@ -23,8 +23,8 @@ from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.pods import CENTRAL, CNI, OVS_LABELS, tool_container
 from ko_tui.backend.cluster.runner import MAX_FILE_OUTPUT
 from ko_tui.backend.finding import OnText, quiet
+from ko_tui.backend.kinds.pods import Pod
 from ko_tui.backend.source import Cancel, ExecCancelledError, ExecTimeoutError, PodRef, ProgramStartError
-from ko_tui.backend.views import Pod
 from ko_tui.errors import KoError, UsageError
 from ko_tui.i18n import tr
 from ko_tui.util.data_files import load_toml

@@ -17,6 +17,7 @@ from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.databases import SCHEMA, DatabaseName
 from ko_tui.backend.cluster.leader import role_command
 from ko_tui.backend.cluster.pods import CENTRAL, LEADER_SERVICES, tool_container, why_not_running
+from ko_tui.backend.kinds.pods import Pod
 from ko_tui.backend.objects import KubeObject
 from ko_tui.backend.source import (
     ENDPOINT_SLICES,
@@ -24,7 +25,6 @@ from ko_tui.backend.source import (
     ForbiddenError,
     advice_for_inconclusive,
 )
-from ko_tui.backend.views import Pod
 from ko_tui.errors import KoError
 from ko_tui.i18n import tr
 from ko_tui.ovn.output.cluster_status import RaftStatus, parse_status

@@ -8,8 +8,8 @@ from ko_tui.backend.cluster.all_nodes import map_parallel
 from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.pods import CNI, tool_container
 from ko_tui.backend.finding import Finding, OnFindings, Report, make_finding, unread
+from ko_tui.backend.kinds.pods import Pod
 from ko_tui.backend.source import NODES, Cancel, ForbiddenError, NotInSnapshotError, PodRef
-from ko_tui.backend.views import Pod
 from ko_tui.errors import KoError
 from ko_tui.i18n import tr
 

@@ -12,6 +12,7 @@ from msgspec.structs import replace
 from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.question import fresh_facts
 from ko_tui.backend.finding import OnText, quiet
+from ko_tui.backend.kinds.workloads import Workload
 from ko_tui.backend.objects import KubeObject
 from ko_tui.backend.source import (
     DAEMONSETS,
@@ -67,18 +68,16 @@ class Rollout(Struct, frozen=True):
 def rollout_of(workload: KubeObject, resource: Resource) -> Rollout:
     """Return the state of a workload, from its DeploymentStatus or DaemonSetStatus (Kubernetes API reference)."""
 
-    def count(field: str) -> int:
-        return int(workload.status.get(field) or 0)
-
-    observed = count("observedGeneration") >= workload.metadata.generation
+    decoded = Workload(workload)
+    status = decoded.status
+    observed = status.observed_generation >= workload.metadata.generation
     if resource == DAEMONSETS:
-        desired = count("desiredNumberScheduled")
+        desired = status.desired_number_scheduled
         return Rollout(
-            workload.name, desired, count("updatedNumberScheduled"), count("numberAvailable"), observed
+            workload.name, desired, status.updated_number_scheduled, status.number_available, observed
         )
-    replicas = workload.spec.get("replicas")
-    desired = 1 if replicas is None else int(replicas)
-    return Rollout(workload.name, desired, count("updatedReplicas"), count("availableReplicas"), observed)
+    desired = 1 if decoded.spec.replicas is None else decoded.spec.replicas
+    return Rollout(workload.name, desired, status.updated_replicas, status.available_replicas, observed)
 
 
 class Waiter(Struct, frozen=True):
@@ -155,7 +154,7 @@ class Waiter(Struct, frozen=True):
         patch = {"spec": {"template": {"metadata": {"annotations": {RESTARTED_AT: stamp}}}}}
         source.patch(resource, namespace, name, patch)
         workload = source.get(resource, namespace, name)
-        if (workload.spec.get("updateStrategy") or {}).get("type") == "OnDelete":
+        if Workload(workload).spec.update_strategy.type == "OnDelete":
             self._delete_one_by_one(resource, workload, stamp, down)
         return self.rollout(resource, name, down=down)
 
@@ -182,7 +181,7 @@ class Waiter(Struct, frozen=True):
 
 def selector_of(workload: KubeObject) -> str:
     """Return the label selector of a workload's pods."""
-    labels = (workload.spec.get("selector") or {}).get("matchLabels") or {"app": workload.name}
+    labels = Workload(workload).spec.selector.match_labels or {"app": workload.name}
     return ",".join(f"{name}={value}" for name, value in labels.items())
 
 

@@ -7,15 +7,15 @@ from collections.abc import Mapping
 from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.controller import controller_flags
 from ko_tui.backend.cluster.endpoints import Endpoint
-from ko_tui.backend.cluster.kinds import CLUSTER_POLICY_KINDS
 from ko_tui.backend.cluster.listing import list_objects
 from ko_tui.backend.cluster.services import backend_pods
 from ko_tui.backend.diagnosis.model import LOST_REPLY
+from ko_tui.backend.kinds.registry import CLUSTER_POLICY_KINDS
+from ko_tui.backend.kinds.vpcs import Vpc
 from ko_tui.backend.reach.result import Reach
-from ko_tui.backend.views import Vpc
 
 SWITCH_LB_RULE = "slr-"  # before its name, in the name of its Service; a VpcDns has one
-_FILTERING_KINDS = frozenset({"NetworkPolicy", "SecurityGroup", "Subnet", *dict(CLUSTER_POLICY_KINDS)})
+_FILTERING_KINDS = frozenset({"NetworkPolicy", "SecurityGroup", "Subnet", *CLUSTER_POLICY_KINDS})
 
 
 def is_blocked_by_policy(result: Reach) -> bool:

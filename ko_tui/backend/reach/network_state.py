@@ -7,14 +7,15 @@ from functools import cached_property
 from types import MappingProxyType
 from typing import Any, NamedTuple
 
-from ko_tui.backend.cluster.addresses import parse_address, parse_networks
 from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.copied_source import ChangedObjects, CopiedSource
 from ko_tui.backend.cluster.databases import DatabaseName
 from ko_tui.backend.cluster.endpoints import Endpoint, by_address, pod_endpoints
 from ko_tui.backend.cluster.inventory import Inventory
-from ko_tui.backend.cluster.listing import inventory_findings, list_objects
+from ko_tui.backend.cluster.listing import inventory_findings, list_decoded
 from ko_tui.backend.finding import Finding
+from ko_tui.backend.kinds.nat_gateways import VpcNatGateway
+from ko_tui.backend.kinds.registry import GATEWAY_NAT_KINDS
 from ko_tui.backend.reach.affected_pairs import NEXT_HOP_ACTION
 from ko_tui.backend.reach.block_traffic import ECHO_TYPES, TCP_SYN_ACK
 from ko_tui.backend.reach.classes import port_addresses
@@ -24,6 +25,7 @@ from ko_tui.backend.trace.next_hop import choose_mac
 from ko_tui.backend.trace.request import TraceRequest
 from ko_tui.backend.trace.simulator_cache import use_simulator
 from ko_tui.errors import KoError
+from ko_tui.ovn.addresses import merge_lists, parse_address, parse_networks
 from ko_tui.ovn.ovsdb.database import Database
 from ko_tui.ovn.ovsdb.rows import many
 from ko_tui.ovn.packet import DEFAULT_SOURCE_PORT, TCP_SYN, Packet, Protocol, split_port
@@ -36,11 +38,6 @@ from ko_tui.ovn.simulate.output_tree import layout
 from ko_tui.ovn.simulate.simulator import Simulation, Simulator
 from ko_tui.util.regex import regex
 
-GATEWAY_NAT_KINDS = (
-    "IptablesFIPRule",
-    "IptablesSnatRule",
-    "IptablesDnatRule",
-)  # the rules of a VpcNatGateway
 CONNECTED = "connected"
 LOST = "✖"
 
@@ -347,17 +344,17 @@ def _actions(simulation: Simulation) -> str:
 
 
 def _gateway_translations(cluster: Cluster, findings: list[Finding]) -> Iterator[NatTranslation]:
-    gateways = list_objects(cluster, "VpcNatGateway", findings)
+    gateways = list_decoded(cluster, VpcNatGateway, findings)
     if not gateways:
         return
-    vpcs = {gateway.name: str(gateway.spec.get("vpc")) for gateway in gateways}
-    for kind in GATEWAY_NAT_KINDS:
-        for rule in list_objects(cluster, kind, findings) or ():
-            vpc = vpcs.get(rule.status.get("natGwDp", ""))
-            if vpc and rule.status.get("ready"):
-                internal = next(iter(rule.values("internalIp internalCIDR")), "")
-                ports = " ".join(rule.values("protocol externalPort internalPort"))
-                yield NatTranslation(str(rule.status.get("v4ip")), internal, vpc, ports)
+    vpcs = {gateway.name: gateway.spec.vpc for gateway in gateways}
+    for kind in GATEWAY_NAT_KINDS.values():
+        for rule in list_decoded(cluster, kind, findings):
+            vpc = vpcs.get(rule.status.gateway)
+            if vpc and rule.status.ready:
+                internal = next(iter(rule.inner_addresses), "")
+                ports = " ".join(merge_lists(*rule.status.ports, *rule.spec.ports))
+                yield NatTranslation(rule.status.v4_ip, internal, vpc, ports)
 
 
 def _router_translations(northbound: Database) -> Iterator[NatTranslation]:

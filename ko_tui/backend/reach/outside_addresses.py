@@ -5,8 +5,8 @@ from __future__ import annotations
 from collections.abc import Collection, Iterable, Iterator, Sequence
 from ipaddress import IPv4Address, IPv4Network, IPv6Address, IPv6Network, ip_address, ip_network
 
-from ko_tui.backend.cluster.addresses import parse_address, parse_networks
 from ko_tui.backend.cluster.endpoints import Endpoint
+from ko_tui.ovn.addresses import parse_address, parse_networks
 
 _Network = IPv4Network | IPv6Network
 _Address = IPv4Address | IPv6Address

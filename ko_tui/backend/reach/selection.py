@@ -13,9 +13,9 @@ from typing import Any, NamedTuple
 from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.endpoints import Endpoint, by_address
 from ko_tui.backend.cluster.label_selectors import parse_label_selector, selector_matches
+from ko_tui.backend.kinds.base import DEFAULT_VPC
 from ko_tui.backend.objects import KubeObject, Metadata
 from ko_tui.backend.source import PODS, Cancel, NotFoundError, NotInSnapshotError
-from ko_tui.backend.views import DEFAULT_VPC
 from ko_tui.errors import UsageError
 from ko_tui.i18n import tr
 from ko_tui.util.regex import regex

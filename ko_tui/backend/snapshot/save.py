@@ -28,7 +28,7 @@ from ko_tui.backend.cluster.all_nodes import UnresponsiveNodes
 from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.controller import controller_container
 from ko_tui.backend.cluster.databases import SCHEMA, DatabaseName
-from ko_tui.backend.cluster.kinds import CLUSTER_POLICY_KINDS, CUSTOM_GROUPS, LAST_APPLIED
+from ko_tui.backend.cluster.kinds import CUSTOM_GROUPS, LAST_APPLIED
 from ko_tui.backend.cluster.node_limit import NodeLimit
 from ko_tui.backend.cluster.pods import CENTRAL, CONTROLLER, OVS_LABELS, node_ips
 from ko_tui.backend.cluster.switch_ports import LIST_INTERFACES
@@ -42,8 +42,12 @@ from ko_tui.backend.crashes import (
 )
 from ko_tui.backend.database_log.files import content_argv, fetch_log, prefer_longest_log, size_argv
 from ko_tui.backend.diagnosis.nat_gateway import record_gateways
-from ko_tui.backend.events import Event
 from ko_tui.backend.flows.openflow import DUMP_FLOWS, DUMP_GROUPS, DUMP_SECONDS
+from ko_tui.backend.kinds.base import UndecodableError
+from ko_tui.backend.kinds.events import Event
+from ko_tui.backend.kinds.pods import Pod
+from ko_tui.backend.kinds.registry import KINDS
+from ko_tui.backend.kinds.workloads import Workload
 from ko_tui.backend.objects import KubeObject, Metadata
 from ko_tui.backend.operations.daemon_logs import read_daemon_logs
 from ko_tui.backend.operations.members import describe_unreached
@@ -65,8 +69,6 @@ from ko_tui.backend.source import (
     CRDS,
     DEPLOYMENTS,
     EVENTS,
-    KUBE_OVN_KINDS,
-    KUBERNETES_KINDS,
     LEASES,
     NETWORK_POLICIES,
     PODS,
@@ -82,7 +84,6 @@ from ko_tui.backend.status.collect import collect_health
 from ko_tui.backend.status.components import COMPONENT_NAMES
 from ko_tui.backend.status.failed_pods import POD_EVENT_REASONS
 from ko_tui.backend.status.object_states.applied_subnets import applied_subnets
-from ko_tui.backend.views import Pod
 from ko_tui.errors import ClusterError, KoError, UsageError
 from ko_tui.i18n import N_, tr
 from ko_tui.ovn.ovsdb.writer import standalone_file
@@ -91,11 +92,7 @@ from ko_tui.util.escaping import utc_time
 
 PARALLEL = 6  # requests to the cluster
 MAX_NODES = 20  # whose Open vSwitch is saved; each takes about ten execs, one of which prints all its flows
-SAVED_KINDS: tuple[Resource, ...] = (
-    *KUBERNETES_KINDS,
-    *(resource for _, resource in CLUSTER_POLICY_KINDS),
-    *KUBE_OVN_KINDS.values(),
-)
+SAVED_KINDS = (*(kind.resource for kind in KINDS.values()), EVENTS, LEASES)
 DATABASES: tuple[DatabaseName, ...] = ("sb", "nb")
 # The calls that people try first on a node, as they are typed after "ko-tui".
 _NODE_TOOLS: tuple[tuple[str, tuple[str, ...]], ...] = (
@@ -395,15 +392,21 @@ def _to_save(kind: Resource, item: KubeObject) -> KubeObject:
     saved = without_secrets(item)
     if kind in (SERVICES, NETWORK_POLICIES) or kind.group in CUSTOM_GROUPS:
         return _with_applied_fields(saved, item.annotations.get(LAST_APPLIED, ""))
-    if (kind, item.name) == (DEPLOYMENTS, CONTROLLER):
-        arguments = arguments_to_save(controller_container(item.spec))
-        if arguments is not None:
-            cast(JsonObject, controller_container(saved.spec))["args"] = arguments
-    if item.name == CENTRAL and (addresses := node_ips(item)):
-        cast(JsonObject, controller_container(saved.spec))["env"] = [
-            {"name": "NODE_IPS", "value": ",".join(addresses)}
-        ]
+    with suppress(UndecodableError):  # it is then saved without these settings
+        if (kind, item.name) == (DEPLOYMENTS, CONTROLLER):
+            arguments = arguments_to_save(controller_container(Workload(item)))
+            if arguments is not None:
+                _main_container(saved)["args"] = arguments
+        if item.name == CENTRAL and (addresses := node_ips(item)):
+            _main_container(saved)["env"] = [{"name": "NODE_IPS", "value": ",".join(addresses)}]
     return saved
+
+
+def _main_container(workload: KubeObject) -> JsonObject:
+    """Return the JSON of the container that :func:`controller_container` chooses."""
+    name = controller_container(Workload(workload)).name
+    containers: list[JsonObject] = workload.spec["template"]["spec"]["containers"]
+    return next(entry for entry in containers if entry is not None and (entry.get("name") or "") == name)
 
 
 def _with_applied_fields(item: KubeObject, last_applied: str) -> KubeObject:

@@ -8,18 +8,20 @@ from typing import NamedTuple
 
 from msgspec.structs import replace
 
-from ko_tui.backend.cluster.addresses import in_networks, parse_networks, split_addresses
 from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.kinds import list_optional
 from ko_tui.backend.finding import Finding, Severity, make_finding
-from ko_tui.backend.objects import KubeObject
-from ko_tui.backend.source import KUBE_OVN_KINDS, PODS
+from ko_tui.backend.kinds.base import AddressHolder
+from ko_tui.backend.kinds.ips import IP
+from ko_tui.backend.kinds.pods import Pod
+from ko_tui.backend.kinds.registry import HOLDER_KINDS, KUBE_OVN_KINDS
+from ko_tui.backend.kinds.subnets import Subnet
+from ko_tui.backend.source import PODS
 from ko_tui.backend.status.custom_resources import full_subnet, unready_object
 from ko_tui.backend.status.model import Health
 from ko_tui.backend.status.object_rules import check_faults
-from ko_tui.backend.status.object_states.addresses import ADDRESS_FIELDS, pod_of
-from ko_tui.backend.views import Pod, Subnet
 from ko_tui.i18n import join, tr
+from ko_tui.ovn.addresses import in_networks, parse_networks, split_addresses
 
 _UNUSABLE_SUBNET = ("not found logical switch", "NoSubnet", "NoAvailableAddress")
 _POINT_TO_POINT = 2  # a network with at most this many addresses has no network and broadcast address
@@ -33,17 +35,16 @@ class Obstacle(NamedTuple):
 
 
 class _Holder(NamedTuple):
-    kind: str
-    item: KubeObject
+    item: AddressHolder
 
     @property
     def pod(self) -> str:
         """The pod of an IP object; "" for other kinds, and for the address of a node or router."""
-        return pod_of(self.item) if self.kind == "IP" else ""
+        return self.item.pod if isinstance(self.item, IP) else ""
 
     @property
     def name(self) -> str:
-        return self.pod or f"{self.kind} {self.item.name}"
+        return self.pod or f"{self.item.kind} {self.item.name}"
 
 
 def is_address(text: str) -> bool:
@@ -63,7 +64,7 @@ def subnet_obstacles(
         for kind, name in missing_parents(cluster, subnet):
             finding = make_finding("pod.parent", kind=kind, name=name, subnet=subnet.name)
             yield Obstacle(finding, (*_UNUSABLE_SUBNET, f'"{name}" not found'))
-        if unready := unready_object(cluster, "Subnet", subnet.raw):
+        if unready := unready_object(cluster, subnet):
             finding = make_finding("pod.parent", "unready", subnet=subnet.name, why=unready.reason)
             yield Obstacle(finding, _UNUSABLE_SUBNET)
     if not needs_free_address:
@@ -81,14 +82,16 @@ def subnet_obstacles(
 def _has_no_addresses(subnet: Subnet) -> bool:
     """Return whether a subnet that the controller has accepted has no address of one of its families to give."""
     versions = [network.version for network in parse_networks(subnet.cidr_block)]
-    is_counted = bool(subnet.raw.status.get("conditions"))
+    is_counted = bool(subnet.conditions)
     return is_counted and any(subnet.available_ips(version) == 0 for version in versions)
 
 
 def missing_parents(cluster: Cluster, subnet: Subnet) -> Iterator[tuple[str, str]]:
     """Yield the kind and the name of a subnet's Vpc and Vlan, if they do not exist. Raises ClusterError."""
     for kind, name in (("Vpc", subnet.vpc), ("Vlan", subnet.vlan)):
-        if name and all(item.name != name for item in cluster.source.list(KUBE_OVN_KINDS[kind]).items):
+        if name and all(
+            item.name != name for item in cluster.source.list(KUBE_OVN_KINDS[kind].resource).items
+        ):
             yield kind, name
 
 
@@ -125,9 +128,7 @@ def pool_obstacles(
     """Yield why none of the addresses that an annotation lists can be assigned. Raises ClusterError."""
     entries = _pool_entries(pool)
     ordinal = pod.name.rpartition("-")[2]
-    if ordinal.isdecimal() and any(
-        owner.kind == "StatefulSet" for owner in pod.raw.metadata.owner_references
-    ):
+    if ordinal.isdecimal() and any(owner.kind == "StatefulSet" for owner in pod.metadata.owner_references):
         if int(ordinal) >= len(entries):
             finding = make_finding("pod.pool", "short", listed=len(entries), annotation=annotation)
             yield Obstacle(finding, ("NoAvailableAddress",))
@@ -176,16 +177,16 @@ def _holders(cluster: Cluster, pod: Pod, subnets: Sequence[Subnet]) -> dict[str,
         pod.key,
         *(
             f"{pod.namespace}/{owner.name}"
-            for owner in pod.raw.metadata.owner_references
+            for owner in pod.metadata.owner_references
             if owner.kind == "VirtualMachineInstance"
         ),
     }
     holders: dict[str, _Holder] = {}
-    for kind, fields in ADDRESS_FIELDS.items():
-        for item in list_optional(cluster, KUBE_OVN_KINDS[kind], None):
-            holder = _Holder(kind, item)
-            if item.spec.get(fields.subnet) in names and holder.pod not in own:
-                addresses = item.values(f"{fields.addresses} {fields.mac}")
+    for kind in HOLDER_KINDS.values():
+        for item in list_optional(cluster, kind):
+            holder = _Holder(item)
+            if item.subnet in names and holder.pod not in own:
+                addresses = (*item.addresses, *item.macs)
                 holders |= {address.lower(): holder for address in addresses}
     return holders
 
@@ -202,7 +203,7 @@ def _conflict(cluster: Cluster, address: str, holder: _Holder, annotation: str) 
 def _holder_case(cluster: Cluster, holder: _Holder) -> str:
     """Return the case for an IP object: its pod may be gone, and a StatefulSet or VM keeps its address on purpose."""
     namespace, _, name = holder.pod.partition("/")
-    if holder.item.spec.get("podType"):
+    if isinstance(holder.item, IP) and holder.item.spec.pod_type:
         return "kept"
     pods = cluster.source.list(PODS, namespace=namespace, field_selector=f"metadata.name={name}").items
     return "" if pods else "stale"

@@ -10,7 +10,6 @@ from functools import partial
 from ipaddress import ip_interface
 from typing import NamedTuple
 
-from ko_tui.backend.cluster.addresses import in_networks, parse_network
 from ko_tui.backend.cluster.all_nodes import map_parallel
 from ko_tui.backend.cluster.chassis import node_names
 from ko_tui.backend.cluster.connection import Cluster
@@ -24,6 +23,7 @@ from ko_tui.backend.status.ports import ROWS_MAX_AGE
 from ko_tui.backend.status.schedule import NodeChoice
 from ko_tui.errors import KoError
 from ko_tui.i18n import tr
+from ko_tui.ovn.addresses import in_networks, parse_network
 from ko_tui.ovn.ovsdb.rows import Row
 from ko_tui.util.regex import regex
 

@@ -14,13 +14,13 @@ from ko_tui.backend.cluster.all_nodes import map_parallel
 from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.runner import kubectl_line
 from ko_tui.backend.finding import Finding
+from ko_tui.backend.kinds.pods import Pod
 from ko_tui.backend.source import PODS, Cancel, PodRef
 from ko_tui.backend.status.clock import is_recent
 from ko_tui.backend.status.faults import make_fault
 from ko_tui.backend.status.model import Health
 from ko_tui.backend.status.nodes import NODE_MAX_AGE, TIMEOUT
 from ko_tui.backend.status.schedule import NodeChoice
-from ko_tui.backend.views import Pod
 from ko_tui.errors import KoError
 from ko_tui.i18n import join, tr
 from ko_tui.util.regex import regex
@@ -91,7 +91,7 @@ def _speakers(cluster: Cluster) -> Iterator[_Speaker]:
         for container in pod.containers:
             if container.name in _CONTAINERS and pod.is_running:
                 ready = pod.condition("Ready")
-                if not is_recent(cluster, ready.since if ready else pod.raw.metadata.creation_timestamp):
+                if not is_recent(cluster, ready.since if ready else pod.metadata.creation_timestamp):
                     yield _Speaker(pod, container.name)
 
 

@@ -10,6 +10,7 @@ from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.database_size import max_flows
 from ko_tui.backend.cluster.databases import DatabaseName
 from ko_tui.backend.cluster.pods import tool_container, why_not_running
+from ko_tui.backend.kinds.pods import Pod
 from ko_tui.backend.objects import KubeObject
 from ko_tui.backend.operations.members import leader_endpoints, probe_members
 from ko_tui.backend.operations.restore.journal import HELPER_APP, PUT_BACK, is_busy, journal_path, load
@@ -20,7 +21,6 @@ from ko_tui.backend.source import (
     is_inconclusive,
 )
 from ko_tui.backend.status.model import Health, LeaderEndpoint, NorthdHealth, RestoreHealth
-from ko_tui.backend.views import Pod
 from ko_tui.errors import KoError
 from ko_tui.i18n import tr
 from ko_tui.ovn.output.northd_status import parse_northd

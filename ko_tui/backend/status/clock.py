@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from ko_tui.backend.cluster.clock import seconds_since
 from ko_tui.backend.cluster.connection import Cluster
-from ko_tui.backend.views import Pod
+from ko_tui.backend.kinds.pods import Pod
 from ko_tui.i18n import tr
 
 STARTUP_SECONDS = 60.0  # the time that a new pod or object may take to become ready
@@ -18,7 +18,7 @@ def is_recent(cluster: Cluster, timestamp: str) -> bool:
 def scheduled_seconds(cluster: Cluster, pod: Pod) -> float:
     """Return for how many seconds a pod has been on its node; 0 if that is unknown."""
     scheduled = pod.condition("PodScheduled")
-    since = (scheduled.since if scheduled else "") or pod.raw.metadata.creation_timestamp
+    since = (scheduled.since if scheduled else "") or pod.metadata.creation_timestamp
     return seconds_since(cluster, since) if since else 0.0
 
 

@@ -22,6 +22,7 @@ from ko_tui.backend.crashes import (
     run_check,
 )
 from ko_tui.backend.finding import RANK, Severity
+from ko_tui.backend.kinds.pods import Pod
 from ko_tui.backend.objects import KubeObject
 from ko_tui.backend.source import Cancel
 from ko_tui.backend.status import central
@@ -72,7 +73,6 @@ from ko_tui.backend.status.suspects import faulty_nodes, node_versions, pod_vers
 from ko_tui.backend.status.timeline import record_timeline
 from ko_tui.backend.status.trends import HealthTrends
 from ko_tui.backend.status.waiting_pods import read_waiting_pods
-from ko_tui.backend.views import Pod
 from ko_tui.errors import KoError
 from ko_tui.i18n import N_
 

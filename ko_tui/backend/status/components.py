@@ -11,6 +11,9 @@ from ko_tui.backend.cluster.clock import seconds_since
 from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.object_cache import whole_object
 from ko_tui.backend.cluster.pods import CENTRAL, CONTROLLER, OVS_LABELS, node_ips, why_not_running
+from ko_tui.backend.kinds.pods import Pod
+from ko_tui.backend.kinds.registry import WORKLOAD_KINDS
+from ko_tui.backend.kinds.workloads import Lease
 from ko_tui.backend.objects import KubeObject
 from ko_tui.backend.operations.rollout import rollout_of
 from ko_tui.backend.source import (
@@ -24,7 +27,6 @@ from ko_tui.backend.source import (
     Resource,
 )
 from ko_tui.backend.status.model import ComponentHealth, LeaseHealth
-from ko_tui.backend.views import Pod
 from ko_tui.i18n import tr
 
 SUSPECT_AGE = 30.0  # seconds; an older lease may still be renewed, by a pod whose clock is behind
@@ -40,7 +42,7 @@ class _Workload(NamedTuple):
 
 
 _SPEAKER = "kube-ovn-speaker"
-_KINDS = {DEPLOYMENTS: "Deployment", DAEMONSETS: "DaemonSet", STATEFULSETS: "StatefulSet"}
+_KINDS = {kind.resource: name for name, kind in WORKLOAD_KINDS.items()}
 _WORKLOADS = (
     _Workload(DEPLOYMENTS, "ovn-central", CENTRAL, is_required=True),
     _Workload(DEPLOYMENTS, "kube-ovn-controller", "kube-ovn-controller", is_required=True),
@@ -127,12 +129,12 @@ def _first_down(pods: list[Pod]) -> tuple[str, str] | None:
 def read_leases(cluster: Cluster, cancel: Cancel | None = None) -> list[LeaseHealth]:
     """Return the lease of kube-ovn-controller, if it has one. An old lease takes up to RENEWAL_SECONDS to check."""
     try:
-        spec = cluster.source.get(LEASES, cluster.namespace, CONTROLLER).spec
+        spec = Lease(cluster.source.get(LEASES, cluster.namespace, CONTROLLER)).spec
     except NotFoundError:
         return []
-    holder = str(spec.get("holderIdentity") or "")
-    duration = int(spec.get("leaseDurationSeconds") or 15)
-    renew_time = str(spec.get("renewTime") or "")
+    holder = spec.holder_identity
+    duration = spec.lease_duration_seconds or 15
+    renew_time = spec.renew_time
     if not renew_time:
         return [LeaseHealth(CONTROLLER, holder, None, duration)]
     age = seconds_since(cluster, renew_time)
@@ -145,7 +147,7 @@ def _wait_for_renewal(cluster: Cluster, renew_time: str, cancel: Cancel) -> bool
     """Return whether the lease changes within RENEWAL_SECONDS after ``renew_time`` was first seen."""
     first_seen = cluster.cache.get(("lease", CONTROLLER, renew_time), time.monotonic, max_age=math.inf).value
     while time.monotonic() - first_seen < RENEWAL_SECONDS and not cancel.wait(POLL_SECONDS):
-        lease = whole_object(cluster.source, LEASES, cluster.namespace, CONTROLLER)
-        if str(lease.spec.get("renewTime") or "") != renew_time:
+        lease = Lease(whole_object(cluster.source, LEASES, cluster.namespace, CONTROLLER))
+        if lease.spec.renew_time != renew_time:
             return True
     return False

@@ -2,22 +2,24 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterator, Mapping
-from typing import Any
+from collections.abc import Collection, Iterator
 
 from msgspec.structs import replace
 
 from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.finding import Finding
-from ko_tui.backend.objects import KubeObject
-from ko_tui.backend.source import KUBE_OVN_KINDS, Cancel
+from ko_tui.backend.kinds.base import NatRuleObject, StatusCondition, TypedObject
+from ko_tui.backend.kinds.ips import IPPool
+from ko_tui.backend.kinds.policies import SecurityGroup
+from ko_tui.backend.kinds.registry import KINDS, KUBE_OVN_KINDS
+from ko_tui.backend.kinds.subnets import ProviderNetwork, Subnet, Vlan
+from ko_tui.backend.source import Cancel
 from ko_tui.backend.status.clock import is_recent
 from ko_tui.backend.status.faults import make_fault
 from ko_tui.backend.status.model import Health, UnreadyObject
 from ko_tui.backend.status.object_states.addresses import why_unassignable
 from ko_tui.backend.status.object_states.lists import ObjectLists
-from ko_tui.backend.status.object_states.references import REFERENCES, missing_target, targets
-from ko_tui.backend.views import Subnet
+from ko_tui.backend.status.object_states.references import missing_target, targets
 from ko_tui.i18n import tr
 
 _FIRST_KINDS = "Vpc VpcNatGateway IptablesEIP OvnEip VpcEgressGateway ProviderNetwork Subnet SecurityGroup"
@@ -27,10 +29,6 @@ CHECKED_KINDS = tuple(
 """The kinds that have a status, with gateways and EIPs before their rules."""
 
 NAT_KIND_PREFIXES = ("VpcNatGateway", "Iptables", "Ovn")
-_READY_FIELDS = {"Vpc": "standby", "VpcDns": "active"}  # other kinds have "ready", or only conditions
-# These have no status until the controller has accepted them.
-_KINDS_WITH_READY = ("Iptables", "Ovn", "VpcEgressGateway", "ProviderNetwork")
-_INTERNAL_FIELDS = ("v4Ip", "internalIP", "internalIp", "internalCIDR", "v4IpCidr", "vpcSubnet", "ipName")
 
 
 def add_objects(cluster: Cluster, health: Health, cancel: Cancel | None = None) -> None:
@@ -41,7 +39,7 @@ def add_objects(cluster: Cluster, health: Health, cancel: Cancel | None = None) 
     objects = ObjectLists(cluster, cancel)
     objects.load(CHECKED_KINDS)
     health.unready += unready_objects(objects)
-    health.faults += filter(None, (full_subnet(Subnet(item)) for item in objects.of_kind("Subnet")))
+    health.faults += filter(None, map(full_subnet, objects.decoded(Subnet)))
     if objects.errors:
         raise objects.errors[-1]
 
@@ -50,78 +48,51 @@ def unready_objects(objects: ObjectLists) -> Iterator[UnreadyObject]:
     """Yield the objects that are not ready, each with the best reason that the other objects show."""
     earlier: set[tuple[str, str]] = set()
     for kind in CHECKED_KINDS:
-        for item in objects.of_kind(kind):
-            if not item.metadata.deletion_timestamp and (
-                unready := unready_object(objects.cluster, kind, item)
-            ):
+        for item in objects.decoded(KINDS[kind]):
+            if not item.metadata.deletion_timestamp and (unready := unready_object(objects.cluster, item)):
                 yield _with_cause(objects, unready, item, earlier)
                 earlier.add((kind, item.key))
 
 
-def unready_object(cluster: Cluster, kind: str, item: KubeObject) -> UnreadyObject | None:
+def unready_object(cluster: Cluster, item: TypedObject) -> UnreadyObject | None:
     """Return an object with the reason why it is not ready; None if it is ready, or too new to be."""
     failed = _failed_condition(item)
-    if kind in ("Subnet", "IPPool"):  # their conditions are false only after an error
-        return UnreadyObject(kind, item.key, _reason(kind, item, failed)) if failed else None
-    if kind == "Vlan" and not failed:
+    if isinstance(item, (Subnet, IPPool)):  # their conditions are false only after an error
+        return UnreadyObject(item.kind, item.key, _reason(item, failed)) if failed else None
+    if isinstance(item, Vlan) and not failed:
         conflict = tr("another Vlan of its provider network has the same ID")
-        return UnreadyObject(kind, item.key, conflict) if item.status.get("conflict") else None
-    since = str(failed.get("lastTransitionTime") or item.metadata.creation_timestamp)
-    if (not failed and _is_ready(kind, item)) or is_recent(cluster, since):
+        return UnreadyObject(item.kind, item.key, conflict) if item.status.conflict else None
+    since = (failed.since if failed else "") or item.metadata.creation_timestamp
+    if (not failed and item.is_ready) or is_recent(cluster, since):
         return None
     return UnreadyObject(
-        kind,
+        item.kind,
         item.key,
-        _reason(kind, item, failed),
-        nodes=tuple(map(str, item.status.get("notReadyNodes") or ())),
-        serves=_internal_side(item),
+        _reason(item, failed),
+        nodes=tuple(item.status.not_ready_nodes) if isinstance(item, ProviderNetwork) else (),
+        serves=item.internal_side if isinstance(item, NatRuleObject) else "",
     )
 
 
-def _failed_condition(item: KubeObject) -> Mapping[str, Any]:
-    """Return the first Ready or Validated condition that is false; an empty one if there is none."""
-    for condition in item.status.get("conditions") or ():
-        if condition.get("type") in ("Ready", "Validated") and condition.get("status") == "False":
-            return dict(condition)
-    return {}
+def _failed_condition(item: TypedObject) -> StatusCondition | None:
+    """Return the first Ready or Validated condition that is false, or None."""
+    for condition in item.conditions:
+        if condition.type in ("Ready", "Validated") and condition.status == "False":
+            return condition
+    return None
 
 
-def _is_ready(kind: str, item: KubeObject) -> bool:
-    if kind == "SecurityGroup":
-        return not _unsynced_directions(item)
-    if (
-        kind == "OvnEip" and item.spec.get("type") == "lsp"
-    ):  # it is for a node, and ready only once that uses it
-        return True
-    if kind == "Vip":
-        return any(map(item.status.get, ("v4ip", "v6ip", "mac")))
-    return bool(item.status.get(_READY_FIELDS.get(kind, "ready"), not kind.startswith(_KINDS_WITH_READY)))
-
-
-def _unsynced_directions(group: KubeObject) -> list[str]:
-    return [
-        direction
-        for direction in ("ingress", "egress")
-        if group.status.get(f"{direction}LastSyncSuccess") is False
-    ]
-
-
-def _reason(kind: str, item: KubeObject, failed: Mapping[str, Any]) -> str:
-    if kind == "SecurityGroup":
-        return tr("not applied: {rules}", rules=", ".join(_unsynced_directions(item)))
-    return ": ".join(str(failed[part]) for part in ("node", "reason", "message") if failed.get(part))
-
-
-def _internal_side(rule: KubeObject) -> str:
-    """Return the address, network or subnet that a NAT rule translates; "" for other objects."""
-    return next((str(rule.spec[field]) for field in _INTERNAL_FIELDS if rule.spec.get(field)), "")
+def _reason(item: TypedObject, failed: StatusCondition | None) -> str:
+    if isinstance(item, SecurityGroup):
+        return tr("not applied: {rules}", rules=", ".join(item.unsynced_directions))
+    return ": ".join(filter(None, (failed.node, failed.reason, failed.message))) if failed else ""
 
 
 def _with_cause(
-    objects: ObjectLists, unready: UnreadyObject, item: KubeObject, others: Collection[tuple[str, str]]
+    objects: ObjectLists, unready: UnreadyObject, item: TypedObject, others: Collection[tuple[str, str]]
 ) -> UnreadyObject:
     """Return an object with what is missing; else, if it gives no reason, with its address or an unready parent."""
-    if missing := missing_target(objects, unready.kind, item):
+    if missing := missing_target(objects, item.kind, item.raw):
         target = missing.reference.target
         return replace(
             unready,
@@ -133,12 +104,12 @@ def _with_cause(
         )
     if unready.reason:
         return unready
-    for reference in REFERENCES.get(unready.kind, ()):
-        for field, name in targets(reference, item):
+    for reference in item.references:
+        for field, name in targets(reference, item.raw):
             if (reference.target, name) in others:
                 reason = tr("{kind} {name} is not ready", kind=reference.target, name=name)
                 return replace(unready, reason=reason, refers_to=name, target=reference.target, field=field)
-    return replace(unready, reason=why_unassignable(objects, unready.kind, item))
+    return replace(unready, reason=why_unassignable(objects, item))
 
 
 def full_subnet(subnet: Subnet) -> Finding | None:

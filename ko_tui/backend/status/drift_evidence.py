@@ -12,11 +12,11 @@ from msgspec.structs import replace
 from ko_tui.backend.cluster.clock import cluster_now
 from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.database_size import SMALL_MB
-from ko_tui.backend.cluster.kinds import KINDS
 from ko_tui.backend.database_log.log import read_database_log
 from ko_tui.backend.drift.difference import Difference
 from ko_tui.backend.drift.progress import last_change
 from ko_tui.backend.finding import Finding
+from ko_tui.backend.kinds.registry import KINDS
 from ko_tui.backend.source import EVENTS
 from ko_tui.backend.status.object_states.lists import kubectl_command
 from ko_tui.backend.status.pod_messages import controller_errors, is_failed_attempt

@@ -16,8 +16,9 @@ from ko_tui.backend.cluster.all_nodes import map_parallel
 from ko_tui.backend.cluster.clock import seconds_since
 from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.pods import describe_container
-from ko_tui.backend.containers import ContainerStatus
-from ko_tui.backend.events import Event
+from ko_tui.backend.kinds.containers import ContainerStatus
+from ko_tui.backend.kinds.events import Event
+from ko_tui.backend.kinds.pods import Pod
 from ko_tui.backend.operations.daemon_logs import TAIL
 from ko_tui.backend.source import EVENTS, Cancel, ForbiddenError, PodRef
 from ko_tui.backend.status.clock import STARTUP_SECONDS, scheduled_seconds
@@ -25,7 +26,6 @@ from ko_tui.backend.status.components import component_pods
 from ko_tui.backend.status.model import ComponentHealth, FailedPod, PodFailure
 from ko_tui.backend.status.nodes import list_nodes
 from ko_tui.backend.status.waiting_pods import pending_pods
-from ko_tui.backend.views import Pod
 from ko_tui.errors import KoError
 from ko_tui.i18n import tr
 from ko_tui.ovn.explain.log_ending import log_ending
@@ -108,7 +108,7 @@ def _failed_pod(cluster: Cluster, component: str, pod: Pod) -> FailedPod | None:
     """Return what the status of a pod shows of its failure; None if it works, is still starting or is gone."""
     if pod.is_terminating or pod.has_ended:
         return None
-    failed = FailedPod(component, pod.namespace, pod.name, pod.node, pod.raw.metadata.creation_timestamp)
+    failed = FailedPod(component, pod.namespace, pod.name, pod.node, pod.metadata.creation_timestamp)
     is_late = scheduled_seconds(cluster, pod) > STARTUP_SECONDS
     scheduled = pod.condition("PodScheduled")
     if scheduled and not scheduled.is_true:

@@ -10,7 +10,7 @@ from msgspec.structs import replace
 from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.tunnel_devices import BrokenDevice
 from ko_tui.backend.finding import Finding, make_finding
-from ko_tui.backend.objects import KubeObject
+from ko_tui.backend.objects import HasMetadata
 from ko_tui.i18n import join, tr
 from ko_tui.ovn.object_ref import ObjectRef
 
@@ -32,7 +32,7 @@ def make_fault(
 
 
 def make_object_fault(
-    key: str, kind: str, item: KubeObject, seen: str, *, case: str = "", **facts: Any
+    key: str, kind: str, item: HasMetadata, seen: str, *, case: str = "", **facts: Any
 ) -> Finding:
     """Return a fault whose cause is a Kubernetes object; see :func:`make_fault`."""
     fault = make_fault(key, item.key, seen, case=case, kind=kind, **facts)

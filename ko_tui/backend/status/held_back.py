@@ -9,11 +9,11 @@ from collections.abc import Iterator
 
 from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.controller import controller_flags
+from ko_tui.backend.kinds.subnets import Subnet
 from ko_tui.backend.source import NAMESPACES, SUBNETS
 from ko_tui.backend.status.nodes import list_nodes
-from ko_tui.backend.status.object_states.addresses import AddressRanges, packed
 from ko_tui.backend.status.waiting_pods import needs_address, pending_pods
-from ko_tui.backend.views import Subnet
+from ko_tui.ovn.addresses import AddressRanges, packed
 
 _SWITCH = "ovn.kubernetes.io/logical_switch"
 
@@ -30,7 +30,7 @@ def read_held_back(cluster: Cluster) -> dict[str, set[str]]:
 def _held_nodes(cluster: Cluster, subnet: Subnet) -> Iterator[str]:
     if subnet.vlan or subnet.vpc not in ("", controller_flags(cluster).cluster_router):
         return
-    networks = AddressRanges.of_networks(subnet.cidr_block)
+    networks = AddressRanges(subnet.cidrs)
     for node in list_nodes(cluster):
         if not node.ovn_annotation("port_name") and any(packed(ip) in networks for ip in node.internal_ips):
             yield node.name
@@ -41,5 +41,5 @@ def _held_pods(cluster: Cluster, subnet: Subnet) -> Iterator[str]:
     namespaces = {item.name: item.annotations for item in cluster.objects(NAMESPACES)} if pods else {}
     for pod in pods:
         name = pod.annotations.get(_SWITCH) or namespaces.get(pod.namespace, {}).get(_SWITCH)
-        if subnet.name in (name or "").split(",") or (not name and subnet.raw.spec.get("default")):
+        if subnet.name in (name or "").split(",") or (not name and subnet.spec.default):
             yield pod.key

@@ -9,18 +9,18 @@ from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.controller import controller_flags
 from ko_tui.backend.cluster.pods import CONTROLLER, tool_container
 from ko_tui.backend.finding import Finding, make_finding
+from ko_tui.backend.kinds.pods import Pod
+from ko_tui.backend.kinds.registry import KUBE_OVN_KINDS
 from ko_tui.backend.operations.rollout import rollout_of
 from ko_tui.backend.source import (
     CRDS,
     DAEMONSETS,
     DEPLOYMENTS,
-    KUBE_OVN_KINDS,
     SERVICES,
     ForbiddenError,
     NotFoundError,
     Resource,
 )
-from ko_tui.backend.views import Pod
 from ko_tui.i18n import tr
 from ko_tui.ovn.explain.logs import LogMessage, group_messages, parse_messages
 from ko_tui.ovn.ovsdb.rows import many
@@ -45,7 +45,9 @@ def check_crds(cluster: Cluster) -> list[Finding]:
             )
         ]
     missing = [
-        kind.plural for kind in KUBE_OVN_KINDS.values() if f"{kind.plural}.{kind.group}" not in installed
+        kind.resource.plural
+        for kind in KUBE_OVN_KINDS.values()
+        if f"{kind.resource.plural}.{kind.resource.group}" not in installed
     ]
     if missing_core := [name for name in missing if name in _CORE_CRDS]:
         return [make_finding("kinds.missing", missing=", ".join(missing_core))]

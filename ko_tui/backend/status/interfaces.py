@@ -20,6 +20,7 @@ from ko_tui.backend.cluster.tunnel_devices import (
     read_links,
 )
 from ko_tui.backend.finding import Finding
+from ko_tui.backend.kinds.nodes import Node
 from ko_tui.backend.operations.tuning import mtu_facts
 from ko_tui.backend.source import Cancel, NotInSnapshotError
 from ko_tui.backend.status.faults import make_fault, tunnel_device_fault
@@ -32,7 +33,6 @@ from ko_tui.backend.status.nodes import (
 )
 from ko_tui.backend.status.ports import interface_faults
 from ko_tui.backend.status.schedule import MAX_SUSPECTS, NodeChoice
-from ko_tui.backend.views import Node
 from ko_tui.catalog import text_for
 from ko_tui.errors import KoError
 from ko_tui.i18n import join, tr

@@ -13,11 +13,12 @@ from ko_tui.backend.cluster.clock import seconds_since
 from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.controller import controller_flags
 from ko_tui.backend.finding import Finding
+from ko_tui.backend.kinds.pods import Pod
+from ko_tui.backend.kinds.services import Service
 from ko_tui.backend.source import PODS, SERVICES
 from ko_tui.backend.status.clock import STARTUP_SECONDS
 from ko_tui.backend.status.faults import make_object_fault
 from ko_tui.backend.status.pod_messages import controller_errors
-from ko_tui.backend.views import Pod, Service
 from ko_tui.i18n import join, tr
 
 _PROVIDER = "ovn.kubernetes.io/attachmentprovider"
@@ -28,12 +29,12 @@ def pending_load_balancers(cluster: Cluster) -> Iterator[Finding]:
     if not controller_flags(cluster).enable_lb_svc:
         return
     for service in map(Service, cluster.source.list(SERVICES).items):
-        metadata = service.raw.metadata
-        is_served = service.type == "LoadBalancer" and _PROVIDER in service.raw.annotations
+        metadata = service.metadata
+        is_served = service.type == "LoadBalancer" and _PROVIDER in service.annotations
         if not is_served or service.load_balancer_ips or metadata.deletion_timestamp:
             continue
         pod = _pod_of(cluster, service)
-        created = max(metadata.creation_timestamp, pod.raw.metadata.creation_timestamp if pod else "")
+        created = max(metadata.creation_timestamp, pod.metadata.creation_timestamp if pod else "")
         if seconds_since(cluster, created) >= STARTUP_SECONDS:
             yield _fault(cluster, service, pod)
 
@@ -45,8 +46,8 @@ def _pod_of(cluster: Cluster, service: Service) -> Pod | None:
 
 
 def _fault(cluster: Cluster, service: Service, pod: Pod | None) -> Finding:
-    provider = service.raw.annotations[_PROVIDER]
-    annotations = pod.raw.annotations if pod else {}
+    provider = service.annotations[_PROVIDER]
+    annotations = pod.annotations if pod else {}
     address = annotations.get(f"{provider}.kubernetes.io/ip_address", "")
     gateway = annotations.get(f"{provider}.kubernetes.io/gateway", "")
     errors = {line: set(re.split(r'[\s":]+', line)) - {""} for line in controller_errors(cluster)}

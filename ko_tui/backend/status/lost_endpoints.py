@@ -23,12 +23,13 @@ from ko_tui.backend.drift.findings import is_fault
 from ko_tui.backend.drift.progress import last_change
 from ko_tui.backend.finding import Finding, Severity
 from ko_tui.backend.guard.modes import STRICT
+from ko_tui.backend.kinds.pods import Pod
+from ko_tui.backend.kinds.services import Service
 from ko_tui.backend.objects import KubeObject
 from ko_tui.backend.source import ENDPOINT_SLICES, PODS, SERVICES, Cancel, NotInSnapshotError
 from ko_tui.backend.status.clock import STARTUP_SECONDS
 from ko_tui.backend.status.faults import affected_objects, join_first, make_fault
 from ko_tui.backend.status.model import Health
-from ko_tui.backend.views import Pod, Service
 from ko_tui.i18n import tr
 from ko_tui.ovn.ovsdb.history import History
 
@@ -113,7 +114,7 @@ def _selector_fault(cluster: Cluster, service: Service, slices: Sequence[KubeObj
     names = sorted(
         pod.name
         for pod in (_pods_beside(cluster, service) if backends else ())
-        if _was_backend(pod, backends) and not service.selector.items() <= pod.raw.labels.items()
+        if _was_backend(pod, backends) and not service.selector.items() <= pod.labels.items()
     )
     if not names:
         return None
@@ -133,13 +134,13 @@ def _unready_since(pod: Pod) -> str:
 
 
 def _was_ready(pod: Pod) -> bool:
-    started_at = _unix_time(str(pod.raw.status.get("startTime") or ""))
+    started_at = _unix_time(pod.status.start_time)
     return -inf < started_at < _unix_time(_unready_since(pod)) - _FIRST_STATUS_SECONDS
 
 
 def _was_backend(pod: Pod, backends: Mapping[str, float]) -> bool:
     """Return whether a pod runs, and already existed when its address was that of a backend."""
-    created_at = _unix_time(pod.raw.metadata.creation_timestamp)
+    created_at = _unix_time(pod.metadata.creation_timestamp)
     return (
         pod.is_ready and not pod.host_network and any(created_at < backends.get(ip, -inf) for ip in pod.ips)
     )

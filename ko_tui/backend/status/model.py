@@ -8,12 +8,12 @@ from typing import TYPE_CHECKING, ClassVar, Literal
 from msgspec import Struct, field
 
 from ko_tui.backend.cluster.databases import DatabaseName
-from ko_tui.backend.containers import image_tag
 from ko_tui.backend.crashes import (
     Crash,
 )
 from ko_tui.backend.drift.difference import Drift
 from ko_tui.backend.finding import RANK, Finding, Severity, is_consequence
+from ko_tui.backend.kinds.containers import image_tag
 from ko_tui.backend.operations.members import RaftMember, describe_unreached
 from ko_tui.backend.status.connections import PodConnections
 from ko_tui.backend.status.raft_state import accepts_writes, is_down

@@ -15,13 +15,13 @@ from msgspec.structs import replace
 from ko_tui.backend.cluster.all_nodes import map_parallel
 from ko_tui.backend.cluster.clock import seconds_since
 from ko_tui.backend.cluster.connection import Cluster
-from ko_tui.backend.cluster.listing import list_objects
+from ko_tui.backend.cluster.listing import list_decoded
 from ko_tui.backend.cluster.question import fresh_facts, question
 from ko_tui.backend.diagnosis import nat_gateway
 from ko_tui.backend.diagnosis.nat_gateway import NAT_GATEWAY
 from ko_tui.backend.drift.difference import Unchecked
 from ko_tui.backend.finding import Finding
-from ko_tui.backend.json_fields import text_field
+from ko_tui.backend.kinds.nat_gateways import IptablesEIP
 from ko_tui.backend.objects import KubeObject
 from ko_tui.backend.source import Cancel, ForbiddenError, NotInSnapshotError
 from ko_tui.backend.status.clock import STARTUP_SECONDS
@@ -38,7 +38,6 @@ MAX_GATEWAYS = 8  # that one status reads; each takes three or four execs
 KEPT_SECONDS = 600.0  # for which an open screen keeps the state of an unchanged pod
 RETRY_SECONDS = 120.0  # the same for a pod that lacks something, or could not be read
 GATEWAYS = N_("NAT gateways")
-_EIP = "IptablesEIP"
 _NOT_PERMITTED = (ForbiddenError, NotInSnapshotError, PolicyRefusal)
 
 
@@ -64,7 +63,7 @@ def add_gateway_faults(
     repeated: bool = False,
 ) -> None:
     """Add the gateways whose pods lack something. Without ``every``, only the last started are read. Raises KoError."""
-    gateways = {eip.spec.get("natGwDp") for eip in _ready_eips(cluster)}
+    gateways = {eip.spec.gateway for eip in _ready_eips(cluster)}
     running = nat_gateway.gateway_pods(cluster, NAT_GATEWAY) if gateways else ()
     pods = [pod for pod in running if nat_gateway.gateway_name(pod) in gateways]
     unchecked = []
@@ -122,9 +121,9 @@ def _missing(cluster: Cluster, pod: KubeObject, wanted: Sequence[_Wanted]) -> li
     ]
 
 
-def _ready_eips(cluster: Cluster) -> list[KubeObject]:
-    eips = list_objects(cluster, _EIP, []) or ()  # another part reports a failure
-    return [eip for eip in eips if eip.status.get("ready") and not eip.metadata.deletion_timestamp]
+def _ready_eips(cluster: Cluster) -> list[IptablesEIP]:
+    eips = list_decoded(cluster, IptablesEIP, [])  # another part reports a failure
+    return [eip for eip in eips if eip.status.ready and not eip.metadata.deletion_timestamp]
 
 
 def _wanted(cluster: Cluster, pod: KubeObject) -> Iterator[_Wanted]:
@@ -132,15 +131,14 @@ def _wanted(cluster: Cluster, pod: KubeObject) -> Iterator[_Wanted]:
     gateway = nat_gateway.gateway_name(pod)
     addresses = {}
     for eip in _ready_eips(cluster):
-        address = text_field(eip.status, "ip")
-        if eip.spec.get("natGwDp") == gateway and "." in address:
+        address = eip.status.ip
+        if eip.spec.gateway == gateway and "." in address:
             addresses[eip.name] = address
-            yield _Wanted(_EIP, eip.name, address)
-    for kind, item, rule in nat_gateway.object_rules(cluster, gateway):
-        is_applied = all(item.status.get(field) in (None, "", value) for field, value in item.spec.items())
-        has_its_eip = addresses.get(text_field(item.spec, "eip")) == item.status["v4ip"]
-        if is_applied and has_its_eip and not item.metadata.deletion_timestamp:
-            yield _Wanted(kind, item.name, rule=rule)
+            yield _Wanted(eip.kind, eip.name, address)
+    for item, rule in nat_gateway.object_rules(cluster, gateway):
+        has_its_eip = addresses.get(item.spec.eip) == item.status.v4_ip
+        if has_its_eip and not item.is_changing and not item.metadata.deletion_timestamp:
+            yield _Wanted(item.kind, item.name, rule=rule)
 
 
 def _fault(pod: KubeObject, missing: Sequence[str]) -> Finding:

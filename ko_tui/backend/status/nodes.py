@@ -15,12 +15,12 @@ from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.pods import OvsNotReadyError
 from ko_tui.backend.cluster.row_query import RowQuery
 from ko_tui.backend.finding import Finding
+from ko_tui.backend.kinds.nodes import Node
 from ko_tui.backend.source import NODES, Cancel, NotInSnapshotError, advice_for_inconclusive
 from ko_tui.backend.status.database_updates import CURRENT_AGE
 from ko_tui.backend.status.faults import make_fault
 from ko_tui.backend.status.model import ChassisHealth, Health
 from ko_tui.backend.status.schedule import THIS_STATUS, NodeChoice
-from ko_tui.backend.views import Node
 from ko_tui.errors import KoError
 from ko_tui.i18n import tr
 from ko_tui.ovn.output.daemon_errors import silence_kind, why_silent

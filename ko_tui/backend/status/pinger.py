@@ -11,8 +11,8 @@ from ko_tui.backend.cluster.all_nodes import UnresponsiveNodes, map_parallel
 from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.pods import tool_container
 from ko_tui.backend.finding import Finding, OnFindings, Severity, make_finding, unread
+from ko_tui.backend.kinds.pods import Pod
 from ko_tui.backend.source import Cancel, ProgramStartError
-from ko_tui.backend.views import Pod
 from ko_tui.errors import KoError, UsageError
 from ko_tui.i18n import N_, tr
 from ko_tui.util.regex import regex

@@ -9,13 +9,15 @@ from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.daemon_placement import placement_obstacles
 from ko_tui.backend.cluster.pods import CNI, OVS_LABELS
 from ko_tui.backend.finding import Finding, make_finding
+from ko_tui.backend.kinds.nodes import Node
+from ko_tui.backend.kinds.pods import Pod
+from ko_tui.backend.kinds.workloads import DaemonSet
 from ko_tui.backend.source import DAEMONSETS
 from ko_tui.backend.status.clock import STARTUP_SECONDS
 from ko_tui.backend.status.components import component_pods
 from ko_tui.backend.status.faults import join_first, summarize
 from ko_tui.backend.status.model import ComponentHealth, Health, OmittedNode
 from ko_tui.backend.status.nodes import list_nodes
-from ko_tui.backend.views import Node, Pod
 from ko_tui.i18n import join
 
 OVS = "ovs-ovn"
@@ -50,7 +52,7 @@ def _nodes_without_pod(cluster: Cluster, name: str) -> list[Node]:
 
 def _needs_pods(cluster: Cluster, node: Node) -> bool:
     """Return whether a node runs Linux, and has had the time to get its labels and lose its first taints."""
-    created = node.raw.metadata.creation_timestamp
+    created = node.metadata.creation_timestamp
     is_new = bool(created) and seconds_since(cluster, created) < STARTUP_SECONDS
     is_linux = node.labels.get("kubernetes.io/os", "linux") == "linux"
     return is_linux and not (is_new or node.is_terminating or _has_other_network(cluster, node))
@@ -68,10 +70,10 @@ def _omitted(
     cluster: Cluster, name: str, rivals: Sequence[str], nodes: Sequence[Node]
 ) -> Iterator[OmittedNode]:
     """Yield the nodes that neither a DaemonSet nor one of its ``rivals``, which do the same work, would run on."""
-    templates = (cluster.source.get(DAEMONSETS, cluster.namespace, item).spec for item in (name, *rivals))
-    specs = [(template.get("template") or {}).get("spec") or {} for template in templates]
+    daemon_sets = (cluster.source.get(DAEMONSETS, cluster.namespace, item) for item in (name, *rivals))
+    specs = [DaemonSet(item).pod_spec for item in daemon_sets]
     for node in nodes:
-        obstacles = [list(placement_obstacles(spec, node.raw)) for spec in specs]
+        obstacles = [list(placement_obstacles(spec, node)) for spec in specs]
         if all(obstacles):
             yield OmittedNode(name, node.name, join(", ", obstacles[0]))
 

@@ -14,11 +14,11 @@ from ko_tui.backend.cluster.object_cache import whole_object
 from ko_tui.backend.cluster.switch_ports import switch_ports
 from ko_tui.backend.crashes import Crash, run_check
 from ko_tui.backend.finding import RANK, Finding, Severity, make_finding
+from ko_tui.backend.kinds.pods import Pod
 from ko_tui.backend.source import PODS, Cancel, ForbiddenError, NotFoundError
 from ko_tui.backend.status.faults import make_fault
 from ko_tui.backend.status.model import Health
 from ko_tui.backend.status.pod_interface import read_interfaces
-from ko_tui.backend.views import Pod
 from ko_tui.errors import KoError, PolicyRefusal
 from ko_tui.i18n import N_
 from ko_tui.ovn.object_ref import ObjectRef
@@ -144,4 +144,4 @@ def _needs_addresses(cluster: Cluster, pod: Endpoint) -> bool:
     except NotFoundError:
         return False
     is_running = Pod(item).phase == "Running" and not item.metadata.deletion_timestamp
-    return is_running and item.metadata.uid == pod.uid and not item.spec.get("runtimeClassName")
+    return is_running and item.metadata.uid == pod.uid and not Pod(item).spec.runtime_class_name

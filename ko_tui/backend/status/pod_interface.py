@@ -5,7 +5,6 @@ from __future__ import annotations
 from collections.abc import Sequence
 from ipaddress import ip_address
 
-from ko_tui.backend.cluster.addresses import parse_address
 from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.endpoints import Endpoint
 from ko_tui.backend.cluster.object_cache import whole_object
@@ -14,11 +13,13 @@ from ko_tui.backend.cluster.switch_ports import interface_of
 from ko_tui.backend.cluster.tool_errors import require_success
 from ko_tui.backend.finding import Finding, Severity, make_finding, unread
 from ko_tui.backend.guard.modes import STRICT
+from ko_tui.backend.kinds.pods import Pod
 from ko_tui.backend.objects import KubeObject
 from ko_tui.backend.source import PODS
 from ko_tui.backend.status.ports import ENDED_PHASES
 from ko_tui.errors import KoError
 from ko_tui.i18n import tr
+from ko_tui.ovn.addresses import parse_address
 from ko_tui.ovn.packet import is_address
 from ko_tui.util.regex import regex
 
@@ -42,7 +43,7 @@ def check_inside_pod(cluster: Cluster, nics: Sequence[Endpoint], *, with_route: 
         return []
     try:
         item = whole_object(cluster.source, PODS, pod.namespace, pod.name)
-        if item.spec.get("runtimeClassName") or not (netns := _network_namespace(cluster, pod)):
+        if Pod(item).spec.runtime_class_name or not (netns := _network_namespace(cluster, pod)):
             return []
         step = read_interfaces(cluster, nics, netns)
         if with_route and step.severity is Severity.OK and _needs_default_route(cluster, item, pod):

@@ -9,9 +9,9 @@ from operator import itemgetter
 
 from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.pods import CNI, CONTROLLER, tool_container
+from ko_tui.backend.kinds.pods import Pod
 from ko_tui.backend.source import PodRef
 from ko_tui.backend.status.waiting_pods import last_network_event
-from ko_tui.backend.views import Pod
 from ko_tui.errors import KoError
 from ko_tui.util.regex import regex
 
@@ -57,9 +57,7 @@ class ComponentMessages:
     @cached_property
     def event(self) -> str:
         """The last warning event about the network of the pod, or ""."""
-        return last_network_event(
-            self._cluster, self._pod.key, since=self._pod.raw.metadata.creation_timestamp
-        )
+        return last_network_event(self._cluster, self._pod.key, since=self._pod.metadata.creation_timestamp)
 
     @cached_property
     def _log(self) -> list[tuple[str, str]]:
@@ -78,7 +76,7 @@ class ComponentMessages:
         pod = self._pod
         names = "|".join(map(re.escape, (pod.key, f"{pod.name}.{pod.namespace}")))
         mentions_pod = re.compile(rf"(?<![\w-])({names})(?![\w-])")
-        created = pod.raw.metadata.creation_timestamp[:_SECONDS_LENGTH]
+        created = pod.metadata.creation_timestamp[:_SECONDS_LENGTH]
         return [text for time, text in self._log if time >= created and mentions_pod.search(text)]
 
 

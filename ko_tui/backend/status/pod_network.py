@@ -22,21 +22,25 @@ from ko_tui.backend.crashes import (
     findings_of,
     run_check,
 )
-from ko_tui.backend.events import Event
 from ko_tui.backend.finding import Finding, Report, Severity, make_finding
-from ko_tui.backend.source import KUBE_OVN_KINDS, NAMESPACES, NODES, PODS, SUBNETS, NotFoundError
+from ko_tui.backend.kinds.events import Event
+from ko_tui.backend.kinds.ips import IP
+from ko_tui.backend.kinds.nodes import Node
+from ko_tui.backend.kinds.pods import Pod
+from ko_tui.backend.kinds.subnets import Subnet
+from ko_tui.backend.objects import DEFAULT_PROVIDER
+from ko_tui.backend.source import NAMESPACES, NODES, PODS, SUBNETS, NotFoundError
 from ko_tui.backend.status.faults import make_fault
 from ko_tui.backend.status.pod_messages import ComponentMessages, log_tail
 from ko_tui.backend.status.pod_requests import find_refusal, unusable_addresses
 from ko_tui.backend.status.ports import ENDED_PHASES
 from ko_tui.backend.status.waiting_pods import last_kubelet_event, waits_for_kubelet
-from ko_tui.backend.views import DEFAULT_PROVIDER, Node, Pod, Subnet
 from ko_tui.errors import KoError
 from ko_tui.i18n import tr
 from ko_tui.ovn.explain.logs import kube_ovn_message, parse_line
 from ko_tui.ovn.ovsdb.rows import Row, many
 
-IPS = KUBE_OVN_KINDS["IP"]
+IPS = IP.resource
 _REFUSABLE_STEPS = ("port.missing", "pod.written")
 _BLAMED_SUBNET_FACTS = {"pod.parent": "subnet", "subnet.full": "name"}  # by the key of a cause
 _StepReader = Callable[[], list[Finding]]
@@ -105,9 +109,7 @@ def _with_port(pod: Pod, nic: Endpoint) -> Endpoint:
     """Return a NIC with the name that its logical port has, or will get."""
     if nic.lsp:
         return nic
-    vms = (
-        owner.name for owner in pod.raw.metadata.owner_references if owner.kind == "VirtualMachineInstance"
-    )
+    vms = (owner.name for owner in pod.metadata.owner_references if owner.kind == "VirtualMachineInstance")
     return replace(nic, lsp=logical_port(next(vms, nic.name), nic.namespace, nic.provider))
 
 

@@ -11,25 +11,17 @@ from collections.abc import Callable, Iterator, Sequence
 from contextlib import suppress
 from functools import partial
 
-from ko_tui.backend.cluster.addresses import in_networks, split_addresses
 from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.kinds import list_optional
-from ko_tui.backend.cluster.pod_annotations import (
-    NETWORK_ANNOTATIONS,
-    OBJECT_NAME,
-    Attachment,
-    parse_attachments,
-)
+from ko_tui.backend.cluster.pod_annotations import OBJECT_NAME, Attachment, parse_attachments
 from ko_tui.backend.finding import Finding, make_finding
-from ko_tui.backend.objects import KubeObject
-from ko_tui.backend.source import (
-    KUBE_OVN_KINDS,
-    NAMESPACES,
-    NET_ATTACH_DEFS,
-    SUBNETS,
-    NotFoundError,
-    Resource,
-)
+from ko_tui.backend.kinds.base import ObjectT
+from ko_tui.backend.kinds.ips import IPPool, Vip
+from ko_tui.backend.kinds.pods import NETWORK_ANNOTATIONS, NetworkAttachmentDefinition, Pod
+from ko_tui.backend.kinds.registry import KUBE_OVN_KINDS
+from ko_tui.backend.kinds.subnets import Subnet
+from ko_tui.backend.objects import DEFAULT_PROVIDER
+from ko_tui.backend.source import NAMESPACES, SUBNETS, NotFoundError
 from ko_tui.backend.status.address_requests import (
     Obstacle,
     address_obstacles,
@@ -38,9 +30,9 @@ from ko_tui.backend.status.address_requests import (
     pool_obstacles,
     subnet_obstacles,
 )
-from ko_tui.backend.views import DEFAULT_PROVIDER, Pod, Subnet
 from ko_tui.errors import KoError
 from ko_tui.i18n import tr
+from ko_tui.ovn.addresses import in_networks, split_addresses
 from ko_tui.util.regex import regex
 
 _MAC = regex(r"(?i)[\da-f]{2}([:-])[\da-f]{2}(?:\1[\da-f]{2}){4}|[\da-f]{4}(?:\.[\da-f]{4}){2}|[\da-f]{12}")
@@ -102,8 +94,8 @@ def _foreign_pool(cluster: Cluster, pod: Pod, provider: str) -> Iterator[Finding
     """Yield a finding if a pod names a subnet, and an IPPool of another subnet."""
     switch = pod.ovn_annotation("logical_switch", provider)
     name = pod.ovn_annotation("ip_pool", provider)
-    pool = _find(cluster, KUBE_OVN_KINDS["IPPool"], "", name) if switch else None
-    if pool is not None and (owner := pool.spec.get("subnet")) and owner not in switch.split(","):
+    pool = _find(cluster, IPPool, "", name) if switch else None
+    if pool is not None and (owner := pool.spec.subnet) and owner not in switch.split(","):
         yield make_finding("pod.pool", "foreign", name=name, owner=owner, subnet=switch)
 
 
@@ -172,10 +164,10 @@ _FORMATS: dict[str, tuple[str, Callable[[str], object]]] = {
 def _attachment_obstacles(cluster: Cluster, attachments: Sequence[Attachment]) -> Iterator[Obstacle]:
     for namespace, name in attachments:
         path = f"{namespace}/{name}"
-        definition = _find(cluster, NET_ATTACH_DEFS, namespace, name)
+        definition = _find(cluster, NetworkAttachmentDefinition, namespace, name)
         if definition is None:
             yield Obstacle(make_finding("pod.attachment", name=path), (f'"{name}" not found',))
-        elif not _is_json_object(str(definition.spec.get("config") or "{}")):
+        elif not _is_json_object(definition.spec.config or "{}"):
             yield Obstacle(make_finding("pod.attachment", "config", name=path), ("",))
 
 
@@ -188,7 +180,7 @@ def _is_json_object(text: str) -> bool:
 
 def _missing_vip(cluster: Cluster, pod: Pod) -> Iterator[Obstacle]:
     name = pod.ovn_annotation("vip")
-    if name and _find(cluster, KUBE_OVN_KINDS["Vip"], "", name) is None:
+    if name and _find(cluster, Vip, "", name) is None:
         yield _missing("Vip", name, f"{DEFAULT_PROVIDER}.kubernetes.io/vip")
 
 
@@ -230,7 +222,7 @@ def _allocation_obstacles(
 
 
 def _named_pool_obstacles(cluster: Cluster, names: Sequence[str], annotation: str) -> Iterator[Obstacle]:
-    pools = {name: _find(cluster, KUBE_OVN_KINDS["IPPool"], "", name) for name in names}
+    pools = {name: _find(cluster, IPPool, "", name) for name in names}
     yield from (_missing("IPPool", name, annotation) for name, pool in pools.items() if pool is None)
     existing = [pool for pool in pools.values() if pool is not None]
     for pool in existing:
@@ -239,47 +231,33 @@ def _named_pool_obstacles(cluster: Cluster, names: Sequence[str], annotation: st
                 make_finding("pod.pool", "unready", name=pool.name, why=reason), ("NoAvailable", "NoSubnet")
             )
     if existing and all(map(_is_exhausted, existing)):
-        is_used = any(_count(pool, f"{family}UsingIPs") for pool in existing for family in ("v4", "v6"))
+        is_used = any(pool.used_ips(family) for pool in existing for family in (4, 6))
         finding = make_finding(
             "pod.pool", "" if is_used else "empty", name=", ".join(pool.name for pool in existing)
         )
         yield Obstacle(finding, ("NoAvailableAddress", "AddressConflict"))
 
 
-def _failed_reason(pool: KubeObject) -> str:
-    conditions = pool.status.get("conditions") or ()
-    failed = (item for item in conditions if (item.get("type"), item.get("status")) == ("Ready", "False"))
-    return next((str(item.get("message") or item.get("reason")) for item in failed), "")
+def _failed_reason(pool: IPPool) -> str:
+    ready = pool.condition("Ready")
+    return (ready.message or ready.reason) if ready and ready.status == "False" else ""
 
 
-def _is_exhausted(pool: KubeObject) -> bool:
+def _is_exhausted(pool: IPPool) -> bool:
     """Return whether a pool has no free address, or none of a family that it has given out."""
-    counts = [
-        (_count(pool, f"{family}AvailableIPs"), _count(pool, f"{family}UsingIPs")) for family in ("v4", "v6")
-    ]
-    return bool(pool.status) and (
+    counts = [(pool.available_ips(family), pool.used_ips(family)) for family in (4, 6)]
+    return bool(pool.raw.status) and (
         not any(free for free, _ in counts) or any(used and not free for free, used in counts)
     )
-
-
-def _count(pool: KubeObject, field: str) -> float:
-    try:
-        return float(pool.status.get(field) or 0)
-    except (TypeError, ValueError):
-        return 0.0
 
 
 def _pooled_subnets(cluster: Cluster, subnets: Sequence[Subnet]) -> Iterator[Obstacle]:
     """Yield an obstacle if all free addresses of the first subnet are in IPPools, which a pod must ask for."""
     subnet = subnets[0]
-    all_pools = list_optional(cluster, KUBE_OVN_KINDS["IPPool"], None)
-    pools = [pool for pool in all_pools if pool.spec.get("subnet") == subnet.name]
+    all_pools = list_optional(cluster, IPPool)
+    pools = [pool for pool in all_pools if pool.spec.subnet == subnet.name]
     for version in (4, 6):
-        if (
-            0
-            < (subnet.available_ips(version) or 0)
-            <= sum(_count(pool, f"v{version}AvailableIPs") for pool in pools)
-        ):
+        if 0 < (subnet.available_ips(version) or 0) <= sum(pool.available_ips(version) for pool in pools):
             names = ", ".join(pool.name for pool in pools)
             finding = make_finding("pod.parent", "pooled", subnet=subnet.name, pools=names)
             yield Obstacle(finding, ("NoAvailableAddress",))
@@ -290,11 +268,11 @@ def _missing(kind: str, name: str, annotation: str) -> Obstacle:
     return Obstacle(finding, (f'"{name}" not found',))
 
 
-def _find(cluster: Cluster, resource: Resource, namespace: str, name: str) -> KubeObject | None:
+def _find(cluster: Cluster, kind: type[ObjectT], namespace: str, name: str) -> ObjectT | None:
     """Return an object; None if it does not exist, which includes names that no object can have. Raises KoError."""
     if not all(regex(OBJECT_NAME).fullmatch(part) for part in (name, namespace or name)):
         return None
     try:
-        return cluster.source.get(resource, namespace, name)
+        return kind(cluster.source.get(kind.resource, namespace, name))
     except NotFoundError:
         return None

@@ -16,12 +16,12 @@ from ko_tui.backend.cluster.port_bindings import PortBinding, PortBindings, port
 from ko_tui.backend.cluster.question import fresh_facts
 from ko_tui.backend.cluster.trace_names import trace_names
 from ko_tui.backend.finding import Finding
+from ko_tui.backend.kinds.pods import Pod, VirtualMachine
 from ko_tui.backend.source import VMIS, Cancel
 from ko_tui.backend.status.clock import STARTUP_SECONDS, is_recent, scheduled_seconds
 from ko_tui.backend.status.faults import make_fault
 from ko_tui.backend.status.model import Health
 from ko_tui.backend.status.waiting_pods import pending_pods, waits_for_kubelet
-from ko_tui.backend.views import Pod
 from ko_tui.errors import KoError
 from ko_tui.i18n import tr
 from ko_tui.ovn.object_ref import ObjectRef
@@ -177,14 +177,14 @@ def _stale_migration(cluster: Cluster, port: PortBinding, names: ObjectNames) ->
     if owner is None or owner.kind != "VirtualMachine":
         return
     try:
-        status = cluster.source.get(VMIS, owner.namespace, owner.name).status
+        status = VirtualMachine(cluster.source.get(VMIS, owner.namespace, owner.name)).status
     except KoError:
         return  # reading KubeVirt's objects is optional, and two nodes are normal during a migration
-    if migration := status.get("migrationState"):
-        ended = str(migration.get("endTimestamp") or "")
+    if migration := status.migration_state:
+        ended = migration.end_timestamp
         if not ended or is_recent(cluster, ended):
             return
-    node = str(status.get("nodeName") or "")
+    node = status.node_name
     yield make_fault(
         "port.migrated", f"{owner.namespace}/{owner.name}", ", ".join(port.hosts), port=port.name, node=node
     )

@@ -4,13 +4,13 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
 
-from ko_tui.backend.cluster.addresses import parse_networks
 from ko_tui.backend.cluster.databases import SCHEMA, DatabaseName
 from ko_tui.backend.finding import Finding, make_finding
 from ko_tui.backend.operations.members import RaftMember
 from ko_tui.backend.status.model import Health
 from ko_tui.backend.status.raft_state import leads
 from ko_tui.i18n import join, tr
+from ko_tui.ovn.addresses import parse_networks
 from ko_tui.ovn.output.cluster_status import RaftStatus
 
 

@@ -4,21 +4,22 @@ from __future__ import annotations
 
 from collections.abc import Collection, Iterator, Sequence
 
-from ko_tui.backend.cluster.addresses import in_networks, parse_address
 from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.controller import controller_flags, controller_release
 from ko_tui.backend.cluster.row_query import RowQuery
 from ko_tui.backend.cluster.static_routes import POD_GATEWAY_PRIORITY, looping_policies, unused_routes
 from ko_tui.backend.drift.difference import Difference, Drift
 from ko_tui.backend.finding import Finding
+from ko_tui.backend.kinds.nodes import Node
+from ko_tui.backend.kinds.subnets import Subnet
 from ko_tui.backend.model.releases import is_recorded
 from ko_tui.backend.source import NODES, SUBNETS, Cancel
 from ko_tui.backend.status.clock import is_recent
 from ko_tui.backend.status.faults import make_fault
 from ko_tui.backend.status.ports import ROWS_MAX_AGE
-from ko_tui.backend.views import Node, Subnet
 from ko_tui.catalog import text_for
 from ko_tui.i18n import N_, tr
+from ko_tui.ovn.addresses import in_networks, parse_address
 from ko_tui.ovn.ovsdb.rows import Row, many
 
 _UNUSED_ROUTE_TEXTS = {
@@ -45,7 +46,7 @@ def routing_faults(cluster: Cluster, cancel: Cancel | None = None) -> list[Findi
     nodes = map(Node, cluster.source.list(NODES, cancel=cancel).items)
     ready_nodes = {node.name for node in nodes if node.is_ready}
     for subnet in map(Subnet, cluster.source.list(SUBNETS, cancel=cancel).items):
-        if not subnet.is_terminating and not is_recent(cluster, subnet.raw.metadata.creation_timestamp):
+        if not subnet.is_terminating and not is_recent(cluster, subnet.metadata.creation_timestamp):
             faults += _gateway_faults(subnet, ready_nodes)
             faults += _vip_faults(subnet, vips, controller_flags(cluster).cluster_router)
     return faults

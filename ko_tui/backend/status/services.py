@@ -8,11 +8,11 @@ from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.lookup import service_ports
 from ko_tui.backend.cluster.services import current_endpoints, host_of, lacks_ready_endpoint
 from ko_tui.backend.finding import Finding
+from ko_tui.backend.kinds.services import Service
 from ko_tui.backend.source import ENDPOINT_SLICES, SERVICES
 from ko_tui.backend.status.faults import make_fault
 from ko_tui.backend.status.model import Health
 from ko_tui.backend.status.ports import ROWS_MAX_AGE
-from ko_tui.backend.views import Service
 from ko_tui.ovn.ovsdb.rows import Row
 
 FAULTS_KEY = "empty services"  # in the cache

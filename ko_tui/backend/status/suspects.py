@@ -7,11 +7,11 @@ from contextlib import suppress
 
 from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.pods import CNI, OVS_LABELS
+from ko_tui.backend.kinds.pods import Pod
 from ko_tui.backend.status.faults import affected_objects
 from ko_tui.backend.status.model import Health
 from ko_tui.backend.status.nodes import list_nodes, read_chassis
 from ko_tui.backend.status.schedule import NodeChoice
-from ko_tui.backend.views import Pod
 from ko_tui.errors import KoError
 
 _NODE_FAULTS = ("port.", "chassis.", "node.", "mtu.", "log.repeated")  # prefixes of their keys

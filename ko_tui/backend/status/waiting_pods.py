@@ -5,11 +5,11 @@ from __future__ import annotations
 from msgspec.structs import replace
 
 from ko_tui.backend.cluster.connection import Cluster
+from ko_tui.backend.kinds.pods import Pod
 from ko_tui.backend.objects import KubeObject
 from ko_tui.backend.source import EVENTS, PODS
 from ko_tui.backend.status.clock import STARTUP_SECONDS, scheduled_seconds
 from ko_tui.backend.status.model import WaitingPod
-from ko_tui.backend.views import Pod
 from ko_tui.errors import KoError
 from ko_tui.util.regex import regex
 
@@ -63,7 +63,7 @@ def last_network_event(cluster: Cluster, pod_key: str, *, since: str = "") -> st
 
 def last_kubelet_event(cluster: Cluster, pod: Pod) -> KubeObject | None:
     """Return the last warning with which the kubelet failed to prepare a pod or its sandbox, or None."""
-    warnings = _warnings(cluster, pod.key, pod.raw.metadata.creation_timestamp)
+    warnings = _warnings(cluster, pod.key, pod.metadata.creation_timestamp)
     return next((event for event in reversed(warnings) if event.reason in _KUBELET_REASONS), None)
 
 

@@ -18,6 +18,9 @@ from ko_tui.backend.diagnosis.facts import ClusterFacts
 from ko_tui.backend.diagnosis.gateway_facts import dnat_object
 from ko_tui.backend.diagnosis.gateway_rules import missing_address_advice, missing_dnat_advice
 from ko_tui.backend.diagnosis.nat_gateway import missing_address, read_nat_rules
+from ko_tui.backend.kinds.nat_gateways import IptablesEIP
+from ko_tui.backend.kinds.nodes import Node
+from ko_tui.backend.kinds.services import Service, ServicePort
 from ko_tui.backend.objects import KubeObject
 from ko_tui.backend.source import (
     ENDPOINT_SLICES,
@@ -27,10 +30,8 @@ from ko_tui.backend.source import (
     ForbiddenError,
     NotFoundError,
     NotInSnapshotError,
-    kube_ovn,
 )
 from ko_tui.backend.trace.request import TraceRequest
-from ko_tui.backend.views import Node, Service, ServicePort
 from ko_tui.i18n import plural, tr
 from ko_tui.ovn.output.nat_rules import NatPacket, translating_rule
 from ko_tui.ovn.ovsdb.rows import Row, many
@@ -170,8 +171,8 @@ class _EntranceSearch:
 
     def _by_nat_gateways(self) -> Iterator[Entrance]:
         """Yield the entrances through the NAT gateway of a VPC, by the rules in its pod."""
-        for eip in self._iptables_eips():
-            if (ipv6 := eip.spec.get("v6ip")) in self.targets:
+        for eip in map(IptablesEIP, self._iptables_eips()):
+            if (ipv6 := eip.spec.v6_ip) in self.targets:
                 raise NotTraceableError(
                     tr(
                         "{address} is the IPv6 address of IptablesEIP {name}, and a VpcNatGateway translates "
@@ -181,16 +182,16 @@ class _EntranceSearch:
                     ),
                     tr("Use an IPv4 address."),
                 )
-            address = next(iter(eip.values("ip v4ip")), "")
+            address = eip.status.ip or eip.spec.v4_ip
             if address not in self.targets:
                 continue
-            selector = f"ovn.kubernetes.io/vpc-nat-gw=true,app=vpc-nat-gw-{eip.spec.get('natGwDp') or ''}"
+            selector = f"ovn.kubernetes.io/vpc-nat-gw=true,app=vpc-nat-gw-{eip.spec.gateway}"
             if pods := self.cluster.source.list(PODS, label_selector=selector).items:
                 yield self._through_gateway(pods[0], address)
 
     def _iptables_eips(self) -> Sequence[KubeObject]:
         try:
-            return self.cluster.source.list(kube_ovn("iptables-eips")).items
+            return self.cluster.source.list(IptablesEIP.resource).items
         except ForbiddenError as error:
             self.forbidden = error  # a node may still be the entrance
         except (NotFoundError, NotInSnapshotError):

@@ -10,6 +10,7 @@ from ko_tui.backend.cluster.endpoints import Endpoint
 from ko_tui.backend.cluster.object_cache import whole_object
 from ko_tui.backend.cluster.packet_findings import verdict_finding
 from ko_tui.backend.diagnosis.model import NextStep
+from ko_tui.backend.kinds.pods import Pod
 from ko_tui.backend.query import Frontend
 from ko_tui.backend.source import PODS, Cancel, ExecCancelledError, RequestCancelledError
 from ko_tui.backend.trace.crashed_checks import trace_check
@@ -74,4 +75,4 @@ def _uses_cluster_dns(cluster: Cluster, client: Endpoint) -> bool:
     if client.kind != "pod" or client.host_network or client.vpc != controller_flags(cluster).cluster_router:
         return False
     pod = whole_object(cluster.source, PODS, client.namespace, client.name)
-    return pod.spec.get("dnsPolicy") not in ("Default", "None")
+    return Pod(pod).spec.dns_policy not in ("Default", "None")

@@ -13,7 +13,6 @@ from functools import partial
 
 from msgspec import Struct
 
-from ko_tui.backend.cluster.addresses import in_networks, parse_networks
 from ko_tui.backend.cluster.background import is_background_work
 from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.endpoints import Endpoint
@@ -26,11 +25,12 @@ from ko_tui.backend.diagnosis.facts import ClusterFacts
 from ko_tui.backend.diagnosis.node_rules import check_physical_network
 from ko_tui.backend.drift.compare import THIS_QUESTION, drift_of
 from ko_tui.backend.drift.findings import difference_findings
+from ko_tui.backend.kinds.subnets import Subnet
 from ko_tui.backend.source import SUBNETS, NotInSnapshotError
 from ko_tui.backend.trace.request import TraceRequest
-from ko_tui.backend.views import Subnet
 from ko_tui.errors import ClusterError, KoError
 from ko_tui.i18n import N_, tr
+from ko_tui.ovn.addresses import in_networks, parse_networks
 from ko_tui.ovn.object_ref import ObjectRef
 from ko_tui.ovn.packet import BROADCAST, Protocol, link_local_mac, multicast_mac, solicited_mac
 from ko_tui.util.regex import regex

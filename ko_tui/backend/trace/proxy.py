@@ -7,7 +7,6 @@ from functools import partial
 
 from msgspec.structs import replace
 
-from ko_tui.backend.cluster.addresses import in_networks
 from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.lookup import find_endpoint, known_port
 from ko_tui.backend.cluster.packet_findings import info_note
@@ -16,6 +15,7 @@ from ko_tui.backend.diagnosis.install_rules import PAST_PROXY, TO_PROXY
 from ko_tui.backend.trace.model import TracePlan, TraceResult
 from ko_tui.backend.trace.plan import plan_between
 from ko_tui.i18n import tr
+from ko_tui.ovn.addresses import in_networks
 
 
 def plan_to_endpoint(cluster: Cluster, plan: TracePlan, proxied: ProxiedService, endpoint: str) -> TracePlan:

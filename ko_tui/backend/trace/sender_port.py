@@ -6,10 +6,10 @@ from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.endpoints import Endpoint
 from ko_tui.backend.cluster.lookup import NotTraceableError, missing_port
 from ko_tui.backend.cluster.lost_interfaces import is_new
+from ko_tui.backend.kinds.pods import Pod
 from ko_tui.backend.source import PODS
 from ko_tui.backend.stale_copies import stale_findings
 from ko_tui.backend.trace.model import TracePlan
-from ko_tui.backend.views import Pod
 from ko_tui.errors import KoError
 from ko_tui.i18n import N_, tr
 

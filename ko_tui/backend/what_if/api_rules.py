@@ -8,7 +8,7 @@ from __future__ import annotations
 import ipaddress
 from collections.abc import Callable, Sequence
 
-from ko_tui.backend.cluster.kinds import WORKLOAD_KINDS
+from ko_tui.backend.kinds.registry import WORKLOAD_KINDS
 from ko_tui.backend.what_if.workload_rules import check_pod_spec, check_workload_spec
 from ko_tui.backend.writers.manifest_fields import InvalidFieldError, ManifestField
 from ko_tui.backend.writers.validation_context import ValidationContext

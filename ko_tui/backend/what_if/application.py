@@ -10,12 +10,12 @@ from msgspec.structs import replace
 
 from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.copied_source import CopiedSource
-from ko_tui.backend.cluster.kinds import KINDS, WORKLOAD_KINDS
 from ko_tui.backend.cluster.listing import list_objects
 from ko_tui.backend.finding import Finding
+from ko_tui.backend.kinds.pods import Pod
+from ko_tui.backend.kinds.registry import KINDS, WORKLOAD_KINDS
 from ko_tui.backend.objects import KubeObject
 from ko_tui.backend.source import Resource
-from ko_tui.backend.views import Pod
 from ko_tui.backend.what_if.database_copy import DatabaseCopy
 from ko_tui.backend.what_if.dependents import ObjectVersions, dependent_objects
 from ko_tui.backend.what_if.new_pods import PodPlacer, PodRequest, Precedent
@@ -112,13 +112,13 @@ class Application:
 
     def _record(self, steps: Sequence[_Step]) -> None:
         for step in sorted(steps, key=lambda step: not step.delete):
-            self.objects[KINDS[step.manifest.kind], step.manifest.key] = step.change.new
+            self.objects[KINDS[step.manifest.kind].resource, step.manifest.key] = step.change.new
 
     @contextmanager
     def _changed_cluster(self) -> Iterator[Cluster]:
         source: Any = CopiedSource(self._cluster.source, {}, dict(self.objects))
         with closing(Cluster(source, self._cluster.options)) as changed:
-            if all(resource != KINDS["Pod"] for resource, _ in self.objects):
+            if all(resource != Pod.resource for resource, _ in self.objects):
                 changed.cache.get("inventory", self._cluster.inventory)
             yield changed
 

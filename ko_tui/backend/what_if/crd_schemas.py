@@ -7,10 +7,11 @@ CustomResourceDefinitions".
 from __future__ import annotations
 
 from collections.abc import Mapping
+from typing import Any
 
 from ko_tui.backend.cluster.connection import Cluster
-from ko_tui.backend.cluster.kinds import CUSTOM_GROUPS, KINDS
-from ko_tui.backend.json_fields import Fields, entries_field
+from ko_tui.backend.cluster.kinds import CUSTOM_GROUPS
+from ko_tui.backend.kinds.registry import KINDS
 from ko_tui.backend.source import CRDS
 from ko_tui.backend.writers.manifest_fields import InvalidFieldError, ManifestField
 from ko_tui.errors import ClusterError
@@ -28,28 +29,28 @@ _TYPES: Mapping[str, tuple[type, ...]] = {
 _MAX_INTEGER = 2**63 - 1
 
 
-def spec_schema(cluster: Cluster, kind: str) -> Fields | None:
+def spec_schema(cluster: Cluster, kind: str) -> Mapping[str, Any] | None:
     """Return the OpenAPI schema of a kind's spec; None for a built-in kind, or if its CRD cannot be read."""
-    resource = KINDS[kind]
+    resource = KINDS[kind].resource
     if resource.group not in CUSTOM_GROUPS:
         return None
 
-    def fetch() -> Fields | None:
+    def fetch() -> Mapping[str, Any] | None:
         try:
             definition = cluster.source.get(CRDS, "", f"{resource.plural}.{resource.group}")
         except ClusterError:
             return None
-        for version in entries_field(definition.spec, "versions"):
+        for version in definition.spec.get("versions") or ():
             if version.get("name") == resource.version:
                 root = (version.get("schema") or {}).get("openAPIV3Schema") or {}
-                schema: Fields | None = (root.get("properties") or {}).get("spec")
+                schema: Mapping[str, Any] | None = (root.get("properties") or {}).get("spec")
                 return schema
         return None
 
     return cluster.cache.get(("spec schema", kind), fetch, max_age=_CACHE_SECONDS).value
 
 
-def check_schema(field: ManifestField, schema: Fields) -> None:
+def check_schema(field: ManifestField, schema: Mapping[str, Any]) -> None:
     """Raise InvalidFieldError for an unknown or missing field, or a value of the wrong type or outside its limits."""
     value = field.value
     if value is None:
@@ -68,7 +69,7 @@ def check_schema(field: ManifestField, schema: Fields) -> None:
         field.check_range(int(schema.get("minimum", -_MAX_INTEGER)), int(schema.get("maximum", _MAX_INTEGER)))
 
 
-def _check_properties(field: ManifestField, schema: Fields) -> None:
+def _check_properties(field: ManifestField, schema: Mapping[str, Any]) -> None:
     properties = schema.get("properties") or {}
     others = schema.get("additionalProperties")
     is_closed = properties and not others and not schema.get("x-kubernetes-preserve-unknown-fields")

@@ -14,9 +14,9 @@ from ko_tui.backend.cluster.label_selectors import selector_matches
 from ko_tui.backend.cluster.listing import list_objects
 from ko_tui.backend.cluster.policies import namespace_labels
 from ko_tui.backend.finding import Finding
+from ko_tui.backend.kinds.services import Service
 from ko_tui.backend.objects import KubeObject
 from ko_tui.backend.source import NotFoundError
-from ko_tui.backend.views import Service
 from ko_tui.backend.writers.manifests import ObjectManifest
 from ko_tui.backend.writers.northbound import DIRECTIONS
 from ko_tui.backend.writers.policies.admin_policies import selectors_of

@@ -10,9 +10,10 @@ from typing import Any
 from msgspec import Struct
 from msgspec.structs import replace
 
-from ko_tui.backend.cluster.kinds import KINDS, LAST_APPLIED, PORT_SETTINGS
+from ko_tui.backend.cluster.kinds import LAST_APPLIED, PORT_SETTINGS
 from ko_tui.backend.cluster.manifests import as_yaml, manifest_of
 from ko_tui.backend.diagnosis.cause import Blocker
+from ko_tui.backend.kinds.registry import KINDS
 from ko_tui.backend.objects import KubeObject, Metadata
 
 _OWNER_KEYS = {
@@ -110,7 +111,7 @@ class Edit(Struct, frozen=True):
         return merge_patch(self._content(self.original), self._content(self.changed))
 
     def object_patch(self) -> ObjectPatch:
-        resource = KINDS[self.kind]
+        resource = KINDS[self.kind].resource
         name = f"{resource.plural}.{resource.group}".rstrip(".")
         return ObjectPatch(self.kind, name, self.original.namespace, self.original.name, self.patch())
 

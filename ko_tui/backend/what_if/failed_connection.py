@@ -6,10 +6,10 @@ from msgspec import Struct
 
 from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.endpoints import Endpoint
-from ko_tui.backend.cluster.listing import list_objects
+from ko_tui.backend.cluster.listing import list_decoded
 from ko_tui.backend.diagnosis.cause import Blocker
 from ko_tui.backend.finding import Finding
-from ko_tui.backend.objects import KubeObject
+from ko_tui.backend.kinds.base import ObjectT
 from ko_tui.backend.reach.network_state import NetworkState
 from ko_tui.backend.reach.result import Reach
 from ko_tui.backend.trace.request import TraceRequest
@@ -30,9 +30,9 @@ class FailedConnection(Struct, frozen=True):
     def cluster(self) -> Cluster:
         return self.state.cluster
 
-    def objects(self, kind: str) -> dict[str, KubeObject]:
+    def objects(self, kind: type[ObjectT]) -> dict[str, ObjectT]:
         """Return the objects of a kind by their keys; none if they cannot be listed."""
-        return {item.key: item for item in list_objects(self.cluster, kind, self.findings) or ()}
+        return {item.key: item for item in list_decoded(self.cluster, kind, self.findings)}
 
 
 def host_cidr(address: str) -> str:

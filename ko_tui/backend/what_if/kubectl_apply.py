@@ -15,7 +15,6 @@ from typing import Any
 from msgspec.structs import replace
 
 from ko_tui.backend.cluster.kinds import LAST_APPLIED
-from ko_tui.backend.json_fields import Fields, entries_field
 from ko_tui.backend.objects import KubeObject
 from ko_tui.backend.writers.manifests import ObjectManifest
 from ko_tui.i18n import tr
@@ -35,7 +34,7 @@ _MERGE_KEYS: Mapping[str, Mapping[str, str]] = {
 """The field that identifies an item, by kind and by the name of the list."""
 
 
-def last_applied(item: KubeObject) -> Fields | None:
+def last_applied(item: KubeObject) -> Mapping[str, Any] | None:
     """Return the manifest that was last applied to an object, or None if it has no valid record of one."""
     try:
         content = json.loads(item.annotations.get(LAST_APPLIED, ""))
@@ -44,7 +43,7 @@ def last_applied(item: KubeObject) -> Fields | None:
     return content if isinstance(content, dict) else None
 
 
-def merge_with_existing(manifest: ObjectManifest, old: KubeObject, last: Fields) -> ObjectManifest:
+def merge_with_existing(manifest: ObjectManifest, old: KubeObject, last: Mapping[str, Any]) -> ObjectManifest:
     """Return an object as ``kubectl apply`` would leave it. ``last`` is the manifest that was applied before."""
     existing = ObjectManifest.of(manifest.kind, old)
     metadata = last.get("metadata") or {}
@@ -66,7 +65,9 @@ def merge_with_existing(manifest: ObjectManifest, old: KubeObject, last: Fields)
     )
 
 
-def _merge(old: Fields, new: Fields, last: Any, merge_keys: Mapping[str, str]) -> dict[str, Any]:
+def _merge(
+    old: Mapping[str, Any], new: Mapping[str, Any], last: Any, merge_keys: Mapping[str, str]
+) -> dict[str, Any]:
     last = last if isinstance(last, Mapping) else {}
     merged = {name: value for name, value in old.items() if name in new or name not in last}
     for name, value in new.items():
@@ -81,18 +82,18 @@ def _merge(old: Fields, new: Fields, last: Any, merge_keys: Mapping[str, str]) -
 
 
 def _merge_items(
-    old: Sequence[Fields],
-    new: Sequence[Fields],
-    last: Sequence[Fields],
+    old: Sequence[Mapping[str, Any]],
+    new: Sequence[Mapping[str, Any]],
+    last: Sequence[Mapping[str, Any]],
     key: str,
     merge_keys: Mapping[str, str],
-) -> list[Fields]:
+) -> list[Mapping[str, Any]]:
     """Return the items of the manifest, each merged into its old self, and those that others have added.
 
     Items with the same key are confused, such as a TCP and a UDP port with one number: removing one removes all, and
     every change goes to the first. Source: recordings with kubectl 1.34.
     """
-    merged: list[Fields] = []
+    merged: list[Mapping[str, Any]] = []
     for value in dict.fromkeys(item.get(key) for item in new):
         olds, news, lasts = ([item for item in items if item.get(key) == value] for items in (old, new, last))
         if len(news) < len(lasts):
@@ -107,10 +108,10 @@ def _merge_items(
 
 def _has_confused_ports(given: ObjectManifest, merged: ObjectManifest) -> bool:
     """Return whether a port of a Service is lost, or lacks a value that the manifest gives it."""
-    ports = entries_field(merged.spec, "ports")
-    wanted = entries_field(given.spec, "ports") if given.kind == "Service" else ()
+    ports = list(filter(None, merged.spec.get("ports") or ()))
+    wanted = list(filter(None, given.spec.get("ports") or ())) if given.kind == "Service" else ()
     return any(all(_differs(port, other) for other in ports) for port in wanted)
 
 
-def _differs(wanted: Fields, port: Fields) -> bool:
+def _differs(wanted: Mapping[str, Any], port: Mapping[str, Any]) -> bool:
     return any(value is not None and port.get(name) != value for name, value in wanted.items())

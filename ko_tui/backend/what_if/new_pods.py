@@ -12,23 +12,26 @@ from typing import NamedTuple
 
 from msgspec.structs import replace
 
-from ko_tui.backend.cluster.addresses import in_networks, split_addresses
 from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.controller import controller_flags
 from ko_tui.backend.cluster.endpoints import Endpoint
-from ko_tui.backend.cluster.kinds import KINDS, PORT_SETTINGS, list_optional
+from ko_tui.backend.cluster.kinds import PORT_SETTINGS, list_optional
 from ko_tui.backend.cluster.label_selectors import selector_matches
-from ko_tui.backend.cluster.pod_annotations import DEFAULT_NETWORK_ANNOTATION, parse_attachments
-from ko_tui.backend.json_fields import texts_field
-from ko_tui.backend.objects import KubeObject
+from ko_tui.backend.cluster.pod_annotations import parse_attachments
+from ko_tui.backend.kinds.ips import IPPool, Vip
+from ko_tui.backend.kinds.ovn_nat import OvnEip
+from ko_tui.backend.kinds.pods import DEFAULT_NETWORK_ANNOTATION, Pod
+from ko_tui.backend.kinds.subnets import Subnet
+from ko_tui.backend.kinds.vpcs import Vpc
+from ko_tui.backend.objects import DEFAULT_PROVIDER, KubeObject
 from ko_tui.backend.source import NAMESPACES, SUBNETS, VPCS
-from ko_tui.backend.views import DEFAULT_PROVIDER, Pod, Subnet
 from ko_tui.backend.what_if.pods import NETWORKS_ANNOTATION, NODE_SETTINGS
-from ko_tui.backend.writers.ipam import in_ranges, lowest_free_address, lowest_pool_address
+from ko_tui.backend.writers.ipam import lowest_free_address, lowest_pool_address
 from ko_tui.backend.writers.manifests import ObjectManifest, UnsupportedChangeError, cannot_apply
 from ko_tui.backend.writers.northbound import ip_field
 from ko_tui.backend.writers.topology_rows import of_family
 from ko_tui.i18n import tr
+from ko_tui.ovn.addresses import in_networks, in_ranges, split_addresses
 from ko_tui.ovn.packet import MAC
 from ko_tui.util.regex import regex
 
@@ -149,10 +152,10 @@ class PodPlacer:
         _check_not_racing(pod, [subnet for subnet in subnets if subnet.name in bound])
         vpcs = [
             vpc
-            for vpc in self._cluster.source.list(VPCS).items
-            if pod.namespace in (vpc.spec.get("namespaces") or ())
+            for vpc in map(Vpc, self._cluster.source.list(VPCS).items)
+            if pod.namespace in vpc.spec.namespaces
         ]
-        if preferred := [vpc.spec["defaultSubnet"] for vpc in vpcs if vpc.spec.get("defaultSubnet")]:
+        if preferred := [vpc.spec.default_subnet for vpc in vpcs if vpc.spec.default_subnet]:
             return str(preferred[0])
         if len(bound) > 1:  # in the order of a Go map, which only the annotation shows
             bound = [
@@ -162,9 +165,7 @@ class PodPlacer:
             ]
             if not bound:
                 raise cannot_apply(f"{pod.title}: metadata.annotations.ovn.kubernetes.io/logical_switch")
-        defaults = [
-            vpc.status["defaultLogicalSwitch"] for vpc in vpcs if vpc.status.get("defaultLogicalSwitch")
-        ]
+        defaults = [vpc.status.default_logical_switch for vpc in vpcs if vpc.status.default_logical_switch]
         return str(next(iter([*bound, *defaults]), controller_flags(self._cluster).default_ls))
 
     def _nic(self, pod: ObjectManifest, provider: str, subnet: Subnet, precedent: Pod) -> dict[str, str]:
@@ -201,13 +202,11 @@ class PodPlacer:
         )
         for address in fixed:
             _check_fixed_address(address, subnet, taken)
-        pools = list_optional(self._cluster, KINDS["IPPool"], None)
+        pools = list_optional(self._cluster, IPPool)
         pool = None if fixed else _ip_pool(pod, provider, subnet, pools)
         if pool is not None:
             return [_pool_address(pool, network, subnet, earlier, taken) for network in subnet.cidrs]
-        pooled = {
-            entry for item in pools if item.spec.get("subnet") == subnet.name for entry in _entries(item)
-        }
+        pooled = {entry for item in pools if item.spec.subnet == subnet.name for entry in item.spec.ips}
         return [
             of_family((*fixed, *earlier), network) or _free_address(network, subnet, taken | pooled)
             for network in subnet.cidrs
@@ -219,16 +218,14 @@ class PodPlacer:
         Raises _NoNetworkError, or UnsupportedChangeError unless the Vip is free and in the pod's only subnet.
         """
         name = pod.annotations["ovn.kubernetes.io/vip"]
-        vip = next(
-            (item for item in list_optional(self._cluster, KINDS["Vip"], None) if item.name == name), None
-        )
+        vip = next((item for item in list_optional(self._cluster, Vip) if item.name == name), None)
         if vip is None:
             raise _NoNetworkError(tr("Vip {name} does not exist", name=name))
-        ips = list(filter(None, (vip.status.get("v4ip"), vip.status.get("v6ip"))))
+        ips = list(filter(None, (vip.status.v4_ip, vip.status.v6_ip)))
         is_free = not vip.labels.get(_RESERVED_LABEL) and self._given.isdisjoint(ips)
-        if not (ips and is_free) or vip.spec.get("subnet") != subnet.name or _attachment_providers(pod):
+        if not (ips and is_free) or vip.spec.subnet != subnet.name or _attachment_providers(pod):
             raise cannot_apply(f"{pod.title}: metadata.annotations.ovn.kubernetes.io/vip")
-        return ips, vip.status.get("mac", "")
+        return ips, vip.status.mac
 
     def _taken(self, subnet: Subnet) -> set[str]:
         """Return the addresses of a subnet that pods, Vips and EIPs have."""
@@ -236,10 +233,9 @@ class PodPlacer:
         taken = {
             ip for nic in endpoints if nic.switch == subnet.name and not nic.why_untraceable for ip in nic.ips
         }
-        for kind in ("Vip", "OvnEip"):
-            for item in list_optional(self._cluster, KINDS[kind], None):
-                if subnet.name in item.values("subnet externalSubnet"):
-                    taken.update(item.values("v4ip v6ip v4Ip v6Ip"))
+        for holder in (*list_optional(self._cluster, Vip), *list_optional(self._cluster, OvnEip)):
+            if holder.subnet == subnet.name:
+                taken.update(holder.addresses)
         return taken
 
 
@@ -277,9 +273,8 @@ def _check_not_racing(pod: ObjectManifest, subnets: Sequence[Subnet]) -> None:
 
 
 def _is_bound(subnet: Subnet, namespace: KubeObject) -> bool:
-    spec = subnet.raw.spec
-    selectors = spec.get("namespaceSelectors") or ()
-    return namespace.name in (spec.get("namespaces") or ()) or any(
+    selectors = subnet.spec.namespace_selectors
+    return namespace.name in subnet.spec.namespaces or any(
         selector_matches(selector, namespace.labels) for selector in selectors
     )
 
@@ -313,9 +308,7 @@ def _from_pool(pod: Pod, provider: str, earlier: Sequence[str], taken: set[str])
     return next((entry for entry in free if set(entry) <= set(earlier)), free[0])
 
 
-def _ip_pool(
-    pod: ObjectManifest, provider: str, subnet: Subnet, pools: Sequence[KubeObject]
-) -> KubeObject | None:
+def _ip_pool(pod: ObjectManifest, provider: str, subnet: Subnet, pools: Sequence[IPPool]) -> IPPool | None:
     """Return the IPPool that a pod names, or else that of its namespace.
 
     Raises _NoNetworkError, or UnsupportedChangeError if there are several, or it does not cover the pod's subnet.
@@ -325,27 +318,21 @@ def _ip_pool(
         if not pools:
             raise _NoNetworkError(tr("IPPool {name} does not exist", name=name))
     else:
-        pools = [pool for pool in pools if pod.namespace in texts_field(pool.spec, "namespaces")]
+        pools = [pool for pool in pools if pod.namespace in pool.spec.namespaces]
         if not pools or provider != DEFAULT_PROVIDER:
             return None
     pool = pools[0]
-    has_families = all(of_family(_entries(pool), network) for network in subnet.cidrs)
-    if len(pools) > 1 or pool.spec.get("subnet") != subnet.name or not has_families:
+    has_families = all(of_family(pool.spec.ips, network) for network in subnet.cidrs)
+    if len(pools) > 1 or pool.spec.subnet != subnet.name or not has_families:
         raise cannot_apply(f"{pod.title} (IPPool {pool.name})")
     return pool
 
 
-def _entries(pool: KubeObject) -> Sequence[str]:
-    return texts_field(pool.spec, "ips")
-
-
-def _pool_address(
-    pool: KubeObject, cidr: str, subnet: Subnet, earlier: Sequence[str], taken: set[str]
-) -> str:
+def _pool_address(pool: IPPool, cidr: str, subnet: Subnet, earlier: Sequence[str], taken: set[str]) -> str:
     """Return the earlier address if the IPPool has it, or else its lowest free one. Raises _NoNetworkError."""
-    kept = of_family((ip for ip in earlier if in_ranges(ip, _entries(pool))), cidr)
+    kept = of_family((ip for ip in earlier if in_ranges(ip, pool.spec.ips)), cidr)
     unavailable = [*subnet.excluded_ips, *split_addresses(subnet.gateway), *taken]
-    address = kept or lowest_pool_address(cidr, unavailable, _entries(pool))
+    address = kept or lowest_pool_address(cidr, unavailable, pool.spec.ips)
     if not address:
         raise _NoNetworkError(tr("IPPool {name} has no free address", name=pool.name))
     return address

@@ -3,8 +3,8 @@
 from __future__ import annotations
 
 from ko_tui.backend.cluster.connection import Cluster
+from ko_tui.backend.kinds.nodes import Node
 from ko_tui.backend.source import NODES
-from ko_tui.backend.views import Node
 from ko_tui.backend.writers.northbound import NorthboundTransaction
 from ko_tui.backend.writers.policies.node_acls import node_acls, node_port_group
 

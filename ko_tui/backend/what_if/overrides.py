@@ -10,7 +10,6 @@ from collections.abc import Iterator, Sequence
 from itertools import takewhile
 from typing import NamedTuple
 
-from ko_tui.backend.cluster.addresses import parse_networks
 from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.endpoints import Endpoint, by_address
 from ko_tui.backend.diagnosis.cause import Blocker
@@ -18,6 +17,7 @@ from ko_tui.backend.flows.owners import NorthboundRows
 from ko_tui.backend.reach.network_state import NetworkState
 from ko_tui.backend.what_if.edits import Edit
 from ko_tui.backend.writers.northbound import DENY_ALL_GROUP
+from ko_tui.ovn.addresses import parse_networks
 from ko_tui.ovn.explain.northbound import NbRow, describe_row
 from ko_tui.ovn.language.match_parser import ExpressionError, parse
 from ko_tui.ovn.object_ref import ObjectRef

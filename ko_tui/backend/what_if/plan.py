@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from contextlib import closing, contextmanager
 from typing import Any
 
@@ -12,10 +12,9 @@ from msgspec.structs import replace
 from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.controller import controller_flags
 from ko_tui.backend.cluster.copied_source import ChangedObjects, CopiedSource
-from ko_tui.backend.cluster.kinds import KINDS
 from ko_tui.backend.cluster.object_cache import whole_object
 from ko_tui.backend.finding import Finding, unread
-from ko_tui.backend.json_fields import Fields
+from ko_tui.backend.kinds.registry import KINDS
 from ko_tui.backend.objects import KubeObject
 from ko_tui.backend.source import ForbiddenError, NotFoundError, NotInSnapshotError
 from ko_tui.backend.status.faults import join_first
@@ -64,7 +63,7 @@ class ChangePlan(Struct):
     def objects(self) -> ChangedObjects:
         """The objects after the change."""
         return {
-            (KINDS[manifest.kind], manifest.key): None if self.delete else manifest.as_object()
+            (KINDS[manifest.kind].resource, manifest.key): None if self.delete else manifest.as_object()
             for manifest in self.manifests
         }
 
@@ -134,7 +133,7 @@ class _Planner:
 
     def _delete(self, manifest: ObjectManifest) -> None:
         try:
-            old = self._cluster.source.get(KINDS[manifest.kind], manifest.namespace, manifest.name)
+            old = self._cluster.source.get(KINDS[manifest.kind].resource, manifest.namespace, manifest.name)
         except NotFoundError:
             self.plan.notes.append(tr("{kind} {name} does not exist.", kind=manifest.kind, name=manifest.key))
             return
@@ -252,7 +251,7 @@ def _completed(context: ValidationContext) -> ObjectManifest:
     try:
         return WRITERS[manifest.kind].complete(context)
     except InvalidFieldError as error:
-        is_custom = KINDS[manifest.kind].group == "kubeovn.io"
+        is_custom = KINDS[manifest.kind].resource.group == "kubeovn.io"
         component = tr("Kube-OVN") if is_custom else tr("The API server")
         raise ObjectRefusedError(manifest, component, error.problem) from None
 
@@ -262,7 +261,7 @@ def as_applied(cluster: Cluster, manifest: ObjectManifest) -> ObjectManifest:
     if manifest.kind not in KINDS:
         raise cannot_apply(manifest.title)
     try:
-        old = whole_object(cluster.source, KINDS[manifest.kind], manifest.namespace, manifest.name)
+        old = whole_object(cluster.source, KINDS[manifest.kind].resource, manifest.namespace, manifest.name)
     except NotFoundError:
         return manifest
     except (ForbiddenError, NotInSnapshotError):
@@ -291,7 +290,7 @@ def _merge_without_record(cluster: Cluster, manifest: ObjectManifest, old: KubeO
         return merge_with_existing(manifest, old, {})
     if not _merges(manifest):
         return merge_with_existing(manifest, old, {"spec": old_spec})
-    named: Fields = {name: value for name, value in old_spec.items() if name in manifest.spec}
+    named: Mapping[str, Any] = {name: value for name, value in old_spec.items() if name in manifest.spec}
     merged = merge_with_existing(manifest, old, {"spec": named})
     kept = [name for name in WRITERS[manifest.kind].user_fields if old_spec.get(name) and name not in named]
     if not kept:

@@ -15,12 +15,12 @@ from ko_tui.backend.cluster.pods import CENTRAL
 from ko_tui.backend.cluster.runner import CommandRun, RunOptions
 from ko_tui.backend.cluster.tool_errors import require_success
 from ko_tui.backend.finding import OnText, quiet
+from ko_tui.backend.kinds.pods import Pod
 from ko_tui.backend.operations.rollout import Waiter
 from ko_tui.backend.operations.temporary.manifests import CONTAINER, pod_manifest
 from ko_tui.backend.operations.temporary.pods import wait_for_pods
 from ko_tui.backend.operations.temporary.run import TemporaryObjects
 from ko_tui.backend.source import PODS, Cancel, PodRef
-from ko_tui.backend.views import Pod
 from ko_tui.backend.what_if.database_copy import (
     DATABASES,
     NORTHD_SECONDS,

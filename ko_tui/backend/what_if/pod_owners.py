@@ -11,10 +11,12 @@ from typing import Any, NamedTuple
 
 from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.daemon_placement import tolerates
-from ko_tui.backend.cluster.kinds import WORKLOAD_KINDS
+from ko_tui.backend.kinds.nodes import Node
+from ko_tui.backend.kinds.pods import Pod
+from ko_tui.backend.kinds.registry import WORKLOAD_KINDS
+from ko_tui.backend.kinds.workloads import Workload
 from ko_tui.backend.objects import KubeObject
 from ko_tui.backend.source import NODES, PODS, NotFoundError
-from ko_tui.backend.views import Pod
 from ko_tui.backend.what_if.new_pods import PodRequest
 from ko_tui.backend.writers.manifests import ObjectManifest, cannot_apply
 
@@ -68,7 +70,7 @@ def _places(
         return dict(
             zip_longest((f"{workload.name}-new-{number}" for number in numbers), pods[: len(numbers)])
         )
-    first = (workload.spec.get("ordinals") or {}).get("start") or 0
+    first = Workload(workload.as_object()).spec.ordinals.start
     by_name = {pod.name: pod for pod in pods}
     names = (f"{workload.name}-{first + number}" for number in numbers)
     return {name: by_name.get(name) for name in names}
@@ -80,7 +82,9 @@ def replacement(cluster: Cluster, pod: KubeObject) -> list[PodRequest]:
     if not kind or Pod(pod).has_ended:
         return []
     try:
-        workload = ObjectManifest.of(kind, cluster.source.get(WORKLOAD_KINDS[kind], pod.namespace, name))
+        workload = ObjectManifest.of(
+            kind, cluster.source.get(WORKLOAD_KINDS[kind].resource, pod.namespace, name)
+        )
     except (KeyError, NotFoundError):
         raise cannot_apply(f"--delete Pod {pod.key} ({kind} {name})") from None
     return [_request(workload, Pod(pod).node if kind == "DaemonSet" else pod.name, pod)]
@@ -147,13 +151,13 @@ def _is_part_of(part: Any, whole: Any) -> bool:
 
 def _daemon_nodes(cluster: Cluster, workload: ObjectManifest) -> list[str]:
     """Return the nodes on which a DaemonSet runs. Raises UnsupportedChangeError if an affinity decides that."""
-    spec = workload.spec["template"]["spec"]
-    if (spec.get("affinity") or {}).get("nodeAffinity"):
+    spec = Workload(workload.as_object()).pod_spec
+    if spec.affinity.node_affinity:
         raise cannot_apply(f"{workload.title}: spec.template.spec.affinity")
     return [
         node.name
         for node in cluster.source.list(NODES).items
-        if (spec.get("nodeSelector") or {}).items() <= node.labels.items()
-        and spec.get("nodeName", node.name) == node.name
-        and all(tolerates(spec.get("tolerations") or (), taint) for taint in node.spec.get("taints") or ())
+        if spec.node_selector.items() <= node.labels.items()
+        and spec.node_name in ("", node.name)
+        and all(tolerates(spec.tolerations, taint) for taint in Node(node).spec.taints)
     ]

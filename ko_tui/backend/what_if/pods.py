@@ -8,13 +8,14 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from typing import Any
 
-from ko_tui.backend.cluster.addresses import split_addresses
 from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.controller import controller_flags
 from ko_tui.backend.cluster.endpoints import Endpoint
 from ko_tui.backend.cluster.kinds import PORT_SETTINGS
+from ko_tui.backend.kinds.nodes import Node
+from ko_tui.backend.kinds.pods import Pod
+from ko_tui.backend.kinds.subnets import Subnet
 from ko_tui.backend.source import NODES, SUBNETS
-from ko_tui.backend.views import Node, Pod, Subnet
 from ko_tui.backend.writers.manifests import ObjectManifest, cannot_apply
 from ko_tui.backend.writers.northbound import VENDOR_IDS, NorthboundTransaction
 from ko_tui.backend.writers.notes import missing_object_notes
@@ -22,6 +23,7 @@ from ko_tui.backend.writers.policies.node_acls import node_port_group
 from ko_tui.backend.writers.policies.security_groups import DEFAULT_GROUP, MEMBER_PREFIX
 from ko_tui.backend.writers.policies.workloads import ovn_nics
 from ko_tui.backend.writers.ports import port_addresses, port_security, subnet_ports, virtual_ips
+from ko_tui.ovn.addresses import split_addresses
 from ko_tui.ovn.row_names import gateway_group
 
 NETWORKS_ANNOTATION = "k8s.v1.cni.cncf.io/networks"
@@ -80,7 +82,7 @@ def put_virtual_parents(cluster: Cluster, switch: str, transaction: NorthboundTr
     }
     if not claims:
         return
-    for vip in cluster.source.get(SUBNETS, "", switch).spec.get("vips") or ():
+    for vip in Subnet(cluster.source.get(SUBNETS, "", switch)).spec.vips:
         parents = ",".join(name for name, vips in claims.items() if vip in vips)
         if not parents:
             continue

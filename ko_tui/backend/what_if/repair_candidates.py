@@ -6,11 +6,12 @@ from collections.abc import Iterator, Sequence
 from itertools import combinations
 
 from ko_tui.backend.cluster.connection import Cluster
-from ko_tui.backend.cluster.kinds import KINDS
 from ko_tui.backend.cluster.lookup import owner_of_address
 from ko_tui.backend.cluster.object_cache import whole_object
 from ko_tui.backend.diagnosis.cause import Blocker
 from ko_tui.backend.diagnosis.network_policies import SIDES, matches_peer
+from ko_tui.backend.kinds.policies import SecurityGroup
+from ko_tui.backend.kinds.registry import KINDS
 from ko_tui.backend.objects import KubeObject, Metadata
 from ko_tui.backend.source import PODS
 from ko_tui.backend.what_if.edits import Edit, edit_pod_metadata, edit_spec
@@ -62,7 +63,7 @@ def _edits_of_cause(connection: FailedConnection) -> Iterator[Edit]:
     if culprit.kind in _PARENT_COLUMNS:
         yield from _row_removals(cluster, culprit)
     elif culprit.kind in SPEC_REPAIRS:
-        item = whole_object(cluster.source, KINDS[culprit.kind], culprit.namespace, culprit.name)
+        item = whole_object(cluster.source, KINDS[culprit.kind].resource, culprit.namespace, culprit.name)
         for fields in SPEC_REPAIRS[culprit.kind](cluster, item, cause):
             yield edit_spec(culprit.kind, item, fields)
         if culprit.kind == "NetworkPolicy":
@@ -106,7 +107,7 @@ def _security_group_memberships(connection: FailedConnection) -> Iterator[Edit]:
         return
     current = nic.security_groups
     pod = whole_object(cluster.source, PODS, nic.namespace, nic.name)
-    extended = [(*current, name) for name in connection.objects("SecurityGroup") if name not in current]
+    extended = [(*current, name) for name in connection.objects(SecurityGroup) if name not in current]
     for groups in (*extended[:_MAX_ADDED_GROUPS], *combinations(current, len(current) - 1)):
         annotation = {f"{nic.provider}.kubernetes.io/security_groups": ",".join(groups)}
         yield edit_pod_metadata(pod, annotations=pod.annotations | annotation)

@@ -3,16 +3,15 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
-from ipaddress import ip_address, ip_network, summarize_address_range
+from ipaddress import summarize_address_range
 
 from msgspec.structs import replace
 
 from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.endpoints import pod_endpoints
 from ko_tui.backend.finding import Finding, Severity
-from ko_tui.backend.json_fields import text_field, texts_field
-from ko_tui.backend.objects import KubeObject
-from ko_tui.backend.views import Subnet
+from ko_tui.backend.kinds.ips import IPPool, Vip
+from ko_tui.backend.kinds.subnets import Subnet
 from ko_tui.backend.what_if.switch_lb_rules import selector_labels
 from ko_tui.backend.writers.ipam import allocate, chosen_address_note
 from ko_tui.backend.writers.manifest_fields import InvalidFieldError
@@ -31,6 +30,7 @@ from ko_tui.backend.writers.topology_rows import (
 )
 from ko_tui.backend.writers.validation_context import ValidationContext
 from ko_tui.i18n import tr
+from ko_tui.ovn.addresses import parse_range
 
 _FOR_LOAD_BALANCER = "switch_lb_vip"
 _FOR_HOST = "kube_host_vm_vip"
@@ -39,35 +39,31 @@ _FOR_HOST = "kube_host_vm_vip"
 def complete_vip(context: ValidationContext) -> ObjectManifest:
     """Return a Vip with its addresses. Raises InvalidFieldError."""
     vip = context.manifest
-    if vip.old.status.get("mac"):
+    if Vip(vip.old).status.mac:
         if fixed := vip.changed_fields & {"v4ip", "v6ip", "macAddress"}:
             raise InvalidFieldError(tr("{path} cannot be changed", path=f"spec.{min(fixed)}"))
         return vip
-    subnet = Subnet(referenced(context.cluster, context.spec["subnet"], "Subnet"))
+    subnet = referenced(context.cluster, context.spec["subnet"], Subnet)
     addresses = allocate(context.cluster, subnet, [context.spec["v4ip"], context.spec["v6ip"]])
     if chosen := [address for address in addresses if address not in vip.spec.values()]:
         vip = vip.with_note(chosen_address_note(vip.title, chosen))
     assigned = {"v4ip": of_family(addresses, "0.0.0.0"), "v6ip": of_family(addresses, "::")}
-    mac = vip.spec.get("macAddress") or stand_in_mac(vip.title)
+    mac = context.spec["macAddress"].value or stand_in_mac(vip.title)
     return replace(vip, spec={**vip.spec, **assigned}, status={**assigned, "mac": mac})
 
 
 def put_vip(cluster: Cluster, manifest: ObjectManifest, transaction: NorthboundTransaction) -> None:
     """Write the ports of a new Vip, and the pods that may use its address."""
-    vip = manifest.as_object()
-    kind = text_field(vip.spec, "type")
-    is_new = not manifest.old.status.get("mac")
+    vip = Vip(manifest.as_object())
+    kind = vip.spec.type
+    is_new = not Vip(manifest.old).status.mac
     with reconciling(cluster, manifest, transaction) as work:
-        subnet = work.subnet(text_field(vip.spec, "subnet"))
+        subnet = work.subnet(vip.spec.subnet)
         if subnet is None:
             return
         if is_new and kind in (_FOR_LOAD_BALANCER, _FOR_HOST):
             _put_address_port(work, vip, subnet)
-        if (
-            kind != _FOR_HOST
-            and vip.spec.get("namespace")
-            and (is_new or "selector" in manifest.changed_fields)
-        ):
+        if kind != _FOR_HOST and vip.spec.namespace and (is_new or "selector" in manifest.changed_fields):
             _put_virtual_port(work, vip, subnet)
             if is_new:
                 _report_race(work)
@@ -83,42 +79,43 @@ def _report_race(work: Reconciliation) -> None:
 def delete_vip(cluster: Cluster, manifest: ObjectManifest, transaction: NorthboundTransaction) -> None:
     """Remove the ports of a Vip."""
     with reconciling(cluster, manifest, transaction) as work:
-        subnet = work.subnet(text_field(manifest.spec, "subnet"))
-        if subnet is not None and manifest.spec.get("type"):
-            remove_port(work.draft, SWITCH_PORT, _port_name(manifest.old, subnet))
+        vip = Vip(manifest.old)
+        subnet = work.subnet(vip.subnet)
+        if subnet is not None and vip.spec.type:
+            remove_port(work.draft, SWITCH_PORT, _port_name(vip, subnet))
         remove_port(work.draft, SWITCH_PORT, manifest.name)
 
 
-def _port_name(vip: KubeObject, subnet: Subnet) -> str:
-    name = f"{vip.name}.{text_field(vip.spec, 'namespace')}"
+def _port_name(vip: Vip, subnet: Subnet) -> str:
+    name = f"{vip.name}.{vip.spec.namespace}"
     return name if subnet.provider == "ovn" else f"{name}.{subnet.provider}"
 
 
-def _put_address_port(work: Reconciliation, vip: KubeObject, subnet: Subnet) -> None:
+def _put_address_port(work: Reconciliation, vip: Vip, subnet: Subnet) -> None:
     """Write a port that answers for the address. That of a load balancer has the router's MAC."""
     router_port = work.draft.named(ROUTER_PORT, f"{subnet.vpc}-{subnet.name}")
-    is_balanced = vip.spec.get("type") == _FOR_LOAD_BALANCER
+    is_balanced = vip.spec.type == _FOR_LOAD_BALANCER
     if is_balanced and router_port is None:
         raise InvalidFieldError(tr("Subnet {name} has no router port", name=subnet.name))
-    mac = router_port["mac"] if is_balanced and router_port else text_field(vip.status, "mac")
-    owner = f"{text_field(vip.spec, 'namespace')}/{vip.name}"
-    addresses = [mac, *vip.values("v4ip v6ip")]
+    mac = router_port["mac"] if is_balanced and router_port else vip.status.mac
+    owner = f"{vip.spec.namespace}/{vip.name}"
+    addresses = [mac, *vip.addresses]
     port = add_address_port(work.draft, subnet.name, _port_name(vip, subnet), addresses, owner, subnet.vpc)
     if port is not None and is_balanced:
         port["options"]["arp_proxy"] = "true"
 
 
-def _put_virtual_port(work: Reconciliation, vip: KubeObject, subnet: Subnet) -> None:
+def _put_virtual_port(work: Reconciliation, vip: Vip, subnet: Subnet) -> None:
     """Write the port whose address the selected pods may claim, if their annotation ``aaps`` names the Vip."""
-    addresses = vip.values("v4ip v6ip")
+    addresses = vip.addresses
     options = {"virtual-ip": ",".join(addresses)}
     virtual = add_switch_port(work.draft, subnet.name, vip.name, type="virtual", options=options)
-    if virtual is None or vip.spec.get("type") == _FOR_LOAD_BALANCER:
+    if virtual is None or vip.spec.type == _FOR_LOAD_BALANCER:
         return
     parents = [
         nic.lsp
-        for pod in work.pods(vip.spec["namespace"])
-        if selector_labels(vip).items() <= pod.labels.items()
+        for pod in work.pods(vip.spec.namespace)
+        if selector_labels(vip.spec.selector).items() <= pod.labels.items()
         and vip.name in pod.ovn_annotation("aaps").split(",")
         for nic in pod_endpoints(pod.raw)
         if nic.switch == subnet.name
@@ -138,13 +135,12 @@ def _put_virtual_port(work: Reconciliation, vip: KubeObject, subnet: Subnet) -> 
 
 def put_ip_pool(cluster: Cluster, pool: ObjectManifest, transaction: NorthboundTransaction) -> None:
     """Write the address set of a pool, which ACLs can use since 1.15. Pods keep the addresses that they have."""
-    if not pool.spec.get("enableAddressSet"):
+    spec = IPPool(pool.as_object()).spec
+    if not spec.enable_address_set:
         delete_ip_pool(cluster, pool, transaction)
     elif transaction.release >= (1, 15):
         with reconciling(cluster, pool, transaction) as work:
-            addresses = tuple(
-                address for entry in texts_field(pool.spec, "ips") for address in _as_cidrs(entry)
-            )
+            addresses = tuple(address for entry in spec.ips for address in _as_cidrs(entry))
             if len({":" in address for address in addresses}) > 1:
                 raise InvalidFieldError(tr("an address set cannot have both IPv4 and IPv6 addresses"))
             ids = {**VENDOR_IDS, "ippool": pool.name}
@@ -160,9 +156,6 @@ def delete_ip_pool(cluster: Cluster, pool: ObjectManifest, transaction: Northbou
 
 def _as_cidrs(entry: str) -> Iterator[str]:
     """Yield an address, a CIDR or a range ``FIRST..LAST`` as CIDRs and single addresses. Raises ValueError."""
-    first, _, last = entry.strip().partition("..")
-    networks = (
-        summarize_address_range(ip_address(first), ip_address(last)) if last else [ip_network(first, False)]
-    )
-    for network in networks:
-        yield str(network if network.num_addresses > 1 else network[0])
+    if ends := parse_range(entry):
+        for network in summarize_address_range(*ends):
+            yield str(network if network.num_addresses > 1 else network[0])

@@ -5,26 +5,31 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping, Sequence
 from difflib import get_close_matches
 
-from ko_tui.backend.cluster.addresses import in_networks, parse_networks
 from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.controller import controller_flags
 from ko_tui.backend.cluster.endpoints import Endpoint
 from ko_tui.backend.diagnosis.network_policies import Spec
 from ko_tui.backend.inventory.whois import whois
+from ko_tui.backend.kinds.base import NatRuleObject, TypedObject
+from ko_tui.backend.kinds.ips import IP
+from ko_tui.backend.kinds.nat_gateways import IptablesDnatRule, IptablesEIP, VpcNatGateway
+from ko_tui.backend.kinds.ovn_nat import OvnDnatRule, OvnEip
+from ko_tui.backend.kinds.registry import GATEWAY_NAT_KINDS, OVN_NAT_KINDS
+from ko_tui.backend.kinds.subnets import Subnet
+from ko_tui.backend.kinds.vpcs import Vpc
 from ko_tui.backend.objects import KubeObject
-from ko_tui.backend.reach.network_state import GATEWAY_NAT_KINDS, Traffic
-from ko_tui.backend.views import Subnet, Vpc
+from ko_tui.backend.reach.network_state import Traffic
 from ko_tui.backend.what_if.edits import Edit, create_object, edit_spec
 from ko_tui.backend.what_if.failed_connection import FailedConnection, host_cidr
-from ko_tui.backend.writers.nat_rules import OVN_NAT_KINDS
 from ko_tui.backend.writers.northbound import ip_field
 from ko_tui.backend.writers.subnet_gateways import ready_gateway_nodes
+from ko_tui.ovn.addresses import in_networks, merge_lists, parse_networks
 from ko_tui.ovn.packet import Protocol
 
-_REFERENCE_FIELDS = {
-    "ovnEip": "OvnEip",
-    "ipName": "IP",
-    "eip": "IptablesEIP",
+_REFERENCE_FIELDS: Mapping[str, type[TypedObject]] = {
+    "ovnEip": OvnEip,
+    "ipName": IP,
+    "eip": IptablesEIP,
 }  # of a NAT rule, with their kinds
 _PEERING_POLICY_PRIORITY = 30500
 _MAX_EIP_CANDIDATES = 256
@@ -33,7 +38,7 @@ _MAX_EIP_CANDIDATES = 256
 def correct_nat_references(connection: FailedConnection) -> Iterator[Edit]:
     """Yield the NAT rules that refer to a missing object, changed to the most similar existing name."""
     for field, referenced_kind in _REFERENCE_FIELDS.items():
-        rules = [(kind, rule) for kind, rule in _nat_rules(connection) if rule.spec.get(field)]
+        rules = [(rule.kind, rule.raw) for rule in _nat_rules(connection) if rule.raw.spec.get(field)]
         existing = connection.objects(referenced_kind) if rules else {}
         for kind, rule in rules:
             if rule.spec[field] not in existing:
@@ -41,35 +46,40 @@ def correct_nat_references(connection: FailedConnection) -> Iterator[Edit]:
                     yield edit_spec(kind, rule, {field: name})
 
 
-def _nat_rules(connection: FailedConnection) -> list[tuple[str, KubeObject]]:
-    kinds = (*OVN_NAT_KINDS, *GATEWAY_NAT_KINDS)
-    return [(kind, rule) for kind in kinds for rule in connection.objects(kind).values()]
+def _nat_rules(connection: FailedConnection) -> list[NatRuleObject]:
+    kinds = (*OVN_NAT_KINDS.values(), *GATEWAY_NAT_KINDS.values())
+    return [rule for kind in kinds for rule in connection.objects(kind).values()]
 
 
 def repair_egress(connection: FailedConnection) -> Iterator[Edit]:
     """Yield what a packet may need to leave the cluster: a route, a gateway node that is ready, or an SNAT rule."""
     pod = connection.source
     external_subnets = _external_subnets(connection, pod.vpc)
-    all_gateways = connection.objects("VpcNatGateway")
-    gateways = {name: gateway for name, gateway in all_gateways.items() if gateway.spec.get("vpc") == pod.vpc}
+    all_gateways = connection.objects(VpcNatGateway)
+    gateways = {name: gateway for name, gateway in all_gateways.items() if gateway.spec.vpc == pod.vpc}
     if connection.reach.key in ("no_route", "own_hop"):
-        yield from _routes_to_gateways(connection, [*gateways.values(), *external_subnets.values()])
-    subnet = Subnet(connection.objects("Subnet").get(pod.switch, KubeObject()))
-    if subnet.gateway_type == "centralized" and not ready_gateway_nodes(connection.cluster, subnet):
+        hops = [gateway.spec.lan_ip for gateway in gateways.values()]
+        hops += [subnet.gateway for subnet in external_subnets.values()]
+        yield from _routes_to_gateways(connection, merge_lists(*hops))
+    subnet = connection.objects(Subnet).get(pod.switch)
+    if (
+        subnet
+        and subnet.gateway_type == "centralized"
+        and not ready_gateway_nodes(connection.cluster, subnet)
+    ):
         yield edit_spec("Subnet", subnet.raw, {"gatewayNode": pod.node})
     yield from _snat_rules(connection, list(external_subnets), list(gateways))
 
 
-def _routes_to_gateways(connection: FailedConnection, gateways: Sequence[KubeObject]) -> Iterator[Edit]:
-    """Yield the source's Vpc with a route through each VpcNatGateway or external Subnet."""
-    vpc = connection.objects("Vpc").get(connection.source.vpc)
+def _routes_to_gateways(connection: FailedConnection, hops: Sequence[str]) -> Iterator[Edit]:
+    """Yield the source's Vpc with a route through each next hop of the destination's IP family."""
+    vpc = connection.objects(Vpc).get(connection.source.vpc)
     if vpc is None:
         return
     address = connection.destination.ips[0]
-    for gateway in gateways:
-        for hop in gateway.values("lanIp gateway"):
-            if ip_field(hop) == ip_field(address):
-                yield _append_to_vpc(vpc, {"staticRoutes": _host_route(address, hop)})
+    for hop in hops:
+        if ip_field(hop) == ip_field(address):
+            yield _append_to_vpc(vpc.raw, {"staticRoutes": _host_route(address, hop)})
 
 
 def _snat_rules(
@@ -83,9 +93,7 @@ def _snat_rules(
         return
     for name in ovn_eips:
         yield create_object("OvnSnatRule", pod.lsp, {"ovnEip": name, "ipName": pod.lsp})
-    eips = [
-        name for name, eip in connection.objects("IptablesEIP").items() if eip.spec.get("natGwDp") in gateways
-    ]
+    eips = [name for name, eip in connection.objects(IptablesEIP).items() if eip.spec.gateway in gateways]
     if eips and family == 4:
         yield create_object(
             "IptablesSnatRule", pod.lsp, {"eip": eips[0], "internalCIDR": host_cidr(pod.ip(4))}
@@ -104,25 +112,25 @@ def _dnat_rules(connection: FailedConnection) -> Iterator[Edit]:
     """Yield a copy of each DNAT rule of the destination address, for the port of the request."""
     protocol = str(connection.request.protocol)
     port = str(connection.request.dst_port)
-    for kind, field in (("OvnDnatRule", "ovnEip"), ("IptablesDnatRule", "eip")):
-        eips = connection.objects(_REFERENCE_FIELDS[field])
+    for kind in (OvnDnatRule, IptablesDnatRule):
+        eips = connection.objects(kind.eip_kind)
         for rule in connection.objects(kind).values():
-            eip = eips.get(rule.spec.get(field, ""))
-            if eip is not None and connection.destination.key in eip.values("v4Ip v6Ip ip"):
-                spec = rule.spec | {"protocol": protocol, "externalPort": port}
-                yield create_object(kind, f"{eip.name}-{protocol}-{port}", spec)
+            eip = eips.get(rule.eip)
+            if eip is not None and connection.destination.key in eip.addresses:
+                spec = rule.raw.spec | {"protocol": protocol, "externalPort": port}
+                yield create_object(rule.kind, f"{eip.name}-{protocol}-{port}", spec)
 
 
 def _floating_ips(connection: FailedConnection) -> Iterator[Sequence[Edit]]:
     """Yield an OvnFip with an unused OvnEip. If there is none, yield one with a new OvnEip in each external subnet."""
     port = connection.destination.lsp
-    unused = {name for name, eip in connection.objects("OvnEip").items() if eip.spec.get("type") == "nat"}
-    unused -= {rule.spec.get("ovnEip") for _, rule in _nat_rules(connection)}
+    unused = {name for name, eip in connection.objects(OvnEip).items() if eip.spec.type == "nat"}
+    unused -= {rule.eip for rule in _nat_rules(connection) if rule.eip_kind is OvnEip}
     if unused:
         yield [create_object("OvnFip", port, {"ovnEip": min(unused), "ipName": port})]
         return
     for subnet in _external_subnets(connection, connection.destination.vpc).values():
-        if address := _highest_free_address(connection.cluster, Subnet(subnet)):
+        if address := _highest_free_address(connection.cluster, subnet):
             field = "v6Ip" if ":" in address else "v4Ip"
             yield [
                 create_object("OvnEip", port, {"externalSubnet": subnet.name, "type": "nat", field: address}),
@@ -138,10 +146,10 @@ def _highest_free_address(cluster: Cluster, subnet: Subnet) -> str | None:
     return next((address for address in candidates if whois(cluster, address).state == "free"), None)
 
 
-def _external_subnets(connection: FailedConnection, vpc: str) -> dict[str, KubeObject]:
+def _external_subnets(connection: FailedConnection, vpc: str) -> dict[str, Subnet]:
     """Return the external subnets of a VPC, by the name of the OvnEip that its router has in each."""
-    eips = connection.objects("OvnEip")
-    subnets = {f"{vpc}-{subnet.name}": subnet for subnet in connection.objects("Subnet").values()}
+    eips = connection.objects(OvnEip)
+    subnets = {f"{vpc}-{subnet.name}": subnet for subnet in connection.objects(Subnet).values()}
     return {name: subnet for name, subnet in subnets.items() if name in eips}
 
 
@@ -149,7 +157,7 @@ def repair_peering(connection: FailedConnection) -> Iterator[Sequence[Edit]]:
     """Yield both VPCs with a peering and a route to the other endpoint. Overlapping subnets cannot be peered."""
     source = connection.source
     destination = connection.destination
-    vpcs = {name: Vpc(item) for name, item in connection.objects("Vpc").items()}
+    vpcs = connection.objects(Vpc)
     if not _can_peer(source, destination, vpcs):
         return
     addresses = _link_addresses(vpcs, source.vpc, destination.vpc)

@@ -4,13 +4,13 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Iterator, Sequence
 
-from ko_tui.backend.cluster.addresses import parse_networks
 from ko_tui.backend.cluster.label_selectors import format_selector
 from ko_tui.backend.diagnosis.network_policies import SIDES, Spec
 from ko_tui.backend.diagnosis.policy_summary import describe_policy
-from ko_tui.backend.views import Service
+from ko_tui.backend.kinds.services import Service
 from ko_tui.backend.what_if.edits import Edit
 from ko_tui.i18n import tr
+from ko_tui.ovn.addresses import parse_networks
 
 
 def wide_selections(edits: Iterable[Edit]) -> list[str]:

@@ -5,27 +5,27 @@ Source: the Kubernetes documentation, "Service" and "IPv4/IPv6 dual-stack".
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from ipaddress import ip_network
 from typing import Any
 
 from msgspec.structs import replace
 
-from ko_tui.backend.cluster.addresses import in_networks
 from ko_tui.backend.cluster.controller import controller_flags
-from ko_tui.backend.json_fields import Fields, entries_field, texts_field
-from ko_tui.backend.views import Service
+from ko_tui.backend.kinds.services import Service
+from ko_tui.backend.objects import KubeObject
 from ko_tui.backend.writers.ipam import chosen_address_note, lowest_free_address, objects_of
 from ko_tui.backend.writers.manifest_fields import InvalidFieldError, ManifestField
 from ko_tui.backend.writers.manifests import ObjectManifest
 from ko_tui.backend.writers.topology_rows import family_of
 from ko_tui.backend.writers.validation_context import ValidationContext
 from ko_tui.i18n import tr
+from ko_tui.ovn.addresses import in_networks
 
 _ADDRESS_FIELDS = ("clusterIP", "clusterIPs", "ipFamilies", "ipFamilyPolicy")
 
 
-def default_port(port: Fields) -> dict[str, Any]:
+def default_port(port: Mapping[str, Any]) -> dict[str, Any]:
     """Return a port of a Service with its protocol and target port."""
     return {
         **port,
@@ -37,7 +37,10 @@ def default_port(port: Fields) -> dict[str, Any]:
 def complete_service(context: ValidationContext) -> ObjectManifest:
     """Return a Service as the API server stores it. Raises InvalidFieldError."""
     manifest = context.manifest
-    spec = {**manifest.spec, "ports": [default_port(port) for port in entries_field(manifest.spec, "ports")]}
+    spec = {
+        **manifest.spec,
+        "ports": [default_port(port) for port in manifest.spec.get("ports") or () if port is not None],
+    }
     if spec.get("type") == "ExternalName":
         return replace(manifest, spec={name: spec[name] for name in spec if name not in _ADDRESS_FIELDS})
     spec |= {
@@ -46,7 +49,7 @@ def complete_service(context: ValidationContext) -> ObjectManifest:
     _check_primary_address(ManifestField("spec", spec), manifest.old.spec.get("clusterIP"))
     if spec.get("clusterIP") == "None" or spec.get("clusterIPs") == ["None"]:
         return replace(manifest, spec=spec | {"clusterIP": "None", "clusterIPs": ["None"]})
-    given = texts_field(spec, "clusterIPs") or texts_field({"ip": [spec.get("clusterIP")]}, "ip")
+    given = Service(KubeObject(spec=spec)).cluster_ips
     addresses = _cluster_ips(context, spec, given)
     spec |= {
         "clusterIP": addresses[0],
@@ -64,11 +67,11 @@ def _check_primary_address(spec: ManifestField, old: str | None) -> None:
             raise InvalidFieldError(tr("{path} cannot be changed", path=field.path))
 
 
-def _cluster_ips(context: ValidationContext, spec: Fields, given: Sequence[str]) -> list[str]:
+def _cluster_ips(context: ValidationContext, spec: Mapping[str, Any], given: Sequence[str]) -> list[str]:
     holders = {
         address: f"Service {item.key}"
-        for item in objects_of(context.cluster, "Service")
-        for address in Service(item).cluster_ips
+        for item in objects_of(context.cluster, Service)
+        for address in item.cluster_ips
     }
     configured = controller_flags(context.cluster).service_cluster_ip_range
     ranges = _service_ranges(configured, holders)
@@ -116,11 +119,11 @@ def _check_available(field: ManifestField, holders: dict[str, str], configured: 
 
 
 def _families(
-    manifest: ObjectManifest, spec: Fields, given: Sequence[str], available: Sequence[str]
+    manifest: ObjectManifest, spec: Mapping[str, Any], given: Sequence[str], available: Sequence[str]
 ) -> list[str]:
     """Return the IP families of a Service, the primary one first."""
     fields = ManifestField("spec", spec)
-    families = list(dict.fromkeys((*map(family_of, given), *texts_field(spec, "ipFamilies")))) or [
+    families = list(dict.fromkeys((*map(family_of, given), *filter(None, spec.get("ipFamilies") or ())))) or [
         available[0]
     ]
     policy = spec.get("ipFamilyPolicy") or "SingleStack"

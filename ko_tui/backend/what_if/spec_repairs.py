@@ -6,7 +6,6 @@ from collections.abc import Callable, Iterator, Mapping, Sequence
 from difflib import get_close_matches
 from typing import Any
 
-from ko_tui.backend.cluster.addresses import in_networks
 from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.kinds import list_optional
 from ko_tui.backend.cluster.services import slice_addresses
@@ -20,13 +19,15 @@ from ko_tui.backend.diagnosis.network_policies import (
     matches_peer,
     matches_port,
 )
+from ko_tui.backend.kinds.services import EndpointSlice, Service
+from ko_tui.backend.kinds.subnets import Subnet
 from ko_tui.backend.objects import KubeObject
-from ko_tui.backend.source import ENDPOINT_SLICES, PODS, NotInSnapshotError
-from ko_tui.backend.views import Service, Subnet
+from ko_tui.backend.source import PODS, NotInSnapshotError
 from ko_tui.backend.what_if.failed_connection import host_cidr
 from ko_tui.backend.writers.northbound import ip_field
 from ko_tui.backend.writers.policies.workloads import Workloads
 from ko_tui.errors import KoError
+from ko_tui.ovn.addresses import in_networks
 from ko_tui.ovn.packet import DEFAULT_SOURCE_PORT
 
 _Labels = Mapping[str, str]
@@ -217,7 +218,8 @@ def _repair_service(cluster: Cluster, item: KubeObject, cause: Blocker) -> Itera
 def _may_have_endpoints(cluster: Cluster, service: Service) -> bool:
     """Return whether a Service may have endpoints that are managed by hand, which a selector would replace."""
     try:
-        return bool(slice_addresses(list_optional(cluster, ENDPOINT_SLICES, service.namespace), service.name))
+        slices = [item.raw for item in list_optional(cluster, EndpointSlice, service.namespace)]
+        return bool(slice_addresses(slices, service.name))
     except NotInSnapshotError:
         return False
     except KoError:

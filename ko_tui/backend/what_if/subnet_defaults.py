@@ -11,11 +11,13 @@ from typing import Any
 
 from msgspec.structs import replace
 
-from ko_tui.backend.cluster.addresses import in_networks, parse_networks
 from ko_tui.backend.cluster.controller import controller_flags
 from ko_tui.backend.controller_flags import ControllerFlags
-from ko_tui.backend.json_fields import texts_field
-from ko_tui.backend.views import Node, Subnet
+from ko_tui.backend.kinds.ips import IP
+from ko_tui.backend.kinds.nodes import Node
+from ko_tui.backend.kinds.pods import Pod
+from ko_tui.backend.kinds.subnets import Subnet, Vlan
+from ko_tui.backend.kinds.vpcs import Vpc
 from ko_tui.backend.writers.ipam import (
     allocate,
     check_in_subnet,
@@ -31,6 +33,7 @@ from ko_tui.backend.writers.topology_rows import is_ovn_subnet, of_family
 from ko_tui.backend.writers.underlay import routes_overlay_only
 from ko_tui.backend.writers.validation_context import ValidationContext
 from ko_tui.i18n import tr
+from ko_tui.ovn.addresses import in_networks, parse_networks
 
 _SPECIAL_NETWORKS = (
     "0.0.0.0/32,127.0.0.0/8,169.254.0.0/16,224.0.0.0/4,255.255.255.255/32,::/128,::1/128,fe80::/10,ff00::/8"
@@ -114,19 +117,19 @@ def _check_options(spec: ManifestField, subnet: Subnet) -> None:
 def _check_vlan(context: ValidationContext) -> None:
     field = context.spec["vlan"]
     context.check_exists(field, "Vlan")
-    for vlan in objects_of(context.cluster, "Vlan"):
-        if vlan.name == field.value and vlan.status.get("conflict"):
+    for vlan in objects_of(context.cluster, Vlan):
+        if vlan.name == field.value and vlan.status.conflict:
             raise InvalidFieldError(tr("Vlan {name} has the ID of another Vlan", name=vlan.name))
 
 
 def _check_namespaces(context: ValidationContext, subnet: Subnet) -> None:
     """Check that no namespace of a Subnet belongs to another VPC, and that a custom VPC lists them all."""
     default = controller_flags(context.cluster).cluster_router
-    for vpc in objects_of(context.cluster, "Vpc"):
+    for vpc in objects_of(context.cluster, Vpc):
         if vpc.name == default:
             continue
         for field in context.spec["namespaces"].entries():
-            is_listed = field.value in texts_field(vpc.spec, "namespaces")
+            is_listed = field.value in vpc.spec.namespaces
             if vpc.name == subnet.vpc and not is_listed:
                 raise InvalidFieldError(
                     tr("Vpc {vpc} does not list the namespace {name}", vpc=vpc.name, name=field.value)
@@ -141,13 +144,13 @@ def _checked_for_overlaps(context: ValidationContext, subnet: Subnet) -> ObjectM
     """Return the Subnet, or raise InvalidFieldError. 1.14 and 1.15 report an overlap, but write the rows."""
     owners = [
         f"Subnet {other.name}"
-        for other in map(Subnet, objects_of(context.cluster, "Subnet"))
+        for other in objects_of(context.cluster, Subnet)
         if other.name != subnet.name
-        and (other.raw.spec.get("vpc"), other.vlan) == (subnet.vpc, subnet.vlan)
+        and (other.spec.vpc, other.vlan) == (subnet.vpc, subnet.vlan)
         and _overlap(other.cidr_block, subnet.cidr_block)
     ]
     if not subnet.vlan and subnet.vpc == controller_flags(context.cluster).cluster_router:
-        nodes = map(Node, objects_of(context.cluster, "Node"))
+        nodes = objects_of(context.cluster, Node)
         owners += [
             f"Node {node.name}"
             for node in nodes
@@ -207,15 +210,14 @@ def _with_own_addresses(context: ValidationContext, subnet: Subnet) -> ObjectMan
 
 def subnet_users(context: ValidationContext) -> Sequence[str]:
     """Return the objects with addresses in a Subnet. Its finalizer keeps it until they are gone."""
-    pods = {pod.key for pod in objects_of(context.cluster, "Pod")}
+    pods = {pod.key for pod in objects_of(context.cluster, Pod)}
     users = []
-    for kind, item, _ in holders_in(context.cluster, Subnet(context.manifest.old)):
-        pod = f"{item.spec.get('namespace')}/{item.spec.get('podName')}"
-        if kind != "IP":
-            users.append(f"{kind} {item.name}")
-        elif pod in pods:
-            users.append(f"Pod {pod}")
-        elif not item.name.startswith("u2o-interconnection.") and not _is_of_deleted_pod(context, pod):
+    for item in holders_in(context.cluster, Subnet(context.manifest.old)):
+        if not isinstance(item, IP):
+            users.append(f"{item.kind} {item.name}")
+        elif item.pod in pods:
+            users.append(f"Pod {item.pod}")
+        elif not item.name.startswith("u2o-interconnection.") and not _is_of_deleted_pod(context, item.pod):
             users.append(f"IP {item.name}")
     return users
 

@@ -2,20 +2,20 @@
 
 from __future__ import annotations
 
-from ko_tui.backend.cluster.addresses import in_networks
 from ko_tui.backend.cluster.connection import Cluster
-from ko_tui.backend.json_fields import texts_field
-from ko_tui.backend.views import Subnet, Vpc
+from ko_tui.backend.kinds.ips import IP
+from ko_tui.backend.kinds.subnets import Subnet, Vlan
+from ko_tui.backend.kinds.vpcs import Vpc
 from ko_tui.backend.writers.ipam import holders_in
 from ko_tui.backend.writers.logical_switches import put_switch, remove_switch
 from ko_tui.backend.writers.manifests import ObjectManifest
 from ko_tui.backend.writers.northbound import NorthboundTransaction
 from ko_tui.backend.writers.reconciliation import Reconciliation, reconciling
 from ko_tui.backend.writers.topology_rows import SWITCH, SWITCH_PORT, is_ovn_subnet
-from ko_tui.backend.writers.underlay import vlan_tag
 from ko_tui.backend.writers.vpc_external import put_external_ports
 from ko_tui.backend.writers.vpcs import sync_vpc
 from ko_tui.i18n import tr
+from ko_tui.ovn.addresses import in_networks
 
 _NODE_FIELDS = ("natOutgoing", "natOutgoingPolicyRules", "externalEgressGateway", "policyRoutingTableID")
 _UNWATCHED_FIELDS = frozenset(
@@ -63,12 +63,12 @@ def delete_subnet(cluster: Cluster, manifest: ObjectManifest, transaction: North
     subnet = Subnet(manifest.old)
     with reconciling(cluster, manifest, transaction) as work:
         remove_switch(work, subnet)
-        if is_ovn_subnet(subnet) and (vpc := work.object("Vpc", subnet.vpc)):
-            sync_vpc(work, Vpc(vpc), Vpc(vpc))
+        if is_ovn_subnet(subnet) and (vpc := work.object(Vpc, subnet.vpc)):
+            sync_vpc(work, vpc, vpc)
 
 
 def _note_old_addresses(work: Reconciliation, subnet: Subnet) -> None:
-    pods = [addresses for kind, _, addresses in holders_in(work.cluster, subnet) if kind == "IP"]
+    pods = [holder.addresses for holder in holders_in(work.cluster, subnet) if isinstance(holder, IP)]
     is_outside = any(
         not in_networks(address, subnet.cidr_block) for addresses in pods for address in addresses
     )
@@ -83,8 +83,8 @@ def _note_old_addresses(work: Reconciliation, subnet: Subnet) -> None:
 
 def _sync_vpcs(work: Reconciliation, subnet: Subnet) -> None:
     """Write the Subnet's Vpc again, and connect the Vpcs that have been waiting for it as their external network."""
-    for vpc in map(Vpc, work.objects("Vpc")):
-        external = texts_field(vpc.raw.spec, "extraExternalSubnets") or [work.flags.external_gateway_switch]
+    for vpc in work.objects(Vpc):
+        external = vpc.spec.extra_external_subnets or [work.flags.external_gateway_switch]
         if vpc.name == subnet.vpc:
             sync_vpc(work, vpc, vpc)
         elif subnet.name in external:
@@ -95,10 +95,10 @@ def put_vlan(cluster: Cluster, manifest: ObjectManifest, transaction: Northbound
     """Write the tag of a Vlan's localnet ports, and the Subnets that have been waiting for it."""
     with reconciling(cluster, manifest, transaction) as work:
         work.report_node_fields("id", "provider")
-        for subnet in map(Subnet, work.objects("Subnet")):
+        for subnet in work.objects(Subnet):
             if subnet.vlan != manifest.name:
                 continue
             if port := work.draft.named(SWITCH_PORT, f"localnet.{subnet.name}"):
-                port["tag"] = vlan_tag(manifest.as_object())
+                port["tag"] = Vlan(manifest.as_object()).tag
             elif subnet.gateway and not work.draft.named(SWITCH, subnet.name):
                 put_switch(work, subnet)

@@ -5,15 +5,14 @@ Source: Kube-OVN 1.14 to 1.16, pkg/controller/switch_lb_rule.go.
 
 from __future__ import annotations
 
+from collections.abc import Sequence
 from contextlib import suppress
 
 from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.copied_source import ChangedObjects
-from ko_tui.backend.cluster.kinds import KINDS
-from ko_tui.backend.json_fields import entries_field, text_field, texts_field
+from ko_tui.backend.kinds.services import Service, SwitchLBRule
 from ko_tui.backend.objects import KubeObject, Metadata
 from ko_tui.backend.source import SERVICES, NotFoundError
-from ko_tui.backend.views import Service
 from ko_tui.backend.what_if.service_defaults import default_port
 from ko_tui.backend.writers.load_balancers import BALANCER, remove_health_check, vpc_balancers
 from ko_tui.backend.writers.manifests import ObjectManifest, cannot_apply
@@ -33,17 +32,18 @@ def put_switch_lb_rule(
     cluster: Cluster, manifest: ObjectManifest, transaction: NorthboundTransaction
 ) -> None:
     """Write the address, backends and health checks of a rule. Raises UnsupportedChangeError."""
-    if "," in text_field(manifest.spec, "vip"):
+    rule = SwitchLBRule(manifest.as_object())
+    if "," in rule.spec.vip:
         raise cannot_apply(f"{manifest.title}: spec.vip")
     with reconciling(cluster, manifest, transaction) as work:
         if not has_load_balancers(work):
             return
-        old = _existing_service(cluster, manifest.old)
+        old = _existing_service(cluster, SwitchLBRule(manifest.old))
         if is_moved_rule(manifest):
             _remove_rule(work, old)
             old = Service(KubeObject())
-        service = _service_of(manifest.as_object(), old)
-        if addresses := texts_field(manifest.spec, "endpoints"):
+        service = _service_of(rule, old)
+        if addresses := rule.spec.endpoints:
             ports = {port.name: int(port.target_port) for port in service.ports}
             pods = work.pods(service.namespace)
             backends = [static_backend(address, ports, pods) for address in addresses]
@@ -58,12 +58,16 @@ def delete_switch_lb_rule(
     """Remove the address and health checks of a rule."""
     with reconciling(cluster, manifest, transaction) as work:
         if has_load_balancers(work):
-            _remove_rule(work, _existing_service(cluster, manifest.old))
+            _remove_rule(work, _existing_service(cluster, SwitchLBRule(manifest.old)))
 
 
 def rule_services(objects: ChangedObjects) -> ChangedObjects:
     """Return the Services of the rules among changed objects. Connections to a rule are listed under its Service."""
-    rules = [item for (resource, _), item in objects.items() if resource == KINDS["SwitchLBRule"] and item]
+    rules = [
+        SwitchLBRule(item)
+        for (resource, _), item in objects.items()
+        if resource == SwitchLBRule.resource and item
+    ]
     services = [_service_of(rule, Service(KubeObject())).raw for rule in rules]
     return {(SERVICES, service.key): service for service in services}
 
@@ -81,29 +85,29 @@ def _remove_rule(work: Reconciliation, service: Service) -> None:
     remove_service(work, service)
 
 
-def _existing_service(cluster: Cluster, rule: KubeObject) -> Service:
-    if namespace := text_field(rule.spec, "namespace"):
+def _existing_service(cluster: Cluster, rule: SwitchLBRule) -> Service:
+    if namespace := rule.spec.namespace:
         with suppress(NotFoundError):
             return Service(cluster.source.get(SERVICES, namespace, f"slr-{rule.name}"))
     return Service(KubeObject())
 
 
-def _service_of(rule: KubeObject, old: Service) -> Service:
-    vip = text_field(rule.spec, "vip")
+def _service_of(rule: SwitchLBRule, old: Service) -> Service:
+    vip = rule.spec.vip
     annotations = {key: value for key, value in rule.annotations.items() if key in _COPIED_ANNOTATIONS}
     annotations = {**old.annotations, **annotations, "ovn.kubernetes.io/switch_lb_vip": vip}
     spec = {
         "clusterIP": "None",
         "ipFamilies": [family_of(vip)],
-        "ports": [default_port(port) for port in entries_field(rule.spec, "ports")],
-        "selector": {} if rule.spec.get("endpoints") else selector_labels(rule),
-        "sessionAffinity": rule.spec.get("sessionAffinity"),
+        "ports": [default_port(port) for port in rule.spec.ports],
+        "selector": {} if rule.spec.endpoints else selector_labels(rule.spec.selector),
+        "sessionAffinity": rule.spec.session_affinity,
     }
-    metadata = Metadata(f"slr-{rule.name}", text_field(rule.spec, "namespace"), annotations=annotations)
+    metadata = Metadata(f"slr-{rule.name}", rule.spec.namespace, annotations=annotations)
     return Service(KubeObject(metadata, spec=spec))
 
 
-def selector_labels(item: KubeObject) -> dict[str, str]:
+def selector_labels(selector: Sequence[str]) -> dict[str, str]:
     """Return the labels in a ``spec.selector`` of the form ``["app: web"]``. Other entries are ignored."""
-    pairs = (entry.split(":") for entry in texts_field(item.spec, "selector"))
+    pairs = (entry.split(":") for entry in selector)
     return {pair[0].strip(): pair[1].strip() for pair in pairs if len(pair) == 2}

@@ -10,7 +10,7 @@ from typing import Any
 from msgspec import Struct
 
 from ko_tui.backend.cluster.connection import Cluster
-from ko_tui.backend.cluster.kinds import KINDS
+from ko_tui.backend.kinds.registry import KINDS
 from ko_tui.backend.source import ApiUnavailableError, JsonObject, NotFoundError
 from ko_tui.backend.what_if.api_rules import API_RULES
 from ko_tui.backend.what_if.controller_rules import CONTROLLER_RULES
@@ -68,7 +68,7 @@ def validate(context: ValidationContext) -> None:
 
 
 def _check_api_version(manifest: ObjectManifest) -> None:
-    resource = KINDS[manifest.kind]
+    resource = KINDS[manifest.kind].resource
     if manifest.api_version:
         served = f"{resource.group}/{resource.version}".lstrip("/")
         ManifestField("apiVersion", manifest.api_version).check_choice(served)
@@ -95,7 +95,7 @@ def unknown_fields(cluster: Cluster, manifest: ObjectManifest) -> list[Unsupport
         if path in unchanged and unchanged[path] == value:
             continue
         errors.append(_unknown_field_error(cluster, manifest, path))
-        if path.count(".") > 1 or KINDS[manifest.kind].group != "kubeovn.io":
+        if path.count(".") > 1 or KINDS[manifest.kind].resource.group != "kubeovn.io":
             raise UnsupportedChangeError(
                 tr("what-if cannot apply {name} because of {path}.", name=manifest.title, path=path),
                 errors[-1].next_step,
@@ -134,7 +134,7 @@ def dry_run(cluster: Cluster, manifest: ObjectManifest) -> list[str]:
     As with ``kubectl apply``, a new object is created, and an existing one is patched with the result of the merge.
     The API server validates only the objects that the user may write. Raises ObjectRefusedError.
     """
-    resource = KINDS[manifest.kind]
+    resource = KINDS[manifest.kind].resource
     unchecked = [tr("{name} was not checked by the API server.", name=manifest.title)]
     body = _content(manifest)
     if not manifest.is_new:
@@ -156,7 +156,7 @@ def dry_run(cluster: Cluster, manifest: ObjectManifest) -> list[str]:
 
 
 def _content(manifest: ObjectManifest) -> JsonObject:
-    resource = KINDS[manifest.kind]
+    resource = KINDS[manifest.kind].resource
     metadata = {"name": manifest.name, "labels": manifest.labels, "annotations": manifest.annotations}
     return {
         "apiVersion": f"{resource.group}/{resource.version}".lstrip("/"),

@@ -7,8 +7,7 @@ from operator import attrgetter
 from typing import NamedTuple
 
 from ko_tui.backend.cluster.connection import Cluster
-from ko_tui.backend.cluster.kinds import WORKLOAD_KINDS
-from ko_tui.backend.reach.network_state import GATEWAY_NAT_KINDS
+from ko_tui.backend.kinds.registry import GATEWAY_NAT_KINDS, OVN_NAT_KINDS, WORKLOAD_KINDS
 from ko_tui.backend.what_if.admin_policies import put_admin_policy
 from ko_tui.backend.what_if.nat_gateway_rules import (
     complete_gateway_eip,
@@ -34,7 +33,6 @@ from ko_tui.backend.what_if.switch_lb_rules import delete_switch_lb_rule, put_sw
 from ko_tui.backend.what_if.workload_rules import complete_namespace
 from ko_tui.backend.writers.manifests import ObjectManifest, outside_ovn
 from ko_tui.backend.writers.nat_rules import (
-    OVN_NAT_KINDS,
     complete_ovn_eip,
     complete_ovn_nat_rule,
     delete_ovn_eip,

@@ -5,13 +5,13 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 from hashlib import sha256
 
-from ko_tui.backend.cluster.addresses import parse_networks, split_addresses
-from ko_tui.backend.json_fields import entries_field, texts_field
-from ko_tui.backend.objects import KubeObject
+from ko_tui.backend.kinds.vpcs import VpcEgressGateway
+from ko_tui.backend.objects import HasMetadata
 from ko_tui.backend.writers.node_policies import node_pods_match
 from ko_tui.backend.writers.northbound import VENDOR_IDS, ip_field, without_host_bits
 from ko_tui.backend.writers.reconciliation import Reconciliation
 from ko_tui.backend.writers.topology_rows import RouterPolicy, put_policy
+from ko_tui.ovn.addresses import parse_networks, split_addresses
 from ko_tui.ovn.ovsdb.rows import Row
 
 EGRESS_GATEWAY_ID = "vpc-egress-gateway"
@@ -20,28 +20,28 @@ _REROUTE_PRIORITY = 29100
 _LOCAL_PRIORITY = 29150
 
 
-def egress_group_name(gateway: KubeObject) -> str:
+def egress_group_name(gateway: HasMetadata) -> str:
     """Return the name of the port group with the pods that a gateway selects."""
     return f"VEG.{sha256(gateway.key.encode()).hexdigest()[:12]}"
 
 
-def egress_sources(work: Reconciliation, gateway: KubeObject) -> list[str]:
+def egress_sources(work: Reconciliation, gateway: VpcEgressGateway) -> list[str]:
     """Return the addresses and CIDRs in the policies of a gateway."""
     sources = []
-    for policy in entries_field(gateway.spec, "policies"):
-        subnets = filter(None, map(work.subnet, texts_field(policy, "subnets")))
-        sources += [*texts_field(policy, "ipBlocks"), *(cidr for subnet in subnets for cidr in subnet.cidrs)]
+    for policy in gateway.spec.policies:
+        subnets = filter(None, map(work.subnet, policy.subnets))
+        sources += [*policy.ip_blocks, *(cidr for subnet in subnets for cidr in subnet.cidrs)]
     return sources
 
 
-def put_egress_gateway(work: Reconciliation, gateway: KubeObject, router: Row) -> None:
+def put_egress_gateway(work: Reconciliation, gateway: VpcEgressGateway, router: Row) -> None:
     """Write the policies that lead to the pods in a gateway's status, with their address sets and empty port group."""
     ids = {**VENDOR_IDS, EGRESS_GATEWAY_ID: gateway.key}
     sources = egress_sources(work, gateway)
     for ip in ("ip4", "ip6"):
         hops = [
             (index, address)
-            for index, addresses in enumerate(texts_field(gateway.status, "internalIPs"))
+            for index, addresses in enumerate(gateway.status.internal_ips)
             for address in split_addresses(addresses)
             if ip_field(address) == ip
         ]
@@ -60,13 +60,15 @@ def put_egress_gateway(work: Reconciliation, gateway: KubeObject, router: Row) -
                 put_policy(work.draft, router, policy, ids)
 
 
-def _policies(gateway: KubeObject, match: str, hops: Sequence[tuple[int, str]]) -> Iterator[RouterPolicy]:
+def _policies(
+    gateway: VpcEgressGateway, match: str, hops: Sequence[tuple[int, str]]
+) -> Iterator[RouterPolicy]:
     """Yield the policies for one set of sources. Each next hop comes with the index of its node in the status."""
     yield RouterPolicy(_REROUTE_PRIORITY, match, "reroute", tuple(hop for _, hop in hops))
-    if (gateway.spec.get("bfd") or {}).get("enabled"):
+    if gateway.spec.bfd.enabled:
         yield RouterPolicy(_DROP_PRIORITY, match, "drop")
-    if gateway.spec.get("trafficPolicy") == "Local":
-        nodes = texts_field(gateway.status.get("workload") or {}, "nodes")
+    if gateway.spec.traffic_policy == "Local":
+        nodes = gateway.status.workload.nodes
         for index, hop in hops:
             for node in nodes[index : index + 1]:
                 local_match = f"{node_pods_match(node, ip_field(hop))} && {match}"

@@ -8,6 +8,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 
 from ko_tui.backend.cluster.services import host_of
+from ko_tui.backend.kinds.vpcs import Vpc
 from ko_tui.backend.writers.reconciliation import Reconciliation
 from ko_tui.ovn.ovsdb.rows import Row
 
@@ -22,8 +23,8 @@ def balancer_name(work: Reconciliation, vpc: str, protocol: str, *, affinity: bo
     """Return the name of a VPC's load balancer for a protocol, with or without session affinity."""
     if vpc != work.flags.cluster_router:
         return f"vpc-{vpc}-{protocol}-sess-load" if affinity else f"vpc-{vpc}-{protocol}-load"
-    item = work.object("Vpc", vpc)
-    named = item and item.status.get(f"{protocol}{'Session' if affinity else ''}LoadBalancer")
+    item = work.object(Vpc, vpc)
+    named = item and item.load_balancer(protocol, affinity=affinity)
     return str(named or f"cluster-{protocol}{'-session' if affinity else ''}-loadbalancer")
 
 

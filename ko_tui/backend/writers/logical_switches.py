@@ -5,8 +5,8 @@ Source: Kube-OVN 1.14 to 1.16, pkg/controller/subnet.go.
 
 from __future__ import annotations
 
-from ko_tui.backend.json_fields import text_field
-from ko_tui.backend.views import Subnet
+from ko_tui.backend.kinds.subnets import Subnet
+from ko_tui.backend.kinds.vpcs import Vpc
 from ko_tui.backend.writers.load_balancers import vpc_balancers
 from ko_tui.backend.writers.northbound import VENDOR_IDS, ip_field
 from ko_tui.backend.writers.northbound_draft import link, unlink
@@ -63,7 +63,7 @@ def put_switch(work: Reconciliation, subnet: Subnet) -> None:
     put_dhcp_options(work, subnet, gateways)
     if work.flags.enable_lb is not False and subnet.name != work.flags.node_switch:
         for balancer in vpc_balancers(work, subnet.vpc):
-            (link if subnet.raw.spec.get("enableLb", True) else unlink)(switch, "load_balancer", balancer)
+            (link if subnet.spec.enable_lb is not False else unlink)(switch, "load_balancer", balancer)
     _put_routing(work, subnet, router)
     if subnet.vlan:
         put_localnet_port(work, subnet)
@@ -75,7 +75,7 @@ def put_switch(work: Reconciliation, subnet: Subnet) -> None:
 
 def remove_switch(work: Reconciliation, subnet: Subnet) -> None:
     """Remove all rows of a deleted Subnet."""
-    if router := work.draft.named(ROUTER, text_field(subnet.raw.spec, "vpc")):
+    if router := work.draft.named(ROUTER, subnet.spec.vpc):
         _remove_routing(work, subnet, router)
         if not subnet.vlan:
             put_overlay_sets(work, subnet.vpc)
@@ -93,11 +93,11 @@ def source_routes(subnet: Subnet, table: str) -> list[StaticRoute]:
 
 
 def route_table(subnet: Subnet) -> str:
-    return text_field(subnet.raw.spec, "routeTable")
+    return subnet.spec.route_table
 
 
 def _leave_old_u2o_router(work: Reconciliation, subnet: Subnet) -> None:
-    old_vpc = text_field(subnet.raw.status, "u2oInterconnectionVPC")
+    old_vpc = subnet.status.u2o_interconnection_vpc
     router = work.draft.named(ROUTER, old_vpc) if old_vpc else None
     if router is not None and not (subnet.u2o_interconnection and old_vpc == subnet.vpc):
         disconnect(work.draft, subnet.name, old_vpc)
@@ -109,15 +109,15 @@ def _leave_old_u2o_router(work: Reconciliation, subnet: Subnet) -> None:
 
 def _put_router_port(work: Reconciliation, subnet: Subnet, router: Row, gateways: list[str]) -> None:
     """Connect the switch to its router, or disconnect it. The port to an external network belongs to the Vpc."""
-    vpc = work.object("Vpc", subnet.vpc)
-    is_external = subnet.name == work.flags.external_gateway_switch and vpc and vpc.spec.get("enableExternal")
+    vpc = work.object(Vpc, subnet.vpc)
+    is_external = subnet.name == work.flags.external_gateway_switch and vpc and vpc.spec.enable_external
     if is_external and not subnet.logical_gateway and (subnet.vlan or not work.manifest.is_new):
         return
     if not subnet.is_routed:
         disconnect(work.draft, subnet.name, subnet.vpc)
         return
     networks = with_prefix_lengths(gateways, subnet.cidrs)
-    mac = text_field(subnet.raw.status, "u2oInterconnectionMAC") if subnet.u2o_interconnection else ""
+    mac = subnet.status.u2o_interconnection_mac if subnet.u2o_interconnection else ""
     port = connect(work.draft, subnet.name, router, networks)
     port.update(networks=networks, mac=mac or port["mac"])
     put_router_advertisements(subnet, port)

@@ -9,8 +9,9 @@ from typing import Any, TextIO
 from msgspec import Struct, field
 from msgspec.structs import replace
 
-from ko_tui.backend.cluster.kinds import KINDS, LAST_APPLIED
+from ko_tui.backend.cluster.kinds import LAST_APPLIED
 from ko_tui.backend.finding import Finding, Severity
+from ko_tui.backend.kinds.registry import KINDS
 from ko_tui.backend.objects import KubeObject
 from ko_tui.errors import KoError, UsageError, reason_of
 from ko_tui.i18n import N_, tr
@@ -199,7 +200,7 @@ def _manifest(content: Any, file_name: str, default_namespace: str) -> ObjectMan
             tr("{file}: the spec of {name} is not a mapping.", file=file_name, name=metadata["name"])
         )
     is_namespaced = (
-        KINDS[kind].namespaced if kind in KINDS else kind == "Endpoints" or "namespace" in metadata
+        KINDS[kind].resource.namespaced if kind in KINDS else kind == "Endpoints" or "namespace" in metadata
     )
     return ObjectManifest(
         kind=kind,

@@ -9,11 +9,12 @@ from msgspec.structs import replace
 
 from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.controller import controller_flags
-from ko_tui.backend.cluster.kinds import KINDS
-from ko_tui.backend.json_fields import Fields, text_field
-from ko_tui.backend.objects import KubeObject
+from ko_tui.backend.kinds.base import AddressHolder, NatRuleFields, ObjectT
+from ko_tui.backend.kinds.ips import IP, Vip
+from ko_tui.backend.kinds.ovn_nat import OvnEip, OvnNatRule
+from ko_tui.backend.kinds.registry import OVN_NAT_KINDS
+from ko_tui.backend.kinds.subnets import Subnet
 from ko_tui.backend.source import SUBNETS, NotFoundError
-from ko_tui.backend.views import Subnet
 from ko_tui.backend.writers.ipam import allocate, chosen_address_note, objects_of
 from ko_tui.backend.writers.load_balancers import BALANCER
 from ko_tui.backend.writers.manifest_fields import InvalidFieldError, ManifestField
@@ -31,10 +32,9 @@ from ko_tui.backend.writers.topology_rows import (
 )
 from ko_tui.backend.writers.validation_context import ValidationContext
 from ko_tui.i18n import tr
+from ko_tui.ovn.addresses import merge_lists
 from ko_tui.ovn.ovsdb.rows import Row
 from ko_tui.ovn.packet import with_port
-
-OVN_NAT_KINDS = ("OvnFip", "OvnSnatRule", "OvnDnatRule")
 
 
 class _Translation(NamedTuple):
@@ -54,13 +54,13 @@ def check_unchanged_while_ready(manifest: ObjectManifest) -> None:
         )
 
 
-def referenced(cluster: Cluster, field: ManifestField, kind: str) -> KubeObject:
+def referenced(cluster: Cluster, field: ManifestField, kind: type[ObjectT]) -> ObjectT:
     """Return the object that a field names. Raises InvalidFieldError if it does not exist."""
     try:
-        return cluster.source.get(KINDS[kind], "", field.required().value)
+        return kind(cluster.source.get(kind.resource, "", field.required().value))
     except NotFoundError:
         raise InvalidFieldError(
-            tr("{path}: {kind} {name} does not exist", path=field.path, kind=kind, name=field.shown)
+            tr("{path}: {kind} {name} does not exist", path=field.path, kind=kind.kind, name=field.shown)
         ) from None
 
 
@@ -68,10 +68,10 @@ def complete_ovn_eip(context: ValidationContext) -> ObjectManifest:
     """Return an OvnEip with its addresses. Only one of IPv4 can be asked for. Raises InvalidFieldError."""
     manifest = context.manifest
     check_unchanged_while_ready(manifest)
-    if manifest.old.status.get("macAddress"):
+    if OvnEip(manifest.old).status.mac_address:
         return manifest
     name = manifest.spec.get("externalSubnet") or controller_flags(context.cluster).external_gateway_switch
-    subnet = Subnet(referenced(context.cluster, ManifestField("spec.externalSubnet", name), "Subnet"))
+    subnet = referenced(context.cluster, ManifestField("spec.externalSubnet", name), Subnet)
     addresses = allocate(context.cluster, subnet, [context.spec["v4Ip"]])
     assigned = {
         "v4Ip": of_family(addresses, "0.0.0.0"),
@@ -90,33 +90,33 @@ def complete_ovn_eip(context: ValidationContext) -> ObjectManifest:
 
 def put_ovn_eip(cluster: Cluster, eip: ObjectManifest, transaction: NorthboundTransaction) -> None:
     """Write the port of an OvnEip of type lsp, and the rules that have been waiting for a new OvnEip."""
-    item = eip.as_object()
+    item = OvnEip(eip.as_object())
     with reconciling(cluster, eip, transaction) as work:
-        if eip.spec.get("type") == "lsp":
-            addresses = " ".join((text_field(item.status, "macAddress"), *item.values("v4Ip v6Ip")))
-            add_switch_port(work.draft, eip.spec["externalSubnet"], eip.name, addresses=(addresses,))
-        if eip.old.status.get("macAddress"):
+        if item.spec.type == "lsp":
+            addresses = " ".join((item.status.mac_address, *item.addresses))
+            add_switch_port(work.draft, item.subnet, eip.name, addresses=(addresses,))
+        if OvnEip(eip.old).status.mac_address:
             return
-        for kind in OVN_NAT_KINDS:
+        for kind in OVN_NAT_KINDS.values():
             for rule in work.objects(kind):
-                if rule.spec.get("ovnEip") == eip.name and not rule.status.get("ready"):
-                    _put_rule(work, ObjectManifest.of(kind, rule))
+                if rule.spec.ovn_eip == eip.name and not rule.status.ready:
+                    _put_rule(work, ObjectManifest.of(rule.kind, rule.raw))
 
 
 def delete_ovn_eip(cluster: Cluster, eip: ObjectManifest, transaction: NorthboundTransaction) -> None:
     """Remove the port of an OvnEip of type lsp or lrp."""
     with reconciling(cluster, eip, transaction) as work:
-        if table := {"lsp": SWITCH_PORT, "lrp": ROUTER_PORT}.get(text_field(eip.spec, "type")):
+        if table := {"lsp": SWITCH_PORT, "lrp": ROUTER_PORT}.get(OvnEip(eip.as_object()).spec.type):
             remove_port(work.draft, table, eip.name)
 
 
 def ovn_eip_users(context: ValidationContext) -> Sequence[str]:
     """Return the rules that translate to an OvnEip."""
     return [
-        f"{kind} {rule.name}"
-        for kind in OVN_NAT_KINDS
+        f"{rule.kind} {rule.name}"
+        for kind in OVN_NAT_KINDS.values()
         for rule in objects_of(context.cluster, kind)
-        if rule.spec.get("ovnEip") == context.manifest.name and rule.status.get("ready")
+        if rule.spec.ovn_eip == context.manifest.name and rule.status.ready
     ]
 
 
@@ -124,7 +124,7 @@ def complete_ovn_nat_rule(context: ValidationContext) -> ObjectManifest:
     """Return a rule with its status. Raises InvalidFieldError if what it refers to is not usable."""
     rule = context.manifest
     check_unchanged_while_ready(rule)
-    if rule.old.status.get("ready"):
+    if OvnNatRule(rule.old).is_ready:
         return rule
     translation = _translation(context.cluster, rule)
     context.check_exists(ManifestField("spec.vpc", translation.vpc), "Vpc")
@@ -133,31 +133,28 @@ def complete_ovn_nat_rule(context: ValidationContext) -> ObjectManifest:
 
 def put_ovn_nat_rule(cluster: Cluster, rule: ObjectManifest, transaction: NorthboundTransaction) -> None:
     """Write an OvnFip, OvnSnatRule or OvnDnatRule."""
-    if not rule.old.status.get("ready"):
+    if not OvnNatRule(rule.old).is_ready:
         with reconciling(cluster, rule, transaction) as work:
             _put_rule(work, rule)
 
 
 def _translation(cluster: Cluster, rule: ObjectManifest) -> _Translation:
     spec = ManifestField("spec", rule.spec)
-    eip = referenced(cluster, spec["ovnEip"], "OvnEip")
-    external = [address for name in ("v4Ip", "v6Ip") if (address := text_field(eip.status, name))]
-    if not external or eip.spec.get("type") == "lsp":
+    eip = referenced(cluster, spec["ovnEip"], OvnEip)
+    external = merge_lists(eip.status.v4_ip, eip.status.v6_ip)
+    if not external or eip.spec.type == "lsp":
         raise InvalidFieldError(tr("OvnEip {name} has no address for NAT", name=eip.name))
     if not spec["v4IpCidr"].is_set and spec["vpcSubnet"].is_set:
-        subnet = Subnet(referenced(cluster, spec["vpcSubnet"], "Subnet"))
+        subnet = referenced(cluster, spec["vpcSubnet"], Subnet)
         return _Translation(subnet.vpc, external, subnet.cidrs)
     if spec["v4IpCidr"].is_set or not spec["ipName"].is_set:
-        internal = rule.as_object().spec
-        addresses = [
-            internal[name] for name in ("v4Ip", "v6Ip", "v4IpCidr", "v6IpCidr") if internal.get(name)
-        ]
+        addresses = OvnNatRule(rule.as_object()).spec.internal
         return _Translation(spec["vpc"].required().value, external, addresses)
-    is_vip = spec["ipType"].value == "vip"
-    owner = referenced(cluster, spec["ipName"], "Vip" if is_vip else "IP")
-    vpc = Subnet(cluster.source.get(SUBNETS, "", owner.spec["subnet"])).vpc
-    mac = "" if is_vip else text_field(owner.spec, "macAddress")
-    return _Translation(vpc, external, owner.values("v4ip v6ip ipAddress"), mac)
+    owner: AddressHolder = referenced(cluster, spec["ipName"], Vip if spec["ipType"].value == "vip" else IP)
+    vpc = Subnet(cluster.source.get(SUBNETS, "", owner.subnet)).vpc
+    return _Translation(
+        vpc, external, owner.addresses, owner.spec.mac_address if isinstance(owner, IP) else ""
+    )
 
 
 def _put_rule(work: Reconciliation, rule: ObjectManifest) -> None:
@@ -173,38 +170,43 @@ def _put_rule(work: Reconciliation, rule: ObjectManifest) -> None:
                 name=rule.title,
             )
         )
-    _put_translation(work, router, rule, translation)
+    typed = OVN_NAT_KINDS[rule.kind](rule.as_object())
+    _put_translation(work, router, typed, translation, typed.spec)
 
 
-def put_recorded_rule(work: Reconciliation, router: Row, rule: ObjectManifest, status: Fields) -> None:
+def put_recorded_rule(work: Reconciliation, rule: OvnNatRule, router: Row) -> None:
     """Write a rule with the addresses and ports in its status. The controller ignores later changes of its spec."""
-    external, internal = (
-        [address for name in names if (address := text_field(status, name))]
-        for names in (("v4Eip", "v6Eip"), ("v4Ip", "v6Ip", "v4IpCidr", "v6IpCidr"))
+    status = rule.status
+    ports = NatRuleFields(
+        status.protocol or rule.spec.protocol,
+        status.external_port or rule.spec.external_port,
+        status.internal_port or rule.spec.internal_port,
     )
-    ports = {name: status[name] for name in ("protocol", "externalPort", "internalPort") if status.get(name)}
-    if external:
-        rule = replace(rule, spec={**rule.spec, **ports})
-        _put_translation(work, router, rule, _Translation(router["name"], external, internal))
+    if rule.addresses:
+        _put_translation(
+            work, router, rule, _Translation(router["name"], rule.addresses, status.internal), ports
+        )
 
 
 def _put_translation(
-    work: Reconciliation, router: Row, rule: ObjectManifest, translation: _Translation
+    work: Reconciliation, router: Row, rule: OvnNatRule, translation: _Translation, ports: NatRuleFields
 ) -> None:
     for internal in translation.internal:
         external = of_family(translation.external, internal)
         if rule.kind == "OvnFip" and len(translation.internal) == 1:
             external = external or translation.external[0]
         if external and rule.kind == "OvnDnatRule":
-            _put_dnat(work, router, rule, external, internal)
+            _put_dnat(work, router, rule.name, ports, external, internal)
         elif external:
             _put_nat(work, router, rule, translation._replace(external=[external], internal=[internal]))
 
 
-def _put_dnat(work: Reconciliation, router: Row, rule: ObjectManifest, external: str, internal: str) -> None:
+def _put_dnat(
+    work: Reconciliation, router: Row, name: str, ports: NatRuleFields, external: str, internal: str
+) -> None:
     ids = work.vendor_ids_since_1_15
-    balancer = work.draft.ensure(BALANCER, rule.name, protocol=rule.spec["protocol"], external_ids=ids)
-    vip = with_port(external, rule.spec["externalPort"])
+    balancer = work.draft.ensure(BALANCER, name, protocol=ports.protocol, external_ids=ids)
+    vip = with_port(external, ports.external_port)
     for other in work.draft.children(router, "load_balancer", BALANCER):
         if other is not balancer and vip in other["vips"] and other["protocol"] == balancer["protocol"]:
             work.notes.append(
@@ -214,18 +216,18 @@ def _put_dnat(work: Reconciliation, router: Row, rule: ObjectManifest, external:
                     vip=vip,
                 )
             )
-    balancer["vips"][vip] = with_port(internal, rule.spec["internalPort"])
+    balancer["vips"][vip] = with_port(internal, ports.internal_port)
     link(router, "load_balancer", balancer)
 
 
-def _put_nat(work: Reconciliation, router: Row, rule: ObjectManifest, translation: _Translation) -> None:
+def _put_nat(work: Reconciliation, router: Row, rule: OvnNatRule, translation: _Translation) -> None:
     (external,) = translation.external
     (internal,) = translation.internal
     if existing := _nat_rows(work, router, rule.kind, external, internal):
         work.notes.append(
             tr(
                 "{name} has no effect: {internal} is already translated to {external}.",
-                name=rule.title,
+                name=f"{rule.kind} {rule.name}",
                 internal=existing[0]["logical_ip"],
                 external=existing[0]["external_ip"],
             )
@@ -237,8 +239,8 @@ def _put_nat(work: Reconciliation, router: Row, rule: ObjectManifest, translatio
         row.update(
             type="dnat_and_snat",
             external_mac=translation.mac or None,
-            logical_port=rule.spec.get("ipName") or None,
-            options={option: str(rule.spec.get("type") == "distributed").lower()},
+            logical_port=rule.spec.ip_name or None,
+            options={option: str(rule.spec.type == "distributed").lower()},
         )
 
 
@@ -252,22 +254,19 @@ def _nat_rows(work: Reconciliation, router: Row, kind: str, external: str, inter
 
 def delete_ovn_nat_rule(cluster: Cluster, rule: ObjectManifest, transaction: NorthboundTransaction) -> None:
     """Remove the translations that the status of a rule records. The load balancer of a DNAT rule stays, unused."""
-    status = rule.old.status
+    old = OVN_NAT_KINDS[rule.kind](rule.old)
     with reconciling(cluster, rule, transaction) as work:
-        router = work.draft.named(ROUTER, text_field(status, "vpc"))
-        for family in ("v4", "v6"):
-            external = text_field(status, f"{family}Eip")
-            internal = text_field(status, f"{family}Ip") or text_field(status, f"{family}IpCidr")
-            if router and external and internal:
-                _remove_translation(work, router, rule, external, internal)
+        if router := work.draft.named(ROUTER, old.status.vpc):
+            for external, internal in old.translations:
+                _remove_translation(work, router, old, external, internal)
 
 
 def _remove_translation(
-    work: Reconciliation, router: Row, rule: ObjectManifest, external: str, internal: str
+    work: Reconciliation, router: Row, rule: OvnNatRule, external: str, internal: str
 ) -> None:
     if rule.kind != "OvnDnatRule":
         for row in _nat_rows(work, router, rule.kind, external, internal):
             work.draft.drop_child(router, "nat", row)
     elif balancer := work.draft.named(BALANCER, rule.name):
-        balancer["vips"].pop(with_port(external, rule.old.status["externalPort"]), None)
+        balancer["vips"].pop(with_port(external, rule.status.external_port), None)
         unlink(router, "load_balancer", balancer)

@@ -2,13 +2,13 @@
 
 from __future__ import annotations
 
-from ko_tui.backend.cluster.addresses import split_addresses
 from ko_tui.backend.cluster.static_routes import NODE_PRIORITY
-from ko_tui.backend.views import Node
+from ko_tui.backend.kinds.nodes import Node
 from ko_tui.backend.writers.northbound import ip_field
 from ko_tui.backend.writers.reconciliation import Reconciliation, dotted
 from ko_tui.backend.writers.subnet_gateways import join_address
 from ko_tui.backend.writers.topology_rows import RouterPolicy, put_policy
+from ko_tui.ovn.addresses import split_addresses
 from ko_tui.ovn.ovsdb.rows import Row
 
 

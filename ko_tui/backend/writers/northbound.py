@@ -8,9 +8,9 @@ from typing import Any, Literal
 
 from msgspec import Struct
 
-from ko_tui.backend.cluster.addresses import parse_network
 from ko_tui.backend.cluster.endpoints import Endpoint
 from ko_tui.backend.finding import Finding
+from ko_tui.ovn.addresses import parse_network
 from ko_tui.ovn.ovsdb.database import Database
 from ko_tui.ovn.ovsdb.rows import Row
 from ko_tui.util.regex import regex

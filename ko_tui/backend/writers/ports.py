@@ -8,10 +8,11 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import NamedTuple
 
-from ko_tui.backend.cluster.addresses import split_addresses
 from ko_tui.backend.cluster.endpoints import Endpoint
 from ko_tui.backend.controller_flags import ControllerFlags
-from ko_tui.backend.views import Pod, Subnet
+from ko_tui.backend.kinds.pods import Pod
+from ko_tui.backend.kinds.subnets import Subnet
+from ko_tui.ovn.addresses import split_addresses
 
 ANY_MAC = "unknown"  # in a port's addresses: it also gets the frames for MACs that no port has
 
@@ -26,15 +27,15 @@ class SubnetPorts(NamedTuple):
 
 def subnet_ports(subnet: Subnet, flags: ControllerFlags) -> SubnetPorts:
     """Return the settings for the ports of a Subnet. Only the default VPC routes by port groups."""
-    spec = subnet.raw.spec
-    status = subnet.raw.status
-    uuids = ((f"dhcpv{family}_options", status.get(f"dhcpV{family}OptionsUUID")) for family in (4, 6))
-    dhcp_options = tuple((column, str(uuid)) for column, uuid in uuids if uuid and spec.get("enableDHCP"))
+    spec = subnet.spec
+    status = subnet.status
+    uuids = (("dhcpv4_options", status.dhcp_v4_options_uuid), ("dhcpv6_options", status.dhcp_v6_options_uuid))
+    dhcp_options = tuple((column, uuid) for column, uuid in uuids if uuid and spec.enable_dhcp)
     if subnet.vpc != flags.cluster_router:
         return SubnetPorts(False, False, dhcp_options)
     if not subnet.vlan or subnet.logical_gateway:
         return SubnetPorts(True, subnet.gateway_type != "centralized", dhcp_options)
-    has_load_balancers = flags.enable_lb is not False and spec.get("enableLb")
+    has_load_balancers = flags.enable_lb is not False and spec.enable_lb
     return SubnetPorts(False, subnet.u2o_interconnection and not has_load_balancers, dhcp_options)
 
 

@@ -5,15 +5,18 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
 from functools import cached_property
+from typing import Any
 from zlib import crc32
 
 from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.controller import controller_flags
 from ko_tui.backend.cluster.endpoints import Endpoint
-from ko_tui.backend.cluster.listing import list_objects
-from ko_tui.backend.objects import KubeObject
+from ko_tui.backend.cluster.listing import list_decoded
+from ko_tui.backend.kinds.base import ObjectT
+from ko_tui.backend.kinds.nodes import Node
+from ko_tui.backend.kinds.pods import Pod
+from ko_tui.backend.kinds.subnets import Subnet
 from ko_tui.backend.source import PODS
-from ko_tui.backend.views import Node, Pod, Subnet
 from ko_tui.backend.writers.manifest_fields import InvalidFieldError
 from ko_tui.backend.writers.manifests import ObjectManifest, outside_ovn
 from ko_tui.backend.writers.northbound import VENDOR_IDS, NorthboundTransaction
@@ -36,24 +39,23 @@ class Reconciliation:
         self.draft = NorthboundDraft(transaction.database)
         self.notes = transaction.notes
         self.findings = transaction.findings
-        self._by_name: dict[str, dict[str, KubeObject]] = {}
+        self._by_name: dict[str, dict[str, Any]] = {}
 
-    def objects(self, kind: str) -> Sequence[KubeObject]:
+    def objects(self, kind: type[ObjectT]) -> Sequence[ObjectT]:
         """Return the objects of a kind. A failure to list them goes to ``findings``."""
-        return list_objects(self.cluster, kind, self.findings) or ()
+        return list_decoded(self.cluster, kind, self.findings)
 
-    def object(self, kind: str, name: str) -> KubeObject | None:
+    def object(self, kind: type[ObjectT], name: str) -> ObjectT | None:
         """Return a cluster-scoped object, or None."""
-        if kind not in self._by_name:
-            self._by_name[kind] = {item.name: item for item in self.objects(kind)}
-        return self._by_name[kind].get(name)
+        if kind.kind not in self._by_name:
+            self._by_name[kind.kind] = {item.name: item for item in self.objects(kind)}
+        return self._by_name[kind.kind].get(name)
 
     def subnet(self, name: str) -> Subnet | None:
-        item = self.object("Subnet", name)
-        return None if item is None else Subnet(item)
+        return self.object(Subnet, name)
 
     def subnets_of(self, vpc: str) -> list[Subnet]:
-        return [Subnet(item) for item in self.objects("Subnet") if item.spec.get("vpc") == vpc]
+        return [subnet for subnet in self.objects(Subnet) if subnet.spec.vpc == vpc]
 
     def pods(self, namespace: str) -> list[Pod]:
         """Return the pods of a namespace. Raises ClusterError."""
@@ -66,7 +68,7 @@ class Reconciliation:
 
     @cached_property
     def nodes(self) -> list[Node]:
-        return sorted(map(Node, self.objects("Node")), key=lambda node: node.name)
+        return sorted(self.objects(Node), key=lambda node: node.name)
 
     @property
     def vendor_ids_since_1_15(self) -> dict[str, str]:

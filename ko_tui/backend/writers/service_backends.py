@@ -11,9 +11,9 @@ from typing import NamedTuple
 from ko_tui.backend.cluster.endpoints import Endpoint, pod_endpoints
 from ko_tui.backend.cluster.listing import list_objects
 from ko_tui.backend.cluster.services import SERVICE_NAME_LABEL
-from ko_tui.backend.json_fields import number_field, text_field, texts_field
+from ko_tui.backend.kinds.pods import Pod
+from ko_tui.backend.kinds.services import Service, ServicePort
 from ko_tui.backend.objects import KubeObject
-from ko_tui.backend.views import Pod, Service, ServicePort
 from ko_tui.backend.writers.reconciliation import Reconciliation
 from ko_tui.backend.writers.topology_rows import family_of
 
@@ -63,9 +63,9 @@ def _is_foreign(item: KubeObject) -> bool:
 
 def _pod_backends(work: Reconciliation, service: Service, pod: Pod) -> Iterator[Backend]:
     """Yield a pod's own addresses, which for a host-network pod are those of its node. Other NICs do not count."""
-    ready = pod.is_ready or bool(service.raw.spec.get("publishNotReadyAddresses"))
+    ready = pod.is_ready or bool(service.spec.publish_not_ready_addresses)
     ports = {port.name: number for port in service.ports if (number := _target_port(pod, port))}
-    families = texts_field(service.raw.spec, "ipFamilies") or list(map(family_of, service.cluster_ips))
+    families = service.spec.ip_families or list(map(family_of, service.cluster_ips))
     nics = _nics(pod)
     for address in pod.ips or filter(None, [pod.ip]):
         if family_of(address) not in families:
@@ -97,10 +97,10 @@ def listed_backends(work: Reconciliation, service: Service, slices: Sequence[Kub
 
 
 def _slice_backends(item: KubeObject, pods: Sequence[Pod]) -> Iterator[Backend]:
-    ports = {text_field(port, "name"): number_field(port, "port") for port in reversed(item.ports or ())}
+    ports = {port.get("name") or "": port.get("port") or 0 for port in reversed(item.ports or ())}
     for endpoint in item.endpoints or ():
         ready = (endpoint.get("conditions") or {}).get("ready") is not False
-        for address in texts_field(endpoint, "addresses"):
+        for address in endpoint.get("addresses") or ():
             yield static_backend(address, ports, pods, ready=ready)
 
 

@@ -12,7 +12,8 @@ from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.endpoints import pod_endpoints
 from ko_tui.backend.cluster.label_selectors import format_selector
 from ko_tui.backend.cluster.services import SERVICE_NAME_LABEL, host_of
-from ko_tui.backend.views import Service, ServicePort
+from ko_tui.backend.kinds.ips import Vip
+from ko_tui.backend.kinds.services import Service, ServicePort
 from ko_tui.backend.writers.ipam import allocate, chosen_address_note
 from ko_tui.backend.writers.load_balancers import (
     PROTOCOLS,
@@ -29,6 +30,7 @@ from ko_tui.backend.writers.reconciliation import Reconciliation, reconciling
 from ko_tui.backend.writers.service_backends import Backend, service_backends
 from ko_tui.backend.writers.topology_rows import of_family
 from ko_tui.i18n import tr
+from ko_tui.ovn.addresses import merge_lists
 from ko_tui.ovn.ovsdb.rows import Row
 from ko_tui.ovn.packet import with_port
 
@@ -49,7 +51,7 @@ def put_service(cluster: Cluster, manifest: ObjectManifest, transaction: Northbo
         if not has_load_balancers(work):
             return
         service = Service(manifest.as_object())
-        if manifest.old.spec.get("type") in ("NodePort", "LoadBalancer"):
+        if Service(manifest.old).type in ("NodePort", "LoadBalancer"):
             work.report_node_fields("type", "externalTrafficPolicy", "loadBalancerSourceRanges")
         work.report_node_fields("externalIPs")
         old = Service(manifest.old)
@@ -72,9 +74,9 @@ def put_endpoint_slice(
     """Write the Service of an EndpointSlice again."""
     with reconciling(cluster, manifest, transaction) as work:
         key = f"{manifest.namespace}/{manifest.labels.get(SERVICE_NAME_LABEL)}"
-        for item in work.objects("Service"):
+        for item in work.objects(Service):
             if item.key == key and has_load_balancers(work):
-                _put_vips(work, Service(item), service_backends(work, Service(item)))
+                _put_vips(work, item, service_backends(work, item))
 
 
 def delete_endpoint_slice(_: Cluster, manifest: ObjectManifest, transaction: NorthboundTransaction) -> None:
@@ -211,7 +213,7 @@ def _balanced_outside(work: Reconciliation, service: Service) -> list[str]:
 def _prefers_local_backends(work: Reconciliation, service: Service) -> bool:
     policies = {
         "LoadBalancer": service.external_traffic_policy,
-        "ClusterIP": service.raw.spec.get("internalTrafficPolicy"),
+        "ClusterIP": service.spec.internal_traffic_policy,
     }
     return bool(work.flags.enable_ovn_lb_prefer_local) and policies.get(service.type) == "Local"
 
@@ -248,10 +250,10 @@ def _put_backend_ports(
 
 def _health_check_source(work: Reconciliation, subnet_name: str, vip: str) -> str:
     """Return the address of the Vip that is named after a Subnet. The controller creates it on first use."""
-    existing = work.object("Vip", subnet_name)
+    existing = work.object(Vip, subnet_name)
     subnet = work.subnet(subnet_name)
     if existing is not None:
-        address = of_family(existing.values("v4ip"), host_of(vip))
+        address = of_family(merge_lists(existing.status.v4_ip, existing.spec.v4_ip), host_of(vip))
     elif subnet is not None:
         address = of_family(allocate(work.cluster, subnet), host_of(vip))
     else:

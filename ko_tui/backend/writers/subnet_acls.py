@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 from typing import Any
 
-from ko_tui.backend.views import Subnet
+from ko_tui.backend.kinds.subnets import Subnet
 from ko_tui.backend.writers.northbound import (
     FIRST_TIERED_RELEASE,
     AclSpec,

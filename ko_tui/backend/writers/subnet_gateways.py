@@ -7,12 +7,11 @@ from __future__ import annotations
 
 from collections.abc import Callable, Mapping
 
-from ko_tui.backend.cluster.addresses import split_addresses
 from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.endpoints import Endpoint
 from ko_tui.backend.cluster.label_selectors import selector_matches
-from ko_tui.backend.json_fields import entries_field
-from ko_tui.backend.views import Node, Subnet
+from ko_tui.backend.kinds.nodes import Node
+from ko_tui.backend.kinds.subnets import Subnet
 from ko_tui.backend.writers.manifest_fields import InvalidFieldError
 from ko_tui.backend.writers.northbound import VENDOR_IDS, ip_field
 from ko_tui.backend.writers.northbound_draft import link
@@ -27,6 +26,7 @@ from ko_tui.backend.writers.topology_rows import (
     remove_policies,
 )
 from ko_tui.i18n import tr
+from ko_tui.ovn.addresses import split_addresses
 from ko_tui.ovn.ovsdb.rows import Row
 from ko_tui.ovn.row_names import gateway_group
 
@@ -168,7 +168,7 @@ def _gateway_nodes(work: Reconciliation, subnet: Subnet) -> list[Node]:
     nodes = {node.name: node for node in work.nodes}
     if subnet.gateway_node:
         return [nodes[name] for name in subnet.gateway_nodes if name in nodes]
-    selectors = entries_field(subnet.raw.spec, "gatewayNodeSelectors")
+    selectors = subnet.spec.gateway_node_selectors
     selected = [
         node
         for node in nodes.values()

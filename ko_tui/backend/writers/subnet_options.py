@@ -7,8 +7,7 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-from ko_tui.backend.json_fields import number_field, text_field, texts_field
-from ko_tui.backend.views import Subnet
+from ko_tui.backend.kinds.subnets import Subnet
 from ko_tui.backend.writers.northbound import VENDOR_IDS
 from ko_tui.backend.writers.reconciliation import Reconciliation, stand_in_mac
 from ko_tui.backend.writers.topology_rows import (
@@ -31,14 +30,14 @@ _MULTICAST_KEYS = ("mcast_snoop", "mcast_querier", "mcast_ip4_src", "mcast_eth_s
 
 def put_dhcp_options(work: Reconciliation, subnet: Subnet, gateways: Sequence[str]) -> None:
     """Write the DHCP options of a Subnet. The ports that exist do not start to use new ones."""
-    if not subnet.raw.spec.get("enableDHCP"):
+    if not subnet.spec.enable_dhcp:
         remove_dhcp_options(work, subnet)
         return
     for cidr in subnet.cidrs:
         ids = {**VENDOR_IDS, "ls": subnet.name, "protocol": family_of(cidr)}
         rows = [row for row in work.draft.find(DHCP, ids) if "port" not in row["external_ids"]]
         row = rows[0] if rows else work.draft.add(DHCP, external_ids=ids)
-        mac_option, field = ("server_id", "dhcpV6Options") if ":" in cidr else ("server_mac", "dhcpV4Options")
+        mac_option = "server_id" if ":" in cidr else "server_mac"
         options = {mac_option: row["options"].get(mac_option) or stand_in_mac(f"dhcp.{cidr}")}
         if ":" not in cidr:
             options |= {
@@ -47,7 +46,7 @@ def put_dhcp_options(work: Reconciliation, subnet: Subnet, gateways: Sequence[st
                 "router": of_family(gateways, cidr),
             }
             options["mtu"] = str(_mtu(work, subnet))
-        options |= _parse_options(text_field(subnet.raw.spec, field))
+        options |= _parse_options(subnet.spec.dhcp_v6_options if ":" in cidr else subnet.spec.dhcp_v4_options)
         if "dns_server" in options:
             options["dns_server"] = options["dns_server"].replace(";", ",")
         row.update(cidr=cidr, options=options)
@@ -60,7 +59,7 @@ def remove_dhcp_options(work: Reconciliation, subnet: Subnet) -> None:
 
 def _mtu(work: Reconciliation, subnet: Subnet) -> int:
     header = 0 if subnet.vlan else _TUNNEL_HEADERS.get(work.flags.network_type, _GENEVE_HEADER)
-    return number_field(subnet.raw.spec, "mtu") or _ETHERNET_MTU - header
+    return subnet.spec.mtu or _ETHERNET_MTU - header
 
 
 def _parse_options(text: str) -> dict[str, str]:
@@ -72,8 +71,8 @@ def _parse_options(text: str) -> dict[str, str]:
 def put_router_advertisements(subnet: Subnet, port: Row) -> None:
     """Write the IPv6 router advertisements of a Subnet's router port."""
     lengths = tuple(network.partition("/")[2] for network in port["networks"] if ":" in network)
-    configs = _parse_options(text_field(subnet.raw.spec, "ipv6RAConfigs") or _DEFAULT_RA_CONFIGS)
-    if not subnet.raw.spec.get("enableIPv6RA"):
+    configs = _parse_options(subnet.spec.ipv6_ra_configs or _DEFAULT_RA_CONFIGS)
+    if not subnet.spec.enable_ipv6_ra:
         port.update(ipv6_prefix=(), ipv6_ra_configs={})
     elif lengths and configs:
         port.update(ipv6_prefix=lengths, ipv6_ra_configs=configs)
@@ -82,8 +81,8 @@ def put_router_advertisements(subnet: Subnet, port: Row) -> None:
 def put_multicast_querier(work: Reconciliation, subnet: Subnet, switch: Row) -> None:
     """Turn multicast snooping on or off, with the port that holds the querier's address."""
     name = f"mcast-querier.{subnet.name}"
-    addresses = text_field(subnet.raw.status, "mcastQuerierIP")
-    mac = text_field(subnet.raw.status, "mcastQuerierMAC")
+    addresses = subnet.status.mcast_querier_ip
+    mac = subnet.status.mcast_querier_mac
     if addresses:
         add_address_port(work.draft, subnet.name, name, [mac, *addresses.split(",")], f"default/{name}")
         settings = dict(zip(_MULTICAST_KEYS, ("true", "true", addresses, mac), strict=True))
@@ -96,7 +95,7 @@ def put_multicast_querier(work: Reconciliation, subnet: Subnet, switch: Row) -> 
 
 def put_virtual_ports(work: Reconciliation, subnet: Subnet) -> None:
     """Write a virtual port for each address in ``spec.vips``, and remove other virtual ports with one address."""
-    wanted = texts_field(subnet.raw.spec, "vips")
+    wanted = subnet.spec.vips
     existing = set()
     for port in work.draft.find(SWITCH_PORT, {"ls": subnet.name, **VENDOR_IDS}, type="virtual"):
         address = port["options"].get("virtual-ip", ",")

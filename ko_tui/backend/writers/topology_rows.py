@@ -5,7 +5,8 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping, Sequence
 from typing import Any, NamedTuple
 
-from ko_tui.backend.views import DEFAULT_VPC, Subnet
+from ko_tui.backend.kinds.base import DEFAULT_VPC
+from ko_tui.backend.kinds.subnets import Subnet
 from ko_tui.backend.writers.northbound import VENDOR_IDS, ip_field
 from ko_tui.backend.writers.northbound_draft import NorthboundDraft, has_ids, has_values
 from ko_tui.backend.writers.reconciliation import stand_in_mac

@@ -7,9 +7,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Mapping
 
-from ko_tui.backend.json_fields import number_field, text_field, texts_field
-from ko_tui.backend.objects import KubeObject
-from ko_tui.backend.views import Subnet
+from ko_tui.backend.kinds.subnets import Subnet, Vlan
 from ko_tui.backend.writers.northbound import VENDOR_IDS, ip_field
 from ko_tui.backend.writers.reconciliation import Reconciliation, dotted
 from ko_tui.backend.writers.subnet_gateways import (
@@ -38,30 +36,25 @@ _SERVICE_IDS = {"isU2ONoLBRoutePolicy": "true"}
 _FAMILIES = ("ip4", "ip6")
 
 
-def vlan_tag(vlan: KubeObject) -> int | None:
-    """Return the tag of a Vlan's localnet ports; None for an untagged network."""
-    return number_field(vlan.spec, "id") or None
-
-
 def put_localnet_port(work: Reconciliation, subnet: Subnet) -> None:
     """Write the port that leads to the physical network.
 
     An existing one gets its tag from the update of the Vlan, which only follows if ``status.subnets`` lacks the Subnet.
     A Vlan keeps listing a Subnet that left it, so a Subnet that returns keeps the tag of the other Vlan.
     """
-    vlan = work.object("Vlan", subnet.vlan)
+    vlan = work.object(Vlan, subnet.vlan)
     if vlan is None:
         return
-    options = {"network_name": text_field(vlan.spec, "provider")}
-    columns = {"type": "localnet", "addresses": ("unknown",), "tag": vlan_tag(vlan), "options": options}
+    options = {"network_name": vlan.spec.provider}
+    columns = {"type": "localnet", "addresses": ("unknown",), "tag": vlan.tag, "options": options}
     port = add_switch_port(work.draft, subnet.name, f"localnet.{subnet.name}", **columns)
     if port is not None:
         networks = {f"ipv{ip_field(cidr)[-1]}_network": cidr for cidr in subnet.cidrs}
         port["external_ids"] = {**VENDOR_IDS, "ls": subnet.name, **networks}
         if work.release >= (1, 15):
             port["options"] = options
-        if subnet.name not in texts_field(vlan.status, "subnets"):
-            port["tag"] = vlan_tag(vlan)
+        if subnet.name not in vlan.status.subnets:
+            port["tag"] = vlan.tag
 
 
 def put_overlay_sets(work: Reconciliation, vpc: str) -> None:
@@ -134,7 +127,7 @@ def remove_u2o_policies(work: Reconciliation, subnet: Subnet, router: Row) -> No
 def put_service_policies(work: Reconciliation, subnet: Subnet, router: Row) -> None:
     """Send the traffic for Services to each pod's node, if a U2O Subnet has no load balancers. Otherwise undo that."""
     group_ids = {"lr": subnet.vpc, "ls": subnet.name, "u2o": "true"}
-    has_balancers = work.flags.enable_lb is not False and subnet.raw.spec.get("enableLb")
+    has_balancers = work.flags.enable_lb is not False and subnet.spec.enable_lb
     if has_balancers or not subnet.u2o_interconnection:
         remove_policies(
             work.draft, router, policies_of(work.draft, router, {"subnet": subnet.name, **_SERVICE_IDS})
@@ -157,4 +150,4 @@ def put_service_policies(work: Reconciliation, subnet: Subnet, router: Row) -> N
 
 def routes_overlay_only(subnet: Subnet) -> bool:
     """Return whether the router of an underlay Subnet only carries its traffic with overlay subnets."""
-    return bool((subnet.raw.spec.get("u2oFeatures") or {}).get("overlayOnlyRouting"))
+    return subnet.spec.u2o_features.overlay_only_routing

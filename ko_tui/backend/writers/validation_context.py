@@ -8,7 +8,7 @@ from typing import Any
 from msgspec import Struct
 
 from ko_tui.backend.cluster.connection import Cluster
-from ko_tui.backend.cluster.kinds import KINDS
+from ko_tui.backend.kinds.registry import KINDS
 from ko_tui.backend.source import NAMESPACES, NotFoundError, NotInSnapshotError
 from ko_tui.backend.writers.manifest_fields import InvalidFieldError, ManifestField
 from ko_tui.backend.writers.manifests import ObjectManifest
@@ -70,7 +70,7 @@ class ValidationContext(Struct, frozen=True):
 
     def _specs(self, kind: str, manifests: Sequence[ObjectManifest]) -> dict[str, Mapping[str, Any]] | None:
         """Return the specs of a kind by name, including ``manifests``; None if the source lacks the kind."""
-        resource = NAMESPACES if kind == "Namespace" else KINDS[kind]
+        resource = NAMESPACES if kind == "Namespace" else KINDS[kind].resource
         try:
             existing = self.cluster.source.list(resource).items
         except (NotFoundError, NotInSnapshotError):

@@ -4,10 +4,11 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 
-from ko_tui.backend.cluster.addresses import split_addresses
 from ko_tui.backend.cluster.label_selectors import selector_matches
-from ko_tui.backend.json_fields import text_field, texts_field
-from ko_tui.backend.views import Node, Subnet, Vpc
+from ko_tui.backend.kinds.nodes import Node
+from ko_tui.backend.kinds.ovn_nat import OvnEip
+from ko_tui.backend.kinds.subnets import Subnet
+from ko_tui.backend.kinds.vpcs import Vpc
 from ko_tui.backend.writers.ipam import allocate, chosen_address_note
 from ko_tui.backend.writers.manifest_fields import InvalidFieldError
 from ko_tui.backend.writers.manifests import cannot_apply
@@ -25,6 +26,7 @@ from ko_tui.backend.writers.topology_rows import (
     with_prefix_lengths,
 )
 from ko_tui.i18n import tr
+from ko_tui.ovn.addresses import split_addresses
 from ko_tui.ovn.ovsdb.rows import Row
 
 GATEWAY_LABEL = "ovn.kubernetes.io/external-gw"
@@ -35,39 +37,39 @@ _DEFAULT_BFD_NODES = 3
 
 def put_external_ports(work: Reconciliation, vpc: Vpc) -> None:
     """Connect and disconnect a router by the difference between a Vpc's spec and status. Raises InvalidFieldError."""
-    spec = vpc.raw.spec
-    status = vpc.raw.status
+    spec = vpc.spec
+    status = vpc.status
     router = work.draft.named(ROUTER, vpc.name)
     if router is None or _is_configured_elsewhere(work, vpc):
         return
-    if not spec.get("enableExternal"):
-        if status.get("enableExternal"):
+    if not spec.enable_external:
+        if status.enable_external:
             remove_external_ports(work, vpc)
         return
-    extra = texts_field(spec, "extraExternalSubnets")
+    extra = spec.extra_external_subnets
     default = _default_external_subnet(work)
     if not extra and default is None:
         _wait_for(work, work.flags.external_gateway_switch)
-    elif not extra and not status.get("enableExternal"):
+    elif not extra and not status.enable_external:
         _attach(work, router, work.flags.external_gateway_switch)
     for name in extra:
         _attach(work, router, name)
-    for name in set(texts_field(status, "extraExternalSubnets")) - set(extra):
+    for name in set(status.extra_external_subnets) - set(extra):
         _detach(work, vpc.name, name)
     _put_bfd_session(work, vpc, default)
 
 
 def put_wanted_ports(work: Reconciliation, vpc: Vpc, router: Row) -> None:
     """Write the external ports in a Vpc's spec, whatever its status. One without an OvnEip gets no addresses."""
-    if not vpc.raw.spec.get("enableExternal"):
+    if not vpc.spec.enable_external:
         return
     if _is_configured_elsewhere(work, vpc):
         _put_configured_port(work, vpc, router)
         return
-    extra = texts_field(vpc.raw.spec, "extraExternalSubnets")
+    extra = vpc.spec.extra_external_subnets
     for subnet in filter(None, map(work.subnet, extra) if extra else [_default_external_subnet(work)]):
         port_name = f"{vpc.name}-{subnet.name}"
-        has_eip = work.object("OvnEip", port_name) is not None
+        has_eip = work.object(OvnEip, port_name) is not None
         addresses, mac = _router_addresses(work, subnet, port_name) if has_eip else ([], "")
         work.draft.ensure(SWITCH, subnet.name)
         connect(work.draft, subnet.name, router, with_prefix_lengths(addresses, subnet.cidrs), mac)
@@ -78,7 +80,7 @@ def _put_configured_port(work: Reconciliation, vpc: Vpc, router: Row) -> None:
 
     When the controller has created it, it labels the gateway nodes and sets enableExternal (external_gw.go).
     """
-    has_extra = vpc.raw.spec.get("extraExternalSubnets") or vpc.raw.status.get("extraExternalSubnets")
+    has_extra = vpc.spec.extra_external_subnets or vpc.status.extra_external_subnets
     if work.flags.enable_eip_snat and not has_extra and gateway_nodes(work.nodes):
         work.draft.ensure(SWITCH, work.flags.external_gateway_switch)
         connect(work.draft, work.flags.external_gateway_switch, router, [], "")
@@ -95,7 +97,7 @@ def gateway_nodes(nodes: Iterable[Node]) -> list[Node]:
 
 
 def remove_external_ports(work: Reconciliation, vpc: Vpc) -> None:
-    for name in (work.flags.external_gateway_switch, *texts_field(vpc.raw.status, "extraExternalSubnets")):
+    for name in (work.flags.external_gateway_switch, *vpc.status.extra_external_subnets):
         _detach(work, vpc.name, name)
 
 
@@ -138,8 +140,8 @@ def _attach(work: Reconciliation, router: Row, name: str) -> None:
 
 def _router_addresses(work: Reconciliation, subnet: Subnet, port_name: str) -> tuple[list[str], str]:
     """Return the addresses and the MAC of a router's external port. An OvnEip with its name can reserve them."""
-    if eip := work.object("OvnEip", port_name):
-        return eip.values("v4Ip v6Ip"), text_field(eip.status, "macAddress")
+    if eip := work.object(OvnEip, port_name):
+        return eip.addresses, eip.status.mac_address
     ports = (row for row in work.draft.find(ROUTER_PORT) if row["name"].endswith(f"-{subnet.name}"))
     taken = [network.partition("/")[0] for row in ports for network in row["networks"]]
     addresses = allocate(work.cluster, subnet, reserved=taken)
@@ -160,11 +162,11 @@ def _remove_bfd_sessions(work: Reconciliation, port: str) -> None:
 def _put_bfd_session(work: Reconciliation, vpc: Vpc, external: Subnet | None) -> None:
     """Write the session with the external gateway. Raises UnsupportedChangeError for ECMP over several nodes."""
     port = f"{vpc.name}-{work.flags.external_gateway_switch}"
-    if not vpc.raw.spec.get("enableBfd"):
-        if vpc.raw.status.get("enableBfd"):
+    if not vpc.spec.enable_bfd:
+        if vpc.status.enable_bfd:
             _remove_bfd_sessions(work, port)
         return
-    if not vpc.raw.status.get("enableBfd") and any(subnet.ecmp for subnet in work.subnets_of(vpc.name)):
+    if not vpc.status.enable_bfd and any(subnet.ecmp for subnet in work.subnets_of(vpc.name)):
         raise cannot_apply(f"Vpc {vpc.name}: spec.enableBfd")
     if external is not None:
         session = {"logical_port": port, "dst_ip": of_family(external.gateway.split(","), "0.0.0.0")}
@@ -175,17 +177,17 @@ def _put_bfd_session(work: Reconciliation, vpc: Vpc, external: Subnet | None) ->
 def put_bfd_port(work: Reconciliation, vpc: Vpc, router: Row) -> None:
     """Write the router port that only answers BFD, on which egress gateways depend. Raises InvalidFieldError."""
     name = f"bfd@{vpc.name}"
-    settings = vpc.raw.spec.get("bfdPort") or {}
-    if not settings.get("enabled"):
+    settings = vpc.spec.bfd_port
+    if not settings.enabled:
         remove_port(work.draft, ROUTER_PORT, name)
         work.draft.delete(work.draft.named("HA_Chassis_Group", name))
         return
-    selector = settings.get("nodeSelector")
+    selector = settings.node_selector
     nodes = [node for node in work.nodes if selector_matches(selector or {}, node.labels)]
     if not nodes:
         raise InvalidFieldError(tr("spec.bfdPort.nodeSelector selects no node"))
     port = add_router_port(work.draft, router, name)
-    port["networks"] = split_addresses(text_field(settings, "ip"))
+    port["networks"] = split_addresses(settings.ip)
     port["options"]["bfd-only"] = "true"
     group = work.draft.ensure("HA_Chassis_Group", name, external_ids={**VENDOR_IDS, "lrp": name})
     port["ha_chassis_group"] = group["_uuid"]

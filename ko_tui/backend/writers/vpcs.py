@@ -4,11 +4,10 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
 
-from ko_tui.backend.cluster.addresses import in_networks
 from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.finding import Finding, Severity
-from ko_tui.backend.json_fields import entries_field
-from ko_tui.backend.views import Subnet, Vpc
+from ko_tui.backend.kinds.subnets import Subnet
+from ko_tui.backend.kinds.vpcs import Vpc
 from ko_tui.backend.writers.ipam import objects_of
 from ko_tui.backend.writers.load_balancers import create_vpc_balancers
 from ko_tui.backend.writers.logical_switches import put_switch, route_table, source_routes
@@ -36,6 +35,7 @@ from ko_tui.backend.writers.topology_rows import (
 from ko_tui.backend.writers.validation_context import ValidationContext
 from ko_tui.backend.writers.vpc_external import put_bfd_port, put_external_ports, remove_external_ports
 from ko_tui.i18n import tr
+from ko_tui.ovn.addresses import in_networks
 from ko_tui.ovn.ovsdb.rows import Row
 
 _ROUTER_OPTIONS = {"mac_binding_age_threshold": "300", "dynamic_neigh_routers": "true"}
@@ -82,7 +82,7 @@ def delete_vpc(cluster: Cluster, manifest: ObjectManifest, transaction: Northbou
 
 def vpc_users(context: ValidationContext) -> Sequence[str]:
     """Return the Subnets of a Vpc. Its finalizer keeps it until they are gone."""
-    subnets = map(Subnet, objects_of(context.cluster, "Subnet"))
+    subnets = objects_of(context.cluster, Subnet)
     return [
         f"Subnet {subnet.name}"
         for subnet in subnets
@@ -113,11 +113,11 @@ def put_router(work: Reconciliation, old: Vpc, vpc: Vpc) -> Row:
 
 def _learns_from_arp_requests(work: Reconciliation, vpc: Vpc) -> bool:
     has_u2o = any(subnet.vlan and subnet.u2o_interconnection for subnet in work.subnets_of(vpc.name))
-    return bool(vpc.raw.spec.get("enableExternal") or has_u2o or (vpc.peerings and work.release == (1, 15)))
+    return bool(vpc.spec.enable_external or has_u2o or (vpc.peerings and work.release == (1, 15)))
 
 
 def _bfd_sessions(vpc: Vpc) -> set[str]:
-    return {route["bfdId"] for route in entries_field(vpc.raw.spec, "staticRoutes") if route.get("bfdId")}
+    return {route.bfd_id for route in vpc.spec.static_routes if route.bfd_id}
 
 
 def _put_peerings(work: Reconciliation, router: Row, old: Vpc, vpc: Vpc) -> None:
@@ -256,12 +256,7 @@ def _unknown_next_hop_notes(work: Reconciliation, old: Vpc, new: Vpc) -> Iterato
         if endpoint.vpc == new.name
         for ip in endpoint.ips
     }
-    known |= {
-        ip
-        for subnet in map(Subnet, work.objects("Subnet"))
-        if subnet.vlan
-        for ip in subnet.gateway.split(",")
-    }
+    known |= {ip for subnet in work.objects(Subnet) if subnet.vlan for ip in subnet.gateway.split(",")}
     for route in own_routes(new):
         if route in own_routes(old) or route.next_hop in known:
             continue

@@ -5,11 +5,11 @@ from __future__ import annotations
 import pytest
 from msgspec.structs import replace
 
-from ko_tui.backend.containers import image_release, image_tag
 from ko_tui.backend.controller_flags import UNKNOWN_FLAGS, ControllerFlags, arguments_to_save, parse_flags
+from ko_tui.backend.kinds.containers import Container, image_release, image_tag
+from ko_tui.backend.kinds.pods import Pod
 from ko_tui.backend.kube.decoding import read_page
 from ko_tui.backend.source import PODS
-from ko_tui.backend.views import Pod
 
 DIGEST = "@sha256:" + "5e" * 32
 
@@ -27,14 +27,16 @@ DIGEST = "@sha256:" + "5e" * 32
     ],
 )  # fmt: skip
 def test_flags_are_the_same_live_and_saved(args: list[str], changed: dict[str, object]) -> None:
-    container = {"command": ["/kube-ovn/start-controller.sh", "--token=hunter2"], "args": args}
+    container = Container(command=["/kube-ovn/start-controller.sh", "--token=hunter2"], args=args)
     saved = arguments_to_save(container)
-    assert parse_flags(container) == parse_flags({"args": saved}) == replace(ControllerFlags(), **changed)
+    assert (
+        parse_flags(container) == parse_flags(Container(args=saved)) == replace(ControllerFlags(), **changed)
+    )
     assert "hunter2" not in str(saved)
 
 
-@pytest.mark.parametrize("container", [{}, {"args": ["start", "$(MORE_FLAGS)"]}])
-def test_unknown_flags(container: dict[str, object]) -> None:
+@pytest.mark.parametrize("container", [Container(), Container(args=["start", "$(MORE_FLAGS)"])])
+def test_unknown_flags(container: Container) -> None:
     assert parse_flags(container) == UNKNOWN_FLAGS
     assert arguments_to_save(container) is None
     assert (UNKNOWN_FLAGS.enable_lb, UNKNOWN_FLAGS.cluster_router) == (None, "ovn-cluster")

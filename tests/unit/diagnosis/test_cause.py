@@ -17,12 +17,13 @@ from ko_tui.backend.diagnosis.kube_ovn_policies import (
     explain_subnet_acl,
 )
 from ko_tui.backend.diagnosis.network_policies import NAMESPACE_NAME, Peer, denying_rule, failed_rule
+from ko_tui.backend.kinds.subnets import Subnet
+from ko_tui.backend.kinds.vpcs import Vpc
 from ko_tui.backend.objects import KubeObject, Metadata
 from ko_tui.backend.reach.reachability import reach
 from ko_tui.backend.session import Session
 from ko_tui.backend.source import NETWORK_POLICIES, NotFoundError
 from ko_tui.backend.trace.request import parse_line, parse_words
-from ko_tui.backend.views import Subnet, Vpc
 from ko_tui.errors import UsageError
 from ko_tui.ovn.explain.objects import ObjectNames
 from ko_tui.ovn.output.trace_model import Stage

@@ -8,13 +8,13 @@ from typing import Any
 
 import pytest
 
-from ko_tui.backend.cluster.kinds import KINDS
 from ko_tui.backend.drift import compare, ports, unowned_ports
 from ko_tui.backend.drift.compare import cluster_drift, drift_of
 from ko_tui.backend.drift.findings import difference_findings
 from ko_tui.backend.drift.incremental import IncrementalComparison
 from ko_tui.backend.drift.registry import COMPARISONS
 from ko_tui.backend.inventory.whois import whois
+from ko_tui.backend.kinds.ips import Vip
 from ko_tui.backend.status.ports import disabled_ports
 from ko_tui.ovn.object_ref import ObjectRef
 from tests.changed_rows import ChangedCluster
@@ -153,7 +153,7 @@ def test_a_vip_without_a_namespace_owns_its_port(cluster: ChangedCluster) -> Non
     row = {"name": "spare.", "addresses": OTHER, "external_ids": ["map", [["vendor", "kube-ovn"]]]}
     cluster.insert(PORTS, row, ("Logical_Switch", "ovn-default", "ports"))
     assert problems(cluster) == {("port_unowned", "spare.")}
-    template = cluster.session.source.list(KINDS["Vip"]).items[0].key
+    template = cluster.session.source.list(Vip.resource).items[0].key
     cluster.edit_object("Vip", template, lambda vip: vip.update(metadata={"name": "spare"}, spec={}))
     assert problems(cluster) == set()
 

@@ -10,8 +10,8 @@ from msgspec.structs import replace
 
 from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.copied_source import CopiedSource
-from ko_tui.backend.cluster.kinds import KINDS
 from ko_tui.backend.history.replay import trace_on_state
+from ko_tui.backend.kinds.subnets import Vlan
 from ko_tui.backend.trace.plan import make_plan
 from ko_tui.backend.trace.request import parse_line
 from ko_tui.ovn.simulate.simulator import Simulator
@@ -22,8 +22,8 @@ from tests.changed_model import changed_model
 def test_the_states_of_a_vlan_that_changed_from_100_to_101(tag: int, works: bool | None) -> None:
     saved: Any = changed_model(("sb", "Port_Binding", "localnet.vlan100", {"tag": tag})).source
     south, north = saved.database("sb"), saved.database("nb")
-    vlan = replace(saved.get(KINDS["Vlan"], "", "vlan100"), spec={"id": 101})
-    source: Any = CopiedSource(saved, {"sb": south, "nb": north}, {(KINDS["Vlan"], vlan.name): vlan})
+    vlan = replace(saved.get(Vlan.resource, "", "vlan100"), spec={"id": 101})
+    source: Any = CopiedSource(saved, {"sb": south, "nb": north}, {(Vlan.resource, vlan.name): vlan})
     request = parse_line("default/underlay 192.168.100.1 icmp")
     with closing(Cluster(source)) as cluster:
         plan = replace(make_plan(cluster, replace(request, dst_mac="02:00:00:00:00:01")), request=request)

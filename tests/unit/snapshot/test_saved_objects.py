@@ -6,12 +6,12 @@ import msgspec
 import pytest
 
 from ko_tui.backend.cluster.kinds import LAST_APPLIED
+from ko_tui.backend.kinds.nat_gateways import VpcNatGateway
+from ko_tui.backend.kinds.pods import Pod
 from ko_tui.backend.objects import KubeObject, Metadata
 from ko_tui.backend.snapshot.save import _Saver, _to_save
-from ko_tui.backend.source import KUBE_OVN_KINDS
 from ko_tui.backend.status.failed_pods import POD_EVENT_REASONS
 from ko_tui.backend.status.object_states.applied_subnets import applied_subnets
-from ko_tui.backend.views import Pod
 from tests.changed_model import changed_model
 
 MESSAGE = "failed hunter2"
@@ -48,7 +48,7 @@ def test_the_bgp_password_of_a_nat_gateway_is_not_saved() -> None:
         "kubectl.kubernetes.io/last-applied-configuration": msgspec.json.encode({"spec": spec}).decode()
     }
     gateway = KubeObject(Metadata("gw1", annotations=applied), spec=spec)
-    saved = _to_save(KUBE_OVN_KINDS["VpcNatGateway"], gateway)
+    saved = _to_save(VpcNatGateway.resource, gateway)
     assert saved.spec == {"bgpSpeaker": {"asn": 65000}}
     assert saved.annotations and b"hunter2" not in msgspec.json.encode(saved)
 

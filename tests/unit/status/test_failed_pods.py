@@ -13,6 +13,7 @@ import pytest
 from ko_tui.backend.cluster.clock import cluster_now
 from ko_tui.backend.cluster.node_state import node_fault
 from ko_tui.backend.finding import Finding, Severity
+from ko_tui.backend.kinds.pods import Pod
 from ko_tui.backend.objects import KubeObject, Metadata
 from ko_tui.backend.snapshot.redaction.text import TextRedactor
 from ko_tui.backend.source import EVENTS, ApiUnavailableError, ForbiddenError, Listing, PodRef, Resource
@@ -26,7 +27,6 @@ from ko_tui.backend.status.node_logs import rejected_flow_faults
 from ko_tui.backend.status.placement import read_omitted_nodes
 from ko_tui.backend.status.rules import evaluate_health
 from ko_tui.backend.status.schedule import NodeChoice
-from ko_tui.backend.views import Pod
 from ko_tui.ovn.explain.log_ending import log_ending
 from ko_tui.ovn.verdict import Verdict
 from ko_tui.util.escaping import utc_time

@@ -12,13 +12,13 @@ from msgspec.structs import replace
 
 from ko_tui.backend.cluster.kinds import LAST_APPLIED
 from ko_tui.backend.finding import Finding
+from ko_tui.backend.kinds.registry import KINDS
 from ko_tui.backend.source import ForbiddenError, Listing, Resource
 from ko_tui.backend.status import object_rules
 from ko_tui.backend.status.model import Health
 from ko_tui.backend.status.nodes import add_node_conditions
 from ko_tui.backend.status.object_states import collect, events
 from ko_tui.backend.status.object_states.lists import ObjectLists
-from ko_tui.backend.status.object_states.references import REFERENCES
 from ko_tui.errors import KoError
 from tests.recorded_objects import LATER, ObjectSource, cluster_of, object_findings, stuck_objects
 from tests.recordings import Object, load_crds
@@ -83,7 +83,8 @@ def test_every_field_of_a_reference_is_in_the_crds() -> None:
         crd["spec"]["names"]["kind"]: crd["spec"]["versions"][0]["schema"]["openAPIV3Schema"]
         for crd in load_crds("1.16")
     }
-    for kind, references in REFERENCES.items():
+    for kind in KINDS:
+        references = KINDS[kind].references
         for reference in (reference for reference in references if not reference.is_annotation):
             schema = schemas[kind]
             for name in ("spec", *reference.field.split(".")):

@@ -8,9 +8,9 @@ import pytest
 from msgspec.structs import replace
 
 from ko_tui.backend.cluster.lookup import find_endpoint
-from ko_tui.backend.events import Event
 from ko_tui.backend.finding import PASSED, make_finding
 from ko_tui.backend.inventory.why import explain_network
+from ko_tui.backend.kinds.events import Event
 from ko_tui.backend.objects import KubeObject
 from ko_tui.backend.status.pod_network import _with_advice_of_error, pod_network
 from ko_tui.cli.entry import main

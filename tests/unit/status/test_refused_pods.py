@@ -14,12 +14,12 @@ from ko_tui.backend.finding import PASSED, Severity
 from ko_tui.backend.health.connections import check_connections
 from ko_tui.backend.inventory.network_facts import NetworkFacts
 from ko_tui.backend.inventory.port_states import read_ports
+from ko_tui.backend.kinds.pods import Pod
 from ko_tui.backend.session import Session, open_session
 from ko_tui.backend.source import PODS as POD_RESOURCE
 from ko_tui.backend.status.pod_messages import failed_attempt
 from ko_tui.backend.status.pod_network import pod_network
 from ko_tui.backend.status.pod_requests import find_refusal
-from ko_tui.backend.views import Pod
 from tests.causes.files import RECORD, SNAPSHOT
 from tests.causes.pods import PODS, RefusedPod
 from tests.recordings import read_records

@@ -12,13 +12,13 @@ from msgspec.structs import replace
 from ko_tui.backend.cluster.lookup import find_destination
 from ko_tui.backend.cluster.options import SessionOptions
 from ko_tui.backend.finding import PASSED, Finding
+from ko_tui.backend.kinds.pods import Pod
 from ko_tui.backend.objects import KubeObject
 from ko_tui.backend.session import Session, open_session
 from ko_tui.backend.snapshot.source import SnapshotSource
 from ko_tui.backend.source import PODS, Resource
 from ko_tui.backend.status.pod_network import pod_network
 from ko_tui.backend.status.pod_requests import find_refusal
-from ko_tui.backend.views import Pod
 from tests.causes.files import SNAPSHOT
 
 

@@ -11,11 +11,11 @@ from ko_tui.backend.diagnosis.facts import ClusterFacts
 from ko_tui.backend.diagnosis.model import ENDPOINT_NOTES
 from ko_tui.backend.diagnosis.next_steps import steps_by_flows
 from ko_tui.backend.diagnosis.route_rules import leaves_ovn
+from ko_tui.backend.kinds.subnets import Subnet
 from ko_tui.backend.session import Session
 from ko_tui.backend.source import SUBNETS
 from ko_tui.backend.trace.model import TracePlan, TraceResult
 from ko_tui.backend.trace.request import parse_line
-from ko_tui.backend.views import Subnet
 from ko_tui.ovn.explain.model import ExplainedTrace
 from ko_tui.ovn.explain.objects import ObjectNames
 from ko_tui.ovn.explain.trace import explain_trace

@@ -11,10 +11,10 @@ import pytest
 from msgspec.structs import replace
 
 from ko_tui.backend.cluster.connection import Cluster
-from ko_tui.backend.cluster.kinds import KINDS
 from ko_tui.backend.cluster.listing import list_objects
 from ko_tui.backend.cluster.manifests import manifest_of
 from ko_tui.backend.cluster.options import SessionOptions
+from ko_tui.backend.kinds.registry import KINDS
 from ko_tui.backend.objects import KubeObject
 from ko_tui.backend.session import open_session
 from ko_tui.backend.what_if.trial import kube_ovn_release, prepare_change
@@ -58,6 +58,6 @@ def test_the_controller_would_write_the_same_rows_again() -> None:
         for kind, item in objects_of(cluster, NETWORK_KINDS):
             transaction = NorthboundTransaction(northbound, kube_ovn_release(cluster))
             WRITERS[kind].put(cluster, replace(ObjectManifest.of(kind, item), old=item), transaction)
-            written[KINDS[kind].plural, item.key] = transaction.operations
+            written[KINDS[kind].resource.plural, item.key] = transaction.operations
     assert ("services", "kube-system/ovn-nb") in written
     assert {key: operations for key, operations in written.items() if operations} == {}

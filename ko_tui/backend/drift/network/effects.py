@@ -5,15 +5,18 @@ from __future__ import annotations
 import shlex
 from collections.abc import Mapping, Sequence
 
-from ko_tui.backend.cluster.kinds import KINDS
 from ko_tui.backend.cluster.services import host_of
 from ko_tui.backend.drift.network.expected import stable_objects
 from ko_tui.backend.drift.network.rows import ADDRESS_SET, NAT, PORT_GROUP, NetworkRowKey, pods_in
+from ko_tui.backend.kinds.base import TypedObject
+from ko_tui.backend.kinds.nodes import Node
+from ko_tui.backend.kinds.ovn_nat import OvnNatRule
+from ko_tui.backend.kinds.registry import OVN_NAT_KINDS
+from ko_tui.backend.kinds.subnets import Subnet
+from ko_tui.backend.kinds.vpcs import Vpc, VpcEgressGateway
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.objects import KubeObject, Metadata
-from ko_tui.backend.views import Node, Subnet
 from ko_tui.backend.writers.load_balancers import BALANCER
-from ko_tui.backend.writers.nat_rules import OVN_NAT_KINDS
 from ko_tui.backend.writers.northbound import ip_field
 from ko_tui.backend.writers.subnet_gateways import GATEWAY_PRIORITY, node_group_name
 from ko_tui.backend.writers.subnet_options import DHCP
@@ -116,47 +119,45 @@ def _either(**addresses: Sequence[str]) -> str:
     return " || ".join(terms)
 
 
-def affected_pods(model: Model, kind: str, item: KubeObject, row: Row) -> Sequence[str]:
+def affected_pods(model: Model, item: TypedObject, row: Row) -> Sequence[str]:
     """Return the pods that depend on a row of a Subnet: those on one node for that node's policy, else all."""
-    if kind != "Subnet":
+    if not isinstance(item, Subnet):
         return ()
     if node := row.get("external_ids", {}).get("node"):
-        return model.shared(
-            pods_in, PORT_GROUP, node_group_name(Subnet(item), Node(KubeObject(Metadata(node))))
-        )
+        return model.shared(pods_in, PORT_GROUP, node_group_name(item, Node(KubeObject(Metadata(node)))))
     return model.shared(pods_in, SWITCH, item.name)
 
 
-def rewrite_advice(model: Model, kind: str, item: KubeObject, missing: str = "") -> str:
+def rewrite_advice(model: Model, item: TypedObject, missing: str = "") -> str:
     """Return the gentlest step that makes the controller write the rows of an object again.
 
     ``missing`` is the case of a row that does not exist. Source: Kube-OVN 1.16, by removing rows.
     """
-    if missing == "external" and (advice := _external_port_advice(model, item)):
+    if missing == "external" and isinstance(item, Vpc) and (advice := _external_port_advice(model, item)):
         return advice
     if missing == "router_port":
         return _router_port_advice(model, item)
-    if kind in OVN_NAT_KINDS:
-        return _nat_rule_advice(model, kind, item)
+    if isinstance(item, OvnNatRule):
+        return _nat_rule_advice(model, item)
     # An annotation would only create an empty router or load balancer.
-    if kind in ("Vpc", "VpcEgressGateway") and missing not in ("router", "balancer"):
-        return resync_advice(f"{KINDS[kind].plural}.kubeovn.io", item.namespace, item.name)
+    if isinstance(item, (Vpc, VpcEgressGateway)) and missing not in ("router", "balancer"):
+        return resync_advice(f"{item.resource.plural}.kubeovn.io", item.namespace, item.name)
     return restart_advice(model)
 
 
-def _nat_rule_advice(model: Model, kind: str, rule: KubeObject) -> str:
+def _nat_rule_advice(model: Model, rule: OvnNatRule) -> str:
     """Return the advice for a NAT rule. The deletion of an OvnSnatRule never ends while its row is missing (1.16)."""
     patch = ["--subresource=status", "--type=merge", "-p", "status: {ready: false}"]
     return tr(
         "Mark the rule as not ready, and restart kube-ovn-controller, which then writes it: {command} && "
         "kubectl rollout restart -n {namespace} deployment kube-ovn-controller",
-        command=shlex.join(["kubectl", "patch", f"{KINDS[kind].plural}.kubeovn.io", rule.name, *patch]),
+        command=shlex.join(["kubectl", "patch", f"{rule.resource.plural}.kubeovn.io", rule.name, *patch]),
         namespace=model.cluster.namespace,
     )
 
 
-def _external_port_advice(model: Model, vpc: KubeObject) -> str:
-    if not gateway_nodes(map(Node, stable_objects(model, "Node"))):
+def _external_port_advice(model: Model, vpc: Vpc) -> str:
+    if not gateway_nodes(stable_objects(model, Node)):
         return tr("It needs a gateway node: kubectl label node NODE {label}=true", label=GATEWAY_LABEL)
     if model.flags.enable_eip_snat and vpc.name == model.flags.cluster_router:
         return tr(
@@ -164,17 +165,17 @@ def _external_port_advice(model: Model, vpc: KubeObject) -> str:
             "it: kubectl rollout restart -n {namespace} deployment kube-ovn-controller",
             namespace=model.cluster.namespace,
         )
-    if vpc.status.get("enableExternal"):
+    if vpc.status.enable_external:
         return tr(
             "Set enableExternal to false, and then to true again: kubectl edit vpc {name}", name=vpc.name
         )
     return ""
 
 
-def _router_port_advice(model: Model, subnet: KubeObject) -> str:
+def _router_port_advice(model: Model, subnet: TypedObject) -> str:
     """Return the advice for the two ports between a switch and its router, which the controller creates together."""
     switch = subnet.name
-    router = Subnet(subnet).vpc
+    router = subnet.vpc
     removal = [
         "--if-exists",
         "lsp-del",

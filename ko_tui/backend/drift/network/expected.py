@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from functools import partial
-from typing import NamedTuple
+from typing import Any, NamedTuple
 
 import msgspec
 
@@ -15,17 +15,22 @@ from ko_tui.backend.drift.network.rows import (
     NetworkRowKey,
     row_name,
 )
-from ko_tui.backend.json_fields import entries_field, text_field
+from ko_tui.backend.kinds.base import ObjectT, TypedObject
+from ko_tui.backend.kinds.nodes import Node
+from ko_tui.backend.kinds.ovn_nat import OvnNatRule
+from ko_tui.backend.kinds.pods import Pod
+from ko_tui.backend.kinds.registry import KINDS, OVN_NAT_KINDS
+from ko_tui.backend.kinds.subnets import Subnet, Vlan
+from ko_tui.backend.kinds.vpcs import Vpc, VpcEgressGateway
 from ko_tui.backend.model.model import Index, Model
 from ko_tui.backend.model.releases import NEWEST_RELEASE, OLDEST_RECORDED
 from ko_tui.backend.objects import KubeObject, Metadata
-from ko_tui.backend.views import Node, Pod, Subnet, Vpc
 from ko_tui.backend.writers.egress_gateways import put_egress_gateway
 from ko_tui.backend.writers.load_balancers import BALANCER, balancer_name, create_vpc_balancers
 from ko_tui.backend.writers.logical_switches import put_switch, route_table, source_routes
 from ko_tui.backend.writers.manifest_fields import InvalidFieldError
 from ko_tui.backend.writers.manifests import ObjectManifest
-from ko_tui.backend.writers.nat_rules import OVN_NAT_KINDS, put_recorded_rule
+from ko_tui.backend.writers.nat_rules import put_recorded_rule
 from ko_tui.backend.writers.node_policies import put_node_policies
 from ko_tui.backend.writers.northbound_draft import NorthboundDraft
 from ko_tui.backend.writers.reconciliation import Reconciliation
@@ -55,17 +60,17 @@ _COUNTERS = (
 _NODE_STATUS = ("addresses",)
 
 
-def _essentials(item: KubeObject, *, is_node: bool) -> Iterator[tuple[str, bytes]]:
+def _essentials(item: TypedObject, *, is_node: bool) -> Iterator[tuple[str, bytes]]:
     """Yield a Subnet or Node as JSON, without what changes with each pod or heartbeat, under "" and its name."""
     status = {
         name: value
-        for name, value in item.status.items()
+        for name, value in item.raw.status.items()
         if (name in _NODE_STATUS if is_node else not name.startswith(_COUNTERS))
     }
     status["conditions"] = [
-        {"type": entry["type"], "status": entry.get("status")}
-        for entry in entries_field(item.status, "conditions")
-        if entry.get("type") in ("Ready", "Validated")
+        {"type": condition.type, "status": condition.status}
+        for condition in item.conditions
+        if condition.type in ("Ready", "Validated")
     ]
     annotations = {key: value for key, value in item.annotations.items() if key.startswith("ovn.")}
     metadata = Metadata(
@@ -74,7 +79,7 @@ def _essentials(item: KubeObject, *, is_node: bool) -> Iterator[tuple[str, bytes
         labels=item.labels,
         annotations=annotations,
     )
-    text = msgspec.json.encode(KubeObject(metadata, spec={} if is_node else item.spec, status=status))
+    text = msgspec.json.encode(KubeObject(metadata, spec={} if is_node else item.raw.spec, status=status))
     yield from (("", text), (item.name, text))
 
 
@@ -83,19 +88,23 @@ _ESSENTIALS: Mapping[str, Index[bytes]] = {
 }
 
 
-def _decode_essentials(model: Model, kind: str, name: str) -> list[KubeObject]:
-    items = (json_decoder(KubeObject).decode(text) for text in model.lookup(_ESSENTIALS[kind], name))
+def _decode_essentials(model: Model, kind: type[ObjectT], name: str) -> list[ObjectT]:
+    items = (
+        kind(json_decoder(KubeObject).decode(text)) for text in model.lookup(_ESSENTIALS[kind.kind], name)
+    )
     return sorted(items, key=lambda item: item.name)
 
 
-def stable_objects(model: Model, kind: str) -> Sequence[KubeObject]:
+def stable_objects(model: Model, kind: type[ObjectT]) -> Sequence[ObjectT]:
     """Return the objects of a kind. The counters of a Subnet and the heartbeats of a Node do not repeat the caller."""
-    return model.shared(_decode_essentials, kind, "") if kind in _ESSENTIALS else list(model.objects(kind))
+    return (
+        model.shared(_decode_essentials, kind, "") if kind.kind in _ESSENTIALS else list(model.objects(kind))
+    )
 
 
-def stable_object(model: Model, kind: str, key: str) -> KubeObject | None:
+def stable_object(model: Model, kind: type[ObjectT], key: str) -> ObjectT | None:
     """Return one of :func:`stable_objects`, or None."""
-    if kind not in _ESSENTIALS or not key:
+    if kind.kind not in _ESSENTIALS or not key:
         return model.object(kind, key)
     return next(iter(model.shared(_decode_essentials, kind, key)), None)
 
@@ -109,10 +118,10 @@ def _empty_database(model: Model) -> Database:
 class Expectation(Reconciliation):
     """A reconciliation that starts without rows, and reads the objects of a comparison. Port groups stay empty."""
 
-    def __init__(self, model: Model, kind: str, item: KubeObject) -> None:
+    def __init__(self, model: Model, item: TypedObject) -> None:
         self.model = model
         self.cluster = model.cluster
-        self.manifest = ObjectManifest(kind, item.name, item.namespace, item.spec, old=item)
+        self.manifest = ObjectManifest(item.kind, item.name, item.namespace, item.raw.spec, old=item.raw)
         self.release = max(model.image_release or NEWEST_RELEASE, OLDEST_RECORDED)
         self.flags = model.flags
         self.draft = NorthboundDraft(model.shared(_empty_database))
@@ -122,14 +131,14 @@ class Expectation(Reconciliation):
             name = balancer_name(self, self.flags.cluster_router, "tcp", affinity=False)
             self.flags = msgspec.structs.replace(self.flags, enable_lb=bool(model.uuid_of(BALANCER, name)))
 
-    def objects(self, kind: str) -> Sequence[KubeObject]:
+    def objects(self, kind: type[ObjectT]) -> Sequence[ObjectT]:
         return stable_objects(self.model, kind)
 
-    def object(self, kind: str, name: str) -> KubeObject | None:
+    def object(self, kind: type[ObjectT], name: str) -> ObjectT | None:
         return stable_object(self.model, kind, name)
 
     def pods(self, namespace: str) -> list[Pod]:
-        return [Pod(item) for item in self.model.objects("Pod", namespace)]
+        return list(self.model.objects(Pod, namespace))
 
     @property
     def endpoints(self) -> Sequence[Endpoint]:
@@ -155,11 +164,11 @@ def expected_rows(model: Model, kind: str, key: str) -> ExpectedRows | None:
 
 
 def _expected_rows(model: Model, kind: str, key: str) -> ExpectedRows | None:
-    item = stable_object(model, kind, key)
+    item = stable_object(model, KINDS[kind], key)
     if item is None or item.metadata.deletion_timestamp:
         return None
-    work = Expectation(model, kind, item)
-    name = _router_name(work, kind, item)
+    work = Expectation(model, item)
+    name = _router_name(work, item)
     if not is_managed_vpc(model, name):
         return None
     router = work.draft.ensure(ROUTER, name)
@@ -183,30 +192,29 @@ def _expected_rows(model: Model, kind: str, key: str) -> ExpectedRows | None:
 
 def is_managed_vpc(model: Model, name: str) -> bool:
     """Return whether a Vpc exists and Kube-OVN writes its router."""
-    vpc = model.object("Vpc", name)
+    vpc = model.object(Vpc, name)
     return vpc is not None and vpc.labels.get(_EXTERNAL_VPC_LABEL) != "true"
 
 
-def _router_name(work: Expectation, kind: str, item: KubeObject) -> str:
+def _router_name(work: Expectation, item: TypedObject) -> str:
     """Return the Vpc in which an object should have rows; "" if the controller has not accepted the object."""
     default = work.flags.cluster_router
-    if kind in OVN_NAT_KINDS:
-        return text_field(item.status, "vpc") if item.status.get("ready") else ""
-    if kind == "Subnet" and not _is_accepted(work, Subnet(item)):
+    if isinstance(item, OvnNatRule):
+        return item.status.vpc if item.is_ready else ""
+    if isinstance(item, Subnet):
+        return (item.spec.vpc or default) if _is_accepted(work, item) else ""
+    if isinstance(item, VpcEgressGateway) and not item.is_ready:
         return ""
-    if kind == "VpcEgressGateway" and not item.status.get("ready"):
-        return ""
-    return item.name if kind == "Vpc" else text_field(item.spec, "vpc") or default
+    return item.name if isinstance(item, Vpc) else item.vpc or default
 
 
 def _is_accepted(work: Expectation, subnet: Subnet) -> bool:
     has_failed = any(condition.status == "False" for condition in subnet.conditions)
-    has_vlan = not subnet.vlan or work.object("Vlan", subnet.vlan) is not None
+    has_vlan = not subnet.vlan or work.object(Vlan, subnet.vlan) is not None
     return is_ovn_subnet(subnet) and has_vlan and not has_failed
 
 
-def _put_vpc(work: Expectation, item: KubeObject, router: Row) -> None:
-    vpc = Vpc(item)
+def _put_vpc(work: Expectation, vpc: Vpc, router: Row) -> None:
     put_router(work, Vpc(KubeObject()), vpc)
     for subnet in work.subnets_of(vpc.name):
         _remove_source_routes(work, subnet, router)
@@ -216,8 +224,8 @@ def _put_vpc(work: Expectation, item: KubeObject, router: Row) -> None:
     put_bfd_port(work, vpc, router)
 
 
-def _put_subnet(work: Expectation, item: KubeObject, router: Row) -> None:
-    subnet = Subnet(msgspec.structs.replace(item, spec={**item.spec, "vpc": router["name"]}))
+def _put_subnet(work: Expectation, item: Subnet, router: Row) -> None:
+    subnet = Subnet(msgspec.structs.replace(item.raw, spec={**item.raw.spec, "vpc": router["name"]}))
     if not subnet.gateway:
         work.draft.ensure(SWITCH, subnet.name)
         raise InvalidFieldError("the controller has not completed the spec")
@@ -231,28 +239,24 @@ def _remove_source_routes(work: Expectation, subnet: Subnet, router: Row) -> Non
         remove_route(work.draft, router, route)
 
 
-def has_several_addresses(node: KubeObject) -> bool:
+def has_several_addresses(node: Node) -> bool:
     """Return whether a Node has several internal addresses of one IP family, so that its policies are not known."""
-    addresses = Node(node).internal_ips
+    addresses = node.internal_ips
     return len({":" in address for address in addresses}) < len(addresses)
 
 
-def _put_node(work: Expectation, item: KubeObject, router: Row) -> None:
-    if has_several_addresses(item):
+def _put_node(work: Expectation, node: Node, router: Row) -> None:
+    if has_several_addresses(node):
         raise InvalidFieldError("several addresses of one family")
-    put_node_policies(work, Node(item), router)
+    put_node_policies(work, node, router)
 
 
-def _put_nat_rule(work: Expectation, item: KubeObject, router: Row) -> None:
-    put_recorded_rule(work, router, work.manifest, item.status)
-
-
-_WRITERS: Mapping[str, Callable[[Expectation, KubeObject, Row], None]] = {
+_WRITERS: Mapping[str, Callable[[Expectation, Any, Row], None]] = {
     "Vpc": _put_vpc,
     "Subnet": _put_subnet,
     "Node": _put_node,
     "VpcEgressGateway": put_egress_gateway,
-    **dict.fromkeys(OVN_NAT_KINDS, _put_nat_rule),
+    **dict.fromkeys(OVN_NAT_KINDS, put_recorded_rule),
 }
 NETWORK_KINDS = tuple(_WRITERS)
 

@@ -10,7 +10,6 @@ from collections.abc import Iterator, Sequence
 
 from msgspec.structs import replace
 
-from ko_tui.backend.cluster.addresses import split_addresses
 from ko_tui.backend.cluster.static_routes import POD_GATEWAY_PRIORITY
 from ko_tui.backend.drift.difference import Difference
 from ko_tui.backend.drift.network.effects import row_title
@@ -28,17 +27,19 @@ from ko_tui.backend.drift.network.rows import (
     router_of,
     row_name,
 )
+from ko_tui.backend.kinds.ovn_nat import OvnDnatRule, OvnEip, OvnNatRule
+from ko_tui.backend.kinds.pods import Pod
+from ko_tui.backend.kinds.registry import KINDS, OVN_NAT_KINDS
+from ko_tui.backend.kinds.subnets import Subnet
 from ko_tui.backend.model.model import Index, Model
 from ko_tui.backend.model.releases import is_recorded
-from ko_tui.backend.objects import KubeObject
-from ko_tui.backend.views import Pod, Subnet
 from ko_tui.backend.writers.egress_gateways import EGRESS_GATEWAY_ID
 from ko_tui.backend.writers.load_balancers import BALANCER
-from ko_tui.backend.writers.nat_rules import OVN_NAT_KINDS
 from ko_tui.backend.writers.northbound import VENDOR_IDS
 from ko_tui.backend.writers.northbound_draft import has_ids
 from ko_tui.backend.writers.topology_rows import POLICY, ROUTE, ROUTER, ROUTER_PORT, SWITCH
 from ko_tui.i18n import tr
+from ko_tui.ovn.addresses import split_addresses
 from ko_tui.ovn.object_ref import ObjectRef
 from ko_tui.ovn.ovsdb.rows import Row
 
@@ -48,8 +49,7 @@ _INTERCONNECTION_PRIORITY = 29500
 _OWNER_IDS = {EGRESS_GATEWAY_ID: "VpcEgressGateway", "subnet": "Subnet", "node": "Node"}
 
 
-def _translated_addresses(item: KubeObject) -> Iterator[tuple[str, str]]:
-    pod = Pod(item)
+def _translated_addresses(pod: Pod) -> Iterator[tuple[str, str]]:
     if pod.ovn_annotation("eip") or pod.ovn_annotation("snat"):
         yield from ((address, pod.key) for address in split_addresses(pod.ovn_annotation("ip_address")))
 
@@ -61,7 +61,7 @@ _NAT_SOURCES: Index[str] = Index(NAT, lambda row: ((row["logical_ip"], row["_uui
 def _wanted_rows(model: Model, *kinds: str) -> frozenset[NetworkRowKey]:
     """Return the rows that the objects of some kinds should have."""
     expected = (
-        expected_rows(model, kind, item.key) for kind in kinds for item in stable_objects(model, kind)
+        expected_rows(model, kind, item.key) for kind in kinds for item in stable_objects(model, KINDS[kind])
     )
     return frozenset(key for rows in expected if rows for key in rows.rows)
 
@@ -112,7 +112,7 @@ def compare_route(model: Model, row: Row) -> Iterator[Difference]:
 
 
 def _gateways(model: Model, vpc: str) -> set[str]:
-    subnets = map(Subnet, stable_objects(model, "Subnet"))
+    subnets = stable_objects(model, Subnet)
     return {address for subnet in subnets if subnet.vpc == vpc for address in split_addresses(subnet.gateway)}
 
 
@@ -121,16 +121,16 @@ def compare_nat(model: Model, row: Row) -> Iterator[Difference]:
     key = _unwanted_key(model, NAT, row, "OvnFip", "OvnSnatRule")
     if key is None or model.lookup(_PODS_WITH_NAT, row["logical_ip"]):
         return
-    rules = (rule for kind in OVN_NAT_KINDS for rule in model.objects(kind))
-    changing = (rule for rule in rules if rule.metadata.deletion_timestamp or not rule.status.get("ready"))
+    rules = (rule for kind in OVN_NAT_KINDS.values() for rule in model.objects(kind))
+    changing = (rule for rule in rules if rule.metadata.deletion_timestamp or not rule.status.ready)
     if not any(row["external_ip"] in _eip_addresses(model, rule) for rule in changing):
         other_side = row["external_ip" if row["type"] == "snat" else "logical_ip"]
         yield _by_hand(key, row, other_side)
 
 
-def _eip_addresses(model: Model, rule: KubeObject) -> list[str]:
-    eip = model.object("OvnEip", str(rule.spec.get("ovnEip") or ""))
-    return [*rule.values("v4Eip v6Eip"), *(eip.values("v4Ip v6Ip") if eip else ())]
+def _eip_addresses(model: Model, rule: OvnNatRule) -> list[str]:
+    eip = model.object(OvnEip, rule.spec.ovn_eip)
+    return [*rule.addresses, *(eip.addresses if eip else ())]
 
 
 def compare_router_port(model: Model, row: Row) -> Iterator[Difference]:
@@ -151,13 +151,11 @@ def compare_router_port(model: Model, row: Row) -> Iterator[Difference]:
 
 def _as_former_router(model: Model, leftover: Difference, router: str) -> Difference:
     """Return the leftover router port of a Subnet with a finding of its own, if the Subnet names another Vpc."""
-    item = stable_object(model, "Subnet", leftover.owner.name)
-    if (
-        item is None or Subnet(item).vpc == router or Subnet(item).vlan
-    ):  # many routers share an external subnet
+    item = stable_object(model, Subnet, leftover.owner.name)
+    if item is None or item.vpc == router or item.vlan:  # many routers share an external subnet
         return leftover
     removal = ("--if-exists", "lsp-del", f"{item.name}-{router}", "--", "lrp-del", leftover.row)
-    facts = {"router": router, "vpc": Subnet(item).vpc, "command": _command(removal)}
+    facts = {"router": router, "vpc": item.vpc, "command": _command(removal)}
     return replace(leftover, key="drift.former_router", facts=facts)
 
 
@@ -181,7 +179,7 @@ def compare_datapath(table: str, model: Model, row: Row) -> Iterator[Difference]
     kind = "Subnet" if table == SWITCH else "Vpc"
     key = NetworkRowKey(table, row["name"])
     removal = ("ls-del" if table == SWITCH else "lr-del", row["_uuid"])
-    if stable_object(model, kind, key.name):
+    if stable_object(model, KINDS[kind], key.name):
         yield from _extra_balancers(model, kind, key)
     elif table == SWITCH and _is_foreign_switch(model, key.name):
         return
@@ -197,7 +195,7 @@ def _extra_balancers(model: Model, kind: str, holder: NetworkRowKey) -> Iterator
         return
     for uuid in sorted(attached_balancers(model, holder.table, holder.name)):
         row = model.row(BALANCER, uuid, ("name", "external_ids"))
-        if row is None or row["name"] in expected.balancers or model.object("OvnDnatRule", row["name"]):
+        if row is None or row["name"] in expected.balancers or model.object(OvnDnatRule, row["name"]):
             continue
         key = NetworkRowKey(BALANCER, row["name"], holder.name)
         removal = ("ls-lb-del" if kind == "Subnet" else "lr-lb-del", holder.name, uuid)
@@ -219,17 +217,17 @@ def _left_over(
     case: str = "",
 ) -> Iterator[Difference]:
     """Yield a row of the controller, unless its ``owners`` exist and it is unused, or their rows are not known."""
-    gone = [(kind, name) for kind, name in owners if stable_object(model, kind, name) is None]
+    gone = [(kind, name) for kind, name in owners if stable_object(model, KINDS[kind], name) is None]
     expected = (expected_rows(model, kind, name) for kind, name in owners)
     if not gone and (case == "unused" or not all(rows and rows.is_complete for rows in expected)):
         return
-    if not gone and stable_object(model, "Subnet", model.flags.node_switch) is None:
+    if not gone and stable_object(model, Subnet, model.flags.node_switch) is None:
         return  # the routes and policies that lead to the nodes cannot be predicted without it
     kind, path = (gone or owners)[0]
     if gone and _is_in_use(model, kind, path):
         case = "in_use"
     namespace, _, name = path.rpartition("/")
-    item = model.object(kind, path)
+    item = model.object(KINDS[kind], path)
     yield Difference(
         key="drift.deleted_owner" if gone else "drift.old_row",
         case=case,

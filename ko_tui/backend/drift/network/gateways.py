@@ -5,7 +5,6 @@ from __future__ import annotations
 import shlex
 from collections.abc import Iterator
 
-from ko_tui.backend.cluster.addresses import split_addresses
 from ko_tui.backend.cluster.endpoints import Endpoint, pod_endpoints
 from ko_tui.backend.cluster.label_selectors import selector_matches
 from ko_tui.backend.drift.difference import Difference, owner_ref
@@ -17,24 +16,27 @@ from ko_tui.backend.drift.network.expected import (
 )
 from ko_tui.backend.drift.network.extra_rows import LEARNED_ROUTE_ID, TRANSIT_SWITCH_KEY
 from ko_tui.backend.drift.network.rows import PORT_GROUP, router_of
-from ko_tui.backend.json_fields import entries_field, text_field, texts_field
+from ko_tui.backend.kinds.base import TypedObject
+from ko_tui.backend.kinds.nat_gateways import VpcNatGateway
+from ko_tui.backend.kinds.nodes import Node
+from ko_tui.backend.kinds.pods import Namespace, Pod
+from ko_tui.backend.kinds.vpcs import VpcEgressGateway
 from ko_tui.backend.model.model import Index, Model
 from ko_tui.backend.model.releases import is_recorded
-from ko_tui.backend.objects import KubeObject
-from ko_tui.backend.views import Node, Pod
 from ko_tui.backend.writers.egress_gateways import egress_group_name
 from ko_tui.backend.writers.topology_rows import ROUTE, ROUTER_PORT, SWITCH, SWITCH_PORT
 from ko_tui.i18n import tr
+from ko_tui.ovn.addresses import split_addresses
 from ko_tui.ovn.object_ref import ObjectRef
 from ko_tui.ovn.ovsdb.rows import Row
 
 _POD_DELAY = 60.0  # seconds in which a gateway's pod is replaced
 
 
-def _nat_gateway_entries(item: KubeObject) -> Iterator[tuple[str, str]]:
+def _nat_gateway_entries(item: Pod) -> Iterator[tuple[str, str]]:
     """Yield the key of a gateway's pod under the name of its VpcNatGateway."""
     if "ovn.kubernetes.io/vpc-nat-gw" in item.labels:
-        yield Pod(item).ovn_annotation("vpc_nat_gw"), item.key
+        yield item.ovn_annotation("vpc_nat_gw"), item.key
 
 
 _NAT_GATEWAY_PODS: Index[str] = Index("Pod", _nat_gateway_entries)
@@ -44,32 +46,30 @@ def _addresses(pod: Pod) -> set[str]:
     return {address for nic in pod_endpoints(pod.raw) for address in nic.ips}
 
 
-def compare_nat_gateway(model: Model, gateway: KubeObject) -> Iterator[Difference]:
+def compare_nat_gateway(model: Model, gateway: VpcNatGateway) -> Iterator[Difference]:
     """Yield a running pod of a VpcNatGateway that lacks the address to which the Vpc's routes lead."""
-    address = text_field(gateway.spec, "lanIp")
+    address = gateway.spec.lan_ip
     if not address:
         return
     for key in model.lookup(_NAT_GATEWAY_PODS, gateway.name):
-        item = model.object("Pod", key)
-        if item and Pod(item).is_running and address not in (actual := _addresses(Pod(item))):
+        item = model.object(Pod, key)
+        if item and item.is_running and address not in (actual := _addresses(item)):
             seen = tr(
                 "pod {pod} has {actual}, not {address}", pod=key, actual=sorted(actual), address=address
             )
-            yield _lost_address("VpcNatGateway", gateway, address, seen, [item], fix=_recreate_advice(item))
+            yield _lost_address(gateway, address, seen, [item], fix=_recreate_advice(item))
 
 
-def _recreate_advice(pod: KubeObject) -> str:
+def _recreate_advice(pod: Pod) -> str:
     command = shlex.join(["kubectl", "delete", "pod", "-n", pod.namespace, pod.name])
     return tr("Recreate its pod: {command}", command=command)
 
 
-def _lost_address(
-    kind: str, gateway: KubeObject, address: str, seen: str, pods: list[KubeObject], fix: str
-) -> Difference:
+def _lost_address(gateway: TypedObject, address: str, seen: str, pods: list[Pod], fix: str) -> Difference:
     return Difference(
         key="drift.gateway_address",
         type="missing",
-        owner=owner_ref(kind, gateway),
+        owner=owner_ref(gateway.kind, gateway),
         table=SWITCH_PORT,
         expected=address,
         seen=seen,
@@ -79,24 +79,24 @@ def _lost_address(
     )
 
 
-def compare_egress_pods(model: Model, gateway: KubeObject) -> Iterator[Difference]:
+def compare_egress_pods(model: Model, gateway: VpcEgressGateway) -> Iterator[Difference]:
     """Yield the next hops of a ready egress gateway that no pod has, and the selected pods that its group lacks."""
     expected = expected_rows(model, "VpcEgressGateway", gateway.key)
     if expected is None:
         return
-    fix = rewrite_advice(model, "VpcEgressGateway", gateway)
-    neighbors = (Pod(item) for item in model.objects("Pod", gateway.namespace))
+    fix = rewrite_advice(model, gateway)
+    neighbors = model.objects(Pod, gateway.namespace)
     pods = [pod for pod in neighbors if pod.labels.get("app") == "vpc-egress-gateway" and not pod.has_ended]
     held = {address for pod in pods for address in _addresses(pod)}
-    for address in split_addresses(",".join(texts_field(gateway.status, "internalIPs"))):
+    for address in split_addresses(",".join(gateway.status.internal_ips)):
         if address not in held:
             seen = tr("no pod of the gateway has {address}", address=address)
-            yield _lost_address("VpcEgressGateway", gateway, address, seen, [pod.raw for pod in pods], fix)
+            yield _lost_address(gateway, address, seen, pods, fix)
     if is_recorded(model.image_release):
         yield from _missing_members(model, gateway, expected.router, fix)
 
 
-def _missing_members(model: Model, gateway: KubeObject, vpc: str, fix: str) -> Iterator[Difference]:
+def _missing_members(model: Model, gateway: VpcEgressGateway, vpc: str, fix: str) -> Iterator[Difference]:
     name = egress_group_name(gateway)
     members = set((model.named(PORT_GROUP, name, ("ports",)) or {}).get("ports", ()))
     for pod, nic in _selected_pods(model, gateway, vpc):
@@ -115,20 +115,19 @@ def _missing_members(model: Model, gateway: KubeObject, vpc: str, fix: str) -> I
             )
 
 
-def _selected_pods(model: Model, gateway: KubeObject, vpc: str) -> Iterator[tuple[KubeObject, Endpoint]]:
-    for selector in entries_field(gateway.spec, "selectors"):
-        for namespace in model.objects("Namespace"):
-            if not selector_matches(selector.get("namespaceSelector") or {}, namespace.labels):
+def _selected_pods(model: Model, gateway: VpcEgressGateway, vpc: str) -> Iterator[tuple[Pod, Endpoint]]:
+    for selector in gateway.spec.selectors:
+        for namespace in model.objects(Namespace):
+            if not selector_matches(selector.namespace_selector, namespace.labels):
                 continue
-            for item in model.objects("Pod", namespace.name):
-                pod = Pod(item)
-                is_selected = selector_matches(selector.get("podSelector") or {}, pod.labels)
+            for pod in model.objects(Pod, namespace.name):
+                is_selected = selector_matches(selector.pod_selector, pod.labels)
                 if is_selected and pod.is_running and pod.ovn_annotation("logical_router") == vpc:
-                    yield from ((item, nic) for nic in pod_endpoints(item)[:1])
+                    yield from ((pod, nic) for nic in pod_endpoints(pod.raw)[:1])
 
 
 def _node_chassis(model: Model) -> frozenset[str]:
-    return frozenset(Node(item).ovn_annotation("chassis") for item in stable_objects(model, "Node")) - {""}
+    return frozenset(item.ovn_annotation("chassis") for item in stable_objects(model, Node)) - {""}
 
 
 def compare_gateway_nodes(model: Model, port: Row) -> Iterator[Difference]:

@@ -26,9 +26,11 @@ from ko_tui.backend.drift.network.rows import (
     compared_values,
     find_rows,
 )
+from ko_tui.backend.kinds.base import TypedObject
+from ko_tui.backend.kinds.nodes import Node
+from ko_tui.backend.kinds.subnets import Subnet
 from ko_tui.backend.model.model import Index, Model
 from ko_tui.backend.model.releases import is_recorded
-from ko_tui.backend.objects import KubeObject
 from ko_tui.backend.writers.egress_gateways import EGRESS_GATEWAY_ID
 from ko_tui.backend.writers.load_balancers import BALANCER
 from ko_tui.backend.writers.reconciliation import STAND_IN_PREFIX
@@ -51,7 +53,7 @@ _EGRESS_POLICIES: Index[str] = Index(
 )
 
 
-def compare_object(kind: str, model: Model, item: KubeObject) -> Iterator[ComparisonResult]:
+def compare_object(kind: str, model: Model, item: TypedObject) -> Iterator[ComparisonResult]:
     """Yield what OVN lacks for an object. If its switch or router is missing, yield only that."""
     expected = expected_rows(model, kind, item.key)
     if expected is None:
@@ -59,7 +61,7 @@ def compare_object(kind: str, model: Model, item: KubeObject) -> Iterator[Compar
     if not is_recorded(model.image_release):
         reason = tr("Routes, router policies and DHCP options are compared only for Kube-OVN 1.14 to 1.16.")
         yield Unchecked("Vpc", reason)
-    if kind == "Node" and has_several_addresses(item):
+    if isinstance(item, Node) and has_several_addresses(item):
         reason = tr("The router policies of a node with several InternalIPs of one IP family are not known.")
         yield Unchecked(kind, reason)
     subject = _Subject(model, kind, item, expected)
@@ -72,7 +74,7 @@ def compare_object(kind: str, model: Model, item: KubeObject) -> Iterator[Compar
     for key, rows in expected.rows.items():
         if _is_compared(model, expected, key) and key not in overridden:
             yield from subject.compare_row(key, rows)
-    if is_recorded(model.image_release) or not item.spec.get("vlan"):
+    if is_recorded(model.image_release) or not (isinstance(item, Subnet) and item.vlan):
         yield from subject.compare_balancers()
 
 
@@ -92,7 +94,7 @@ def _is_compared(model: Model, expected: ExpectedRows, key: NetworkRowKey) -> bo
 class _Subject:
     """An object, and the differences of its rows."""
 
-    def __init__(self, model: Model, kind: str, item: KubeObject, expected: ExpectedRows) -> None:
+    def __init__(self, model: Model, kind: str, item: TypedObject, expected: ExpectedRows) -> None:
         self._model = model
         self._kind = kind
         self._item = item
@@ -136,7 +138,7 @@ class _Subject:
 
     def _rival(self, key: NetworkRowKey, row: Row) -> str:
         """Return another rule that a NAT row is correct for, or "". The controller writes only the first of two."""
-        for other in self._model.objects(self._kind):
+        for other in self._model.objects(type(self._item)):
             expected = expected_rows(self._model, self._kind, other.key)
             if expected and any(not _changes(NAT, wanted, row) for wanted in expected.rows.get(key, ())):
                 return other.name
@@ -231,7 +233,7 @@ class _Subject:
         finding_key, case = effect_of(self._kind, key, wanted, column)
         facts = {
             "router": self._expected.router,
-            "fix": rewrite_advice(self._model, self._kind, self._item, "" if column else case),
+            "fix": rewrite_advice(self._model, self._item, "" if column else case),
             **(packet_facts(key, self._expected.rows) if wanted else {}),
         }
         if key.table in (SWITCH, SWITCH_PORT, ROUTER_PORT):
@@ -247,7 +249,7 @@ class _Subject:
             table=key.table,
             row=key.name,
             seen=seen,
-            affected=affected_pods(self._model, self._kind, self._item, wanted),
+            affected=affected_pods(self._model, self._item, wanted),
             facts=facts,
             inputs=[self._item],
         )

@@ -11,11 +11,11 @@ from ko_tui.backend.cluster.services import SERVICE_NAME_LABEL, host_of
 from ko_tui.backend.drift.difference import Difference, DifferenceType, owner_ref
 from ko_tui.backend.drift.network.effects import restart_advice, resync_advice
 from ko_tui.backend.drift.network.expected import Expectation, is_managed_vpc
-from ko_tui.backend.json_fields import text_field, texts_field
+from ko_tui.backend.kinds.services import EndpointSlice, Service, SwitchLBRule
+from ko_tui.backend.kinds.vpcs import Vpc
 from ko_tui.backend.model.model import Index, Model
 from ko_tui.backend.model.releases import is_recorded
 from ko_tui.backend.objects import KubeObject
-from ko_tui.backend.views import Service
 from ko_tui.backend.writers.load_balancers import BALANCER, PROTOCOLS, balancer_name
 from ko_tui.backend.writers.service_backends import listed_backends
 from ko_tui.backend.writers.services import ServiceVip, owned_addresses, service_vips
@@ -40,7 +40,7 @@ class _BalancerUse(NamedTuple):
     affinity: bool
 
 
-def _slice_entries(item: KubeObject) -> Iterator[tuple[str, str]]:
+def _slice_entries(item: EndpointSlice) -> Iterator[tuple[str, str]]:
     yield f"{item.namespace}/{item.labels.get(SERVICE_NAME_LABEL)}", item.key
 
 
@@ -48,13 +48,14 @@ def _vip_entries(row: Row) -> Iterator[tuple[str, tuple[str, str]]]:
     return ((vip, (row["name"], backends)) for vip, backends in row["vips"].items())
 
 
-def _service_entries(item: KubeObject) -> Iterator[tuple[str, str]]:
+def _service_entries(service: Service) -> Iterator[tuple[str, str]]:
     """Yield the key of a Service under each of its addresses, and under each ``ADDRESS:PORT/PROTOCOL``."""
-    service = Service(item)
     ports = service.ports
     for address in {*owned_addresses(service), *service.load_balancer_ips}:
-        yield address, item.key
-        yield from ((f"{with_port(address, port.port)}/{port.protocol.lower()}", item.key) for port in ports)
+        yield address, service.key
+        yield from (
+            (f"{with_port(address, port.port)}/{port.protocol.lower()}", service.key) for port in ports
+        )
 
 
 _SLICES: Index[str] = Index("EndpointSlice", _slice_entries)
@@ -64,9 +65,9 @@ _SERVICES: Index[str] = Index("Service", _service_entries)
 
 def _vpc_balancers(model: Model) -> Mapping[str, _BalancerUse]:
     """Return the load balancers of all Vpcs that exist in OVN, by name; none with ``--enable-lb=false``."""
-    work = Expectation(model, "Vpc", KubeObject())
+    work = Expectation(model, Vpc(KubeObject()))
     vpcs = [
-        vpc.name for vpc in model.objects("Vpc") if work.flags.enable_lb and is_managed_vpc(model, vpc.name)
+        vpc.name for vpc in model.objects(Vpc) if work.flags.enable_lb and is_managed_vpc(model, vpc.name)
     ]
     uses = (
         _BalancerUse(vpc, protocol, affinity)
@@ -82,28 +83,27 @@ def _balancer_names(model: Model) -> Mapping[_BalancerUse, str]:
     return {use: name for name, use in model.shared(_vpc_balancers).items()}
 
 
-def compare_service(model: Model, item: KubeObject) -> Iterator[Difference]:
+def compare_service(model: Model, service: Service) -> Iterator[Difference]:
     """Yield the addresses and backends of a Service that differ from its ready endpoints."""
-    if not model.shared(_vpc_balancers) or item.metadata.deletion_timestamp:
+    if not model.shared(_vpc_balancers) or service.is_terminating:
         return
-    if item.name in _CENTRAL_SERVICES and not is_recorded(model.image_release):
+    if service.name in _CENTRAL_SERVICES and not is_recorded(model.image_release):
         return
-    service = Service(item)
-    work = Expectation(model, "Service", item)
-    slices = _slices_of(model, item)
+    work = Expectation(model, service)
+    slices = _slices_of(model, service)
     for entry in service_vips(work, service, listed_backends(work, service, slices)):
         for difference in (*_compare_vip(model, service, entry), *_unmapped(model, service, entry, slices)):
             advice = resync_advice(
-                "endpointslices", item.namespace, "-l", f"{SERVICE_NAME_LABEL}={item.name}"
+                "endpointslices", service.namespace, "-l", f"{SERVICE_NAME_LABEL}={service.name}"
             )
             # The controller ignores an update of a slice without endpoints.
             fix = advice if any(part.endpoints for part in slices) else restart_advice(model)
-            yield replace(difference, inputs=[item, *slices], facts={**difference.facts, "fix": fix})
+            yield replace(difference, inputs=[service, *slices], facts={**difference.facts, "fix": fix})
 
 
-def _slices_of(model: Model, service: KubeObject) -> list[KubeObject]:
+def _slices_of(model: Model, service: Service) -> list[KubeObject]:
     return [
-        item for key in model.lookup(_SLICES, service.key) if (item := model.object("EndpointSlice", key))
+        item.raw for key in model.lookup(_SLICES, service.key) if (item := model.object(EndpointSlice, key))
     ]
 
 
@@ -130,7 +130,7 @@ def _compare_vip(model: Model, service: Service, entry: ServiceVip) -> Iterator[
 def _pod_addresses(endpoint_slice: KubeObject) -> Iterator[str]:
     for endpoint in endpoint_slice.endpoints or ():
         if endpoint.get("targetRef") and not (endpoint.get("conditions") or {}).get("terminating"):
-            yield from texts_field(endpoint, "addresses")
+            yield from endpoint.get("addresses") or ()
 
 
 def _unmapped(
@@ -183,7 +183,7 @@ def _title(vip: str, protocol: str) -> str:
 def _owner(service: Service) -> ObjectRef:
     if service.ovn_annotation("switch_lb_vip") and service.name.startswith(_RULE_PREFIX):
         return ObjectRef("SwitchLBRule", service.name.removeprefix(_RULE_PREFIX))
-    return owner_ref("Service", service.raw)
+    return owner_ref("Service", service)
 
 
 def _difference(
@@ -215,12 +215,12 @@ def compare_balancer(model: Model, row: Row) -> Iterator[Difference]:
     for vip in row["vips"]:
         if not model.lookup(_SERVICES, f"{vip}/{use.protocol}"):
             keys = sorted(model.lookup(_SERVICES, host_of(vip)))
-            item = model.object("Service", keys[0]) if keys else None
+            item = model.object(Service, keys[0]) if keys else None
             title = _title(vip, use.protocol)
             yield Difference(
                 key="drift.old_vip",
                 type="stale" if item else "unowned",
-                owner=_owner(Service(item)) if item else ObjectRef(BALANCER, row["name"], row["_uuid"]),
+                owner=_owner(item) if item else ObjectRef(BALANCER, row["name"], row["_uuid"]),
                 table=BALANCER,
                 row=row["name"],
                 uuid=row["_uuid"],
@@ -232,14 +232,14 @@ def compare_balancer(model: Model, row: Row) -> Iterator[Difference]:
             )
 
 
-def compare_switch_lb_rule(model: Model, rule: KubeObject) -> Iterator[Difference]:
+def compare_switch_lb_rule(model: Model, rule: SwitchLBRule) -> Iterator[Difference]:
     """Yield a rule whose Service is gone. The controller writes the rule's address for that Service."""
-    key = text_field(rule.status, "service")
+    key = rule.status.service
     if (
         key
         and not rule.metadata.deletion_timestamp
         and model.shared(_vpc_balancers)
-        and not model.object("Service", key)
+        and not model.object(Service, key)
     ):
         yield Difference(
             key="drift.service",

@@ -8,7 +8,6 @@ from __future__ import annotations
 from collections.abc import Callable, Iterator
 from zlib import crc32
 
-from ko_tui.backend.cluster.addresses import parse_address
 from ko_tui.backend.cluster.endpoints import Endpoint
 from ko_tui.backend.drift.difference import Difference
 from ko_tui.backend.drift.policies.acls import AclRule, acl_rows, is_by_hand
@@ -18,6 +17,7 @@ from ko_tui.backend.drift.policies.targets import pod_key, running_nic
 from ko_tui.backend.model.model import Index, Model
 from ko_tui.backend.writers.northbound import DIRECTIONS, ip_field
 from ko_tui.i18n import tr
+from ko_tui.ovn.addresses import parse_address
 from ko_tui.ovn.language.match_parser import ExpressionError, parse
 from ko_tui.ovn.object_ref import ObjectRef
 from ko_tui.ovn.ovsdb.rows import Row

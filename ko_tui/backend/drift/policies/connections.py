@@ -5,7 +5,6 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator
 from contextlib import closing
 
-from ko_tui.backend.cluster.addresses import in_networks
 from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.endpoints import Endpoint
 from ko_tui.backend.cluster.packet_findings import POLICY_DRIFT
@@ -21,6 +20,7 @@ from ko_tui.backend.drift.policies.targets import pod_key
 from ko_tui.backend.finding import Finding, Severity
 from ko_tui.backend.writers.northbound import TrafficDirection
 from ko_tui.i18n import tr
+from ko_tui.ovn.addresses import in_networks
 
 
 class PolicyDifferences:

@@ -6,7 +6,6 @@ from collections.abc import Callable, Collection, Iterable, Iterator, Mapping
 from functools import cached_property
 from typing import Any, NamedTuple
 
-from ko_tui.backend.cluster.addresses import in_networks, parse_networks
 from ko_tui.backend.cluster.endpoints import Endpoint
 from ko_tui.backend.drift.difference import Difference, DifferenceType, owner_ref
 from ko_tui.backend.drift.policies.acls import (
@@ -26,13 +25,15 @@ from ko_tui.backend.drift.policies.targets import (
     pods_with_address,
     running_nic,
 )
+from ko_tui.backend.kinds.pods import Pod
+from ko_tui.backend.kinds.subnets import Subnet
 from ko_tui.backend.model.model import Index, Model
 from ko_tui.backend.model.releases import is_recorded
-from ko_tui.backend.objects import KubeObject
-from ko_tui.backend.views import Pod, Subnet
+from ko_tui.backend.objects import HasMetadata
 from ko_tui.backend.writers.northbound import address_sets_in, without_host_bits
 from ko_tui.backend.writers.policies.rows import AddressSetSpec, PolicyRows
 from ko_tui.i18n import tr
+from ko_tui.ovn.addresses import in_networks, parse_networks
 from ko_tui.ovn.ovsdb.rows import Row
 
 GROUPS = "Port_Group"
@@ -60,7 +61,7 @@ class FilterScope(NamedTuple):
 
 
 def policy_difference(
-    kind: str, item: KubeObject, key: str, difference: DifferenceType, scope: FilterScope, **fields: Any
+    kind: str, item: HasMetadata, key: str, difference: DifferenceType, scope: FilterScope, **fields: Any
 ) -> Difference:
     """Return a difference of an object, whose kind selects the advice."""
     fields["inputs"] = [item, *fields.get("inputs", ())]
@@ -69,7 +70,7 @@ def policy_difference(
 
 
 def acl_difference(
-    kind: str, item: KubeObject, change: AclChange, *, key: str = "", **fields: Any
+    kind: str, item: HasMetadata, change: AclChange, *, key: str = "", **fields: Any
 ) -> Difference:
     """Return the difference for an ACL. ``key`` replaces that of the change."""
     difference: DifferenceType = "different" if change.expected else "stale"
@@ -98,7 +99,7 @@ class GroupComparison:
         self,
         model: Model,
         kind: str,
-        item: KubeObject,
+        item: HasMetadata,
         needed: PolicyRows,
         permitted: Callable[[], PolicyRows],
     ) -> None:
@@ -140,9 +141,9 @@ class GroupComparison:
         return sorted({pod_key(nic) for nic in self._needed.members if self._model.uuid_of(PORTS, nic.lsp)})
 
     @cached_property
-    def _oldest_pod(self) -> list[KubeObject]:
+    def _oldest_pod(self) -> list[Pod]:
         """The pod for which the controller first had to write the ACLs, if there is one."""
-        pods = filter(None, (self._model.object("Pod", key) for key in self._pods))
+        pods = filter(None, (self._model.object(Pod, key) for key in self._pods))
         return sorted(pods, key=lambda pod: pod.metadata.creation_timestamp)[:1]
 
     def _difference(
@@ -188,7 +189,7 @@ class GroupComparison:
                 )
 
     def _member_fields(self, group: Row, nic: Endpoint) -> dict[str, Any]:
-        pod = self._model.object("Pod", pod_key(nic))
+        pod = self._model.object(Pod, pod_key(nic))
         where = {"table": GROUPS, "row": group["name"], "uuid": group["_uuid"], "column": "ports"}
         return where | {"affected": [pod_key(nic)], "inputs": [pod] if pod else []}
 
@@ -299,7 +300,7 @@ class GroupComparison:
     def _address_difference(
         self, key: str, difference: DifferenceType, address: str, scope: FilterScope, **fields: Any
     ) -> Difference:
-        pods = [pod for pod in pods_with_address(self._model, address) if Pod(pod).is_running]
+        pods = [pod for pod in pods_with_address(self._model, address) if pod.is_running]
         peer = tr("{address} ({pod})", address=address, pod=pods[0].key) if pods else address
         seen = (
             tr("address set {name} lacks {peer}", name=fields["row"], peer=peer)
@@ -342,6 +343,6 @@ def _is_address(text: str) -> bool:
 
 def _is_free(model: Model, address: str) -> bool:
     """Return whether an address belongs to a Subnet, but to no running pod."""
-    if not _is_address(address) or any(Pod(pod).is_running for pod in pods_with_address(model, address)):
+    if not _is_address(address) or any(pod.is_running for pod in pods_with_address(model, address)):
         return False
-    return any(in_networks(address, Subnet(item).cidr_block) for item in model.objects("Subnet"))
+    return any(in_networks(address, item.cidr_block) for item in model.objects(Subnet))

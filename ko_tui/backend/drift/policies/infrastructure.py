@@ -11,10 +11,11 @@ from ko_tui.backend.drift.policies.acls import DROPS, acl_changes, acl_rows
 from ko_tui.backend.drift.policies.groups import GROUPS, acl_difference
 from ko_tui.backend.drift.policies.network_policies import is_enforced, is_node_group
 from ko_tui.backend.drift.policies.targets import pod_keys
+from ko_tui.backend.kinds.nodes import Node
+from ko_tui.backend.kinds.policies import NetworkPolicy
+from ko_tui.backend.kinds.subnets import Subnet
 from ko_tui.backend.model.model import Index, Model
 from ko_tui.backend.model.releases import is_recorded
-from ko_tui.backend.objects import KubeObject
-from ko_tui.backend.views import Node, Subnet
 from ko_tui.backend.writers.policies.node_acls import node_acls, node_port_group
 from ko_tui.backend.writers.policies.subnets import custom_acls, private_acls
 from ko_tui.ovn.ovsdb.rows import Row
@@ -33,18 +34,18 @@ FILTERING_GROUPS = Index(GROUPS, _filtered_ports, ("name", "acls", "ports", "ext
 """The port groups of the policies and security groups that apply to a port, by their UUIDs."""
 
 
-def compare_subnet_acls(model: Model, item: KubeObject) -> Iterator[Difference]:
+def compare_subnet_acls(model: Model, subnet: Subnet) -> Iterator[Difference]:
     """Yield the differences in the ACLs for ``private``, ``allowSubnets`` and ``acls``."""
-    subnet = Subnet(item)
+
     switch = model.named(SWITCHES, subnet.name, ("acls",))
     if switch is None or subnet.is_terminating or not (switch["acls"] or subnet.private or subnet.acls):
         return
-    join = model.object("Subnet", model.flags.node_switch)
-    private = list(private_acls(subnet, Subnet(join).cidrs if join else ()))
+    join = model.object(Subnet, model.flags.node_switch)
+    private = list(private_acls(subnet, join.cidrs if join else ()))
     rows = acl_rows(model, switch)
     variants = (
         acl_changes(model, rows, [*private, *custom_acls(spec, private)])
-        for spec in _written_specs(model, item)
+        for spec in _written_specs(model, subnet)
     )
     changes = next(variants)
     if not all(variants):
@@ -53,20 +54,24 @@ def compare_subnet_acls(model: Model, item: KubeObject) -> Iterator[Difference]:
         pods = pod_keys(model, (model.row(SWITCHES, switch["_uuid"], ("ports",)) or {})["ports"])
         for change in changes:
             key = "" if pods else "drift.subnet_acls_unused"
-            yield acl_difference("Subnet", item, change, key=key, row=subnet.name, affected=pods)
+            yield acl_difference("Subnet", subnet, change, key=key, row=subnet.name, affected=pods)
 
 
-def _written_specs(model: Model, item: KubeObject) -> Iterator[Subnet]:
+def _written_specs(model: Model, subnet: Subnet) -> Iterator[Subnet]:
     """Yield a Subnet, then as it may have been written. Before 1.16, ``allowEWTraffic`` waits for another edit."""
-    subnet = Subnet(item)
+
     yield subnet
-    if model.release < _FIRST_RELEASE_WATCHING_EAST_WEST and item.metadata.generation != 1:
-        yield Subnet(replace(item, spec=item.spec | {"allowEWTraffic": not subnet.allows_east_west_traffic}))
+    if model.release < _FIRST_RELEASE_WATCHING_EAST_WEST and subnet.metadata.generation != 1:
+        yield Subnet(
+            replace(
+                subnet.raw, spec=subnet.raw.spec | {"allowEWTraffic": not subnet.allows_east_west_traffic}
+            )
+        )
 
 
-def compare_node_acls(model: Model, item: KubeObject) -> Iterator[Difference]:
+def compare_node_acls(model: Model, node: Node) -> Iterator[Difference]:
     """Yield the differences in the ACLs that let a node reach those of its pods that a policy isolates."""
-    node = Node(item)
+
     policy = model.shared(_oldest_policy)
     uuid = model.uuid_of(GROUPS, node_port_group(node)) if policy and node.ovn_annotation("port_name") else ""
     group = model.row(GROUPS, uuid, ("name", "acls", "ports"))
@@ -83,7 +88,7 @@ def compare_node_acls(model: Model, item: KubeObject) -> Iterator[Difference]:
         for change in changes:
             yield acl_difference(
                 "Node",
-                item,
+                node,
                 change,
                 key="drift.node_acls",
                 row=group["name"],
@@ -93,6 +98,6 @@ def compare_node_acls(model: Model, item: KubeObject) -> Iterator[Difference]:
             )
 
 
-def _oldest_policy(model: Model) -> KubeObject | None:
-    policies = model.objects("NetworkPolicy") if is_enforced(model, "NetworkPolicy") else ()
+def _oldest_policy(model: Model) -> NetworkPolicy | None:
+    policies = model.objects(NetworkPolicy) if is_enforced(model, "NetworkPolicy") else ()
     return min(policies, key=lambda policy: policy.metadata.creation_timestamp, default=None)

@@ -11,6 +11,8 @@ from ko_tui.backend.drift.difference import Difference, Unchecked
 from ko_tui.backend.drift.policies.acls import acl_rows
 from ko_tui.backend.drift.policies.groups import GROUPS, SETS, GroupComparison
 from ko_tui.backend.drift.policies.targets import AllTargets, RunningTargets
+from ko_tui.backend.kinds.pods import Pod
+from ko_tui.backend.kinds.policies import ClusterPolicy, NetworkPolicy
 from ko_tui.backend.model.model import Index, Model
 from ko_tui.backend.model.releases import OLDEST_RECORDED, RECORDED_RELEASES
 from ko_tui.backend.model.unread import UnreadError
@@ -71,11 +73,12 @@ def unchecked_rules(model: Model) -> Iterator[Unchecked]:
         )
 
 
-def compare_network_policy(model: Model, policy: KubeObject) -> Iterator[Difference]:
+def compare_network_policy(model: Model, item: NetworkPolicy) -> Iterator[Difference]:
     """Yield the differences of a NetworkPolicy.
 
     Patch releases change the form of its ACLs, and an upgrade rewrites them only in time. Any known form is accepted.
     """
+    policy = item.raw
     _require_enforced(model, "NetworkPolicy")
     if policy.metadata.deletion_timestamp:
         return
@@ -88,8 +91,9 @@ def compare_network_policy(model: Model, policy: KubeObject) -> Iterator[Differe
     yield from comparison.differences()
 
 
-def compare_admin_policy(kind: str, model: Model, policy: KubeObject) -> Iterator[Difference]:
+def compare_admin_policy(kind: str, model: Model, item: ClusterPolicy) -> Iterator[Difference]:
     """Yield the differences of an AdminNetworkPolicy, BaselineAdminNetworkPolicy or ClusterNetworkPolicy."""
+    policy = item.raw
     _require_enforced(model, kind)
     if not is_predictable(policy):
         raise UnreadError(
@@ -135,4 +139,4 @@ def _port_number(model: Model, policy: KubeObject, name: str) -> int:
 
 
 def _port_numbers(model: Model, namespace: str) -> Mapping[str, list[int]]:
-    return port_numbers(model.objects("Pod", namespace))
+    return port_numbers(pod.raw for pod in model.objects(Pod, namespace))

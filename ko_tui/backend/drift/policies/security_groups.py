@@ -6,12 +6,13 @@ from collections.abc import Iterator, Sequence
 
 from msgspec.structs import replace
 
-from ko_tui.backend.cluster.addresses import split_addresses
 from ko_tui.backend.cluster.endpoints import Endpoint
 from ko_tui.backend.drift.difference import Difference
 from ko_tui.backend.drift.policies.acls import NOT_IN_FORCE, TOO_CLOSED, acl_rows
 from ko_tui.backend.drift.policies.groups import GROUPS, FilterScope, GroupComparison, policy_difference
 from ko_tui.backend.drift.policies.targets import PORTS, pod_key, pod_nics, running_nic
+from ko_tui.backend.kinds.pods import Pod
+from ko_tui.backend.kinds.policies import SecurityGroup
 from ko_tui.backend.model.model import Index, Model
 from ko_tui.backend.model.releases import RECORDED_RELEASES
 from ko_tui.backend.objects import KubeObject
@@ -24,6 +25,7 @@ from ko_tui.backend.writers.policies.security_groups import (
     security_group_rows,
 )
 from ko_tui.i18n import tr
+from ko_tui.ovn.addresses import split_addresses
 from ko_tui.ovn.ovsdb.rows import Row
 from ko_tui.ovn.row_names import security_group_port_group
 
@@ -31,7 +33,7 @@ KIND = "SecurityGroup"
 _ANNOTATION = ".kubernetes.io/security_groups"
 
 
-def _group_entries(pod: KubeObject) -> Iterator[tuple[str, str]]:
+def _group_entries(pod: Pod) -> Iterator[tuple[str, str]]:
     for name, value in pod.metadata.annotations.items():
         if name.endswith(_ANNOTATION):
             yield from ((group, pod.key) for group in split_addresses(value))
@@ -40,8 +42,9 @@ def _group_entries(pod: KubeObject) -> Iterator[tuple[str, str]]:
 _PODS_OF_GROUP = Index("Pod", _group_entries)
 
 
-def compare_security_group(model: Model, group: KubeObject) -> Iterator[Difference]:
+def compare_security_group(model: Model, item: SecurityGroup) -> Iterator[Difference]:
     """Yield the differences of a SecurityGroup. Its ACLs may still have the form of the release before an upgrade."""
+    group = item.raw
     if group.metadata.deletion_timestamp:
         return
     nics = _member_nics(model, group.name)
@@ -73,7 +76,7 @@ def compare_deny_all(model: Model, row: Row) -> Iterator[Difference]:
         return
     for uuid in group["ports"]:
         nic = running_nic(model, uuid)
-        pod = model.object("Pod", pod_key(nic)) if nic and not nic.security_groups else None
+        pod = model.object(Pod, pod_key(nic)) if nic and not nic.security_groups else None
         if nic is not None and pod is not None:
             yield policy_difference(
                 "Pod",

@@ -9,9 +9,10 @@ import msgspec
 
 from ko_tui.backend.cluster.endpoints import Endpoint
 from ko_tui.backend.cluster.label_selectors import selector_matches
+from ko_tui.backend.kinds.nodes import Node
+from ko_tui.backend.kinds.pods import Namespace, Pod
+from ko_tui.backend.kinds.subnets import Subnet
 from ko_tui.backend.model.model import Index, Model
-from ko_tui.backend.objects import KubeObject
-from ko_tui.backend.views import Node, Pod, Service, Subnet
 from ko_tui.backend.writers.policies.workloads import ovn_nics, pod_addresses
 
 _Selector = Mapping[str, Any] | None
@@ -19,7 +20,7 @@ PORTS = "Logical_Switch_Port"
 MAX_NAMESPACES = 10  # whose pods are listed one by one, if not all pods are needed
 
 
-def _label_entries(pod: KubeObject) -> Iterator[tuple[Hashable, str]]:
+def _label_entries(pod: Pod) -> Iterator[tuple[Hashable, str]]:
     key = pod.key
     namespace = pod.metadata.namespace
     for label in pod.metadata.labels.items():
@@ -29,14 +30,14 @@ def _label_entries(pod: KubeObject) -> Iterator[tuple[Hashable, str]]:
 
 _BY_LABEL = Index("Pod", _label_entries)
 """The keys of the pods with a label in a namespace, and the namespaces with such pods."""
-_BY_ADDRESS = Index("Pod", lambda pod: ((address, pod.key) for address in pod_addresses(Pod(pod))))
-_SERVICE_IPS = Index("Service", lambda item: ((ip, item.key) for ip in Service(item).cluster_ips))
+_BY_ADDRESS = Index("Pod", lambda pod: ((address, pod.key) for address in pod_addresses(pod)))
+_SERVICE_IPS = Index("Service", lambda item: ((ip, item.key) for ip in item.cluster_ips))
 
 
 class _Selection(NamedTuple):
     """The selected ``pods``, and the ``nics`` of those that are running."""
 
-    pods: Sequence[KubeObject]
+    pods: Sequence[Pod]
     nics: Sequence[Endpoint]
 
 
@@ -68,10 +69,8 @@ class RunningTargets:
         return ()
 
     def node_addresses(self, selector: Mapping[str, Any]) -> Sequence[str]:
-        nodes = self._model.objects("Node")
-        return [
-            ip for node in nodes if selector_matches(selector, node.labels) for ip in Node(node).internal_ips
-        ]
+        nodes = self._model.objects(Node)
+        return [ip for node in nodes if selector_matches(selector, node.labels) for ip in node.internal_ips]
 
     def interconnection_ips(self, subnet: str) -> Sequence[str]:
         return self._model.shared(_interconnection_ips, subnet)
@@ -100,24 +99,24 @@ class AllTargets(RunningTargets):
         providers: Set[str] | None,
     ) -> Sequence[str]:
         pods = self._select(pod_selector, namespace_selector, namespace).pods
-        return [address for pod in pods for address in pod_addresses(Pod(pod), providers)]
+        return [address for pod in pods for address in pod_addresses(pod, providers)]
 
 
 def _interconnection_ips(model: Model, name: str) -> Sequence[str]:
-    subnet = model.object("Subnet", name)
-    return Subnet(subnet).u2o_interconnection_ips if subnet else ()
+    subnet = model.object(Subnet, name)
+    return subnet.u2o_interconnection_ips if subnet else ()
 
 
 def _select_in(model: Model, namespace: str, pod_selector: bytes) -> _Selection:
     selector = msgspec.json.decode(pod_selector)
-    candidates: Iterable[KubeObject | None]
+    candidates: Iterable[Pod | None]
     if model.has_all("Pod") and (labels := selector.get("matchLabels")):
         keys = min((model.lookup(_BY_LABEL, (namespace, label)) for label in labels.items()), key=len)
-        candidates = (model.object("Pod", key) for key in keys)
+        candidates = (model.object(Pod, key) for key in keys)
     else:
-        candidates = model.objects("Pod", namespace)
+        candidates = model.objects(Pod, namespace)
     pods = [pod for pod in candidates if pod and (not selector or selector_matches(selector, pod.labels))]
-    return _Selection(pods, [nic for pod in pods if Pod(pod).is_running for nic in pod_nics(model, pod.key)])
+    return _Selection(pods, [nic for pod in pods if pod.is_running for nic in pod_nics(model, pod.key)])
 
 
 def _select_across(model: Model, namespace_selector: bytes, pod_selector: bytes) -> _Selection:
@@ -136,7 +135,7 @@ def _select_across(model: Model, namespace_selector: bytes, pod_selector: bytes)
 def _select_namespaces(model: Model, namespace_selector: bytes) -> frozenset[str]:
     selector = msgspec.json.decode(namespace_selector)
     return frozenset(
-        item.name for item in model.objects("Namespace") if selector_matches(selector, item.labels)
+        item.name for item in model.objects(Namespace) if selector_matches(selector, item.labels)
     )
 
 
@@ -146,13 +145,13 @@ def pod_nics(model: Model, key: str) -> Sequence[Endpoint]:
 
 
 def _pod_nics(model: Model, key: str) -> Sequence[Endpoint]:
-    pod = model.object("Pod", key)
-    return ovn_nics(Pod(pod)) if pod else ()
+    pod = model.object(Pod, key)
+    return ovn_nics(pod) if pod else ()
 
 
-def pods_with_address(model: Model, address: str) -> list[KubeObject]:
+def pods_with_address(model: Model, address: str) -> list[Pod]:
     """Return the pods that have or had an address."""
-    return [pod for key in model.lookup(_BY_ADDRESS, address) if (pod := model.object("Pod", key))]
+    return [pod for key in model.lookup(_BY_ADDRESS, address) if (pod := model.object(Pod, key))]
 
 
 def is_cluster_ip(model: Model, address: str) -> bool:

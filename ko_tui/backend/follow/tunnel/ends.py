@@ -9,13 +9,13 @@ from statistics import median_low
 
 from msgspec import Struct
 
-from ko_tui.backend.cluster.addresses import in_networks
 from ko_tui.backend.cluster.chassis import tunnel_addresses
 from ko_tui.backend.cluster.routes import KernelRoute
 from ko_tui.backend.follow.evidence import LossEvidence
 from ko_tui.backend.follow.kernel import Kernel
 from ko_tui.backend.follow.kernel_counters import KernelCounter
 from ko_tui.backend.follow.model import Leg
+from ko_tui.ovn.addresses import in_networks
 from ko_tui.ovn.packet import Protocol
 from ko_tui.util.regex import regex
 

@@ -4,12 +4,12 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from ko_tui.backend.cluster.addresses import in_networks
 from ko_tui.backend.finding import Finding
 from ko_tui.backend.follow.health import cause_from_status
 from ko_tui.backend.follow.model import cause
 from ko_tui.backend.follow.tunnel.devices import check_address, check_mtu, check_nic, check_nic_mtu
 from ko_tui.backend.follow.tunnel.ends import Tunnel
+from ko_tui.ovn.addresses import in_networks
 
 _REJECTING = ("blackhole", "unreachable", "prohibit")  # types of routes and of rules
 

@@ -7,7 +7,7 @@ from itertools import pairwise
 
 from msgspec import Struct
 
-from ko_tui.backend.cluster.addresses import in_networks
+from ko_tui.ovn.addresses import in_networks
 
 _UNKNOWN_CONDITIONS = ("sport", "dev", "mark", "if_id", "socket")
 

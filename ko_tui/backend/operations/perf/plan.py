@@ -8,6 +8,8 @@ from msgspec import Struct
 
 from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.pods import CENTRAL, CNI
+from ko_tui.backend.kinds.nodes import Node
+from ko_tui.backend.kinds.pods import Pod
 from ko_tui.backend.operations.perf.failover import check_members_healthy
 from ko_tui.backend.operations.perf.model import (
     PARTS,
@@ -19,7 +21,6 @@ from ko_tui.backend.operations.perf.tools import (
     LISTEN_BEFORE_SECONDS,
 )
 from ko_tui.backend.source import NODES
-from ko_tui.backend.views import Node, Pod
 from ko_tui.errors import UsageError
 from ko_tui.i18n import join, tr
 from ko_tui.util.regex import regex

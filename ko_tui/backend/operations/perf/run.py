@@ -10,6 +10,7 @@ from contextlib import contextmanager
 
 from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.finding import OnText
+from ko_tui.backend.kinds.services import Service
 from ko_tui.backend.operations.perf.failover import ROLES, measure_recovery
 from ko_tui.backend.operations.perf.model import (
     OnSection,
@@ -86,7 +87,7 @@ def _measure_traffic(
 ) -> None:
     """Create the pods and the Service, and add a section to ``result`` for each part of the plan."""
     pods = _create_pods(plan, objects, waiter.cancel)
-    service_ip = str(objects.create(SERVICES, perf_service(objects)).spec.get("clusterIP") or "")
+    service_ip = Service(objects.create(SERVICES, perf_service(objects))).spec.cluster_ip
     addresses = wait_for_pods(waiter, [*pods.values()])
     for part in plan.parts:
         prefix = "host-" if part.startswith("host") else ""

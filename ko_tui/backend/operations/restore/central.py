@@ -15,6 +15,7 @@ from ko_tui.backend.cluster.databases import DatabaseName
 from ko_tui.backend.cluster.pods import CENTRAL
 from ko_tui.backend.cluster.runner import RunOptions
 from ko_tui.backend.finding import OnText, quiet
+from ko_tui.backend.kinds.pods import Pod
 from ko_tui.backend.objects import KubeObject
 from ko_tui.backend.operations.members import probe_members
 from ko_tui.backend.operations.restore.journal import HELPER_APP
@@ -28,7 +29,6 @@ from ko_tui.backend.operations.temporary.manifests import (
 )
 from ko_tui.backend.operations.temporary.pods import start_problem
 from ko_tui.backend.source import DAEMONSETS, DEPLOYMENTS, PODS, Cancel, JsonObject, NotFoundError, PodRef
-from ko_tui.backend.views import Pod
 from ko_tui.errors import ClusterError, UsageError
 from ko_tui.i18n import tr
 from ko_tui.ovn.ovsdb.database import Database

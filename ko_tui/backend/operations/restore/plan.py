@@ -13,6 +13,9 @@ from ko_tui.backend.cluster.databases import SOCKETS
 from ko_tui.backend.cluster.pods import CENTRAL, node_ips, tool_container
 from ko_tui.backend.cluster.tool_errors import require_success
 from ko_tui.backend.finding import OnText
+from ko_tui.backend.kinds.nodes import Node
+from ko_tui.backend.kinds.pods import Pod
+from ko_tui.backend.kinds.workloads import Workload
 from ko_tui.backend.objects import KubeObject
 from ko_tui.backend.operations.members import describe_unreached, probe_members
 from ko_tui.backend.operations.restore.central import SECONDS, Central, files_volume
@@ -34,7 +37,6 @@ from ko_tui.backend.operations.restore.member_files import (
 from ko_tui.backend.operations.restore.progress import restore_command
 from ko_tui.backend.operations.restore.steps import Restore
 from ko_tui.backend.source import DAEMONSETS, DEPLOYMENTS, NODES, PODS, Cancel, NotFoundError
-from ko_tui.backend.views import Pod
 from ko_tui.errors import KoError, UsageError
 from ko_tui.i18n import join, tr
 from ko_tui.util.files import replace_file, writable
@@ -89,10 +91,10 @@ def plan_restore(cluster: Cluster, file: Path | None) -> RestorePlan:
         stamp=time.strftime("%Y%m%d%H%M%S", time.gmtime()),
         namespace=cluster.namespace,
         # If it is scaled to 0 already, as after a failed kubectl-ko, every member is started.
-        replicas=int(deployment.spec.get("replicas") or len(members)),
+        replicas=Workload(deployment).spec.replicas or len(members),
         members=members,
     )
-    notes = _warnings(cluster, journal, int(deployment.spec.get("replicas") or 0))
+    notes = _warnings(cluster, journal, Workload(deployment).spec.replicas or 0)
     content = b""
     if given is not None and file is not None:
         content, examined = given
@@ -298,9 +300,9 @@ def _central_nodes(cluster: Cluster, deployment: KubeObject) -> list[CentralNode
             tr("Restore its file from a backup while it is stopped."),
         )
     nodes = {
-        _canonical(str(address.get("address"))): node.name
+        _canonical(entry.address): node.name
         for node in cluster.source.list(NODES).items
-        for address in node.status.get("addresses") or []
+        for entry in Node(node).status.addresses
     }
     if missing := [address for address in addresses if _canonical(address) not in nodes]:
         raise UsageError(

@@ -12,13 +12,13 @@ from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.pods import OVS_LABELS
 from ko_tui.backend.cluster.row_query import TOOL_SECONDS
 from ko_tui.backend.cluster.tool_errors import require_success
+from ko_tui.backend.kinds.pods import Pod
 from ko_tui.backend.operations.temporary.journal import (
     ChangedSetting,
 )
 from ko_tui.backend.source import (
     NODES,
 )
-from ko_tui.backend.views import Pod
 from ko_tui.errors import KoError
 from ko_tui.ovn.ovsdb.rows import Row, parse_table
 

@@ -4,12 +4,12 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
+from ko_tui.backend.kinds.pods import Pod
 from ko_tui.backend.objects import KubeObject
 from ko_tui.backend.operations.rollout import RolloutStuckError, Waiter
 from ko_tui.backend.source import (
     PODS,
 )
-from ko_tui.backend.views import Pod
 from ko_tui.i18n import tr
 
 POLL_SECONDS = 0.2

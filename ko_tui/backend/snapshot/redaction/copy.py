@@ -16,6 +16,7 @@ from msgspec.structs import replace
 
 from ko_tui.backend.cluster.databases import DatabaseName, database_path
 from ko_tui.backend.database_log.files import content_argv, size_argv
+from ko_tui.backend.kinds.vpcs import VpcEgressGateway
 from ko_tui.backend.objects import KubeObject, Metadata
 from ko_tui.backend.progress import check_cancelled, counted
 from ko_tui.backend.snapshot.archive import (
@@ -34,7 +35,7 @@ from ko_tui.backend.snapshot.redaction.databases import redact_database
 from ko_tui.backend.snapshot.redaction.objects import DEFAULT_SERVICE_RANGE, redact_definition, redact_object
 from ko_tui.backend.snapshot.redaction.outputs import LineRedactor, is_log, line_redactor, raft_ids
 from ko_tui.backend.snapshot.redaction.text import TextRedactor
-from ko_tui.backend.source import CRDS, EVENTS, KUBE_OVN_KINDS
+from ko_tui.backend.source import CRDS, EVENTS
 from ko_tui.backend.writers.egress_gateways import egress_group_name
 from ko_tui.errors import reason_of
 from ko_tui.i18n import N_, tr
@@ -146,7 +147,7 @@ class _Copier:
         """Give the rows of each VpcEgressGateway the hash of its new name."""
         text = self._redactor.text
         for kind in self._archive.manifest.objects:
-            if kind.member and kind.plural == KUBE_OVN_KINDS["VpcEgressGateway"].plural:
+            if kind.member and kind.plural == VpcEgressGateway.resource.plural:
                 for gateway in _objects.decode(self._archive.read(kind.member)):
                     renamed = KubeObject(Metadata(text(gateway.name), text(gateway.namespace)))
                     hashes = (egress_group_name(item).partition(".")[2] for item in (gateway, renamed))

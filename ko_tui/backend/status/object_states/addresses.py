@@ -5,86 +5,38 @@ Source: Kube-OVN 1.14 to 1.16, pkg/ipam. A pod, Vip or EIP may ask for an addres
 
 from __future__ import annotations
 
-import socket
 from collections.abc import Iterator, Sequence
-from typing import NamedTuple
 
 from msgspec import Struct
 
-from ko_tui.backend.cluster.addresses import parse_networks
 from ko_tui.backend.cluster.controller import controller_flags
 from ko_tui.backend.cluster.endpoints import has_port
 from ko_tui.backend.finding import Finding
-from ko_tui.backend.objects import KubeObject
+from ko_tui.backend.kinds.base import AddressHolder, TypedObject
+from ko_tui.backend.kinds.ips import IP
+from ko_tui.backend.kinds.nodes import Node
+from ko_tui.backend.kinds.pods import Pod
+from ko_tui.backend.kinds.registry import HOLDER_KINDS
+from ko_tui.backend.kinds.subnets import Subnet
 from ko_tui.backend.status.faults import join_first, make_fault, make_object_fault
 from ko_tui.backend.status.object_states.lists import ObjectLists, kubectl_command
-from ko_tui.backend.views import Node, Pod, Subnet
 from ko_tui.i18n import tr
+from ko_tui.ovn.addresses import AddressRanges, packed
 
 RESERVED_LABEL = "ovn.kubernetes.io/ip_reserved"
-
-
-class AllocationFields(NamedTuple):
-    """The fields with the subnet of an object, with its IP addresses, and with its MAC address."""
-
-    subnet: str
-    addresses: str
-    mac: str = "macAddress"
-
-
-ADDRESS_FIELDS = {
-    "Vip": AllocationFields("subnet", "v4ip v6ip", "macAddress mac"),
-    "OvnEip": AllocationFields("externalSubnet", "v4Ip v6Ip"),
-    "IptablesEIP": AllocationFields("externalSubnet", "ip v4ip v6ip"),
-    "IP": AllocationFields("subnet", "ipAddress"),
-}
-"""The kinds that take addresses from a subnet."""
-
-
-class AddressRanges:
-    """Ranges of addresses. They are compared as bytes, since ``ipaddress`` is too slow for all pods."""
-
-    def __init__(self, ranges: Sequence[tuple[bytes, bytes]]) -> None:
-        self._ranges = ranges
-
-    @classmethod
-    def of_networks(cls, cidrs: str) -> AddressRanges:
-        """Return the ranges of comma-separated networks or addresses."""
-        return cls([(network[0].packed, network[-1].packed) for network in parse_networks(cidrs)])
-
-    @classmethod
-    def of_entries(cls, entries: Sequence[str]) -> AddressRanges:
-        """Return the ranges of entries that are an address or ``FIRST..LAST``."""
-        ends = (entry.split("..") for entry in entries)
-        return cls([(packed(addresses[0]), packed(addresses[-1])) for addresses in ends])
-
-    @property
-    def size(self) -> int:
-        """The number of addresses."""
-        return sum(
-            int.from_bytes(last, "big") - int.from_bytes(first, "big") + 1
-            for first, last in self._ranges
-            if first and len(first) == len(last)
-        )
-
-    def __bool__(self) -> bool:
-        return bool(self._ranges)
-
-    def __contains__(self, address: bytes) -> bool:
-        for first, last in self._ranges:  # noqa: SIM110 (any() takes three times as long)
-            if first <= address <= last and len(first) == len(address):
-                return True
-        return False
 
 
 class _Claim(Struct, frozen=True, gc=False):
     """An ``address`` that an object has or asks for in a subnet."""
 
-    kind: str
-    item: KubeObject
+    item: AddressHolder
     subnet: str
     address: str
     packed: bytes
+
+    @property
+    def pod(self) -> str:
+        return self.item.pod if isinstance(self.item, IP) else ""
 
 
 class _SubnetRanges:
@@ -92,36 +44,22 @@ class _SubnetRanges:
 
     def __init__(self, subnet: Subnet) -> None:
         self.subnet = subnet
-        self.networks = AddressRanges.of_networks(subnet.cidr_block)
+        self.networks = AddressRanges(subnet.cidrs)
         has_router_port = has_port(subnet.provider) and (not subnet.vlan or subnet.logical_gateway)
         self.gateways = {packed(address) for address in subnet.gateway.split(",") if has_router_port}
         self.excluded = excluded_ranges(subnet)
         self.owners: dict[bytes, _Claim] = {}
 
 
-def packed(address: str) -> bytes:
-    """Return the bytes of an IP address; b"" if it is malformed."""
-    try:
-        return socket.inet_pton(socket.AF_INET6 if ":" in address else socket.AF_INET, address.strip())
-    except (OSError, ValueError):
-        return b""
-
-
 def excluded_ranges(subnet: Subnet) -> AddressRanges:
     """Return the ``excludeIps`` of a subnet, without its gateways."""
     gateways = subnet.gateway.split(",")
-    return AddressRanges.of_entries([entry for entry in subnet.excluded_ips if entry not in gateways])
+    return AddressRanges([entry for entry in subnet.excluded_ips if entry not in gateways])
 
 
-def pod_of(ip: KubeObject) -> str:
-    """Return ``namespace/name`` of the pod or VM of an IP object; "" for the address of a node or router."""
-    namespace = ip.spec.get("namespace")
-    return f"{namespace}/{ip.spec.get('podName')}" if namespace else ""
-
-
-def describe_holder(kind: str, item: KubeObject) -> str:
+def describe_holder(item: TypedObject) -> str:
     """Return the kind and the name of an object, with the pod or VM if it is an IP object."""
-    return f"IP {item.name} ({pod_of(item)})" if kind == "IP" and pod_of(item) else f"{kind} {item.key}"
+    return f"IP {item.name} ({item.pod})" if isinstance(item, IP) and item.pod else f"{item.kind} {item.key}"
 
 
 def address_faults(objects: ObjectLists) -> Iterator[Finding]:
@@ -152,22 +90,22 @@ def _unusable_faults(first: _Claim, claim: _Claim, ranges: _SubnetRanges) -> Ite
         yield _duplicate_fault(first, claim)
     elif ranges.networks and claim.packed not in ranges.networks:
         yield _claim_fault("address.outside", claim, ranges.subnet.cidr_block)
-    elif claim.packed in ranges.gateways and claim.kind != "OvnEip":  # that of the router port itself
+    elif claim.packed in ranges.gateways and claim.item.kind != "OvnEip":  # that of the router port itself
         yield _claim_fault("address.gateway", claim, ranges.subnet.gateway)
 
 
-def why_unassignable(objects: ObjectLists, kind: str, item: KubeObject) -> str:
+def why_unassignable(objects: ObjectLists, item: TypedObject) -> str:
     """Return why a Vip or an EIP cannot get the address that it asks for; "" if the addresses do not show it."""
-    if kind not in ADDRESS_FIELDS:
+    if not isinstance(item, AddressHolder):
         return ""
-    for claim in _claims(kind, item):
+    for claim in _claims(item):
         subnet = objects.by_key("Subnet").get(claim.subnet)
-        networks = AddressRanges.of_networks(Subnet(subnet).cidr_block if subnet else "")
+        networks = AddressRanges(Subnet(subnet).cidrs if subnet else ())
         if networks and claim.packed not in networks:
             return tr("{address} is outside Subnet {name}", address=claim.address, name=claim.subnet)
         for other in _assigned(objects):
             if (other.subnet, other.packed) == (claim.subnet, claim.packed) and other.item is not item:
-                owner = describe_holder(other.kind, other.item)
+                owner = describe_holder(other.item)
                 return tr("{address} is assigned to {owner}", address=claim.address, owner=owner)
     return ""
 
@@ -176,22 +114,22 @@ def node_address_faults(objects: ObjectLists) -> Iterator[Finding]:
     """Yield the nodes with an address in an overlay subnet. The controller's event about that expires in an hour."""
     default_vpc = controller_flags(objects.cluster).cluster_router
     overlays = [
-        (subnet, AddressRanges.of_networks(subnet.cidr_block))
+        (subnet, AddressRanges(subnet.cidrs))
         for subnet in accepted_subnets(objects)
         if subnet.vpc == default_vpc and not subnet.vlan and has_port(subnet.provider)
     ]
-    for node in map(Node, objects.of_kind("Node")):
+    for node in objects.decoded(Node):
         for address in node.internal_ips:
             for subnet in (subnet for subnet, networks in overlays if packed(address) in networks):
                 seen = f"{address}, {subnet.name} ({subnet.cidr_block})"
                 yield make_object_fault(
-                    "address.node", "Node", node.raw, seen, node=node.name, subnet=subnet.name
+                    "address.node", "Node", node, seen, node=node.name, subnet=subnet.name
                 )
 
 
 def accepted_subnets(objects: ObjectLists) -> Iterator[Subnet]:
     """Yield the subnets whose spec is in effect, because the controller has not rejected it."""
-    for subnet in map(Subnet, objects.of_kind("Subnet")):
+    for subnet in objects.decoded(Subnet):
         validated = subnet.condition("Validated")
         if validated is None or validated.status != "False":
             yield subnet
@@ -199,33 +137,29 @@ def accepted_subnets(objects: ObjectLists) -> Iterator[Subnet]:
 
 def _assigned(objects: ObjectLists) -> Iterator[_Claim]:
     """Yield the addresses that the controller has assigned. A Vip that a pod has taken over is left out."""
-    for kind in ADDRESS_FIELDS:
-        for item in objects.of_kind(kind):
-            if kind == "IP":
+    for kind in HOLDER_KINDS.values():
+        for item in objects.decoded(kind):
+            if kind is IP:
                 is_assigned = bool(item.metadata.labels)  # the controller labels one that was made by hand
             else:
-                has_address = any(map(item.status.get, ADDRESS_FIELDS[kind].addresses.split()))
-                is_assigned = has_address and not item.labels.get(RESERVED_LABEL)
+                is_assigned = item.is_assigned and not item.labels.get(RESERVED_LABEL)
             if is_assigned and not item.metadata.deletion_timestamp:
-                yield from _claims(kind, item)
+                yield from _claims(item)
 
 
-def _claims(kind: str, item: KubeObject) -> list[_Claim]:
-    fields = ADDRESS_FIELDS[kind]
-    subnet = str(item.spec.get(fields.subnet) or "")
-    addresses = str(item.spec.get("ipAddress")).split(",") if kind == "IP" else item.values(fields.addresses)
-    return [_Claim(kind, item, subnet, text, address) for text in addresses if (address := packed(text))]
+def _claims(item: AddressHolder) -> list[_Claim]:
+    return [_Claim(item, item.subnet, text, address) for text in item.addresses if (address := packed(text))]
 
 
 def _claim_fault(key: str, claim: _Claim, ranges: str, case: str = "") -> Finding:
-    pod = pod_of(claim.item) if claim.kind == "IP" else ""
+    pod = claim.pod
     return make_object_fault(
         key,
-        claim.kind,
+        claim.item.kind,
         claim.item,
         f"{claim.address}, {claim.subnet} ({ranges})",
         case=case,
-        owner=pod or f"{claim.kind} {claim.item.name}",
+        owner=pod or f"{claim.item.kind} {claim.item.name}",
         owners=[pod] if pod else [],
         address=claim.address,
         subnet=claim.subnet,
@@ -233,16 +167,16 @@ def _claim_fault(key: str, claim: _Claim, ranges: str, case: str = "") -> Findin
 
 
 def _duplicate_fault(first: _Claim, second: _Claim) -> Finding:
-    holders = ", ".join(describe_holder(claim.kind, claim.item) for claim in (first, second))
+    holders = ", ".join(describe_holder(claim.item) for claim in (first, second))
     return make_fault("address.duplicate", first.address, holders, about="", subnet=first.subnet)
 
 
 def _overlap_faults(ranges: _SubnetRanges) -> Iterator[Finding]:
     """Yield a fault if ``excludeIps`` covers addresses of pods. Without a duplicate, that is usually intended."""
     covered = [
-        f"{claim.address} ({pod_of(claim.item)})"
+        f"{claim.address} ({claim.pod})"
         for claim in ranges.owners.values()
-        if claim.kind == "IP" and pod_of(claim.item) and claim.packed in ranges.excluded
+        if claim.pod and claim.packed in ranges.excluded
     ]
     if covered:
         subnet = ranges.subnet
@@ -253,7 +187,7 @@ def _overlap_faults(ranges: _SubnetRanges) -> Iterator[Finding]:
         )
         command = kubectl_command("edit", "Subnet", subnet.name)
         yield make_object_fault(
-            "address.overlap", "Subnet", subnet.raw, seen, subnet=subnet.name, command=command
+            "address.overlap", "Subnet", subnet, seen, subnet=subnet.name, command=command
         )
 
 
@@ -265,10 +199,10 @@ def _excluded_faults(
     addresses_by_owner: dict[str, set[str]] = {}
     for item in pods.values():
         for owner in item.metadata.owner_references:
-            addresses_by_owner.setdefault(owner.uid, set()).add(Pod(item).ovn_annotation("ip_address"))
+            addresses_by_owner.setdefault(owner.uid, set()).add(item.ovn_annotation("ip_address"))
     for claim in claims:
         subnet = subnets[claim.subnet].subnet
-        pod = pods.get(pod_of(claim.item)) if claim.kind == "IP" else None
+        pod = pods.get(claim.pod)
         if pod is not None and _has_chosen_address(objects, Pod(pod), subnet, addresses_by_owner):
             case = "underlay" if subnet.vlan else ""
             yield _claim_fault("address.excluded", claim, ", ".join(subnet.excluded_ips), case)
@@ -288,5 +222,5 @@ def _has_chosen_address(
         return False
     return any(
         owner.kind in ("ReplicaSet", "DaemonSet") and len(addresses_by_owner[owner.uid] - {""}) > 1
-        for owner in pod.raw.metadata.owner_references
+        for owner in pod.metadata.owner_references
     )

@@ -11,10 +11,10 @@ import msgspec
 
 from ko_tui.backend.cluster.kinds import LAST_APPLIED
 from ko_tui.backend.finding import Finding
+from ko_tui.backend.kinds.pods import Pod
 from ko_tui.backend.objects import KubeObject
 from ko_tui.backend.status.faults import make_object_fault
 from ko_tui.backend.status.object_states.lists import ObjectLists
-from ko_tui.backend.views import Pod
 from ko_tui.util.decoders import json_decoder
 
 _SWITCH = ".kubernetes.io/logical_switch"

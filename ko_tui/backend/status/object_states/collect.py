@@ -13,7 +13,8 @@ from math import inf
 from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.question import fresh_facts, question
 from ko_tui.backend.finding import Finding
-from ko_tui.backend.source import KUBE_OVN_KINDS, Cancel, ForbiddenError, NotInSnapshotError
+from ko_tui.backend.kinds.registry import KUBE_OVN_KINDS
+from ko_tui.backend.source import Cancel, ForbiddenError, NotInSnapshotError
 from ko_tui.backend.status.model import Health
 from ko_tui.backend.status.object_states.addresses import address_faults, node_address_faults
 from ko_tui.backend.status.object_states.applied_subnets import applied_subnet_faults

@@ -9,15 +9,15 @@ from collections.abc import Iterator
 from functools import partial
 
 from ko_tui.backend.finding import Finding
+from ko_tui.backend.kinds.registry import KINDS, KUBE_OVN_KINDS
+from ko_tui.backend.kinds.subnets import Subnet
 from ko_tui.backend.objects import KubeObject
-from ko_tui.backend.source import KUBE_OVN_KINDS
 from ko_tui.backend.status.clock import format_duration
 from ko_tui.backend.status.faults import join_first, make_object_fault
 from ko_tui.backend.status.object_states.addresses import describe_holder
 from ko_tui.backend.status.object_states.ip_objects import used_addresses
 from ko_tui.backend.status.object_states.lists import ObjectLists
-from ko_tui.backend.status.object_states.references import REFERENCES, targets
-from ko_tui.backend.views import Subnet
+from ko_tui.backend.status.object_states.references import targets
 from ko_tui.i18n import tr
 
 DELETION_SECONDS = 300.0  # the time that a deletion may take, with that of the pods that use the object
@@ -54,7 +54,7 @@ def _deletion_fault(objects: ObjectLists, kind: str, item: KubeObject) -> Findin
             tr("still used by {names}", names=join_first(holders, ", ")), case="used", holders=holders
         )
     used = used_addresses(Subnet(item)) if kind == "Subnet" and are_all else 0
-    if used > bool(Subnet(item).u2o_interconnection_ips):
+    if used and used > bool(Subnet(item).u2o_interconnection_ips):
         seen = tr(
             "its finalizer waits for used addresses: its status counts {used}, but no IP, Vip or EIP has one",
             used=used,
@@ -67,15 +67,15 @@ def _holders(objects: ObjectLists, kind: str, item: KubeObject) -> tuple[list[st
     """Return the objects that the controller waits for, and whether all that could hold it were listed."""
     references = [
         (holder_kind, reference)
-        for holder_kind, own in REFERENCES.items()
-        for reference in own
+        for holder_kind, own in KINDS.items()
+        for reference in own.references
         if reference.holds and reference.target == kind
     ]
     holders = [
-        describe_holder(holder_kind, holder)
+        describe_holder(holder)
         for holder_kind, reference in references
-        for holder in objects.of_kind(holder_kind)
-        if (reference.field, item.key) in targets(reference, holder)
+        for holder in objects.decoded(KINDS[holder_kind])
+        if (reference.field, item.key) in targets(reference, holder.raw)
         and not holder.name.startswith(_U2O_PREFIX)
     ]
     return holders, objects.has_all([holder_kind for holder_kind, _ in references])

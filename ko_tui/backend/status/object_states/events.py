@@ -5,13 +5,14 @@ from __future__ import annotations
 from collections.abc import Hashable, Iterator, Sequence
 from math import inf
 
-from ko_tui.backend.events import Event
 from ko_tui.backend.finding import Finding
+from ko_tui.backend.kinds.base import TypedObject
+from ko_tui.backend.kinds.events import Event
+from ko_tui.backend.kinds.registry import KUBE_OVN_KINDS
 from ko_tui.backend.objects import KubeObject
-from ko_tui.backend.source import EVENTS, KUBE_OVN_KINDS, Cancel
+from ko_tui.backend.source import EVENTS, Cancel
 from ko_tui.backend.status.faults import make_fault, make_object_fault
 from ko_tui.backend.status.object_states.lists import ObjectLists, kubectl_command
-from ko_tui.backend.views import ObjectView
 from ko_tui.i18n import join, tr
 from ko_tui.util.clock import now
 
@@ -113,7 +114,7 @@ def _is_resolved(event: Event, item: KubeObject) -> bool:
     if event.object_uid not in ("", item.metadata.uid, item.name):  # for a node, the UID can be its name
         return True
     edits = [writer.time for writer in item.metadata.managed_fields if not writer.subresource]
-    ready = ObjectView(item).condition("Ready")
+    ready = TypedObject(item).condition("Ready")
     return any(time > event.last_seen for time in edits) or bool(
         ready and ready.is_true and ready.since >= event.last_seen
     )

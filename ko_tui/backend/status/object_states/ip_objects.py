@@ -9,22 +9,18 @@ from collections import Counter
 from collections.abc import Iterator
 
 from ko_tui.backend.finding import Finding
+from ko_tui.backend.kinds.ips import IP
+from ko_tui.backend.kinds.pods import Pod
+from ko_tui.backend.kinds.registry import HOLDER_KINDS
+from ko_tui.backend.kinds.subnets import Subnet
 from ko_tui.backend.objects import KubeObject
 from ko_tui.backend.status.clock import STARTUP_SECONDS
 from ko_tui.backend.status.faults import join_first, make_object_fault
-from ko_tui.backend.status.object_states.addresses import (
-    ADDRESS_FIELDS,
-    RESERVED_LABEL,
-    AddressRanges,
-    accepted_subnets,
-    excluded_ranges,
-    packed,
-    pod_of,
-)
+from ko_tui.backend.status.object_states.addresses import RESERVED_LABEL, accepted_subnets, excluded_ranges
 from ko_tui.backend.status.object_states.lists import ObjectLists, kubectl_command
 from ko_tui.backend.status.object_states.references import needs_network
-from ko_tui.backend.views import Pod, Subnet
 from ko_tui.i18n import tr
+from ko_tui.ovn.addresses import AddressRanges, packed
 
 MIN_LEAKED = 8  # the status of a subnet can miss the last few changes
 _OWN_ADDRESSES = 2  # of a subnet: for u2oInterconnection and for the multicast querier
@@ -35,32 +31,32 @@ def orphan_faults(objects: ObjectLists) -> Iterator[Finding]:
     """Yield the IP objects whose pod is gone. Those of a VM, of a StatefulSet and reserved ones outlive their pod."""
     suspects = [
         ip
-        for ip in objects.of_kind("IP")
-        if pod_of(ip)
-        and objects.is_missing("Pod", pod_of(ip))
+        for ip in objects.decoded(IP)
+        if ip.pod
+        and objects.is_missing("Pod", ip.pod)
         and objects.is_settled(ip)
         and not _is_kept(objects, ip)
     ]
     # The deletion of an IP object frees its address, so no pod of any name may have that.
     in_use = {(subnet, address) for _, subnet, address in _allocations(objects)} if suspects else set()
     for ip in suspects:
-        subnet = str(ip.spec.get("subnet"))
-        address = str(ip.spec.get("ipAddress"))
+        subnet = ip.spec.subnet
+        address = ip.spec.ip_address
         if (subnet, address) not in in_use:
             command = kubectl_command("delete", "IP", ip.name)
             yield make_object_fault(
-                "ip.orphan", "IP", ip, f"{address} ({pod_of(ip)})", subnet=subnet, command=command
+                "ip.orphan", "IP", ip, f"{address} ({ip.pod})", subnet=subnet, command=command
             )
 
 
-def _is_kept(objects: ObjectLists, ip: KubeObject) -> bool:
+def _is_kept(objects: ObjectLists, ip: IP) -> bool:
     if not ip.labels or ip.labels.get(RESERVED_LABEL) == "true" or ip.metadata.owner_references:
         return True
-    if not ip.name.startswith(f"{ip.spec.get('podName')}.{ip.spec.get('namespace')}"):
+    if not ip.name.startswith(f"{ip.spec.pod_name}.{ip.spec.namespace}"):
         return True  # the address of a router port, which in 1.14 has a namespace and no owner
-    if ip.spec.get("podType") == "StatefulSet":
-        return not objects.is_missing("StatefulSet", pod_of(ip).rpartition("-")[0])
-    return bool(ip.spec.get("podType"))
+    if ip.spec.pod_type == "StatefulSet":
+        return not objects.is_missing("StatefulSet", ip.pod.rpartition("-")[0])
+    return bool(ip.spec.pod_type)
 
 
 def unrecorded_faults(objects: ObjectLists) -> Iterator[Finding]:
@@ -68,8 +64,8 @@ def unrecorded_faults(objects: ObjectLists) -> Iterator[Finding]:
     if not objects.by_key("Subnet") or not objects.has_all(["IP"]):
         return
     recorded: dict[tuple[str, object], list[str]] = {}
-    for ip in objects.of_kind("IP"):
-        recorded.setdefault((pod_of(ip), ip.spec.get("subnet")), []).append(str(ip.spec.get("ipAddress")))
+    for ip in objects.decoded(IP):
+        recorded.setdefault((ip.pod, ip.spec.subnet), []).append(ip.spec.ip_address)
     pods = objects.by_key("Pod")
     for key, subnet, address in _allocations(objects):
         known = recorded.get((key, subnet)) or recorded.get((_vm_of(pods[key]), subnet), [])
@@ -100,7 +96,7 @@ def _is_unrecorded(objects: ObjectLists, pod: Pod, subnet: str, address: str, kn
         return False
     if set(map(packed, address.split(","))) <= set(map(packed, ",".join(known).split(","))):
         return False
-    return needs_network(pod) and objects.is_settled(pod.raw)
+    return needs_network(pod) and objects.is_settled(pod)
 
 
 def _unrecorded_fault(pod: KubeObject, subnet: str, address: str, known: list[str]) -> Finding:
@@ -118,14 +114,14 @@ def counter_faults(objects: ObjectLists) -> Iterator[Finding]:
     In normal operation the controller counts Vips, EIPs and its own addresses late, and misses single changes until
     the next one. That is a fault only if the subnet then seems full.
     """
-    if not objects.has_all(list(ADDRESS_FIELDS)):
+    if not objects.has_all(list(HOLDER_KINDS)):
         return
-    ips: dict[object, list[KubeObject]] = {}
-    for ip in objects.of_kind("IP"):
-        ips.setdefault(ip.spec.get("subnet"), []).append(ip)
+    ips: dict[object, list[IP]] = {}
+    for ip in objects.decoded(IP):
+        ips.setdefault(ip.spec.subnet, []).append(ip)
     others = Counter(
         item.labels.get(_SUBNET_LABEL)
-        for kind in ("Vip", "OvnEip", "IptablesEIP")
+        for kind in HOLDER_KINDS.keys() - {"IP"}
         for item in objects.of_kind(kind)
         if not item.labels.get(RESERVED_LABEL)
     )
@@ -142,11 +138,11 @@ def leak_faults(objects: ObjectLists) -> Iterator[Finding]:
 
     These ranges come from the controller's memory, and its counters from the objects.
     """
-    if not objects.has_all([*ADDRESS_FIELDS, "Pod"]):
+    if not objects.has_all([*HOLDER_KINDS, "Pod"]):
         return
     for subnet in accepted_subnets(objects):
         for version in (4, 6):
-            used = AddressRanges.of_entries(_status_ranges(subnet, f"v{version}usingIPrange"))
+            used = AddressRanges(subnet.used_ranges(version))
             if used.size - used_addresses(subnet) >= MIN_LEAKED and (
                 fault := _leak(objects, subnet, version, used)
             ):
@@ -154,30 +150,26 @@ def leak_faults(objects: ObjectLists) -> Iterator[Finding]:
                 break
 
 
-def _status_ranges(subnet: Subnet, field: str) -> list[str]:
-    return [entry.replace("-", "..") for entry in str(subnet.raw.status.get(field) or "").split(",") if entry]
-
-
 def _leak(objects: ObjectLists, subnet: Subnet, version: int, used: AddressRanges) -> Finding | None:
     owned = {
         address
-        for kind, fields in ADDRESS_FIELDS.items()
-        for item in objects.of_kind(kind)
-        if item.spec.get(fields.subnet) in (subnet.name, "", None)
-        for address in item.values(fields.addresses)
+        for kind in HOLDER_KINDS.values()
+        for item in objects.decoded(kind)
+        if item.subnet in (subnet.name, "")
+        for address in item.addresses
     }
     owned.update(*(pair.split(",") for _, name, pair in _allocations(objects) if name == subnet.name))
     leaked = used.size - sum(address in used for address in set(map(packed, owned)))
-    ips = [ip for ip in objects.of_kind("IP") if ip.spec.get("subnet") == subnet.name]
+    ips = [ip for ip in objects.decoded(IP) if ip.spec.subnet == subnet.name]
     if leaked < MIN_LEAKED or not _is_quiet(objects, subnet, ips):
         return None
     field = f"v{version}usingIPrange"
     return make_object_fault(
         "subnet.leak",
         "Subnet",
-        subnet.raw,
-        f"{field}: {join_first(str(subnet.raw.status[field]).split(','), ',')}",
-        case="" if _status_ranges(subnet, f"v{version}availableIPrange") else "full",
+        subnet,
+        f"{field}: {join_first(subnet.used_ranges(version), ',')}",
+        case="" if subnet.available_ranges(version) else "full",
         subnet=subnet.name,
         leaked=leaked,
         namespace=objects.cluster.namespace,
@@ -202,7 +194,7 @@ def _counter_fault(subnet: Subnet, actual: int, namespace: str) -> Finding:
     return make_object_fault(
         "subnet.counter",
         "Subnet",
-        subnet.raw,
+        subnet,
         seen,
         subnet=subnet.name,
         counted=counted,
@@ -211,16 +203,16 @@ def _counter_fault(subnet: Subnet, actual: int, namespace: str) -> Finding:
     )
 
 
-def _count_outside_excluded(subnet: Subnet, ips: list[KubeObject]) -> int:
+def _count_outside_excluded(subnet: Subnet, ips: list[IP]) -> int:
     if not (excluded := excluded_ranges(subnet)):
         return len(ips)
-    addresses = (str(ip.spec.get("ipAddress")).split(",") for ip in ips)
+    addresses = (ip.spec.ip_address.split(",") for ip in ips)
     return sum(packed(pair[0]) not in excluded and packed(pair[-1]) not in excluded for pair in addresses)
 
 
-def _is_quiet(objects: ObjectLists, subnet: Subnet, ips: list[KubeObject]) -> bool:
+def _is_quiet(objects: ObjectLists, subnet: Subnet, ips: list[IP]) -> bool:
     """Return whether the controller has counted a subnet's addresses, and has had the time to count them again."""
     if subnet.used_ips(4) is None and subnet.used_ips(6) is None:
         return False
-    writes = (objects.age(writer.time) for writer in subnet.raw.metadata.managed_fields)
-    return all(age >= STARTUP_SECONDS for age in writes) and all(map(objects.is_settled, (subnet.raw, *ips)))
+    writes = (objects.age(writer.time) for writer in subnet.metadata.managed_fields)
+    return all(age >= STARTUP_SECONDS for age in writes) and all(map(objects.is_settled, (subnet, *ips)))

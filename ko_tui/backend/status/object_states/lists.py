@@ -7,15 +7,16 @@ from collections.abc import Iterable, Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from datetime import datetime
 from math import inf
-from typing import NamedTuple
+from typing import Any, NamedTuple
 
 from msgspec import Struct
 
 from ko_tui.backend.cluster.all_nodes import map_parallel
 from ko_tui.backend.cluster.clock import cluster_now
 from ko_tui.backend.cluster.connection import Cluster
-from ko_tui.backend.cluster.kinds import KINDS
-from ko_tui.backend.objects import KubeObject
+from ko_tui.backend.kinds.base import ObjectT
+from ko_tui.backend.kinds.registry import KINDS
+from ko_tui.backend.objects import HasMetadata, KubeObject
 from ko_tui.backend.source import Cancel, ForbiddenError, NotFoundError, NotInSnapshotError
 from ko_tui.backend.status.clock import STARTUP_SECONDS
 from ko_tui.errors import ClusterError, KoError
@@ -48,6 +49,7 @@ class ObjectLists:
         self.errors: list[KoError] = []
         self._cancel = cancel
         self._objects: dict[str, Mapping[str, KubeObject]] = {}
+        self._decoded: dict[str, list[Any]] = {}
         self._annotation_keys: dict[str, set[str]] = {}
         self._lists: dict[str, _Listed] = {}
         self._inputs = CheckInputs()
@@ -88,6 +90,13 @@ class ObjectLists:
         """Return the objects of a kind; none if they cannot be listed."""
         return self._listed(kind).items
 
+    def decoded(self, kind: type[ObjectT]) -> Sequence[ObjectT]:
+        """Return the objects of a kind with typed fields; none if they cannot be listed. Raises UndecodableError."""
+        items = self.of_kind(kind.kind)
+        if kind.kind not in self._decoded:
+            self._decoded[kind.kind] = [kind(item) for item in items]
+        return self._decoded[kind.kind]
+
     def annotation_keys(self, kind: str, suffixes: tuple[str, ...]) -> list[str]:
         """Return the annotations with one of some suffixes that any object of a kind has."""
         items = self.of_kind(kind)
@@ -110,7 +119,7 @@ class ObjectLists:
         self._inputs.least_age = min(self._inputs.least_age, age)
         return age
 
-    def is_settled(self, item: KubeObject) -> bool:
+    def is_settled(self, item: HasMetadata) -> bool:
         """Return whether an object is neither new nor being deleted."""
         metadata = item.metadata
         return not metadata.deletion_timestamp and self.age(metadata.creation_timestamp) >= STARTUP_SECONDS
@@ -123,7 +132,7 @@ class ObjectLists:
 
     def _list(self, kind: str) -> _Listed:
         try:
-            listing = self.cluster.source.list(KINDS[kind], cancel=self._cancel)
+            listing = self.cluster.source.list(KINDS[kind].resource, cancel=self._cancel)
         except NotFoundError:  # an older release lacks this kind
             return _Listed(is_absent=True)
         except (ForbiddenError, NotInSnapshotError) as error:
@@ -137,5 +146,5 @@ class ObjectLists:
 def kubectl_command(verb: str, kind: str, key: str) -> str:
     """Return a command such as ``kubectl edit subnets.kubeovn.io join`` for the object ``namespace/name``."""
     namespace, _, name = key.rpartition("/")
-    resource = f"{KINDS[kind].plural}.{KINDS[kind].group}".rstrip(".")
+    resource = f"{KINDS[kind].resource.plural}.{KINDS[kind].resource.group}".rstrip(".")
     return shlex.join(["kubectl", verb, *(["-n", namespace] if namespace else []), resource, name])

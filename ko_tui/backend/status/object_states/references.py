@@ -9,36 +9,15 @@ from __future__ import annotations
 from collections.abc import Hashable, Iterator, Sequence
 from typing import Any, NamedTuple
 
-from ko_tui.backend.cluster.pod_annotations import (
-    DEFAULT_NETWORK_ANNOTATION,
-    NETWORK_ANNOTATIONS,
-    parse_attachments,
-)
+from ko_tui.backend.cluster.pod_annotations import parse_attachments
 from ko_tui.backend.finding import Finding
+from ko_tui.backend.kinds.base import ReferenceField
+from ko_tui.backend.kinds.pods import DEFAULT_NETWORK_ANNOTATION, NETWORK_ANNOTATIONS, Pod
+from ko_tui.backend.kinds.registry import KINDS
 from ko_tui.backend.objects import KubeObject
 from ko_tui.backend.status.faults import make_object_fault
 from ko_tui.backend.status.object_states.lists import ObjectLists, kubectl_command
-from ko_tui.backend.views import Pod
-from ko_tui.i18n import N_, tr
-
-
-class ReferenceField(NamedTuple):
-    """A ``field`` that names objects of the kind ``target``, and the ``effect`` if one of them does not exist.
-
-    ``field`` is a path in the spec, or an annotation; one that starts with a dot exists for each provider. The
-    reference applies only if the spec has one of the values ``when[1:]`` in the field ``when[0]``. If it ``holds``
-    its target, the controller does not finish the deletion of that.
-    """
-
-    field: str
-    target: str
-    effect: str = N_("kube-ovn-controller cannot apply it.")
-    when: Sequence[str] = ()
-    holds: bool = False
-
-    @property
-    def is_annotation(self) -> bool:
-        return "/" in self.field
+from ko_tui.i18n import tr
 
 
 class MissingTarget(NamedTuple):
@@ -53,90 +32,9 @@ class MissingTarget(NamedTuple):
         return tr("{kind} {name} does not exist", kind=self.reference.target, name=self.name)
 
 
-_NO_NEW_PODS = N_("New pods there may get no network.")
-_NO_NAT = N_("External connections through it may fail.")
-_NO_RESTART = N_("A new pod with this annotation gets no network.")
-_NO_LIMIT = N_("Its bandwidth is not limited.")
-_IPTABLES_RULE = (ReferenceField("eip", "IptablesEIP", _NO_NAT, holds=True),)
-_OVN_RULE = (ReferenceField("ovnEip", "OvnEip", _NO_NAT, holds=True), ReferenceField("vpc", "Vpc", _NO_NAT))
-_INTERNAL_ADDRESS = (
-    ReferenceField("ipName", "IP", _NO_NAT, when=("ipType", "", "ip")),
-    ReferenceField("ipName", "Vip", _NO_NAT, when=("ipType", "vip")),
-)
-
-REFERENCES: dict[str, Sequence[ReferenceField]] = {
-    "Namespace": (
-        ReferenceField("ovn.kubernetes.io/logical_switch", "Subnet", _NO_NEW_PODS),
-        ReferenceField("ovn.kubernetes.io/ip_pool", "IPPool", _NO_NEW_PODS),
-    ),
-    "Pod": (
-        ReferenceField(".kubernetes.io/logical_switch", "Subnet", N_("The pod has no network there.")),
-        ReferenceField(
-            ".kubernetes.io/security_groups",
-            "SecurityGroup",
-            N_("The rules of this group do not apply to the pod."),
-        ),
-        *(ReferenceField(key, "NetworkAttachmentDefinition", _NO_RESTART) for key in NETWORK_ANNOTATIONS),
-    ),
-    "Vpc": (
-        ReferenceField(
-            "defaultSubnet", "Subnet", N_("New pods in its namespaces get another subnet, or none.")
-        ),
-        ReferenceField("extraExternalSubnets", "Subnet", _NO_NAT, when=("enableExternal", "True")),
-        ReferenceField("vpcPeerings.remoteVpc", "Vpc", N_("The peering carries no traffic.")),
-    ),
-    "Subnet": (
-        ReferenceField("vpc", "Vpc", _NO_NEW_PODS, holds=True),
-        ReferenceField("vlan", "Vlan", _NO_NEW_PODS),
-    ),
-    "Vlan": (ReferenceField("provider", "ProviderNetwork", N_("Pods in its subnets may have no network.")),),
-    "IP": (ReferenceField("subnet", "Subnet", N_("Its address is not in any network."), holds=True),),
-    "IPPool": (ReferenceField("subnet", "Subnet", N_("Pods that use it get no address.")),),
-    "Vip": (ReferenceField("subnet", "Subnet", holds=True),),
-    "SecurityGroup": (
-        ReferenceField(
-            "ingressRules.remoteSecurityGroup", "SecurityGroup", when=("remoteType", "securityGroup")
-        ),
-        ReferenceField(
-            "egressRules.remoteSecurityGroup", "SecurityGroup", when=("remoteType", "securityGroup")
-        ),
-    ),
-    "VpcDns": (ReferenceField("vpc", "Vpc"), ReferenceField("subnet", "Subnet")),
-    "VpcEgressGateway": (
-        ReferenceField("vpc", "Vpc"),
-        ReferenceField("internalSubnet", "Subnet"),
-        ReferenceField("externalSubnet", "Subnet"),
-        ReferenceField("policies.subnets", "Subnet"),
-    ),
-    "VpcNatGateway": (
-        ReferenceField("vpc", "Vpc", _NO_NAT),
-        ReferenceField("subnet", "Subnet", _NO_NAT),
-        ReferenceField("externalSubnets", "Subnet", _NO_NAT),
-        ReferenceField("qosPolicy", "QoSPolicy", _NO_LIMIT, holds=True),
-    ),
-    "IptablesEIP": (
-        ReferenceField("natGwDp", "VpcNatGateway", _NO_NAT),
-        ReferenceField("externalSubnet", "Subnet", _NO_NAT, holds=True),
-        ReferenceField("qosPolicy", "QoSPolicy", _NO_LIMIT, holds=True),
-    ),
-    "IptablesSnatRule": _IPTABLES_RULE,
-    "IptablesFIPRule": _IPTABLES_RULE,
-    "IptablesDnatRule": _IPTABLES_RULE,
-    "OvnEip": (ReferenceField("externalSubnet", "Subnet", _NO_NAT, holds=True),),
-    "OvnSnatRule": (
-        *_OVN_RULE,
-        ReferenceField("vpcSubnet", "Subnet", _NO_NAT),
-        ReferenceField("ipName", "IP", _NO_NAT),
-    ),
-    "OvnFip": (*_OVN_RULE, *_INTERNAL_ADDRESS),
-    "OvnDnatRule": (*_OVN_RULE, *_INTERNAL_ADDRESS),
-}
-"""The references of each kind."""
-
-
 def reference_faults(objects: ObjectLists) -> Iterator[Finding]:
     """Yield a fault for the first reference of each object to one that does not exist."""
-    for kind in REFERENCES:
+    for kind in (name for name, kind in KINDS.items() if kind.references):
         for item, missing in _missing_targets(objects, kind):
             if objects.is_settled(item) and (kind != "Pod" or needs_network(Pod(item))):
                 yield _reference_fault(kind, item, missing)
@@ -144,11 +42,11 @@ def reference_faults(objects: ObjectLists) -> Iterator[Finding]:
 
 def _missing_targets(objects: ObjectLists, kind: str) -> Iterator[tuple[KubeObject, MissingTarget]]:
     """Yield the objects of a kind with a missing target. Of pods and IP objects that name the same, one is checked."""
-    suffixes = tuple(reference.field for reference in REFERENCES[kind] if reference.is_annotation)
+    suffixes = tuple(reference.field for reference in KINDS[kind].references if reference.is_annotation)
     annotations = objects.annotation_keys(kind, suffixes) if suffixes else []
     checked: dict[Hashable, MissingTarget | None] = {}
     for key, item in objects.by_key(kind).items():
-        names: Hashable = item.spec.get("subnet") if kind == "IP" else key
+        names: Hashable = str(item.spec.get("subnet")) if kind == "IP" else key
         if suffixes:
             names = (item.metadata.namespace, *map(item.metadata.annotations.get, annotations))
         if names not in checked:
@@ -164,7 +62,7 @@ def needs_network(pod: Pod) -> bool:
 
 def missing_target(objects: ObjectLists, kind: str, item: KubeObject) -> MissingTarget | None:
     """Return the first object that an object refers to and that is known not to exist, or None."""
-    for reference in REFERENCES.get(kind, ()):
+    for reference in KINDS[kind].references:
         for field, name in targets(reference, item):
             if objects.is_missing(reference.target, name) and not _is_found_by_multus(
                 objects, reference, item, name

@@ -11,10 +11,8 @@ from typing import Any
 from msgspec import Struct
 from msgspec.structs import replace
 
-from ko_tui.backend.cluster.addresses import split_addresses
 from ko_tui.backend.cluster.endpoints import Endpoint
-from ko_tui.backend.objects import KubeObject
-from ko_tui.backend.views import DEFAULT_PROVIDER
+from ko_tui.backend.objects import DEFAULT_PROVIDER, KubeObject
 from ko_tui.backend.writers.northbound import (
     DIRECTIONS,
     EGRESS,
@@ -33,6 +31,7 @@ from ko_tui.backend.writers.policies.rows import (
     port_match,
 )
 from ko_tui.backend.writers.policies.workloads import PolicyTargets
+from ko_tui.ovn.addresses import split_addresses
 from ko_tui.ovn.ovsdb.rows import Row
 from ko_tui.ovn.row_names import PolicyNames
 

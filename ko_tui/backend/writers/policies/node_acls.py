@@ -8,10 +8,10 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from ko_tui.backend.cluster.addresses import split_addresses
-from ko_tui.backend.views import Node
+from ko_tui.backend.kinds.nodes import Node
 from ko_tui.backend.writers.northbound import AclSpec
 from ko_tui.backend.writers.policies.rows import FAMILIES
+from ko_tui.ovn.addresses import split_addresses
 from ko_tui.ovn.row_names import match_name
 
 _NODE_PRIORITY = 3000

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Sequence
 
-from ko_tui.backend.views import Subnet
+from ko_tui.backend.kinds.subnets import Subnet
 from ko_tui.backend.writers.northbound import DIRECTIONS, AclSpec, ip_field
 
 _PRIVATE_DROP_PRIORITY = 1000

@@ -7,14 +7,17 @@ from copy import copy
 from functools import cache
 from typing import Any, Protocol
 
-from ko_tui.backend.cluster.addresses import split_addresses
 from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.endpoints import Endpoint, pod_endpoints
 from ko_tui.backend.cluster.label_selectors import format_selector, selector_matches
+from ko_tui.backend.kinds.nodes import Node
+from ko_tui.backend.kinds.pods import Pod
+from ko_tui.backend.kinds.services import Service
+from ko_tui.backend.kinds.subnets import Subnet
 from ko_tui.backend.objects import KubeObject
 from ko_tui.backend.source import NAMESPACES, NODES, PODS, SERVICES, SUBNETS
-from ko_tui.backend.views import Node, Pod, Service, Subnet
 from ko_tui.i18n import tr
+from ko_tui.ovn.addresses import split_addresses
 
 _Selector = Mapping[str, Any] | None
 _Labels = Mapping[str, str]

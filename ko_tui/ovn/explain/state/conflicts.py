@@ -5,9 +5,9 @@ from __future__ import annotations
 from collections import Counter, defaultdict
 from collections.abc import Callable, Hashable, Iterable, Iterator, Sequence
 from functools import lru_cache
-from ipaddress import IPv4Network, IPv6Network, ip_network
 from typing import TypeVar
 
+from ko_tui.ovn.addresses import parse_network
 from ko_tui.ovn.output.listings import Acl, Policy, Qos
 from ko_tui.util.regex import regex
 
@@ -27,15 +27,6 @@ def shared_keys(pairs: Iterable[tuple[_Key, str]]) -> dict[_Key, list[str]]:
 def repeated(keys: Iterable[_Key]) -> dict[_Key, int]:
     """Return each key that occurs more than once, with its count."""
     return {key: count for key, count in Counter(keys).items() if count > 1}
-
-
-@lru_cache(4096)
-def parse_network(text: str) -> IPv4Network | IPv6Network | None:
-    """Return the network of an address with or without a prefix length; None for other text."""
-    try:
-        return ip_network(text, strict=False)
-    except ValueError:
-        return None
 
 
 def is_subnet(inner: str, outer: str) -> bool:

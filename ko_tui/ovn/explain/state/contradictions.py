@@ -7,7 +7,8 @@ from collections import defaultdict
 from collections.abc import Iterable, Iterator
 
 from ko_tui.i18n import tr
-from ko_tui.ovn.explain.state.conflicts import is_subnet, parse_network
+from ko_tui.ovn.addresses import parse_network
+from ko_tui.ovn.explain.state.conflicts import is_subnet
 from ko_tui.ovn.explain.state.firewall import NAT_GATEWAY_CHAIN, parse_firewall
 from ko_tui.ovn.explain.state.kernel import parse_devices
 from ko_tui.ovn.output.sections import Section

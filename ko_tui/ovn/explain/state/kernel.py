@@ -7,7 +7,8 @@ from collections.abc import Iterator, Sequence
 from typing import NamedTuple
 
 from ko_tui.i18n import tr
-from ko_tui.ovn.explain.state.conflicts import is_subnet, parse_network
+from ko_tui.ovn.addresses import parse_network
+from ko_tui.ovn.explain.state.conflicts import is_subnet
 from ko_tui.ovn.explain.state.model import ExplainedState, ToolOutput
 from ko_tui.util.regex import regex
 

@@ -10,8 +10,9 @@ from msgspec.structs import asdict
 
 from ko_tui.errors import UsageError
 from ko_tui.i18n import join, tr
+from ko_tui.ovn.addresses import parse_network
 from ko_tui.ovn.explain.logs import quoted_message
-from ko_tui.ovn.explain.state.conflicts import is_subnet, parse_network
+from ko_tui.ovn.explain.state.conflicts import is_subnet
 from ko_tui.ovn.explain.state.manifest_traffic import describe_traffic
 from ko_tui.ovn.explain.state.model import ExplainedState, ToolOutput
 from ko_tui.util.decoders import convert

@@ -6,7 +6,8 @@ from collections.abc import Iterator, Mapping, Sequence
 from itertools import combinations
 
 from ko_tui.i18n import tr
-from ko_tui.ovn.explain.state.conflicts import parse_network, repeated, shared_keys
+from ko_tui.ovn.addresses import parse_network
+from ko_tui.ovn.explain.state.conflicts import repeated, shared_keys
 from ko_tui.ovn.explain.state.model import ExplainedState, ToolOutput
 from ko_tui.ovn.explain.state.routers import duplicate_external_address
 from ko_tui.ovn.explain.wording import first_names

@@ -1,28 +1,39 @@
-"""Typed views of Kubernetes objects."""
+"""The typed kinds of Kubernetes objects."""
 
 from __future__ import annotations
 
 import pytest
 
-from ko_tui.backend.containers import ContainerExit
+from ko_tui.backend.kinds.containers import ContainerState
+from ko_tui.backend.kinds.pods import Pod
+from ko_tui.backend.kinds.registry import KINDS
+from ko_tui.backend.kinds.services import Service, ServicePort
+from ko_tui.backend.kinds.subnets import Subnet
 from ko_tui.backend.objects import KubeObject, Metadata
-from ko_tui.backend.views import Node, ObjectView, Pod, Service, ServicePort, Subnet, Vpc
+from tests.recordings import load_crds
 
 
-class AllNull(dict[str, object]):
-    """A spec or status in which every field is null."""
+def test_null_fields_read_as_missing_fields() -> None:
+    for kind in KINDS.values():
+        missing = kind(KubeObject())
+        spec = dict.fromkeys(missing.spec.__struct_encode_fields__)
+        status = {**dict.fromkeys(missing.status.__struct_encode_fields__), "conditions": [None]}
+        null = kind(KubeObject(spec=spec, status=status))
+        assert (null.spec, null.status, null.conditions) == (missing.spec, missing.status, [])
 
-    def __missing__(self, _name: str) -> None:
-        return None
 
-
-@pytest.mark.parametrize("view", [Pod, Node, Service, Subnet, Vpc])
-def test_null_fields_read_as_missing_fields(view: type[ObjectView]) -> None:
-    missing = view(KubeObject())
-    null = view(KubeObject(spec=AllNull(), status=AllNull(conditions=[None])))
-    for name in dir(view):
-        if isinstance(getattr(view, name), property):
-            assert getattr(null, name) == getattr(missing, name)
+def test_every_field_is_in_the_crds() -> None:
+    declared = set()
+    defined = set()
+    for crd in load_crds("1.16"):
+        if kind := KINDS.get(crd["spec"]["names"]["kind"]):
+            schema = crd["spec"]["versions"][0]["schema"]["openAPIV3Schema"]["properties"]
+            for name in ("spec", "status"):
+                part = type(getattr(kind(KubeObject()), name))
+                declared |= {(part, field) for field in part.__struct_encode_fields__}
+                defined |= {(part, field) for field in schema.get(name, {}).get("properties", ())}
+    assert declared
+    assert declared - defined == set()
 
 
 @pytest.mark.parametrize(
@@ -46,7 +57,7 @@ def test_container_status() -> None:
     }
     (status,) = Pod(KubeObject(status={"containerStatuses": [entry]})).container_statuses
     assert (status.state, status.reason, status.restarts) == ("waiting", "CrashLoopBackOff", 3)
-    assert status.last_exit == ContainerExit("OOMKilled", 137)
+    assert status.last_exit == ContainerState("OOMKilled", 137)
 
 
 def test_headless_service() -> None:

@@ -2,16 +2,28 @@
 
 from __future__ import annotations
 
-from ko_tui.backend.json_fields import text_field
-from ko_tui.backend.views import ObjectView
+from ko_tui.backend.kinds.base import Part, TypedObject
+from ko_tui.backend.source import EVENTS
 from ko_tui.util.regex import regex
 
 _WEBHOOK = regex(r'(?:admission|failed calling) webhook "[\w.-]+\.kube-ovn\.io"')
 _PLUGIN = regex(r'plugin type="kube-ovn"|RPC failed; request ip return')
 
 
-class Event(ObjectView):
-    __slots__ = ()
+class _Reporter(Part, frozen=True):
+    component: str = ""
+
+
+class _InvolvedObject(Part, frozen=True):
+    api_version: str = ""
+    kind: str = ""
+    namespace: str = ""
+    name: str = ""
+    uid: str = ""
+
+
+class Event(TypedObject, frozen=True):
+    resource = EVENTS
 
     @property
     def reason(self) -> str:
@@ -41,30 +53,31 @@ class Event(ObjectView):
     @property
     def last_seen(self) -> str:
         """When it last occurred (RFC 3339)."""
-        return self.raw.last_timestamp or self.raw.metadata.creation_timestamp
+        return self.raw.last_timestamp or self.metadata.creation_timestamp
 
     @property
     def component(self) -> str:
         """The program that reported it."""
-        return text_field(self.raw.source or {}, "component")
+        return self._decode(self.raw.source or {}, _Reporter).component
 
     @property
     def object_kind(self) -> str:
-        return self._involved("kind")
+        return self._involved.kind
 
     @property
     def object_group(self) -> str:
         """The API group of its object; "" for the core group."""
-        return self._involved("apiVersion").rpartition("/")[0]
+        return self._involved.api_version.rpartition("/")[0]
 
     @property
     def object_key(self) -> str:
         """``namespace/name`` of its object, or only the name of a cluster-scoped one."""
-        return "/".join(filter(None, (self._involved("namespace"), self._involved("name"))))
+        return "/".join(filter(None, (self._involved.namespace, self._involved.name)))
 
     @property
     def object_uid(self) -> str:
-        return self._involved("uid")
+        return self._involved.uid
 
-    def _involved(self, name: str) -> str:
-        return text_field(self.raw.involved_object or {}, name)
+    @property
+    def _involved(self) -> _InvolvedObject:
+        return self._decode(self.raw.involved_object or {}, _InvolvedObject)

@@ -1,0 +1,1 @@
+"""The kinds of Kubernetes objects. Sources: the Kubernetes API reference, and kube-ovn pkg/apis/kubeovn/v1."""

@@ -1,0 +1,106 @@
+"""Addresses, networks, ranges and lists of them. Rows and annotations can hold any text, so nothing raises."""
+
+from __future__ import annotations
+
+import socket
+from collections.abc import Iterable, Sequence
+from functools import lru_cache
+from ipaddress import IPv4Address, IPv4Network, IPv6Address, IPv6Network, ip_address, ip_network
+
+
+def parse_address(text: str) -> IPv4Address | IPv6Address | None:
+    """Return an address from a row or an object; None if the text is not exactly one address."""
+    try:
+        return ip_address(text)
+    except ValueError:
+        return None
+
+
+@lru_cache(4096)
+def parse_network(text: str) -> IPv4Network | IPv6Network | None:
+    """Return the network of a CIDR or an address, without host bits; None if the text is not exactly one."""
+    try:
+        return ip_network(text, strict=False)
+    except ValueError:
+        return None
+
+
+def split_list(text: str) -> list[str]:
+    """Return the entries of a comma-separated list as they are written, without empty ones."""
+    return [entry for entry in text.split(",") if entry]
+
+
+def merge_lists(*texts: str) -> list[str]:
+    """Return the distinct entries of several comma-separated lists, in order."""
+    return list(dict.fromkeys(split_list(",".join(texts))))
+
+
+def split_addresses(text: str) -> tuple[str, ...]:
+    """Return the addresses of a list such as ``10.16.0.5/16,fd00::5``, without prefix lengths."""
+    if "," not in text:  # several times for each pod
+        return (text.partition("/")[0],) if (text := text.strip()) else ()
+    return tuple(part.strip().split("/")[0] for part in text.split(",") if part.strip())
+
+
+@lru_cache(1000)
+def parse_networks(cidrs: str) -> Sequence[IPv4Network | IPv6Network]:
+    """Return the networks of a list. Malformed ones are skipped."""
+    return [network for cidr in cidrs.split(",") if (network := parse_network(cidr.strip())) is not None]
+
+
+def in_networks(address: str, cidrs: str) -> bool:
+    """Return whether an address is in one of the networks of a list. A malformed address is in none."""
+    networks = parse_networks(cidrs)
+    parsed = parse_address(address) if networks else None
+    return parsed is not None and any(parsed in network for network in networks)
+
+
+def parse_range(text: str) -> tuple[IPv4Address | IPv6Address, IPv4Address | IPv6Address] | None:
+    """Return both ends of an address, a CIDR, ``FIRST..LAST`` or ``FIRST-LAST``; None for any other text."""
+    start, _, end = text.strip().replace("-", "..").partition("..")
+    first = parse_network(start)
+    last = parse_network(end or start)
+    if first is None or last is None or first.version != last.version:
+        return None
+    return first.network_address, last.broadcast_address
+
+
+def in_ranges(address: str, entries: Iterable[str]) -> bool:
+    """Return whether an address is in one of some ranges; see :func:`parse_range`."""
+    return packed(address) in AddressRanges(entries)
+
+
+def packed(address: str) -> bytes:
+    """Return the bytes of an IP address; b"" if it is malformed."""
+    try:
+        return socket.inet_pton(socket.AF_INET6 if ":" in address else socket.AF_INET, address.strip())
+    except (OSError, ValueError):
+        return b""
+
+
+class AddressRanges:
+    """Ranges of addresses, without malformed ones. They are bytes, since ``ipaddress`` is too slow for all pods."""
+
+    def __init__(self, entries: Iterable[str]) -> None:
+        self._ranges = [
+            (first.packed, last.packed) for first, last in filter(None, map(parse_range, entries))
+        ]
+
+    @property
+    def numbers(self) -> list[tuple[int, int]]:
+        """The first and the last address of each range, in ascending order."""
+        return sorted((int.from_bytes(first), int.from_bytes(last)) for first, last in self._ranges)
+
+    @property
+    def size(self) -> int:
+        """The number of addresses."""
+        return sum(last - first + 1 for first, last in self.numbers)
+
+    def __bool__(self) -> bool:
+        return bool(self._ranges)
+
+    def __contains__(self, address: bytes) -> bool:
+        for first, last in self._ranges:  # noqa: SIM110 (any() takes three times as long)
+            if first <= address <= last and len(first) == len(address):
+                return True
+        return False
