@@ -15,6 +15,7 @@ from ko_tui.backend.drops.counters import read_drop_counters
 from ko_tui.backend.drops.query import DropsResult
 from ko_tui.backend.inventory import why
 from ko_tui.backend.inventory.pods import Pods
+from ko_tui.backend.kinds.pods import Pod
 from ko_tui.backend.kube.client import open_live
 from ko_tui.backend.model import node_limit
 from ko_tui.backend.model.node_limit import NodeLimit
@@ -26,7 +27,6 @@ from ko_tui.backend.session import Session
 from ko_tui.backend.status import collect, schedule
 from ko_tui.backend.trace.query import TraceQuery
 from ko_tui.backend.trace.request import TraceRequest
-from ko_tui.backend.views import Pod
 from ko_tui.backend.writers.policies.workloads import pod_addresses
 from ko_tui.render.endpoint import state_piece
 from ko_tui.render.glyphs import glyphs

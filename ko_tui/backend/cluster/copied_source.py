@@ -10,6 +10,7 @@ from typing import Any, NoReturn
 from msgspec.structs import replace
 
 from ko_tui.backend.cluster.cache import TtlCache
+from ko_tui.backend.cluster.label_selectors import parse_field_selector, parse_label_selector
 from ko_tui.backend.objects import KubeObject
 from ko_tui.backend.source import Listing, NotFoundError, NotInSnapshotError, Resource, Source, SourceInfo
 from ko_tui.i18n import tr
@@ -40,18 +41,24 @@ class CopiedSource:
         )
 
     def list(self, resource: Resource, **options: Any) -> Listing:
-        """See Source.list. A list with a selector has the changes, but not the new objects."""
+        """See Source.list."""
         changed = {key: item for (kind, key), item in self._changed.items() if kind == resource}
         if not changed:
             return self._unchanged_list(resource, options)
         on_page = options.pop("on_page", None)
         listing = self._unchanged_list(resource, options)
         items: dict[str, KubeObject | None] = {item.key: item for item in listing.items}
-        if options.get("label_selector") or options.get("field_selector"):
-            changed = {key: item for key, item in changed.items() if key in items}
-        elif namespace := options.get("namespace"):
-            changed = {key: item for key, item in changed.items() if key.startswith(f"{namespace}/")}
-        current = [item for item in (items | changed).values() if item is not None]
+        matches_labels = parse_label_selector(options.get("label_selector", ""))
+        matches_fields = parse_field_selector(options.get("field_selector", ""))
+        for key, item in changed.items():
+            is_selected = (
+                item
+                and options.get("namespace") in (None, "", item.namespace)
+                and matches_labels(item)
+                and matches_fields(item)
+            )
+            items[key] = item if is_selected else None
+        current = [item for item in items.values() if item is not None]
         if on_page:
             on_page(current)
         return replace(listing, items=current)

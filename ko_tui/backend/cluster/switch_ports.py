@@ -8,7 +8,6 @@ from functools import cached_property
 
 from msgspec import Struct, field
 
-from ko_tui.backend.cluster.addresses import split_addresses
 from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.endpoints import Endpoint
 from ko_tui.backend.cluster.question import THIS_QUESTION
@@ -17,6 +16,7 @@ from ko_tui.backend.cluster.tool_errors import require_success
 from ko_tui.backend.source import Cancel, NotInSnapshotError
 from ko_tui.errors import ClusterError
 from ko_tui.i18n import tr
+from ko_tui.ovn.addresses import split_addresses
 from ko_tui.ovn.ovsdb.rows import Row, parse_table
 from ko_tui.util.regex import regex
 

@@ -14,6 +14,8 @@ from ko_tui.backend.cluster.health_checks import OfflineEndpoints, offline_endpo
 from ko_tui.backend.cluster.port_bindings import PortBindings, port_bindings
 from ko_tui.backend.controller_flags import UNKNOWN_FLAGS, ControllerFlags
 from ko_tui.backend.finding import Finding
+from ko_tui.backend.kinds.pods import Pod
+from ko_tui.backend.kinds.subnets import Subnet
 from ko_tui.backend.model.checks import CheckResult
 from ko_tui.backend.model.current import current_model
 from ko_tui.backend.model.findings import unread_finding
@@ -21,7 +23,6 @@ from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.ports import BINDINGS
 from ko_tui.backend.model.unread import SkippedError, UnreadError
 from ko_tui.backend.source import PODS, SUBNETS, NotFoundError
-from ko_tui.backend.views import Pod, Subnet
 from ko_tui.errors import KoError
 from ko_tui.ovn.explain.objects import ObjectNames
 from ko_tui.ovn.ovsdb.rows import Row, many

@@ -19,8 +19,9 @@ from ko_tui.backend.diagnosis.traced_packet import WORKLOAD_KINDS, TracedPacket
 from ko_tui.backend.drift.difference import Difference, owner_ref
 from ko_tui.backend.drift.findings import difference_findings
 from ko_tui.backend.finding import Finding, Severity
+from ko_tui.backend.kinds.registry import OVN_NAT_KINDS
+from ko_tui.backend.kinds.vpcs import Vpc
 from ko_tui.backend.objects import KubeObject
-from ko_tui.backend.views import Vpc
 from ko_tui.backend.writers.load_balancers import BALANCER
 from ko_tui.backend.writers.topology_rows import POLICY, ROUTE, SWITCH
 from ko_tui.i18n import join, tr
@@ -108,7 +109,6 @@ class _Way:
         """Yield the egress gateways and, if the packet is not translated, the NAT rules."""
         is_translated = self._trace.last_address("src") not in ("", self._trace.packet.ip_src)
         has_external_port = self._trace.goes_to_physical_network or self._is_lost
-        from ko_tui.backend.writers.nat_rules import OVN_NAT_KINDS  # loads all writers
 
         for kind in ("VpcEgressGateway", *(OVN_NAT_KINDS if has_external_port and not is_translated else ())):
             yield from (owner_ref(kind, item) for item in list_objects(self._cluster, kind, []) or ())

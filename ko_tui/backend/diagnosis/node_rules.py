@@ -5,7 +5,6 @@ from __future__ import annotations
 from functools import partial
 
 from ko_tui.backend.cluster.endpoints import Endpoint
-from ko_tui.backend.cluster.kinds import KINDS
 from ko_tui.backend.cluster.packet_findings import packet_finding
 from ko_tui.backend.cluster.port_bindings import PortBindings
 from ko_tui.backend.diagnosis.bindings import exit_port, nodes_passed
@@ -13,13 +12,13 @@ from ko_tui.backend.diagnosis.facts import ClusterFacts
 from ko_tui.backend.diagnosis.subject_rules import deciding_finding
 from ko_tui.backend.diagnosis.traced_packet import TracedPacket
 from ko_tui.backend.finding import Finding
+from ko_tui.backend.kinds.subnets import Subnet, Vlan
 from ko_tui.backend.model.checks import check_subjects
 from ko_tui.backend.model.nodes import OPEN_VSWITCH, ovs_release
 from ko_tui.backend.model.path import PacketPath
 from ko_tui.backend.network.nodes.devices import NicDown, missing_mappings
 from ko_tui.backend.network.nodes.subject import NodeSubject
 from ko_tui.backend.source import SUBNETS
-from ko_tui.backend.views import Subnet
 from ko_tui.ovn.output.trace_model import Stage, recirculations
 from ko_tui.ovn.verdict import Verdict
 
@@ -78,7 +77,7 @@ def _vlan_id(pod: Endpoint, facts: ClusterFacts) -> str:
 
     def read_id() -> str:
         name = Subnet(source.get(SUBNETS, "", pod.switch)).vlan
-        return name and str(source.get(KINDS["Vlan"], "", name).spec.get("id") or 0)
+        return name and str(Vlan(source.get(Vlan.resource, "", name)).spec.id)
 
     return facts.read("Vlan", read_id) or pod.vlan
 

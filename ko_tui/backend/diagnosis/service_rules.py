@@ -6,7 +6,6 @@ from functools import partial
 
 from msgspec.structs import replace
 
-from ko_tui.backend.cluster.addresses import in_networks
 from ko_tui.backend.cluster.endpoints import Endpoint
 from ko_tui.backend.cluster.lookup import ServedPort, service_ports
 from ko_tui.backend.cluster.packet_findings import packet_finding
@@ -17,6 +16,7 @@ from ko_tui.backend.diagnosis.traced_packet import WORKLOAD_KINDS, TracedPacket,
 from ko_tui.backend.finding import Finding
 from ko_tui.backend.model.nodes import device_to
 from ko_tui.catalog import text_for
+from ko_tui.ovn.addresses import in_networks
 from ko_tui.ovn.packet import PORT_PROTOCOLS, Protocol, split_port
 from ko_tui.ovn.verdict import Verdict
 

@@ -45,6 +45,7 @@ from ko_tui.backend.inventory.endpoint_faults import (
 from ko_tui.backend.inventory.network_facts import NetworkFacts
 from ko_tui.backend.inventory.pod_peers import with_filtered_senders, with_target_backends
 from ko_tui.backend.inventory.policy_check import PolicyCheck
+from ko_tui.backend.kinds.pods import Pod
 from ko_tui.backend.model.budget import Budget, has_own_netns
 from ko_tui.backend.model.checks import check_subjects
 from ko_tui.backend.model.current import current_model
@@ -63,7 +64,6 @@ from ko_tui.backend.status.drift import with_pod_drift
 from ko_tui.backend.status.model import CHASSIS, DRIFT, NODE_CONDITIONS, PORTS, Health
 from ko_tui.backend.status.pod_network import pod_network
 from ko_tui.backend.trace.simulator_cache import is_followed, load_simulator
-from ko_tui.backend.views import Pod
 from ko_tui.catalog import has_text
 from ko_tui.errors import KoError
 from ko_tui.i18n import N_

@@ -11,10 +11,10 @@ from ko_tui.backend.cluster.endpoints import Endpoint
 from ko_tui.backend.cluster.pods import OVS_LABELS
 from ko_tui.backend.cluster.question import question
 from ko_tui.backend.finding import Finding, make_finding
+from ko_tui.backend.kinds.pods import Pod
 from ko_tui.backend.model.budget import MAX_POD_EXECS, Budget, choose_pods
 from ko_tui.backend.model.current import using_model
 from ko_tui.backend.model.model import Model
-from ko_tui.backend.views import Pod
 from ko_tui.errors import KoError
 from ko_tui.i18n import join
 

@@ -15,7 +15,6 @@ from typing import TypeVar, TypeVarTuple
 
 from msgspec import Struct
 
-from ko_tui.backend.cluster.addresses import in_networks, split_addresses
 from ko_tui.backend.cluster.chassis import Chassis, ChassisTable, read_chassis
 from ko_tui.backend.cluster.clock import cluster_now
 from ko_tui.backend.cluster.connection import Cluster
@@ -24,13 +23,15 @@ from ko_tui.backend.cluster.routes import Link, route_to
 from ko_tui.backend.cluster.runner import CommandRun
 from ko_tui.backend.cluster.switch_ports import Bridge, read_bridge
 from ko_tui.backend.cluster.tunnel_devices import has_kernel_datapath, peers_without_route, read_links
+from ko_tui.backend.kinds.base import StatusCondition
+from ko_tui.backend.kinds.nodes import Node
 from ko_tui.backend.model.budget import Budget
 from ko_tui.backend.model.facts import fact
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.unread import SkippedError, UnreadError
 from ko_tui.backend.source import NotInSnapshotError
-from ko_tui.backend.views import Node, StatusCondition
 from ko_tui.errors import KoError
+from ko_tui.ovn.addresses import in_networks, split_addresses
 from ko_tui.ovn.output.daemon_errors import silence_kind, why_silent
 
 T = TypeVar("T")
@@ -237,7 +238,7 @@ class NodeState(Struct, frozen=True):
 @fact("Node")
 def all_node_names(model: Model) -> Sequence[str]:
     """Return the names of the Kubernetes nodes."""
-    return [node.name for node in model.objects("Node")]
+    return [node.name for node in model.objects(Node)]
 
 
 @fact("Node")
@@ -245,10 +246,9 @@ def node_state(model: Model, name: str) -> NodeState | None:
     """Return the state of a Kubernetes node; None if it does not exist."""
     if model.cluster.is_past:
         raise SkippedError
-    item = model.object("Node", name)
-    if item is None:
+    node = model.object(Node, name)
+    if node is None:
         return None
-    node = Node(item)
     return NodeState(
         node.conditions,
         node.ovn_annotation("port_name"),

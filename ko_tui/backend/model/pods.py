@@ -8,7 +8,6 @@ from __future__ import annotations
 from collections.abc import Callable, Sequence
 from typing import TypeVar
 
-from ko_tui.backend.cluster.addresses import parse_address
 from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.endpoints import Endpoint
 from ko_tui.backend.cluster.object_cache import whole_object
@@ -16,15 +15,15 @@ from ko_tui.backend.cluster.pods import ComponentNotFoundError
 from ko_tui.backend.cluster.routes import Link, in_netns, parse_links, route_to
 from ko_tui.backend.cluster.tool_errors import require_success
 from ko_tui.backend.guard.modes import STRICT
+from ko_tui.backend.kinds.pods import Pod
 from ko_tui.backend.model.budget import has_own_netns
 from ko_tui.backend.model.facts import fact
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.nodes import TIMEOUT, bridge, node_fact
 from ko_tui.backend.model.unread import SkippedError, UnreadError
-from ko_tui.backend.objects import KubeObject
 from ko_tui.backend.source import PODS, NotFoundError
-from ko_tui.backend.views import Pod
 from ko_tui.i18n import N_
+from ko_tui.ovn.addresses import parse_address
 
 T = TypeVar("T")
 
@@ -64,17 +63,17 @@ def may_enter(model: Model, nic: Endpoint) -> bool:
 
 def uses_host_kernel(model: Model, nic: Endpoint) -> bool:
     """Return whether the same pod still runs, and not in a sandbox."""
-    item = _whole_pod(model, nic)
-    return item is not None and Pod(item).is_running and not item.spec.get("runtimeClassName")
+    pod = _whole_pod(model, nic)
+    return pod is not None and pod.is_running and not pod.spec.runtime_class_name
 
 
 @fact("Pod")
-def _whole_pod(model: Model, nic: Endpoint) -> KubeObject | None:
+def _whole_pod(model: Model, nic: Endpoint) -> Pod | None:
     try:
-        item = whole_object(model.cluster.source, PODS, nic.namespace, nic.name)
+        pod = Pod(whole_object(model.cluster.source, PODS, nic.namespace, nic.name))
     except NotFoundError:
         return None
-    return item if item.metadata.uid == nic.uid else None
+    return pod if pod.metadata.uid == nic.uid else None
 
 
 def _inside(model: Model, nic: Endpoint, read: Callable[[str], T]) -> T:

@@ -11,6 +11,8 @@ from ko_tui.backend.cluster.endpoints import NODE_PORT, Endpoint, node_endpoint,
 from ko_tui.backend.cluster.lookup import endpoint_of_port, owner_of_port
 from ko_tui.backend.cluster.pod_events import needs_address, pending_pods, waits_for_kubelet
 from ko_tui.backend.cluster.port_bindings import PortBinding, PortBindings, port_bindings
+from ko_tui.backend.kinds.nodes import Node
+from ko_tui.backend.kinds.pods import Pod, VirtualMachine
 from ko_tui.backend.model.facts import fact
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.progress import current_cancel
@@ -92,18 +94,18 @@ def all_endpoints(model: Model) -> Sequence[Endpoint]:
 @fact("Pod")
 def nic_of_port(model: Model, port: str) -> Endpoint | None:
     """Return the pod, VM or node that has a logical port, or None."""
-    node = model.object("Node", port.removeprefix(NODE_PORT)) if port.startswith(NODE_PORT) else None
-    nic = node_endpoint(node) if node else endpoint_of_port(model.cluster, port)
+    node = model.object(Node, port.removeprefix(NODE_PORT)) if port.startswith(NODE_PORT) else None
+    nic = node_endpoint(node.raw) if node else endpoint_of_port(model.cluster, port)
     return nic if nic is not None and nic.lsp == port else None
 
 
 def current_nic(model: Model, nic: Endpoint) -> Endpoint | None:
     """Return a NIC as the model has it; None if its pod or node was deleted or replaced."""
     if nic.kind == "node":
-        node = model.object("Node", nic.name)
-        return node_endpoint(node) if node else None
-    pod = model.object("Pod", nic.pod_key)
-    nics = pod_endpoints(pod) if pod else ()
+        node = model.object(Node, nic.name)
+        return node_endpoint(node.raw) if node else None
+    pod = model.object(Pod, nic.pod_key)
+    nics = pod_endpoints(pod.raw) if pod else ()
     return next((other for other in nics if (other.lsp, other.uid) == (nic.lsp, nic.uid)), None)
 
 
@@ -125,11 +127,11 @@ def kubelet_failures(model: Model) -> Mapping[str, str]:
 def node_after_migration(model: Model, namespace: str, vm: str) -> str | None:
     """Return the node of a VM; None if it may be migrating."""
     try:
-        status = model.cluster.source.get(VMIS, namespace, vm).status
+        status = VirtualMachine(model.cluster.source.get(VMIS, namespace, vm)).status
     except KoError:
         return None  # reading KubeVirt's objects is optional
-    if migration := status.get("migrationState"):
-        ended = str(migration.get("endTimestamp") or "")
+    if migration := status.migration_state:
+        ended = migration.end_timestamp
         if not ended or is_recent(model.cluster, ended):
             return None
-    return str(status.get("nodeName") or "")
+    return status.node_name

@@ -23,6 +23,7 @@ from ko_tui.backend.crashes import (
     run_check,
 )
 from ko_tui.backend.finding import RANK, Severity
+from ko_tui.backend.kinds.pods import Pod
 from ko_tui.backend.model.budget import Budget, choose_pods
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.objects import KubeObject
@@ -71,7 +72,6 @@ from ko_tui.backend.status.suspects import faulty_nodes, node_versions, pod_vers
 from ko_tui.backend.status.timeline import record_timeline
 from ko_tui.backend.status.trends import HealthTrends
 from ko_tui.backend.status.waiting_pods import read_waiting_pods
-from ko_tui.backend.views import Pod
 from ko_tui.errors import KoError
 from ko_tui.i18n import N_
 

@@ -8,12 +8,12 @@ from typing import TYPE_CHECKING, ClassVar, Literal
 from msgspec import Struct, field
 
 from ko_tui.backend.cluster.databases import DatabaseName
-from ko_tui.backend.containers import image_tag
 from ko_tui.backend.crashes import (
     Crash,
 )
 from ko_tui.backend.drift.difference import Drift
 from ko_tui.backend.finding import RANK, Finding, Severity, is_consequence
+from ko_tui.backend.kinds.containers import image_tag
 from ko_tui.backend.model.checks import CheckResult
 from ko_tui.backend.model.nodes import CONNECTED
 from ko_tui.backend.model.problem import Problem

@@ -3,8 +3,8 @@
 from __future__ import annotations
 
 from ko_tui.backend.cluster.connection import Cluster
+from ko_tui.backend.kinds.nodes import Node
 from ko_tui.backend.source import NODES
-from ko_tui.backend.views import Node
 
 NODE_MAX_AGE = 60.0  # seconds for which the logs and sessions of a node are cached
 

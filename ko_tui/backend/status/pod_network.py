@@ -21,8 +21,12 @@ from ko_tui.backend.crashes import (
     findings_of,
     run_check,
 )
-from ko_tui.backend.events import Event
 from ko_tui.backend.finding import Finding, Report, Severity, make_finding
+from ko_tui.backend.kinds.events import Event
+from ko_tui.backend.kinds.ips import IP
+from ko_tui.backend.kinds.nodes import Node
+from ko_tui.backend.kinds.pods import Pod
+from ko_tui.backend.kinds.subnets import Subnet
 from ko_tui.backend.model.checks import check_subjects
 from ko_tui.backend.model.current import current_model
 from ko_tui.backend.model.findings import finding_of, pod_finding
@@ -36,15 +40,15 @@ from ko_tui.backend.network.ports.binding import Misplaced, Unbound, Unplugged
 from ko_tui.backend.network.ports.interface import InterfaceDown, InterfaceLost
 from ko_tui.backend.network.ports.rows import Disabled, Missing
 from ko_tui.backend.network.ports.subject import Nic
-from ko_tui.backend.source import KUBE_OVN_KINDS, NAMESPACES, NODES, PODS, SUBNETS, NotFoundError
+from ko_tui.backend.objects import DEFAULT_PROVIDER
+from ko_tui.backend.source import NAMESPACES, NODES, PODS, SUBNETS, NotFoundError
 from ko_tui.backend.status.pod_messages import ComponentMessages, log_tail
 from ko_tui.backend.status.pod_requests import find_refusal, unusable_addresses
-from ko_tui.backend.views import DEFAULT_PROVIDER, Node, Pod, Subnet
 from ko_tui.errors import KoError
 from ko_tui.i18n import tr
 from ko_tui.ovn.explain.logs import kube_ovn_message, parse_line
 
-IPS = KUBE_OVN_KINDS["IP"]
+IPS = IP.resource
 _REFUSABLE_STEPS = ("port.missing", "pod.written")
 _BLAMED_SUBNET_FACTS = {"pod.parent": "subnet", "subnet.full": "name"}  # by the key of a cause
 _CUT_OFF = (Missing, Disabled, Unbound, Misplaced, InterfaceDown, InterfaceLost)
@@ -114,9 +118,7 @@ def _with_port(pod: Pod, nic: Endpoint) -> Endpoint:
     """Return a NIC with the name that its logical port has, or will get."""
     if nic.lsp:
         return nic
-    vms = (
-        owner.name for owner in pod.raw.metadata.owner_references if owner.kind == "VirtualMachineInstance"
-    )
+    vms = (owner.name for owner in pod.metadata.owner_references if owner.kind == "VirtualMachineInstance")
     return replace(nic, lsp=logical_port(next(vms, nic.name), nic.namespace, nic.provider))
 
 

@@ -9,11 +9,11 @@ from ko_tui.backend.cluster.chassis import read_chassis
 from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.pods import CNI, OVS_LABELS
 from ko_tui.backend.finding import Severity
+from ko_tui.backend.kinds.pods import Pod
 from ko_tui.backend.model.nodes import CHASSIS_AGE
 from ko_tui.backend.model.problem import Problem
 from ko_tui.backend.status.model import Health
 from ko_tui.backend.status.nodes import list_nodes
-from ko_tui.backend.views import Pod
 from ko_tui.errors import KoError
 
 

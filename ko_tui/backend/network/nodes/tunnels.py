@@ -6,12 +6,12 @@ from collections import Counter
 from collections.abc import Iterator, Sequence
 from itertools import pairwise
 
-from ko_tui.backend.cluster.addresses import parse_address
 from ko_tui.backend.cluster.chassis import Chassis
 from ko_tui.backend.cluster.routes import devices_by_address
 from ko_tui.backend.cluster.switch_ports import SwitchPort
 from ko_tui.backend.cluster.tunnel_devices import BrokenDevice, broken_device, mtu_facts
 from ko_tui.backend.finding import Severity
+from ko_tui.backend.kinds.nodes import Node
 from ko_tui.backend.model.facts import derived
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.nodes import (
@@ -27,6 +27,7 @@ from ko_tui.backend.model.path import PacketPath
 from ko_tui.backend.model.problem import Problem
 from ko_tui.backend.network.nodes.subject import CONTROLLER_DELAY, NodeSubject
 from ko_tui.i18n import N_, tr
+from ko_tui.ovn.addresses import parse_address
 from ko_tui.ovn.verdict import Verdict
 
 FLOW_BASED = "flow"  # the remote_ip of a tunnel that takes its destination from each packet
@@ -262,7 +263,7 @@ def _check_tunnel(
 
 
 def _is_node(model: Model, chassis: Chassis) -> bool:
-    return any(model.object("Node", name) for name in chassis.node_names)
+    return any(model.object(Node, name) for name in chassis.node_names)
 
 
 @NodeSubject.check

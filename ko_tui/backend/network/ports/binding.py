@@ -93,6 +93,7 @@ class GatewayUnbound(Unbound, frozen=True):
     key = "port.gateway"
     title = N_("The gateway port {name} is not bound to any node")
     many = N_("{count} gateway ports are not bound to any node")
+    brief = ""
     evidence = ""
     effect = N_("Traffic through the gateway is dropped.")
     advice = N_("Check the gateway nodes of the port: kubectl ko nbctl lrp-get-gateway-chassis {router_port}")

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
 
-from ko_tui.backend.cluster.addresses import in_networks, parse_address
 from ko_tui.backend.cluster.routes import Link, devices_by_address
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.path import PacketPath
@@ -19,6 +18,7 @@ from ko_tui.backend.model.pods import (
 from ko_tui.backend.model.problem import Problem
 from ko_tui.backend.network.ports.subject import Nic, PortProblem
 from ko_tui.i18n import N_
+from ko_tui.ovn.addresses import in_networks, parse_address
 from ko_tui.ovn.packet import is_address
 
 

@@ -10,6 +10,7 @@ from typing import ClassVar, Self
 
 from ko_tui.backend.cluster.clock import STARTUP_SECONDS, scheduled_seconds, seconds_since
 from ko_tui.backend.cluster.endpoints import ENDED_PHASES, Endpoint
+from ko_tui.backend.kinds.pods import Pod
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.path import PacketPath
 from ko_tui.backend.model.pods import lacks_default_route, may_enter, pod_links
@@ -18,7 +19,6 @@ from ko_tui.backend.model.problem import Problem
 from ko_tui.backend.model.subject import Subject
 from ko_tui.backend.model.unread import UnreadError
 from ko_tui.backend.network.nodes.subject import NodeSubject
-from ko_tui.backend.views import Pod
 from ko_tui.i18n import N_
 from ko_tui.ovn.object_ref import ObjectRef
 from ko_tui.ovn.verdict import Verdict
@@ -77,15 +77,15 @@ class Nic(Port, frozen=True, cache_hash=True):
     def is_in_transition(self, model: Model) -> bool:
         if self.endpoint.phase != "Pending":
             return self.endpoint.phase in ENDED_PHASES
-        pod = model.object("Pod", self.endpoint.pod_key)
-        return not self.node or pod is None or scheduled_seconds(model.cluster, Pod(pod)) <= STARTUP_SECONDS
+        pod = model.object(Pod, self.endpoint.pod_key)
+        return not self.node or pod is None or scheduled_seconds(model.cluster, pod) <= STARTUP_SECONDS
 
     def age(self, model: Model) -> float:
-        item = None if self.endpoint.kind == "node" else model.object("Pod", self.endpoint.pod_key)
-        if item is None:
+        pod = None if self.endpoint.kind == "node" else model.object(Pod, self.endpoint.pod_key)
+        if pod is None:
             return inf
-        sandbox = Pod(item).condition("PodReadyToStartContainers")
-        since = (sandbox.since if sandbox else "") or item.metadata.creation_timestamp
+        sandbox = pod.condition("PodReadyToStartContainers")
+        since = (sandbox.since if sandbox else "") or pod.metadata.creation_timestamp
         return seconds_since(model.cluster, since) if since else inf
 
 

@@ -1,0 +1,49 @@
+"""The registries of problems and of their examples."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from importlib import import_module
+from pkgutil import walk_packages
+from types import ModuleType
+from typing import Any, NamedTuple
+
+from ko_tui.backend import network
+from ko_tui.backend.model.problem import Problem
+from tests.changed_rows import ChangedCluster
+from tests.support import examples
+
+
+class Example(NamedTuple):
+    """A ``change`` to the demo that gives a ``subject`` a ``problem``.
+
+    ``connection`` is one that it affects, and ``pod`` is the key of an endpoint that it concerns; each may be "".
+    """
+
+    problem: type[Problem]
+    subject: str
+    change: Callable[[ChangedCluster], object]
+    connection: str = ""
+    pod: str = ""
+
+    def __str__(self) -> str:
+        return f"{self.problem.__name__}-{self.subject}"
+
+
+def all_examples() -> list[Example]:
+    """Return the examples of all modules in ``examples/``."""
+    return [example for module in _modules(examples) for example in module.EXAMPLES]
+
+
+def subclasses_in_network(base: type[Any]) -> list[Any]:
+    """Return the problems or subjects that ``network/`` defines."""
+    return [
+        value
+        for module in _modules(network)
+        for value in vars(module).values()
+        if isinstance(value, type) and issubclass(value, base) and value.__module__ == module.__name__
+    ]
+
+
+def _modules(package: ModuleType) -> list[ModuleType]:
+    return [import_module(module.name) for module in walk_packages(package.__path__, f"{package.__name__}.")]
