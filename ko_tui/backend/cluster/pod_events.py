@@ -5,8 +5,7 @@ from __future__ import annotations
 from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.kinds.pods import Pod
 from ko_tui.backend.objects import KubeObject
-from ko_tui.backend.source import EVENTS, PODS
-from ko_tui.errors import KoError
+from ko_tui.backend.source import EVENTS, PODS, ForbiddenError, NotInSnapshotError
 from ko_tui.util.regex import regex
 
 _NETWORK_REASON = regex("Address|PodNetwork|OVNPort|Vlan")  # in the events of kube-ovn-controller
@@ -57,12 +56,12 @@ def waits_for_kubelet(cluster: Cluster, pod: Pod) -> KubeObject | None:
 
 
 def _warnings(cluster: Cluster, pod_key: str, since: str) -> list[KubeObject]:
-    """Return the warnings about a pod, the latest last."""
+    """Return the warnings about a pod, the latest last. Raises ClusterError."""
     namespace, _, name = pod_key.partition("/")
     selector = f"involvedObject.name={name},type=Warning"
     try:
         events = cluster.source.list(EVENTS, namespace=namespace, field_selector=selector).items
-    except KoError:
-        return []  # an event only adds a detail to a finding
+    except (ForbiddenError, NotInSnapshotError):
+        return []  # reading events is optional
     own = (event for event in events if event.metadata.creation_timestamp >= since)
     return sorted(own, key=lambda event: event.last_timestamp or event.metadata.creation_timestamp)

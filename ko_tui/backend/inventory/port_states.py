@@ -179,6 +179,8 @@ def with_age(states: Mapping[str, Finding], age: str) -> NetworkStates:
 def _state(problems: Sequence[Finding], default: Finding | None) -> Finding | None:
     """Return the worst problem, or else the ``default``. A policy at work does not hide that a read failed."""
     worst = _worst(problems)
+    if worst is not None and worst.key.startswith("connection.") and is_of_problem(problems[0]):
+        return replace(problems[0], severity=worst.severity)  # the cause, in place of its effect
     if worst is not None and default is not None and is_policy_note(worst):
         return _worst([worst, default])
     return worst or default
@@ -361,8 +363,8 @@ def _first_missing_step(cluster: Cluster, endpoint: Endpoint) -> Finding | None:
     step = next((step for step in steps if step.severity not in PASSED), None)
     if step is None and endpoint.phase == "Pending":
         return make_finding("network.containers")
-    if step is not None and step.key == "pod.kubelet":
-        return make_finding("pod.kubelet", "short", **step.facts)
+    if step is not None and step.key == "pod.not_started":
+        return make_finding("pod.not_started", "short", **step.facts)
     if step is not None and has_text(f"checks.network.{step.key}.title"):
         return replace(make_finding(f"network.{step.key}"), key=step.key)
     if step is not None and is_of_problem(step):

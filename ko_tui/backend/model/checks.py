@@ -50,7 +50,11 @@ class CheckResult(Struct, dict=True):
     @property
     def errors(self) -> list[UnreadError]:
         """The reads that failed, one for each source and node."""
-        distinct = {(error.source, error.node): error for errors in self.unread.values() for error in errors}
+        distinct = {
+            (error.source, error.node, error.is_error): error
+            for errors in self.unread.values()
+            for error in errors
+        }
         return list(distinct.values())
 
 

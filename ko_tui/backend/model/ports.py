@@ -16,8 +16,7 @@ from ko_tui.backend.kinds.pods import Pod, VirtualMachine
 from ko_tui.backend.model.facts import fact
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.progress import current_cancel
-from ko_tui.backend.source import VMIS
-from ko_tui.errors import KoError
+from ko_tui.backend.source import VMIS, ForbiddenError, NotFoundError, NotInSnapshotError
 
 BINDINGS = "Port_Binding"
 SWITCH_PORTS = "Logical_Switch_Port"
@@ -128,7 +127,7 @@ def node_after_migration(model: Model, namespace: str, vm: str) -> str | None:
     """Return the node of a VM; None if it may be migrating."""
     try:
         status = VirtualMachine(model.cluster.source.get(VMIS, namespace, vm)).status
-    except KoError:
+    except (NotFoundError, ForbiddenError, NotInSnapshotError):
         return None  # reading KubeVirt's objects is optional
     if migration := status.migration_state:
         ended = migration.end_timestamp

@@ -87,7 +87,7 @@ def pod_network(cluster: Cluster, nic: Endpoint, *other_nics: Endpoint, ahead: b
 
 def _rated_for_pod(cause: Finding) -> Finding:
     """Return why a pod has no network as critical, even if it is only a warning for the cluster."""
-    if cause.key == "pod.kubelet":  # not a network fault
+    if cause.key == "pod.not_started":  # not a network fault
         return cause
     return replace(cause, severity=Severity.CRITICAL) if cause.severity is Severity.WARNING else cause
 
@@ -240,7 +240,7 @@ def _connection_steps(cluster: Cluster, nic: Endpoint) -> list[Finding]:
     result = check_subjects(model, [subject])
     for problem in result.by_subject.get(subject, ()):
         if isinstance(problem, _CUT_OFF):
-            return [_with_release_time(model, nic, problem)]
+            return [_with_release_time(model, nic, result.causes.get(problem, problem))]
     if result.crashes:
         return [*result.crashes]
     for error in result.unread.get(subject, ()):
@@ -281,7 +281,7 @@ def _explained(
             "namespace": pod.namespace,
             "name": pod.name,
         }
-        return [make_finding("pod.kubelet", **facts)]
+        return [make_finding("pod.not_started", **facts)]
     if step.key in _REFUSABLE_STEPS and not _is_set_up(pod, step):
         step = find_refusal(cluster, pod, messages.failure, messages.subnet_failure) or step
     elif component == CNI and not pod.ip:

@@ -70,7 +70,7 @@ def _reject_flows(cluster: ChangedCluster) -> None:
         lambda ovs: ovs["spec"]["containers"][0].update(image="kube-ovn:v1.12.0"),
     )
     time = "2026-01-01T00:00:00.000Z"
-    message = """error parsing actions "ct_commit_to_zone(snat);": Syntax error at `ct_commit_to_zone' expecting action."""
+    message = """error parsing actions "ct_commit_to_zone(snat);": Syntax error expecting action."""
     cluster.set_log(pod.name, f"{time} {time}|00040|lflow|WARN|{message}\n")
 
 

@@ -25,7 +25,7 @@ _BACKEND = ("default/web-1", "web-1.default", "default/server svc/default/web tc
 _NODE = (f"node//{NODE}", f"node-{NODE}", f"default/server node//{NODE} tcp 22")
 _PODS = (_POD, _SECOND_NIC, _BACKEND)
 _ALL = (*_PODS, _NODE)
-_GATEWAY = "cr-ovn-cluster-ovn-external"
+_GATEWAY = "cr-ovn-cluster-external"
 _INSIDE = """2: eth0@if9: <BROADCAST,MULTICAST,UP,LOWER_UP> mtu 1400 state UP
     link/ether {mac} brd ff:ff:ff:ff:ff:ff
     inet {address}/16 scope global eth0

@@ -111,11 +111,12 @@ def test_failed_read_keeps_the_problem_or_is_unknown(
             return check_subjects(Model(session, is_narrow=True), [problem.subject])
 
     known = {problem.key for problem in check().problems}
-    for failures.failing in list(failures.reads):
+    for read in list(failures.reads):
+        failures.failing = read
         result = check()
         found = {problem.key for problem in result.problems}
-        assert found <= known, failures.failing
-        assert problem.key in found or any(error.is_error for error in result.errors), failures.failing
+        assert found <= known, read
+        assert problem.key in found or any(error.is_error for error in result.errors), read
 
 
 class ReadFailures:
