@@ -25,10 +25,6 @@ class NatGatewaySpec(Part, frozen=True):
     lan_ip: str = ""
 
 
-class NatGatewayStatus(Part, frozen=True):
-    ready: bool = True
-
-
 class VpcNatGateway(TypedObject, frozen=True):
     resource = kube_ovn("vpc-nat-gateways")
     aliases = ("vpcnatgw",)
@@ -40,11 +36,6 @@ class VpcNatGateway(TypedObject, frozen=True):
     )
 
     spec: NatGatewaySpec = NatGatewaySpec()
-    status: NatGatewayStatus = NatGatewayStatus()
-
-    @property
-    def is_ready(self) -> bool:
-        return self.status.ready
 
     @property
     def vpc(self) -> str:

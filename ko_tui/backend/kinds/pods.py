@@ -37,6 +37,16 @@ class _ContainerStatuses(Part, frozen=True):
     init_container_statuses: list[ContainerStatus] = []
 
 
+class _RestartCount(Part, frozen=True):
+    restart_count: int = 0
+
+
+class _RestartCounts(Part, frozen=True):
+    """Read for every pod, so it leaves out the states of the containers."""
+
+    container_statuses: list[_RestartCount] = []
+
+
 class _PodAddress(Part, frozen=True):
     ip: str = ""
 
@@ -134,7 +144,10 @@ class Pod(TypedObject, frozen=True):
     @property
     def restarts(self) -> int:
         """The restarts of all its containers together."""
-        return sum(container.restarts for container in self.container_statuses)
+        total = 0
+        for container in self._decode(self.raw.status, _RestartCounts).container_statuses:
+            total += container.restart_count
+        return total
 
 
 class Namespace(TypedObject, frozen=True):

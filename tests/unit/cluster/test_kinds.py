@@ -9,7 +9,10 @@ from ko_tui.backend.kinds.pods import Pod
 from ko_tui.backend.kinds.registry import KINDS
 from ko_tui.backend.kinds.services import Service, ServicePort
 from ko_tui.backend.kinds.subnets import Subnet
+from ko_tui.backend.model.model import Model
+from ko_tui.backend.model.unread import UnreadError
 from ko_tui.backend.objects import KubeObject, Metadata
+from tests.changed_rows import ChangedCluster
 from tests.recordings import load_crds
 
 
@@ -73,3 +76,18 @@ def test_subnet() -> None:
     assert subnet.vpc == "ovn-cluster"
     assert not subnet.is_routed
     assert (subnet.available_ips(4), subnet.available_ips(6)) == (7, None)
+
+
+@pytest.mark.parametrize("is_narrow", [False, True])
+def test_an_undecodable_object_is_unread_until_it_is_corrected(is_narrow: bool) -> None:
+    cluster = ChangedCluster()
+    cluster.edit_object("Subnet", "join", lambda item: item["spec"].update(mtu="large"))
+    model = Model(cluster.session, cluster.database, is_narrow=is_narrow)
+    with pytest.raises(UnreadError, match="mtu"):
+        model.object(Subnet, "join")
+
+    cluster.edit_object("Subnet", "join", lambda item: item["spec"].update(mtu=1400))
+    model.update(cluster.database)
+    subnet = model.object(Subnet, "join")
+    assert subnet is not None
+    assert subnet.spec.mtu == 1400

@@ -7,6 +7,7 @@ from typing import Any
 
 from ko_tui.backend.cluster.listing import list_in_parallel
 from ko_tui.backend.finding import quiet
+from ko_tui.backend.kinds.pods import Pod
 from ko_tui.backend.model.changes import list_kind
 from ko_tui.backend.progress import tracking
 from ko_tui.backend.source import Cancel
@@ -22,6 +23,6 @@ def test_the_lists_end_with_their_task() -> None:
     cluster: Any = SimpleNamespace(live=True, source=SimpleNamespace(list=request))
     task = Cancel()
     with tracking(task, quiet):
-        list_kind(cluster, "Pod")
+        list_kind(cluster, Pod)
         list_in_parallel(cluster, ["Pod"])
     assert cancels == [task, task]

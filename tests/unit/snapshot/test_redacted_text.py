@@ -12,6 +12,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 import ko_tui.backend
+from ko_tui.backend.kinds.base import Part
 from ko_tui.backend.snapshot.redaction.objects import redact_object
 from ko_tui.backend.snapshot.redaction.outputs import line_redactor
 from ko_tui.backend.snapshot.redaction.text import TextRedactor
@@ -182,7 +183,12 @@ def test_unknown_fields_annotations_and_comments_are_left_out() -> None:
 def test_the_fields_and_annotations_that_the_code_reads_are_public() -> None:
     modules = Path(ko_tui.backend.__file__).parent.rglob("*.py")
     source = "".join(path.read_text() for path in modules if path.parent.name not in LIVE_ONLY)
-    fields = re.findall(r'(?:(?:spec|status)\.get\(|_field\([\w.]*(?:spec|status), )"(\w+)"', source)
+    fields = re.findall(r'(?:spec|status)\.get\("(\w+)"', source)
+    parts = Part.__subclasses__()
+    while parts:
+        part = parts.pop()
+        fields += part.__struct_encode_fields__
+        parts += part.__subclasses__()
     annotations = " ".join(re.findall(r'kubernetes\.io/([\w.-]+)"', source))
     assert len(set(fields)) > 100
     assert set(fields) - public_list("fields") == {"versions"}  # of a CRD, which keeps all its fields

@@ -9,13 +9,14 @@ import pytest
 
 from ko_tui.backend.finding import Severity
 from ko_tui.backend.health import probes
+from ko_tui.backend.objects import KubeObject, Metadata
 from ko_tui.backend.source import Cancel
 
 
 def test_a_daemonset_without_pods_is_a_failed_check(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(probes, "probe_manifests", lambda _objects, _plan: [{}, {}])
     monkeypatch.setattr(probes.Waiter, "rollout", lambda *_: "")
-    made = SimpleNamespace(name="made", spec={"ports": [{"nodePort": 30000}]})
+    made = KubeObject(Metadata("made"), spec={"ports": [{"nodePort": 30000}]})
     objects: Any = SimpleNamespace(create=lambda *_: made, name=lambda part: part, run="run1")
     cluster: Any = SimpleNamespace(source=SimpleNamespace(list=lambda *_, **__: SimpleNamespace(items=[])))
     plan: Any = SimpleNamespace(scope="subnet", namespace="prod", argument="net1")
