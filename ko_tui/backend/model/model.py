@@ -232,11 +232,11 @@ class Model:
 
         def read_quietly(read: Callable[[], Any]) -> None:
             with suppress(UnreadError):
-                run_check(read)
+                read()
 
         if reads:
             with self.recording():
-                list(map_parallel(reads, read_quietly))
+                list(map_parallel(reads, lambda read: run_check(read_quietly, read)))
 
     @property
     def release(self) -> tuple[int, int]:
