@@ -2,7 +2,9 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Mapping
+import json
+import re
+from collections.abc import Callable, Mapping, Sequence
 from typing import Any
 from uuid import uuid4
 
@@ -10,13 +12,14 @@ import msgspec
 
 from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.copied_source import CopiedSource
-from ko_tui.backend.cluster.kinds import KINDS
 from ko_tui.backend.cluster.options import SessionOptions
 from ko_tui.backend.drift.incremental import IncrementalComparison
 from ko_tui.backend.drift.registry import COMPARISONS
+from ko_tui.backend.kinds.pods import Pod
+from ko_tui.backend.kinds.registry import KINDS
 from ko_tui.backend.objects import KubeObject
 from ko_tui.backend.session import Session, open_session
-from ko_tui.backend.source import Resource
+from ko_tui.backend.source import EVENTS, PODS, ExecResult, NotInSnapshotError, PodRef, Resource
 from ko_tui.ovn.ovsdb.database import Database
 from ko_tui.ovn.ovsdb.rows import Row
 from tests.recordings import FOLDER
@@ -29,7 +32,7 @@ REAL_FILE = str(FOLDER / "real-v1.16.2.kosnap")
 class ChangedCluster:
     """A snapshot with changes. ``session`` is its Cluster. Values are in file notation: ``["set", []]``.
 
-    A ``record`` is a name or a UUID. The southbound database stays as it is.
+    A ``record`` is a name or a UUID. ovn-northd does not run: see :meth:`set_south`.
     """
 
     def __init__(self, path: str = REAL_FILE) -> None:
@@ -41,6 +44,13 @@ class ChangedCluster:
         changed: Any = CopiedSource(saved, {}, self._objects)  # type: ignore[arg-type]
         self._source.list = lambda resource, on_page=None, **options: changed.list(resource, **options)
         self._source.get = changed.get
+        self._original_south: Database | None = None
+        self._outputs: list[tuple[str, str, Callable[[str], str | ExecResult]]] = []
+        self._saved_exec = self._source.exec
+        self._source.exec = self._exec
+        self._logs: dict[str, bytes] = {}
+        saved_logs = self._source.logs
+        self._source.logs = lambda pod, **options: self._logs.get(pod.name) or saved_logs(pod, **options)
         _forget_reads(self.session)
 
     @property
@@ -52,6 +62,10 @@ class ChangedCluster:
         """Undo all changes, so that tests can share the cluster."""
         self._source._databases["nb"] = self._original
         self._objects.clear()
+        self._outputs.clear()
+        self._logs.clear()
+        if self._original_south is not None:
+            self._source._databases["sb"] = self._original_south
         _forget_reads(self.session)
 
     def row(self, table: str, record: str) -> Row:
@@ -107,15 +121,82 @@ class ChangedCluster:
     def edit_object(self, kind: str, key: str, edit: Callable[[dict[str, Any]], object]) -> None:
         """Change an object in its JSON form. If ``edit`` renames it, the result is added as another object."""
         namespace, _, name = key.rpartition("/")
-        fields = msgspec.json.decode(msgspec.json.encode(self._source.get(KINDS[kind], namespace, name)))
+        fields = msgspec.json.decode(
+            msgspec.json.encode(self._source.get(KINDS[kind].resource, namespace, name))
+        )
         edit(fields)
         item = msgspec.convert(fields, KubeObject)
-        self._objects[KINDS[kind], item.key] = item
+        self._objects[KINDS[kind].resource, item.key] = item
+        _forget_reads(self.session)
+
+    def add_object(self, kind: str, fields: Mapping[str, Any]) -> None:
+        """Add an object or an Event in its JSON form."""
+        item = msgspec.convert(fields, KubeObject)
+        self._objects[EVENTS if kind == "Event" else KINDS[kind].resource, item.key] = item
+        _forget_reads(self.session)
+
+    def set_log(self, pod: str, text: str) -> None:
+        """Replace the log of a pod."""
+        self._logs[pod] = text.encode()
         _forget_reads(self.session)
 
     def delete_object(self, kind: str, key: str) -> None:
-        self._objects[KINDS[kind], key] = None
+        self._objects[KINDS[kind].resource, key] = None
         _forget_reads(self.session)
+
+    def south_row(self, table: str, condition: str) -> Row:
+        """Return the one southbound row that meets a condition such as ``hostname=node1``."""
+        south: Database = self._source.database("sb")
+        (row,) = south.find(table, (), [condition])
+        return row
+
+    def set_south(self, table: str, condition: str, **columns: Any) -> None:
+        """Set columns of a southbound row; see :meth:`south_row`."""
+        south = self._source.database("sb")
+        self._original_south = self._original_south or south
+        where = [["_uuid", "==", ["uuid", self.south_row(table, condition)["_uuid"]]]]
+        self._source._databases["sb"] = commit(
+            south, [{"op": "update", "table": table, "where": where, "row": columns}]
+        )
+        _forget_reads(self.session)
+
+    def edit_output(self, node: str, pattern: str, edit: Callable[[str], str | ExecResult]) -> None:
+        """Change the output of the commands on a node that match a pattern. ``edit`` gets "" if none is saved."""
+        self._outputs.append((node, pattern, edit))
+        _forget_reads(self.session)
+
+    def edit_interfaces(self, node: str, text: str, **columns: Any) -> None:
+        """Set columns of those Interface rows of a node that contain a text."""
+
+        def edit(output: str) -> str:
+            first_line, _, rest = output.partition("\n")
+            table = json.loads(first_line)
+            for name in columns.keys() - table["headings"]:
+                table["headings"].append(name)
+                table["data"] = [[*row, ["set", []]] for row in table["data"]]
+            for row in (row for row in table["data"] if text in json.dumps(row)):
+                row[:] = (dict(zip(table["headings"], row, strict=True)) | columns).values()
+            return f"{json.dumps(table)}\n{rest}"
+
+        self.edit_output(node, "error list Interface", edit)
+
+    def _exec(self, pod: PodRef, argv: Sequence[str], **options: Any) -> ExecResult:
+        edits = [
+            edit
+            for node, pattern, edit in self._outputs
+            if re.search(pattern, " ".join(argv))
+            and Pod(self._source.get(PODS, pod.namespace, pod.name)).node == node
+        ]
+        try:
+            result: ExecResult = self._saved_exec(pod, argv, **options)
+        except NotInSnapshotError:
+            if not edits:
+                raise
+            result = ExecResult(b"", b"", 0, 0.0)
+        for edit in edits:
+            edited = edit(result.stdout.decode())
+            result = ExecResult(edited.encode(), b"", 0, 0.0) if isinstance(edited, str) else edited
+        return result
 
     def _mutate(self, table: str, record: str, mutation: list[Any]) -> None:
         self.transact(

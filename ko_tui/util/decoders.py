@@ -31,7 +31,8 @@ def json_decoder(target: Any) -> msgspec.json.Decoder[Any]:
 
 def convert(value: Any, target: type[T]) -> T:
     """Return plain data as the given type. Raises msgspec.ValidationError if it does not fit."""
-    json_decoder(target)
+    if target not in _decoders:
+        json_decoder(target)
     return msgspec.convert(value, target)
 
 

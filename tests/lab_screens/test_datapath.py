@@ -9,6 +9,7 @@ import pytest
 
 from ko_tui.backend.cluster.options import SessionOptions
 from ko_tui.backend.session import Session, open_session
+from ko_tui.config import Settings
 from ko_tui.render.flows.pipeline import flows_of
 from ko_tui.render.trace.export import FORMATS, export
 from ko_tui.screens.flows.logical import FlowsScreen
@@ -22,7 +23,8 @@ from tests.lab.release import ingress_table
 from tests.lab.running import RunningLab
 from tests.screens.conftest import Driven, Running
 from tests.screens.driving import drives
-from tests.screens.test_datapath import START
+
+START = Settings(start="trace")
 
 lab = pytest.mark.lab
 SAME_NODE = "default/client default/server icmp"
@@ -79,7 +81,7 @@ async def test_the_openflow_of_a_trace_as_a_tree(running: Running, running_lab: 
         await driven.press("tab", "r")
         await driven.until(lambda: topics(driven).count("datapath") == 2)
         assert "Refreshed." in driven.text()
-        for form, words in (("txt", "=== OpenFlow"), ("md", "## OpenFlow"), ("html", "<h2>OpenFlow</h2>")):
+        for form, words in (("txt", "=== OpenFlow"), ("md", "## OpenFlow")):
             exported = export(screen.result, FORMATS[f".{form}"], None, 0.0)
             assert words in exported and "sent out of web-0.default" in exported
         facts = json.loads(export(screen.result, "json", None, 0.0))

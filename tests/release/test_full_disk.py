@@ -14,7 +14,7 @@ from tests.e2e.terminal import PROGRAM, ROOT, Terminal, why_unavailable
 from tests.lab.places import until
 from tests.lab.running import RunningLab
 from tests.lab_tests.command_line import cluster
-from tests.lab_tests.test_ops_tcpdump import WEB0, remote
+from tests.support.captures import WEB0, remote
 
 pytestmark = pytest.mark.lab
 # In a mount namespace of its own the small disk goes when its last process does.
@@ -166,9 +166,9 @@ def test_the_program_lives(running_lab: RunningLab, tmp_path: Path) -> None:
         terminal.type(":trace default/client default/server icmp")
         terminal.keys("Enter")
         terminal.wait("Delivered to", "not logged", "The audit log")
-        terminal.type(":export way.html")
+        terminal.type(":export way.md")
         terminal.keys("Enter")
-        terminal.wait("Cannot write (No space left on device)", "way.html")
+        terminal.wait("Cannot write (No space left on device)", "way.md")
         terminal.keys("4")
         terminal.wait("Subnet ovn-default")
         terminal.keys("q")

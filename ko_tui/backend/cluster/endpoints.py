@@ -13,14 +13,18 @@ from typing import Literal
 from msgspec import Struct
 from msgspec.structs import replace
 
-from ko_tui.backend.cluster.addresses import in_networks, split_addresses
-from ko_tui.backend.objects import KubeObject
-from ko_tui.backend.views import DEFAULT_PROVIDER, DEFAULT_VPC, Node, Pod, Service
+from ko_tui.backend.kinds.base import DEFAULT_VPC
+from ko_tui.backend.kinds.nodes import Node
+from ko_tui.backend.kinds.pods import Pod
+from ko_tui.backend.kinds.services import Service
+from ko_tui.backend.objects import DEFAULT_PROVIDER, KubeObject
 from ko_tui.i18n import tr
+from ko_tui.ovn.addresses import in_networks, split_addresses
 from ko_tui.util.sharing import shared
 
 EndpointKind = Literal["pod", "attachment", "vm", "node", "service", "address"]
 
+ENDED_PHASES = frozenset({"Terminating", "Succeeded", "Failed"})  # the ports of such pods are being removed
 NODE_PORT = "node-"  # the prefix of a node's logical port
 _NIC_ANNOTATIONS = (".kubernetes.io/allocated", ".kubernetes.io/ip_address", ".kubernetes.io/logical_switch")
 
@@ -70,6 +74,11 @@ class Endpoint(Struct, frozen=True):
             return self.name
         suffix = f"@{self.provider}" if self.kind == "attachment" else ""
         return f"{self.namespace}/{self.name}{suffix}"
+
+    @property
+    def pod_key(self) -> str:
+        """``namespace/name`` of its pod."""
+        return f"{self.namespace}/{self.name}"
 
     @property
     def short_name(self) -> str:

@@ -6,8 +6,8 @@ from collections.abc import Mapping
 from functools import partial
 
 from ko_tui.backend.cluster.connection import Cluster
+from ko_tui.backend.kinds.subnets import Subnet
 from ko_tui.backend.source import NAMESPACES, SUBNETS, NotFoundError
-from ko_tui.backend.views import Subnet
 from ko_tui.i18n import join, plural, tr
 
 

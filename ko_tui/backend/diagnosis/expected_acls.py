@@ -14,10 +14,12 @@ from typing import NamedTuple
 from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.controller import controller_flags, controller_release
 from ko_tui.backend.cluster.endpoints import Endpoint
-from ko_tui.backend.cluster.kinds import KINDS
 from ko_tui.backend.cluster.policies import namespace_labels
 from ko_tui.backend.drift.difference import owner_ref
 from ko_tui.backend.drift.policies.acls import DROPS
+from ko_tui.backend.kinds.nodes import Node
+from ko_tui.backend.kinds.registry import KINDS
+from ko_tui.backend.kinds.subnets import Subnet
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.releases import NEWEST_RELEASE
 from ko_tui.backend.network.policies.acls import DENY_ALL_GROUP, AclSpec, TrafficDirection
@@ -31,10 +33,8 @@ from ko_tui.backend.network.policies.subnets import custom_acls, private_acls
 from ko_tui.backend.network.policies.workloads import Workloads, port_numbers
 from ko_tui.backend.objects import KubeObject
 from ko_tui.backend.source import NotFoundError, NotInSnapshotError
-from ko_tui.backend.views import Node, Subnet
 from ko_tui.ovn.language.match_parser import ExpressionError, parse
 from ko_tui.ovn.object_ref import ObjectRef
-from ko_tui.ovn.ovsdb.database import Database
 from ko_tui.ovn.packet import PORT_PROTOCOLS, Packet
 from ko_tui.ovn.row_names import POLICY_ID_KEYS
 from ko_tui.ovn.simulate.clauses import state_of
@@ -42,7 +42,6 @@ from ko_tui.ovn.simulate.matching import Scope, UnknownName, compile_match
 from ko_tui.ovn.versions import DEFAULT
 
 _PORT_NUMBER = 1
-_NO_ROWS = Database("OVN_Northbound", "", {})
 
 
 class ExpectedAcl(NamedTuple):
@@ -101,12 +100,12 @@ class PortFilter:
 
     def _get(self, kind: str, namespace: str, name: str) -> KubeObject | None:
         with suppress(NotFoundError, NotInSnapshotError):
-            return self._cluster.source.get(KINDS[kind], namespace, name) if name else None
+            return self._cluster.source.get(KINDS[kind].resource, namespace, name) if name else None
         return None
 
     def _list(self, kind: str, namespace: str | None = None) -> Sequence[KubeObject]:
         with suppress(NotFoundError, NotInSnapshotError):
-            return self._cluster.source.list(KINDS[kind], namespace=namespace).items
+            return self._cluster.source.list(KINDS[kind].resource, namespace=namespace).items
         return ()
 
     def _find_objects(self, pod: KubeObject) -> Iterator[tuple[str, KubeObject]]:
@@ -128,7 +127,7 @@ class PortFilter:
         is_pod = peer is not None and peer.kind != "node" and peer.namespace
         other = self._get("Pod", peer.namespace, peer.name) if peer and is_pod else None
         pods = [pod for pod in (self._pod, other) if pod]
-        workloads = Workloads(Model(self._cluster, _NO_ROWS, is_narrow=True), among=pods)
+        workloads = Workloads(Model(self._cluster, is_narrow=True), among=pods)
         for kind, item in self.objects:
             for rows in self._rows_of(kind, item, workloads, peer):
                 if any(member.lsp == self._nic.lsp for member in rows.members):

@@ -6,7 +6,6 @@ from functools import partial
 
 from msgspec.structs import replace
 
-from ko_tui.backend.cluster.addresses import in_networks
 from ko_tui.backend.cluster.endpoints import Endpoint
 from ko_tui.backend.cluster.lookup import ServedPort, service_ports
 from ko_tui.backend.cluster.packet_findings import packet_finding
@@ -15,8 +14,10 @@ from ko_tui.backend.diagnosis.facts import ClusterFacts
 from ko_tui.backend.diagnosis.route_rules import router_with_own_next_hop
 from ko_tui.backend.diagnosis.traced_packet import WORKLOAD_KINDS, TracedPacket, translates_destination
 from ko_tui.backend.finding import Finding
+from ko_tui.backend.model.nodes import device_to
 from ko_tui.backend.network.services.endpoints import ready_endpoints
 from ko_tui.catalog import text_for
+from ko_tui.ovn.addresses import in_networks
 from ko_tui.ovn.packet import PORT_PROTOCOLS, Protocol, split_port
 from ko_tui.ovn.verdict import Verdict
 
@@ -75,7 +76,7 @@ def _node_may_forward(trace: TracedPacket, facts: ClusterFacts) -> bool:
     node = next(iter(trace.outputs), "").partition("node-")[2]
     if not node or any(translates_destination(step.stage) for step in trace.flows.stages):
         return False
-    return facts.device_to(node, trace.packet.ip_dst) != ""
+    return facts.read("ip route", lambda: device_to(facts.model, node, trace.packet.ip_dst)) != ""
 
 
 def unused_cluster_ip(trace: TracedPacket, facts: ClusterFacts) -> Finding | None:

@@ -6,10 +6,11 @@ from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, S
 from functools import cached_property, partial
 
 from ko_tui.backend.cluster.endpoints import Endpoint
-from ko_tui.backend.cluster.kinds import KINDS
 from ko_tui.backend.drift.policies.by_hand import ACL_PARENTS
 from ko_tui.backend.drift.policies.groups import GROUPS, SET_USERS, SETS
 from ko_tui.backend.drift.policies.targets import PORTS, pod_key
+from ko_tui.backend.kinds.pods import Namespace, Pod
+from ko_tui.backend.kinds.registry import KINDS
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.unread import UnreadError
 from ko_tui.backend.network.policies.decoding import decode_policy
@@ -53,12 +54,15 @@ class PodScope:
             blamed = (ref.path for ref in self._blamed if ref.kind == source)
             return sorted({*self._rules[source](), *blamed})
         if source in KINDS:
-            return sorted(item.key for item in self._model.objects(source))
+            return sorted(item.key for item in self._model.objects(KINDS[source]))
         return sorted(self._model.database.table(source))
 
     def _policies(self, kind: str, should_have_pod: Callable[[KubeObject], bool]) -> Iterator[str]:
-        for item in self._model.objects(kind):
-            if should_have_pod(item) or port_group_of(kind, item.namespace, item.name) in self._group_names:
+        for item in self._model.objects(KINDS[kind]):
+            if (
+                should_have_pod(item.raw)
+                or port_group_of(kind, item.namespace, item.name) in self._group_names
+            ):
                 yield item.key
 
     def _is_security_group(self, group: KubeObject) -> bool:
@@ -78,9 +82,9 @@ class PodScope:
 
     @cached_property
     def _pod_and_namespace(self) -> tuple[KubeObject, KubeObject]:
-        pod = self._model.object("Pod", pod_key(self._nics[0]))
-        namespace = self._model.object("Namespace", self._nics[0].namespace)
-        return pod or KubeObject(), namespace or KubeObject()
+        pod = self._model.object(Pod, pod_key(self._nics[0]))
+        namespace = self._model.object(Namespace, self._nics[0].namespace)
+        return pod.raw if pod else KubeObject(), namespace.raw if namespace else KubeObject()
 
     @cached_property
     def _own_groups(self) -> list[str]:

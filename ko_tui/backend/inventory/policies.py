@@ -7,8 +7,9 @@ from functools import partial
 
 from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.endpoints import Endpoint
-from ko_tui.backend.cluster.kinds import KINDS, list_optional
+from ko_tui.backend.cluster.kinds import list_optional
 from ko_tui.backend.cluster.policies import describe_subnet_rules, namespace_labels
+from ko_tui.backend.kinds.registry import KINDS
 from ko_tui.backend.model.unread import UnreadError
 from ko_tui.backend.network.policies.decoding import POLICY_KINDS, decode_policy
 from ko_tui.backend.network.policies.summary import summarize_rules
@@ -32,10 +33,10 @@ def policies_of(cluster: Cluster, endpoint: Endpoint) -> list[RelatedObject]:
 def _selecting_policies(cluster: Cluster, endpoint: Endpoint) -> Iterator[RelatedObject]:
     pod = cluster.source.get(PODS, endpoint.namespace, endpoint.name)
     for kind in POLICY_KINDS:
-        namespace = endpoint.namespace if KINDS[kind].namespaced else None
+        namespace = endpoint.namespace if KINDS[kind].resource.namespaced else None
         for item in list_optional(cluster, KINDS[kind], namespace):
             try:
-                policy = decode_policy(kind, item)
+                policy = decode_policy(kind, item.raw)
             except UnreadError as error:  # it may apply
                 yield RelatedObject(kind, item.key, error.reason)
                 continue

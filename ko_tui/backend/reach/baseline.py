@@ -14,13 +14,11 @@ from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.endpoints import Endpoint
 from ko_tui.backend.cluster.listing import inventory_findings, list_objects
 from ko_tui.backend.cluster.lookup import service_ports
-from ko_tui.backend.cluster.node_limit import NodeLimit
 from ko_tui.backend.finding import Finding, unread
+from ko_tui.backend.model.node_limit import NodeLimit
 from ko_tui.backend.model.unread import UnreadError
 from ko_tui.backend.network.policies.decoding import decode_policy
-from ko_tui.backend.network.policies.peers import (
-    GroupMembers,
-)
+from ko_tui.backend.network.policies.peers import GroupMembers
 from ko_tui.backend.network.policies.policy import Policy
 from ko_tui.backend.reach.connectivity import backend_addresses
 from ko_tui.backend.reach.connectivity_file import ConnectivityTest, format_destination

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import math
 import time
 import weakref
 from collections.abc import Iterator, Mapping, Sequence
@@ -17,10 +18,10 @@ from ko_tui.backend.cluster.background import background_work
 from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.endpoints import Endpoint
 from ko_tui.backend.cluster.lookup import find_destination, service_ports
-from ko_tui.backend.cluster.node_limit import NodeLimit
 from ko_tui.backend.cluster.packet_findings import POLICY_DRIFT
 from ko_tui.backend.cluster.services import host_of
 from ko_tui.backend.diagnosis.cause import allowing_rule
+from ko_tui.backend.model.node_limit import NodeLimit
 from ko_tui.backend.network.services.endpoints import ready_endpoints
 from ko_tui.backend.network.services.proxy import service_proxy
 from ko_tui.backend.reach.connectivity_file import (
@@ -422,3 +423,9 @@ class WatchedTests:
             self._checked_tests = tests
             self._checked_network = network
         return results
+
+
+def watched_results(cluster: Cluster, path: str, *, cancel: Cancel | None = None) -> list[ConnectivityResult]:
+    """Return :meth:`WatchedTests.results` for a file. All screens of a cluster share them."""
+    watched = cluster.cache.get(("network tests", path), lambda: WatchedTests(path), max_age=math.inf).value
+    return watched.results(cluster, cancel=cancel)

@@ -11,10 +11,10 @@ from msgspec.structs import replace
 from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.label_selectors import parse_label_selector
 from ko_tui.backend.cluster.lookup import find_destination
-from ko_tui.backend.cluster.node_limit import MAX_NODES, NodeLimit
 from ko_tui.backend.cluster.options import SessionOptions
 from ko_tui.backend.cluster.selection import check_filter, endpoint_filter, pod_filter
 from ko_tui.backend.finding import Finding
+from ko_tui.backend.model.node_limit import MAX_NODES, NodeLimit
 from ko_tui.backend.progress import step
 from ko_tui.backend.query import Frontend, Query, Result, all_ok, connection_argument, option
 from ko_tui.backend.reach.grid import (
@@ -46,13 +46,12 @@ class ReachResult(Result, frozen=True):
     cannot. For the grid, ``ok`` is True if every cell is known, and the nodes of all endpoints were queried.
     """
 
-    not_in_json = ("columns", "grouping", "cluster_label")
+    not_in_json = ("columns", "grouping")
     also_in_json = ("services",)
 
     sources: Sequence[Reach] = ()
     columns: Sequence[GridColumn] = ()
     grouping: Grouping = "namespace"
-    cluster_label: str = ""
 
     @property
     def services(self) -> list[ServiceSummary]:
@@ -82,7 +81,6 @@ class ReachQuery(Query[ReachResult], frozen=True):
         option("rows of the table (default: namespace; with --from: pod)", group=_GRID),
     ] = ""
     csv: Annotated[bool, option("print CSV", group=_GRID)] = False
-    html: Annotated[bool, option("print an HTML page", group=_GRID)] = False
 
     def validate(self, options: SessionOptions) -> None:
         check_filter("--from", self.sources)
@@ -156,7 +154,6 @@ class ReachQuery(Query[ReachResult], frozen=True):
         return ReachResult(
             columns=columns,
             grouping=self._grouping,
-            cluster_label=cluster.source.info.label,
             ok=True if is_complete and not nodes.misses_receivers else None,
         )
 

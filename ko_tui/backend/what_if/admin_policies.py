@@ -37,7 +37,7 @@ def put_admin_policy(cluster: Cluster, manifest: ObjectManifest, transaction: No
     policy = policy_to_write(manifest.kind, manifest.as_object())
     _check_rules(policy, manifest.title)
     delete_policy(cluster, manifest, transaction)
-    workloads = workloads_of(cluster, transaction)
+    workloads = workloads_of(cluster)
     rows = admin_policy_rows(policy, workloads)
     transaction.notes += empty_peer_notes(policy, workloads)
     if not manifest.is_new and _acl_fields(policy_to_write(manifest.kind, manifest.old)) == _acl_fields(

@@ -15,15 +15,13 @@ from ko_tui.backend.cluster.label_selectors import selector_matches
 from ko_tui.backend.cluster.listing import list_objects
 from ko_tui.backend.cluster.policies import namespace_labels
 from ko_tui.backend.finding import Finding
+from ko_tui.backend.kinds.services import Service
 from ko_tui.backend.model.unread import UnreadError
 from ko_tui.backend.network.policies.decoding import decode_policy
 from ko_tui.backend.network.policies.network_policies import FIRST_RELEASE_WITHOUT_CLUSTER_IPS
-from ko_tui.backend.network.policies.peers import (
-    Pods,
-)
+from ko_tui.backend.network.policies.peers import Pods
 from ko_tui.backend.objects import KubeObject
 from ko_tui.backend.source import PODS, NotFoundError
-from ko_tui.backend.views import Service
 from ko_tui.backend.writers.manifests import ObjectManifest
 from ko_tui.ovn.row_names import POLICY_ID_KEYS
 

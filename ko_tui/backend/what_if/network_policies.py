@@ -45,7 +45,7 @@ def put_network_policy(
 ) -> None:
     """Create or replace a NetworkPolicy."""
     policy = policy_to_write(manifest.kind, manifest.as_object())
-    workloads = workloads_of(cluster, transaction)
+    workloads = workloads_of(cluster)
     port_number = partial(_named_port, workloads, manifest, transaction)
     settings = PolicySettings(transaction.release, _is_lax(cluster, manifest, transaction), port_number)
     rows = network_policy_rows(policy, workloads, settings)

@@ -40,11 +40,9 @@ def policy_to_write(kind: str, item: KubeObject) -> Policy:
         raise UnsupportedChangeError(error.reason, tr("Its effect is unknown.")) from None
 
 
-def workloads_of(cluster: Cluster, transaction: NorthboundTransaction) -> Workloads:
+def workloads_of(cluster: Cluster) -> Workloads:
     """Return all pods of a changed cluster. The policies of one change share their selections."""
-    return cluster.cache.get(
-        "workloads", lambda: Workloads(Model(cluster, transaction.database)), max_age=_CACHE_SECONDS
-    ).value
+    return cluster.cache.get("workloads", lambda: Workloads(Model(cluster)), max_age=_CACHE_SECONDS).value
 
 
 def empty_peer_notes(policy: Policy, workloads: Workloads, providers: Set[str] | None = None) -> list[str]:

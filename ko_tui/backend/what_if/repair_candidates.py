@@ -6,10 +6,11 @@ from collections.abc import Iterator, Sequence
 from itertools import combinations
 
 from ko_tui.backend.cluster.connection import Cluster
-from ko_tui.backend.cluster.kinds import KINDS
 from ko_tui.backend.cluster.lookup import owner_of_address
 from ko_tui.backend.cluster.object_cache import whole_object
 from ko_tui.backend.diagnosis.cause import Blocker
+from ko_tui.backend.kinds.policies import SecurityGroup
+from ko_tui.backend.kinds.registry import KINDS
 from ko_tui.backend.network.policies.decoding import POLICY_KINDS, decode_policy
 from ko_tui.backend.network.policies.repairs import allowing_labels, policy_repairs
 from ko_tui.backend.objects import KubeObject, Metadata
@@ -63,7 +64,7 @@ def _edits_of_cause(connection: FailedConnection) -> Iterator[Edit]:
     if culprit.kind in _PARENT_COLUMNS:
         yield from _row_removals(cluster, culprit)
     elif culprit.kind in SPEC_REPAIRS:
-        item = whole_object(cluster.source, KINDS[culprit.kind], culprit.namespace, culprit.name)
+        item = whole_object(cluster.source, KINDS[culprit.kind].resource, culprit.namespace, culprit.name)
         for fields in SPEC_REPAIRS[culprit.kind](cluster, item, cause):
             yield edit_spec(culprit.kind, item, fields)
     elif culprit.kind in POLICY_KINDS:
@@ -87,7 +88,7 @@ def _row_removals(cluster: Cluster, row: ObjectRef) -> Iterator[Edit]:
 def _policy_edits(cluster: Cluster, culprit: ObjectRef, cause: Blocker) -> Iterator[Edit]:
     """Yield the policy with other rules, then the peer pod with the labels that a rule requires."""
     peer = cause.peer
-    item = whole_object(cluster.source, KINDS[culprit.kind], culprit.namespace, culprit.name)
+    item = whole_object(cluster.source, KINDS[culprit.kind].resource, culprit.namespace, culprit.name)
     policy = decode_policy(culprit.kind, item)
     for fields in policy_repairs(cluster, policy, cause.direction, peer):
         yield edit_spec(policy.kind, item, fields)
@@ -107,7 +108,7 @@ def _security_group_memberships(connection: FailedConnection) -> Iterator[Edit]:
         return
     current = nic.security_groups
     pod = whole_object(cluster.source, PODS, nic.namespace, nic.name)
-    extended = [(*current, name) for name in connection.objects("SecurityGroup") if name not in current]
+    extended = [(*current, name) for name in connection.objects(SecurityGroup) if name not in current]
     for groups in (*extended[:_MAX_ADDED_GROUPS], *combinations(current, len(current) - 1)):
         annotation = {f"{nic.provider}.kubernetes.io/security_groups": ",".join(groups)}
         yield edit_pod_metadata(pod, annotations=pod.annotations | annotation)

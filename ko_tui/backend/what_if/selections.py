@@ -5,10 +5,10 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable, Iterator
 
 from ko_tui.backend.cluster.label_selectors import format_selector
+from ko_tui.backend.kinds.services import Service
 from ko_tui.backend.network.policies.decoding import POLICY_KINDS, decode_policy
 from ko_tui.backend.network.policies.repairs import wide_permissions
 from ko_tui.backend.objects import Spec
-from ko_tui.backend.views import Service
 from ko_tui.backend.what_if.edits import Edit
 from ko_tui.i18n import tr
 

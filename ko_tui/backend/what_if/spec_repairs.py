@@ -5,11 +5,12 @@ from __future__ import annotations
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from difflib import get_close_matches
 
-from ko_tui.backend.cluster.addresses import host_cidr, in_networks, ip_field
 from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.kinds import list_optional
 from ko_tui.backend.cluster.static_routes import NODE_PRIORITY
 from ko_tui.backend.diagnosis.cause import Blocker
+from ko_tui.backend.kinds.services import EndpointSlice, Service
+from ko_tui.backend.kinds.subnets import Subnet
 from ko_tui.backend.network.policies.peers import Peer
 from ko_tui.backend.network.policies.workloads import port_numbers
 from ko_tui.backend.network.services.backends import (
@@ -17,9 +18,9 @@ from ko_tui.backend.network.services.backends import (
     slices_of,
 )
 from ko_tui.backend.objects import KubeObject, Spec
-from ko_tui.backend.source import ENDPOINT_SLICES, PODS, NotInSnapshotError
-from ko_tui.backend.views import Service, Subnet
+from ko_tui.backend.source import PODS, NotInSnapshotError
 from ko_tui.errors import KoError
+from ko_tui.ovn.addresses import host_cidr, in_networks, ip_field
 from ko_tui.ovn.packet import DEFAULT_SOURCE_PORT
 
 _Labels = Mapping[str, str]
@@ -104,7 +105,7 @@ def _repair_service(cluster: Cluster, item: KubeObject, cause: Blocker) -> Itera
 def _may_have_endpoints(cluster: Cluster, service: Service) -> bool:
     """Return whether a Service may have endpoints that are managed by hand, which a selector would replace."""
     try:
-        slices = list_optional(cluster, ENDPOINT_SLICES, service.namespace)
+        slices = [item.raw for item in list_optional(cluster, EndpointSlice, service.namespace)]
         return any(backends_in(slices_of(slices, service.name)))
     except NotInSnapshotError:
         return False

@@ -9,12 +9,12 @@ from typing import Any, TextIO
 from msgspec import Struct, field
 from msgspec.structs import replace
 
-from ko_tui.backend.cluster.kinds import KINDS, LAST_APPLIED
+from ko_tui.backend.cluster.kinds import LAST_APPLIED
 from ko_tui.backend.finding import Finding, Severity
+from ko_tui.backend.kinds.registry import KINDS
 from ko_tui.backend.objects import KubeObject
 from ko_tui.errors import KoError, UsageError, reason_of
 from ko_tui.i18n import N_, tr
-from ko_tui.util.yaml_reader import YAMLError, read_yaml
 
 LEFT_OUT = "what_if.left_out"
 _SLICE_FIELDS = ("addressType", "endpoints", "ports")  # an EndpointSlice has these in place of a spec
@@ -163,6 +163,8 @@ def read_text(path: str, stdin: TextIO | None = None) -> str:
 
 
 def _read_documents(text: str, file_name: str) -> list[Any]:
+    from ko_tui.util.yaml_reader import YAMLError, read_yaml  # slow to import
+
     try:
         return [document for document in read_yaml(text, file_name) if document]
     except YAMLError as error:
@@ -199,7 +201,7 @@ def _manifest(content: Any, file_name: str, default_namespace: str) -> ObjectMan
             tr("{file}: the spec of {name} is not a mapping.", file=file_name, name=metadata["name"])
         )
     is_namespaced = (
-        KINDS[kind].namespaced if kind in KINDS else kind == "Endpoints" or "namespace" in metadata
+        KINDS[kind].resource.namespaced if kind in KINDS else kind == "Endpoints" or "namespace" in metadata
     )
     return ObjectManifest(
         kind=kind,

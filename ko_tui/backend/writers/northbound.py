@@ -6,10 +6,10 @@ from collections.abc import Iterable, Iterator, Mapping, Sequence
 from functools import cached_property
 from typing import Any
 
-from ko_tui.backend.cluster.addresses import parse_network
 from ko_tui.backend.cluster.endpoints import Endpoint
 from ko_tui.backend.finding import Finding
 from ko_tui.backend.network.policies.acls import FIRST_TIERED_RELEASE, AclSpec
+from ko_tui.ovn.addresses import parse_network
 from ko_tui.ovn.ovsdb.database import Database
 from ko_tui.ovn.ovsdb.rows import Row
 

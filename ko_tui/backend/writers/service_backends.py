@@ -10,10 +10,10 @@ from typing import NamedTuple
 
 from ko_tui.backend.cluster.endpoints import Endpoint, pod_endpoints
 from ko_tui.backend.cluster.listing import list_objects
-from ko_tui.backend.json_fields import texts_field
+from ko_tui.backend.kinds.pods import Pod
+from ko_tui.backend.kinds.services import Service, ServicePort
 from ko_tui.backend.network.services.backends import backends_in, slices_of
 from ko_tui.backend.objects import KubeObject
-from ko_tui.backend.views import Pod, Service, ServicePort
 from ko_tui.backend.writers.reconciliation import Reconciliation
 from ko_tui.backend.writers.topology_rows import family_of
 
@@ -59,9 +59,9 @@ def _is_foreign(item: KubeObject) -> bool:
 
 def _pod_backends(work: Reconciliation, service: Service, pod: Pod) -> Iterator[BalancerTarget]:
     """Yield a pod's own addresses, which for a host-network pod are those of its node. Other NICs do not count."""
-    ready = pod.is_ready or bool(service.raw.spec.get("publishNotReadyAddresses"))
+    ready = pod.is_ready or bool(service.spec.publish_not_ready_addresses)
     ports = {port.name: number for port in service.ports if (number := _target_port(pod, port))}
-    families = texts_field(service.raw.spec, "ipFamilies") or list(map(family_of, service.cluster_ips))
+    families = service.spec.ip_families or list(map(family_of, service.cluster_ips))
     nics = _nics(pod)
     for address in pod.ips or filter(None, [pod.ip]):
         if family_of(address) not in families:

@@ -13,9 +13,9 @@ from textual.widgets import Static
 from ko_tui.backend.query import Frontend
 from ko_tui.backend.trace.name_lookup import with_name_lookup
 from ko_tui.backend.trace.ofproto import trace_datapath
-from ko_tui.backend.trace.pod_interfaces import with_pod_interfaces
 from ko_tui.backend.trace.replay import replay_trace
 from ko_tui.backend.trace.simulator_cache import MAX_AGE, southbound_is_cached
+from ko_tui.backend.trace.whole import with_return_path
 from ko_tui.i18n import N_, tr
 from ko_tui.ovn.explain.verdict import main_outcome
 from ko_tui.ovn.simulate.drop_reason import dropped_branches
@@ -43,7 +43,7 @@ class VerdictScreen(BaseScreen):
     """A screen that holds a trace result, and shows its verdict in the widget ``#verdict``."""
 
     mode = "trace"
-    file_suffixes = (".txt", ".md", ".json", ".html")
+    file_suffixes = (".txt", ".md", ".json")
 
     def __init__(self, result: TraceResult) -> None:
         super().__init__()
@@ -80,7 +80,7 @@ class VerdictScreen(BaseScreen):
             self.show_verdict()
 
         def check(session: Session, cancel: Cancel) -> TraceResult:
-            checked = with_pod_interfaces(session, session.with_return_path(result, cancel=cancel))
+            checked = with_return_path(session, result, cancel=cancel)
             return with_name_lookup(session, checked, cancel, Frontend())
 
         self.run_task("way-back", check, add, label=tr("tracing the reply"))

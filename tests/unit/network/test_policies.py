@@ -13,7 +13,7 @@ from ko_tui.backend.network.policies.peers import Peer
 from ko_tui.backend.network.policies.policy import Action
 from ko_tui.backend.network.policies.summary import summarize_rules
 from ko_tui.backend.objects import KubeObject, Metadata
-from tests.policies import cluster_policy, network_policy, security_group
+from tests.support.policies import cluster_policy, network_policy, security_group
 
 EDGE = {"nodes": {"matchLabels": {"role": "edge"}}}
 

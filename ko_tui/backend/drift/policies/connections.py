@@ -5,12 +5,11 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator
 from contextlib import closing
 
-from ko_tui.backend.cluster.addresses import in_networks
 from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.endpoints import Endpoint
 from ko_tui.backend.cluster.packet_findings import POLICY_DRIFT
-from ko_tui.backend.cluster.question import question
-from ko_tui.backend.drift.compare import THIS_QUESTION, cluster_drift
+from ko_tui.backend.cluster.question import THIS_QUESTION, question
+from ko_tui.backend.drift.compare import cluster_drift
 from ko_tui.backend.drift.difference import Difference, Unchecked
 from ko_tui.backend.drift.findings import describe, difference_findings
 from ko_tui.backend.drift.incremental import IncrementalComparison
@@ -21,6 +20,7 @@ from ko_tui.backend.drift.policies.targets import pod_key
 from ko_tui.backend.finding import Finding, Severity
 from ko_tui.backend.network.policies.acls import TrafficDirection
 from ko_tui.i18n import tr
+from ko_tui.ovn.addresses import in_networks
 
 
 class PolicyDifferences:

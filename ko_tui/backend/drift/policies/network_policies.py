@@ -10,6 +10,7 @@ from msgspec.structs import replace
 from ko_tui.backend.drift.difference import Difference, Unchecked
 from ko_tui.backend.drift.policies.acls import acl_rows
 from ko_tui.backend.drift.policies.groups import GROUPS, SETS, GroupComparison
+from ko_tui.backend.kinds.policies import ClusterPolicy, NetworkPolicy
 from ko_tui.backend.model.model import Index, Model
 from ko_tui.backend.model.releases import OLDEST_RECORDED, RECORDED_RELEASES
 from ko_tui.backend.model.unread import UnreadError
@@ -23,7 +24,6 @@ from ko_tui.backend.network.policies.network_policies import (
 from ko_tui.backend.network.policies.policy import Policy
 from ko_tui.backend.network.policies.rows import why_ignored
 from ko_tui.backend.network.policies.workloads import Workloads
-from ko_tui.backend.objects import KubeObject
 from ko_tui.i18n import tr
 from ko_tui.ovn.ovsdb.rows import Row
 from ko_tui.ovn.row_names import POLICY_ID_KEYS, gateway_group, port_group_of
@@ -72,7 +72,7 @@ def unchecked_rules(model: Model) -> Iterator[Unchecked]:
         )
 
 
-def compare_network_policy(model: Model, item: KubeObject) -> Iterator[Difference]:
+def compare_network_policy(model: Model, item: NetworkPolicy) -> Iterator[Difference]:
     """Yield the differences of a NetworkPolicy.
 
     Patch releases change the form of its ACLs, and an upgrade rewrites them only in time. Any known form is accepted.
@@ -80,7 +80,7 @@ def compare_network_policy(model: Model, item: KubeObject) -> Iterator[Differenc
     _require_enforced(model, "NetworkPolicy")
     if item.metadata.deletion_timestamp:
         return
-    policy = decode_policy("NetworkPolicy", item)
+    policy = decode_policy("NetworkPolicy", item.raw)
     port_number = partial(_port_number, model, policy)
     own = PolicySettings(
         model.release, model.flags.np_enforcement == "lax", port_number, with_cluster_ips=False
@@ -92,10 +92,10 @@ def compare_network_policy(model: Model, item: KubeObject) -> Iterator[Differenc
     yield from comparison.differences()
 
 
-def compare_admin_policy(kind: str, model: Model, item: KubeObject) -> Iterator[Difference]:
+def compare_admin_policy(kind: str, model: Model, item: ClusterPolicy) -> Iterator[Difference]:
     """Yield the differences of an AdminNetworkPolicy, BaselineAdminNetworkPolicy or ClusterNetworkPolicy."""
     _require_enforced(model, kind)
-    policy = decode_policy(kind, item)
+    policy = decode_policy(kind, item.raw)
     if not is_predictable(policy):
         raise UnreadError(
             tr("The rows for domain names and named ports are not known ({name}).", name=item.name)
@@ -103,7 +103,7 @@ def compare_admin_policy(kind: str, model: Model, item: KubeObject) -> Iterator[
     if not item.metadata.deletion_timestamp:
         needed = admin_policy_rows(policy, Workloads(model, running_only=True))
         permitted = partial(admin_policy_rows, policy, Workloads(model))
-        yield from GroupComparison(model, kind, item, needed, permitted).differences()
+        yield from GroupComparison(model, kind, item.raw, needed, permitted).differences()
 
 
 def _require_enforced(model: Model, kind: str) -> None:

@@ -11,6 +11,8 @@ from ko_tui.backend.drift.difference import Difference
 from ko_tui.backend.drift.policies.acls import NOT_IN_FORCE, TOO_CLOSED, acl_rows
 from ko_tui.backend.drift.policies.groups import GROUPS, FilterScope, GroupComparison, policy_difference
 from ko_tui.backend.drift.policies.targets import PORTS, pod_key, running_nic
+from ko_tui.backend.kinds.pods import Pod
+from ko_tui.backend.kinds.policies import SecurityGroup
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.releases import RECORDED_RELEASES
 from ko_tui.backend.network.policies.acls import DENY_ALL_GROUP, DIRECTIONS
@@ -32,8 +34,9 @@ from ko_tui.ovn.row_names import security_group_port_group
 KIND = "SecurityGroup"
 
 
-def compare_security_group(model: Model, group: KubeObject) -> Iterator[Difference]:
+def compare_security_group(model: Model, item: SecurityGroup) -> Iterator[Difference]:
     """Yield the differences of a SecurityGroup. Its ACLs may still have the form of the release before an upgrade."""
+    group = item.raw
     if group.metadata.deletion_timestamp:
         return
     policy = decode_policy(KIND, group)
@@ -66,7 +69,7 @@ def compare_deny_all(model: Model, row: Row) -> Iterator[Difference]:
         return
     for uuid in group["ports"]:
         nic = running_nic(model, uuid)
-        pod = model.object("Pod", pod_key(nic)) if nic and not nic.security_groups else None
+        pod = model.object(Pod, pod_key(nic)) if nic and not nic.security_groups else None
         if nic is not None and pod is not None:
             yield policy_difference(
                 "Pod",

@@ -5,21 +5,20 @@ from __future__ import annotations
 from collections.abc import Collection
 
 from ko_tui.backend.cluster.endpoints import Endpoint
+from ko_tui.backend.kinds.pods import Pod
 from ko_tui.backend.model.model import Index, Model
 from ko_tui.backend.network.policies.workloads import pod_addresses, pod_nics
-from ko_tui.backend.objects import KubeObject
-from ko_tui.backend.views import Pod, Service
 
 PORTS = "Logical_Switch_Port"
 
 
-_BY_ADDRESS = Index("Pod", lambda pod: ((address, pod.key) for address in pod_addresses(Pod(pod))))
-_SERVICE_IPS = Index("Service", lambda item: ((ip, item.key) for ip in Service(item).cluster_ips))
+_BY_ADDRESS = Index("Pod", lambda pod: ((address, pod.key) for address in pod_addresses(pod)))
+_SERVICE_IPS = Index("Service", lambda item: ((ip, item.key) for ip in item.cluster_ips))
 
 
-def pods_with_address(model: Model, address: str) -> list[KubeObject]:
+def pods_with_address(model: Model, address: str) -> list[Pod]:
     """Return the pods that have or had an address."""
-    return [pod for key in model.lookup(_BY_ADDRESS, address) if (pod := model.object("Pod", key))]
+    return [pod for key in model.lookup(_BY_ADDRESS, address) if (pod := model.object(Pod, key))]
 
 
 def is_cluster_ip(model: Model, address: str) -> bool:

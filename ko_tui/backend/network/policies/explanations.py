@@ -5,7 +5,6 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 from operator import itemgetter
 
-from ko_tui.backend.cluster.addresses import in_networks
 from ko_tui.backend.network.policies.peers import (
     ListNodes,
     Network,
@@ -16,6 +15,7 @@ from ko_tui.backend.network.policies.peers import (
 from ko_tui.backend.network.policies.policy import SIDES, Action, Policy, Rule
 from ko_tui.catalog import text_for
 from ko_tui.i18n import N_, tr
+from ko_tui.ovn.addresses import in_networks
 
 _MISMATCHES = {
     ("ingress", "port"): N_("Ingress rule {number} allows {end} to connect only on {ports}."),

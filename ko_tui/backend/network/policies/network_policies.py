@@ -10,7 +10,6 @@ from collections.abc import Callable, Iterable, Iterator, Sequence
 from msgspec import Struct
 from msgspec.structs import replace
 
-from ko_tui.backend.cluster.addresses import ip_field, split_addresses
 from ko_tui.backend.cluster.endpoints import Endpoint
 from ko_tui.backend.network.policies.acls import DIRECTIONS, EGRESS, AclSpec, TrafficDirection, dhcp_matches
 from ko_tui.backend.network.policies.peers import (
@@ -28,7 +27,8 @@ from ko_tui.backend.network.policies.rows import (
     port_match,
 )
 from ko_tui.backend.network.policies.workloads import Workloads
-from ko_tui.backend.views import DEFAULT_PROVIDER
+from ko_tui.backend.objects import DEFAULT_PROVIDER
+from ko_tui.ovn.addresses import ip_field, split_addresses
 from ko_tui.ovn.ovsdb.rows import Row
 
 FIRST_RELEASE_WITHOUT_CLUSTER_IPS = (1, 16)

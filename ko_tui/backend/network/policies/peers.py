@@ -14,11 +14,11 @@ from typing import assert_never
 
 from msgspec import Struct, field
 
-from ko_tui.backend.cluster.addresses import in_networks, parse_networks
 from ko_tui.backend.cluster.label_selectors import LabelSelector, format_selector, selector_matches
+from ko_tui.backend.kinds.nodes import Node
 from ko_tui.backend.objects import KubeObject
-from ko_tui.backend.views import Node
 from ko_tui.i18n import tr
+from ko_tui.ovn.addresses import in_networks, parse_networks
 
 NAMESPACE_NAME = "kubernetes.io/metadata.name"  # every namespace has its name in this label
 
@@ -76,10 +76,10 @@ class Nodes(Struct, frozen=True):
 
     selector: LabelSelector
 
-    def addresses(self, nodes: Iterable[KubeObject]) -> list[str]:
+    def addresses(self, nodes: Iterable[Node]) -> list[str]:
         """Return the internal addresses of the selected nodes. Kube-OVN leaves out their other addresses."""
         selected = [node for node in nodes if selector_matches(self.selector, node.labels)]
-        return [ip for node in selected for ip in Node(node).internal_ips]
+        return [ip for node in selected for ip in node.internal_ips]
 
 
 class Domains(Struct, frozen=True):
@@ -110,7 +110,7 @@ def matches_peer(entry: PolicyPeer, peer: Peer, list_nodes: ListNodes = tuple) -
             is_excepted = any(in_networks(peer.address, cidr) for cidr in entry.excepted)
             return in_networks(peer.address, entry.cidr) and not is_excepted
         case Nodes():
-            return peer.address in entry.addresses(list_nodes())
+            return peer.address in entry.addresses(map(Node, list_nodes()))
         case Domains() | GroupMembers():
             return False
         case _:

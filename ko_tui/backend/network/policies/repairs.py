@@ -11,7 +11,6 @@ from typing import Any
 
 from msgspec.structs import replace
 
-from ko_tui.backend.cluster.addresses import host_cidr
 from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.network.policies.peers import (
     NAMESPACE_NAME,
@@ -27,6 +26,7 @@ from ko_tui.backend.network.policies.summary import describe_subject, describe_t
 from ko_tui.backend.objects import Spec
 from ko_tui.backend.source import PODS
 from ko_tui.i18n import tr
+from ko_tui.ovn.addresses import host_cidr
 from ko_tui.util.decoders import without_nulls
 
 _Labels = Mapping[str, str]

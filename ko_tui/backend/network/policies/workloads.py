@@ -9,10 +9,13 @@ from typing import NamedTuple, assert_never
 import msgspec
 from msgspec import Struct
 
-from ko_tui.backend.cluster.addresses import split_addresses
 from ko_tui.backend.cluster.endpoints import Endpoint, pod_endpoints
 from ko_tui.backend.cluster.label_selectors import selector_matches
 from ko_tui.backend.cluster.policies import namespace_labels
+from ko_tui.backend.kinds.nodes import Node
+from ko_tui.backend.kinds.pods import Namespace, Pod
+from ko_tui.backend.kinds.services import Service
+from ko_tui.backend.kinds.subnets import Subnet
 from ko_tui.backend.model.model import Index, Model
 from ko_tui.backend.model.unread import UnreadError
 from ko_tui.backend.network.policies.peers import (
@@ -24,8 +27,8 @@ from ko_tui.backend.network.policies.peers import (
     PolicyPeer,
 )
 from ko_tui.backend.objects import KubeObject
-from ko_tui.backend.views import Pod, Service, Subnet
 from ko_tui.i18n import tr
+from ko_tui.ovn.addresses import split_addresses
 
 MAX_NAMESPACES = 10  # whose pods are listed one by one, if not all pods are needed
 _ADDRESS_SUFFIX = ".kubernetes.io/ip_address"
@@ -33,7 +36,7 @@ _GROUPS_SUFFIX = ".kubernetes.io/security_groups"
 _NOT_CREATED_YET = "9999"  # sorts after every time
 
 
-def _label_entries(pod: KubeObject) -> Iterator[tuple[Hashable, str]]:
+def _label_entries(pod: Pod) -> Iterator[tuple[Hashable, str]]:
     key = pod.key
     namespace = pod.metadata.namespace
     for label in pod.metadata.labels.items():
@@ -45,7 +48,7 @@ _BY_LABEL = Index("Pod", _label_entries)
 """The keys of the pods with a label in a namespace, and the namespaces with such pods."""
 
 
-def _group_entries(pod: KubeObject) -> Iterator[tuple[str, str]]:
+def _group_entries(pod: Pod) -> Iterator[tuple[str, str]]:
     for name, value in pod.metadata.annotations.items():
         if name.endswith(_GROUPS_SUFFIX):
             yield from ((group, pod.key) for group in split_addresses(value))
@@ -57,7 +60,7 @@ _PODS_OF_GROUP = Index("Pod", _group_entries)
 class _Selection(NamedTuple):
     """The selected ``pods``, their ``nics``, and those of the running pods."""
 
-    pods: Sequence[KubeObject]
+    pods: Sequence[Pod]
     nics: list[Endpoint]
     running_nics: list[Endpoint]
 
@@ -89,7 +92,7 @@ class Workloads(Struct, frozen=True):
             case Network():
                 return [entry.cidr]
             case Nodes():
-                return entry.addresses(self.model.objects("Node"))
+                return entry.addresses(self.model.objects(Node))
             case Domains():
                 raise UnreadError(tr("The addresses of {names} are not known.", names=list(entry.names)))
             case _:
@@ -103,14 +106,14 @@ class Workloads(Struct, frozen=True):
         if self.running_only:
             nics = self.nics(pods)
             return [ip for nic in nics if providers is None or nic.provider in providers for ip in nic.ips]
-        return [ip for pod in self._select(pods).pods for ip in pod_addresses(Pod(pod), providers)]
+        return [ip for pod in self._select(pods).pods for ip in pod_addresses(pod, providers)]
 
     def cluster_ips(self, pods: Pods, *, with_selectorless: bool) -> list[str]:
         """Return the cluster IPs of the Services that select these pods, or also have no selector."""
         return [
             ip
             for pod in self._select(pods).pods
-            for service in map(Service, self.model.objects("Service", pod.namespace))
+            for service in self.model.objects(Service, pod.namespace)
             if (service.selector or with_selectorless) and service.selector.items() <= pod.labels.items()
             for ip in service.cluster_ips
         ]
@@ -126,20 +129,20 @@ class Workloads(Struct, frozen=True):
     def _select(self, pods: Pods) -> _Selection:
         if self.among is not None:
             labels_of = partial(namespace_labels, self.model.cluster)
-            selected = [pod for pod in self.among if pods.selects(pod, labels_of)]
-            return _selection(selected, lambda pod: ovn_nics(Pod(pod)))
+            selected = [Pod(pod) for pod in self.among if pods.selects(pod, labels_of)]
+            return _selection(selected, ovn_nics)
         selector = msgspec.json.encode(pods.selector)
         if isinstance(pods.namespaces, str):
             return self.model.shared(_select_in, pods.namespaces, selector)
         return self.model.shared(_select_across, msgspec.json.encode(pods.namespaces), selector)
 
 
-def _selection(pods: Sequence[KubeObject], nics_of: Callable[[KubeObject], Sequence[Endpoint]]) -> _Selection:
+def _selection(pods: Sequence[Pod], nics_of: Callable[[Pod], Sequence[Endpoint]]) -> _Selection:
     selection = _Selection(pods, [], [])
     for pod in pods:
         nics = nics_of(pod)
         selection.nics.extend(nics)
-        if Pod(pod).is_running:
+        if pod.is_running:
             selection.running_nics.extend(nics)
     return selection
 
@@ -150,22 +153,22 @@ def _member_nics(model: Model, group: str) -> list[Endpoint]:
 
 
 def _port_numbers(model: Model, namespace: str) -> Mapping[str, list[int]]:
-    return port_numbers(model.objects("Pod", namespace))
+    return port_numbers(pod.raw for pod in model.objects(Pod, namespace))
 
 
 def _interconnection_ips(model: Model, name: str) -> Sequence[str]:
-    subnet = model.object("Subnet", name)
-    return Subnet(subnet).u2o_interconnection_ips if subnet else ()
+    subnet = model.object(Subnet, name)
+    return subnet.u2o_interconnection_ips if subnet else ()
 
 
 def _select_in(model: Model, namespace: str, pod_selector: bytes) -> _Selection:
     selector = msgspec.json.decode(pod_selector)
-    candidates: Iterable[KubeObject | None]
+    candidates: Iterable[Pod | None]
     if model.has_all("Pod") and (labels := selector.get("matchLabels")):
         keys = min((model.lookup(_BY_LABEL, (namespace, label)) for label in labels.items()), key=len)
-        candidates = (model.object("Pod", key) for key in keys)
+        candidates = (model.object(Pod, key) for key in keys)
     else:
-        candidates = model.objects("Pod", namespace)
+        candidates = model.objects(Pod, namespace)
     pods = [pod for pod in candidates if pod and (not selector or selector_matches(selector, pod.labels))]
     return _selection(pods, lambda pod: pod_nics(model, pod.key))
 
@@ -188,7 +191,7 @@ def _select_across(model: Model, namespace_selector: bytes, pod_selector: bytes)
 def _select_namespaces(model: Model, namespace_selector: bytes) -> frozenset[str]:
     selector = msgspec.json.decode(namespace_selector)
     return frozenset(
-        item.name for item in model.objects("Namespace") if selector_matches(selector, item.labels)
+        item.name for item in model.objects(Namespace) if selector_matches(selector, item.labels)
     )
 
 
@@ -198,8 +201,8 @@ def pod_nics(model: Model, key: str) -> Sequence[Endpoint]:
 
 
 def _pod_nics(model: Model, key: str) -> Sequence[Endpoint]:
-    pod = model.object("Pod", key)
-    return ovn_nics(Pod(pod)) if pod else ()
+    pod = model.object(Pod, key)
+    return ovn_nics(pod) if pod else ()
 
 
 def port_numbers(pods: Iterable[KubeObject]) -> dict[str, list[int]]:

@@ -1,0 +1,137 @@
+"""Faults of the node of default/web-1."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Callable
+from functools import partial
+from typing import Any
+
+from ko_tui.backend.network.nodes import conditions, daemons, devices, registration, tunnels
+from ko_tui.backend.source import ExecResult, NotInSnapshotError
+from tests.changed_rows import ChangedCluster
+from tests.support.problem_examples import Example
+
+NODE = "kube-ovn-worker2"
+_TO_POD = ("default/server default/web-1 tcp 8080", "default/web-1")
+_FROM_POD = ("default/web-1 default/server tcp 8080", "default/web-1")
+_OUTSIDE = "default/web-0 8.8.8.8 tcp 443"
+_STOPPED = ExecResult(b"", b"cannot read pidfile (No such process)", 1, 0.0)
+_HANGS = ExecResult(b"", b"terminating with signal 14 (Alarm clock)", 142, 0.0)
+_Change = Callable[[ChangedCluster], object]
+
+
+def _condition(name: str, status: str) -> _Change:
+    def edit(node: dict[str, Any]) -> None:
+        others = [entry for entry in node["status"]["conditions"] if entry["type"] != name]
+        node["status"]["conditions"] = [*others, {"type": name, "status": status}]
+
+    return lambda cluster: cluster.edit_object("Node", NODE, edit)
+
+
+def _output(pattern: str, output: str | ExecResult) -> _Change:
+    return lambda cluster: cluster.edit_output(NODE, pattern, lambda _: output)
+
+
+def _edit_links(old: str, new: str) -> _Change:
+    return lambda cluster: cluster.edit_output(NODE, "^ip addr", lambda text: re.sub(old, new, text))
+
+
+def _remove_port_name(cluster: ChangedCluster) -> None:
+    cluster.edit_object(
+        "Node", NODE, lambda node: node["metadata"]["annotations"].pop("ovn.kubernetes.io/port_name")
+    )
+
+
+def _rename_chassis(cluster: ChangedCluster) -> None:
+    cluster.set_south("Chassis", f"hostname={NODE}", hostname="gone")
+    cluster.set_south("Port_Binding", "logical_port=web-1.default", chassis=["set", []])
+
+
+def _leave_out(cluster: ChangedCluster) -> None:
+    def fail(_: str) -> str:
+        raise NotInSnapshotError("Not saved.")
+
+    cluster.edit_output(NODE, "connection-status|br-int|^ip ", fail)
+
+
+def _fall_behind(cluster: ChangedCluster, applied_ms: int) -> None:
+    cluster.set_south("SB_Global", "nb_cfg!=-1", nb_cfg=1000)
+    for node in ("kube-ovn-worker", "kube-ovn-control-plane"):
+        name = cluster.south_row("Chassis", f"hostname={node}")["name"]
+        cluster.set_south("Chassis_Private", f'name="{name}"', nb_cfg=1000, nb_cfg_timestamp=applied_ms)
+
+
+def _reject_flows(cluster: ChangedCluster) -> None:
+    pod = cluster.session.ovs(NODE)
+    cluster.edit_object(
+        "Pod",
+        f"{pod.namespace}/{pod.name}",
+        lambda ovs: ovs["spec"]["containers"][0].update(image="kube-ovn:v1.12.0"),
+    )
+    time = "2026-01-01T00:00:00.000Z"
+    message = """error parsing actions "ct_commit_to_zone(snat);": Syntax error expecting action."""
+    cluster.set_log(pod.name, f"{time} {time}|00040|lflow|WARN|{message}\n")
+
+
+def _remove_mappings(cluster: ChangedCluster) -> None:
+    for node in (NODE, "kube-ovn-worker", "kube-ovn-control-plane"):
+        cluster.set_south("Chassis", f"hostname={node}", other_config=["map", [["ovn-bridge-mappings", ""]]])
+
+
+def _set_nic_down(cluster: ChangedCluster) -> None:
+    for node in (NODE, "kube-ovn-worker", "kube-ovn-control-plane"):
+        cluster.edit_interfaces(node, '["br-int"', name="eth9", type="", link_state="down")
+        cluster.edit_output(node, "=2 list-ifaces", lambda _: "eth9\npatch-a\n")
+
+
+def _use_kernel(cluster: ChangedCluster, flags: str) -> None:
+    device = f"99: genev_sys_6081: <{flags}> mtu 65000 master ovs-system\n"
+    cluster.edit_output(NODE, "^ip addr", lambda text: text.replace("ovs-netdev", "ovs-system") + device)
+
+
+def _remove_routes(cluster: ChangedCluster) -> None:
+    _use_kernel(cluster, "BROADCAST,UP")
+    cluster.edit_output(NODE, "^ip -. route", lambda _: "")
+
+
+def _break_tunnel(cluster: ChangedCluster) -> None:
+    cluster.edit_interfaces(NODE, '"172.18.0.3"', ofport=-1)
+
+
+def _use_vxlan(cluster: ChangedCluster) -> None:
+    cluster.set_south("Encap", 'ip="172.18.0.4"', type="vxlan")
+
+
+EXAMPLES = [
+    Example(conditions.NotReady, NODE, _condition("Ready", "Unknown"), *_TO_POD),
+    Example(conditions.UnderPressure, NODE, _condition("MemoryPressure", "True")),
+    Example(conditions.NetworkUnavailable, NODE, _condition("NetworkUnavailable", "True")),
+    Example(conditions.NoJoinPort, NODE, _remove_port_name),
+    Example(registration.NoChassis, NODE, _rename_chassis, *_TO_POD),
+    Example(registration.StrayChassis, "gone", _rename_chassis),
+    Example(daemons.NotSaved, NODE, _leave_out),
+    Example(daemons.SwitchSilent, NODE, _output("dump-aggregate", _HANGS), *_TO_POD),
+    Example(daemons.UserspaceSwitchStopped, NODE, _output("dump-aggregate", _STOPPED), *_FROM_POD),
+    Example(daemons.NoFlows, NODE, _output("dump-aggregate", "flow_count=0"), *_TO_POD),
+    Example(daemons.Disconnected, NODE, _output("connection-status", "not connected"), *_TO_POD),
+    Example(daemons.ControllerStopped, NODE, _output("connection-status", _STOPPED), *_FROM_POD),
+    Example(daemons.ControllerSilent, NODE, _output("connection-status", _HANGS), *_TO_POD),
+    Example(daemons.Stuck, NODE, partial(_fall_behind, applied_ms=1), *_TO_POD),
+    Example(daemons.Behind, NODE, partial(_fall_behind, applied_ms=0)),
+    Example(daemons.FlowsRejected, NODE, _reject_flows, *_TO_POD),
+    Example(
+        devices.NoJoinAddress,
+        NODE,
+        _edit_links("100.64.0.4", "100.64.0.99"),
+        f"default/server node//{NODE} tcp 22",
+    ),
+    Example(devices.NoBridgeMapping, NODE, _remove_mappings, _OUTSIDE),
+    Example(devices.NicDown, NODE, _set_nic_down, _OUTSIDE),
+    Example(tunnels.WrongTunnelAddress, NODE, _edit_links("172.18.0.4", "172.18.0.99"), *_TO_POD),
+    Example(tunnels.DeviceDown, NODE, partial(_use_kernel, flags="BROADCAST"), *_TO_POD),
+    Example(tunnels.OtherTunnelType, NODE, _use_vxlan, *_TO_POD),
+    Example(tunnels.NoTunnel, NODE, _break_tunnel, *_FROM_POD),
+    Example(tunnels.NoRoute, NODE, _remove_routes, *_FROM_POD),
+    Example(tunnels.SmallMtu, NODE, _edit_links(r"(ovn0: .* mtu) \d+", r"\1 9000")),
+]

@@ -1,0 +1,159 @@
+"""Tests for every problem, from its examples: all commands agree, whatever is read, cached or unreadable."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterable
+from functools import partial
+from typing import Any
+
+import pytest
+
+from ko_tui.backend.cluster.connection import Cluster
+from ko_tui.backend.cluster.question import question
+from ko_tui.backend.finding import Finding
+from ko_tui.backend.health.query import Status
+from ko_tui.backend.inventory.pods import Pods
+from ko_tui.backend.inventory.why import Why
+from ko_tui.backend.model.checks import CheckResult, check_all, check_subjects
+from ko_tui.backend.model.model import Model
+from ko_tui.backend.model.problem import Problem
+from ko_tui.backend.model.subject import Subject
+from ko_tui.backend.reach.reachability import reach
+from ko_tui.backend.snapshot.source import demo_path
+from ko_tui.backend.source import ExecTimeoutError
+from ko_tui.backend.trace.query import TraceQuery
+from ko_tui.backend.trace.request import parse_words
+from tests.changed_rows import ChangedCluster
+from tests.saved import uncached
+from tests.support.problem_examples import Example, all_examples, subclasses_in_network
+
+EXAMPLES = all_examples()
+each_example = pytest.mark.parametrize("example", EXAMPLES, ids=str)
+
+
+@pytest.fixture(scope="module")
+def demo() -> ChangedCluster:
+    return ChangedCluster(str(demo_path()))
+
+
+@pytest.fixture
+def cluster(demo: ChangedCluster) -> ChangedCluster:
+    demo.undo()
+    return demo
+
+
+def check_everything(model: Model) -> CheckResult:
+    with question():
+        return check_all(model, *subclasses_in_network(Subject))
+
+
+def problem_of(example: Example, result: CheckResult) -> Problem:
+    (problem, *_) = (
+        problem
+        for problem in result.problems
+        if isinstance(problem, example.problem) and problem.subject.name == example.subject
+    )
+    return problem
+
+
+def keys(findings: Iterable[Finding]) -> list[str]:
+    return [finding.key for finding in findings]
+
+
+def test_each_problem_has_an_example() -> None:
+    defined = {problem.key for problem in subclasses_in_network(Problem) if hasattr(problem, "key")}
+    assert defined == {example.problem.key for example in EXAMPLES}
+
+
+@each_example
+def test_example_covers_the_commands_that_show_its_problem(example: Example) -> None:
+    assert example.connection or example.problem.verdict is None
+    assert example.pod or not example.problem.brief
+
+
+@each_example
+@pytest.mark.sample(every=4)
+def test_commands_agree(cluster: ChangedCluster, example: Example) -> None:
+    example.change(cluster)
+    session = cluster.session
+    key = example.problem.key
+    findings = Status().run(session).findings
+    assert any(finding.key == key and example.subject in finding.facts["objects"] for finding in findings)
+    if example.pod:
+        (row,) = Pods(f"~^{example.pod}$").run(session).pods
+        assert row.check == key
+        why = Why(example.pod).run(session)
+        assert key in keys(why.findings)
+        assert not why.ok
+    if example.connection:
+        source, *words = example.connection.split()
+        trace = TraceQuery((source, *words)).run(session)
+        assert key in keys(trace.findings)
+        assert not trace.ok
+        (result,) = reach(session, parse_words(["all", *words]), is_source=lambda end: end.key == source)
+        assert result.key == key
+        assert not result.reached
+
+
+@each_example
+@pytest.mark.sample(every=4)
+def test_failed_read_keeps_the_problem_or_is_unknown(
+    cluster: ChangedCluster, example: Example, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    example.change(cluster)
+    session = cluster.session
+    problem = problem_of(example, check_everything(Model(session)))
+    failures = ReadFailures(session, monkeypatch)
+
+    def check() -> CheckResult:
+        session.cache.forget()
+        with question():
+            return check_subjects(Model(session, is_narrow=True), [problem.subject])
+
+    known = {problem.key for problem in check().problems}
+    for read in list(failures.reads):
+        failures.failing = read
+        result = check()
+        found = {problem.key for problem in result.problems}
+        assert found <= known, read
+        assert problem.key in found or any(error.is_error for error in result.errors), read
+
+
+class ReadFailures:
+    """Records the ``reads`` of a saved cluster, and lets the ``failing`` one time out."""
+
+    def __init__(self, cluster: Cluster, monkeypatch: pytest.MonkeyPatch) -> None:
+        self.reads: dict[str, None] = {}
+        self.failing = ""
+        source = uncached(cluster)
+        for method in ("get", "list", "exec", "logs", "database"):
+            monkeypatch.setattr(source, method, partial(self._read, method, getattr(source, method)))
+
+    def _read(self, method: str, read: Callable[..., Any], *arguments: Any, **options: Any) -> Any:
+        name = f"{method} {arguments}"
+        self.reads[name] = None
+        if name == self.failing:
+            raise ExecTimeoutError("No response.", begun=False)
+        return read(*arguments, **options)
+
+
+@each_example
+@pytest.mark.sample(every=2)
+def test_same_answer_for_one_or_all_and_after_an_update(cluster: ChangedCluster, example: Example) -> None:
+    session = cluster.session
+    updated = Model(session)
+    before = check_everything(updated).problems
+    example.change(cluster)
+    cold = check_everything(Model(session))
+    assert check_everything(Model(session)).problems == cold.problems
+    updated.update()
+    assert check_everything(updated).problems == cold.problems
+    subject = problem_of(example, cold).subject
+    session.cache.forget()
+    assert (
+        check_subjects(Model(session, is_narrow=True), [subject]).by_subject[subject]
+        == cold.by_subject[subject]
+    )
+    cluster.undo()
+    updated.update()
+    assert check_everything(updated).problems == before
