@@ -11,10 +11,8 @@ from msgspec.structs import replace
 from ko_tui.backend.cluster.audit import AuditLog
 from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.options import SessionOptions
-from ko_tui.backend.cluster.remote_central import RemoteCentralSource
 from ko_tui.backend.kube.kubeconfig import Impersonation, load_kubeconfig
 from ko_tui.backend.source import Source
-from ko_tui.config import ConfigError, config_path, load
 
 
 class Session(Cluster):
@@ -89,6 +87,8 @@ def _open_one(options: SessionOptions) -> Session:
     source = _open_context(options, options.context)
     if central := options.central_context or _configured_central(source.info.label, options.config):
         options = replace(options, central_context=central)
+        from ko_tui.backend.cluster.remote_central import RemoteCentralSource  # few clusters need it
+
         source = cast(
             "Source", RemoteCentralSource(source, _open_context(options, central), options.central_namespace)
         )
@@ -106,6 +106,8 @@ def _open_context(options: SessionOptions, context: str) -> Source:
 
 def _configured_central(context: str, file: str) -> str:
     """Return the context of ovn-central that a configuration file names for a context; "" for none."""
+    from ko_tui.config import ConfigError, config_path, load  # a saved cluster does without it
+
     path = Path(file) if file else config_path()
     try:
         return load(path).central_contexts.get(context, "") if path.exists() else ""

@@ -13,6 +13,8 @@ from typing import Any
 
 from ko_tui.util.clock import now
 
+THIS_QUESTION = 0.001  # as a maximum age in the cache
+
 
 class Question:
     """The ``facts`` that a question has read, by their cache and key. Their ages are measured at ``started_at``."""

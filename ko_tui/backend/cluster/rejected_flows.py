@@ -14,7 +14,6 @@ from ko_tui.backend.containers import image_tag
 from ko_tui.backend.source import ForbiddenError, NotInSnapshotError, PodRef
 from ko_tui.backend.views import Pod
 from ko_tui.errors import KoError
-from ko_tui.ovn.explain.logs import MAX_QUOTED, parse_line
 
 MAX_AGE = 60.0  # seconds
 LOG_LINES = 400  # as in the other reads of this log, of which a snapshot has one copy
@@ -64,7 +63,11 @@ def _last_error(cluster: Cluster, container: PodRef) -> str | KoError:
     except KoError as error:
         return error
     for line in reversed(log.splitlines()):
-        message = parse_line(line.partition(" ")[2]) if "|lflow|" in line else None
+        if "|lflow|" not in line:
+            continue
+        from ko_tui.ovn.explain.logs import MAX_QUOTED, parse_line  # few logs have such a line
+
+        message = parse_line(line.partition(" ")[2])
         if message is None:
             continue
         if message.key == "bad_actions" or (message.key == "bad_match" and _UNKNOWN_FIELD in message.text):

@@ -16,17 +16,13 @@ from ko_tui.backend.diagnosis.facts import ClusterFacts
 from ko_tui.backend.diagnosis.model import Diagnosis
 from ko_tui.backend.diagnosis.service_rules import has_unused_endpoints
 from ko_tui.backend.diagnosis.traced_packet import WORKLOAD_KINDS, TracedPacket
-from ko_tui.backend.drift.compare import drift_of
 from ko_tui.backend.drift.difference import Difference, owner_ref
 from ko_tui.backend.drift.findings import difference_findings
-from ko_tui.backend.drift.network.effects import route_match
 from ko_tui.backend.finding import Finding, Severity
 from ko_tui.backend.objects import KubeObject
 from ko_tui.backend.views import Vpc
 from ko_tui.backend.writers.load_balancers import BALANCER
-from ko_tui.backend.writers.nat_rules import OVN_NAT_KINDS
 from ko_tui.backend.writers.topology_rows import POLICY, ROUTE, SWITCH
-from ko_tui.backend.writers.vpcs import own_routes
 from ko_tui.i18n import join, tr
 from ko_tui.ovn.language.match_parser import ExpressionError, parse
 from ko_tui.ovn.object_ref import ObjectRef
@@ -77,7 +73,11 @@ class _Way:
 
     def find(self) -> Finding | None:
         suspects = list(self._suspects())
-        differences = drift_of(self._cluster, suspects).differences if suspects else ()
+        if not suspects:
+            return None
+        from ko_tui.backend.drift.compare import drift_of  # loads all comparisons
+
+        differences = drift_of(self._cluster, suspects).differences
         for finding in difference_findings(filter(self._concerns, differences), self._cluster.namespace):
             title = tr("{name}: {text}.", name=finding.title, text=finding.evidence)
             return replace(finding, severity=Severity.WARNING, title=join(" ", (title, finding.effect)))
@@ -108,6 +108,8 @@ class _Way:
         """Yield the egress gateways and, if the packet is not translated, the NAT rules."""
         is_translated = self._trace.last_address("src") not in ("", self._trace.packet.ip_src)
         has_external_port = self._trace.goes_to_physical_network or self._is_lost
+        from ko_tui.backend.writers.nat_rules import OVN_NAT_KINDS  # loads all writers
+
         for kind in ("VpcEgressGateway", *(OVN_NAT_KINDS if has_external_port and not is_translated else ())):
             yield from (owner_ref(kind, item) for item in list_objects(self._cluster, kind, []) or ())
 
@@ -116,6 +118,9 @@ class _Way:
         items = list_objects(self._cluster, "Vpc", []) or ()
         vpc = Vpc(next((item for item in items if item.name == router), KubeObject()))
         rules = [(POLICY, policy.priority, policy.match) for policy in vpc.policy_routes]
+        from ko_tui.backend.drift.network.effects import route_match  # loads all writers
+        from ko_tui.backend.writers.vpcs import own_routes  # loads all writers
+
         rules += [(ROUTE, *route_match(route.prefix, route.policy)) for route in own_routes(vpc)]
         return any(
             rank > self._rank(router, table) and self._matches(match, {}) for table, rank, match in rules

@@ -11,7 +11,7 @@ from ko_tui.backend.cluster.connection import ROWS_AGE, Cluster
 from ko_tui.backend.cluster.endpoints import Endpoint
 from ko_tui.backend.cluster.kinds import KINDS
 from ko_tui.backend.cluster.listing import list_in_parallel
-from ko_tui.backend.cluster.question import fresh_facts, question
+from ko_tui.backend.cluster.question import THIS_QUESTION, fresh_facts, question
 from ko_tui.backend.drift.comparison import Comparison, ComparisonResult
 from ko_tui.backend.drift.difference import Difference, Drift, Unchecked
 from ko_tui.backend.drift.findings import is_fault
@@ -29,7 +29,6 @@ from ko_tui.ovn.object_ref import ObjectRef
 from ko_tui.ovn.ovsdb.database import Database
 from ko_tui.util.clock import now
 
-THIS_QUESTION = 0.001  # as a maximum age in the cache
 CONFIRMATION_WAITS = (2.0, 3.0, 5.0)  # seconds before each further comparison of a single question
 MAX_PAUSE = (
     90.0  # seconds between two comparisons of an open screen, after which it starts as a single question does

@@ -8,8 +8,8 @@ from msgspec.structs import replace
 
 from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.endpoints import Endpoint
+from ko_tui.backend.cluster.question import THIS_QUESTION
 from ko_tui.backend.cluster.services import backend_pods
-from ko_tui.backend.drift.compare import THIS_QUESTION
 from ko_tui.backend.drift.difference import Difference
 from ko_tui.backend.drift.policies.connections import (
     PolicyDifferences,

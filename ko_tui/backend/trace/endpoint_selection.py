@@ -14,7 +14,6 @@ from ko_tui.backend.cluster.background import is_background_work
 from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.packet_findings import info_note
 from ko_tui.backend.cluster.tool_errors import require_success
-from ko_tui.backend.flows.openflow import DUMP_GROUPS
 from ko_tui.backend.source import Cancel, ExecCancelledError, RequestCancelledError
 from ko_tui.backend.trace.crashed_checks import trace_check
 from ko_tui.backend.trace.model import TraceResult
@@ -59,6 +58,8 @@ def _fields_in_flows(result: TraceResult) -> Collection[str]:
 def _fields_on_node(cluster: Cluster, result: TraceResult, cancel: Cancel | None) -> Collection[str]:
     """Return the fields that the sender's node hashes for the Service; none if they are not known."""
     node = result.plan.source.node
+
+    from ko_tui.backend.flows.openflow import DUMP_GROUPS  # loads the parsers of OpenFlow
 
     def read() -> Sequence[OpenFlowGroup]:
         try:

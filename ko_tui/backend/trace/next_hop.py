@@ -20,11 +20,11 @@ from ko_tui.backend.cluster.endpoints import Endpoint
 from ko_tui.backend.cluster.lookup import owner_of_address
 from ko_tui.backend.cluster.node_state import pod_netns
 from ko_tui.backend.cluster.port_bindings import PortBinding, PortBindings, current_bindings, port_bindings
+from ko_tui.backend.cluster.question import THIS_QUESTION
 from ko_tui.backend.cluster.runner import CommandRun
 from ko_tui.backend.cluster.tool_errors import require_success
 from ko_tui.backend.diagnosis.facts import ClusterFacts
 from ko_tui.backend.diagnosis.node_rules import check_physical_network
-from ko_tui.backend.drift.compare import THIS_QUESTION, drift_of
 from ko_tui.backend.drift.findings import difference_findings
 from ko_tui.backend.source import SUBNETS, NotInSnapshotError
 from ko_tui.backend.trace.request import TraceRequest
@@ -256,6 +256,8 @@ def _check_gateway(cluster: Cluster, pod: Endpoint, gateway: str, router_port: s
 
 def _check_router_port(cluster: Cluster, subnet: str, router_port: str) -> None:
     """Raise WrongGatewayError if a router port has other addresses than its Subnet."""
+    from ko_tui.backend.drift.compare import drift_of  # loads all comparisons
+
     differences = () if cluster.is_past else drift_of(cluster, [ObjectRef("Subnet", subnet)]).differences
     wrong = (item for item in differences if (item.row, item.column) == (router_port, "networks"))
     for finding in difference_findings(wrong, cluster.namespace):

@@ -34,7 +34,6 @@ from ko_tui.backend.diagnosis.rules import endpoints_decide
 from ko_tui.backend.diagnosis.traced_packet import WORKLOAD_KINDS
 from ko_tui.backend.source import Cancel
 from ko_tui.backend.trace.default_port import with_default_port
-from ko_tui.backend.trace.entrance import find_entrance
 from ko_tui.backend.trace.model import FieldReason, InvalidAddressError, TracePlan
 from ko_tui.backend.trace.name_errors import reporting_both_names
 from ko_tui.backend.trace.next_hop import ChosenMac, NoDestinationMacError, choose_mac
@@ -195,6 +194,8 @@ class _Planner:
     def _enter_from_outside(self) -> None:
         """Begin where packets from an address outside of the cluster enter OVN."""
         request = self.request
+        from ko_tui.backend.trace.entrance import find_entrance  # only packets from outside need it
+
         entrance = find_entrance(self.cluster, request, self.source, self.destination)
         self.source = entrance.source
         self.destination = find_endpoint(self.cluster, entrance.address, request.namespace)

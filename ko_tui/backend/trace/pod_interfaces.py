@@ -11,7 +11,6 @@ from ko_tui.backend.cluster.endpoints import Endpoint
 from ko_tui.backend.cluster.packet_findings import verdict_finding
 from ko_tui.backend.diagnosis.model import POD_INTERFACE, NextStep
 from ko_tui.backend.finding import PASSED, Finding, Severity
-from ko_tui.backend.status.pod_interface import check_inside_pod
 from ko_tui.backend.trace.crashed_checks import trace_check
 from ko_tui.backend.trace.model import TracePlan, TraceResult
 from ko_tui.i18n import tr
@@ -41,6 +40,8 @@ def interface_findings(cluster: Cluster, plan: TracePlan) -> list[Finding]:
 
 
 def _check_pod(cluster: Cluster, plan: TracePlan, pod: Endpoint) -> Finding | None:
+    from ko_tui.backend.status.pod_interface import check_inside_pod  # only live pods are checked
+
     step = next(iter(check_inside_pod(cluster, [pod], with_route=False)), None)
     if step is None or step.severity in PASSED:
         return None

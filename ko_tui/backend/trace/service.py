@@ -21,7 +21,6 @@ from ko_tui.backend.diagnosis.next_steps import next_step
 from ko_tui.backend.finding import Finding, Severity
 from ko_tui.backend.progress import counted
 from ko_tui.backend.source import Cancel, ExecCancelledError, RequestCancelledError
-from ko_tui.backend.trace.connection_check import ConnectionCheck
 from ko_tui.backend.trace.crashed_checks import trace_check
 from ko_tui.backend.trace.deciding_packet import SECOND_PACKET
 from ko_tui.backend.trace.local import simulate_verdict
@@ -120,6 +119,8 @@ def _check_endpoints(
         for backend in endpoints
         if len(owners.get(host_of(backend), ())) == 1
     }
+    from ko_tui.backend.trace.connection_check import ConnectionCheck  # only Services need it
+
     check = ConnectionCheck(cluster, {pod.key: pod for pod in known}, cancel)
     if result.balanced:  # its packet went to the endpoint itself
         result = simulate_verdict(cluster, make_plan(cluster, result.plan.request), cancel=cancel)

@@ -14,7 +14,6 @@ from ko_tui.backend.finding import Finding, Severity
 from ko_tui.backend.objects import KubeObject
 from ko_tui.errors import KoError, UsageError, reason_of
 from ko_tui.i18n import N_, tr
-from ko_tui.util.yaml_reader import YAMLError, read_yaml
 
 LEFT_OUT = "what_if.left_out"
 _SLICE_FIELDS = ("addressType", "endpoints", "ports")  # an EndpointSlice has these in place of a spec
@@ -163,6 +162,8 @@ def read_text(path: str, stdin: TextIO | None = None) -> str:
 
 
 def _read_documents(text: str, file_name: str) -> list[Any]:
+    from ko_tui.util.yaml_reader import YAMLError, read_yaml  # slow to import
+
     try:
         return [document for document in read_yaml(text, file_name) if document]
     except YAMLError as error:

@@ -10,7 +10,6 @@ from ko_tui.ovn.explain import symbolic_packet, verdict
 from ko_tui.ovn.explain.actions import parsed_actions
 from ko_tui.ovn.explain.assumptions import printed_assumptions
 from ko_tui.ovn.explain.branches import Branch, following, steps
-from ko_tui.ovn.explain.effect import add_effects
 from ko_tui.ovn.explain.labels import address_label, port_label
 from ko_tui.ovn.explain.match import MatchContext
 from ko_tui.ovn.explain.model import ExplainedStage, ExplainedTrace, Hop
@@ -63,6 +62,8 @@ def explain_trace(
     if outcome is not None:
         explained = _with_ending(explained, outcome, names)
     if with_texts:
+        from ko_tui.ovn.explain.effect import add_effects  # a plain trace lists no stages
+
         add_effects(stages, explained.outcomes, names)
     return explained
 

@@ -289,7 +289,7 @@ def test_traces_name_a_stale_peer_and_a_missing_one(cluster: ChangedCluster) -> 
 def test_a_trace_that_follows_the_policies_compares_no_rows(
     cluster: ChangedCluster, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr("ko_tui.backend.diagnosis.policy_drift.drift_of", pytest.fail)
+    monkeypatch.setattr("ko_tui.backend.drift.compare.drift_of", pytest.fail)
     for line in (
         "pay-ments/api svc/shop/web tcp 80",
         "9lives/cat svc/kube-system/kube-dns udp 53",

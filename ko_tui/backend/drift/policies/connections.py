@@ -9,8 +9,8 @@ from ko_tui.backend.cluster.addresses import in_networks
 from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.endpoints import Endpoint
 from ko_tui.backend.cluster.packet_findings import POLICY_DRIFT
-from ko_tui.backend.cluster.question import question
-from ko_tui.backend.drift.compare import THIS_QUESTION, cluster_drift
+from ko_tui.backend.cluster.question import THIS_QUESTION, question
+from ko_tui.backend.drift.compare import cluster_drift
 from ko_tui.backend.drift.difference import Difference, Unchecked
 from ko_tui.backend.drift.findings import describe, difference_findings
 from ko_tui.backend.drift.incremental import IncrementalComparison
