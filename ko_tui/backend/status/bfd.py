@@ -10,20 +10,21 @@ from functools import partial
 from ipaddress import ip_interface
 from typing import NamedTuple
 
-from ko_tui.backend.cluster.addresses import in_networks, parse_network
 from ko_tui.backend.cluster.all_nodes import map_parallel
 from ko_tui.backend.cluster.chassis import node_names
 from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.port_bindings import PortBinding, PortBindings, port_bindings
 from ko_tui.backend.cluster.tool_errors import require_success
 from ko_tui.backend.finding import Finding
+from ko_tui.backend.model.nodes import TIMEOUT
+from ko_tui.backend.model.ports import ROWS_MAX_AGE
 from ko_tui.backend.source import Cancel
 from ko_tui.backend.status.faults import make_fault
-from ko_tui.backend.status.nodes import NODE_MAX_AGE, TIMEOUT
-from ko_tui.backend.status.ports import ROWS_MAX_AGE
+from ko_tui.backend.status.nodes import NODE_MAX_AGE
 from ko_tui.backend.status.schedule import NodeChoice
 from ko_tui.errors import KoError
 from ko_tui.i18n import tr
+from ko_tui.ovn.addresses import in_networks, parse_network
 from ko_tui.ovn.ovsdb.rows import Row
 from ko_tui.util.regex import regex
 

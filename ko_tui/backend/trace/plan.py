@@ -7,7 +7,6 @@ from collections.abc import Callable, Iterable, Sequence
 
 from msgspec.structs import replace
 
-from ko_tui.backend.cluster.addresses import in_networks
 from ko_tui.backend.cluster.background import background_work
 from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.controller import controller_flags
@@ -21,7 +20,6 @@ from ko_tui.backend.cluster.lookup import (
     pods_of,
     service_ports,
 )
-from ko_tui.backend.cluster.node_state import prefetch_node_state, unresponsive_controllers
 from ko_tui.backend.cluster.pods import OVS_LABELS
 from ko_tui.backend.cluster.policies import namespace_labels
 from ko_tui.backend.cluster.port_bindings import port_bindings
@@ -32,6 +30,9 @@ from ko_tui.backend.diagnosis.expected_acls import PortFilter
 from ko_tui.backend.diagnosis.facts import NoFacts
 from ko_tui.backend.diagnosis.rules import endpoints_decide
 from ko_tui.backend.diagnosis.traced_packet import WORKLOAD_KINDS
+from ko_tui.backend.model.checks import prefetch, with_dependencies
+from ko_tui.backend.model.current import current_model
+from ko_tui.backend.network.ports.subject import Nic, needs_port
 from ko_tui.backend.source import Cancel
 from ko_tui.backend.trace.default_port import with_default_port
 from ko_tui.backend.trace.model import FieldReason, InvalidAddressError, TracePlan
@@ -42,6 +43,7 @@ from ko_tui.catalog import text_for
 from ko_tui.errors import UsageError
 from ko_tui.i18n import N_, tr
 from ko_tui.ovn.address_columns import is_plain_address
+from ko_tui.ovn.addresses import in_networks
 from ko_tui.ovn.explain.model import ExplainedTrace
 from ko_tui.ovn.output.trace_model import Trace
 from ko_tui.ovn.ovsdb.rows import many
@@ -105,10 +107,9 @@ def prefetch_path(cluster: Cluster, source: Endpoint, destination: Endpoint) -> 
     """Begin to read the nodes and policies of both endpoints; for a Service, also its endpoints and their pods."""
     if not cluster.live:
         return
-    nodes = {source.node, destination.node} - {""}
-    cluster.pool.submit(prefetch_node_state, cluster, nodes)
-    for node in nodes:
-        cluster.pool.submit(unresponsive_controllers, cluster, (node,))
+    model = current_model(cluster)
+    nics = map(Nic.of, filter(needs_port, (source, destination)))
+    cluster.pool.submit(prefetch, model, with_dependencies(model, nics))
     for end, peer in ((source, destination), (destination, source)):
         if end.lsp and end.kind in WORKLOAD_KINDS:
             cluster.pool.submit(_read_policies, cluster, end, peer)

@@ -1,0 +1,163 @@
+"""Faults of ports. Most are made on a pod, a second NIC, a backend of a Service and a node."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Sequence
+from functools import partial
+from typing import Any
+
+from ko_tui.backend.model.problem import Problem
+from ko_tui.backend.network.ports import binding, inside, interface, migration, rows
+from ko_tui.backend.source import ExecResult
+from tests.changed_rows import ChangedCluster
+from tests.support.problem_examples import Example
+
+NODE = "kube-ovn-worker2"
+OTHER = "kube-ovn-control-plane"
+NONE: Any = ["set", []]
+_POD = ("default/multi-peer", "multi-peer.default", "default/server default/multi-peer tcp 8080")
+_SECOND_NIC = (
+    "default/multi-peer@net1.default.ovn",
+    "multi-peer.default.net1.default.ovn",
+    "default/multi@net1.default.ovn default/multi-peer@net1.default.ovn tcp 8080",
+)
+_BACKEND = ("default/web-1", "web-1.default", "default/server svc/default/web tcp 80")
+_NODE = (f"node//{NODE}", f"node-{NODE}", f"default/server node//{NODE} tcp 22")
+_PODS = (_POD, _SECOND_NIC, _BACKEND)
+_ALL = (*_PODS, _NODE)
+_GATEWAY = "cr-ovn-cluster-external"
+_INSIDE = """2: eth0@if9: <BROADCAST,MULTICAST,UP,LOWER_UP> mtu 1400 state UP
+    link/ether {mac} brd ff:ff:ff:ff:ff:ff
+    inet {address}/16 scope global eth0
+    inet6 fd00:10:16::d/112 scope global
+"""
+
+
+def _set(cluster: ChangedCluster, port: str, **columns: Any) -> None:
+    cluster.set_south("Port_Binding", f'logical_port="{port}"', **columns)
+
+
+def _chassis(cluster: ChangedCluster, node: str) -> list[str]:
+    return ["uuid", cluster.south_row("Chassis", f"hostname={node}")["_uuid"]]
+
+
+def _bind_elsewhere(cluster: ChangedCluster, port: str) -> None:
+    _set(cluster, port, chassis=_chassis(cluster, OTHER))
+
+
+def _edit_interface(cluster: ChangedCluster, port: str, **columns: Any) -> None:
+    cluster.edit_interfaces(NODE, f'"{port}"', **columns)
+
+
+def _move_interface(cluster: ChangedCluster, port: str) -> None:
+    _bind_elsewhere(cluster, port)
+    _edit_interface(cluster, port, external_ids=["map", []])
+
+
+def _unplug(cluster: ChangedCluster, port: str) -> None:
+    _set(cluster, port, chassis=NONE)
+    _edit_interface(cluster, port, ofport=-1, error="No such device")
+
+
+def _disable(cluster: ChangedCluster, port: str) -> None:
+    cluster.set("Logical_Switch_Port", port, enabled=False)
+
+
+def _share_mac(cluster: ChangedCluster, port: str) -> None:
+    mac = cluster.south_row("Port_Binding", f'logical_port="{port}"')["mac"].split()[0]
+    _set(cluster, "db-0.prod", mac=f"{mac} 10.16.0.21")
+
+
+def _await_activation(cluster: ChangedCluster, port: str) -> None:
+    options = [["requested-chassis", f"{OTHER},{NODE}"], ["activation-strategy", "rarp"]]
+    _set(cluster, port, chassis=NONE, additional_chassis=_chassis(cluster, NODE), options=["map", options])
+
+
+def _end_migration(cluster: ChangedCluster) -> None:
+    annotation = {"ovn.kubernetes.io/virtualmachine": "web-1"}
+    cluster.edit_object("Pod", "default/web-1", lambda pod: pod["metadata"]["annotations"].update(annotation))
+    cluster.add_object(
+        "VirtualMachine",
+        {"metadata": {"namespace": "default", "name": "web-1"}, "status": {"nodeName": NODE}},
+    )
+    _set(cluster, "web-1.default", options=["map", [["requested-chassis", f"{OTHER},{NODE}"]]])
+
+
+def _fail_mount(cluster: ChangedCluster) -> None:
+    def make_pending(pod: dict[str, Any]) -> None:
+        pod["status"] = {"phase": "Pending"}
+        pod["metadata"]["creationTimestamp"] = "2020-01-01T00:00:00Z"
+
+    cluster.edit_object("Pod", "default/web-1", make_pending)
+    metadata = {"namespace": "default", "name": "mount", "creationTimestamp": "2020-01-01T00:01:00Z"}
+    event = {
+        "metadata": metadata,
+        "type": "Warning",
+        "reason": "FailedMount",
+        "involvedObject": {"name": "web-1"},
+    }
+    cluster.add_object("Event", event)
+    _set(cluster, "web-1.default", chassis=NONE)
+
+
+def _change_inside(
+    cluster: ChangedCluster,
+    port: str = "web-1.default",
+    *,
+    mac: str = "ce:f3:38:10:6b:0a",
+    address: str = "10.16.0.13",
+) -> None:
+    """Give default/web-1 an interface with these addresses, and no routes."""
+    _edit_interface(
+        cluster, port, external_ids=["map", [["iface-id", port], ["pod_netns", "/var/run/netns/web"]]]
+    )
+    cluster.edit_output(NODE, "/web ip addr", lambda _: _INSIDE.format(mac=mac, address=address))
+    cluster.edit_output(
+        NODE, "/web ip -j route", lambda _: ExecResult(b"", b"Network is unreachable", 2, 0.0)
+    )
+
+
+_FAULTS: Sequence[tuple[type[Problem], Callable[..., None], Sequence[tuple[str, str, str]]]] = (
+    (binding.Unbound, partial(_set, chassis=NONE), _ALL),
+    (binding.Unplugged, _unplug, _PODS),
+    (binding.Reserved, partial(_set, chassis=NONE, options=["map", [["requested-chassis", OTHER]]]), _ALL),
+    (binding.Misplaced, _bind_elsewhere, _ALL),
+    (binding.OnlyElsewhere, _move_interface, _ALL),
+    (rows.Missing, partial(_set, logical_port="other"), _ALL),
+    (rows.Disabled, _disable, _ALL),
+    (rows.WrongMac, partial(_set, mac="02:00:00:00:00:77"), _PODS),
+    (rows.SharedAddress, _share_mac, (_POD, _BACKEND)),
+    (interface.InterfaceDown, partial(_edit_interface, link_state="down"), _PODS),
+    (interface.InterfaceLost, partial(_edit_interface, ofport=-1), _PODS),
+    (migration.NotActivated, _await_activation, [_POD]),
+    (inside.AddressRemoved, partial(_change_inside, address="10.16.0.99"), [_BACKEND]),
+    (inside.MacChanged, partial(_change_inside, mac="02:00:00:00:00:77"), [_BACKEND]),
+)
+EXAMPLES = [
+    *(
+        Example(problem, key, partial(change, port=port), connection, key)
+        for problem, change, nics in _FAULTS
+        for key, port, connection in nics
+    ),
+    Example(
+        binding.GatewayUnbound,
+        _GATEWAY,
+        partial(_set, port=_GATEWAY, chassis=NONE),
+        "default/web-0 8.8.8.8 tcp 443",
+    ),
+    Example(
+        binding.NotStarted,
+        "default/web-1",
+        _fail_mount,
+        "default/server default/web-1 tcp 8080",
+        "default/web-1",
+    ),
+    Example(migration.OnTwoNodes, "default/web-1", _end_migration, pod="default/web-1"),
+    Example(
+        inside.NoDefaultRoute,
+        "default/web-1",
+        _change_inside,
+        "default/web-1 svc/kube-system/kube-dns udp 53",
+        "default/web-1",
+    ),
+]
