@@ -19,11 +19,14 @@ from ko_tui.backend.cluster.object_cache import whole_object
 from ko_tui.backend.cluster.optional_reads import exists
 from ko_tui.backend.database_log.log import PROPAGATION_SECONDS, DatabaseLog, read_database_log
 from ko_tui.backend.database_log.times import cluster_time, parse_time
+from ko_tui.backend.kinds.base import TypedObject
+from ko_tui.backend.kinds.ovn_nat import OvnNatRule
 from ko_tui.backend.kinds.registry import KINDS
-from ko_tui.backend.kinds.services import Service
+from ko_tui.backend.kinds.services import Service, SwitchLBRule
 from ko_tui.backend.objects import KubeObject
 from ko_tui.backend.source import NAMESPACES, PODS, SERVICES, Cancel
 from ko_tui.errors import KoError
+from ko_tui.ovn.addresses import split_list
 from ko_tui.ovn.explain.changes import ChangeSet, ObjectChange, find_changes
 from ko_tui.ovn.explain.row_owners import RuleLookup
 from ko_tui.ovn.explain.southbound_changes import (
@@ -99,7 +102,7 @@ def rule_lookup(cluster: Cluster) -> RuleLookup:
 
 def _rule_refs(cluster: Cluster, kind: str) -> dict[str, ObjectRef]:
     try:
-        rules = cluster.source.list(KINDS[kind].resource).items
+        rules = list(map(KINDS[kind], cluster.source.list(KINDS[kind].resource).items))
     except KoError:  # their changes are then listed under their Vpc or pod
         return {}
     users = Counter(key for rule in rules for key in _rule_addresses(rule))  # VPCs may use the same addresses
@@ -108,14 +111,10 @@ def _rule_refs(cluster: Cluster, kind: str) -> dict[str, ObjectRef]:
     }
 
 
-def _rule_addresses(rule: KubeObject) -> list[str]:
-    if vips := rule.spec.get("vip"):
-        return str(vips).split(",")
-    status = rule.status
-    return [
-        f"{status.get(f'{family}Eip')} {status.get(f'{family}Ip') or status.get(f'{family}IpCidr')}"
-        for family in ("v4", "v6")
-    ]
+def _rule_addresses(rule: TypedObject) -> list[str]:
+    if isinstance(rule, OvnNatRule):
+        return [f"{external} {internal}" for external, internal in rule.translations]
+    return split_list(rule.spec.vip) if isinstance(rule, SwitchLBRule) else []
 
 
 def _qualified(cluster: Cluster, text: str) -> str:
