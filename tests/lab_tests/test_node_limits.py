@@ -7,7 +7,6 @@ from contextlib import contextmanager
 from typing import Any
 
 import pytest
-from ko_tui.backend.writers.policies.workloads import pod_addresses
 
 from ko_tui.backend.cluster.options import SessionOptions
 from ko_tui.backend.cluster.port_bindings import port_bindings
@@ -21,6 +20,7 @@ from ko_tui.backend.kube.client import open_live
 from ko_tui.backend.model import node_limit
 from ko_tui.backend.model.node_limit import NodeLimit
 from ko_tui.backend.model.nodes import node_state
+from ko_tui.backend.network.policies.workloads import pod_addresses
 from ko_tui.backend.reach import reachability
 from ko_tui.backend.reach.reach_query import ReachQuery
 from ko_tui.backend.reach.reachability import reach

@@ -17,6 +17,7 @@ from ko_tui.backend.model.settling import lasting
 from ko_tui.backend.model.subject import Check, Subject
 from ko_tui.backend.model.unread import SkippedError, UnreadError
 from ko_tui.backend.progress import check_cancelled, current_cancel
+from ko_tui.errors import KoError
 from ko_tui.util.clock import now
 
 CONFIRMED_SECONDS = 30.0  # for which a difference that has lasted needs no second reading
@@ -142,6 +143,8 @@ def _apply(model: Model, function: Check[Subject], subjects: Iterator[Subject], 
             continue
         except UnreadError as error:
             result.unread.setdefault(subject, []).append(error.with_traceback(None))
+        except KoError as error:  # such as a field that does not decode
+            result.unread.setdefault(subject, []).append(UnreadError.of(error, subject.name))
 
 
 def _judge(model: Model, first: CheckResult) -> CheckResult:

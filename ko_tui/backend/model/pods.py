@@ -22,6 +22,7 @@ from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.nodes import TIMEOUT, bridge, node_fact
 from ko_tui.backend.model.unread import SkippedError, UnreadError
 from ko_tui.backend.source import PODS, NotFoundError
+from ko_tui.errors import KoError
 from ko_tui.i18n import N_
 from ko_tui.ovn.addresses import parse_address
 
@@ -83,12 +84,18 @@ def _inside(model: Model, nic: Endpoint, read: Callable[[str], T]) -> T:
     try:
         return read(interface.netns)
     except UnreadError as error:
-        is_absent = isinstance(
-            error.cause, ComponentNotFoundError
-        )  # kube-ovn-cni, without which a pod keeps its network
-        if is_absent or error.cause is None or error.is_not_saved or not uses_host_kernel(model, nic):
+        if error.cause is None or error.is_not_saved:
+            raise SkippedError from None
+        if _is_out_of_reach(error.cause):
+            raise UnreadError(error.reason, source=INSIDE_PODS, node=nic.node, cause=error.cause) from None
+        if not uses_host_kernel(model, nic):
             raise SkippedError from None
         raise UnreadError.of(error.cause, INSIDE_PODS, nic.node) from None
+
+
+def _is_out_of_reach(error: KoError) -> bool:
+    """Return whether there is no way into a pod: kube-ovn-cni does not run, or its container lacks the namespace."""
+    return isinstance(error, ComponentNotFoundError) or "nsenter: cannot open" in error.what
 
 
 @node_fact

@@ -7,13 +7,13 @@ from unittest.mock import Mock
 
 import msgspec
 import pytest
-from ko_tui.backend.writers.policies.workloads import pod_addresses
 from msgspec.structs import replace
 
 from ko_tui.backend.cluster.endpoints import Endpoint
 from ko_tui.backend.cluster.switch_ports import SwitchPort
 from ko_tui.backend.finding import make_finding
 from ko_tui.backend.model.budget import MAX_UNREADY, choose_pods
+from ko_tui.backend.network.policies.workloads import pod_addresses
 from ko_tui.backend.objects import KubeObject
 from ko_tui.backend.source import ForbiddenError
 from ko_tui.errors import ClusterError
