@@ -145,7 +145,7 @@ async def test_an_idle_status_screen_shows_a_break_within_15_seconds(
     async with screen_on_lab("status") as driven:
 
         def is_reported() -> bool:
-            return any(fault.key == "port.disabled" for fault in driven.app.screen.health.faults)
+            return any(fault.key == "port.disabled" for fault in driven.app.screen.health.checked.problems)
 
         assert not await clock.pass_time(driven, 45, is_reported)
         writes = driven.app.screen.session.writes["nb"]

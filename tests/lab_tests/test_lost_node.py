@@ -76,4 +76,6 @@ def test_a_pod_on_a_lost_node_is_not_called_connected(running_lab: RunningLab, l
     assert direct.status == 3 and f"Node {node} is NotReady" in direct.out
     assert service.status == 1 and f"Node {node} is NotReady" in service.out
     found = {one["source"]: one for one in json.loads(several.out)["sources"]}
-    assert found["default/client"]["reached"] is None and found["default/client"]["reason"] == "node_lost"
+    assert (
+        found["default/client"]["reached"] is None and found["default/client"]["reason"] == "node.not_ready"
+    )

@@ -102,14 +102,14 @@ def test_an_address_that_was_removed_inside_the_pod(running_lab: RunningLab, lin
         ip("route", "replace", "default", "via", GATEWAY)
     assert (why.status, [finding["key"] for finding in json.loads(why.out)["findings"]]) == (
         1,
-        ["pod.inside"],
+        ["pod.address"],
     )
     for answer in connections:
         finding = json.loads(answer.out)["findings"][0]
-        assert (answer.status, finding["key"], finding["object"]) == (1, "pod_interface", POD)
+        assert (answer.status, finding["key"], finding["object"]) == (1, "pod.address", POD)
     assert other_family.status == 0
-    assert ("port.inside", POD) in _findings(status.out)
-    assert (pods.status, _findings(pods.out)) == (1, [("pod.inside", POD)])
+    assert ("pod.address", POD) in _findings(status.out)
+    assert (pods.status, _findings(pods.out)) == (1, [("pod.address", POD)])
     assert f"▶ ✖ {POD}\n" in received.out
     assert f"\n ✖ {POD}\n" in sent.out
 
@@ -121,8 +121,9 @@ def _findings(output: str) -> list[tuple[str, str]]:
 def test_a_pod_whose_inside_cannot_be_read(running_lab: RunningLab, line: CommandLine) -> None:
     with running_lab.faults.active("no_status", command="nsenter .* ip addr show"):
         for command in ("trace", "when"):
-            assert ("unread", POD) in _findings(line(running_lab, command, POD, GATEWAY, "--json").out)
-            assert f"inside {POD} could not be read" in line(running_lab, command, POD, GATEWAY).out
+            answer = line(running_lab, command, POD, GATEWAY, "--json")
+            assert answer.status == 3
+            assert ("path_unread", "") in _findings(answer.out)
         assert line(running_lab, "pods", f"~^{POD}$").status == 3
         assert "addresses inside pods" in json.loads(line(running_lab, "status", "--json").out)["partial"][0]
 
@@ -130,8 +131,8 @@ def test_a_pod_whose_inside_cannot_be_read(running_lab: RunningLab, line: Comman
 def test_too_many_pods_are_not_read_and_are_counted(
     running_lab: RunningLab, line: CommandLine, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr("ko_tui.backend.status.pod_addresses.MAX_EXECS", 2)
-    monkeypatch.setattr("ko_tui.backend.status.pod_addresses.MAX_UNREADY", 0)
+    monkeypatch.setattr("ko_tui.backend.model.budget.MAX_POD_EXECS", 2)
+    monkeypatch.setattr("ko_tui.backend.model.budget.MAX_UNREADY", 0)
     with running_lab.faults.active("no_status", command="nsenter .* ip addr show") as fault:
         assert "addresses inside " in line(running_lab, "status").out
         assert "Addresses inside pods: " in line(running_lab, "pods").err

@@ -409,7 +409,7 @@ def test_interfaces_that_are_down_or_on_two_nodes(broken: RunningLab) -> None:
         place.run("ip", "link", "set", device, "up")
     left_behind = ("set", "Interface", "left", "type=internal", "external_ids:iface-id=client.default")
     other.run("ovs-vsctl", "add-port", "br-int", "left", "--", *left_behind)
-    health = health_when(broken, lambda h: "port.claimed" in keys(h))
+    health = health_when(broken, lambda h: "port.misplaced" in keys(h))
     assert NODES[2].name in health.findings[0].next_step
     other.run("ovs-vsctl", "del-port", "left")
     health_when(broken, lambda h: not keys(h))

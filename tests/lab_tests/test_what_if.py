@@ -87,6 +87,6 @@ def test_a_fault_of_a_node_is_no_working_connection(changed_lab: RunningLab, lin
     assert (done.status, found["works"], found["reason"], found["repairs"]) == (
         1,
         False,
-        "interface_down",
+        "port.down",
         [],
     )

@@ -53,7 +53,7 @@ def test_the_first_missing_step_is_named(
 @pytest.mark.slow
 @pytest.mark.parametrize(
     ("undo", "state"),
-    [(missing_volume, "pod.not_started"), (lost_node, "network.node.not_ready"), (no_route, "pod.written")],
+    [(missing_volume, "pod.not_started"), (lost_node, "node.not_ready"), (no_route, "pod.written")],
 )
 def test_pods_shows_the_cause_that_why_has(
     pod: BrokenPod,

@@ -175,7 +175,7 @@ def test_a_cluster_network_policy_gets_a_first_rule(tmp_path: Path, monkeypatch:
 
 def test_what_no_object_can_mend(fix: Fix) -> None:
     text = fix("vpc2/tenant-a", "vpc2/tenant-b", "tcp", "80", status=1)
-    assert "is not bound to any node" in text and f"{MODEL_COMMAND} trace 'vpc2/tenant-a ->" in text
+    assert "is not bound" in text and f"{MODEL_COMMAND} trace 'vpc2/tenant-a ->" in text
     assert f"its network setup stopped: {MODEL_COMMAND} why vpc2/tenant-b\n" in text
 
 

@@ -68,7 +68,7 @@ STATES = {
         ["lsp-set-enabled web-1.default enabled"],
         "default/dhcp-pod default/web-1 icmp",
         False,
-        "receiver_disabled",
+        "port.disabled",
         "Port web-1.default of default/web-1 is disabled",
     ),
     "a policy against replies": State(
@@ -141,7 +141,7 @@ STATES = {
         ["lsp-set-enabled web-1.default enabled"],
         "default/dhcp-pod 10.96.0.100 tcp 80 backend=10.16.0.13:8080",
         False,
-        "receiver_disabled",
+        "port.disabled",
         "Port web-1.default of default/web-1 is disabled",
     ),
     "a Service of which one endpoint's replies are lost": State(

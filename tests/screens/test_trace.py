@@ -544,9 +544,7 @@ async def test_the_demo_leads_to_four_faults_in_few_keys_each(running: Running) 
         await driven.press("colon", "up", "enter")
         await driven.sees("Policy route ip4.src == 10.16.0.12", "203.0.113.1", "Fault 3 of 4")
         await driven.press("1")
-        await driven.sees(
-            "The port of vpc2/tenant-b is not bound to any node", "why vpc2/tenant-b", "Fault 4 of 4"
-        )
+        await driven.sees("The port of vpc2/tenant-b is not bound", "why vpc2/tenant-b", "Fault 4 of 4")
         await driven.command("changes")
         await driven.sees("All 4 faults found")
         await driven.press("d")
@@ -576,7 +574,7 @@ async def test_the_first_pod_and_the_first_operation_have_results_in_the_demo(ru
         assert "Not in this snapshot" not in driven.text()
         await driven.go(BY_MODE["operations"])
         await driven.press("enter")
-        await driven.sees("2 warning", "vpc2/tenant-b", "not bound to any node", "web-0 cannot reach DNS")
+        await driven.sees("2 warning", "vpc2/tenant-b", "not bound", "web-0 cannot reach DNS")
         assert "UNKNOWN" not in driven.text() and "Partial" not in driven.text()
 
 

@@ -1,0 +1,140 @@
+"""Faults of nodes and pods that real connections confirm: every command reports the same key, live and saved."""
+
+from __future__ import annotations
+
+import json
+from collections.abc import Iterator
+from contextlib import closing, contextmanager
+from pathlib import Path
+from typing import Any
+
+import pytest
+
+from ko_tui.backend.cluster.lookup import find_endpoint
+from ko_tui.backend.cluster.options import SessionOptions
+from ko_tui.backend.model.checks import check_subjects
+from ko_tui.backend.model.model import Model
+from ko_tui.backend.model.ports import all_bindings
+from ko_tui.backend.network.ports.subject import Nic
+from ko_tui.backend.session import open_session
+from ko_tui.backend.trace.query import TraceQuery
+from tests.lab.cluster import Lab
+from tests.lab.running import RunningLab
+from tests.lab.topology import WORKER
+from tests.lab_tests.command_line import CommandLine
+from tests.support.broken_pods import BrokenPod
+
+pytestmark = pytest.mark.lab
+
+POD = "default/server"
+TO_POD = ("default/web-1", "tcp", "8080")
+TO_SERVICE = ("svc/default/web", "tcp", "80")
+ADDRESSES = {TO_POD: ("10.16.0.13", 8080), TO_SERVICE: ("10.96.0.100", 80)}
+
+
+@contextmanager
+def without_flows(lab: Lab) -> Iterator[None]:
+    lab.node_place(WORKER).run("ovs-ofctl", "del-flows", "br-int")
+    try:
+        yield
+    finally:
+        lab.stop_controller(WORKER)
+        lab.start_controller(WORKER)
+
+
+@contextmanager
+def without_default_route(lab: Lab) -> Iterator[None]:
+    lab.run_in_pod(POD, "ip", "route", "del", "default")
+    try:
+        yield
+    finally:
+        lab.run_in_pod(POD, "ip", "route", "add", "default", "via", "10.16.0.1")
+
+
+@contextmanager
+def with_other_mac(lab: Lab) -> Iterator[None]:
+    (link,) = json.loads(lab.run_in_pod(POD, "ip", "-j", "link", "show", "eth0").stdout)
+    lab.run_in_pod(POD, "ip", "link", "set", "eth0", "address", "02:00:00:00:00:77")
+    try:
+        yield
+    finally:
+        lab.run_in_pod(POD, "ip", "link", "set", "eth0", "address", link["address"])
+
+
+@contextmanager
+def with_stale_flows(lab: Lab) -> Iterator[None]:
+    run = lab.node_place(WORKER).run
+    find = (
+        "ovs-vsctl",
+        "--bare",
+        "--columns=name",
+        "find",
+        "Interface",
+        "external_ids:iface-id=server.default",
+    )
+    lab.stop_controller(WORKER)
+    try:
+        run("ovs-vsctl", "set", "Interface", run(*find).stdout.strip(), "ofport_request=77")
+        yield
+    finally:
+        lab.start_controller(WORKER)
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    ("fault", "words", "key"),
+    [
+        (without_flows, TO_POD, "chassis.no_flows"),
+        (without_default_route, TO_SERVICE, "pod.no_default_route"),
+        (with_other_mac, TO_POD, "pod.mac"),
+        (with_stale_flows, TO_POD, "chassis.disconnected"),
+    ],
+)
+def test_commands_agree_with_real_packets(
+    running_lab: RunningLab, line: CommandLine, tmp_path: Path, fault: Any, words: tuple[str, ...], key: str
+) -> None:
+    lab = running_lab.cluster
+    tests = tmp_path / "network.toml"
+    tests.write_text(f"[[test]]\nto = '{' '.join(words)}'\nallow = '{POD}'\n")
+    saved = str(tmp_path / "cluster.kosnap")
+    commands = (
+        ("status",),
+        ("pods", POD),
+        ("why", POD),
+        ("trace", POD, *words),
+        ("reach", *words, "--from", POD),
+        ("test", str(tests)),
+        ("when", POD, *words),
+    )
+    with fault(lab):
+        assert lab.confirms(POD, *ADDRESSES[words], works=False)
+        answers = {command[0]: line(running_lab, *command, "--json") for command in commands}
+        line(running_lab, "snapshot", "save", saved)
+    for name, answer in answers.items():
+        assert answer.status != 0, name
+        assert f'"{key}"' in answer.out, name
+    trace = TraceQuery((POD, *words)).run(open_session(SessionOptions(snapshot=saved)))
+    assert not trace.ok
+    assert key in [finding.key for finding in trace.findings]
+
+
+def test_pods_that_come_and_go_between_two_reads_have_no_problem(running_lab: RunningLab) -> None:
+    options = SessionOptions(kubeconfig=str(running_lab.kubeconfig), context="admin")
+    leaving = BrokenPod(running_lab, "leaving")
+    coming = BrokenPod(running_lab, "coming")
+    leaving.start()
+    with closing(open_session(options)) as session, session.question():
+        model = Model(session, is_narrow=True)
+        nics = [find_endpoint(session, leaving.key, "")]
+        leaving.stop()
+        running_lab.cluster.sync()
+        all_bindings(model)
+        coming.start()
+        try:
+            nics.append(find_endpoint(session, coming.key, ""))
+            result = check_subjects(model, map(Nic.of, nics))
+        finally:
+            coming.stop()
+    assert {problem.subject.name for problem in result.passing} == {leaving.key, coming.key}
+    assert not result.problems
+    assert not result.errors
