@@ -2,6 +2,9 @@
 
 from __future__ import annotations
 
+import json
+from collections.abc import Sequence
+from functools import partial
 from typing import Any, Literal
 
 import msgspec
@@ -10,6 +13,7 @@ from ko_tui.backend.cluster.object_cache import ObjectCache
 from ko_tui.backend.cluster.options import SessionOptions
 from ko_tui.backend.session import Session, open_session
 from ko_tui.backend.snapshot.source import SnapshotSource
+from ko_tui.backend.source import ExecResult, PodRef
 from tests.saved import MODEL_FILE
 
 Change = tuple[Literal["nb", "sb"], str, str, dict[str, Any]]
@@ -19,12 +23,13 @@ NO_NODE = {"chassis": ["set", []], "up": False}  # of a Port_Binding
 def changed_model(*rows: Change, options: SessionOptions | None = None) -> Session:
     """Open it with ``(database, table, name or UUID, columns as a file spells them)`` changed.
 
-    Its own port on no node gets one first.
+    Its own port on no node gets a node and an interface first.
     """
     session = open_session(options or SessionOptions(snapshot=MODEL_FILE))
     assert isinstance(session.source, ObjectCache)
     source = session.source.uncached
     assert isinstance(source, SnapshotSource)
+    source.exec = partial(_exec_with_interface, source)
     (neighbour,) = source.database("sb").find("Port_Binding", ("chassis",), record="web-0.default")
     healed = {"chassis": ["uuid", str(neighbour["chassis"])], "up": True}
     for name, table, record, columns in (("sb", "Port_Binding", "tenant-b.vpc2", healed), *rows):
@@ -35,6 +40,20 @@ def changed_model(*rows: Change, options: SessionOptions | None = None) -> Sessi
         whole = stored if isinstance(stored, dict) else msgspec.json.decode(stored)
         source._databases[name] = database.changed([(table, uuid, {**whole, **columns})])
     return session
+
+
+def _exec_with_interface(
+    source: SnapshotSource, pod: PodRef, argv: Sequence[str], **options: Any
+) -> ExecResult:
+    """Run a command. The ports of br-int get one for vpc2/tenant-b, next to that of default/web-0."""
+    result = SnapshotSource.exec(source, pod, argv, **options)
+    if "list-ifaces" not in argv or b'"web-0.default"' not in result.stdout:
+        return result
+    first_line, _, names = result.stdout.decode().partition("\n")
+    table = json.loads(first_line)
+    row = {"name": "tenant_h", "ofport": 99, "external_ids": ["map", [["iface-id", "tenant-b.vpc2"]]]}
+    table["data"].append([row.get(column, "") for column in table["headings"]])
+    return ExecResult(f"{json.dumps(table)}\ntenant_h\n{names}".encode(), b"", 0, 0.0)
 
 
 def model_in_kernel(*rows: Change) -> Session:

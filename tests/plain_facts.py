@@ -16,7 +16,7 @@ class PlainFacts(NoFacts):
         super().__init__(None)
         self._bindings = PortBindings({port.name: port for port in ports})
         self._node_names = nodes
-        defaults = {"names": ObjectNames(), "is_node_ready": None, "lacks_interface": None}
+        defaults = {"names": ObjectNames()}
         for method, result in (defaults | results).items():
             assert hasattr(self, method), method
             setattr(self, method, lambda *_, result=result, **__: result)

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 import time
 from collections import Counter
 from collections.abc import Iterator, Sequence
@@ -28,6 +29,9 @@ from ko_tui.backend.source import (
     SourceInfo,
 )
 from tests.faults.recording import Recording, Response, exec_key, get_key, list_key
+from tests.lab.topology import NODES
+
+_TIMEOUT = re.compile(r" --timeout=\d+")
 
 
 class ReplayedSource:
@@ -52,6 +56,8 @@ class ReplayedSource:
         return Listing(objects)
 
     def get(self, resource: Resource, namespace: str, name: str) -> KubeObject:
+        if resource is NODES and get_key(resource, namespace, name) not in self._responses:
+            return next(node for node in self.list(NODES).items if node.name == name)
         return _checked(self._next(get_key(resource, namespace, name))).objects[0]
 
     def exec(self, pod: PodRef, argv: Sequence[str], **options: Unpack[ExecOptions]) -> ExecResult:
@@ -77,7 +83,7 @@ class ReplayedSource:
         for other, responses in self._responses.items():
             is_same_query = pod.startswith("ovn-central") and other.endswith(f" {command}")
             lacks_nft = " nft " in key and " nft " in other and responses[0].error == "ProgramStartError"
-            if is_same_query or lacks_nft:
+            if is_same_query or lacks_nft or _TIMEOUT.sub("", other) == _TIMEOUT.sub("", key):
                 return other
         return key
 

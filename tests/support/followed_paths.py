@@ -39,7 +39,9 @@ RECEIVED, SERVER = (
 class Node(Cluster):
     """Its commands print what is given here, and fail else."""
 
-    live = False  # its daemons are not asked
+    live = False
+    has_node_outputs = False  # its daemons are not checked
+    is_past = True  # nor are its objects
 
     def __init__(self, printed: dict[str, str]) -> None:
         self.printed, self.cache = printed, TtlCache()
@@ -58,7 +60,7 @@ class Node(Cluster):
         warning = "".join(line for line in text.splitlines() if line.startswith("# Warning"))
         return CommandRun(tuple(argv), pod, text.replace(warning, ""), warning, exit_code=0)
 
-    def rows(self, *_: Any, **__: Any) -> Any:
+    def select(self, *_: Any, **__: Any) -> Any:
         raise ClusterError("It has no database.")
 
 

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from functools import cached_property
 from typing import TypeVar
 
@@ -15,11 +15,12 @@ from ko_tui.backend.controller_flags import UNKNOWN_FLAGS, ControllerFlags
 from ko_tui.backend.finding import Finding
 from ko_tui.backend.kinds.pods import Pod
 from ko_tui.backend.kinds.subnets import Subnet
-from ko_tui.backend.model.checks import CheckResult
+from ko_tui.backend.model.checks import CheckResult, check_subjects
 from ko_tui.backend.model.current import current_model
 from ko_tui.backend.model.findings import unread_finding
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.ports import BINDINGS
+from ko_tui.backend.model.subject import Subject
 from ko_tui.backend.model.unread import SkippedError, UnreadError
 from ko_tui.backend.network.services.endpoints import lacks_ready_endpoint, stale_endpoints
 from ko_tui.backend.network.services.health_checks import OfflineEndpoints, offline_endpoints
@@ -50,6 +51,10 @@ class ClusterFacts:
     @cached_property
     def model(self) -> Model:
         return current_model(self.cluster)
+
+    def check(self, subjects: Iterable[Subject]) -> CheckResult:
+        """Return the problems of subjects, and of all that they depend on."""
+        return check_subjects(self.model, subjects)
 
     def add_unread(self, error: UnreadError) -> None:
         """Add the note that a fact could not be read."""
@@ -167,6 +172,9 @@ class NoFacts(ClusterFacts):
 
     def read(self, name: str, read: Callable[[], T]) -> T | None:
         return None
+
+    def check(self, subjects: Iterable[Subject]) -> CheckResult:
+        return CheckResult()
 
     def names(self, source: Endpoint, destination: Endpoint) -> ObjectNames:
         return lookup.cached_names(self.cluster, source, destination)

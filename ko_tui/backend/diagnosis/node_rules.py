@@ -13,7 +13,6 @@ from ko_tui.backend.diagnosis.subject_rules import deciding_finding
 from ko_tui.backend.diagnosis.traced_packet import TracedPacket
 from ko_tui.backend.finding import Finding
 from ko_tui.backend.kinds.subnets import Subnet, Vlan
-from ko_tui.backend.model.checks import check_subjects
 from ko_tui.backend.model.nodes import OPEN_VSWITCH, ovs_release
 from ko_tui.backend.model.path import PacketPath
 from ko_tui.backend.network.nodes.devices import NicDown, missing_mappings
@@ -62,9 +61,7 @@ def check_physical_network(source: Endpoint, node: str, localnet: str, facts: Cl
     unmapped = (
         facts.read("Chassis", lambda: list(missing_mappings(facts.model, subject, [port.network]))) or ()
     )
-    down = (
-        problem for problem in check_subjects(facts.model, [subject]).problems if isinstance(problem, NicDown)
-    )
+    down = (problem for problem in facts.check([subject]).problems if isinstance(problem, NicDown))
     path = PacketPath(
         model=facts.model, sender=source.lsp, end_nodes=(node, ""), destination="", exit=(node, port.network)
     )

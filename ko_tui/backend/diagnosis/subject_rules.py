@@ -12,9 +12,10 @@ from ko_tui.backend.diagnosis.bindings import exit_port, nodes_passed
 from ko_tui.backend.diagnosis.endpoint_rules import other_vpc
 from ko_tui.backend.diagnosis.facts import ClusterFacts
 from ko_tui.backend.diagnosis.model import PATH_UNREAD
+from ko_tui.backend.diagnosis.service_rules import no_load_balancer
 from ko_tui.backend.diagnosis.traced_packet import TracedPacket
 from ko_tui.backend.finding import Finding
-from ko_tui.backend.model.checks import CheckResult, check_subjects
+from ko_tui.backend.model.checks import CheckResult
 from ko_tui.backend.model.findings import path_finding, unread_finding
 from ko_tui.backend.model.path import PacketPath
 from ko_tui.backend.model.ports import BINDINGS, nic_of_port
@@ -30,7 +31,7 @@ from ko_tui.ovn.verdict import Verdict
 def problems_in_flows(trace: TracedPacket, facts: ClusterFacts) -> Finding | None:
     """Report a problem that changes what the logical flows do with the packet, unless its ends are not connected."""
     finding = _worst(trace, facts, is_in_flows=True)
-    return None if finding is None or other_vpc(trace, facts) else finding
+    return None if finding is None or other_vpc(trace, facts) or no_load_balancer(trace, facts) else finding
 
 
 def problems_beyond_flows(trace: TracedPacket, facts: ClusterFacts) -> Finding | None:
@@ -61,7 +62,7 @@ def check_path(trace: TracedPacket, facts: ClusterFacts) -> CheckResult:
     """Check the ports and nodes on a packet's path, and what they depend on."""
     if facts.checked is None or facts.checked[0] is not trace:
         nodes = map(NodeSubject.named, nodes_passed(trace, facts))
-        facts.checked = trace, check_subjects(facts.model, [*_ports(trace, facts), *nodes])
+        facts.checked = trace, facts.check([*_ports(trace, facts), *nodes])
     return facts.checked[1]
 
 
@@ -70,6 +71,8 @@ def _worst(trace: TracedPacket, facts: ClusterFacts, *, is_in_flows: bool) -> Fi
     problems = [
         problem for problem in (*result.problems, *result.expected) if problem.is_in_flows == is_in_flows
     ]
+    if is_in_flows:  # a node without a chassis keeps the flows of the ports that it has released
+        problems = [problem for problem in problems if result.causes.get(problem) not in problems]
     if not problems:
         return None
     problems.sort(key=lambda problem: (problem in result.causes, problem.subject.node != trace.source.node))
@@ -101,13 +104,14 @@ def _ports(trace: TracedPacket, facts: ClusterFacts) -> Iterator[Port]:
         receiver = facts.receiver(receiver, trace.unresolved_hop or trace.last_address())
     nics = {nic.lsp: nic for nic in (trace.source, receiver) if needs_port(nic)}
     names = [*nics, *_receivers(trace), _unbound_port(trace), _router_port(trace)]
-    if facts.bindings.conflicts:
-        names += (
-            owner for port, address in _addresses(trace) for owner in facts.bindings.owners(port, address)
-        )
     for name in filter(None, dict.fromkeys(names)):
         nic = nics.get(name) or _nic_of(name, facts)
         yield Nic.of(nic) if nic and needs_port(nic) else Port.named(name)
+    if facts.bindings.conflicts:  # the pods and nodes behind these ports are not on the path
+        owners = {
+            owner for port, address in _addresses(trace) for owner in facts.bindings.owners(port, address)
+        }
+        yield from map(Port.named, sorted(owners.difference(names)))
 
 
 def _nic_of(name: str, facts: ClusterFacts) -> Endpoint | None:

@@ -31,6 +31,8 @@ class Problem(Struct, frozen=True):
     """For a packet that it affects; None if packets pass."""
     is_in_flows: ClassVar[bool] = False
     """Whether it changes what the logical flows do, so that it can be the reason for their drop."""
+    is_central: ClassVar[bool] = False
+    """Whether it is in what kube-ovn-controller or ovn-northd writes, so that no fault of its node causes it."""
     delay: ClassVar[float] = 0.0
     """For a difference between two sources: the seconds that the responsible daemon needs. See ``settling.py``."""
 

@@ -15,16 +15,18 @@ from ko_tui.backend.diagnosis.model import Diagnosis
 from ko_tui.backend.drift.compare import cluster_drift
 from ko_tui.backend.finding import Finding
 from ko_tui.backend.flows.openflow import DUMP_GROUPS
+from ko_tui.backend.model.checks import CheckResult
 from ko_tui.backend.network.policies.explanations import overriding_exceptions
 from ko_tui.backend.network.policies.peers import Peer
+from ko_tui.backend.network.ports.rows import SharedAddress
+from ko_tui.backend.network.ports.subject import Port
 from ko_tui.backend.objects import KubeObject
 from ko_tui.backend.session import Session
 from ko_tui.backend.source import NETWORK_POLICIES, PODS, ExecResult
 from ko_tui.backend.status import drift_evidence
 from ko_tui.backend.status.drift import add_drift
-from ko_tui.backend.status.faults import make_fault
 from ko_tui.backend.status.model import Health
-from ko_tui.backend.status.object_rules import check_faults
+from ko_tui.backend.status.node_rules import check_problems
 from ko_tui.backend.status.routing import routing_faults
 from ko_tui.backend.trace.endpoint_selection import hashed_fields
 from ko_tui.backend.trace.request import parse_line
@@ -137,9 +139,9 @@ def test_a_subnet_on_its_former_router_explains_its_shared_address(real: Changed
     add_drift(real.session, health)
     (finding,) = (item for item in health.drift_findings if item.key == "drift.former_router")
     assert (finding.object, finding.facts["router"], finding.facts["vpc"]) == ("ten-b-net", "ten-b", "ten-a")
-    ports = ["ten-a-ten-b-net", "ten-b-ten-b-net"]
-    health.faults.append(make_fault("port.shared_address", "10.60.0.1", about="", owners=ports))
-    assert [item.facts["caused_by"] for item in check_faults(health)] == [finding.key]
+    ports = ("ten-a-ten-b-net", "ten-b-ten-b-net")
+    health.checked = CheckResult([SharedAddress(Port.named(port), "10.60.0.1", ports) for port in ports])
+    assert [item.facts["caused_by"] for item in check_problems(health)] == [finding.key]
 
 
 @pytest.mark.parametrize(

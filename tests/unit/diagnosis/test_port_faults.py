@@ -3,32 +3,25 @@
 from __future__ import annotations
 
 import json
-from collections.abc import Callable
-from types import SimpleNamespace
 from typing import Any
 
 import pytest
 
-from ko_tui.backend.cluster.cache import TtlCache
 from ko_tui.backend.cluster.options import SessionOptions
 from ko_tui.backend.cluster.port_bindings import PortBinding, PortBindings, port_bindings
-from ko_tui.backend.cluster.routes import KernelRoute
 from ko_tui.backend.diagnosis.bindings import (
     stop_at_unbound_ports,
     stop_where_misrouted,
 )
-from ko_tui.backend.diagnosis.facts import ClusterFacts
 from ko_tui.backend.finding import Severity
 from ko_tui.backend.flows.logical import datapaths
 from ko_tui.backend.health.diagnose import diagnose
 from ko_tui.backend.health.query import Status, status_result
-from ko_tui.backend.model.nodes import node_state
 from ko_tui.backend.query import to_json
-from ko_tui.backend.reach import classes
 from ko_tui.backend.reach.reachability import reach
 from ko_tui.backend.session import Session
 from ko_tui.backend.snapshot.source import SnapshotSource
-from ko_tui.backend.source import SUBNETS, ForbiddenError, Listing, NotInSnapshotError, Resource
+from ko_tui.backend.source import SUBNETS, Listing, NotInSnapshotError, Resource
 from ko_tui.backend.status.collect import collect_health
 from ko_tui.backend.trace.model import TraceResult
 from ko_tui.backend.trace.next_hop import NoDestinationMacError, ProbeNotAllowedError
@@ -43,8 +36,8 @@ from ko_tui.ovn.verdict import Verdict
 from ko_tui.render.lines import plain
 from ko_tui.render.status.health import health_lines
 from ko_tui.render.trace.stages import trace_lines
-from tests.changed_model import NO_NODE, Change, changed_model, model_in_kernel
-from tests.saved import MODEL_COMMAND, MODEL_FILE, uncached
+from tests.changed_model import NO_NODE, Change, changed_model
+from tests.saved import MODEL_FILE, uncached
 
 GATEWAY = "cr-ovn-cluster-ovn-external"
 
@@ -59,30 +52,25 @@ def traced(session: Session, line: str) -> TraceResult:
         ("server.default", "default/client default/server tcp 80", "default/server"),
         ("server.default", "default/server default/client tcp 80", "default/server"),
         ("server.default", "default/client 10.16.0.11 icmp", "default/server"),
-        ("vm1.default", "default/client default/vm1 tcp 22", "default/vm1"),
+        ("vm1.default", "default/client default/vm1 tcp 22", "default/virt-launcher-vm1-x7k2p"),
         (
             "node-kube-ovn-worker",
             "default/client node//kube-ovn-worker tcp 22",
-            "node/kube-ovn-worker",
+            "node//kube-ovn-worker",
         ),
-        (GATEWAY, "default/web-0 8.8.8.8 icmp", f"{GATEWAY} (GatewayPort {GATEWAY[3:]})"),
+        (GATEWAY, "default/web-0 8.8.8.8 icmp", GATEWAY),
     ],
 )
 def test_no_packet_goes_by_a_port_without_a_node(port: str, line: str, owner: str) -> None:
     session = changed_model(("sb", "Port_Binding", port, NO_NODE))
     result = traced(session, line)
     assert result.explained.verdict is Verdict.DROPPED
-    assert result.explained.headline == f"Dropped: port {owner} is not bound to any node."
+    finding = result.diagnosis.deciding
+    assert (finding.key, finding.object) == ("port.gateway" if port == GATEWAY else "port.unbound", owner)
     assert result.explained.hops[-1].name == port
     assert result.explained.next_steps and check_return_path(session, result) is None
     document = json.loads(json.dumps(to_json(trace_report(result, session.info, 0.0))))
     assert document["verdict"] == "dropped"
-
-
-def test_the_next_step_of_an_unbound_port_finds_the_missing_step_of_its_pod() -> None:
-    session = changed_model(("sb", "Port_Binding", "server.default", NO_NODE))
-    steps = traced(session, "default/client default/server tcp 80").explained.next_steps
-    assert steps[0].endswith(f"{MODEL_COMMAND} why default/server")
 
 
 def test_reach_does_not_count_an_unbound_port() -> None:
@@ -157,8 +145,7 @@ def test_the_status_names_a_disabled_port() -> None:
     (finding,) = collect_health(
         changed_model(("nb", "Logical_Switch_Port", port, {"enabled": False}))
     ).findings
-    assert finding.title == f"Port {port} is disabled"
-    assert finding.evidence == "enabled=false (Pod default/server)"
+    assert (finding.key, finding.object, finding.facts["port"]) == ("port.disabled", "default/server", port)
     assert finding.next_step.endswith(f"lsp-set-enabled {port} enabled")
 
 
@@ -176,7 +163,6 @@ def test_the_status_names_unbound_gateways() -> None:
     assert finding.key == "port.gateway" and GATEWAY in finding.title
 
 
-NIC_DOWN = '{"data":[["eth1","",1,"down",["map",[]]]],"headings":["name","type","ofport","link_state","external_ids"]}'
 SHARED = {"addresses": "00:00:00:e6:ef:c8 10.16.0.11"}  # default/web-0's port with default/server's address
 SAME_MAC = "00:00:00:da:8a:6d"
 ROUTER_MAC, ROUTER_PORT = "00:00:00:bc:d9:26", "ovn-cluster-ovn-default"
@@ -198,17 +184,17 @@ def test_whether_a_packet_reaches_an_address_of_two_ports_is_unknown(
     session = changed_model((database, table, "web-0.default", columns))
     result = traced(session, line)
     explained = result.explained
-    owners = f"{address} is assigned to several ports: Pod default/server, Pod default/web-0"
+    owners = f"{address} is assigned to several ports: default/server, default/web-0"
     assert explained.verdict is Verdict.UNKNOWN and explained.headline.startswith(owners)
     assert f"grep -w {address}" in explained.next_steps[0] and check_return_path(session, result) is None
     source, *words = line.split()
     (one,) = reach(session, parse_words(["all", *words]), is_source=lambda end: end.key == source)
-    assert (one.reached, one.why, one.key) == (None, explained.headline, "shared_address")
+    assert (one.reached, one.why, one.key) == (None, explained.headline, "port.shared_address")
 
 
 def test_what_leaves_for_the_internet_by_a_shared_address_may_not_be_answered() -> None:
     session = changed_model(("nb", "Logical_Switch_Port", "web-0.default", SHARED))
-    assert traced(session, "default/server 8.8.8.8 icmp").diagnosis.reason_key == "shared_address"
+    assert traced(session, "default/server 8.8.8.8 icmp").diagnosis.reason_key == "port.shared_address"
 
 
 def changed_chassis(node: str, columns: dict[str, Any], *ports: str) -> Session:
@@ -235,7 +221,7 @@ def test_pods_of_a_node_whose_ovn_controller_was_stopped_reach_each_other(
     explained = traced(session, line).explained
     told = explained.headline if verdict is not Verdict.DELIVERED else explained.notes[0]
     assert explained.verdict is verdict
-    assert told.startswith("ovn-controller on kube-ovn-worker was stopped and has removed its chassis")
+    assert told.startswith("Node kube-ovn-worker has no chassis.")
 
 
 @pytest.mark.parametrize("line", ["default/dhcp-pod 203.0.113.1 icmp", "default/web-0 8.8.8.8 tcp 443"])
@@ -248,32 +234,7 @@ def test_nothing_leaves_by_a_node_without_the_physical_network(line: str) -> Non
     assert explained.verdict is Verdict.DROPPED and explained.headline.startswith(lacks)
     source, *words = line.split()
     (one,) = reach(session, parse_words(["all", *words]), is_source=lambda end: end.key == source)
-    assert (one.reached, one.key) == (False, "no_network")
-
-
-@pytest.mark.parametrize(("there", "lost"), [("eth1\npatch-a\n", True), ("eth1\neth2\n", False)])
-def test_nothing_leaves_by_a_bridge_whose_nics_are_down(
-    monkeypatch: pytest.MonkeyPatch, there: str, lost: bool
-) -> None:
-    """One that still has a working NIC forwards packets."""
-    down = {("kube-ovn-worker2", "list-ifaces"): there, ("kube-ovn-worker2", "find"): NIC_DOWN}
-
-    def run_tool(_: object, node: str, *argv: str) -> NodeToolOutput:
-        return NodeToolOutput(
-            next((text for (at, word), text in down.items() if at == node and word in argv), "")
-        )
-
-    live: Any = SimpleNamespace(live=True)
-    monkeypatch.setattr(node_state, "_run_tool", run_tool)
-    monkeypatch.setattr("ko_tui.backend.diagnosis.facts.lost_interfaces", lambda *_: {})
-    uplinks_down = node_state.uplinks_down
-    monkeypatch.setattr(node_state, "uplinks_down", lambda _, *rest: uplinks_down(live, *rest))
-    mappings = {"other_config": ["map", [["ovn-bridge-mappings", "external:br-provider"]]]}
-    explained = traced(
-        changed_chassis("kube-ovn-worker2", mappings), "default/dhcp-pod 203.0.113.1 icmp"
-    ).explained
-    told = "Interface eth1 of node kube-ovn-worker2 is down: no traffic reaches physical network external."
-    assert (explained.headline == told) is lost
+    assert (one.reached, one.key) == (False, "chassis.mapping")
 
 
 def test_the_status_names_shared_addresses() -> None:
@@ -283,7 +244,8 @@ def test_the_status_names_shared_addresses() -> None:
     assert (root.key, root.object) == ("drift.port_addresses", "default/web-0")
     assert finding.facts["caused_by"] == root.key and not finding.next_step
     assert finding.key == "port.shared_address"
-    assert finding.evidence == "10.16.0.11: default/server, default/web-0"
+    assert finding.facts["address"] == "10.16.0.11"
+    assert finding.evidence == "default/server, default/web-0"
 
 
 def test_a_pod_may_not_have_the_address_of_its_gateway() -> None:
@@ -299,10 +261,11 @@ def test_a_pod_may_not_have_the_address_of_its_gateway() -> None:
 def test_the_status_names_a_mac_address_of_two_ports(server: str, owner: str) -> None:
     """That of the router's port too: packets to other networks may then go to the pod."""
     session = changed_model(("sb", "Port_Binding", "web-0.default", {"mac": f"{server} 10.16.0.12"}))
-    untranslated, finding = collect_health(session).findings
-    assert untranslated.key == "northd.untranslated"  # the northbound port still has the right address
-    owners = ", ".join(sorted(("default/web-0", owner)))
-    assert finding.key == "port.shared_address" and finding.evidence == f"{server}: {owners}"
+    findings = {finding.key: finding for finding in collect_health(session).findings}
+    # The northbound port still has the right address.
+    assert findings.keys() == {"northd.untranslated", "port.mac", "port.shared_address"}
+    facts = findings["port.shared_address"].facts
+    assert (facts["address"], set(facts["owners"])) == (server, {"default/web-0", owner})
     line = "default/web-1 8.8.8.8 icmp" if owner == ROUTER_PORT else "default/client default/server icmp"
     assert traced(session, line).explained.headline.startswith(f"{server} is assigned to several ports")
 
@@ -312,46 +275,11 @@ def test_the_status_names_the_node_that_may_claim_a_port_which_is_on_another() -
     elsewhere = {"options": ["map", [["requested-chassis", "kube-ovn-control-plane"]]], **NO_NODE}
     session = changed_model(("sb", "Port_Binding", "vm1.default", elsewhere))
     (finding,) = collect_health(session).findings
-    assert finding.evidence.endswith("(kube-ovn-worker2; requested-chassis is kube-ovn-control-plane)")
+    assert (finding.key, finding.facts["requested"]) == ("port.reserved", "kube-ovn-control-plane")
     assert finding.next_step.endswith("vm1.default options:requested-chassis=kube-ovn-worker2")
     explained = traced(session, "default/client default/vm1 tcp 22").explained
-    assert explained.headline.endswith(
-        "vm1.default is reserved for kube-ovn-control-plane (requested-chassis)."
-    )
+    assert explained.headline.endswith("is reserved for kube-ovn-control-plane.")
     assert explained.next_steps[0] == finding.next_step
-
-
-def test_interfaces_of_one_port_on_two_nodes_and_those_that_are_down() -> None:
-    claims = {
-        "server.default": ["kube-ovn-worker", "kube-ovn-worker2"],
-        "client.default": ["kube-ovn-worker"],
-        "web-0.default": ["kube-ovn-worker2"],
-    }
-    faults = interface_faults(changed_model(), claims, {"client.default": "a1_h"})
-    assert {(fault.key, fault.object, fault.evidence) for _, fault in faults} == {
-        ("port.claimed", "default/server", "kube-ovn-worker, kube-ovn-worker2"),
-        ("port.down", "default/client", "a1_h on kube-ovn-worker"),
-    }
-    migrated = {"options": ["map", [["requested-chassis", "kube-ovn-worker,kube-ovn-worker2"]]]}
-    session = changed_model(("sb", "Port_Binding", "server.default", migrated))
-    assert not list(interface_faults(session, claims, {}))
-
-
-@pytest.mark.parametrize(
-    ("end", "device", "wrong"),
-    [
-        ("172.18.0.4", "eth0", False),
-        ("172.18.0.4", "", False),
-        ("172.18.0.4", "eth7", False),  # a device without addresses says nothing
-        ("172.18.0.99", "eth0", True),
-        ("10.0.0.4", "eth0", True),
-        ("10.0.0.4", "", False),
-        ("100.64.0.4", "", True),
-    ],
-)
-def test_the_address_of_tunnels_is_on_their_device(end: str, device: str, wrong: bool) -> None:
-    own = {"172.18.0.4": "eth0", "10.0.0.4": "eth1", "100.64.0.4": "ovn0"}
-    assert node_state.misplaced_tunnel_addresses([end], own, device) == ([end] if wrong else [])
 
 
 def test_the_status_names_services_with_old_endpoints() -> None:
@@ -369,7 +297,7 @@ def test_the_status_names_services_with_old_endpoints() -> None:
 def test_two_vpcs_may_have_the_same_address() -> None:
     """vpc2/tenant-b has 10.16.0.11 too."""
     session = changed_model(options=SessionOptions(snapshot=MODEL_FILE))
-    assert "port.shared_address" not in {one.key for one in collect_health(session).faults}
+    assert "port.shared_address" not in {one.key for one in collect_health(session).findings}
     assert not traced(session, "default/client default/server tcp 80").explained.notes
 
 
@@ -408,37 +336,6 @@ def test_what_leaves_for_the_physical_network_is_lost_when_a_pod_has_the_address
     assert (trace.outcomes[0].reason == MISROUTED) == lost
 
 
-@pytest.mark.parametrize(
-    ("opened", "verdict", "reached", "words"),
-    [
-        (changed_model, Verdict.DROPPED, False, "pods there have no network"),
-        (model_in_kernel, Verdict.UNKNOWN, None, "new ones may fail"),
-    ],
-)
-def test_nothing_arrives_by_a_node_whose_switch_has_stopped(
-    monkeypatch: pytest.MonkeyPatch,
-    opened: Callable[[], Session],
-    verdict: Verdict,
-    reached: bool | None,
-    words: str,
-) -> None:
-    stopped = NodeToolOutput(daemon_problem="not running: No such process", daemon_is_stopped=True)
-    monkeypatch.setattr(
-        node_state, "_show_routes", lambda _, node: stopped if node == "kube-ovn-worker" else NodeToolOutput()
-    )
-    session = opened()
-    for line in ("default/server default/client tcp 8080", "default/web-1 default/client tcp 8080"):
-        explained = traced(session, line).explained
-        assert explained.verdict is verdict and words in explained.headline
-        assert "delete the ovs-ovn pod" in explained.next_steps[0]
-        found = reach(session, parse_words(["all", "default/client", "tcp", "8080"]))
-        (one,) = [one for one in found if one.source.key == line.partition(" ")[0]]
-        assert (one.reached, one.why) == (reached, explained.headline)
-    # Facts of the ends come first, and a packet to the sender itself never passes the switch.
-    assert "is in VPC" in traced(session, "vpc2/tenant-a default/client tcp 8080").explained.headline
-    assert traced(session, "default/client default/client tcp 8080").explained.verdict is Verdict.DELIVERED
-
-
 def test_a_port_that_another_node_has_claimed_is_told() -> None:
     (other,) = (
         changed_model()
@@ -460,54 +357,6 @@ def test_a_port_that_another_node_has_claimed_is_told() -> None:
     assert "is in VPC" in traced(session, "vpc2/tenant-a default/server tcp 8080").explained.headline
 
 
-ROUTES = """Route Table:
-Cached: {own}/32 dev eth0 SRC {own} local
-Cached: 10.16.0.0/16 dev ovn0 GW 100.64.0.1 SRC 100.64.0.2
-Cached: 0.0.0.0/0 dev eth0 GW 172.18.0.1
-"""
-
-
-def test_the_routes_of_a_node_tell_its_own_addresses_and_ways(monkeypatch: pytest.MonkeyPatch) -> None:
-    own = {"kube-ovn-worker": "172.18.0.3", "kube-ovn-worker2": "172.18.0.99"}
-    monkeypatch.setattr(
-        node_state,
-        "_show_routes",
-        lambda _, node: NodeToolOutput(ROUTES.format(own=own[node]) if node in own else ""),
-    )
-    session = changed_model()
-    explained = traced(session, "default/client default/web-0 tcp 8080").explained
-    assert explained.headline == "The tunnel address of node kube-ovn-worker2 does not work: 172.18.0.4."
-    assert explained.verdict is Verdict.DROPPED
-    assert traced(session, "default/client default/server tcp 8080").explained.verdict is Verdict.DELIVERED
-    # The kernel is asked for what Open vSwitch does not list.
-    for device, verdict in (("eth0", Verdict.LEFT), ("ovn0", Verdict.DELIVERED)):
-        monkeypatch.setattr(node_state, "route_to", lambda *_, by=device: KernelRoute("172.18.0.1", by))
-        session.cache.forget()
-        for end, wanted in (("default/client", Verdict.DELIVERED), ("default/dhcp-pod", verdict)):
-            assert traced(session, f"node//kube-ovn-worker {end} tcp 80").explained.verdict is wanted
-
-
-def test_nodes_whose_ovn_controller_does_not_respond_are_named() -> None:
-    def run(node: str, _argv: Any, timeout: float) -> SimpleNamespace:
-        said = "not connected\n" if node == "alone" else "connected\n"
-        return SimpleNamespace(exit_code=142 if node == "stuck" else 0, stdout=said, stderr="")
-
-    cluster: Any = SimpleNamespace(cache=TtlCache(), live=True, ovs=str, run=run)
-    assert unresponsive_controllers(cluster, ("good", "stuck", "", "stuck", "alone")) == ["stuck", "alone"]
-
-
-def test_reach_names_them_too(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(
-        "ko_tui.backend.reach.reachability.unresponsive_controllers",
-        lambda _, nodes: [node for node in nodes if node == "kube-ovn-worker2"],
-    )
-    found = reach(changed_model(), parse_words(["all", "default/client", "tcp", "80"]))
-    doubt = "is not connected: the node may not have the latest rules yet."
-    whys = {one.source.key: one.why for one in found}
-    assert (whys["default/server"], whys["default/web-0"].endswith(doubt)) == ("", True)
-    assert whys["vpc2/tenant-a"].startswith("default/client is in VPC ovn-cluster, not in VPC vpc2.")
-
-
 @pytest.mark.parametrize("address", ["10.16.0.10", "10.16.0.12", "10.16.0.13"])
 def test_an_acl_that_only_the_second_packet_to_a_service_meets_is_found(address: str) -> None:
     """The first has the Service's address at the ACLs, every other that of the endpoint."""
@@ -523,32 +372,6 @@ def test_an_acl_that_only_the_second_packet_to_a_service_meets_is_found(address:
         for one in reach(session, parse_words(["all", "svc/default/web", "tcp", "80"]))
     }
     assert (found["default/server"], found["default/client"]) == ((f"{address}:8080",), ())
-
-
-def test_a_port_whose_interface_is_down_gets_no_packets(monkeypatch: pytest.MonkeyPatch) -> None:
-    table = (
-        '{"data":[["a1_h","",1,"down",["map",[["iface-id","web-1.default"]]]],["eth1","",2,"down",["map",[]]]],'
-        '"headings":["name","type","ofport","link_state","external_ids"]}'
-    )
-
-    def run(node: str, argv: tuple[str, ...], timeout: float) -> SimpleNamespace:
-        return SimpleNamespace(
-            exit_code=0, stdout=table if node == "kube-ovn-control-plane" else "", stderr=""
-        )
-
-    live: Any = SimpleNamespace(cache=TtlCache(), live=True, ovs=str, run=run)
-    interfaces_down = node_state.interfaces_down
-    for module in (node_state, classes):
-        monkeypatch.setattr(module, "interfaces_down", lambda _, node: interfaces_down(live, node))
-    session = changed_model()
-    explained = traced(session, "default/server default/web-1 tcp 8080").explained
-    assert explained.headline == "Interface a1_h of port web-1.default is down on kube-ovn-control-plane."
-    assert explained.verdict is Verdict.DROPPED
-    found = {
-        one.source.key: one for one in reach(session, parse_words(["all", "default/server", "tcp", "8080"]))
-    }
-    assert (found["default/web-1"].why, found["default/web-1"].key) == (explained.headline, "interface_down")
-    assert found["default/client"].reached
 
 
 @pytest.mark.parametrize("port", [8080, 9090])
@@ -603,7 +426,7 @@ def test_a_load_balancer_of_a_router_serves_no_pods() -> None:
 
 
 @pytest.mark.parametrize(
-    ("activated", "key"), [({}, "not_activated"), ({"additional-chassis-activated": "there"}, "")]
+    ("activated", "key"), [({}, "port.not_activated"), ({"additional-chassis-activated": "there"}, "")]
 )
 def test_a_migrated_vm_gets_packets_once_it_has_announced_itself(activated: dict[str, str], key: str) -> None:
     """Kube-OVN sets activation-strategy=rarp; seen with ovn-controller 23.03 where only the new node has the VM."""
@@ -672,8 +495,8 @@ def test_what_leaves_without_an_snat_rule_has_the_address_of_the_pod() -> None:
 @pytest.mark.parametrize(
     ("change", "key"),
     [
-        ({"mac": "00:00:00:aa:bb:02 10.16.0.13"}, "other_mac"),
-        ({"logical_port": "gone"}, "no_port"),
+        ({"mac": "00:00:00:aa:bb:02 10.16.0.13"}, "port.mac"),
+        ({"logical_port": "gone"}, "port.missing"),
     ],
 )
 def test_a_pod_without_its_port_has_one_cause_for_all_senders(
@@ -700,15 +523,6 @@ def test_each_reason_of_the_endpoints_is_told() -> None:
     ]
 
 
-def test_nodes_with_different_tunnel_types_have_no_tunnel() -> None:
-    rows = changed_model().rows("sb", "Encap", ("_uuid", "chassis_name")).value
-    chassis = changed_model().rows("sb", "Chassis", ("name", "hostname")).value
-    (there,) = (row["name"] for row in chassis if row["hostname"] == "kube-ovn-worker2")
-    (encap,) = (str(row["_uuid"]) for row in rows if row["chassis_name"] == there)
-    session = changed_model(("sb", "Encap", encap, {"type": "vxlan"}))
-    assert traced(session, "default/client prod/api tcp 80").diagnosis.reason_key == "tunnel_types"
-
-
 def test_a_disabled_port_of_a_router_is_named() -> None:
     """ovn-northd makes no flow that delivers to it."""
     port = "ovn-cluster-dhcp-net"
@@ -723,7 +537,7 @@ def test_a_disabled_port_of_a_router_is_named() -> None:
         ("sb", "Logical_Flow", delivers, {"match": "0"}),
     )
     explained = traced(session, "default/server default/dhcp-pod tcp 8080").explained
-    assert explained.headline == f"Router port {port} is disabled."
+    assert explained.headline == f"Port {port} is disabled."
 
 
 def test_a_vlan_that_is_another_in_ovn_is_told() -> None:
@@ -751,13 +565,3 @@ def test_a_limit_of_the_rate_is_told() -> None:
     )
     notes = traced(session, "default/server default/web-1 tcp 8080").explained.notes
     assert notes == ["A QoS rule limits this traffic to 8 kbit/s: packets above that are dropped."]
-
-
-def test_a_node_that_cannot_be_read_is_reported(monkeypatch: pytest.MonkeyPatch) -> None:
-    unread = NodeToolOutput(error=ForbiddenError("pods/exec is forbidden"))
-    monkeypatch.setattr(node_state, "_show_routes", lambda *_: unread)
-    facts = ClusterFacts(changed_model())
-    assert facts.node_fault("kube-ovn-worker", by_tunnel=True) is None
-    (finding,) = facts.unread.values()
-    assert finding.key == "unread"
-    assert finding.facts == {"name": "Open vSwitch (kube-ovn-worker)"}

@@ -8,15 +8,15 @@ import pytest
 from msgspec.structs import replace
 
 from ko_tui.backend.cluster.endpoints import Endpoint
-from ko_tui.backend.cluster.packet_findings import packet_finding
 from ko_tui.backend.cluster.port_bindings import PortBinding
-from ko_tui.backend.diagnosis import endpoint_rules, facts, node_rules, route_rules, service_rules
+from ko_tui.backend.diagnosis import endpoint_rules, facts, route_rules, service_rules
 from ko_tui.backend.diagnosis.details import TUNNEL_NOT_SHOWN
 from ko_tui.backend.diagnosis.facts import ClusterFacts
 from ko_tui.backend.diagnosis.model import flow_notes
 from ko_tui.backend.diagnosis.rules import RULES, apply_rules, diagnose, logical_flows
 from ko_tui.backend.diagnosis.traced_packet import EcmpSplit, Observations, TracedPacket
 from ko_tui.backend.finding import Severity
+from ko_tui.backend.model import ports
 from ko_tui.backend.source import ForbiddenError, NotFoundError
 from ko_tui.backend.trace.plan import prepare_trace
 from ko_tui.backend.trace.request import parse_line
@@ -92,61 +92,6 @@ CASES = {
     "other_port": (endpoint_rules.other_port, delivered(to="third.default"), healthy(), Verdict.DROPPED),
     "to_itself": (endpoint_rules.to_itself, delivered(CLIENT), healthy(), Verdict.DELIVERED),
     "answer": (endpoint_rules.reply, delivered(ct=("est,rpl",)), healthy(), None),
-    "node_lost": (
-        endpoint_rules.lost_node,
-        delivered(replace(SERVER, ready=False)),
-        healthy(is_node_ready=False),
-        Verdict.UNKNOWN,
-    ),
-    "no_port": (port_rules.missing_port, delivered(), PlainFacts(port_of(CLIENT)), Verdict.DROPPED),
-    "other_mac": (
-        port_rules.other_mac,
-        delivered(),
-        PlainFacts(port_of(SERVER, mac="00:00:00:00:00:09")),
-        Verdict.DROPPED,
-    ),
-    "other_sender_mac": (
-        port_rules.other_sender_mac,
-        delivered(),
-        PlainFacts(port_of(CLIENT, mac="00:00:00:00:00:09"), port_of(SERVER)),
-        Verdict.DROPPED,
-    ),
-    "not_activated": (
-        port_rules.not_activated,
-        delivered(),
-        PlainFacts(port_of(SERVER, awaits="rarp")),
-        Verdict.DROPPED,
-    ),
-    "shared_address": (
-        port_rules.shared_address,
-        delivered(),
-        PlainFacts(*PORTS, port_of(pod("twin", 3, "node1"))),
-        Verdict.UNKNOWN,
-    ),
-    "interface_down": (
-        node_rules.interface_down,
-        delivered(),
-        healthy(interfaces_down={"veth1": SERVER.lsp}),
-        Verdict.DROPPED,
-    ),
-    "other_node": (
-        node_rules.claimed_by_other_node,
-        delivered(),
-        PlainFacts(port_of(SERVER, chassis="uuid-node1"), nodes=NODES),
-        Verdict.UNKNOWN,
-    ),
-    "only_other_node": (
-        node_rules.claimed_by_other_node,
-        delivered(),
-        PlainFacts(port_of(SERVER, chassis="uuid-node1"), nodes=NODES, lacks_interface=True),
-        Verdict.DROPPED,
-    ),
-    "no_ovn0": (
-        node_rules.receiver_without_ovn0,
-        delivered(OUTSIDE, to="node-node1"),
-        healthy(lacks_ovn0=True),
-        Verdict.DROPPED,
-    ),
     "leaves": (route_rules.leaves_ovn, delivered(OUTSIDE, to="node-node1"), healthy(), Verdict.LEFT),
     "next_hops": (
         route_rules.unequal_next_hops,
@@ -208,12 +153,6 @@ def test_rules_after_the_first_verdict_do_not_run() -> None:
     assert [finding.key for finding in apply_rules(rules, trace, healthy())] == ["answer", "ended"]
 
 
-def test_a_faulty_node_takes_precedence_over_leaving_ovn() -> None:
-    fault = packet_finding("no_switch", Verdict.DROPPED, node="node1")
-    assert diagnose(delivered(OUTSIDE, to="node-node1"), healthy(node_fault=fault)).deciding == fault
-    assert diagnose(delivered(CLIENT), healthy(node_fault=fault)).deciding.key == "to_itself"
-
-
 def raising(error: Exception) -> Any:
     def fail(*_: object, **__: object) -> None:
         raise error
@@ -227,17 +166,22 @@ def test_an_unreadable_fact_differs_from_an_absent_one() -> None:
     assert not cluster_facts.unread
     assert cluster_facts.read("Node", raising(ForbiddenError("denied"))) is None
     (finding,) = cluster_facts.unread.values()
-    assert (finding.key, finding.severity, finding.facts) == ("unread", Severity.UNKNOWN, {"name": "Node"})
+    assert (finding.key, finding.severity, finding.facts) == (
+        "unread",
+        Severity.UNKNOWN,
+        {"name": "Node", "node": ""},
+    )
 
 
 def test_unreadable_port_bindings_give_no_good_verdict(monkeypatch: pytest.MonkeyPatch) -> None:
     session = changed_model()
     allowed = prepare_trace(session, parse_line("default/client default/server tcp 80"))
     refused = prepare_trace(session, parse_line("default/server prod/api tcp 80"))
-    monkeypatch.setattr(facts, "port_bindings", raising(ForbiddenError("denied")))
+    for module in (facts, ports):
+        monkeypatch.setattr(module, "port_bindings", raising(ForbiddenError("denied")))
     result = trace_whole_path(session, session.other, allowed)
-    assert (result.works, result.diagnosis.reason_key) == (None, "unread_bindings")
-    assert result.diagnosis.find({"unread"}).facts == {"name": "Port_Binding"}
+    assert (result.works, result.diagnosis.reason_key) == (None, "path_unread")
+    assert result.diagnosis.find({"unread"}).facts["name"] == "Port_Binding"
     assert trace_whole_path(session, session.other, refused).diagnosis.reason_key == "acl"
 
 

@@ -15,7 +15,6 @@ from ko_tui.backend.drift.incremental import IncrementalComparison
 from ko_tui.backend.drift.registry import COMPARISONS
 from ko_tui.backend.inventory.whois import whois
 from ko_tui.backend.kinds.ips import Vip
-from ko_tui.backend.model.ports import disabled_ports
 from ko_tui.ovn.object_ref import ObjectRef
 from tests.changed_rows import ChangedCluster
 from tests.saved import open_model
@@ -165,10 +164,3 @@ def test_the_port_of_a_node_is_corrected_in_place(cluster: ChangedCluster, colum
     cluster.set(PORTS, f"node-{NODE}", **{column: OTHER})
     (finding,) = difference_findings(cluster_drift(cluster.session).differences, "kube-system")
     assert f"{command} node-{NODE}" in finding.next_step and "lsp-del" not in finding.next_step
-
-
-@pytest.mark.parametrize(("port", "owner"), [(PORT, ("Pod", POD)), (f"node-{NODE}", ("Node", NODE))])
-def test_a_disabled_port_names_its_owner(cluster: ChangedCluster, port: str, owner: tuple[str, str]) -> None:
-    cluster.set(PORTS, port, enabled=False)
-    (fault,) = disabled_ports(cluster.session)
-    assert fault.cause is not None and (fault.cause.kind, fault.cause.path) == owner

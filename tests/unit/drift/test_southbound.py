@@ -46,7 +46,6 @@ def _move_time(cluster: ChangedCluster, taken_at: str) -> None:
 def test_what_northd_has_translated_has_no_mismatch() -> None:
     cluster = ChangedCluster()
     assert not _mismatches(cluster)
-    assert not misplaced_ports(cluster.session)
 
 
 def test_each_kind_of_row_is_compared() -> None:
@@ -81,16 +80,6 @@ def test_a_new_mismatch_is_a_fault_once_it_has_lasted() -> None:
     _move_time(cluster, f"2099-01-01T00:00:{NORTHD_DELAY:.0f}Z")
     cluster.session.cache.put(southbound._FIRST_SEEN, southbound._compare(cluster.session, None))
     assert [fault.facts["name"] for fault in _health(cluster).faults] == ["Logical_Switch new"]
-
-
-def test_a_port_that_another_node_has_claimed() -> None:
-    cluster = ChangedCluster()
-    (other,) = (
-        uncached(cluster.session).database("sb").find("Port_Binding", ("chassis",), record="web-2.shop")
-    )
-    _change_southbound(cluster, "Port_Binding", "web-1.shop", {"chassis": ["uuid", other["chassis"]]})
-    (fault,) = misplaced_ports(cluster.session)
-    assert (fault.object, fault.facts["other"]) == ("shop/web-1", "kube-ovn-worker2")
 
 
 @pytest.mark.parametrize("error", [LargeLog, NoHistory])

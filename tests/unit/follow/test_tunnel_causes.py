@@ -19,8 +19,9 @@ from typing import Any
 import pytest
 
 from ko_tui.backend.capture.pcap import PcapStream
-from ko_tui.backend.cluster import chassis
+from ko_tui.backend.cluster.cache import Cached
 from ko_tui.backend.cluster.routes import parse_links
+from ko_tui.backend.cluster.row_query import RowQuery
 from ko_tui.backend.cluster.runner import CommandRun
 from ko_tui.backend.drops.counters import DropReport
 from ko_tui.backend.follow import health, recorder
@@ -63,6 +64,17 @@ class RecordedNodes(Node):
         self.case = recordings()[case]
         self.phase = "before"
 
+    def select(self, queries: Sequence[RowQuery], **options: Any) -> Any:
+        if queries[0].table != "Chassis":
+            return super().select(queries, **options)
+        addresses = {"a": "172.18.0.3", "b": "172.18.0.4"}
+        settings = {"other_config": {}, "transport_zones": ()}
+        chassis = [
+            dict.fromkeys(("_uuid", "name", "hostname", "encaps"), node) | settings for node in addresses
+        ]
+        encaps = [{"_uuid": node, "ip": address, "type": "geneve"} for node, address in addresses.items()]
+        return [Cached(rows, 0.0) for rows in (chassis, encaps, [], [])]
+
     def run(self, pod: PodRef, argv: Sequence[str], **_: Any) -> CommandRun:
         if "tables" in argv[0] or argv[0] == "nft":  # the nodes had no firewall
             return CommandRun(tuple(argv), pod, "", exit_code=0)
@@ -95,9 +107,6 @@ def two_nodes(monkeypatch: pytest.MonkeyPatch) -> None:
         on_packets(list(PcapStream().feed(b64decode(cluster.case[pod.name]["pcap"]))))
 
     monkeypatch.setattr(health, "collect_health", lambda *_, **__: Health(0.0))
-    monkeypatch.setattr(
-        chassis, "_encaps", lambda *_: {"a": [{"ip": "172.18.0.3"}], "b": [{"ip": "172.18.0.4"}]}
-    )
     monkeypatch.setattr(recorder, "run_tcpdump", replay_capture)
 
 

@@ -29,28 +29,10 @@ def all_traced(model: Session, health: Health) -> NetworkFacts:
     ("fault", "end", "severity", "reason"),
     [
         (
-            make_fault("port.disabled", "server.default", command=""),
-            "default/server",
-            "critical",
-            "its port is disabled",
-        ),
-        (
-            make_fault("port.migrated", "default/vm1", port=""),
-            "default/virt-launcher-vm1-x7k2p",
-            "warning",
-            "its port is",
-        ),
-        (
             make_fault("subnet.gateway", "ovn-default", ""),
             "prod/db-0",
             "critical",
             "its subnet has no ready gateway",
-        ),
-        (
-            make_fault("chassis.address", "kube-ovn-worker", namespace=""),
-            "default/host-agent",
-            "critical",
-            "its node has a wrong",
         ),
         (make_fault("subnet.full", "ovn-default", ""), "prod/db-0", "skipped", "OK in OVN"),
     ],
@@ -61,15 +43,6 @@ def test_a_finding_concerns_the_endpoints_of_its_object(
     known = all_traced(model, Health(0.0, faults=[fault]))
     state = port_states(model.inventory().endpoints, known)[end]
     assert state.severity == severity and state.title.startswith(reason)
-
-
-def test_what_a_silent_node_has_is_unknown(model: Session) -> None:
-    silent = ChassisHealth("kube-ovn-worker", True, problem="no response")
-    states = port_states(
-        model.inventory().endpoints, NetworkFacts(port_bindings(model), Health(0.0, chassis=[silent]))
-    )
-    assert states["default/client"].severity == "unknown"
-    assert states["default/web-0"].severity == "ok"
 
 
 def test_what_cannot_be_read_is_unknown(model: Session) -> None:
@@ -88,10 +61,9 @@ def test_no_tick_until_the_connections_are_judged(model: Session) -> None:
 
 
 def test_an_old_state_has_its_age_in_place_of_the_tick(model: Session) -> None:
-    known = all_traced(model, Health(0.0))
-    states = with_age(port_states(model.inventory().endpoints, known), "3 min ago")
+    states = with_age(read_states(model, only={"default/client", "vpc2/tenant-b"}), "3 min ago")
     assert state_piece(states["default/client"]) == ("· OK 3 min ago", "dim")
-    assert states["vpc2/tenant-b"].key == "network.port.unbound"
+    assert states["vpc2/tenant-b"].key == "port.unbound"
 
 
 def test_a_node_that_a_snapshot_lacks_is_not_recorded(model: Session) -> None:
@@ -105,7 +77,7 @@ def test_of_an_earlier_time_only_the_databases_are_judged(model: Session) -> Non
     states = read_states(earlier)
     assert states["default/client"].key == "network.unrecorded"
     assert states["default/pending"].key == "network.port.absent"
-    assert states["vpc2/tenant-b"].key == "network.port.unbound"
+    assert states["vpc2/tenant-b"].key == "port.unbound"
     assert check_connections(earlier, None).check("dns").cut_off == ["default/web-0"]
 
 

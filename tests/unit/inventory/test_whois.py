@@ -8,6 +8,7 @@ from typing import Any
 import pytest
 from msgspec.structs import replace
 
+from ko_tui import JSON_SCHEMA
 from ko_tui.backend.inventory.owners import read_index
 from ko_tui.backend.inventory.whois import whois
 from ko_tui.backend.objects import KubeObject, Metadata
@@ -130,7 +131,7 @@ def test_the_command_line(capsys: pytest.CaptureFixture[str]) -> None:
     result = json.loads(capsys.readouterr().out)
     assert [finding["key"] for finding in result.pop("findings")] == ["whois.no_owner"]
     assert result == {
-        "schema": 3,
+        "schema": JSON_SCHEMA,
         "ok": False,
         "text": "10.16.0.99",
         "state": "free",

@@ -19,7 +19,6 @@ from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.problem import Problem
 from ko_tui.backend.model.subject import Subject
 from ko_tui.backend.reach.reachability import reach
-from ko_tui.backend.snapshot.source import demo_path
 from ko_tui.backend.source import ExecTimeoutError
 from ko_tui.backend.trace.query import TraceQuery
 from ko_tui.backend.trace.request import parse_words
@@ -29,17 +28,6 @@ from tests.support.problem_examples import Example, all_examples, subclasses_in_
 
 EXAMPLES = all_examples()
 each_example = pytest.mark.parametrize("example", EXAMPLES, ids=str)
-
-
-@pytest.fixture(scope="module")
-def demo() -> ChangedCluster:
-    return ChangedCluster(str(demo_path()))
-
-
-@pytest.fixture
-def cluster(demo: ChangedCluster) -> ChangedCluster:
-    demo.undo()
-    return demo
 
 
 def check_everything(model: Model) -> CheckResult:

@@ -16,6 +16,7 @@ from ko_tui.backend.cluster.replica import Replica
 from ko_tui.backend.finding import Severity
 from ko_tui.backend.inventory import port_states
 from ko_tui.backend.inventory.pods import Pods
+from ko_tui.backend.model import checks
 from ko_tui.backend.model.node_limit import NodeLimit
 from ko_tui.backend.query import Query, Result
 from ko_tui.backend.reach import baseline, reachability
@@ -56,12 +57,16 @@ def queried(monkeypatch: pytest.MonkeyPatch) -> set[str]:
         create(limit, *args, **options)
         limit._most = 1
 
+    def check_ends(_: object, _ends: object, names: list[str], _receivers: object) -> frozenset[str]:
+        nodes.update(names)
+        return frozenset(names)
+
     def receivers(_: object, destination: Any) -> list[str]:
         return [destination.node] if destination.node else ["first", "second"]
 
     monkeypatch.setattr(NodeLimit, "__init__", create_limited)
     monkeypatch.setattr(reachability.Reachability, "_receivers", receivers)
-    monkeypatch.setattr(reachability, "prefetch_node_state", lambda _, names: nodes.update(names))
+    monkeypatch.setattr(reachability.Reachability, "_check_ends", check_ends)
     return nodes
 
 
@@ -183,7 +188,7 @@ def test_a_port_that_may_be_newer_than_the_copy_is_unknown(
 ) -> None:
     session = without_port("client.default")
     if doubt == "new pod":
-        monkeypatch.setattr(lost_interfaces, "NEW_SECONDS", inf)
+        monkeypatch.setattr(checks, "SNAPSHOT_SECONDS", inf)
     else:
         put_in_doubt(session)
     with pytest.raises(NotTraceableError, match="why default/client") as raised:
@@ -217,7 +222,7 @@ def test_reach_reports_a_failed_comparison(
 
 
 def test_cancelled_pods_are_not_called_unreadable(model: Session, monkeypatch: pytest.MonkeyPatch) -> None:
-    def interrupt(_: object, cancel: Cancel) -> None:
+    def interrupt(_: object, cancel: Cancel, **__: object) -> None:
         cancel.cancel()
         raise RequestCancelledError("Stopped.")
 

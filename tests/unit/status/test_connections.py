@@ -9,7 +9,6 @@ from msgspec.structs import replace
 
 from ko_tui.backend.cluster.clock import cluster_now
 from ko_tui.backend.cluster.controller import controller_release
-from ko_tui.backend.cluster.endpoints import Endpoint
 from ko_tui.backend.cluster.port_bindings import port_bindings
 from ko_tui.backend.drift.compare import cluster_drift
 from ko_tui.backend.drift.difference import Drift, Unchecked
@@ -35,15 +34,6 @@ from tests.recordings import FOLDER
 DNS_PODS = ("coredns-7d9c4-abcde.kube-system", "coredns-7d9c4-fghij.kube-system")
 DNS_POD = "kube-system/coredns-1"
 POLICY = ObjectRef("NetworkPolicy", "np1", namespace="prod")
-IP_ADDR = """\
-1: lo: <LOOPBACK,UP,LOWER_UP> mtu 65536 qdisc noqueue state UNKNOWN group default qlen 1000
-    link/loopback 00:00:00:00:00:00 brd 00:00:00:00:00:00
-    inet 127.0.0.1/8 scope host lo
-9: eth0@if10: <BROADCAST,MULTICAST,UP,LOWER_UP> mtu 1400 qdisc noqueue state UP group default
-    link/ether {mac} brd ff:ff:ff:ff:ff:ff link-netnsid 0
-    inet {ipv4}/16 brd 10.16.255.255 scope global eth0
-    inet6 {ipv6}/112 scope global
-"""
 
 
 @pytest.mark.parametrize(
@@ -242,15 +232,3 @@ def test_a_kind_that_could_not_be_read_leaves_pods_unknown(is_error: bool, key: 
     health = Health(0.0, drift=Drift(unchecked=[Unchecked("NetworkPolicy", "timed out", is_error)]))
     state = _state_without_faults(NetworkFacts(port_bindings(changed_model()), health, complete=True))
     assert state is not None and state.key == key
-
-
-@pytest.mark.parametrize(
-    ("changes", "fact"),
-    [({}, None), ({"ipv4": "10.16.0.99"}, "address"), ({"mac": "02:00:00:00:00:09"}, "mac")],
-)
-def test_the_interface_inside_a_pod(changes: dict[str, str], fact: str | None) -> None:
-    values = {"mac": "02:00:00:00:00:01", "ipv4": "10.16.0.9", "ipv6": "fd00:10:16::9"}
-    nic = Endpoint("pod", "a", ips=("10.16.0.9", "fd00:10:16:0::9"), mac=values["mac"], lsp="a.b")
-    step = compare_interfaces(IP_ADDR.format_map(values | changes), [nic])
-    assert step.severity == ("critical" if fact else "ok")
-    assert fact is None or fact in step.facts

@@ -13,20 +13,24 @@ import pytest
 from ko_tui.backend.cluster.clock import cluster_now
 from ko_tui.backend.finding import Finding, Severity
 from ko_tui.backend.kinds.pods import Pod
+from ko_tui.backend.model.checks import CheckResult
+from ko_tui.backend.model.model import Model
+from ko_tui.backend.model.unread import UnreadError
+from ko_tui.backend.network.nodes.conditions import NoJoinPort, NoNetworkPlugin
+from ko_tui.backend.network.nodes.daemons import check_release
+from ko_tui.backend.network.nodes.registration import NoChassis
+from ko_tui.backend.network.nodes.subject import NodeSubject
 from ko_tui.backend.objects import KubeObject, Metadata
 from ko_tui.backend.snapshot.redaction.text import TextRedactor
 from ko_tui.backend.source import EVENTS, ApiUnavailableError, ForbiddenError, Listing, PodRef, Resource
 from ko_tui.backend.status.components import component_pods, read_components
 from ko_tui.backend.status.failed_pods import MAX_PODS, read_failed_pods
-from ko_tui.backend.status.faults import make_fault
 from ko_tui.backend.status.held_back import read_held_back
 from ko_tui.backend.status.installation import check_controller_log
 from ko_tui.backend.status.model import ChassisHealth, Health, UnreadyObject
 from ko_tui.backend.status.placement import read_omitted_nodes
 from ko_tui.backend.status.rules import evaluate_health
-from ko_tui.backend.status.schedule import NodeChoice
 from ko_tui.ovn.explain.log_ending import log_ending
-from ko_tui.ovn.verdict import Verdict
 from ko_tui.util.escaping import utc_time
 from tests.changed_rows import ChangedCluster
 from tests.saved import uncached
@@ -267,7 +271,9 @@ def test_only_the_switch_of_its_own_node_stops_the_cni(
 def test_a_node_without_its_plugin_follows_from_the_cni(broken: Broken) -> None:
     broken.fail(CNI, "Failed to install cni config\n", init="install-cni")
     (node,) = {pod.node for pod in read_failed_pods(broken.session, read_components(broken.session))}
-    root, effect = broken.findings(not_ready={node: "container runtime network not ready"})
+    root, effect = broken.findings(
+        checked=CheckResult([NoNetworkPlugin(NodeSubject.named(node), "network not ready")])
+    )
     assert (root.facts["message"], effect.facts["caused_by"]) == ("cni_install", root.key)
 
 
@@ -344,8 +350,10 @@ def test_a_selector_that_omits_a_node_is_the_cause(broken: Broken) -> None:
     (node,) = omit(broken, "ovs-ovn", nodeSelector={"datapath": "kernel"})
     broken.fail(CNI, "waiting for ovs ready\n")
     nodes = read_omitted_nodes(broken.session, read_components(broken.session))
+    subject = NodeSubject.named(node)
     root, *effects = broken.findings(
-        omitted=nodes, chassis=[ChassisHealth(node, False)], not_ready={node: "network not ready"}
+        omitted=nodes,
+        checked=CheckResult([NoChassis(subject), NoNetworkPlugin(subject, "network not ready")]),
     )
     assert (root.key, root.facts["objects"]) == ("daemonset.omits", [node])
     assert "datapath=kernel" in root.evidence
@@ -393,7 +401,7 @@ def test_a_rejected_subnet_is_the_cause_for_nodes_inside_it(
     findings = broken.findings(
         held_back=read_held_back(broken.session),
         unready=[UnreadyObject("Subnet", "ovn-default")],
-        faults=[make_fault("node.no_port", node, node=node)],
+        checked=CheckResult([NoJoinPort(NodeSubject.named(node))]),
     )
     assert {finding.key: finding.facts.get("caused_by") for finding in findings}["node.no_port"] == cause
 
@@ -419,12 +427,10 @@ def test_flows_that_an_older_node_rejects(broken: Broken, is_older: bool, error:
     broken.logs[pod.name, "openvswitch", False] = (
         f"2026-01-12T08:20:00.786Z|00025|lflow|WARN|error parsing {error}\n"
     )
-    faults = list(rejected_flow_faults(broken.session, NodeChoice([pod.node]), None))
-    assert [fault.facts["own"] for fault in faults] == ["v1.15.1"] * is_fault
-    health = Health(0.0, chassis=[ChassisHealth(pod.node, True)], faults=faults)
+    problems = list(check_release(Model(broken.session), NodeSubject.named(pod.node)))
+    assert [problem.facts()["own"] for problem in problems] == ["v1.15.1"] * is_fault
+    health = Health(0.0, chassis=[ChassisHealth(pod.node, True)], checked=CheckResult(problems))
     assert bool(health.working_nodes()) is not is_fault
-    in_trace = node_fault(broken.session, pod.node)
-    assert (in_trace.verdict if in_trace else None) == (Verdict.UNKNOWN if is_fault else None)
     assert len(broken.requests) == is_older
 
 
@@ -438,5 +444,5 @@ def test_the_log_of_an_older_node_is_needed(broken: Broken, tag: str, is_read: b
         "Pod", pod.key, lambda item: item["spec"]["containers"][0].update(image=f"mirror/kube-ovn:{tag}")
     )
     uncached(broken.session).logs = time_out
-    with pytest.raises(ApiUnavailableError) if is_read else nullcontext():
-        assert not list(rejected_flow_faults(broken.session, NodeChoice([pod.node]), None))
+    with pytest.raises(UnreadError, match="timed out") if is_read else nullcontext():
+        assert not list(check_release(Model(broken.session), NodeSubject.named(pod.node)))

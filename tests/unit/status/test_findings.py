@@ -10,8 +10,18 @@ from msgspec.structs import replace
 
 from ko_tui.backend.cluster.databases import DatabaseName
 from ko_tui.backend.finding import Finding, Severity
+from ko_tui.backend.model.checks import CheckResult
+from ko_tui.backend.network.nodes.conditions import NotReady
+from ko_tui.backend.network.nodes.daemons import (
+    Behind,
+    ControllerStopped,
+    Disconnected,
+    NoFlows,
+    OvsPodNotReady,
+    Silent,
+)
+from ko_tui.backend.network.nodes.subject import NodeSubject
 from ko_tui.backend.operations.members import RaftMember
-from ko_tui.backend.source import NotInSnapshotError
 from ko_tui.backend.status.faults import make_fault
 from ko_tui.backend.status.model import (
     ChassisHealth,
@@ -27,7 +37,7 @@ from ko_tui.backend.status.raft_state import DISCONNECTED, is_unknown
 from ko_tui.backend.status.rules import evaluate_health
 from ko_tui.backend.status.trends import HealthTrends
 from ko_tui.ovn.output.cluster_status import RaftStatus, parse_status
-from ko_tui.ovn.output.daemon_errors import STUCK, silence_kind, why_silent
+from ko_tui.ovn.output.daemon_errors import silence_kind, why_silent
 from ko_tui.ovn.output.northd_status import parse_northd
 from tests.support.raft_states import cluster, recorded
 
@@ -136,7 +146,7 @@ def images(*tags: str) -> list[ComponentHealth]:
     return [ComponentHealth(f"part-{t}", "DaemonSet", 1, 1, 1, 0, (f"kubeovn/kube-ovn:{t}",)) for t in tags]
 
 
-TUNNEL: dict[str, Any] = {"namespace": "kube-system", "node": "n1", "other": "n2", "pod": "ovs-ovn-1"}
+N2 = NodeSubject.named("n2")
 CASES: list[tuple[str, Severity, Callable[[Health], object]]] = [
     ("raft.split_brain", Severity.CRITICAL, second_leader),
     ("raft.old_leader", Severity.WARNING, lambda h: second_leader(h) or changed_terms(h)),
@@ -170,42 +180,6 @@ CASES: list[tuple[str, Severity, Callable[[Health], object]]] = [
     ("restore.stopped", Severity.WARNING, lambda h: restoring(h, "stopped")),
     ("restore.under_way", Severity.INFO, lambda h: restoring(h, "here")),
     ("restore.under_way", Severity.INFO, lambda h: restoring(h, "elsewhere")),
-    ("chassis.missing", Severity.WARNING, lambda h: h.chassis.append(ChassisHealth("n2", False))),
-    (
-        "chassis.stray",
-        Severity.WARNING,
-        lambda h: h.faults.append(make_fault("chassis.stray", "old-node", "")),
-    ),
-    (
-        "chassis.silent",
-        Severity.WARNING,
-        lambda h: h.chassis.append(ChassisHealth("n2", True, problem="timed out")),
-    ),
-    (
-        "chassis.disconnected",
-        Severity.WARNING,
-        lambda h: h.chassis.append(ChassisHealth("n2", True, "", 0, "not connected", 3)),
-    ),
-    (
-        "chassis.no_flows",
-        Severity.CRITICAL,
-        lambda h: h.chassis.append(ChassisHealth("n2", True, "", 0, "connected", 0)),
-    ),
-    (
-        "chassis.lag",
-        Severity.WARNING,
-        lambda h: h.chassis.append(ChassisHealth("n2", True, "", 7, "connected", 5)),
-    ),
-    (
-        "chassis.stuck",
-        Severity.WARNING,
-        lambda h: h.chassis.append(ChassisHealth("n2", True, "", 1, "connected", 5, stuck=90.0)),
-    ),
-    (
-        "chassis.tunnel",
-        Severity.WARNING,
-        lambda h: h.faults.append(make_fault("chassis.tunnel", "n1 to n2", **TUNNEL)),
-    ),
     ("bfd.down", Severity.WARNING, lambda h: h.faults.append(make_fault("bfd.down", "10.16.0.9", "vpc1-gw"))),
     ("endpoint.count", Severity.CRITICAL, lambda h: h.endpoints.append(LeaderEndpoint("ovn-sb", ()))),
     ("endpoint.count", Severity.WARNING, lambda h: h.endpoints.append(LeaderEndpoint("ovn-sb", ("a", "b")))),
@@ -259,27 +233,16 @@ def test_a_service_without_anybody_to_lead_it_is_no_finding_of_its_own() -> None
     assert [f.key for f in evaluate_health(health)] == ["raft.no_quorum", "northd.paused"]
 
 
-def test_an_ovn_controller_that_hangs_is_not_called_disconnected() -> None:
-    health = healthy()
-    health.chassis.append(
-        ChassisHealth(
-            "n", True, "", 0, f"no response in time: {STUCK}", 900, pod="ovs-ovn-x", failure="stuck"
-        )
-    )
-    (finding,) = evaluate_health(health)
-    assert finding.title == "ovn-controller on n does not respond"
-    assert "kubectl logs -n kube-system ovs-ovn-x" in finding.next_step
-
-
 def test_many_nodes_with_one_trouble_are_one_finding() -> None:
     health = healthy()
     for number in range(12):
         node = f"n{number:02}"
-        health.chassis.append(ChassisHealth(node, True, "", 0, "not connected", 900))
-        health.chassis.append(
-            ChassisHealth(f"s{node}", True, problem="timed out" if number else "no ovs pod")
-        )
-        health.chassis.append(ChassisHealth(f"f{node}", True, "", 3 + number, "connected", 0))
+        health.checked.problems += [
+            NoFlows(NodeSubject.named(f"f{node}")),
+            Silent(NodeSubject.named(f"s{node}"), "timed out" if number else "no ovs pod"),
+            Disconnected(NodeSubject.named(node), "not connected", "ovs-ovn-x"),
+            Behind(NodeSubject.named(f"f{node}"), 3 + number),
+        ]
     found = {f.key: f for f in evaluate_health(health)}
     assert list(found) == ["chassis.no_flows", "chassis.silent", "chassis.disconnected", "chassis.lag"]
     titles = [f.title for f in found.values()]
@@ -287,7 +250,7 @@ def test_many_nodes_with_one_trouble_are_one_finding() -> None:
         "br-int on 12 nodes has no flows",
         "12 nodes do not respond",
         "ovn-controller on 12 nodes is not connected",
-        "12 nodes are up to 14 configurations behind",
+        "12 nodes are several configurations behind",
     ]
     assert (
         found["chassis.disconnected"].evidence
@@ -393,8 +356,8 @@ def test_an_ovn_central_that_is_down_as_a_whole_is_one_finding() -> None:
     finding, *others = evaluate_health(health)
     assert not others and finding.title == "No server of OVN_Northbound or OVN_Southbound responds"
     assert finding.evidence == "p0, p1, p2: not running (Connection refused)"
-    health.chassis.append(ChassisHealth("n2", True, "", 0, "not connected", 900))
-    health.chassis.append(ChassisHealth("n3", True, "", 0, "not running: no pid", 900, failure="not_running"))
+    stopped = ControllerStopped(NodeSubject.named("n3"), "not running: no pid", "ovs-ovn-y")
+    health.checked = CheckResult([Disconnected(N2, "not connected", "ovs-ovn-x"), stopped])
     assert [f.evidence for f in evaluate_health(health)][1:] == ["not running: no pid"], (
         "the others wait for the database"
     )
@@ -434,13 +397,6 @@ def test_one_member_that_is_cut_off_does_not_speak_for_two_that_are_silent() -> 
     assert health.headline == "unknown: 2 of 3 members did not respond" and health.exit_code == 3
 
 
-def test_a_node_that_was_not_saved_is_unknown() -> None:
-    health = healthy()
-    health.chassis[0] = with_error(health.chassis[0], NotInSnapshotError("No output."))
-    (finding,) = evaluate_health(health)
-    assert (finding.key, finding.severity) == ("node.not_saved", Severity.UNKNOWN)
-
-
 def test_one_damaged_member_is_replaced_not_the_whole_database() -> None:
     health = healthy()
     storage(health)
@@ -462,18 +418,6 @@ def test_a_dead_pod_with_the_leader_labels_is_one_finding() -> None:
     health.labels = {"ovn-nb-leader": [("dead", False), (leader, True)]}
     health.endpoints = [LeaderEndpoint("ovn-nb", ("172.18.0.2",))]
     assert [(f.key, f.severity) for f in evaluate_health(health)] == [("label.dead_pod", Severity.WARNING)]
-
-
-def test_a_node_whose_ovn_controller_is_down_is_not_well() -> None:
-    said = 'not running: cannot read pidfile "/var/run/ovn/ovn-controller.pid" (No such process)'
-    node = ChassisHealth("n2", True, "172.18.0.3", 0, said, 900, pod="ovs-ovn-x", failure="not_running")
-    assert not node.is_healthy and node.controller_state == "not running"
-    health = healthy()
-    assert health.chassis[0].is_healthy
-    health.chassis.append(node)
-    finding = evaluate_health(health)[0]
-    assert finding.title == "ovn-controller on n2 is not running"
-    assert finding.next_step.startswith("kubectl logs -n kube-system ovs-ovn-x ")
 
 
 def test_history_forgets_the_oldest() -> None:
@@ -587,26 +531,18 @@ def test_a_node_that_is_lost_is_one_finding() -> None:
         health.members[database] = members
     health.chassis.append(ChassisHealth("n2", True, problem="No Open vSwitch pod is ready there."))
     health.components = [ComponentHealth("ovn-central", "Deployment", 3, 2, 3, 0)]
-    health.not_ready = {"n2": "Kubelet stopped posting node status"}
+    health.checked = CheckResult([NotReady(N2, "Kubelet stopped posting node status")])
     finding, *others = evaluate_health(health)
     assert not others and finding.title == "Node n2 is not ready"
-    assert finding.evidence == "Kubelet stopped posting node status; commands cannot run in its pods"
+    assert finding.evidence == "Kubelet stopped posting node status"
     assert "One more failure and OVN_Northbound and OVN_Southbound may lose quorum" in finding.effect
-
-
-def test_a_node_without_its_network_plugin_leads_to_kube_ovn_cni() -> None:
-    health = healthy()
-    why = "container runtime network not ready: NetworkReady=false reason:NetworkPluginNotReady"
-    health.not_ready = {"n1": why}
-    (finding,) = evaluate_health(health)
-    assert "kube-ovn-cni" in finding.next_step and "spec.nodeName=n1" in finding.next_step
 
 
 def test_a_part_that_crashes_is_told_once_with_its_log() -> None:
     health = healthy()
     down = ("ovs-ovn-x", "CrashLoopBackOff after 7 restarts, on n2")
     health.components = [ComponentHealth("ovs-ovn", "DaemonSet", 2, 1, 2, 7, down=down)]
-    health.chassis.append(ChassisHealth("n2", True, problem="ovs-ovn-x is not ready.", failure="no_pod"))
+    health.checked = CheckResult([OvsPodNotReady(N2, "ovs-ovn-x is not ready.")])
     finding, *others = evaluate_health(health)
     assert (
         not others and "CrashLoopBackOff" in finding.evidence and "ovs-ovn-x --previous" in finding.next_step
@@ -615,10 +551,3 @@ def test_a_part_that_crashes_is_told_once_with_its_log() -> None:
     health.components.append(ComponentHealth("kube-ovn-controller", "Deployment", 3, 0, 3, 9))
     health.leases = [LeaseHealth("kube-ovn-controller", "c", 900.0)]
     assert [f.key for f in evaluate_health(health)] == ["component.kube-ovn-controller"]
-
-
-def test_a_node_without_room() -> None:
-    health = healthy()
-    health.node_pressure = {"DiskPressure": ["n1"]}
-    (finding,) = evaluate_health(health)
-    assert finding.title == "DiskPressure on n1" and "databases stop" in finding.effect

@@ -243,7 +243,7 @@ def test_a_node_without_a_bridge_to_a_physical_network() -> None:
     unmapped = {"other_config": ["map", [["ovn-bridge-mappings", "provider:br-provider"]]]}
     changes = [("sb", "Chassis", str(row["_uuid"]), unmapped) for row in rows]
     (finding,) = collect_health(changed_model(*changes)).findings  # type: ignore[arg-type]
-    assert finding.title == "Node kube-ovn-worker2 is not connected to a physical network"
+    assert finding.title == "Node kube-ovn-worker2 is not connected to physical network external"
     assert finding.evidence == "ovn-bridge-mappings lacks external"
 
 

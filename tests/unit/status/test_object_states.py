@@ -14,7 +14,6 @@ from ko_tui.backend.cluster.kinds import LAST_APPLIED
 from ko_tui.backend.finding import Finding
 from ko_tui.backend.kinds.registry import KINDS
 from ko_tui.backend.source import ForbiddenError, Listing, Resource
-from ko_tui.backend.status import object_rules
 from ko_tui.backend.status.model import Health
 from ko_tui.backend.status.object_states import collect, events
 from ko_tui.backend.status.object_states.lists import ObjectLists
@@ -166,15 +165,6 @@ def test_a_condition_counts_for_every_kind() -> None:
     assert summary(edited("pod-takes-vip", {"Vip//v1": {"status|conditions": failed}})) == [
         ("object.not_ready", "v1")
     ]
-
-
-@pytest.mark.parametrize(("status", "keys"), [("True", ["node.network"]), ("False", [])])
-def test_a_node_whose_network_is_unavailable(status: str, keys: list[str]) -> None:
-    condition = {"type": "NetworkUnavailable", "status": status, "reason": "JoinSubnetGatewayUnreachable"}
-    health = Health(0.0)
-    objects = edited(PINNED_POD, {"Node//kube-ovn-worker": {"status|conditions": [condition]}})
-    add_node_conditions(cluster_of(ObjectSource(objects)), health)
-    assert [finding.key for finding in object_rules.check_faults(health)] == keys
 
 
 def warning(kind: str, name: str, uid: str = "", **fields: Any) -> Object:

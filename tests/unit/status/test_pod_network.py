@@ -8,9 +8,12 @@ import pytest
 from msgspec.structs import replace
 
 from ko_tui.backend.cluster.lookup import find_endpoint
-from ko_tui.backend.finding import PASSED, make_finding
+from ko_tui.backend.finding import PASSED
 from ko_tui.backend.inventory.why import explain_network
 from ko_tui.backend.kinds.events import Event
+from ko_tui.backend.model.findings import finding_of
+from ko_tui.backend.network.ports.binding import NeverPlugged
+from ko_tui.backend.network.ports.subject import Port
 from ko_tui.backend.objects import KubeObject
 from ko_tui.backend.status.pod_network import _with_advice_of_error, pod_network
 from ko_tui.cli.entry import main
@@ -27,7 +30,10 @@ SANDBOX = (
 @pytest.mark.parametrize(
     ("row", "title"),
     [
-        (("sb", "Port_Binding", "client.default", NO_NODE), "Port client.default is not bound to any node"),
+        (
+            ("sb", "Port_Binding", "client.default", NO_NODE),
+            "The port of default/client is not bound to any node",
+        ),
         (
             ("sb", "Port_Binding", "client.default", {"up": False}),
             "has not installed the flows of port client.default",
@@ -38,7 +44,7 @@ SANDBOX = (
         ),
         (
             ("nb", "Logical_Switch_Port", "client.default", {"enabled": False}),
-            "Port client.default is disabled",
+            "Port client.default of default/client is disabled",
         ),
     ],
 )
@@ -53,7 +59,7 @@ def test_the_databases_tell_the_missing_step(row: Change, title: str) -> None:
 def test_every_nic_of_a_pod_is_checked() -> None:
     session = changed_model(("sb", "Port_Binding", "multi.default.net1.default.ovn", NO_NODE))
     report = explain_network(session, find_endpoint(session, "default/multi", "default"))
-    assert report.title.endswith("Port multi.default.net1.default.ovn is not bound to any node")
+    assert report.title.endswith("The port of default/multi@net1.default.ovn is not bound to any node")
 
 
 def test_a_pod_of_another_namespace_is_suggested(capsys: pytest.CaptureFixture[str]) -> None:
@@ -130,6 +136,6 @@ def test_a_node_that_does_not_exist_is_the_cause() -> None:
 
 def test_the_error_in_an_event_explains_a_missing_interface() -> None:
     error = "configure nic failed network 192.168.100.10/24 with gateway 192.168.100.1 is not ready for interface eth0"
-    step = make_finding("pod.interface", port="a.under", node="node1")
+    step = finding_of(NeverPlugged(Port("under/a", "node1", "a.under"), ""), "kube-system")
     explained = _with_advice_of_error(step, Event(KubeObject(message=SANDBOX + error)).plugin_error)
     assert "192.168.100.1 " in explained.effect and explained.next_step != step.next_step

@@ -13,23 +13,24 @@ from ko_tui.backend.cluster.routes import Link, parse_links
 from ko_tui.backend.cluster.runner import CommandRun
 from ko_tui.backend.cluster.switch_ports import SwitchPort
 from ko_tui.backend.cluster.tunnel_devices import broken_device, peers_without_route
-from ko_tui.backend.diagnosis.facts import ClusterFacts
 from ko_tui.backend.drops.counters import read_drop_counters
 from ko_tui.backend.drops.query import DropsResult
 from ko_tui.backend.finding import Severity
 from ko_tui.backend.follow.model import PathCapture
 from ko_tui.backend.follow.prediction import predict_reply_loss
+from ko_tui.backend.model.checks import check_subjects
+from ko_tui.backend.model.model import Model
+from ko_tui.backend.network.nodes.subject import NodeSubject
+from ko_tui.backend.reach.reachability import reach
 from ko_tui.backend.session import Session
 from ko_tui.backend.source import Cancel, PodRef
-from ko_tui.backend.status.model import Health
-from ko_tui.backend.status.schedule import NodeChoice
 from ko_tui.backend.trace.request import parse_words
 from ko_tui.backend.trace.whole import trace_request, with_return_path
 from ko_tui.ovn.verdict import Verdict
 from tests.changed_model import model_in_kernel
 
 RECORDED = Path(__file__).parents[2] / "fixtures" / "kernel_state"
-WORKER, WORKER2, CONTROL = "kube-ovn-worker", "kube-ovn-worker2", "kube-ovn-control-plane"
+WORKER = "kube-ovn-worker"
 TUNNEL = SwitchPort("ovn-far-0", 2, "geneve", remote="172.18.0.4")
 IN_USE = "could not add network device ovn-far-0 to ofproto (Address already in use)"
 CONNECTED = "172.18.0.0/16 dev eth0 proto kernel scope link src 172.18.0.3 \n"
@@ -59,10 +60,12 @@ class Worker:
         return CommandRun(tuple(argv), pod, stdout, stderr, 2 if stderr else 0)
 
     def tunnel_faults(self) -> list[tuple[str, str, Severity]]:
-        health = Health(0.0)
-        assert not add_interface_faults(self.session, health, NodeChoice([WORKER]), None)
-        faults = (fault for fault in health.faults if fault.key.startswith("chassis.tunnel"))
-        return [(fault.key, fault.object, fault.severity) for fault in faults]
+        problems = check_subjects(Model(self.session), [NodeSubject.named(WORKER)]).problems
+        return [
+            (problem.key, problem.subject.name, problem.severity)
+            for problem in problems
+            if problem.key.startswith("chassis.tunnel")
+        ]
 
     def trace(self, line: str) -> tuple[Verdict | None, str]:
         deciding = trace_request(self.session, parse_words(line.split())).diagnosis.deciding
@@ -95,7 +98,7 @@ def test_the_userspace_datapath_needs_no_device() -> None:
 def test_a_device_that_is_down_in_status_trace_and_drops() -> None:
     node = Worker("down")
     assert node.tunnel_faults() == [("chassis.tunnel_device", WORKER, Severity.CRITICAL)]
-    assert node.trace("default/web-0 default/client icmp") == (Verdict.DROPPED, "tunnel_device_down")
+    assert node.trace("default/web-0 default/client icmp") == (Verdict.DROPPED, "chassis.tunnel_device")
     assert node.trace("default/client default/server icmp")[0] is Verdict.DELIVERED  # on one node
     result = DropsResult.of(read_drop_counters(node.session, only=[WORKER]))
     assert result.ok is False
@@ -105,16 +108,15 @@ def test_a_device_that_is_down_in_status_trace_and_drops() -> None:
 def test_no_route_to_one_node_in_status_trace_and_reach() -> None:
     node = Worker(routes=UNREACHABLE)
     assert node.tunnel_faults() == [("chassis.tunnel_route", WORKER, Severity.CRITICAL)]
-    assert node.trace("default/client default/web-0 icmp") == (Verdict.DROPPED, "tunnel_route")
+    assert node.trace("default/client default/web-0 icmp") == (Verdict.DROPPED, "chassis.tunnel_route")
     assert node.trace("default/client default/web-1 icmp")[0] is Verdict.DELIVERED
-    condition = node_condition(node.session)
-    by_node = {end.node: condition(end) for end in node.session.inventory().endpoints}
-    assert len({by_node[name] for name in (WORKER, WORKER2, CONTROL)}) == 3
-    assert not ClusterFacts(node.session).tunnel_state(CONTROL).unrouted  # the snapshot lacks its routes
+    results = reach(node.session, parse_words(["all", "default/client", "icmp"]))
+    reached = {result.source.key: result.reached for result in results}
+    assert [reached[f"default/{name}"] for name in ("server", "web-0", "web-1")] == [True, False, True]
 
 
 @pytest.mark.parametrize(
-    ("routes", "works", "key"), [(CONNECTED, True, ""), (UNREACHABLE, False, "tunnel_route")]
+    ("routes", "works", "key"), [(CONNECTED, True, ""), (UNREACHABLE, False, "chassis.tunnel_route")]
 )
 def test_only_the_reply_has_no_route(routes: str, works: bool, key: str) -> None:
     session = Worker(routes=routes).session
@@ -153,4 +155,4 @@ def test_a_node_has_the_address_of_its_peer() -> None:
     local = "local 172.18.0.4 dev kube-ipvs0 table local proto kernel scope host src 172.18.0.4 \n"
     node = Worker(routes=CONNECTED + local, route_found='[{"type":"local","dst":"172.18.0.4","dev":"lo"}]')
     assert node.tunnel_faults() == [("chassis.tunnel_route", WORKER, Severity.CRITICAL)]
-    assert node.trace("default/client default/web-0 icmp") == (Verdict.DROPPED, "tunnel_route")
+    assert node.trace("default/client default/web-0 icmp") == (Verdict.DROPPED, "chassis.tunnel_route")

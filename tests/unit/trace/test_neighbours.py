@@ -117,7 +117,7 @@ def test_a_route_past_the_subnet_of_the_receiver_is_named(line: str) -> None:
 @pytest.mark.parametrize(
     ("column", "value", "cause"),
     [
-        ("logical_port", "other", "default/server has no logical port in OVN. Recreate the pod"),
+        ("logical_port", "other", "default/server has no logical port in OVN."),
         ("mac", "0a:00:00:00:00:01 10.16.0.11", "its port server.default has 0a:00:00:00:00:01 in OVN"),
     ],
 )

@@ -7,7 +7,7 @@ from collections.abc import Iterator
 import pytest
 from msgspec.structs import replace
 
-from ko_tui.backend.model.nodes import node_state
+from ko_tui.backend.diagnosis import node_rules
 from ko_tui.backend.reach.reachability import reach
 from ko_tui.backend.session import Session
 from ko_tui.backend.trace.model import TraceResult
@@ -66,7 +66,7 @@ def test_a_switch_in_userspace_recirculates_a_packet_a_few_times(
     monkeypatch: pytest.MonkeyPatch, allowed: tuple[int, int], verdict: Verdict, key: str
 ) -> None:
     """On the client's node: conntrack, the choice of an endpoint, its translation."""
-    monkeypatch.setattr(node_state, "MAX_RECIRCULATIONS", allowed)
+    monkeypatch.setattr(node_rules, "MAX_RECIRCULATIONS", allowed)
     session, line = changed_model(), "default/client svc/default/web tcp 80"
     diagnosis = traced(session, line).diagnosis
     assert (diagnosis.verdict, diagnosis.reason_key) == (verdict, key)

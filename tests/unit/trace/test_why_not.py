@@ -81,7 +81,7 @@ def test_a_drop_that_has_gone_since_is_told(session: Session) -> None:
     [
         (
             "vpc2/tenant-a vpc2/tenant-b icmp",
-            "Dropped: port vpc2/tenant-b is not bound to any node.",
+            "The port of vpc2/tenant-b is not bound: it has no working interface on kube-ovn-worker2.",
         ),
         # Whether the MAC address of the route's next hop is known makes no difference.
         (

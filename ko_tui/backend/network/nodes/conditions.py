@@ -29,7 +29,7 @@ class NotReady(Problem, frozen=True):
         return self.subject.node == path.end_nodes[1]
 
     def explains(self, other: Problem) -> bool:
-        return not isinstance(other, UnderPressure)
+        return not (other.is_central or isinstance(other, UnderPressure))
 
 
 class NoNetworkPlugin(NotReady, frozen=True):

@@ -61,7 +61,7 @@ class Silent(Problem, frozen=True):
     why: str
 
     def explains(self, other: Problem) -> bool:
-        return isinstance(other, Behind) or other.delay > 0
+        return isinstance(other, Behind) or (other.delay > 0 and not other.is_central)
 
 
 class OvsPodNotReady(Silent, frozen=True):
@@ -108,7 +108,7 @@ class Disconnected(Problem, frozen=True):
     pod: str
 
     def explains(self, other: Problem) -> bool:
-        return isinstance(other, Behind) or other.key == "chassis.tunnel"
+        return isinstance(other, (Behind, NoFlows)) or other.key == "chassis.tunnel"
 
 
 class ControllerSilent(Disconnected, frozen=True):

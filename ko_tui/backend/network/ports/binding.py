@@ -66,6 +66,7 @@ class NodeUnbound(Unbound, frozen=True):
 
 class Reserved(Unbound, frozen=True):
     key = "port.reserved"
+    is_central = True
     title = N_("{name} runs on {node}, but its port is reserved for {requested}")
     many = N_("The ports of {count} pods are reserved for other nodes")
     brief = N_("its port is reserved for another node")

@@ -34,7 +34,7 @@ class InsidePod(PortProblem, frozen=True):
 
 
 class AddressRemoved(InsidePod, frozen=True):
-    key = "pod.address"
+    key = "pod.address_removed"
     title = N_("No interface inside {name} has its address {address}")
     many = N_("Addresses inside {count} pods were removed or changed")
     brief = N_("its address was removed inside the pod")

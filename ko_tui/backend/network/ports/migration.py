@@ -30,6 +30,7 @@ class NotActivated(PortProblem, frozen=True):
 
 class OnTwoNodes(PortProblem, frozen=True):
     key = "port.migrated"
+    is_central = True
     verdict = None
     delay = CONTROLLER_DELAY
     title = N_("The port of VM {vm} is assigned to two nodes")

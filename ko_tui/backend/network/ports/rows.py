@@ -16,6 +16,7 @@ from ko_tui.ovn.verdict import Verdict
 
 class Missing(PortProblem, frozen=True):
     key = "port.missing"
+    is_central = True
     is_in_flows = True
     delay = CONTROLLER_DELAY
     title = N_("{name} has no logical port in OVN")
@@ -30,6 +31,7 @@ class Missing(PortProblem, frozen=True):
 
 class WrongMac(PortProblem, frozen=True):
     key = "port.mac"
+    is_central = True
     is_in_flows = True
     delay = CONTROLLER_DELAY
     title = N_("{name} has the MAC address {own}, but its port {port} has {mac} in OVN")
@@ -45,6 +47,7 @@ class WrongMac(PortProblem, frozen=True):
 
 class Disabled(PortProblem, frozen=True):
     key = "port.disabled"
+    is_central = True
     is_in_flows = True
     title = N_("Port {port} is disabled")
     many = N_("{count} ports are disabled")
@@ -64,6 +67,7 @@ class NicDisabled(Disabled, frozen=True):
 
 class SharedAddress(PortProblem, frozen=True):
     key = "port.shared_address"
+    is_central = True
     verdict = Verdict.UNKNOWN
     is_in_flows = True
     delay = CONTROLLER_DELAY  # the address of a deleted pod is free before its port is gone

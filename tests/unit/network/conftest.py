@@ -1,0 +1,19 @@
+"""The demo, for each test to change."""
+
+from __future__ import annotations
+
+import pytest
+
+from ko_tui.backend.snapshot.source import demo_path
+from tests.changed_rows import ChangedCluster
+
+
+@pytest.fixture(scope="module")
+def demo() -> ChangedCluster:
+    return ChangedCluster(str(demo_path()))
+
+
+@pytest.fixture
+def cluster(demo: ChangedCluster) -> ChangedCluster:
+    demo.undo()
+    return demo

@@ -1,0 +1,86 @@
+"""Which pods are read inside, and which of them may lack their address."""
+
+from __future__ import annotations
+
+from typing import Any
+
+import pytest
+from msgspec.structs import replace
+
+from ko_tui.backend.inventory.port_states import port_states, read_facts
+from ko_tui.backend.model.budget import MAX_POD_EXECS, MAX_UNREADY, choose_pods
+from ko_tui.backend.network.ports import inside
+from ko_tui.backend.network.ports.subject import Nic
+from ko_tui.backend.source import ForbiddenError
+from ko_tui.errors import ClusterError
+from tests.changed_rows import ChangedCluster
+from tests.support.examples.nodes import NODE
+from tests.unit.made_faults import overlaid
+from tests.unit.network.questions import (
+    POD,
+    PORT,
+    checked,
+    fail_commands,
+    make,
+    nic_of,
+    problem_types,
+)
+
+
+def test_of_many_pods_only_a_few_unready_ones_are_read(cluster: ChangedCluster) -> None:
+    pod = nic_of(cluster).endpoint
+    few = [replace(pod, name=f"a{number}", ready=True) for number in range(MAX_POD_EXECS - 1)]
+    unready = [replace(pod, name=f"b{number}", ready=False) for number in range(100)]
+    assert choose_pods(few) == {nic.key for nic in few}
+    assert not choose_pods([*few[1:], replace(few[0], node="other")])
+    assert choose_pods(few + unready) == {nic.key for nic in unready[:MAX_UNREADY]}
+
+
+def test_addresses_are_compared_in_any_notation(cluster: ChangedCluster) -> None:
+    make(cluster, inside.NoDefaultRoute)
+    cluster.edit_output(NODE, "/web ip -j route", lambda _: '[{"gateway": "10.16.0.1", "dev": "eth0"}]')
+    nic = Nic.of(replace(nic_of(cluster).endpoint, ips=("10.16.0.13", "fd00:10:16:0::d", "fd00:10:16::e")))
+    assert checked(cluster, nic).problems == [inside.AddressRemoved(nic, "fd00:10:16::e")]
+
+
+@pytest.mark.parametrize(("kind", "problems"), [("", [inside.AddressRemoved]), ("dpdkvhostuserclient", [])])
+def test_only_a_kernel_interface_is_read(cluster: ChangedCluster, kind: str, problems: list[type]) -> None:
+    make(cluster, inside.AddressRemoved)
+    cluster.edit_interfaces(NODE, f'"{PORT}"', type=kind)
+    assert problem_types(cluster) == problems
+
+
+@pytest.mark.parametrize("fails", [False, True])
+@pytest.mark.parametrize(
+    "fields",
+    [
+        {"spec": {"runtimeClassName": "gvisor"}},
+        {"status": {"phase": "Succeeded"}},
+        {"metadata": {"uid": "2"}},
+        {"metadata": {"deletionTimestamp": "2026-01-01T00:00:00Z"}},
+    ],
+)
+def test_sandbox_or_pod_that_just_ended_has_no_fault(
+    cluster: ChangedCluster, fields: dict[str, Any], fails: bool
+) -> None:
+    nic = nic_of(cluster)
+    make(cluster, inside.AddressRemoved)
+    cluster.edit_object("Pod", POD, lambda pod: pod.update(overlaid(pod, fields)))
+    if fails:
+        fail_commands(cluster, "/web ip", ClusterError("No such file."))
+    result = checked(cluster, nic)
+    assert not result.problems and nic not in result.unread
+
+
+@pytest.mark.parametrize(
+    ("error", "is_unread"), [(ClusterError("Timeout."), True), (ForbiddenError("No exec."), False)]
+)
+def test_failed_read_is_unknown_and_forbidden_one_is_left_out(
+    cluster: ChangedCluster, error: Exception, is_unread: bool
+) -> None:
+    make(cluster, inside.AddressRemoved)
+    fail_commands(cluster, "/web ip", error)
+    facts = read_facts(cluster.session, only={POD})
+    facts.is_saved = False
+    state = port_states(facts.endpoints, facts)[POD]
+    assert state.key == ("network.inside_unread" if is_unread else "network.inside_skipped")
