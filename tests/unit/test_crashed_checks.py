@@ -64,7 +64,7 @@ def keys(findings: list[Finding]) -> set[str]:
         ("pods dhcp-pod", "inventory.port_states._trace_targets"),
         ("why default/client", "status.routing._route_faults"),
         ("why default/client", "inventory.port_states.pod_drift"),
-        ("why default/client", "inventory.why.check_inside_pod"),
+        ("why default/client", "network.ports.inside.may_enter"),
         ("why default/client", "reach.tracer.plan_between"),
         (PING, "diagnosis.details.find_policy_drift"),
         (PING, "trace.whole.trace_return_path"),
@@ -133,7 +133,7 @@ def test_no_pod_has_a_tick(demo: EditableDemo, monkeypatch: pytest.MonkeyPatch) 
         "read_components",
         "read_leases",
         "read_chassis",
-        "add_interface_faults",
+        "check_scope",
         "add_drift",
     ],
 )

@@ -6,13 +6,12 @@ from collections.abc import Iterable, Iterator, Sequence
 
 from msgspec.structs import replace
 
-from ko_tui.backend.cluster.endpoints import Endpoint
+from ko_tui.backend.cluster.endpoints import NODE_PORT, Endpoint
 from ko_tui.backend.cluster.packet_findings import verdict_finding
 from ko_tui.backend.diagnosis.bindings import exit_port, nodes_passed
 from ko_tui.backend.diagnosis.endpoint_rules import other_vpc
 from ko_tui.backend.diagnosis.facts import ClusterFacts
 from ko_tui.backend.diagnosis.model import PATH_UNREAD
-from ko_tui.backend.diagnosis.service_rules import no_load_balancer
 from ko_tui.backend.diagnosis.traced_packet import TracedPacket
 from ko_tui.backend.finding import Finding
 from ko_tui.backend.model.checks import CheckResult
@@ -31,7 +30,13 @@ from ko_tui.ovn.verdict import Verdict
 def problems_in_flows(trace: TracedPacket, facts: ClusterFacts) -> Finding | None:
     """Report a problem that changes what the logical flows do with the packet, unless its ends are not connected."""
     finding = _worst(trace, facts, is_in_flows=True)
-    return None if finding is None or other_vpc(trace, facts) or no_load_balancer(trace, facts) else finding
+    return None if finding is None or other_vpc(trace, facts) or _is_never_translated(trace) else finding
+
+
+def _is_never_translated(trace: TracedPacket) -> bool:
+    """Return whether the flows take a packet for a Service neither to a load balancer nor to the proxy of a node."""
+    blocks = filter(None, (stage.block for stage in trace.flows.stages))
+    return trace.misses_load_balancer and not any(block.outport.startswith(NODE_PORT) for block in blocks)
 
 
 def problems_beyond_flows(trace: TracedPacket, facts: ClusterFacts) -> Finding | None:
