@@ -132,7 +132,7 @@ def test_no_pod_has_a_tick(demo: EditableDemo, monkeypatch: pytest.MonkeyPatch) 
         "central.add_leader_endpoints",
         "read_components",
         "read_leases",
-        "read_chassis",
+        "add_checked",
         "check_scope",
         "add_drift",
     ],

@@ -32,7 +32,9 @@ def renamed(content: bytes) -> bytes:
 def test_a_name_in_a_saved_cluster(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
     model, saved = Archive(Path(MODEL_FILE)), tmp_path / "renamed.kosnap"
     with write_archive(saved) as writer:
-        writer.objects, writer.runs = list(model.manifest.objects), list(model.manifest.runs)
+        writer.objects = list(model.manifest.objects)
+        # Without the interfaces, the advice for the unbound pod is a command with its name.
+        writer.runs = [run for run in model.manifest.runs if "list-ifaces" not in run.argv]
         for name in model.manifest.members:
             writer.add(name, model.read(name) if name.startswith("exec/") else renamed(model.read(name)))
         writer.finish(model.manifest)
