@@ -18,6 +18,7 @@ from ko_tui.backend.follow.capture_round import CaptureRound
 from ko_tui.backend.objects import KubeObject
 from ko_tui.backend.session import Session
 from ko_tui.backend.source import (
+    NODES,
     ExecOptions,
     ExecResult,
     Listing,
@@ -29,7 +30,6 @@ from ko_tui.backend.source import (
     SourceInfo,
 )
 from tests.faults.recording import Recording, Response, exec_key, get_key, list_key
-from tests.lab.topology import NODES
 
 _TIMEOUT = re.compile(r" --timeout=\d+")
 

@@ -40,6 +40,7 @@ class Node(Cluster):
     """Its commands print what is given here, and fail else."""
 
     live = False
+    has_saved_databases = True
     has_node_outputs = False  # its daemons are not checked
     is_past = True  # nor are its objects
 
@@ -62,6 +63,8 @@ class Node(Cluster):
 
     def select(self, *_: Any, **__: Any) -> Any:
         raise ClusterError("It has no database.")
+
+    replica = select
 
 
 def loss_of(path: PathCapture, cluster: Cluster | None = None) -> Finding | None:

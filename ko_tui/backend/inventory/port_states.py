@@ -217,7 +217,8 @@ def _port_problems(
     if endpoint.ips and not endpoint.lsp and not endpoint.host_network:
         return [make_finding("network.other_cni")]
     problems = facts.problems.get(endpoint.key, ())
-    if facts.is_past and any(isinstance(problem, Missing) for problem in problems):
+    has_no_port = not (endpoint.lsp or endpoint.host_network)
+    if facts.is_past and (has_no_port or any(isinstance(problem, Missing) for problem in problems)):
         return [make_finding("network.port.absent")]
     namespace = facts.health.namespace if facts.health else DEFAULT_NAMESPACE
     findings = [describe(problem, namespace) for problem in problems]

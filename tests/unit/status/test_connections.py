@@ -212,7 +212,10 @@ def test_a_service_that_ovn_never_had_needs_other_evidence(
     address = {"clusterIP": "10.96.9.9", "clusterIPs": ["10.96.9.9"]}
     cluster.edit_object("Pod", DNS_POD, lambda pod: pod["status"].update(startTime=start, conditions=[ready]))
     cluster.edit_object("Service", "kube-system/kube-dns", lambda service: service["spec"].update(address))
-    _edit_dns_slice(cluster, {"conditions": {"ready": False}, "targetRef": {"name": "coredns-1"}})
+    target = {"kind": "Pod", "name": "coredns-1"}
+    _edit_dns_slice(
+        cluster, {"addresses": ["10.16.0.2"], "conditions": {"ready": False}, "targetRef": target}
+    )
     assert bool(_lost(cluster, *waiting)) == is_lost
 
 
