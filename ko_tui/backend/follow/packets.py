@@ -218,7 +218,8 @@ def _trace_notes(path: PathCapture) -> list[str]:
     diagnosis = path.result.diagnosis
     if diagnosis.is_by_flows or diagnosis.of_packet.verdict is not Verdict.UNKNOWN:
         return []
-    return [] if path.loss and path.loss.key == FROM_TRACE else [diagnosis.of_packet.title]
+    is_cause = path.loss and path.loss.key in (FROM_TRACE, diagnosis.of_packet.key)
+    return [] if is_cause else [diagnosis.of_packet.title]
 
 
 def _capture_notes(path: PathCapture, rate: SampleRate | None) -> list[str]:

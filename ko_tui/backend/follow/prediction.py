@@ -5,10 +5,12 @@ from __future__ import annotations
 from msgspec.structs import replace
 
 from ko_tui.backend.cluster.connection import Cluster
+from ko_tui.backend.diagnosis.model import PATH_UNREAD
 from ko_tui.backend.finding import Finding, Severity
 from ko_tui.backend.follow.health import nodes_with
 from ko_tui.backend.follow.model import PLACEHOLDER_MAC, PathCapture, cause
-from ko_tui.backend.network.nodes.daemons import Disconnected
+from ko_tui.backend.model.findings import is_of_problem
+from ko_tui.backend.network.nodes.daemons import Disconnected, Stuck
 from ko_tui.backend.source import Cancel
 from ko_tui.backend.trace.model import TracePlan, TraceResult
 from ko_tui.backend.trace.next_hop import NoDestinationMacError
@@ -23,6 +25,11 @@ from ko_tui.ovn.verdict import Verdict
 
 FROM_TRACE = "follow.trace"  # the key of a cause that repeats the verdict of the trace
 _OFPROTO_SECONDS = 5  # after which ovs-vswitchd counts as unresponsive
+_DOUBTS = (
+    PATH_UNREAD,
+    Disconnected.key,
+    Stuck.key,
+)  # they make a trace unknown, but lose no packet themselves
 
 
 def predict_drop(cluster: Cluster, path: PathCapture, cancel: Cancel) -> Finding | None:
@@ -39,9 +46,14 @@ def predict_drop(cluster: Cluster, path: PathCapture, cancel: Cancel) -> Finding
         plan = make_plan(cluster, replace(plan.request, backend=path.endpoint))
         path.result = run_trace(cluster, plan, cancel=cancel)
     explained = path.result.explained
+    deciding = path.result.diagnosis.of_packet
     is_untraced = explained.verdict is Verdict.UNKNOWN and path.result.diagnosis.is_by_flows
-    if explained.arrives or explained.verdict is Verdict.REPLIED or is_untraced:
+    if explained.arrives or explained.verdict is Verdict.REPLIED or is_untraced or deciding.key in _DOUBTS:
         return None
+    if is_of_problem(deciding):
+        return replace(
+            deciding, title=join(" ", filter(None, (deciding.title, deciding.evidence))), evidence=""
+        )
     title = join(" ", filter(None, (explained.headline, explained.cause)))
     next_step = next(iter(explained.next_steps), "")
     return Finding(Severity.WARNING, FROM_TRACE, title, next_step=next_step, verdict=explained.verdict)

@@ -7,6 +7,7 @@ import json
 import pytest
 
 from ko_tui.backend.finding import Severity
+from ko_tui.backend.follow.prediction import predict_drop
 from ko_tui.backend.inventory.port_states import read_states
 from ko_tui.backend.model.checks import check_all
 from ko_tui.backend.model.findings import finding_of
@@ -17,13 +18,14 @@ from ko_tui.backend.model.subject import Subject
 from ko_tui.backend.network.nodes import conditions, daemons, devices, registration, tunnels
 from ko_tui.backend.network.ports import binding, rows
 from ko_tui.backend.reach.reachability import reach
-from ko_tui.backend.source import ExecTimeoutError, ForbiddenError
+from ko_tui.backend.source import Cancel, ExecTimeoutError, ForbiddenError
 from ko_tui.backend.status.collect import collect_health
 from ko_tui.backend.trace.request import parse_line, parse_words
 from ko_tui.backend.trace.whole import trace_request
 from ko_tui.ovn.verdict import Verdict
 from tests.changed_rows import ChangedCluster
 from tests.support.examples.nodes import NODE
+from tests.support.followed_paths import way
 from tests.support.problem_examples import subclasses_in_network
 from tests.unit.network.questions import (
     FROM_POD,
@@ -218,3 +220,12 @@ def test_kernel_has_the_routes_that_the_switch_omits(
     cluster.edit_output(NODE, "route get", lambda _: json.dumps([{"gateway": "172.18.0.1", "dev": device}]))
     assert traced(cluster, f"node//{NODE} {POD} tcp 80")[0] is Verdict.DELIVERED
     assert traced(cluster, f"node//{NODE} default/dhcp-pod tcp 80")[0] is verdict
+
+
+@pytest.mark.parametrize(("problem", "is_cause"), [(tunnels.NoTunnel, True), (daemons.Disconnected, False)])
+def test_follow_takes_no_doubt_for_the_cause(
+    cluster: ChangedCluster, problem: type[Problem], is_cause: bool
+) -> None:
+    make(cluster, problem)
+    predicted = predict_drop(cluster.session, way(cluster.session, FROM_POD), Cancel())
+    assert (predicted and predicted.key) == (problem.key if is_cause else None)
