@@ -143,7 +143,7 @@ EXAMPLES = [
         binding.GatewayUnbound,
         _GATEWAY,
         partial(_set, port=_GATEWAY, chassis=NONE),
-        "default/web-0 8.8.8.8 tcp 443",
+        "default/dhcp-pod 8.8.8.8 tcp 443",
     ),
     Example(
         binding.NotStarted,
