@@ -35,11 +35,11 @@ def test_the_parts_of_a_change() -> None:
 
 
 def test_pods_with_problems(monkeypatch: pytest.MonkeyPatch) -> None:
-    def read_states(*_: object, **__: object) -> dict[str, Finding]:
+    def port_states(*_: object, **__: object) -> dict[str, Finding]:
         titles = zip(("default/client", "default/server"), directions(), strict=True)
         return {pod: Finding(Severity.CRITICAL, "broken", title) for pod, title in titles}
 
-    monkeypatch.setattr(pods, "read_states", read_states)
+    monkeypatch.setattr(pods, "port_states", port_states)
     cluster = changed_model()
     names = in_each_language(lambda: [row.name for row in pods.Pods(problems=True).run(cluster).pods])
     assert names == [["server", "client"]] * len(LANGUAGES)
