@@ -90,6 +90,8 @@ def get_key(resource: Resource, namespace: str, name: str) -> str:
 class RecordingSource:
     """A live source that adds its responses to a recording."""
 
+    runs_batches = False  # a replay looks up single commands
+
     def __init__(self, source: Source, recording: Recording) -> None:
         self._source = source
         self._recording = recording

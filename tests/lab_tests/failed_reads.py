@@ -9,6 +9,7 @@ from dataclasses import dataclass
 from typing import Any
 from urllib.parse import parse_qs
 
+from ko_tui.backend.guard.batch import split_batch
 from tests.lab.image import program_of
 from tests.lab.running import RunningLab
 from tests.lab_tests.command_line import CommandLine
@@ -35,7 +36,8 @@ def answer_of(line: CommandLine, lab: RunningLab, words: Sequence[str]) -> Answe
     lab.server.audit.clear()
     done = line(lab, *words, "--json")
     result = json.loads(done.out or "{}")
-    commands = [parse_qs(request.query)["command"] for request in lab.audit if request.path.endswith("/exec")]
+    execs = [parse_qs(request.query)["command"] for request in lab.audit if request.path.endswith("/exec")]
+    commands = [command for argv in execs for command in split_batch(argv[4:]) or [argv]]  # after timeout(1)
     return Answer(done.status, result.get("checks") or result.get("findings") or [], commands)
 
 

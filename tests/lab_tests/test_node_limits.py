@@ -13,14 +13,17 @@ from ko_tui.backend.cluster.port_bindings import port_bindings
 from ko_tui.backend.cluster.runner import CommandRun
 from ko_tui.backend.drops.counters import read_drop_counters
 from ko_tui.backend.drops.query import DropsResult
+from ko_tui.backend.health.query import Status
 from ko_tui.backend.inventory import why
 from ko_tui.backend.inventory.pods import Pods
 from ko_tui.backend.kinds.pods import Pod
 from ko_tui.backend.kube.client import open_live
-from ko_tui.backend.model import node_limit
+from ko_tui.backend.model import budget, node_limit
+from ko_tui.backend.model.checks import check_subjects
+from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.node_limit import NodeLimit
-from ko_tui.backend.model.nodes import node_state
-from ko_tui.backend.network.policies.workloads import pod_addresses
+from ko_tui.backend.model.nodes import bridge
+from ko_tui.backend.network.ports.subject import Nic
 from ko_tui.backend.reach import reachability
 from ko_tui.backend.reach.reach_query import ReachQuery
 from ko_tui.backend.reach.reachability import reach
@@ -45,8 +48,16 @@ class CountingSession(Session):
 
     def __init__(self, lab: RunningLab) -> None:
         self.runs: list[CommandRun] = []
+        self._lab = lab
+        lab.server.audit.clear()
         source = open_live(str(lab.kubeconfig), "admin")
         super().__init__(source, SessionOptions(timing=PATIENT), audit=lambda run, *_: self.runs.append(run))
+
+    def execs(self, pods: str = "") -> int:
+        """Return the number of execs that the API server got for the pods whose names start like this."""
+        return sum(
+            request.path.endswith("/exec") and f"/pods/{pods}" in request.path for request in self._lab.audit
+        )
 
     def nodes_that_ran(self, word: str) -> list[str]:
         """Return the node of each command in an Open vSwitch pod that has this word, sorted."""
@@ -66,9 +77,9 @@ def test_reach_queries_the_receiving_node_and_marks_the_other_nodes(session: Cou
     home = next(end.node for end in session.inventory().endpoints if end.key == "default/server")
     limit = NodeLimit(session, 1)
     limited = {result.source.key: result for result in reach(session, request, nodes=limit)}
-    for word in ("ovs/route/show", "connection-status", "type!=geneve"):
+    for word in ("ovs/route/show", "connection-status", "list-ifaces"):
         assert session.nodes_that_ran(word) == [home]
-    assert len(session.runs) + (node_limit.MAX_NODES - 1) * 3 <= 25
+    assert session.execs() + (node_limit.MAX_NODES - 1) * 3 <= 25
     others = sorted({result.node for result in limited.values()} - {home})
     assert len(others) == len(NODES) - 1 and limit.findings[0].facts["nodes"] == others
 
@@ -96,6 +107,13 @@ def test_reach_reads_whole_kinds_and_probes_a_gateway_once(
     assert not [run.argv for run in session.runs if "query" in run.argv]
 
 
+def test_status_of_three_nodes_takes_at_most_30_execs(session: CountingSession) -> None:
+    result = Status().run(session)
+    assert (result.nodes_not_queried, result.pods_not_read, result.health.unread) == (0, 0, {})
+    assert (session.execs("ovs-ovn"), session.execs("kube-ovn-cni")) == (2 * len(NODES), len(NODES))
+    assert session.execs() + len(NODES) <= 30  # the kernel datapath adds the routes of each node
+
+
 @pytest.fixture
 def one_node(monkeypatch: pytest.MonkeyPatch) -> None:
     """The lab counts as a large cluster, of which a status queries one node."""
@@ -107,7 +125,7 @@ def one_node(monkeypatch: pytest.MonkeyPatch) -> None:
 def test_status_gives_no_tick_to_a_node_that_it_did_not_query(session: CountingSession) -> None:
     health = collect.collect_health(session)
     (queried,) = session.nodes_that_ran("dump-aggregate")
-    assert len(session.runs) <= 40 + schedule.NODE_EXECS
+    assert session.execs() <= 20
     assert not any(run.tool in ("ovn-nbctl", "ovn-sbctl") for run in session.runs)
     assert (health.not_queried, health.exit_code, len(health.partial)) == (len(NODES) - 1, 0, 1)
     sections = health_sections(health, 120)
@@ -145,7 +163,7 @@ def test_why_gives_a_verdict_and_queries_only_the_node_of_the_pod(
     assert "pod.inside" in [check.key for check in result.checks]
     assert {"gateway", "dns"} <= {check.facts.get("target") for check in result.checks}
     assert len({run.pod for run in session.runs if run.pod.container == "openvswitch"}) == 1
-    assert len(session.runs) <= 21, [(run.pod.name, run.argv) for run in session.runs]
+    assert session.execs() <= 15, [(run.pod.name, run.argv) for run in session.runs]
 
 
 def test_drops_reads_the_nodes_in_turns_and_names_the_others(session: CountingSession) -> None:
@@ -185,19 +203,24 @@ def test_a_bound_port_without_an_interface_gets_no_tick(
         trace = TraceQuery(("default/client", "default/server")).run(session)
         results = reach(session, TraceRequest("everybody", "default/client"))
         (row,) = Pods("~^default/server$").run(session).pods
-    assert trace.ok is False and "interface_lost" in [finding.key for finding in trace.findings]
-    assert [result.source.key for result in results if result.key == "interface_lost"] == ["default/server"]
-    assert row.check == "network.port.interface_lost"
+    assert trace.ok is False and "port.interface_lost" in [finding.key for finding in trace.findings]
+    assert [result.source.key for result in results if result.key == "port.interface_lost"] == [
+        "default/server"
+    ]
+    assert row.check == "port.interface_lost"
 
 
 def test_an_interface_that_is_newer_than_the_cache_is_not_lost(
     session: CountingSession, running_lab: RunningLab
 ) -> None:
     with session.question():
+        model = Model(session, is_narrow=True)
+        nic = next(Nic.of(end) for end in session.inventory().endpoints if end.key == "default/server")
         assert port_bindings(session).ports["server.default"].bound
         with server_detached(running_lab):
-            assert "server.default" not in attached_ports(session, WORKER)
-        assert not lost_interfaces(session, WORKER)
+            assert "server.default" not in bridge(model, WORKER).by_port
+        result = check_subjects(model, [nic])
+    assert not result.problems and [problem.key for problem in result.passing] == ["port.interface_lost"]
 
 
 def test_a_pod_gets_a_tick_only_if_its_inside_was_read(
@@ -205,7 +228,7 @@ def test_a_pod_gets_a_tick_only_if_its_inside_was_read(
 ) -> None:
     query = Pods("~^default/multi($|@)")  # a pod and its second NIC
     assert [state_piece(row.state)[1] for row in query.run(session).pods] == ["good", "good"]
-    monkeypatch.setattr(pod_addresses, "MAX_EXECS", 0)
+    monkeypatch.setattr(budget, "MAX_POD_EXECS", 0)
     result = query.run(session)
     assert result.ok and "good" not in [state_piece(row.state)[1] for row in result.pods]
 
@@ -214,13 +237,12 @@ def test_reach_reads_no_fact_twice(session: CountingSession) -> None:
     ReachQuery(("default/server",)).run(session)
     assert not [run.argv for run in session.runs if "query" in run.argv]
     assert session.nodes_that_ran("ovs-vsctl") == sorted(node.name for node in NODES)
-    assert sum(run.pod.container == "openvswitch" for run in session.runs) <= 4 * len(NODES)
+    assert session.execs("ovs-ovn") <= 2 * len(NODES)
 
 
 def test_reach_gives_no_tick_if_the_interfaces_could_not_be_read(
-    session: CountingSession, monkeypatch: pytest.MonkeyPatch
+    session: CountingSession, running_lab: RunningLab
 ) -> None:
-    failing = (*node_state._FIND_INTERFACES, "no_such_column=1")
-    monkeypatch.setattr(node_state, "_FIND_INTERFACES", failing)
-    results = reach(session, TraceRequest("everybody", "default/server"))
+    with running_lab.image.without("ovs-vsctl"):
+        results = reach(session, TraceRequest("everybody", "default/server"))
     assert {result.only_ovn for result in results if result.reached} == {True}

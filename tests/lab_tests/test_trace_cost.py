@@ -68,7 +68,7 @@ def test_a_dropped_trace_takes_few_round_trips_and_asks_only_its_nodes(running_l
             (witness,) = session.pods_that_ran("ovn-trace")
             assert witness != session.leader("sb").pod
             nodes = {pod.name: Pod(pod).node for pod in session.app_pods("ovs")}
-            asked = [nodes[pod.name] for pod in session.pods_that_ran("ovs/route/show")]
+            asked = [nodes[pod.name] for pod in session.pods_that_ran("connection-status")]
             assert sorted(asked) == sorted(
                 {report.trace.plan.source.node, report.trace.plan.destination.node}
             )

@@ -9,6 +9,7 @@ from typing import Any, Generic, TypeVar, cast
 
 from msgspec import Struct
 
+from ko_tui.backend.cluster.gathering import Deferred
 from ko_tui.backend.cluster.question import current_question, fresh_facts
 from ko_tui.backend.source import ExecCancelledError, RequestCancelledError
 from ko_tui.util.clock import now
@@ -82,9 +83,9 @@ class TtlCache:
             running.wait()
             if running.error is None:
                 return cast(T, running.result)
-            if not isinstance(running.error, (ExecCancelledError, RequestCancelledError)):
+            if not isinstance(running.error, (ExecCancelledError, RequestCancelledError, Deferred)):
                 raise running.error
-            # Only the other thread was cancelled, so try again.
+            # Only the other thread was cancelled or deferred, so try again.
         try:
             result = running.result = fetch()
             return result

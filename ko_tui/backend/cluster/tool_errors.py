@@ -40,9 +40,7 @@ def require_success(run: CommandRun) -> CommandRun:
     if run.exit_code == 0:
         return run
     if tool_timed_out(run.stderr):
-        tool = (
-            "ovs-ofctl" if run.tool == "sh" else run.tool
-        )  # the only script is DROPPING, which runs that tool
+        tool = "ovs-ofctl" if run.tool == "sh" else run.tool  # the script DROPPING runs that tool
         raise ToolFailedError(
             tr(
                 "{daemon} did not respond to {tool} in {pod}: {stuck}.",

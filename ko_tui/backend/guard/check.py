@@ -13,6 +13,7 @@ from msgspec import Struct
 
 from ko_tui.backend.guard import tables
 from ko_tui.backend.guard.arguments import NeverAllowedError, RefusedError, check_characters
+from ko_tui.backend.guard.batch import MAX_COMMANDS, is_small_read, split_batch
 from ko_tui.backend.guard.checkers import CHECKERS, CheckedCall
 from ko_tui.backend.guard.modes import ALLOW_WRITE, READ_ONLY, STRICT, Mode
 from ko_tui.errors import PolicyRefusal
@@ -59,6 +60,8 @@ def check_argv(argv: Sequence[str], *, mode: Mode = READ_ONLY) -> Decision:
         command, in_pod_network = _unwrap(argv)
     except RefusedError as refusal:
         return _refuse_argv(refusal.reason, "words")
+    if not in_pod_network and _is_allowed_batch(split_batch(command), mode):
+        return _allow(argv[1:], "batch")
     fixed = tables.find_fixed(command)
     if fixed is None or (in_pod_network and not fixed.in_pods):
         return _check_other_command(command, in_pod_network, mode)
@@ -69,6 +72,12 @@ def check_argv(argv: Sequence[str], *, mode: Mode = READ_ONLY) -> Decision:
         )
         return _refuse_argv(reason, "strict")
     return _allow(argv[1:], f"fixed: {command[0]}")
+
+
+def _is_allowed_batch(commands: Sequence[Sequence[str]], mode: Mode) -> bool:
+    if mode == STRICT or not 0 < len(commands) <= MAX_COMMANDS:
+        return False
+    return all(is_small_read(argv) and check_argv(argv).allowed for argv in commands)
 
 
 def _unwrap(argv: Sequence[str]) -> tuple[list[str], bool]:

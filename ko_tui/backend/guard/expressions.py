@@ -12,7 +12,7 @@ from collections.abc import Iterable, Sequence
 
 from msgspec import Struct
 
-from ko_tui.backend.guard import tables
+from ko_tui.backend.guard import batch, tables
 from ko_tui.backend.guard.arguments import OptionPatterns
 
 SEPARATOR = "\x1f"
@@ -37,8 +37,8 @@ class ArgvPattern(Struct, frozen=True):
 
 def read_only_patterns() -> list[ArgvPattern]:
     """Return a pattern for each tool, daemon and fixed command. An argv may run if one of them matches."""
-    # The query is first: the cost of an expression grows with the argv, and the API server stops at the first match.
-    patterns = [ArgvPattern(_select_query(), ("ovsdb-client",))]
+    # Long commands are first: an expression's cost grows with the argv, and the API server stops at the first match.
+    patterns = [ArgvPattern(_select_query(), ("ovsdb-client",)), ArgvPattern(_batch(), (batch.NEXT,))]
     patterns += [ArgvPattern(_ctl(tool), (tool,)) for tool in tables.CTL]
     patterns += [ArgvPattern(_appctl(daemon), ("ovs-appctl", "ovn-appctl")) for daemon in tables.APPCTL]
     patterns += [ArgvPattern(fixed, ("sh",) if fixed.startswith("sh") else ()) for fixed in _fixed_commands()]
@@ -140,11 +140,23 @@ def _other_tools() -> list[str]:
     ]
 
 
+def _batch() -> str:
+    """Return the expression for the fixed script, followed by small reads."""
+    script = _SEP.join(map(re.escape, batch.SCRIPT)).replace("'", r"\x27")  # for a raw string of CEL
+    reads = "|".join(map(_words, tables.SMALL_READS))
+    return f"{script}({_SEP}{batch.NEXT}{_SEP}({reads})){{1,{batch.MAX_COMMANDS}}}"
+
+
+def _words(command: tables.FixedCommand) -> str:
+    return _ascii_digits(
+        _SEP.join(word if re.escape(word) == word else f"({word})" for word in command.words)
+    )
+
+
 def _fixed_commands() -> list[str]:
     expressions = []
     for command in tables.FIXED:
-        arguments = [word if re.escape(word) == word else f"({word})" for word in command.words]
-        expression = _ascii_digits(_SEP.join(arguments))
+        expression = _words(command)
         expressions.append(_NETNS + expression if command.in_pods else expression)
     options = f"({_SEP}({_ascii_digits('|'.join(tables.PINGER_OPTIONS))}))*"
     expressions.append(f"{tables.PINGER}{options}{_SEP}--mode=job{options}")

@@ -1,4 +1,4 @@
-"""The allow lists of the guard: those of ``allowed.toml``, and the one shell script that may run."""
+"""The allow lists of the guard: those of ``allowed.toml``, and the shell script of ``drops``."""
 
 from __future__ import annotations
 
@@ -67,7 +67,7 @@ def tool_options(tool: str) -> OptionPatterns:
 
 # DROPPING prints the flows of br-int that drop packets, or that set the verdict "drop" for a later table: those of port
 # security, and since OVN 23.06 those of ACLs. It filters in the pod, because all flows of a large node are 25 MB and
-# these are a few kB. No other command needs a shell.
+# these are a few kB.
 #
 # Its last argument is a list of flow selectors, one for each run of ovs-ofctl. Four run at a time, because starting
 # them takes most of the time; the pipes keep their outputs apart. For a flow without packets, only its selector is
@@ -135,6 +135,7 @@ FIXED = (
     *(_read_fixed(**row) for row in _ALLOWED["fixed"]),
     FixedCommand((*map(re.escape, DROPPING), f"{_SELECTOR}( {_SELECTOR}){{0,99}}")),
 )
+SMALL_READS = tuple(map(_read_fixed, _ALLOWED["small_reads"]))
 PINGER = "/kube-ovn/kube-ovn-pinger"
 PINGER_OPTIONS: list[str] = _ALLOWED["pinger"]
 

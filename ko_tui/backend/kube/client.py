@@ -95,6 +95,8 @@ class LiveSource:
     Lists and watches of pods contain only the fields in ``decoding.py``. :meth:`get` returns all fields.
     """
 
+    runs_batches = True  # see ``guard/batch.py``
+
     def __init__(
         self,
         config: ContextConfig,

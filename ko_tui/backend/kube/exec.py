@@ -18,7 +18,7 @@ from ko_tui.backend.kube.api_client import ApiClient, HttpRequest
 from ko_tui.backend.kube.cancel import Abort
 from ko_tui.backend.kube.connect import MIN_TIMEOUT_S
 from ko_tui.backend.kube.credentials import Identity
-from ko_tui.backend.kube.exec_errors import handshake_error, nsenter_error, runtime_error, start_timeout
+from ko_tui.backend.kube.exec_errors import handshake_error, runtime_error, start_timeout, wrapper_error
 from ko_tui.backend.kube.exec_stream import V4, V5, ExecRequest, ExecStream, ExecTiming
 from ko_tui.backend.kube.http import BadResponseError, HttpConnection, HttpResponse
 from ko_tui.backend.kube.throttle import retry_delay
@@ -44,7 +44,7 @@ def run_exec(client: ApiClient, request: ExecRequest, abort: Abort, timing: Exec
     if code in (126, 127) and stderr.startswith(b"timeout: "):  # timeout(1) could not start the program
         raise runtime_error(stderr.decode("utf-8", "replace").removeprefix("timeout: ").strip())
     if code and stderr.startswith(b"nsenter: "):  # nor could nsenter(1), so the status is not the program's
-        raise nsenter_error(code, stderr.decode("utf-8", "replace").strip())
+        raise wrapper_error(code, stderr.decode("utf-8", "replace").strip())
     return ExecResult(b"".join(stream.stdout), stderr, code, (stream.ended_at - started) * 1000)
 
 

@@ -38,6 +38,10 @@ _NO_CONTAINER = regex(
 )
 
 
+class ProxyRefusalError(PodUnreachableError):
+    """A proxy in front of the API server refused the URL of an exec, by its content or its length."""
+
+
 def exit_code(status_json: bytes) -> int:
     """Return the exit code in the data of the status channel. Raises ExecError if the program never ran."""
     try:
@@ -63,8 +67,8 @@ def runtime_error(message: str) -> ExecError:
     return ExecError(message)
 
 
-def nsenter_error(status: int, message: str) -> ExecError:
-    """Return the error for a program that nsenter(1) did not find, or a namespace that it could not enter."""
+def wrapper_error(status: int, message: str) -> ExecError:
+    """Return the error for a program that nsenter(1) or sh(1) did not find, or a namespace that was not entered."""
     if status in (126, 127):
         return ProgramStartError(message, tr("The image of this container may not have the program."))
     return ExecError(message, title=tr("Cannot enter the pod's network namespace"))
@@ -79,6 +83,8 @@ def handshake_error(status: int, body: bytes, action: str) -> KoError:
         return runtime_error(error.what)
     if not isinstance(error, ApiUnavailableError):
         return error
+    if status in (403, 414):
+        return ProxyRefusalError(error.what, error.next_step)
     message = parse_status(body).message
     if status == 500 and (_NO_CONTAINER.search(message) or _CANNOT_START.search(message)):
         return runtime_error(message)

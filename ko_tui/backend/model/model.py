@@ -11,19 +11,18 @@ from math import inf
 from sys import intern
 from typing import Any, Generic, TypeVar, cast
 
-from ko_tui.backend.cluster.all_nodes import map_parallel
 from ko_tui.backend.cluster.connection import ROWS_AGE, Cluster
 from ko_tui.backend.cluster.controller import controller_flags, controller_release
 from ko_tui.backend.cluster.pods import DEFAULT_NAMESPACE
 from ko_tui.backend.cluster.question import THIS_QUESTION
 from ko_tui.backend.controller_flags import ControllerFlags
-from ko_tui.backend.crashes import run_check
 from ko_tui.backend.kinds.base import ObjectT
 from ko_tui.backend.kinds.registry import KINDS
 from ko_tui.backend.model.budget import Budget
 from ko_tui.backend.model.changes import Change, ObjectStore, changed_keys, decode_all, list_kind, row_changes
 from ko_tui.backend.model.readers import Readers, Reads
 from ko_tui.backend.model.releases import NEWEST_RELEASE, OLDEST_RELEASE
+from ko_tui.backend.model.slow_reads import SlowRead, read_in_parallel
 from ko_tui.backend.model.unread import SkippedError, UnreadError
 from ko_tui.backend.source import NotFoundError
 from ko_tui.errors import KoError
@@ -227,16 +226,10 @@ class Model:
             value = error
         return self._facts.setdefault(call, value)
 
-    def read_ahead(self, reads: Collection[Callable[[], Any]]) -> None:
-        """Call functions that read facts, in parallel. Their errors are left to the code that needs the facts."""
-
-        def read_quietly(read: Callable[[], Any]) -> None:
-            with suppress(UnreadError):
-                read()
-
-        if reads:
-            with self.recording():
-                list(map_parallel(reads, lambda read: run_check(read_quietly, read)))
+    def read_ahead(self, reads: Iterable[SlowRead]) -> None:
+        """Read facts in parallel, with shared execs on each node. Errors are left to the code that needs the facts."""
+        with self.recording():
+            read_in_parallel(self.cluster, reads)
 
     @property
     def release(self) -> tuple[int, int]:
@@ -378,7 +371,12 @@ class Model:
         }
         self._facts = {}
         self.read_at = {}
-        self.read_ahead([partial(self.read, *call) for call in used])
+        due = self.budget.nodes if self.budget else ()
+        # The facts of nodes come first, since others are made from them.
+        self.read_ahead(
+            SlowRead(partial(self.read, *call), call[1]) for call in used if call[1:] and call[1] in due
+        )
+        self.read_ahead(SlowRead(partial(self.read, *call)) for call in used if call not in self._facts)
         outdated: Reads = set()
         for call, old in used.items():
             new = self._facts.get(call, SkippedError())

@@ -18,7 +18,7 @@ from ko_tui.backend.model.model import Model
 from ko_tui.errors import KoError
 from ko_tui.i18n import join
 
-MAX_NODES = 5  # each takes four execs, and more if its kernel's routes are needed
+MAX_NODES = 5  # each takes one exec, and more for its pods and its routes
 
 
 class NodeLimit:

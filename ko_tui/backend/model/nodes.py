@@ -8,7 +8,7 @@ from __future__ import annotations
 import re
 from collections.abc import Callable, Mapping, Sequence
 from contextlib import suppress
-from functools import wraps
+from functools import partial, wraps
 from ipaddress import ip_network
 from math import inf
 from typing import TypeVar, TypeVarTuple
@@ -28,6 +28,7 @@ from ko_tui.backend.kinds.nodes import Node
 from ko_tui.backend.model.budget import Budget
 from ko_tui.backend.model.facts import fact
 from ko_tui.backend.model.model import Model
+from ko_tui.backend.model.slow_reads import SlowRead
 from ko_tui.backend.model.unread import SkippedError, UnreadError
 from ko_tui.backend.source import NotInSnapshotError
 from ko_tui.errors import KoError
@@ -213,11 +214,18 @@ def ovs_release(cluster: Cluster, node: str) -> tuple[int, int] | None:
 last_rejected_flow = node_fact(rejected_flow)
 
 
+def node_reads(model: Model, node: str) -> list[SlowRead]:
+    """Return the reads of the facts that are checked on every node."""
+    facts = (controller_status, flow_count, bridge, unrouted_peers)
+    return [SlowRead(partial(read, model, node), node) for read in facts]
+
+
 @fact(OPEN_VSWITCH)
 def ports_on_several_nodes(model: Model) -> Mapping[str, Sequence[str]]:
     """Return the nodes of each logical port that has a working interface on more than one node of the budget."""
     nodes_of: dict[str, list[str]] = {}
     budget = model.budget or Budget()
+    model.read_ahead(read for node in budget.nodes for read in node_reads(model, node))
     for node in sorted(budget.nodes | budget.kept):
         with suppress(UnreadError):  # the checks of that node report it
             for port, interface in bridge(model, node).by_port.items():

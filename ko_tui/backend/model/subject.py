@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING, Any, Self, TypeVar
 from msgspec import Struct
 
 from ko_tui.backend.model.model import Model
+from ko_tui.backend.model.slow_reads import SlowRead
 from ko_tui.ovn.object_ref import ObjectRef
 
 if TYPE_CHECKING:
@@ -54,7 +55,7 @@ class Subject(Struct, frozen=True):
         """Return the subjects whose problems can be the cause of its own. This never raises."""
         return ()
 
-    def slow_reads(self, model: Model) -> Iterable[Callable[[], object]]:
+    def slow_reads(self, model: Model) -> Iterable[SlowRead]:
         """Return reads of its checks that are worth running in parallel. The answer does not depend on them."""
         return ()
 

@@ -5,18 +5,18 @@ kubectl-ko only queries the leader, but many faults only show in what the other 
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from functools import partial
 from typing import Any
 
 from msgspec import Struct
 from msgspec.structs import replace
 
-from ko_tui.backend.cluster.all_nodes import map_parallel
 from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.databases import SCHEMA, DatabaseName
 from ko_tui.backend.cluster.leader import role_command
 from ko_tui.backend.cluster.pods import CENTRAL, LEADER_SERVICES, tool_container, why_not_running
+from ko_tui.backend.cluster.runner import CommandRun
 from ko_tui.backend.kinds.pods import Pod
 from ko_tui.backend.network.services.backends import backends_in, slices_of
 from ko_tui.backend.objects import KubeObject
@@ -32,6 +32,13 @@ from ko_tui.ovn.output.cluster_status import RaftStatus, parse_status
 
 SECONDS = 8.0
 SLOW_MS = 2000  # A member that takes this long to respond is shown as slow.
+
+
+class PodRuns(Struct, frozen=True):
+    """An ovn-central pod, and the result or error of each command in it."""
+
+    pod: KubeObject
+    runs: Mapping[tuple[str, ...], CommandRun | KoError]
 
 
 class RaftMember(Struct, frozen=True):
@@ -83,10 +90,31 @@ def probe_members(cluster: Cluster, database: DatabaseName) -> list[RaftMember]:
     Each query gets its whole time limit, however fast the other members are.
     """
     pods = cluster.app_pods(CENTRAL, max_age=2.0)
-    members = [
-        _failed_member(pod, outcome) if isinstance(outcome, KoError) else outcome
-        for pod, outcome in map_parallel(pods, partial(_probe, cluster, database))
-    ]
+    return members_in(query_pods(cluster, pods, member_commands(database)), database)
+
+
+def member_commands(database: DatabaseName) -> list[tuple[str, ...]]:
+    """Return the commands that print a member's Raft status and its storage status."""
+    appctl = ("ovn-appctl", "-T", "5", "-t", control_socket(database))
+    return [role_command(database), (*appctl, "ovsdb-server/get-db-storage-status", SCHEMA[database])]
+
+
+def query_pods(
+    cluster: Cluster, pods: Sequence[KubeObject], commands: Sequence[tuple[str, ...]]
+) -> list[PodRuns]:
+    """Run small reads in ovn-central pods, with one exec for each pod."""
+
+    def run(pod: KubeObject, argv: tuple[str, ...]) -> CommandRun:
+        return cluster.run(tool_container(pod), argv, timeout=SECONDS)
+
+    outcomes = iter(cluster.runner.gather([partial(run, pod, argv) for pod in pods for argv in commands]))
+    return [PodRuns(pod, {argv: next(outcomes) for argv in commands}) for pod in pods]
+
+
+def members_in(pods: Sequence[PodRuns], database: DatabaseName) -> list[RaftMember]:
+    """Return :func:`probe_members` from the results of :func:`member_commands`."""
+    status, storage = member_commands(database)
+    members = [_parse_member(queried.pod, queried.runs[status], queried.runs[storage]) for queried in pods]
     if any(member.status.kind == "clustered" for member in members):
         members = [
             _as_removed(member) if member.status.kind == "unknown cluster" else member for member in members
@@ -94,14 +122,17 @@ def probe_members(cluster: Cluster, database: DatabaseName) -> list[RaftMember]:
     return sorted(members, key=lambda member: member.pod)
 
 
-def _probe(cluster: Cluster, database: DatabaseName, pod: KubeObject) -> RaftMember:
-    run = cluster.run(tool_container(pod), role_command(database), timeout=SECONDS)
+def _parse_member(
+    pod: KubeObject, run: CommandRun | KoError, storage_run: CommandRun | KoError
+) -> RaftMember:
+    if isinstance(run, KoError):
+        return _failed_member(pod, run)
     status = parse_status(run.stdout, run.stderr)
-    if status.kind == "silent":  # A second query would wait just as long.
+    if status.kind == "silent":
         return _member(pod, status, problem=status.problem, ended=status.stopped)
     if status.kind == "unknown cluster":
         return _member(pod, status, output=run.stderr.rstrip())
-    storage, storage_output = _probe_storage(cluster, database, pod)
+    storage, storage_output = _parse_storage(storage_run)
     return _member(
         pod,
         status,
@@ -112,16 +143,9 @@ def _probe(cluster: Cluster, database: DatabaseName, pod: KubeObject) -> RaftMem
     )
 
 
-def _probe_storage(cluster: Cluster, database: DatabaseName, pod: KubeObject) -> tuple[str, str]:
+def _parse_storage(run: CommandRun | KoError) -> tuple[str, str]:
     """Return the storage status of a server ("" if it is unknown), and its output after a line break."""
-    appctl = ("ovn-appctl", "-T", "5", "-t", control_socket(database))
-    try:
-        run = cluster.run(
-            tool_container(pod),
-            (*appctl, "ovsdb-server/get-db-storage-status", SCHEMA[database]),
-            timeout=SECONDS,
-        )
-    except KoError:  # The Raft status is still valid.
+    if isinstance(run, KoError):  # The Raft status is still valid.
         return "", ""
     first_line = run.stdout.strip().partition("\n")[0]
     storage = "" if run.exit_code else first_line.removeprefix("status: ")

@@ -19,6 +19,8 @@ _SUCCESS = ExecResult(b"", b"", 0, 0.0)
 class RecordingSource:
     """Passes all calls to ``source``, and writes logs and the first result of each command to ``writer``."""
 
+    runs_batches = False  # a replay looks up single commands
+
     def __init__(self, source: Source, writer: ArchiveWriter) -> None:
         self._source = source
         self._writer = writer

@@ -5,14 +5,20 @@ from __future__ import annotations
 from collections.abc import Sequence
 from functools import partial
 
-from ko_tui.backend.cluster.all_nodes import map_parallel
 from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.database_size import max_flows
 from ko_tui.backend.cluster.databases import DatabaseName
-from ko_tui.backend.cluster.pods import tool_container, why_not_running
+from ko_tui.backend.cluster.pods import why_not_running
+from ko_tui.backend.cluster.runner import CommandRun
 from ko_tui.backend.kinds.pods import Pod
 from ko_tui.backend.objects import KubeObject
-from ko_tui.backend.operations.members import leader_endpoints, probe_members
+from ko_tui.backend.operations.members import (
+    PodRuns,
+    leader_endpoints,
+    member_commands,
+    members_in,
+    query_pods,
+)
 from ko_tui.backend.operations.restore.journal import HELPER_APP, PUT_BACK, is_busy, journal_path, load
 from ko_tui.backend.source import (
     ContainerNotFoundError,
@@ -25,7 +31,7 @@ from ko_tui.errors import KoError
 from ko_tui.i18n import tr
 from ko_tui.ovn.output.northd_status import parse_northd
 
-TIMEOUT = 8.0  # seconds for one command
+_NORTHD_STATUS = ("ovn-appctl", "-T", "5", "-t", "ovn-northd", "status")
 LEADER_LABELS = ("ovn-nb-leader", "ovn-sb-leader", "ovn-northd-leader")
 
 
@@ -39,10 +45,18 @@ def add_pod_states(health: Health, central_pods: Sequence[KubeObject]) -> None:
     health.crashing = [pod.name for pod in pods if pod.restarts and why_not_running(pod.raw)]
 
 
-def add_members(cluster: Cluster, health: Health, database: DatabaseName, max_age: float) -> None:
+def query_daemons(
+    cluster: Cluster, pods: Sequence[KubeObject], databases: Sequence[DatabaseName], max_age: float
+) -> Sequence[PodRuns]:
+    """Return what ovn-northd and the servers of ``databases`` report in each pod."""
+    commands = [_NORTHD_STATUS, *(argv for database in databases for argv in member_commands(database))]
+    query = partial(query_pods, cluster, pods, commands)
+    return cluster.cache.get((query_daemons, *databases), query, max_age=max_age).value
+
+
+def add_members(health: Health, pods: Sequence[PodRuns], database: DatabaseName) -> None:
     """Add the members of a database. Raises ForbiddenError if the user may query none of them."""
-    probe = partial(probe_members, cluster, database)
-    members = cluster.cache.get(("members", database), probe, max_age=max_age).value
+    members = members_in(pods, database)
     if members and all(member.forbidden for member in members):
         first, *others = members
         if not others:
@@ -57,28 +71,18 @@ def add_leader_endpoints(cluster: Cluster, health: Health) -> None:
         health.endpoints.append(LeaderEndpoint(service, addresses))
 
 
-def add_northd(cluster: Cluster, health: Health, central_pods: Sequence[KubeObject], max_age: float) -> None:
+def add_northd(health: Health, pods: Sequence[PodRuns]) -> None:
     """Add the state of ovn-northd in each pod. Raises ForbiddenError if the user may query none."""
-    health.northd += cluster.cache.get(
-        "northd", partial(_read_northd, cluster, central_pods), max_age=max_age
-    ).value
-
-
-def _read_northd(cluster: Cluster, central_pods: Sequence[KubeObject]) -> list[NorthdHealth]:
-    outcomes = list(map_parallel(map(Pod, central_pods), lambda pod: _query_northd(cluster, pod)))
+    outcomes = [(Pod(queried.pod), queried.runs[_NORTHD_STATUS]) for queried in pods]
     refusals = [outcome for _, outcome in outcomes if isinstance(outcome, ForbiddenError)]
     if refusals and len(refusals) == len(outcomes):
         raise refusals[0]
-    states = [
-        _failed_northd(pod, outcome) if isinstance(outcome, KoError) else outcome for pod, outcome in outcomes
-    ]
-    return sorted(states, key=lambda northd: northd.pod)
+    health.northd += sorted((_northd(pod, run) for pod, run in outcomes), key=lambda northd: northd.pod)
 
 
-def _query_northd(cluster: Cluster, pod: Pod) -> NorthdHealth:
-    run = cluster.run(
-        tool_container(pod.raw), ("ovn-appctl", "-T", "5", "-t", "ovn-northd", "status"), timeout=TIMEOUT
-    )
+def _northd(pod: Pod, run: CommandRun | KoError) -> NorthdHealth:
+    if isinstance(run, KoError):
+        return _failed_northd(pod, run)
     status = parse_northd(run.stdout, run.stderr)
     return NorthdHealth(pod.name, pod.node, status.state, status.problem)
 

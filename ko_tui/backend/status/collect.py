@@ -58,7 +58,14 @@ from ko_tui.backend.status.raft_rules import check_raft
 from ko_tui.backend.status.raft_state import is_unknown
 from ko_tui.backend.status.routing import routing_faults
 from ko_tui.backend.status.rules import evaluate_health
-from ko_tui.backend.status.schedule import MAX_NODES, THIS_STATUS, NodeChoice, Schedule, session_schedule
+from ko_tui.backend.status.schedule import (
+    CENTRAL_COMMANDS,
+    MAX_NODES,
+    THIS_STATUS,
+    NodeChoice,
+    Schedule,
+    session_schedule,
+)
 from ko_tui.backend.status.services import add_empty_services
 from ko_tui.backend.status.southbound import add_untranslated_rows
 from ko_tui.backend.status.subjects import (
@@ -112,6 +119,8 @@ def collect_health(
     schedule = session_schedule(cluster) if is_repeated and is_scheduled else Schedule()
     if is_repeated:
         health.doubt = update_databases(cluster)
+    elif cluster.live and not packets:  # the comparison needs the copy, so rows need no queries
+        cluster.prefetch_database("nb", cancel=cancel)
     recorder = CommandRecorder(cluster, schedule.commands)
     cluster = cast("Cluster", recorder)
     central_pods = cluster.app_pods(CENTRAL, max_age=2.0)
@@ -235,17 +244,18 @@ def _central_parts(
     cluster: Cluster, health: Health, pods: Sequence[KubeObject], schedule: Schedule, *, packets: bool
 ) -> list[_Part]:
     """Return the parts that run commands in ovn-central. Those whose turn has not come keep their last results."""
-    execs = {"nb": 2 * len(pods), "sb": 2 * len(pods), "northd": len(pods), "size": 1}
+    costs = {"daemons": CENTRAL_COMMANDS * len(pods), "size": 1}
     version = (pod_versions(map(Pod, pods)), raft_version(cluster, "nb"), raft_version(cluster, "sb"))
-    due = schedule.central_parts(execs, version)
-    ages = {name: THIS_STATUS if name in due else math.inf for name in execs}
-    northd = _Part("northd", partial(central.add_northd, cluster, health, pods, ages["northd"]))
+    due = schedule.central_parts(costs, version)
+    ages = {name: THIS_STATUS if name in due else math.inf for name in costs}
+    daemons = partial(central.query_daemons, cluster, pods, () if packets else ("nb", "sb"), ages["daemons"])
+    northd = _Part("northd", lambda: central.add_northd(health, daemons()))
     if packets:
         return [northd]
     return [
         northd,
-        _Part(N_("northbound members"), partial(central.add_members, cluster, health, "nb", ages["nb"])),
-        _Part(N_("southbound members"), partial(central.add_members, cluster, health, "sb", ages["sb"])),
+        _Part(N_("northbound members"), lambda: central.add_members(health, daemons(), "nb")),
+        _Part(N_("southbound members"), lambda: central.add_members(health, daemons(), "sb")),
         _Part(
             N_("logical flows"), partial(central.add_flow_count, cluster, health, max(ages["size"], SIZE_AGE))
         ),

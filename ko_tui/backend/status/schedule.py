@@ -18,12 +18,14 @@ from ko_tui.util.clock import now
 
 MAX_NODES = 16  # that one status queries
 MAX_SUSPECTS = 12  # of these; the rest is a sample of the others
-NODE_EXECS = 5
+# Costs are in commands, so that the limits also hold where each command needs its own exec.
+NODE_COMMANDS = 5  # in two execs
+CENTRAL_COMMANDS = 5  # in one exec, for each pod
 THIS_STATUS = 0.001  # as a maximum age in the cache: read since the question began
 KEPT_SECONDS = 1800.0  # after which a node counts as not queried again
 SAMPLE_SECONDS = 60.0  # for which repeated commands take the same sample, so that they use the cache
 
-# The execs that an idle screen runs each minute: at least, more for each node, and at most.
+# The commands that an idle screen runs each minute: at least, more for each node, and at most.
 _NODE_RATE = (3.0, 0.2, 23.0)
 _CENTRAL_RATE = (2.5, 0.1, 12.0)
 _MAX_PAUSE = 30.0  # seconds of a pause that are made up for
@@ -46,20 +48,20 @@ class NodeChoice(Struct, frozen=True):
 
 
 class _Turns:
-    """Gives items their turns, the oldest first, at a rate of execs."""
+    """Gives items their turns, the oldest first, at a rate of commands."""
 
     def __init__(self, rate: tuple[float, float, float]) -> None:
         self.read_at: dict[str, float] = {}
         self._rate = rate
         self._last_turn = now()
 
-    def take(self, execs: Mapping[str, int], nodes: int) -> list[str]:
-        """Return the items whose turn has come. ``execs`` is the cost of each, and ``nodes`` the cluster's size."""
+    def take(self, costs: Mapping[str, int], nodes: int) -> list[str]:
+        """Return the items whose turn has come. ``costs`` has their commands, and ``nodes`` the cluster's size."""
         least, per_node, most = self._rate
         per_minute = min(most, least + per_node * nodes)
         due = []
-        for item in sorted(execs, key=lambda item: self.read_at.get(item, 0.0)):
-            turn = self._last_turn + 60 * execs[item] / per_minute
+        for item in sorted(costs, key=lambda item: self.read_at.get(item, 0.0)):
+            turn = self._last_turn + 60 * costs[item] / per_minute
             if turn > now():
                 break
             self._last_turn = max(turn, now() - _MAX_PAUSE)
@@ -82,11 +84,11 @@ class Schedule:
         self._troubled_nodes: list[str] = []
         self._central_is_troubled = False
 
-    def central_parts(self, execs: Mapping[str, int], version: Hashable) -> Collection[str]:
+    def central_parts(self, costs: Mapping[str, int], version: Hashable) -> Collection[str]:
         """Return the parts of ovn-central to query now: all if its pods have another ``version``, or had a problem."""
         with self._lock:
             is_urgent = self._central_is_troubled or version != self._central_version
-            due = list(execs) if is_urgent else self._central.take(execs, self.node_count)
+            due = list(costs) if is_urgent else self._central.take(costs, self.node_count)
             self._central_version = version
             self._central.read_at |= dict.fromkeys(due, now())
             return due
@@ -110,7 +112,7 @@ class Schedule:
             if is_first:
                 due += others[: MAX_NODES - len(due)]
             else:
-                due += self._nodes.take(dict.fromkeys(others, NODE_EXECS), len(versions))
+                due += self._nodes.take(dict.fromkeys(others, NODE_COMMANDS), len(versions))
             choice = NodeChoice(due, read_at.keys() - due)
             read_at |= dict.fromkeys(due, now())
             self._node_versions = versions

@@ -35,7 +35,8 @@ KINDS = get_args(Kind)
 @dataclass(slots=True)
 class Fault:
     """One fault. Empty conditions meet everything; ``path``, ``pod`` and ``command`` are regular expressions
-    that are searched for, ``command`` in the argv joined by blanks. ``hits`` counts."""
+    that are searched for, ``command`` in the argv joined by blanks. A fault that matches one command of a batch
+    hits the whole exec. ``hits`` counts."""
 
     kind: Kind
     path: str = ""

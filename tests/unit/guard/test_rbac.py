@@ -17,9 +17,11 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from ko_tui.backend.cluster.row_query import RowQuery, query_argv
+from ko_tui.backend.guard.batch import MAX_COMMANDS, NEXT, SCRIPT, batch_argv
 from ko_tui.backend.guard.check import check_argv
 from ko_tui.backend.guard.expressions import SEPARATOR, capture_pattern, read_only_patterns
 from ko_tui.backend.guard.rbac import PROFILES, Profile, cel_string, rbac_objects, rbac_yaml
+from ko_tui.backend.guard.tables import SMALL_READS
 from ko_tui.cli.entry import main
 from tests.lab.api.admission import Admission
 from tests.support.admission import ALLOWED, CAPTURER, QUERY, READER, REFUSED, policies
@@ -89,6 +91,36 @@ def test_the_expressions_say_the_same_as_the_client_on_mutations(
     if "query" in argv or "" in argv:
         return
     assert matched(argv) == check_argv(argv).allowed, shlex.join(argv)
+
+
+LINKS = ("ip", "addr", "show")
+SMALL_READ = st.one_of(
+    st.tuples(*(st.from_regex(word, fullmatch=True) for word in command.words)) for command in SMALL_READS
+)
+
+
+@given(st.lists(SMALL_READ, min_size=1, max_size=3))
+def test_a_batch_has_only_commands_that_are_admitted_alone(commands: list[tuple[str, ...]]) -> None:
+    for argv in (*commands, batch_argv(commands)):
+        assert matched(argv) and check_argv(argv).allowed, shlex.join(argv)
+    assert not check_argv(batch_argv(commands), mode="strict").allowed
+    assert not any(NEXT in argv for argv in commands)
+
+
+def test_no_other_batch_is_admitted() -> None:
+    for argv in (
+        SCRIPT,
+        (*SCRIPT, *LINKS),
+        batch_argv([LINKS, ("true",)]),
+        batch_argv([("true",), LINKS]),
+        batch_argv([(*LINKS, "up")]),
+        batch_argv([LINKS, ()]),
+        batch_argv([LINKS, batch_argv([LINKS])]),
+        batch_argv([LINKS] * (MAX_COMMANDS + 1)),
+        ("sh", "-c", "true", *batch_argv([LINKS])[3:]),
+        ("nsenter", "--net=/run/netns/a", *batch_argv([LINKS])),
+    ):
+        assert not matched(argv) and not check_argv(argv).allowed, shlex.join(argv)
 
 
 # -- the policy as the API server evaluates it ---------------------------------------------------------------------

@@ -7,7 +7,7 @@ from collections.abc import Hashable
 import pytest
 
 from ko_tui.backend.status import schedule
-from ko_tui.backend.status.schedule import MAX_NODES, MAX_SUSPECTS, NODE_EXECS, Schedule
+from ko_tui.backend.status.schedule import MAX_NODES, MAX_SUSPECTS, NODE_COMMANDS, Schedule
 
 CENTRAL = {"nb": 6, "sb": 6, "northd": 3, "size": 1}
 TICK = 10.0
@@ -40,7 +40,9 @@ def test_an_idle_screen_comes_to_every_node_within_its_budget(
         clock[0] += TICK
         parts += plan.central_parts(CENTRAL, 0)
         queried += plan.choose_nodes(versions, ()).due
-    assert (len(queried) - first) * NODE_EXECS + sum(CENTRAL[part] for part in parts) <= per_minute * minutes
+    assert (len(queried) - first) * NODE_COMMANDS + sum(
+        CENTRAL[part] for part in parts
+    ) <= per_minute * minutes
     assert set(parts) == set(CENTRAL)
     assert len(set(queried)) == min(count, len(queried)) >= min(count, 100)
 

@@ -2,20 +2,18 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable
+from collections.abc import Iterable
 from functools import partial
 from typing import Self
 
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.nodes import (
     all_node_names,
-    bridge,
-    controller_status,
-    flow_count,
     last_rejected_flow,
+    node_reads,
     node_state,
-    unrouted_peers,
 )
+from ko_tui.backend.model.slow_reads import SlowRead
 from ko_tui.backend.model.subject import Subject
 from ko_tui.ovn.object_ref import ObjectRef
 
@@ -37,11 +35,11 @@ class NodeSubject(Subject, frozen=True):
     def owner(self) -> ObjectRef:
         return ObjectRef("Node", self.name)
 
-    def slow_reads(self, model: Model) -> Iterable[Callable[[], object]]:
+    def slow_reads(self, model: Model) -> Iterable[SlowRead]:
         if not model.may_query(self.name):
             return ()
-        facts = (controller_status, flow_count, bridge, unrouted_peers, last_rejected_flow, node_state)
-        return [partial(read, model, self.name) for read in facts]
+        requests = (SlowRead(partial(read, model, self.name)) for read in (last_rejected_flow, node_state))
+        return [*node_reads(model, self.name), *requests]
 
     def in_model(self, model: Model) -> Self | None:
         return self if node_state(model, self.name) else None

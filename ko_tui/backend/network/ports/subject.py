@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable
+from collections.abc import Iterable
 from contextlib import suppress
 from functools import partial
 from math import inf
@@ -16,6 +16,7 @@ from ko_tui.backend.model.path import PacketPath
 from ko_tui.backend.model.pods import lacks_default_route, may_enter, pod_links
 from ko_tui.backend.model.ports import ROUTER_PORTS, all_bindings, all_endpoints, current_nic, disabled_ports
 from ko_tui.backend.model.problem import Problem
+from ko_tui.backend.model.slow_reads import SlowRead
 from ko_tui.backend.model.subject import Subject
 from ko_tui.backend.model.unread import UnreadError
 from ko_tui.backend.network.nodes.subject import NodeSubject
@@ -65,10 +66,13 @@ class Nic(Port, frozen=True, cache_hash=True):
     def depends_on(self, model: Model) -> Iterable[Subject]:
         return [NodeSubject.named(self.node)] if self.node else ()
 
-    def slow_reads(self, model: Model) -> Iterable[Callable[[], object]]:
+    def slow_reads(self, model: Model) -> Iterable[SlowRead]:
         if not may_enter(model, self.endpoint):
             return ()
-        return [partial(read, model, self.endpoint) for read in (pod_links, lacks_default_route)]
+        return [
+            SlowRead(partial(read, model, self.endpoint), self.node)
+            for read in (pod_links, lacks_default_route)
+        ]
 
     def in_model(self, model: Model) -> Self | None:
         endpoint = current_nic(model, self.endpoint)

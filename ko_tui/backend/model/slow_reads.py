@@ -1,0 +1,36 @@
+"""Read facts before the checks need them."""
+
+from __future__ import annotations
+
+import threading
+from collections.abc import Callable, Iterable, Sequence
+from functools import partial
+from math import inf
+from typing import NamedTuple
+
+from ko_tui.backend.cluster.all_nodes import map_parallel
+from ko_tui.backend.cluster.connection import Cluster
+from ko_tui.backend.crashes import run_check
+
+
+class SlowRead(NamedTuple):
+    """A function that reads a fact, and the ``node`` on which it runs commands, if it does."""
+
+    function: Callable[[], object]
+    node: str = ""
+
+
+def read_in_parallel(cluster: Cluster, reads: Iterable[SlowRead]) -> None:
+    """Call the functions, and ignore their errors. Those of one node share their execs."""
+    by_node: dict[str, list[Callable[[], object]]] = {}
+    for read in reads:
+        by_node.setdefault(read.node, []).append(partial(run_check, read.function))
+    others = by_node.pop("", [])
+    nodes = [partial(_read_node, cluster, node, functions) for node, functions in by_node.items()]
+    list(map_parallel([*others, *nodes], lambda task: task()))
+
+
+def _read_node(cluster: Cluster, node: str, functions: Sequence[Callable[[], object]]) -> None:
+    # A second thread waits, and then finds the facts in the cache.
+    with cluster.cache.get((_read_node, node), threading.Lock, max_age=inf).value:
+        cluster.runner.gather(functions)
