@@ -5,7 +5,6 @@ from __future__ import annotations
 import shlex
 
 from ko_tui.backend.cluster.row_query import RowQuery, query_argv
-from ko_tui.backend.guard.batch import batch_argv
 from ko_tui.backend.guard.expressions import SEPARATOR
 from tests.lab.api.admission import Admission
 from tests.support.admission import ALLOWED, OTHER, QUERY, READER, REFUSED, policies
@@ -17,7 +16,6 @@ def test_the_admission_policy_admits_what_the_client_runs(policies: dict[str, Ad
     sample = [w for w in ALLOWED if w not in QUERY and w[0] != "tcpdump"][::6]
     sample.append(("timeout", "-k", "2", "30", "ovn-trace", "--ct=new", "ovn-default", 'inport=="a"'))
     sample.append(query_argv([RowQuery("sb", "Port_Binding", ("mac",), ('logical_port="a.b"',))]))
-    sample.append(batch_argv([("ip", "addr", "show")] * 2))
     for words in sample:
         assert policies["read-only"].admits({"command": list(words)}, READER), shlex.join(words)
 

@@ -77,7 +77,7 @@ def test_reach_queries_the_receiving_node_and_marks_the_other_nodes(session: Cou
     home = next(end.node for end in session.inventory().endpoints if end.key == "default/server")
     limit = NodeLimit(session, 1)
     limited = {result.source.key: result for result in reach(session, request, nodes=limit)}
-    for word in ("ovs/route/show", "connection-status", "list-ifaces"):
+    for word in ("ovs/route/show", "connection-status", "dump-aggregate"):
         assert session.nodes_that_ran(word) == [home]
     assert session.execs() + (node_limit.MAX_NODES - 1) * 3 <= 25
     others = sorted({result.node for result in limited.values()} - {home})
@@ -244,5 +244,8 @@ def test_reach_gives_no_tick_if_the_interfaces_could_not_be_read(
     session: CountingSession, running_lab: RunningLab
 ) -> None:
     with running_lab.image.without("ovs-vsctl"):
-        results = reach(session, TraceRequest("everybody", "default/server"))
+        # The underlay pod needs its interface to find its gateway.
+        results = reach(
+            session, TraceRequest("everybody", "default/server"), is_source=lambda end: end.name != "underlay"
+        )
     assert {result.only_ovn for result in results if result.reached} == {True}

@@ -141,10 +141,10 @@ def _other_tools() -> list[str]:
 
 
 def _batch() -> str:
-    """Return the expression for the fixed script, followed by small reads."""
+    """Return the expression for the fixed script, followed by small reads. The policy limits their number."""
     script = _SEP.join(map(re.escape, batch.SCRIPT)).replace("'", r"\x27")  # for a raw string of CEL
     reads = "|".join(map(_words, tables.SMALL_READS))
-    return f"{script}({_SEP}{batch.NEXT}{_SEP}({reads})){{1,{batch.MAX_COMMANDS}}}"
+    return f"{script}({_SEP}{batch.NEXT}{_SEP}({reads}))+"
 
 
 def _words(command: tables.FixedCommand) -> str:

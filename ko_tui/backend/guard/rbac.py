@@ -12,6 +12,7 @@ from typing import Literal
 
 import yaml
 
+from ko_tui.backend.guard.batch import MAX_COMMANDS, NEXT
 from ko_tui.backend.guard.expressions import ArgvPattern, capture_pattern, read_only_patterns
 from ko_tui.backend.kinds.registry import KUBE_OVN_KINDS
 from ko_tui.backend.source import JsonObject
@@ -60,6 +61,7 @@ def rbac_objects(
             group=group,
             kinds=list(dict.fromkeys((*plurals, *OTHER_KINDS))),
             is_member=f"{cel_string(group)} in request.userInfo.groups",
+            is_small_batch=f"size(variables.words.filter(w, w == {cel_string(NEXT)})) <= {MAX_COMMANDS}",
             is_known=" || ".join(map(_cel_test, patterns)),
         )
     )

@@ -90,6 +90,9 @@ spec:
   - expression: variables.words.all(w, !w.matches(r'[\x00-\x1f\x7f]'))
     message: 'ko-tui: an argument contains a control character.'
     reason: Forbidden
+  - expression: $is_small_batch
+    message: 'ko-tui: a batch has too many commands.'
+    reason: Forbidden
   - expression: $is_known
     message: 'ko-tui: this is not a known read-only command.'
     reason: Forbidden

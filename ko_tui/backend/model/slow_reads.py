@@ -25,9 +25,9 @@ def read_in_parallel(cluster: Cluster, reads: Iterable[SlowRead]) -> None:
     by_node: dict[str, list[Callable[[], object]]] = {}
     for read in reads:
         by_node.setdefault(read.node, []).append(partial(run_check, read.function))
-    others = by_node.pop("", [])
-    nodes = [partial(_read_node, cluster, node, functions) for node, functions in by_node.items()]
-    list(map_parallel([*others, *nodes], lambda task: task()))
+    tasks = by_node.pop("", [])
+    tasks += (partial(_read_node, cluster, node, functions) for node, functions in by_node.items())
+    list(map_parallel(tasks, lambda task: task()))
 
 
 def _read_node(cluster: Cluster, node: str, functions: Sequence[Callable[[], object]]) -> None:

@@ -116,7 +116,6 @@ def test_no_other_batch_is_admitted() -> None:
         batch_argv([(*LINKS, "up")]),
         batch_argv([LINKS, ()]),
         batch_argv([LINKS, batch_argv([LINKS])]),
-        batch_argv([LINKS] * (MAX_COMMANDS + 1)),
         ("sh", "-c", "true", *batch_argv([LINKS])[3:]),
         ("nsenter", "--net=/run/netns/a", *batch_argv([LINKS])),
     ):
@@ -124,6 +123,13 @@ def test_no_other_batch_is_admitted() -> None:
 
 
 # -- the policy as the API server evaluates it ---------------------------------------------------------------------
+
+
+@pytest.mark.parametrize("count", [MAX_COMMANDS, MAX_COMMANDS + 1])
+def test_the_size_of_a_batch_is_limited(policies: dict[str, Admission], count: int) -> None:
+    argv = batch_argv([LINKS] * count)
+    is_admitted = policies["read-only"].admits({"command": list(argv)}, READER)
+    assert is_admitted == check_argv(argv).allowed == (count == MAX_COMMANDS)
 
 
 def test_capture_is_a_profile_of_its_own(policies: dict[str, Admission]) -> None:
