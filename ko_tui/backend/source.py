@@ -242,6 +242,17 @@ class PodUnreachableError(ApiUnavailableError):
     title = N_("The command did not reach the pod")
 
 
+class ProxyRefusalError(PodUnreachableError):
+    """A proxy in front of the API server refused the URL of an exec, by its content or its length."""
+
+
+def wrapper_error(status: int, message: str) -> ExecError:
+    """Return the error for a program that nsenter(1) or sh(1) did not find, or a namespace that was not entered."""
+    if status in (126, 127):
+        return ProgramStartError(message, tr("The image of this container may not have the program."))
+    return ExecError(message, title=tr("Cannot enter the pod's network namespace"))
+
+
 def is_inconclusive(error: KoError) -> bool:
     """Return whether a failed exec proves nothing about the programs in its pod.
 

@@ -248,4 +248,4 @@ def test_reach_gives_no_tick_if_the_interfaces_could_not_be_read(
         results = reach(
             session, TraceRequest("everybody", "default/server"), is_source=lambda end: end.name != "underlay"
         )
-    assert {result.only_ovn for result in results if result.reached} == {True}
+    assert {result.reached for result in results} == {None, False}

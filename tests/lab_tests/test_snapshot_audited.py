@@ -4,12 +4,14 @@ from __future__ import annotations
 
 import json
 from pathlib import Path
+from urllib.parse import parse_qs
 
 import pytest
 
 from ko_tui.backend.cluster import runner
 from ko_tui.backend.cluster.options import SessionOptions
 from ko_tui.backend.cluster.runner import CommandRun
+from ko_tui.backend.guard.batch import split_batch
 from ko_tui.backend.guard.check import guard_for
 from ko_tui.backend.operations.backup import backup
 from ko_tui.backend.session import Session
@@ -24,15 +26,18 @@ from tests.support.audit_log import audited
 pytestmark = pytest.mark.lab
 
 
-def execs(lab: RunningLab) -> int:
-    return sum(record.path.endswith("/exec") for record in lab.audit)
+def commands(lab: RunningLab) -> int:
+    sent = (parse_qs(record.query)["command"] for record in lab.audit if record.path.endswith("/exec"))
+    return sum(len(split_batch(argv[4:])) or 1 for argv in sent)  # after timeout(1)
 
 
-def test_every_exec_is_in_the_audit_log(running_lab: RunningLab, line: CommandLine, tmp_path: Path) -> None:
-    before = execs(running_lab)
+def test_every_command_is_in_the_audit_log(
+    running_lab: RunningLab, line: CommandLine, tmp_path: Path
+) -> None:
+    before = commands(running_lab)
     assert line(running_lab, "snapshot", "save", str(tmp_path / "lab.kosnap")).status == 0
     written = audited(line)
-    assert len(written) == execs(running_lab) - before > 20
+    assert len(written) == commands(running_lab) - before > 20
     assert {entry["decision"] for entry in written} == {"allowed"}
     ran = [" ".join(entry["argv"]) for entry in written]
     for words in ("nice gzip", "ovsdb-client --timeout=30 query", "ovs-vsctl --version", "dump-flows"):

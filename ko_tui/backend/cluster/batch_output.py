@@ -7,16 +7,17 @@ from collections import defaultdict
 from collections.abc import Sequence
 
 from ko_tui.backend.cluster.gathering import SmallRead
-from ko_tui.backend.kube.exec_errors import ProxyRefusalError, wrapper_error
 from ko_tui.backend.source import (
     ApiUnavailableError,
     ExecError,
     ExecResult,
     ExecTimeoutError,
     ProgramStartError,
+    ProxyRefusalError,
     RequestCancelledError,
     UnauthorizedError,
     program_name,
+    wrapper_error,
 )
 from ko_tui.errors import KoError
 from ko_tui.i18n import tr

@@ -18,11 +18,11 @@ from ko_tui.backend.kube.api_client import ApiClient, HttpRequest
 from ko_tui.backend.kube.cancel import Abort
 from ko_tui.backend.kube.connect import MIN_TIMEOUT_S
 from ko_tui.backend.kube.credentials import Identity
-from ko_tui.backend.kube.exec_errors import handshake_error, runtime_error, start_timeout, wrapper_error
+from ko_tui.backend.kube.exec_errors import handshake_error, runtime_error, start_timeout
 from ko_tui.backend.kube.exec_stream import V4, V5, ExecRequest, ExecStream, ExecTiming
 from ko_tui.backend.kube.http import BadResponseError, HttpConnection, HttpResponse
 from ko_tui.backend.kube.throttle import retry_delay
-from ko_tui.backend.source import ApiUnavailableError, ExecCancelledError, ExecResult
+from ko_tui.backend.source import ApiUnavailableError, ExecCancelledError, ExecResult, wrapper_error
 from ko_tui.i18n import tr
 
 TIMEOUT_MARGIN_S = 2  # the limit in the pod is this much longer than that of the request

@@ -19,6 +19,7 @@ from ko_tui.backend.source import (
     NotFoundError,
     PodUnreachableError,
     ProgramStartError,
+    ProxyRefusalError,
 )
 from ko_tui.errors import KoError
 from ko_tui.i18n import tr
@@ -36,10 +37,6 @@ _NO_CONTAINER = regex(
     "|cannot exec into a container in a completed pod|no such container|not created",
     re.IGNORECASE,
 )
-
-
-class ProxyRefusalError(PodUnreachableError):
-    """A proxy in front of the API server refused the URL of an exec, by its content or its length."""
 
 
 def exit_code(status_json: bytes) -> int:
@@ -65,13 +62,6 @@ def runtime_error(message: str) -> ExecError:
     if _CANNOT_START.search(message):
         return ProgramStartError(message, tr("The image of this container may not have the program."))
     return ExecError(message)
-
-
-def wrapper_error(status: int, message: str) -> ExecError:
-    """Return the error for a program that nsenter(1) or sh(1) did not find, or a namespace that was not entered."""
-    if status in (126, 127):
-        return ProgramStartError(message, tr("The image of this container may not have the program."))
-    return ExecError(message, title=tr("Cannot enter the pod's network namespace"))
 
 
 def handshake_error(status: int, body: bytes, action: str) -> KoError:
