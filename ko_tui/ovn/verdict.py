@@ -23,7 +23,7 @@ def combined_verdict(verdicts: Iterable[Verdict]) -> Verdict:
     distinct = set(verdicts)
     if len(distinct) == 1:
         return distinct.pop()
-    if distinct & {Verdict.DROPPED, Verdict.PARTLY}:
+    if distinct & {Verdict.DROPPED, Verdict.PARTLY}:  # some fail for certain, and the others may work
         return Verdict.PARTLY
     if not distinct or distinct & {Verdict.UNKNOWN, Verdict.CONTROLLER}:
         return Verdict.UNKNOWN

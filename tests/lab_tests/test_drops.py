@@ -118,8 +118,9 @@ def test_on_the_command_line(running_lab: RunningLab, line: CommandLine) -> None
     assert once.status == 1 and "3 of 3 nodes read" in once.out
     assert "blocked by NetworkPolicy prod/np1" in once.out
     form = json.loads(line(running_lab, "drops", "--json").out)
-    drop = next(each for each in form["drops"] if each["reason"] == "acl")
-    assert drop["object"] == {"kind": "NetworkPolicy", "namespace": "prod", "name": "np1"}
+    policy = {"kind": "NetworkPolicy", "namespace": "prod", "name": "np1"}
+    drop = next(each for each in form["drops"] if each["object"] == policy)  # other tests leave counters too
+    assert drop["reason"] == "acl"
     assert drop["packets"] >= PACKETS and drop["per_second"] is None
 
 

@@ -34,14 +34,15 @@ def test_one_sender_that_cannot_be_resolved_does_not_end_the_others(
     there = "|".join(p.name for p in pods if p.fields["spec.nodeName"] == node and "central" not in p.name)
     said = "error dialing backend: dial tcp: no route to host"
     with running_lab.faults.active("http_status", path=f"/({there})/exec", code=500, message=said) as fault:
-        done = line(running_lab, "reach", "default/web-0", "icmp", "--json")
+        done = line(running_lab, "reach", "default/server", "icmp", "--json")
     found = {one["source"]: one for one in json.loads(done.out)["sources"]}
     assert (
         fault.hits
         and found["default/underlay"]["reached"] is None
         and said in found["default/underlay"]["why"]
     )
-    assert sum(bool(one["reached"]) for one in found.values()) > 10
+    assert found["default/client"]["reached"]
+    assert found["default/multi-peer"]["reason"] == "path_unread"  # on the same node
 
 
 @pytest.mark.slow
@@ -73,8 +74,8 @@ def test_a_pod_on_a_lost_node_is_not_called_connected(running_lab: RunningLab, l
     finally:
         for each in both:
             running_lab.patch(*each, ready("True"))
-    assert direct.status == 3 and f"Node {node} is NotReady" in direct.out
-    assert service.status == 1 and f"Node {node} is NotReady" in service.out
+    assert direct.status == 3 and f"Node {node} is not ready" in direct.out
+    assert service.status == 3 and f"Node {node} is not ready" in service.out
     found = {one["source"]: one for one in json.loads(several.out)["sources"]}
     assert (
         found["default/client"]["reached"] is None and found["default/client"]["reason"] == "node.not_ready"

@@ -102,14 +102,14 @@ def test_an_address_that_was_removed_inside_the_pod(running_lab: RunningLab, lin
         ip("route", "replace", "default", "via", GATEWAY)
     assert (why.status, [finding["key"] for finding in json.loads(why.out)["findings"]]) == (
         1,
-        ["pod.address"],
+        ["pod.address_removed"],
     )
     for answer in connections:
         finding = json.loads(answer.out)["findings"][0]
-        assert (answer.status, finding["key"], finding["object"]) == (1, "pod.address", POD)
+        assert (answer.status, finding["key"], finding["object"]) == (1, "pod.address_removed", POD)
     assert other_family.status == 0
-    assert ("pod.address", POD) in _findings(status.out)
-    assert (pods.status, _findings(pods.out)) == (1, [("pod.address", POD)])
+    assert ("pod.address_removed", POD) in _findings(status.out)
+    assert (pods.status, _findings(pods.out)) == (1, [("pod.address_removed", POD)])
     assert f"▶ ✖ {POD}\n" in received.out
     assert f"\n ✖ {POD}\n" in sent.out
 

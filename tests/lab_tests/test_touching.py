@@ -64,11 +64,12 @@ def test_a_cluster_wide_policy_names_its_subject(session: Session, own_api: ApiO
         subject = {"pods": {"namespaceSelector": {}, "podSelector": {"matchLabels": labels}}}
         body = {
             "apiVersion": "policy.networking.k8s.io/v1alpha1", "kind": "AdminNetworkPolicy",
-            "metadata": {"name": name}, "spec": {"priority": 10, "subject": subject, "ingress": [{}], "egress": []},
+            "metadata": {"name": name},
+            "spec": {"priority": 10, "subject": subject, "ingress": [{"action": "Deny"}], "egress": []},
         }  # fmt: skip
         own_api.server.store.create(kind, body)
     words = told(policies_of(session, endpoint(session, "prod/api-6b9f7")))
-    assert words["AdminNetworkPolicy for-prod"] == "priority 10; traffic from anywhere"
+    assert words["AdminNetworkPolicy for-prod"] == "priority 10; deny traffic from anywhere"
     assert "AdminNetworkPolicy for-nobody" not in words
 
 

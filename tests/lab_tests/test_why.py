@@ -72,7 +72,11 @@ def test_a_pod_without_its_default_route(pod: BrokenPod, line: CommandLine) -> N
     netns = NETNS / pod.lab.cluster.netns(pod.key)
     run("nsenter", f"--net={netns}", "ip", "route", "del", "default")
     why = json.loads(line(pod.lab, "why", pod.key, "--json").out)
-    assert [finding["key"] for finding in why["findings"]] == ["pod.no_default_route"]
+    assert [finding["key"] for finding in why["findings"]] == [
+        "pod.no_default_route",
+        "connection.dns",
+        "connection.api",
+    ]
 
 
 @pytest.mark.slow

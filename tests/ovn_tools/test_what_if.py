@@ -33,7 +33,9 @@ def test_connectivity_tests_run_on_the_changed_copy(
     tests.write_text('[[test]]\nto = "vpc2/tenant-b tcp 80"\nallow = "vpc2/tenant-a"\n')
     words = [ON_MODEL, "what-if", "--test", str(tests), "--", "nbctl"]
     assert main([*words, "lsp-set-enabled", "tenant-a.vpc2", "disabled"]) == 1
-    assert "must connect, but cannot. The port is disabled" in capsys.readouterr().out
+    assert (
+        "must connect, but cannot. Port tenant-a.vpc2 of vpc2/tenant-a is disabled" in capsys.readouterr().out
+    )
 
 
 @needs_ovn

@@ -19,6 +19,7 @@ from ko_tui.backend.source import (
     NotFoundError,
     PodUnreachableError,
     ProgramStartError,
+    ProxyRefusalError,
 )
 from ko_tui.errors import KoError
 from ko_tui.i18n import tr
@@ -63,13 +64,6 @@ def runtime_error(message: str) -> ExecError:
     return ExecError(message)
 
 
-def nsenter_error(status: int, message: str) -> ExecError:
-    """Return the error for a program that nsenter(1) did not find, or a namespace that it could not enter."""
-    if status in (126, 127):
-        return ProgramStartError(message, tr("The image of this container may not have the program."))
-    return ExecError(message, title=tr("Cannot enter the pod's network namespace"))
-
-
 def handshake_error(status: int, body: bytes, action: str) -> KoError:
     """Return the error for an HTTP error status in response to the WebSocket handshake."""
     error = status_error(status, body, action)
@@ -79,6 +73,8 @@ def handshake_error(status: int, body: bytes, action: str) -> KoError:
         return runtime_error(error.what)
     if not isinstance(error, ApiUnavailableError):
         return error
+    if status in (403, 414):
+        return ProxyRefusalError(error.what, error.next_step)
     message = parse_status(body).message
     if status == 500 and (_NO_CONTAINER.search(message) or _CANNOT_START.search(message)):
         return runtime_error(message)
