@@ -18,6 +18,7 @@ from msgspec import Struct
 from ko_tui.backend.cluster.chassis import Chassis, ChassisTable, read_chassis
 from ko_tui.backend.cluster.clock import cluster_now
 from ko_tui.backend.cluster.connection import Cluster
+from ko_tui.backend.cluster.pods import OVS_LABELS, ComponentNotFoundError
 from ko_tui.backend.cluster.rejected_flows import rejected_flow
 from ko_tui.backend.cluster.routes import Link, route_to
 from ko_tui.backend.cluster.runner import CommandRun
@@ -70,6 +71,8 @@ def node_fact(function: Callable[[Cluster, str, *Ts], T]) -> Callable[[Model, st
         try:
             return function(cluster, node, *arguments)
         except KoError as error:
+            if isinstance(error, ComponentNotFoundError) and not _has_ovs_pods(cluster):
+                return SkippedError()
             return UnreadError.of(error, OPEN_VSWITCH, node)
 
     def read(model: Model, node: str, *arguments: *Ts) -> T:
@@ -91,6 +94,13 @@ def node_fact(function: Callable[[Cluster, str, *Ts], T]) -> Callable[[Model, st
         return model.read(read, node, *arguments)
 
     return held
+
+
+def _has_ovs_pods(cluster: Cluster) -> bool:
+    """Return False for a snapshot that was saved without the pods of Kube-OVN."""
+    with suppress(KoError):
+        return cluster.live or bool(cluster.app_pods(*OVS_LABELS))
+    return False
 
 
 @fact("Chassis")
