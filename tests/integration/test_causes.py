@@ -169,7 +169,9 @@ def test_a_new_pod_is_not_broken_until_its_node_has_claimed_its_port(
 def test_only_the_last_state_is_compared_with_the_present_endpoints(
     logs: tuple[DatabaseLog, DatabaseLog], monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(services, "current_endpoints", lambda *_: {("10.16.0.250", "8081")})
+    monkeypatch.setattr(
+        "ko_tui.backend.network.services.endpoints.current_endpoints", lambda *_: {("10.16.0.250", "8081")}
+    )
     start, end = service_period()
     assert states_in(logs, SERVICE, start, end)[-1].works is True
     (present,) = states_in(logs, SERVICE, start, start)

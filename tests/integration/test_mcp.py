@@ -29,7 +29,7 @@ ROUTE = "default via 10.16.0.1 dev eth0"
 JOBS: dict[str, tuple[str, Mapping[str, Any], str]] = {
     "Why can server not reach api?": ("trace", API, "default/server has no label role"),
     "Why does one request in three hang?": ("trace", {"source": "default/dhcp-pod", **WEB}, '"reply_lost"'),
-    "Why has tenant-b no network?": ("why", {"pod": "vpc2/tenant-b"}, "No interface"),
+    "Why has tenant-b no network?": ("why", {"pod": "vpc2/tenant-b"}, "no working interface"),
     "Since when is this Service down?": ("when", EMPTY, "T14:03"),
     "Is the cluster healthy, and what do I do?": ("status", {}, "why vpc2/tenant-b"),
     "Who has this address?": ("whois", {"text": "10.16.0.12"}, "web-0"),

@@ -165,6 +165,7 @@ def test_nothing_is_made_read_only(own_api: ApiOnlyLab, state: Path) -> None:
 
 KILLED = """
 import sys, time
+from ko_tui.backend.cluster.options import SessionOptions
 from ko_tui.backend.operations.temporary.run import TemporaryObjects
 from ko_tui.backend.operations.perf.run import perf_pod, perf_service
 from ko_tui.backend.session import open_session

@@ -85,6 +85,10 @@ def objects(more_pods: int = 0) -> dict[str, list[KubeObject]]:
         for row in northbound.find("Logical_Switch", ("name", "ports"), (), "")
         for port in many(row["ports"])
     }
+    southbound = recording()[0]["sb"]
+    hosts = {row["_uuid"]: row["hostname"] for row in southbound.table("Chassis").rows(("hostname",))}
+    bindings = southbound.table("Port_Binding").rows(("logical_port", "chassis"))
+    bound_to = {row["logical_port"]: hosts[uuid] for row in bindings for uuid in many(row["chassis"])}
     pods = []
     for number, row in enumerate(
         northbound.find("Logical_Switch_Port", ("_uuid", "name", "addresses", "external_ids"), (), "")
@@ -97,7 +101,8 @@ def objects(more_pods: int = 0) -> dict[str, list[KubeObject]]:
         if str(row["name"]) != f"{name}.{namespace}":
             continue
         mac, *ips = str(addresses[0]).split()
-        pods.append(_pod(namespace, name, mac, ips, switches.get(str(row["_uuid"]), ""), NODES[number % 3]))
+        node = bound_to.get(row["name"], NODES[number % 3])
+        pods.append(_pod(namespace, name, mac, ips, switches.get(str(row["_uuid"]), ""), node))
     for node in NODES:
         pods.append(_part("ovn-central", node, **{"ovn-nb-leader": "true", "ovn-sb-leader": "true"}))
         pods.append(_part("ovs", node))

@@ -3,20 +3,25 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
+from functools import cache
 from itertools import takewhile
 from typing import NamedTuple
 from urllib.parse import urlsplit
 
-from ko_tui.backend.kinds.registry import KINDS, WORKLOAD_KINDS
 from ko_tui.errors import UsageError
 from ko_tui.i18n import tr
 from ko_tui.ovn.packet import is_address, split_port
 from ko_tui.util.regex import regex
 
+# The kinds that stand for an endpoint. The command line needs these before the registry of kinds is loaded.
 _SHORT_NAMES = {
-    **{
-        name: KINDS[name].aliases[0] for name in ("Pod", "Service", "Node", *WORKLOAD_KINDS, "VirtualMachine")
-    },
+    "Pod": "po",
+    "Service": "svc",
+    "Node": "no",
+    "Deployment": "deploy",
+    "StatefulSet": "sts",
+    "DaemonSet": "ds",
+    "VirtualMachine": "vm",
     "ReplicaSet": "rs",
     "Job": "job",
     "VirtualMachineInstance": "vmi",
@@ -24,16 +29,7 @@ _SHORT_NAMES = {
 KINDS_BY_ALIAS = {
     alias: kind for kind, short in _SHORT_NAMES.items() for alias in (short, kind.lower(), f"{kind.lower()}s")
 }
-WORKLOADS = (*WORKLOAD_KINDS, "ReplicaSet", "Job")
-_ALL_KINDS_BY_ALIAS = {
-    **{
-        alias: name
-        for name, kind in KINDS.items()
-        for alias in (*kind.aliases, name.lower(), kind.resource.plural.replace("-", ""))
-    },
-    **dict.fromkeys(("ep", "endpoint", "endpoints", "endpointslice", "endpointslices"), "Endpoints"),
-    **KINDS_BY_ALIAS,
-}
+WORKLOADS = ("Deployment", "StatefulSet", "DaemonSet", "ReplicaSet", "Job")
 
 _DEFAULT_PORTS = {
     "http": 80,
@@ -72,9 +68,24 @@ def parse_resource(text: str, namespace: str) -> ResourceName | None:
     return ResourceName(kind, given or namespace, name) if kind and name else None
 
 
+@cache
+def _all_kinds_by_alias() -> dict[str, str]:
+    from ko_tui.backend.kinds.registry import KINDS  # --help does without it
+
+    return {
+        **{
+            alias: name
+            for name, kind in KINDS.items()
+            for alias in (*kind.aliases, name.lower(), kind.resource.plural.replace("-", ""))
+        },
+        **dict.fromkeys(("ep", "endpoint", "endpoints", "endpointslice", "endpointslices"), "Endpoints"),
+        **KINDS_BY_ALIAS,
+    }
+
+
 def kind_of(word: str) -> str:
     """Return the kind for a word of kubectl, such as ``netpol`` or ``subnets.kubeovn.io``; "" for any other word."""
-    return _ALL_KINDS_BY_ALIAS.get(_API_GROUP.sub("", word.lower()).replace("-", ""), "")
+    return _all_kinds_by_alias().get(_API_GROUP.sub("", word.lower()).replace("-", ""), "")
 
 
 def describing_command(alias: str, name: str) -> list[str]:

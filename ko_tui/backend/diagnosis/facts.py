@@ -20,7 +20,7 @@ from ko_tui.backend.model.current import current_model
 from ko_tui.backend.model.findings import unread_finding
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.ports import BINDINGS
-from ko_tui.backend.model.subject import Subject
+from ko_tui.backend.model.problem import Subject
 from ko_tui.backend.model.unread import SkippedError, UnreadError
 from ko_tui.backend.network.services.endpoints import lacks_ready_endpoint, stale_endpoints
 from ko_tui.backend.network.services.health_checks import OfflineEndpoints, offline_endpoints

@@ -12,9 +12,8 @@ from msgspec import Struct
 from ko_tui.backend.crashes import Crash, report_crashes, run_check
 from ko_tui.backend.model.budget import Budget
 from ko_tui.backend.model.model import Model
-from ko_tui.backend.model.problem import Problem
+from ko_tui.backend.model.problem import Check, Problem, Subject
 from ko_tui.backend.model.settling import lasting
-from ko_tui.backend.model.subject import Check, Subject
 from ko_tui.backend.model.unread import SkippedError, UnreadError
 from ko_tui.backend.progress import check_cancelled, current_cancel
 from ko_tui.errors import KoError

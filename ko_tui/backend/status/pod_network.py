@@ -240,7 +240,7 @@ def _connection_steps(cluster: Cluster, nic: Endpoint) -> list[Finding]:
     result = check_subjects(model, [subject])
     for problem in result.by_subject.get(subject, ()):
         if isinstance(problem, _CUT_OFF):
-            return [_with_release_time(model, nic, result.causes.get(problem, problem))]
+            return [_failed_step(model, nic, result.causes.get(problem, problem))]
     if result.crashes:
         return [*result.crashes]
     for error in result.unread.get(subject, ()):
@@ -253,8 +253,10 @@ def _connection_steps(cluster: Cluster, nic: Endpoint) -> list[Finding]:
     return [*steps, make_finding("pod.binding", "late" if is_late else "", port=nic.lsp, node=nic.node)]
 
 
-def _with_release_time(model: Model, nic: Endpoint, problem: Problem) -> Finding:
+def _failed_step(model: Model, nic: Endpoint, problem: Problem) -> Finding:
     finding = pod_finding(problem, model.namespace)
+    if type(problem) is Unplugged:  # all steps before this one are done
+        finding = replace(finding, next_step=tr("Recreate the pod."))
     if isinstance(problem, Unplugged) and not problem.error and (time := _release_time(model.cluster, nic)):
         return replace(finding, evidence=tr("ovn-controller released the port at {time}", time=time))
     return finding

@@ -27,7 +27,7 @@ from ko_tui.backend.model.nodes import (
 )
 from ko_tui.backend.model.pods import INSIDE_PODS, pod_links
 from ko_tui.backend.model.ports import all_bindings
-from ko_tui.backend.model.subject import Subject
+from ko_tui.backend.model.problem import Subject
 from ko_tui.backend.model.unread import UnreadError
 from ko_tui.backend.network.nodes.registration import ChassisHost
 from ko_tui.backend.network.nodes.subject import NodeSubject

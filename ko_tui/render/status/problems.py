@@ -124,7 +124,9 @@ def _listed(finding: Finding) -> ListedProblem:
     if finding.key.startswith(UNREACHABLE) and finding.facts["destination"]:
         words = (finding.facts[fact] for fact in ("pod", "destination", "protocol", "port"))
         return ListedProblem(finding, command=" ".join(["trace", *map(str, filter(None, words))]))
-    is_about_pod = finding.object and (finding.key.startswith("port.") or finding.facts.get("kind") == "Pod")
+    is_about_pod = finding.object and (
+        finding.key.startswith(("port.", "pod.")) or finding.facts.get("kind") == "Pod"
+    )
     return ListedProblem(finding, command=f"why {finding.object}" if is_about_pod else "")
 
 

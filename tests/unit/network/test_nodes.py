@@ -13,8 +13,7 @@ from ko_tui.backend.model.checks import check_all
 from ko_tui.backend.model.findings import finding_of
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.nodes import all_node_names
-from ko_tui.backend.model.problem import Problem
-from ko_tui.backend.model.subject import Subject
+from ko_tui.backend.model.problem import Problem, Subject
 from ko_tui.backend.network.nodes import conditions, daemons, devices, registration, tunnels
 from ko_tui.backend.network.ports import binding, rows
 from ko_tui.backend.reach.reachability import reach

@@ -16,8 +16,7 @@ from ko_tui.backend.inventory.pods import Pods
 from ko_tui.backend.inventory.why import Why
 from ko_tui.backend.model.checks import CheckResult, check_all, check_subjects
 from ko_tui.backend.model.model import Model
-from ko_tui.backend.model.problem import Problem
-from ko_tui.backend.model.subject import Subject
+from ko_tui.backend.model.problem import Problem, Subject
 from ko_tui.backend.reach.reachability import reach
 from ko_tui.backend.source import ExecTimeoutError
 from ko_tui.backend.trace.query import TraceQuery

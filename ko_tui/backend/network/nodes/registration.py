@@ -10,8 +10,7 @@ from ko_tui.backend.finding import Severity
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.nodes import all_node_names, chassis_table
 from ko_tui.backend.model.path import PacketPath
-from ko_tui.backend.model.problem import Problem
-from ko_tui.backend.model.subject import Subject
+from ko_tui.backend.model.problem import Problem, Subject
 from ko_tui.backend.network.nodes.subject import CONTROLLER_DELAY, NodeSubject
 from ko_tui.i18n import N_
 from ko_tui.ovn.verdict import Verdict

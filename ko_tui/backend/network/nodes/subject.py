@@ -13,8 +13,8 @@ from ko_tui.backend.model.nodes import (
     node_reads,
     node_state,
 )
+from ko_tui.backend.model.problem import Subject
 from ko_tui.backend.model.slow_reads import SlowRead
-from ko_tui.backend.model.subject import Subject
 from ko_tui.ovn.object_ref import ObjectRef
 
 CONTROLLER_DELAY = 1.0  # seconds in which ovn-controller follows a change of its node or of the database

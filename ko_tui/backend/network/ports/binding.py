@@ -43,7 +43,7 @@ class Unplugged(Unbound, frozen=True):
     title = N_("The port of {name} is not bound: it has no working interface on {node}")
     brief = N_("no interface on the node")
     evidence = "{error}"
-    advice = N_("Recreate the pod.")
+    advice = Unexplained.advice
     error: str
 
 

@@ -15,9 +15,8 @@ from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.path import PacketPath
 from ko_tui.backend.model.pods import lacks_default_route, may_enter, pod_links
 from ko_tui.backend.model.ports import ROUTER_PORTS, all_bindings, all_endpoints, current_nic, disabled_ports
-from ko_tui.backend.model.problem import Problem
+from ko_tui.backend.model.problem import Problem, Subject
 from ko_tui.backend.model.slow_reads import SlowRead
-from ko_tui.backend.model.subject import Subject
 from ko_tui.backend.model.unread import UnreadError
 from ko_tui.backend.network.nodes.subject import NodeSubject
 from ko_tui.i18n import N_
