@@ -233,7 +233,7 @@ def lost_node(pod: BrokenPod) -> None:
 
 
 STATES: dict[Callable[[BrokenPod], None], tuple[str, str]] = {
-    lost_node: ("pod.node", f"Node {WORKER} is not ready"),
+    lost_node: ("node.not_ready", f"Node {WORKER} is not ready"),
     missing_volume: ("pod.not_started", "FailedMount"),
     no_subnet_in_namespace: ("pod.subnet", "Namespace default has no subnet"),
     unknown_subnet: ("pod.subnet", "Subnet ovn-defualt does not exist"),

@@ -71,17 +71,23 @@ def connection_history_lines(history: ConnectionHistory, now: float) -> list[Lin
             )
         )
     notes = text_lines(*origin_notes(history.log, now), tone="dim")
-    return [*_pod_fault_lines(history), *lines, BLANK, *notes]
+    return [*_present_problem_lines(history), *lines, BLANK, *notes]
 
 
-def _pod_fault_lines(history: ConnectionHistory) -> list[Line]:
-    """Return the fault inside a pod that breaks a connection which works in OVN; no lines without one."""
+def _present_problem_lines(history: ConnectionHistory) -> list[Line]:
+    """Return the problem of a pod or node that the databases do not record; no lines without one."""
     fault = next((finding for finding in history.present_problems if finding.verdict), None)
     if fault is None:
         return []
+    is_broken = history.works is False
+    headline = (
+        tr("Broken in a pod or on a node, since an unknown time.")
+        if is_broken
+        else tr("Whether it works now is unknown.")
+    )
     return [
-        *text_lines(tr("Broken inside a pod, since an unknown time."), tone="strong"),
-        *text_lines(fault.title, tone="bad", indent="  "),
+        *text_lines(headline, tone="strong"),
+        *text_lines(fault.title, tone="bad" if is_broken else "warn", indent="  "),
         *text_lines(fault.next_step, indent="  "),
         BLANK,
         *text_lines(tr("In OVN:")),
