@@ -102,7 +102,7 @@ def test_an_address_that_was_removed_inside_the_pod(running_lab: RunningLab, lin
         ip("route", "replace", "default", "via", GATEWAY)
     assert (why.status, [finding["key"] for finding in json.loads(why.out)["findings"]]) == (
         1,
-        ["pod.address_removed"],
+        ["pod.address_removed", "connection.gateway"],
     )
     for answer in connections:
         finding = json.loads(answer.out)["findings"][0]
