@@ -12,11 +12,14 @@ import pytest
 
 from ko_tui.backend.cluster.lookup import find_endpoint
 from ko_tui.backend.cluster.options import SessionOptions
+from ko_tui.backend.database_log.log import read_database_log
 from ko_tui.backend.model.checks import check_subjects
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.ports import all_bindings
 from ko_tui.backend.network.ports.subject import Nic
 from ko_tui.backend.session import open_session
+from ko_tui.backend.status.model import Health
+from ko_tui.backend.status.southbound import add_untranslated_rows
 from ko_tui.backend.trace.query import TraceQuery
 from tests.lab.cluster import Lab
 from tests.lab.running import RunningLab
@@ -138,3 +141,21 @@ def test_pods_that_come_and_go_between_two_reads_have_no_problem(running_lab: Ru
     assert {problem.subject.name for problem in result.passing} == {leaving.key, coming.key}
     assert not result.problems
     assert not result.errors
+
+
+def test_a_port_that_is_newer_than_the_northbound_copy_is_translated(
+    running_lab: RunningLab, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr("ko_tui.backend.status.southbound.NORTHD_DELAY", 0.001)  # the lab's log is short
+    options = SessionOptions(kubeconfig=str(running_lab.kubeconfig), context="admin")
+    health = Health(0.0)
+    with closing(open_session(options)) as session, session.question():
+        session.database("nb")
+        read_database_log(session, "nb")
+        running_lab.cluster.nbctl("--wait=hv", "lsp-add", "ovn-default", "newer")
+        try:
+            add_untranslated_rows(session, health)
+        finally:
+            running_lab.cluster.nbctl("--wait=sb", "lsp-del", "newer")
+    assert not health.faults
+    assert "Logical_Switch_Port newer" in health.being_translated

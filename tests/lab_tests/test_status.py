@@ -26,7 +26,7 @@ from ko_tui.backend.snapshot.save import save_snapshot
 from ko_tui.backend.snapshot.source import open_snapshot
 from ko_tui.backend.source import PodRef
 from ko_tui.backend.status import components as leases
-from ko_tui.backend.status import node_rules, southbound
+from ko_tui.backend.status import southbound
 from ko_tui.backend.status.collect import collect_health
 from ko_tui.backend.status.model import Health
 from ko_tui.backend.status.southbound import add_untranslated_rows
@@ -323,12 +323,14 @@ def test_a_stuck_node_without_a_tunnel(broken: RunningLab, monkeypatch: pytest.M
         finding = next(f for f in health.findings if f.key == "chassis.tunnel")
         assert (
             finding.title == f"Node {node.name} has no tunnel to {other.name}"
-            and other.ip in finding.evidence
+            and finding.facts["address"] == other.ip
         )
-        monkeypatch.setattr(node_rules, "STUCK_SECONDS", 0.0)
+        monkeypatch.setattr("ko_tui.backend.network.nodes.daemons.STUCK_SECONDS", 0.0)
         cluster.nbctl("--wait=sb", "sync")
         health = health_when(broken, lambda h: "chassis.stuck" in keys(h))
-        assert keys(health) == {"chassis.stuck"} and "delete pod" in health.findings[0].next_step
+        stuck, tunnel = health.findings
+        assert "delete pod" in stuck.next_step
+        assert tunnel.facts["caused_by"] == stuck.key
     finally:
         on_node("ovn-appctl", "-t", "ovn-controller", "debug/resume")
     health_when(broken, lambda h: not keys(h))
@@ -355,8 +357,8 @@ def test_the_ends_of_tunnels(broken: RunningLab) -> None:
             )
         set_address(node.ip)
         place.run("ovs-vsctl", "set", "Open_vSwitch", ".", "external_ids:ovn-encap-type=vxlan")
-        health = health_when(broken, lambda h: "chassis.tunnel" in keys(h))
-        assert health.findings[0].title.startswith("Nodes have different tunnel types: ")
+        health = health_when(broken, lambda h: "chassis.tunnel_type" in keys(h))
+        assert health.findings[0].object == node.name
         place.run("ovs-vsctl", "set", "Open_vSwitch", ".", "external_ids:ovn-encap-type=geneve")
         for mtu, keys_found in (("1457", {"mtu.ovn0"}), ("1458", set())):  # pods have 1400
             small.run("ip", "link", "set", "eth0", "mtu", mtu)
@@ -401,7 +403,7 @@ def test_interfaces_that_are_down_or_on_two_nodes(broken: RunningLab) -> None:
     name = place.run("ovs-vsctl", "--bare", "--columns=name", *interface).stdout.strip()
     for device, key, title in (
         ("eth1", "node.interface", f"Interface eth1 of node {NODES[1].name} is down"),
-        (name, "port.down", "The interface of default/client is down"),
+        (name, "port.down", f"Interface {name} of default/client is down on {NODES[1].name}"),
     ):
         place.run("ip", "link", "set", device, "down")
         health = health_when(broken, lambda h, wanted=key: wanted in keys(h))  # type: ignore[misc]

@@ -9,7 +9,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from typing import NamedTuple
 
-from ko_tui.backend.cluster.connection import Cluster
+from ko_tui.backend.cluster.connection import ROWS_AGE, Cluster
 from ko_tui.backend.cluster.row_query import RowQuery
 from ko_tui.ovn.ovsdb.database import Database
 from ko_tui.ovn.ovsdb.rows import Row, many
@@ -39,9 +39,9 @@ class Mismatch(NamedTuple):
     is_stale: bool
 
 
-def read_southbound(cluster: Cluster) -> SouthboundRows:
+def read_southbound(cluster: Cluster, max_age: float = ROWS_AGE) -> SouthboundRows:
     """Return the southbound rows that are compared, with one query or from the copy. Raises ClusterError."""
-    return [rows.value for rows in cluster.select(_QUERIES)]
+    return [rows.value for rows in cluster.select(_QUERIES, max_age=max_age)]
 
 
 def compared_tables(northbound: Database, southbound: SouthboundRows) -> list[object]:

@@ -18,6 +18,7 @@ from ko_tui.backend.drift.southbound import (
     read_southbound,
 )
 from ko_tui.backend.guard.modes import STRICT
+from ko_tui.backend.model.settling import lasting
 from ko_tui.backend.source import Cancel, NotInSnapshotError
 from ko_tui.backend.status.faults import make_fault
 from ko_tui.backend.status.model import Health
@@ -37,6 +38,12 @@ class _Comparison(NamedTuple):
     unchecked: str = ""
 
 
+class _Suspect(NamedTuple):
+    key: str
+    identity: Mismatch
+    delay: float = 1.0  # seconds; the log already covers NORTHD_DELAY
+
+
 def add_untranslated_rows(cluster: Cluster, health: Health, cancel: Cancel | None = None) -> None:
     """Add a fault for each northbound row whose southbound rows have differed for NORTHD_DELAY. Raises KoError.
 
@@ -52,8 +59,8 @@ def add_untranslated_rows(cluster: Cluster, health: Health, cancel: Cancel | Non
         health.southbound_unchecked = comparison.unchecked
         return
     start = comparison.time - NORTHD_DELAY
-    lasting = sorted(mismatch for mismatch, time in comparison.first_seen.items() if time <= start)
-    by_row = {f"{mismatch.table} {mismatch.name}": mismatch for mismatch in lasting}
+    overdue = sorted(mismatch for mismatch, time in comparison.first_seen.items() if time <= start)
+    by_row = {f"{mismatch.table} {mismatch.name}": mismatch for mismatch in overdue}
     health.faults.extend(
         make_fault("northd.untranslated", row, _describe(mismatch), about="", table=mismatch.table)
         for row, mismatch in by_row.items()
@@ -77,12 +84,12 @@ def _compare(cluster: Cluster, cancel: Cancel | None) -> _Comparison:
     known = previous.first_seen
     unchecked = ""
     if current and not previous.tables:
-        lasting, unchecked = _lasting(cluster, current, southbound, cancel)
-        known = dict.fromkeys(lasting, 0.0)
+        overdue, unchecked = _overdue(cluster, current, southbound, cancel)
+        known = dict.fromkeys(_confirmed(cluster, overdue, cancel), 0.0)
     return _Comparison(now, {mismatch: known.get(mismatch, now) for mismatch in current}, tables, unchecked)
 
 
-def _lasting(
+def _overdue(
     cluster: Cluster, current: set[Mismatch], southbound: SouthboundRows, cancel: Cancel | None
 ) -> tuple[list[Mismatch], str]:
     """Return the mismatches that no recent northbound transaction explains, or why that is unknown."""
@@ -104,6 +111,20 @@ def _lasting(
         for mismatch in current & mismatches(recent.begin, southbound)
         if (mismatch.member.partition("=")[0] or mismatch.name).encode() not in written
     ], ""
+
+
+def _confirmed(cluster: Cluster, overdue: Sequence[Mismatch], cancel: Cancel | None) -> Sequence[Mismatch]:
+    """Return those that a second reading shows too. The southbound rows can be newer than the copy and its log."""
+    if not cluster.live or not overdue:
+        return overdue
+
+    def read_again(suspects: Sequence[_Suspect]) -> list[_Suspect]:
+        northbound = cluster.database("nb", cancel=cancel, max_age=0.0)
+        current = mismatches(northbound, read_southbound(cluster, max_age=0.0))
+        return [suspect for suspect in suspects if suspect.identity in current]
+
+    suspects = [_Suspect(mismatch.table, mismatch) for mismatch in overdue]
+    return [suspect.identity for suspect in lasting(suspects, read_again, cancel)]
 
 
 def _describe(mismatch: Mismatch) -> str:
