@@ -184,7 +184,7 @@ async def test_details_come_part_by_part_and_errors_stand_in_their_place(running
 async def test_the_filter_looks_into_all_columns_and_takes_words_in_any_order(running: Running) -> None:
     async with running() as driven:
         await driven.press("slash")
-        await driven.type("plane prod")
+        await driven.type("plane batch")
         await driven.until(lambda: driven.heard(PromptLine.Changed))
         screen = screen_of(driven)
         await driven.until(lambda: screen.table.closest or len(screen.table.matching) == 0)
@@ -192,7 +192,7 @@ async def test_the_filter_looks_into_all_columns_and_takes_words_in_any_order(ru
         await driven.until(lambda: screen.table.closest)
         assert screen.table.shown()
         for endpoint in screen.table.shown():
-            assert "plane" in endpoint.node and endpoint.namespace == "prod"
+            assert "plane" in endpoint.node and endpoint.namespace == "batch"
 
 
 @drives("pods.why-not", "pods.who")

@@ -4,8 +4,6 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
 
-from msgspec import Struct
-
 from ko_tui.catalog import text_for
 from ko_tui.i18n import N_, tr
 from ko_tui.ovn.explain.model import ExplainedStage, ExplainedTrace
@@ -31,19 +29,11 @@ from ko_tui.util.escaping import one_line, visible
 
 STATE_CELLS = 72
 MAX_REGISTER_CELLS = 18
-_HEADER_PREFIXES = ("eth.", "ip4.", "ip6.", "ip.", "tcp.", "udp.", "sctp.", "icmp", "arp.", "nd.", "vlan.")
 _ENDINGS = {
     Verdict.DELIVERED: N_("DELIVERED"),
     Verdict.REPLIED: N_("ANSWERED BY OVN"),
     Verdict.DROPPED: N_("DROPPED"),
 }
-
-
-class StageFacts(Struct):
-    """What sets a stage apart in a list."""
-
-    ends: str = ""  # the verdict, if a branch ends here
-    header_changed: bool = False  # it changes the packet itself, not only registers
 
 
 def explained_trace_lines(explained: ExplainedTrace, width: int, *, everything: bool = False) -> list[Line]:
@@ -170,15 +160,3 @@ def _register_lines(stage: ExplainedStage) -> Iterator[Line]:
             (visible(register.fact or register.title), ""),
             (meaning, "dim"),
         ]
-
-
-def stage_facts(trace: ExplainedTrace) -> list[StageFacts]:
-    """Return for each stage whether a branch ends there, and whether it changes a header."""
-    verdicts = {id(outcome.stage): str(outcome.verdict) for outcome in trace.outcomes}
-    return [
-        StageFacts(
-            verdicts.get(id(stage.stage), ""),
-            any(name.startswith(_HEADER_PREFIXES) for name in stage.changed),
-        )
-        for stage in trace.stages
-    ]
