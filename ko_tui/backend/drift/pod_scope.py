@@ -8,7 +8,7 @@ from functools import cached_property, partial
 from ko_tui.backend.cluster.endpoints import Endpoint
 from ko_tui.backend.drift.policies.by_hand import ACL_PARENTS
 from ko_tui.backend.drift.policies.groups import GROUPS, SET_USERS, SETS
-from ko_tui.backend.drift.policies.targets import PORTS, pod_key
+from ko_tui.backend.drift.policies.targets import PORTS
 from ko_tui.backend.kinds.pods import Namespace, Pod
 from ko_tui.backend.kinds.registry import KINDS
 from ko_tui.backend.model.model import Model
@@ -35,7 +35,7 @@ class PodScope:
         self._model = model
         self._rules: Mapping[str, Callable[[], Iterable[str]]] = {
             "": lambda: [""],
-            "Pod": lambda: map(pod_key, nics),
+            "Pod": lambda: (nic.pod_key for nic in nics),
             "Node": lambda: (nic.node for nic in nics),
             "Subnet": lambda: (nic.switch for nic in nics),
             "NetworkPolicy": partial(self._policies, "NetworkPolicy", self._may_select),
@@ -82,7 +82,7 @@ class PodScope:
 
     @cached_property
     def _pod_and_namespace(self) -> tuple[KubeObject, KubeObject]:
-        pod = self._model.object(Pod, pod_key(self._nics[0]))
+        pod = self._model.object(Pod, self._nics[0].pod_key)
         namespace = self._model.object(Namespace, self._nics[0].namespace)
         return pod.raw if pod else KubeObject(), namespace.raw if namespace else KubeObject()
 

@@ -23,6 +23,7 @@ from ko_tui.backend.cluster.rejected_flows import rejected_flow
 from ko_tui.backend.cluster.routes import Link, route_to
 from ko_tui.backend.cluster.runner import CommandRun
 from ko_tui.backend.cluster.switch_ports import Bridge, read_bridge
+from ko_tui.backend.cluster.tool_errors import require_success
 from ko_tui.backend.cluster.tunnel_devices import has_kernel_datapath, peers_without_route, read_links
 from ko_tui.backend.kinds.base import StatusCondition
 from ko_tui.backend.kinds.nodes import Node
@@ -185,7 +186,7 @@ def _unrouted_peers(cluster: Cluster, node: str) -> set[str]:
 def bridge_nics(cluster: Cluster, node: str, name: str) -> Sequence[str]:
     """Return the NICs of the bridge to a physical network."""
     run = cluster.run(cluster.ovs(node), ("ovs-vsctl", "--timeout=2", "list-ifaces", name), timeout=TIMEOUT)
-    return [nic for nic in run.stdout.split() if not nic.startswith("patch-")]
+    return [nic for nic in require_success(run).stdout.split() if not nic.startswith("patch-")]
 
 
 def device_to(model: Model, node: str, address: str) -> str:

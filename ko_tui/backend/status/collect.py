@@ -17,7 +17,7 @@ from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.database_size import SIZE_AGE
 from ko_tui.backend.cluster.endpoints import Endpoint
 from ko_tui.backend.cluster.pods import CENTRAL
-from ko_tui.backend.cluster.question import question
+from ko_tui.backend.cluster.question import THIS_QUESTION, question
 from ko_tui.backend.crashes import (
     Crash,
     run_check,
@@ -58,14 +58,7 @@ from ko_tui.backend.status.raft_rules import check_raft
 from ko_tui.backend.status.raft_state import is_unknown
 from ko_tui.backend.status.routing import routing_faults
 from ko_tui.backend.status.rules import evaluate_health
-from ko_tui.backend.status.schedule import (
-    CENTRAL_COMMANDS,
-    MAX_NODES,
-    THIS_STATUS,
-    NodeChoice,
-    Schedule,
-    session_schedule,
-)
+from ko_tui.backend.status.schedule import CENTRAL_COMMANDS, MAX_NODES, NodeChoice, Schedule, session_schedule
 from ko_tui.backend.status.services import add_empty_services
 from ko_tui.backend.status.southbound import add_untranslated_rows
 from ko_tui.backend.status.subjects import (
@@ -247,7 +240,7 @@ def _central_parts(
     costs = {"daemons": CENTRAL_COMMANDS * len(pods), "size": 1}
     version = (pod_versions(map(Pod, pods)), raft_version(cluster, "nb"), raft_version(cluster, "sb"))
     due = schedule.central_parts(costs, version)
-    ages = {name: THIS_STATUS if name in due else math.inf for name in costs}
+    ages = {name: THIS_QUESTION if name in due else math.inf for name in costs}
     daemons = partial(central.query_daemons, cluster, pods, () if packets else ("nb", "sb"), ages["daemons"])
     northd = _Part("northd", lambda: central.add_northd(health, daemons()))
     if packets:

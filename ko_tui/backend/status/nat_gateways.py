@@ -16,7 +16,7 @@ from ko_tui.backend.cluster.all_nodes import map_parallel
 from ko_tui.backend.cluster.clock import STARTUP_SECONDS, seconds_since
 from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.listing import list_decoded
-from ko_tui.backend.cluster.question import fresh_facts, question
+from ko_tui.backend.cluster.question import THIS_QUESTION, fresh_facts, question
 from ko_tui.backend.diagnosis import nat_gateway
 from ko_tui.backend.diagnosis.nat_gateway import NAT_GATEWAY
 from ko_tui.backend.drift.difference import Unchecked
@@ -28,7 +28,6 @@ from ko_tui.backend.source import Cancel, ForbiddenError, NotInSnapshotError
 from ko_tui.backend.status.faults import make_fault
 from ko_tui.backend.status.model import Health
 from ko_tui.backend.status.object_states.lists import kubectl_command
-from ko_tui.backend.status.schedule import THIS_STATUS
 from ko_tui.errors import KoError, PolicyRefusal
 from ko_tui.i18n import N_, tr
 from ko_tui.ovn.object_ref import ObjectRef
@@ -93,7 +92,7 @@ def _check(cluster: Cluster, repeated: bool, pod: KubeObject) -> list[str] | str
     wanted = list(_wanted(cluster, pod))
     key = ("gateway check", pod.metadata.uid, started, repr(wanted))
     read = partial(_read_missing, cluster, pod, wanted)
-    missing = cluster.cache.get(key, read, max_age=KEPT_SECONDS if repeated else THIS_STATUS).value
+    missing = cluster.cache.get(key, read, max_age=KEPT_SECONDS if repeated else THIS_QUESTION).value
     return cluster.cache.get(key, read, max_age=RETRY_SECONDS).value if missing else missing
 
 

@@ -21,7 +21,6 @@ MAX_SUSPECTS = 12  # of these; the rest is a sample of the others
 # Costs are in commands, so that the limits also hold where each command needs its own exec.
 NODE_COMMANDS = 5  # in two execs
 CENTRAL_COMMANDS = 5  # in one exec, for each pod
-THIS_STATUS = 0.001  # as a maximum age in the cache: read since the question began
 KEPT_SECONDS = 1800.0  # after which a node counts as not queried again
 SAMPLE_SECONDS = 60.0  # for which repeated commands take the same sample, so that they use the cache
 

@@ -17,7 +17,7 @@ from ko_tui.backend.model.problem import Problem, Subject
 from ko_tui.backend.network.nodes import conditions, daemons, devices, registration, tunnels
 from ko_tui.backend.network.ports import binding, rows
 from ko_tui.backend.reach.reachability import reach
-from ko_tui.backend.source import Cancel, ExecTimeoutError, ForbiddenError
+from ko_tui.backend.source import Cancel, ExecResult, ExecTimeoutError, ForbiddenError
 from ko_tui.backend.status.collect import collect_health
 from ko_tui.backend.trace.request import parse_line, parse_words
 from ko_tui.backend.trace.whole import trace_request
@@ -174,6 +174,13 @@ def test_bridge_with_one_working_nic_forwards(cluster: ChangedCluster) -> None:
     for node in all_node_names(Model(cluster.session)):
         cluster.edit_output(node, "=2 list-ifaces", lambda names: f"{names}eth8\n")
     assert traced(cluster, line) == healthy
+
+
+def test_bridge_whose_nics_cannot_be_listed_is_unknown(cluster: ChangedCluster) -> None:
+    make(cluster, devices.NicDown)
+    for node in all_node_names(Model(cluster.session)):
+        cluster.edit_output(node, "=2 list-ifaces", lambda _: ExecResult(b"", b"Alarm clock", 142, 0.0))
+    assert traced(cluster, "default/web-0 8.8.8.8 tcp 443") == (Verdict.UNKNOWN, devices.NicDown.key)
 
 
 def test_nothing_leaves_by_a_node_without_its_join_address(cluster: ChangedCluster) -> None:

@@ -13,7 +13,7 @@ from ko_tui.backend.drift.difference import Difference
 from ko_tui.backend.drift.policies.acls import AclRule, acl_rows, is_by_hand
 from ko_tui.backend.drift.policies.groups import GROUPS
 from ko_tui.backend.drift.policies.infrastructure import FILTERING_GROUPS, SWITCHES
-from ko_tui.backend.drift.policies.targets import pod_key, running_nic
+from ko_tui.backend.drift.policies.targets import running_nic
 from ko_tui.backend.model.model import Index, Model
 from ko_tui.backend.network.policies.acls import DIRECTIONS
 from ko_tui.i18n import tr
@@ -60,7 +60,7 @@ def compare_acl(model: Model, row: Row) -> Iterator[Difference]:
 
 
 def _applies_to_all(model: Model, pods: list[str], parent: Row) -> bool:
-    members = {pod_key(nic) for port in parent["ports"] if (nic := running_nic(model, port))}
+    members = {nic.pod_key for port in parent["ports"] if (nic := running_nic(model, port))}
     return len(pods) > 1 and members.issubset(pods)
 
 
@@ -83,7 +83,7 @@ def _affected_pods(model: Model, rule: AclRule, table: str, parent: Row) -> list
     matching = list(filter(may_match, nics))
     if rule.drops and not matching and "port ==" not in rule.match:
         matching = nics  # it still applies at the port to the router
-    return sorted(set(map(pod_key, matching)))
+    return sorted({nic.pod_key for nic in matching})
 
 
 def _outranks(model: Model, rule: AclRule, table: str, uuid: str) -> bool:

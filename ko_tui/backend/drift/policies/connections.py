@@ -16,7 +16,6 @@ from ko_tui.backend.drift.incremental import IncrementalComparison
 from ko_tui.backend.drift.policies.acls import INCOMPLETE, NOT_IN_FORCE, TOO_CLOSED, TOO_OPEN
 from ko_tui.backend.drift.policies.groups import FilterScope
 from ko_tui.backend.drift.policies.registry import POLICY_COMPARISONS
-from ko_tui.backend.drift.policies.targets import pod_key
 from ko_tui.backend.finding import Finding, Severity
 from ko_tui.backend.network.policies.acls import TrafficDirection
 from ko_tui.i18n import tr
@@ -51,7 +50,7 @@ class PolicyDifferences:
         self, nic: Endpoint, direction: TrafficDirection, peer: str, *, is_dropped: bool
     ) -> Iterator[Difference]:
         """Yield the differences that can explain why the ACLs of a NIC drop, or pass, a connection with an address."""
-        key = pod_key(nic)
+        key = nic.pod_key
         candidates = [*self._of_pod.get(key, ())]
         if peer:
             for difference, scope in (*self._of_peer.get(peer, ()), *self._of_peer.get("", ())):

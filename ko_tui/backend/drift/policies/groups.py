@@ -18,13 +18,7 @@ from ko_tui.backend.drift.policies.acls import (
     acl_changes,
     acl_rows,
 )
-from ko_tui.backend.drift.policies.targets import (
-    PORTS,
-    is_cluster_ip,
-    pod_key,
-    pods_with_address,
-    running_nic,
-)
+from ko_tui.backend.drift.policies.targets import PORTS, is_cluster_ip, pods_with_address, running_nic
 from ko_tui.backend.kinds.pods import Pod
 from ko_tui.backend.kinds.subnets import Subnet
 from ko_tui.backend.model.model import Index, Model
@@ -139,7 +133,7 @@ class GroupComparison:
     @cached_property
     def _pods(self) -> list[str]:
         """The keys of the pods that it applies to. One without a port has its own difference."""
-        return sorted({pod_key(nic) for nic in self._needed.members if self._model.uuid_of(PORTS, nic.lsp)})
+        return sorted({nic.pod_key for nic in self._needed.members if self._model.uuid_of(PORTS, nic.lsp)})
 
     @cached_property
     def _oldest_pod(self) -> list[Pod]:
@@ -190,9 +184,9 @@ class GroupComparison:
                 )
 
     def _member_fields(self, group: Row, nic: Endpoint) -> dict[str, Any]:
-        pod = self._model.object(Pod, pod_key(nic))
+        pod = self._model.object(Pod, nic.pod_key)
         where = {"table": GROUPS, "row": group["name"], "uuid": group["_uuid"], "column": "ports"}
-        return where | {"affected": [pod_key(nic)], "inputs": [pod] if pod else []}
+        return where | {"affected": [nic.pod_key], "inputs": [pod] if pod else []}
 
     @cached_property
     def _permitted_ports(self) -> set[str]:

@@ -10,7 +10,7 @@ from ko_tui.backend.cluster.endpoints import Endpoint
 from ko_tui.backend.drift.difference import Difference
 from ko_tui.backend.drift.policies.acls import NOT_IN_FORCE, TOO_CLOSED, acl_rows
 from ko_tui.backend.drift.policies.groups import GROUPS, FilterScope, GroupComparison, policy_difference
-from ko_tui.backend.drift.policies.targets import PORTS, pod_key, running_nic
+from ko_tui.backend.drift.policies.targets import PORTS, running_nic
 from ko_tui.backend.kinds.pods import Pod
 from ko_tui.backend.kinds.policies import SecurityGroup
 from ko_tui.backend.model.model import Model
@@ -69,7 +69,7 @@ def compare_deny_all(model: Model, row: Row) -> Iterator[Difference]:
         return
     for uuid in group["ports"]:
         nic = running_nic(model, uuid)
-        pod = model.object(Pod, pod_key(nic)) if nic and not nic.security_groups else None
+        pod = model.object(Pod, nic.pod_key) if nic and not nic.security_groups else None
         if nic is not None and pod is not None:
             yield policy_difference(
                 "Pod",

@@ -47,9 +47,4 @@ def _running_nic(model: Model, port_uuid: str) -> Endpoint | None:
 
 def pod_keys(model: Model, port_uuids: Collection[str]) -> list[str]:
     """Return the keys of the running pods that have these ports, sorted."""
-    return sorted({pod_key(nic) for uuid in port_uuids if (nic := running_nic(model, uuid))})
-
-
-def pod_key(nic: Endpoint) -> str:
-    """Return the key of the pod that has a NIC."""
-    return f"{nic.namespace}/{nic.name}"
+    return sorted({nic.pod_key for uuid in port_uuids if (nic := running_nic(model, uuid))})
