@@ -107,11 +107,11 @@ def _find_all(model: Model, types: Sequence[type[Subject]]) -> CheckResult:
 
 
 def _find(model: Model, subjects: Iterable[Subject]) -> CheckResult:
-    """Run the checks. Subjects of one type on one node are a group, which is checked again as a whole."""
-    by_place: dict[Hashable, list[Subject]] = {}
+    """Run the checks. A group of subjects is checked again as a whole."""
+    by_group: dict[Hashable, list[Subject]] = {}
     for subject in subjects:
-        by_place.setdefault((type(subject), subject.node), []).append(subject)
-    groups = list(map(tuple, by_place.values()))
+        by_group.setdefault(subject.group, []).append(subject)
+    groups = list(map(tuple, by_group.values()))
     prefetch(
         model, (subject for group in groups if not model.has_shared(_check_group, group) for subject in group)
     )
@@ -217,8 +217,10 @@ def _confirm(model: Model, suspects: Sequence[Problem]) -> None:
 
     def read_again(problems: Sequence[Problem]) -> list[Problem]:
         again = _read_again(model, problems)
-        errors = {subject.name: errors[0] for subject, errors in again.unread.items() if subject}
-        outcomes.update((problem.identity, errors.get(problem.subject.name, False)) for problem in problems)
+        errors = {subject.identity: errors[0] for subject, errors in again.unread.items() if subject}
+        outcomes.update(
+            (problem.identity, errors.get(problem.subject.identity, False)) for problem in problems
+        )
         return again.problems
 
     if new := [problem for problem in suspects if problem.identity not in confirmed]:
@@ -257,10 +259,11 @@ def _budget_for(model: Model, problems: Sequence[Problem]) -> Budget:
 def _first_causes(model: Model, result: CheckResult) -> dict[Problem, Problem]:
     """Return the first cause of each problem that one of its subject, or of a dependency, explains."""
     direct: dict[Problem, Problem] = {}
+    shared = [subject for subject in result.by_subject if subject.is_shared]
     for subject, problems in result.by_subject.items():
         candidates = [
             cause
-            for dependency in reversed(with_dependencies(model, [subject]))
+            for dependency in (*reversed(with_dependencies(model, [subject])), *shared)
             for cause in result.by_subject.get(dependency, ())
             if type(cause).explains is not Problem.explains
         ]

@@ -31,16 +31,28 @@ class Subject(Struct, frozen=True):
     name: str
     node: str
 
+    is_shared: ClassVar[bool] = False
+    """Whether all subjects depend on it. It is checked only if a command selects it."""
+
     @classmethod
     def check(cls, function: Check[Self]) -> Check[Self]:
         """Register a check of this type and its subclasses. It yields problems, and lets an UnreadError pass."""
         _CHECKS.append((cls, function))
         return function
 
-    @classmethod
-    def checks(cls) -> Sequence[Check[Self]]:
+    def checks(self) -> Sequence[Check[Self]]:
         """Return the checks of this type. The package of a subject imports all of its checks."""
-        return [function for owner, function in _CHECKS if issubclass(cls, owner)]
+        return [function for owner, function in _CHECKS if isinstance(self, owner)]
+
+    @property
+    def group(self) -> Hashable:
+        """Subjects of one group have the same checks, which are repeated together."""
+        return type(self), self.node
+
+    @property
+    def identity(self) -> Hashable:
+        """A value that is the same in each model that has the subject."""
+        return self.name
 
     @classmethod
     def all(cls, model: Model) -> Iterable[Self]:
@@ -112,7 +124,7 @@ class Problem(Struct, frozen=True):
     @property
     def identity(self) -> Hashable:
         """A value that stays the same for as long as the problem lasts."""
-        return self.key, self.subject.name, self.label
+        return self.key, self.subject.identity, self.label
 
     @property
     def nodes(self) -> Sequence[str]:

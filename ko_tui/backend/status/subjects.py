@@ -25,6 +25,7 @@ from ko_tui.backend.model.nodes import (
     flow_count,
     ovs_pod_name,
 )
+from ko_tui.backend.model.object_subject import ObjectAudit, ObjectSubject
 from ko_tui.backend.model.pods import INSIDE_PODS, pod_links
 from ko_tui.backend.model.ports import all_bindings
 from ko_tui.backend.model.problem import Subject
@@ -36,7 +37,7 @@ from ko_tui.backend.source import ForbiddenError, NotInSnapshotError, advice_for
 from ko_tui.backend.status.model import CHASSIS, NODE_CONDITIONS, PORTS, TUNNELS, ChassisHealth, Health
 from ko_tui.i18n import tr
 
-_ALL_SUBJECTS = (NodeSubject, ChassisHost, Nic, Port)
+_ALL_SUBJECTS = (NodeSubject, ChassisHost, Nic, Port, ObjectSubject, ObjectAudit)
 _PARTS = {"Chassis": CHASSIS, "Node": NODE_CONDITIONS, OPEN_VSWITCH: TUNNELS, INSIDE_PODS: INSIDE_PODS}
 """The name in ``Health.unread`` by the source of a fact. Any other is PORTS."""
 

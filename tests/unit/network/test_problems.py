@@ -16,6 +16,7 @@ from ko_tui.backend.inventory.pods import Pods
 from ko_tui.backend.inventory.why import Why
 from ko_tui.backend.model.checks import CheckResult, check_all, check_subjects
 from ko_tui.backend.model.model import Model
+from ko_tui.backend.model.object_subject import ObjectAudit, ObjectSubject
 from ko_tui.backend.model.problem import Problem, Subject
 from ko_tui.backend.reach.reachability import reach
 from ko_tui.backend.source import ExecTimeoutError
@@ -31,7 +32,7 @@ each_example = pytest.mark.parametrize("example", EXAMPLES, ids=str)
 
 def check_everything(model: Model) -> CheckResult:
     with question():
-        return check_all(model, *subclasses_in_network(Subject))
+        return check_all(model, ObjectSubject, ObjectAudit, *subclasses_in_network(Subject))
 
 
 def problem_of(example: Example, result: CheckResult) -> Problem:
