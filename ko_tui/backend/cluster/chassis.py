@@ -149,9 +149,3 @@ def tunnel_types(cluster: Cluster, node: str) -> frozenset[str]:
     """Return the types of a node's tunnels, such as geneve."""
     chassis = read_chassis(cluster).by_hostname.get(node)
     return chassis.tunnel_types if chassis else frozenset()
-
-
-def in_userspace(cluster: Cluster, node: str) -> bool:
-    """Return whether ovs-vswitchd forwards a node's packets (DPDK) instead of the kernel."""
-    chassis = read_chassis(cluster).by_hostname.get(node)
-    return chassis is not None and chassis.in_userspace

@@ -13,8 +13,11 @@ from msgspec.structs import replace
 from ko_tui.backend.cluster.endpoints import Endpoint
 from ko_tui.backend.cluster.port_bindings import PortBinding, PortBindings
 from ko_tui.backend.cluster.services import host_of, load_balancer_backends
-from ko_tui.backend.diagnosis.facts import ClusterFacts
 from ko_tui.backend.diagnosis.traced_packet import TracedPacket
+from ko_tui.backend.model.model import Model
+from ko_tui.backend.model.nodes import chassis_table
+from ko_tui.backend.model.ports import known_bindings
+from ko_tui.backend.model.unread import UnreadError
 from ko_tui.catalog import text_for
 from ko_tui.i18n import tr
 from ko_tui.ovn.explain.model import ExplainedStage, ExplainedTrace, Hop
@@ -25,15 +28,26 @@ from ko_tui.ovn.verdict import Verdict
 from ko_tui.ovn.versions import KNOWN
 
 
-def stopped_node(source: Endpoint, destination: Endpoint, facts: ClusterFacts) -> str:
+def known_chassis(model: Model) -> Mapping[str, str] | None:
+    """Return the node of each chassis by its UUID; None if they cannot be read. The checks of a node report that."""
+    try:
+        return chassis_table(model).hostnames
+    except UnreadError:
+        return None
+
+
+def stopped_node(source: Endpoint, destination: Endpoint, model: Model) -> str:
     """Return the node of the source or destination if it has no chassis; otherwise "".
 
     ovn-controller removes its chassis when it is stopped. The node keeps its flows, so its pods still reach each other.
     """
-    nodes = [end.node for end in (source, destination) if end.node and facts.bindings.is_unbound(end.lsp)]
-    if not nodes or facts.node_names is None:
+    nodes = [
+        end.node for end in (source, destination) if end.node and known_bindings(model).is_unbound(end.lsp)
+    ]
+    names = known_chassis(model) if nodes else None
+    if names is None:
         return ""
-    return next((node for node in nodes if node not in facts.node_names.values()), "")
+    return next((node for node in nodes if node not in names.values()), "")
 
 
 def stop_at_unbound_ports(trace: Trace, inport: str, bindings: PortBindings) -> None:
@@ -124,25 +138,25 @@ def _exits(trace: Trace, bindings: PortBindings) -> list[tuple[Outcome, str]]:
     return exits if all_leave else []
 
 
-def nodes_passed(trace: TracedPacket, facts: ClusterFacts) -> tuple[str, ...]:
+def nodes_passed(trace: TracedPacket, model: Model) -> tuple[str, ...]:
     """Return the nodes that a packet passes, in order; () if they are not known or the packet is copied."""
     receivers = _last_ports(trace)
     gateways = (port for _, port, is_gateway in trace.flows.trace.passed if is_gateway)
-    ports = facts.bindings.ports
+    ports = known_bindings(model).ports
     chassis = [ports[name].chassis for name in (trace.packet.inport, *gateways, *receivers) if name in ports]
-    names = facts.node_names
+    names = known_chassis(model)
     if names is None or len(receivers) > 1 or not all(chassis[:1]):
         return ()
     return tuple(names[uuid] for uuid, _ in groupby(filter(names.__contains__, chassis)))
 
 
-def exit_port(trace: TracedPacket, facts: ClusterFacts) -> str:
+def exit_port(trace: TracedPacket, model: Model) -> str:
     """Return the localnet port by which a packet leaves OVN; "" if it does not, or a copy stays."""
     if trace.flows.verdict not in (Verdict.DELIVERED, Verdict.CONTROLLER):
         return ""
     # A packet that waits for its next hop has no outputs, but the ARP request leaves by the same port.
     ports = trace.outputs or [port for _, port, _ in trace.flows.trace.passed]
-    localnet_ports = facts.bindings.networks.keys() & ports
+    localnet_ports = known_bindings(model).networks.keys() & ports
     return min(localnet_ports, default="") if localnet_ports.issuperset(trace.outputs) else ""
 
 
@@ -153,15 +167,17 @@ def _last_ports(trace: TracedPacket) -> list[str]:
     return [trace.egress_port]
 
 
-def place_on_nodes(trace: TracedPacket, facts: ClusterFacts) -> ExplainedTrace:
+def place_on_nodes(trace: TracedPacket, model: Model) -> ExplainedTrace:
     """Return the flows of a trace with the nodes on its path, and set the node of each stage."""
     flows = trace.flows
-    names = facts.node_names
+    names = known_chassis(model)
     if names is None:
         return flows
-    _place_stages(flows.stages, trace.packet.inport, facts.bindings, names)
-    nodes = nodes_passed(trace, facts)
-    receiver = facts.bindings.ports.get(_last_ports(trace)[0]) if nodes and _last_ports(trace) else None
+    _place_stages(flows.stages, trace.packet.inport, known_bindings(model), names)
+    nodes = nodes_passed(trace, model)
+    receiver = (
+        known_bindings(model).ports.get(_last_ports(trace)[0]) if nodes and _last_ports(trace) else None
+    )
     copies = [names[uuid] for uuid in receiver.copied_to] if receiver is not None else []
     return replace(flows, nodes=nodes, hops=_with_copies(flows.hops, copies))
 

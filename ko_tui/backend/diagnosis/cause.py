@@ -20,7 +20,6 @@ from ko_tui.backend.cluster.lookup import endpoint_of_port, known_names, owner_o
 from ko_tui.backend.cluster.policies import namespace_labels
 from ko_tui.backend.cluster.services import host_of, load_balancer_backends
 from ko_tui.backend.cluster.static_routes import why_route_unused
-from ko_tui.backend.diagnosis.facts import ClusterFacts
 from ko_tui.backend.diagnosis.kube_ovn_policies import (
     explain_policy_route,
     explain_private_subnet,
@@ -35,6 +34,8 @@ from ko_tui.backend.kinds.policies import SecurityGroup
 from ko_tui.backend.kinds.registry import CLUSTER_POLICY_KINDS, KINDS
 from ko_tui.backend.kinds.subnets import Subnet
 from ko_tui.backend.kinds.vpcs import Vpc
+from ko_tui.backend.model.model import Model
+from ko_tui.backend.model.rows import address_set
 from ko_tui.backend.network.policies.decoding import decode_policy
 from ko_tui.backend.network.policies.explanations import (
     denying_rule,
@@ -102,17 +103,15 @@ class Blocker(Struct, frozen=True):
         )
 
 
-def find_cause(
-    trace: TracedPacket, facts: ClusterFacts, detail: CauseDetail = CauseDetail.PEER
-) -> Finding | None:
-    """Return the rule or route that stops a packet; None if there is none, or if it cannot be read.
+def find_cause(trace: TracedPacket, model: Model, detail: CauseDetail = CauseDetail.PEER) -> Finding | None:
+    """Return the rule or route that stops a packet; None if there is none. Raises KoError.
 
     ``cause`` of the finding is the object that a person would change. The title is "" if only that object is known.
     """
     outcome = trace.outcome
     if outcome is None:
         return None
-    return facts.read(tr("Deciding rule"), _CauseSearch(facts, trace, outcome, detail).find)
+    return _CauseSearch(model, trace, outcome, detail).find()
 
 
 def allowing_rule(cluster: Cluster, trace: TracedPacket) -> str:
@@ -144,14 +143,14 @@ def _ingress_rule(cluster: Cluster, policy: ObjectRef, stage: Stage) -> str:
 class _CauseSearch(Struct, frozen=True):
     """The search for the cause of one outcome. The methods raise the errors of the source."""
 
-    facts: ClusterFacts
+    model: Model
     trace: TracedPacket
     outcome: Outcome
     detail: CauseDetail
 
     @property
     def cluster(self) -> Cluster:
-        return self.facts.cluster
+        return self.model.cluster
 
     def find(self) -> Finding | None:
         trace = self.trace
@@ -277,7 +276,7 @@ class _CauseSearch(Struct, frozen=True):
         """Return the networks that OVN excludes from all peers of a rule. From Kube-OVN 1.15 on, there are none."""
         group = PolicyNames.of("NetworkPolicy", policy.namespace, policy.name).port_group
         name = f"{group}.{direction}.except.IPv{self.trace.packet.family}.{number - 1}"
-        return ClusterFacts(self.cluster).address_set(name) or ()
+        return address_set(self.model, name) or ()
 
     def _other_acl(self, stage: Stage, refused: Blocker, *, is_of_switch: bool) -> Finding | None:
         """Return the ACL of a subnet, or the cluster-wide policy, by the northbound row behind a flow."""
@@ -368,7 +367,7 @@ class _CauseSearch(Struct, frozen=True):
             return tr(
                 "Route {prefix} on {router} leads to next hop {hop}.", prefix=prefix, hop=hop, router=router
             )
-        if not is_misrouted and router_with_own_next_hop(self.trace, self.facts):
+        if not is_misrouted and router_with_own_next_hop(self.trace, self.model):
             return tr(
                 "Router {router} has no route to {address}.", router=router, address=self.trace.last_address()
             )

@@ -4,10 +4,10 @@ from __future__ import annotations
 
 from ko_tui.backend.cluster.endpoints import Endpoint
 from ko_tui.backend.cluster.packet_findings import info_note, packet_finding
-from ko_tui.backend.diagnosis.facts import ClusterFacts
 from ko_tui.backend.diagnosis.model import TO_ITSELF
 from ko_tui.backend.diagnosis.traced_packet import WORKLOAD_KINDS, TracedPacket
 from ko_tui.backend.finding import Finding
+from ko_tui.backend.model.model import Model
 from ko_tui.i18n import tr
 from ko_tui.ovn.addresses import parse_networks
 from ko_tui.ovn.packet import Protocol, is_address
@@ -17,7 +17,7 @@ NEIGHBOUR_REQUESTS = (Protocol.ARP_REQUEST, Protocol.ND_NS)
 _DHCP_PORTS = ((68, 67), (546, 547))  # client and server, for IPv4 and IPv6
 
 
-def ended_pod(trace: TracedPacket, facts: ClusterFacts) -> Finding | None:
+def ended_pod(trace: TracedPacket, model: Model) -> Finding | None:
     """Report a destination pod that has ended, and whose port was deleted."""
     return check_pod_runs(trace.destination)
 
@@ -29,7 +29,7 @@ def check_pod_runs(pod: Endpoint) -> Finding | None:
     return packet_finding("ended", Verdict.DROPPED, end=pod.key, phase=pod.phase)
 
 
-def other_vpc(trace: TracedPacket, facts: ClusterFacts) -> Finding | None:
+def other_vpc(trace: TracedPacket, model: Model) -> Finding | None:
     """Report a destination in another VPC that the packet never enters."""
     source = trace.source
     destination = trace.destination
@@ -59,7 +59,7 @@ def _overlap(source: Endpoint, destination: Endpoint) -> bool:
     return any(a.overlaps(b) for a in parse_networks(source.cidr) for b in parse_networks(destination.cidr))
 
 
-def other_port(trace: TracedPacket, facts: ClusterFacts) -> Finding | None:
+def other_port(trace: TracedPacket, model: Model) -> Finding | None:
     """Report a packet that is delivered to another logical port than that of the pod that was named."""
     destination = trace.destination
     if not misses_destination(trace) or destination.kind not in WORKLOAD_KINDS or not destination.lsp:
@@ -78,7 +78,7 @@ def misses_destination(trace: TracedPacket) -> bool:
     return bool(trace.outputs) and trace.destination.lsp not in trace.outputs
 
 
-def to_itself(trace: TracedPacket, facts: ClusterFacts) -> Finding | None:
+def to_itself(trace: TracedPacket, model: Model) -> Finding | None:
     """Report a packet that stays in the kernel of its sender."""
     if not trace.is_direct_request or not is_to_sender(trace):
         return None
@@ -96,7 +96,7 @@ def is_to_sender(trace: TracedPacket) -> bool:
     return bool(destination.uid) and destination.uid == source.uid
 
 
-def reply(trace: TracedPacket, facts: ClusterFacts) -> Finding | None:
+def reply(trace: TracedPacket, model: Model) -> Finding | None:
     """Note whose reply the packet is."""
     if not trace.is_reply:
         return None
@@ -108,7 +108,7 @@ def reply(trace: TracedPacket, facts: ClusterFacts) -> Finding | None:
     )
 
 
-def no_dhcp(trace: TracedPacket, facts: ClusterFacts) -> Finding | None:
+def no_dhcp(trace: TracedPacket, model: Model) -> Finding | None:
     """Report a DHCP request that OVN does not answer."""
     packet = trace.packet
     if (packet.src_port, packet.dst_port) not in _DHCP_PORTS or not trace.is_direct_request:
@@ -121,7 +121,7 @@ def no_dhcp(trace: TracedPacket, facts: ClusterFacts) -> Finding | None:
     )
 
 
-def flooded_request(trace: TracedPacket, facts: ClusterFacts) -> Finding | None:
+def flooded_request(trace: TracedPacket, model: Model) -> Finding | None:
     """Report an ARP request or neighbour solicitation for an address that no known port has."""
     if trace.packet.protocol not in NEIGHBOUR_REQUESTS or not trace.is_direct_request:
         return None

@@ -3,39 +3,47 @@
 from __future__ import annotations
 
 from ko_tui.backend.cluster.packet_findings import verdict_finding, warning_note
-from ko_tui.backend.diagnosis.facts import ClusterFacts
-from ko_tui.backend.diagnosis.gateway_facts import dnat_object, snat_object, unread_gateway
-from ko_tui.backend.diagnosis.nat_gateway import NAT_GATEWAY, GatewayPass
+from ko_tui.backend.diagnosis.nat_gateway import (
+    NAT_GATEWAY,
+    GatewayPass,
+    find_dnat_object,
+    find_snat_object,
+    unsaved_gateway,
+)
 from ko_tui.backend.diagnosis.traced_packet import TracedPacket
 from ko_tui.backend.finding import Finding, Severity
+from ko_tui.backend.model.model import Model
+from ko_tui.backend.model.ports import known_bindings
 from ko_tui.i18n import join, tr
 from ko_tui.ovn.output.nat_rules import NatRule
 from ko_tui.ovn.verdict import Verdict
 
 
-def lost_at_gateway(trace: TracedPacket, facts: ClusterFacts) -> Finding | None:
+def lost_at_gateway(trace: TracedPacket, model: Model) -> Finding | None:
     """Report a packet, or its reply, that is lost at a gateway pod."""
     gateway = trace.observed.gateway
     if gateway is None or not gateway.is_known:
         return None
     if gateway.interface == "lo" and gateway.dnat is None:
-        return None if gateway.flow.protocol == "icmp" else _no_dnat_rule(gateway, facts)
+        return None if gateway.flow.protocol == "icmp" else _no_dnat_rule(gateway, model)
     if not gateway.forwards:
         return _forwarding_off(gateway)
     if gateway.interface is None:
         return _no_route(gateway)
     if gateway.missing_address and gateway.dnat is None:
         return _no_address(gateway)
-    return _reply_lost(gateway, facts) or _no_backend(gateway)
+    return _reply_lost(gateway, model) or _no_backend(gateway)
 
 
-def _no_dnat_rule(gateway: GatewayPass, facts: ClusterFacts) -> Finding:
+def _no_dnat_rule(gateway: GatewayPass, model: Model) -> Finding:
     title = tr(
         "Dropped by NAT gateway {gateway}: it has no DNAT rule for {target} and this port.",
         gateway=gateway.name,
         target=gateway.flow.destination,
     )
-    return _dropped("gateway_no_dnat", gateway, title, missing_dnat_advice(dnat_object(facts, gateway.flow)))
+    return _dropped(
+        "gateway_no_dnat", gateway, title, missing_dnat_advice(find_dnat_object(model.cluster, gateway.flow))
+    )
 
 
 def missing_dnat_advice(requested_by: tuple[str, str] | None) -> str:
@@ -84,7 +92,7 @@ def missing_address_advice(pod: str) -> str:
     return tr("Check that its IptablesEIP is ready. If it is, recreate the pod {gateway}.", gateway=pod)
 
 
-def _reply_lost(gateway: GatewayPass, facts: ClusterFacts) -> Finding | None:
+def _reply_lost(gateway: GatewayPass, model: Model) -> Finding | None:
     """Return a finding if the gateway keeps the source address, so that no reply comes back through it."""
     if gateway.snat is not None or ":" in gateway.flow.destination:
         return None
@@ -92,7 +100,7 @@ def _reply_lost(gateway: GatewayPass, facts: ClusterFacts) -> Finding | None:
         # The objects do not show the gateway's own hairpin rules.
         return _no_hairpin_snat(gateway, gateway.dnat.to[0]) if gateway.is_read else None
     # The policies of an egress gateway may leave addresses as they are.
-    return _no_snat_rule(gateway, facts) if gateway.kind == NAT_GATEWAY else None
+    return _no_snat_rule(gateway, model) if gateway.kind == NAT_GATEWAY else None
 
 
 def _no_hairpin_snat(gateway: GatewayPass, backend: str) -> Finding:
@@ -107,14 +115,14 @@ def _no_hairpin_snat(gateway: GatewayPass, backend: str) -> Finding:
     return _dropped("gateway_no_hairpin", gateway, title, advice)
 
 
-def _no_snat_rule(gateway: GatewayPass, facts: ClusterFacts) -> Finding:
+def _no_snat_rule(gateway: GatewayPass, model: Model) -> Finding:
     source = gateway.flow.source
     title = tr(
         "Lost behind NAT gateway {gateway}: it has no SNAT rule for {source}, so no reply arrives.",
         gateway=gateway.name,
         source=source,
     )
-    if name := snat_object(facts, source):
+    if name := find_snat_object(model.cluster, source):
         is_empty = gateway.is_read and not gateway.has_rules  # without its chains, no rule can be added
         advice = _recreate_pod(gateway.name) if is_empty else _recreate("IptablesSnatRule", name)
     else:
@@ -143,7 +151,7 @@ def _recreate(kind: str, name: str) -> str:
     )
 
 
-def passes_gateway(trace: TracedPacket, facts: ClusterFacts) -> Finding | None:
+def passes_gateway(trace: TracedPacket, model: Model) -> Finding | None:
     """Report how a gateway pod sends a packet on."""
     gateway = trace.observed.gateway
     if gateway is None:
@@ -158,12 +166,12 @@ def passes_gateway(trace: TracedPacket, facts: ClusterFacts) -> Finding | None:
     return verdict_finding("passes_gateway", trace.flows.verdict, _describe(gateway), gateway=gateway.name)
 
 
-def from_unread_gateway(trace: TracedPacket, facts: ClusterFacts) -> Finding | None:
+def from_unread_gateway(trace: TracedPacket, model: Model) -> Finding | None:
     """Report a delivered packet that a gateway forwards only if its pod has the rules that its objects request."""
-    port = facts.bindings.ports.get(trace.source.lsp)
+    port = known_bindings(model).ports.get(trace.source.lsp)
     if not trace.flows.arrives or port is None or port.type or trace.packet.ip_src in port.addresses:
         return None
-    gateway = unread_gateway(facts, port.name)
+    gateway = unsaved_gateway(model.cluster, port.name)
     return _not_saved(gateway) if gateway else None
 
 
@@ -216,7 +224,7 @@ def describe_dnat(gateway: GatewayPass, rule: NatRule) -> str:
     )
 
 
-def gateway_note(trace: TracedPacket, facts: ClusterFacts) -> Finding | None:
+def gateway_note(trace: TracedPacket, model: Model) -> Finding | None:
     """Note that the rules of a gateway could not be read, or that its packets need a route back."""
     gateway = trace.observed.gateway
     if gateway is None:
@@ -228,7 +236,7 @@ def gateway_note(trace: TracedPacket, facts: ClusterFacts) -> Finding | None:
             why=gateway.error,
         )
         return Finding(Severity.UNKNOWN, "unread", text, facts={"name": gateway.name})
-    if gateway.dnat or gateway.snat or gateway.interface == "lo" or lost_at_gateway(trace, facts):
+    if gateway.dnat or gateway.snat or gateway.interface == "lo" or lost_at_gateway(trace, model):
         return None
     text = tr(
         "Replies arrive only if the external network has a route to {source} through this gateway.",

@@ -31,7 +31,7 @@ from ko_tui.backend.kinds.nat_gateways import (
 from ko_tui.backend.kinds.pods import Pod
 from ko_tui.backend.objects import KubeObject
 from ko_tui.backend.source import PODS, Cancel, NotInSnapshotError, ProgramStartError
-from ko_tui.errors import KoError
+from ko_tui.errors import ClusterError, KoError
 from ko_tui.i18n import tr
 from ko_tui.ovn.addresses import in_networks, parse_networks
 from ko_tui.ovn.output.nat_rules import NatPacket, NatRule, read_rules, read_shared_rules, translating_rule
@@ -369,13 +369,13 @@ def find_dnat_object(cluster: Cluster, flow: NatPacket) -> tuple[str, str] | Non
     """Return kind and name of the object that requests a DNAT rule for a packet."""
     eips = {
         eip.name
-        for eip in _listed(cluster, IptablesEIP)
+        for eip in _readable(cluster, IptablesEIP)
         if flow.destination in (eip.status.ip, eip.spec.v4_ip)
     }
-    for dnat in _listed(cluster, IptablesDnatRule):
+    for dnat in _readable(cluster, IptablesDnatRule):
         if dnat.eip in eips and _external_port(dnat) == (flow.protocol, str(flow.port)):
             return dnat.kind, dnat.name
-    for fip in _listed(cluster, IptablesFIPRule):
+    for fip in _readable(cluster, IptablesFIPRule):
         if fip.eip in eips:
             return fip.kind, fip.name
     return None
@@ -384,6 +384,12 @@ def find_dnat_object(cluster: Cluster, flow: NatPacket) -> tuple[str, str] | Non
 def find_snat_object(cluster: Cluster, source: str) -> str | None:
     """Return the name of the IptablesSnatRule that covers a source address."""
     rules = cluster.cache.get(
-        "snat objects", lambda: _listed(cluster, IptablesSnatRule), max_age=MAX_AGE
+        "snat objects", lambda: _readable(cluster, IptablesSnatRule), max_age=MAX_AGE
     ).value
     return next((rule.name for rule in rules if in_networks(source, rule.spec.internal_cidr)), None)
+
+
+def _readable(cluster: Cluster, kind: type[ObjectT]) -> list[ObjectT]:
+    with suppress(ClusterError):  # the objects only decide the advice
+        return _listed(cluster, kind)
+    return []

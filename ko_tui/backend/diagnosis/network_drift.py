@@ -12,7 +12,6 @@ from typing import Any
 from msgspec.structs import replace
 
 from ko_tui.backend.cluster.listing import list_objects
-from ko_tui.backend.diagnosis.facts import ClusterFacts
 from ko_tui.backend.diagnosis.model import Diagnosis
 from ko_tui.backend.diagnosis.service_rules import has_unused_endpoints
 from ko_tui.backend.diagnosis.traced_packet import WORKLOAD_KINDS, TracedPacket
@@ -21,6 +20,8 @@ from ko_tui.backend.drift.findings import difference_findings
 from ko_tui.backend.finding import Finding, Severity
 from ko_tui.backend.kinds.registry import OVN_NAT_KINDS
 from ko_tui.backend.kinds.vpcs import Vpc
+from ko_tui.backend.model.model import Model
+from ko_tui.backend.model.rows import address_set
 from ko_tui.backend.objects import KubeObject
 from ko_tui.backend.writers.load_balancers import BALANCER
 from ko_tui.backend.writers.topology_rows import POLICY, ROUTE, SWITCH
@@ -37,19 +38,19 @@ _DECIDING_STAGES = {POLICY: "lr_in_policy", ROUTE: "lr_in_ip_routing"}
 _PATH_CASES = frozenset({"switch", "router", "router_port", "peering", "external", "localnet"})
 
 
-def find_network_drift(trace: TracedPacket, facts: ClusterFacts, decision: Diagnosis) -> Finding | None:
+def find_network_drift(trace: TracedPacket, model: Model, decision: Diagnosis) -> Finding | None:
     """Return the first difference that changes the way of a packet, as a warning with one line of text; or None."""
-    if facts.cluster.is_past or decision.of_packet.key in _EXPLAINED or not trace.flows.stages:
+    if model.cluster.is_past or decision.of_packet.key in _EXPLAINED or not trace.flows.stages:
         return None
-    if decision.of_packet.key == "other_vpc" and not facts.read("Vpc", lambda: _are_peers(trace, facts)):
+    if decision.of_packet.key == "other_vpc" and not _are_peers(trace, model):
         return None
-    way = _Way(trace, facts, is_lost=not decision.arrives and not _reaches_destination(trace))
-    return facts.read(tr("Kube-OVN objects"), way.find)
+    way = _Way(trace, model, is_lost=not decision.arrives and not _reaches_destination(trace))
+    return way.find()
 
 
-def _are_peers(trace: TracedPacket, facts: ClusterFacts) -> bool:
+def _are_peers(trace: TracedPacket, model: Model) -> bool:
     """Return whether the sender's Vpc has a peering with the receiver's."""
-    vpcs = (vpc for vpc in list_objects(facts.cluster, "Vpc", []) or () if vpc.name == trace.source.vpc)
+    vpcs = (vpc for vpc in list_objects(model.cluster, "Vpc", []) or () if vpc.name == trace.source.vpc)
     return any(peering.remote_vpc == trace.destination.vpc for vpc in vpcs for peering in Vpc(vpc).peerings)
 
 
@@ -61,10 +62,10 @@ def _reaches_destination(trace: TracedPacket) -> bool:
 class _Way:
     """The way of a packet through the switches and routers."""
 
-    def __init__(self, trace: TracedPacket, facts: ClusterFacts, *, is_lost: bool) -> None:
+    def __init__(self, trace: TracedPacket, model: Model, *, is_lost: bool) -> None:
         self._trace = trace
-        self._facts = facts
-        self._cluster = facts.cluster
+        self._model = model
+        self._cluster = model.cluster
         self._is_lost = is_lost
         self._leaves = trace.goes_to_nodes or trace.goes_to_physical_network
         stages = trace.flows.stages
@@ -86,9 +87,9 @@ class _Way:
 
     def _suspects(self) -> Iterator[ObjectRef]:
         trace = self._trace
-        lacks_balancer = trace.misses_load_balancer and self._facts.flags.enable_lb is not False
+        lacks_balancer = trace.misses_load_balancer and self._model.flags.enable_lb is not False
         if trace.is_service_request and (
-            lacks_balancer or self._is_lost or has_unused_endpoints(trace, self._facts)
+            lacks_balancer or self._is_lost or has_unused_endpoints(trace, self._model)
         ):
             yield ObjectRef("Service", trace.destination.name, namespace=trace.destination.namespace)
         is_detour = (
@@ -164,7 +165,7 @@ class _Way:
         """Return whether the packet matches. ``sets`` replace the address sets of OVN that have their names."""
 
         def members(name: str) -> tuple[str, ...]:
-            return tuple(sets[name] if name in sets else self._facts.address_set(name) or ())
+            return tuple(sets[name] if name in sets else address_set(self._model, name) or ())
 
         scope = Scope(DEFAULT, members, lambda _: (), lambda _: None, bool)
         try:

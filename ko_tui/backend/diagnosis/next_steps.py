@@ -7,10 +7,10 @@ from collections.abc import Iterator
 
 from ko_tui.backend.cluster.endpoints import Endpoint
 from ko_tui.backend.diagnosis.endpoint_rules import NEIGHBOUR_REQUESTS
-from ko_tui.backend.diagnosis.facts import ClusterFacts
 from ko_tui.backend.diagnosis.model import NextStep
-from ko_tui.backend.diagnosis.route_rules import router_with_own_next_hop
+from ko_tui.backend.diagnosis.route_rules import has_nat_outgoing, router_with_own_next_hop
 from ko_tui.backend.diagnosis.traced_packet import WORKLOAD_KINDS, TracedPacket
+from ko_tui.backend.model.model import Model
 from ko_tui.catalog import text_for
 from ko_tui.i18n import join, tr
 from ko_tui.ovn.explain.objects import ObjectNames
@@ -33,17 +33,17 @@ def delivered_step(key: str, pod: str) -> NextStep:
     return NextStep(key, before.text, next_step(key, pod=pod, ovs="").text)
 
 
-def steps_by_flows(trace: TracedPacket, names: ObjectNames, facts: ClusterFacts) -> Iterator[NextStep]:
+def steps_by_flows(trace: TracedPacket, names: ObjectNames, model: Model) -> Iterator[NextStep]:
     """Yield what to check next, the most useful first."""
     outcome = trace.outcome
     if outcome is None:
         return
     if outcome.verdict is Verdict.DELIVERED:
-        yield from _after_delivery(trace, outcome, names, facts)
+        yield from _after_delivery(trace, outcome, names, model)
     elif outcome.verdict is Verdict.DROPPED:
         yield from _after_drop(trace, outcome, names)
     elif trace.unresolved_hop:
-        yield _while_resolving(trace, facts)
+        yield _while_resolving(trace, model)
 
 
 def gateway_node(trace: TracedPacket) -> str:
@@ -52,33 +52,33 @@ def gateway_node(trace: TracedPacket) -> str:
 
 
 def _after_delivery(
-    trace: TracedPacket, outcome: Outcome, names: ObjectNames, facts: ClusterFacts
+    trace: TracedPacket, outcome: Outcome, names: ObjectNames, model: Model
 ) -> Iterator[NextStep]:
     target = trace.packet.ip_dst
     port = trace.outputs[0] if len(trace.outputs) == 1 else ""
     if port.startswith("localnet.") or outcome.port_type == "localnet":
         yield next_step("physical", node=gateway_node(trace), target=target)
     elif port:
-        yield from _at_receiver(trace, names.port(port), facts)
+        yield from _at_receiver(trace, names.port(port), model)
     elif trace.packet.protocol in NEIGHBOUR_REQUESTS:
         yield next_step("unowned_address", target=target)
 
 
-def _at_receiver(trace: TracedPacket, receiver: ObjectRef | None, facts: ClusterFacts) -> Iterator[NextStep]:
+def _at_receiver(trace: TracedPacket, receiver: ObjectRef | None, model: Model) -> Iterator[NextStep]:
     if receiver is None:
         return
     if receiver.kind == "Node":
-        yield _at_node(trace, receiver.name, facts)
+        yield _at_node(trace, receiver.name, model)
     elif receiver.kind in _WORKLOADS:
         yield delivered_step("answered" if trace.is_reply else "delivered", _nic_name(receiver))
 
 
-def _at_node(trace: TracedPacket, node: str, facts: ClusterFacts) -> NextStep:
+def _at_node(trace: TracedPacket, node: str, model: Model) -> NextStep:
     if (trace.is_to_node and trace.destination.node == node) or trace.is_for_node_itself:
         return next_step("node_itself")
     source = trace.source
     packet = trace.packet
-    nat_outgoing = facts.has_nat_outgoing(source.switch) if source.kind != "node" else None
+    nat_outgoing = has_nat_outgoing(model, source.switch) if source.kind != "node" else None
     return next_step(
         _FORWARDING_STEPS[nat_outgoing],
         node=node,
@@ -89,8 +89,8 @@ def _at_node(trace: TracedPacket, node: str, facts: ClusterFacts) -> NextStep:
     )
 
 
-def _while_resolving(trace: TracedPacket, facts: ClusterFacts) -> NextStep:
-    if router := router_with_own_next_hop(trace, facts):
+def _while_resolving(trace: TracedPacket, model: Model) -> NextStep:
+    if router := router_with_own_next_hop(trace, model):
         return next_step("own_hop", ip=trace.unresolved_hop, target=trace.packet.ip_dst, router=router)
     lines = (line for _, stage in trace.flows.trace.stages() for line in stage.lines)
     if any(line.output is not None and line.output.type == "localnet" for line in lines):

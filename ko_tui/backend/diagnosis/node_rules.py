@@ -2,22 +2,25 @@
 
 from __future__ import annotations
 
-from functools import partial
+from contextlib import suppress
 
 from ko_tui.backend.cluster.endpoints import Endpoint
+from ko_tui.backend.cluster.northd import vlan_setting
 from ko_tui.backend.cluster.packet_findings import packet_finding
 from ko_tui.backend.cluster.port_bindings import PortBindings
-from ko_tui.backend.diagnosis.bindings import exit_port, nodes_passed
-from ko_tui.backend.diagnosis.facts import ClusterFacts
+from ko_tui.backend.diagnosis.bindings import exit_port, known_chassis, nodes_passed
 from ko_tui.backend.diagnosis.subject_rules import deciding_finding
 from ko_tui.backend.diagnosis.traced_packet import TracedPacket
 from ko_tui.backend.finding import Finding
 from ko_tui.backend.kinds.subnets import Subnet, Vlan
-from ko_tui.backend.model.nodes import OPEN_VSWITCH, ovs_release
+from ko_tui.backend.model.checks import check_subjects
+from ko_tui.backend.model.model import Model
+from ko_tui.backend.model.nodes import in_userspace, ovs_release
 from ko_tui.backend.model.path import PacketPath
+from ko_tui.backend.model.ports import known_bindings
+from ko_tui.backend.model.unread import UnreadError
 from ko_tui.backend.network.nodes.devices import NicDown, missing_mappings
 from ko_tui.backend.network.nodes.subject import NodeSubject
-from ko_tui.backend.source import SUBNETS
 from ko_tui.ovn.output.trace_model import Stage, recirculations
 from ko_tui.ovn.verdict import Verdict
 
@@ -25,26 +28,26 @@ from ko_tui.ovn.verdict import Verdict
 MAX_RECIRCULATIONS = (6, 8)
 
 
-def no_physical_network(trace: TracedPacket, facts: ClusterFacts) -> Finding | None:
+def no_physical_network(trace: TracedPacket, model: Model) -> Finding | None:
     """Report that the node where a packet leaves is not connected to the physical network."""
-    localnet = exit_port(trace, facts)
+    localnet = exit_port(trace, model)
     if not localnet:
         return None
-    node = next(reversed(nodes_passed(trace, facts)), "")
-    return check_physical_network(trace.source, node, localnet, facts)
+    node = next(reversed(nodes_passed(trace, model)), "")
+    return check_physical_network(trace.source, node, localnet, model)
 
 
-def check_physical_network(source: Endpoint, node: str, localnet: str, facts: ClusterFacts) -> Finding | None:
+def check_physical_network(source: Endpoint, node: str, localnet: str, model: Model) -> Finding | None:
     """Return why a node does not connect the port ``localnet`` to its network: another VLAN, no bridge, or no NIC."""
-    port = facts.bindings.ports.get(localnet)
+    port = known_bindings(model).ports.get(localnet)
     if port is None:
         return None
-    is_retagged = localnet == facts.bindings.localnet_of(source.lsp) and source.vlan not in (
+    is_retagged = localnet == known_bindings(model).localnet_of(source.lsp) and source.vlan not in (
         "",
         str(port.tag),
     )
-    if is_retagged and (vlan := _vlan_id(source, facts)) != str(port.tag):
-        setting = facts.vlan_setting(localnet, int(vlan) if vlan.isdecimal() else 0)
+    if is_retagged and (vlan := _vlan_id(source, model)) != str(port.tag):
+        setting = vlan_setting(model.cluster, localnet, int(vlan) if vlan.isdecimal() else 0)
         return packet_finding(
             "other_vlan",
             Verdict.DROPPED,
@@ -58,40 +61,36 @@ def check_physical_network(source: Endpoint, node: str, localnet: str, facts: Cl
         return None
     subject = NodeSubject.named(node)
     # A floating IP leaves from the node of its pod, which need not have a port on that network.
-    unmapped = (
-        facts.read("Chassis", lambda: list(missing_mappings(facts.model, subject, [port.network]))) or ()
-    )
-    down = (problem for problem in facts.check([subject]).problems if isinstance(problem, NicDown))
+    unmapped = missing_mappings(model, subject, [port.network])
+    down = (problem for problem in check_subjects(model, [subject]).problems if isinstance(problem, NicDown))
     path = PacketPath(
-        model=facts.model, sender=source.lsp, end_nodes=(node, ""), destination="", exit=(node, port.network)
+        model=model, sender=source.lsp, end_nodes=(node, ""), destination="", exit=(node, port.network)
     )
     return deciding_finding([*unmapped, *down], path)
 
 
-def _vlan_id(pod: Endpoint, facts: ClusterFacts) -> str:
+def _vlan_id(pod: Endpoint, model: Model) -> str:
     """Return the ID in the Vlan of a pod's subnet, or else the one that the pod started with."""
-    source = facts.cluster.source
-
-    def read_id() -> str:
-        name = Subnet(source.get(SUBNETS, "", pod.switch)).vlan
-        return name and str(Vlan(source.get(Vlan.resource, "", name)).spec.id)
-
-    return facts.read("Vlan", read_id) or pod.vlan
+    subnet = model.object(Subnet, pod.switch)
+    vlan = model.object(Vlan, subnet.vlan) if subnet else None
+    return str(vlan.spec.id) if vlan else pod.vlan
 
 
-def too_many_recirculations(trace: TracedPacket, facts: ClusterFacts) -> Finding | None:
+def too_many_recirculations(trace: TracedPacket, model: Model) -> Finding | None:
     """Report a node with a userspace datapath on which the packet recirculates more often than is allowed."""
     if trace.flows.verdict is Verdict.DROPPED:
         return None
     old_limit, new_limit = MAX_RECIRCULATIONS
-    for position, (chassis, stages) in enumerate(_stages_by_chassis(trace, facts.bindings)):
+    for position, (chassis, stages) in enumerate(_stages_by_chassis(trace, known_bindings(model))):
         count = recirculations(stages) + (position > 0)  # a packet from a tunnel recirculates once more
         if count <= old_limit:
             continue
-        node = (facts.node_names or {}).get(chassis)
-        if not node or not facts.in_userspace(node):
+        node = (known_chassis(model) or {}).get(chassis)
+        if not node or not in_userspace(model, node):
             continue
-        release = facts.read(OPEN_VSWITCH, partial(ovs_release, facts.model, node))
+        release = None
+        with suppress(UnreadError):
+            release = ovs_release(model, node)
         if count > new_limit or (release is not None and release < (3, 3)):
             return packet_finding("recirculated", Verdict.DROPPED, node=node, count=count)
         if release is None:

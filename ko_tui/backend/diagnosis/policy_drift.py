@@ -18,12 +18,13 @@ from ko_tui.backend.cluster.lookup import endpoint_of_port, owner_of_address
 from ko_tui.backend.cluster.packet_findings import POLICY_DRIFT
 from ko_tui.backend.diagnosis.cause import with_first_backend
 from ko_tui.backend.diagnosis.expected_acls import ExpectedAcl, PortFilter
-from ko_tui.backend.diagnosis.facts import ClusterFacts
 from ko_tui.backend.diagnosis.traced_packet import WORKLOAD_KINDS, TracedPacket
 from ko_tui.backend.drift.difference import Difference, owner_ref
 from ko_tui.backend.drift.policies.acls import AclRule
 from ko_tui.backend.finding import Finding, Severity
 from ko_tui.backend.flows.owners import flow_objects
+from ko_tui.backend.model.model import Model
+from ko_tui.backend.model.ports import known_receiver
 from ko_tui.backend.network.policies.acls import EGRESS, INGRESS, TrafficDirection
 from ko_tui.i18n import join, tr
 from ko_tui.ovn.explain.priorities import ACL_OFFSET, port_group
@@ -54,25 +55,25 @@ class _Passage(NamedTuple):
         return self.packet.ip_src if self.direction is INGRESS else self.packet.ip_dst
 
 
-def find_policy_drift(trace: TracedPacket, facts: ClusterFacts) -> Finding | None:
+def find_policy_drift(trace: TracedPacket, model: Model) -> Finding | None:
     """Return the difference that makes the ACLs give a new connection the wrong verdict, or None."""
     is_request = trace.packet.protocol in IP_PROTOCOLS and trace.is_new_connection
-    if not is_request or facts.cluster.is_past or trace.outcome is None:
+    if not is_request or model.cluster.is_past or trace.outcome is None:
         return None
 
     def find() -> Finding | None:
-        return next(filter(None, map(partial(_check, trace, facts), _passages(trace, facts))), None)
+        return next(filter(None, map(partial(_check, trace, model), _passages(trace, model))), None)
 
-    return facts.read(tr("The policies of the pods"), find)
+    return find()
 
 
-def _passages(trace: TracedPacket, facts: ClusterFacts) -> Iterator[_Passage]:
+def _passages(trace: TracedPacket, model: Model) -> Iterator[_Passage]:
     """Yield where a packet that arrives has passed ACLs of its sender and receiver, or where an ACL has dropped it."""
     decided = trace.outcome.decided if trace.outcome and trace.reason == "acl" else None
     if trace.flows.verdict is not Verdict.DROPPED or decided is not None:
         yield from _sender_passages(trace, decided)
         if decided is None or decided.name.startswith("ls_out"):
-            yield from _receiver_passages(trace, facts, is_dropped=decided is not None)
+            yield from _receiver_passages(trace, model, is_dropped=decided is not None)
 
 
 def _sender_passages(trace: TracedPacket, dropping: Stage | None) -> Iterator[_Passage]:
@@ -86,22 +87,22 @@ def _sender_passages(trace: TracedPacket, dropping: Stage | None) -> Iterator[_P
             yield _Passage(trace.source, EGRESS, packet, flows, is_dropped, after_lb)
 
 
-def _receiver_passages(trace: TracedPacket, facts: ClusterFacts, *, is_dropped: bool) -> Iterator[_Passage]:
+def _receiver_passages(trace: TracedPacket, model: Model, *, is_dropped: bool) -> Iterator[_Passage]:
     port = trace.egress_port
     if trace.outcome is None or port in ("", trace.packet.inport):
         return
-    receiver = _endpoint_at(trace, facts, port)
+    receiver = _endpoint_at(trace, model, port)
     packet = _with_fields(trace, packet_at(trace.outcome, trace.flows.stages))
     if receiver and packet and receiver.kind in WORKLOAD_KINDS:
         stages = [step.stage for step in trace.flows.stages if step.block and step.block.outport == port]
         yield _Passage(receiver, INGRESS, packet, _acl_flows(stages, "out", False), is_dropped)
 
 
-def _endpoint_at(trace: TracedPacket, facts: ClusterFacts, port: str) -> Endpoint | None:
+def _endpoint_at(trace: TracedPacket, model: Model, port: str) -> Endpoint | None:
     if trace.goes_to_nodes or trace.goes_to_physical_network:
         return None
-    receiver = facts.receiver(trace.destination, trace.last_address())
-    return receiver if receiver.lsp == port else endpoint_of_port(facts.cluster, port)
+    receiver = known_receiver(model, trace.destination, trace.last_address())
+    return receiver if receiver.lsp == port else endpoint_of_port(model.cluster, port)
 
 
 def _acl_flows(stages: Sequence[Stage], side: str, after_lb: bool) -> list[Stage]:
@@ -127,11 +128,11 @@ def _with_fields(trace: TracedPacket, fields: Mapping[str, str]) -> Packet | Non
     return replace(packet, ip_src=source, ip_dst=destination, dst_port=int(port))
 
 
-def _check(trace: TracedPacket, facts: ClusterFacts, passage: _Passage) -> Finding | None:
-    port_filter = PortFilter(facts.cluster, passage.nic)
+def _check(trace: TracedPacket, model: Model, passage: _Passage) -> Finding | None:
+    port_filter = PortFilter(model.cluster, passage.nic)
     expected: list[ExpectedAcl] = []
     if port_filter.objects:
-        peer = _peer(trace, facts, passage)
+        peer = _peer(trace, model, passage)
         expected = port_filter.deciding(passage.direction, peer, passage.packet, after_lb=passage.after_lb)
     should_drop = bool(expected) and expected[0].drops
     is_applied = not expected or any(
@@ -142,7 +143,7 @@ def _check(trace: TracedPacket, facts: ClusterFacts, passage: _Passage) -> Findi
     from ko_tui.backend.drift.compare import drift_of  # loads all comparisons
     from ko_tui.backend.drift.policies.connections import PolicyDifferences, connection_finding
 
-    drift = drift_of(facts.cluster, _suspects(facts, passage, port_filter, expected))
+    drift = drift_of(model.cluster, _suspects(model, passage, port_filter, expected))
     differences = [*drift.differences, *drift.in_progress]
     candidates = PolicyDifferences(differences).at(
         passage.nic, passage.direction, passage.peer_address, is_dropped=passage.is_dropped
@@ -151,7 +152,7 @@ def _check(trace: TracedPacket, facts: ClusterFacts, passage: _Passage) -> Findi
     may_be_dropped_later = passage.is_dropped and passage.direction is EGRESS  # by the receiver's rules
     is_wrong = port_filter.is_certain and should_drop != passage.is_dropped and not may_be_dropped_later
     if difference is not None:
-        finding = connection_finding(facts.cluster, difference)
+        finding = connection_finding(model.cluster, difference)
         return (
             replace(finding, title=join(" ", (finding.title, _consequence(passage)))) if is_wrong else finding
         )
@@ -161,26 +162,26 @@ def _check(trace: TracedPacket, facts: ClusterFacts, passage: _Passage) -> Findi
 
 
 def _suspects(
-    facts: ClusterFacts, passage: _Passage, port_filter: PortFilter, expected: Sequence[ExpectedAcl]
+    model: Model, passage: _Passage, port_filter: PortFilter, expected: Sequence[ExpectedAcl]
 ) -> Iterator[ObjectRef]:
     """Yield the objects that should filter a packet, and the rows that did, with their owners."""
     yield from (entry.owner for entry in expected)
-    for row in flow_objects(facts.cluster, [flow.uuid for flow in passage.flows if flow.uuid]).values():
+    for row in flow_objects(model.cluster, [flow.uuid for flow in passage.flows if flow.uuid]).values():
         yield from filter(None, (kubernetes_owner(row), row))
     for _, name in filter(None, (port_group(flow.match) for flow in passage.flows)):
-        groups = facts.cluster.rows("nb", "Port_Group", ("_uuid",), where=(f'name="{name}"',)).value
+        groups = model.cluster.rows("nb", "Port_Group", ("_uuid",), where=(f'name="{name}"',)).value
         yield from (ObjectRef("Port_Group", name, group["_uuid"]) for group in groups)
     yield from (owner_ref(kind, item) for kind, item in port_filter.objects)
 
 
-def _peer(trace: TracedPacket, facts: ClusterFacts, passage: _Passage) -> Endpoint | None:
+def _peer(trace: TracedPacket, model: Model, passage: _Passage) -> Endpoint | None:
     address = passage.peer_address
     end = trace.source if passage.direction is INGRESS else trace.destination
     if address in end.ips and end.kind != "address":
         return None if end.kind == "service" else end
-    if passage.direction is EGRESS and (receiver := facts.receiver(end, address)).lsp:
+    if passage.direction is EGRESS and (receiver := known_receiver(model, end, address)).lsp:
         return receiver
-    return owner_of_address(facts.cluster, address)
+    return owner_of_address(model.cluster, address)
 
 
 def _explains(difference: Difference, expected: Sequence[ExpectedAcl], passage: _Passage) -> bool:

@@ -2,21 +2,26 @@
 
 from __future__ import annotations
 
+from contextlib import suppress
 from ipaddress import ip_address
 
 from msgspec.structs import replace
 
-from ko_tui.backend.cluster.endpoints import NODE_PORT
+from ko_tui.backend.cluster.endpoints import NODE_PORT, Endpoint
 from ko_tui.backend.cluster.packet_findings import packet_finding
 from ko_tui.backend.cluster.static_routes import NODE_PRIORITY, POD_GATEWAY_PRIORITY
 from ko_tui.backend.diagnosis.endpoint_rules import misses_destination
-from ko_tui.backend.diagnosis.facts import ClusterFacts
 from ko_tui.backend.diagnosis.node_rules import too_many_recirculations
 from ko_tui.backend.diagnosis.subject_rules import check_path
 from ko_tui.backend.diagnosis.traced_packet import WORKLOAD_KINDS, TracedPacket
 from ko_tui.backend.finding import Finding
+from ko_tui.backend.kinds.pods import Pod
 from ko_tui.backend.kinds.subnets import Subnet
+from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.nodes import device_to
+from ko_tui.backend.model.ports import known_bindings, known_receiver
+from ko_tui.backend.model.rows import address_set, northbound_rows
+from ko_tui.backend.model.unread import UnreadError
 from ko_tui.backend.network.nodes.devices import NoJoinAddress
 from ko_tui.catalog import text_for
 from ko_tui.i18n import join, tr
@@ -31,7 +36,7 @@ from ko_tui.util.regex import regex
 _REROUTES = regex(r"reg0 = [\da-f]*[.:]|\bselect\(")
 
 
-def unequal_next_hops(trace: TracedPacket, facts: ClusterFacts) -> Finding | None:
+def unequal_next_hops(trace: TracedPacket, model: Model) -> Finding | None:
     """Report an ECMP route by which the packet arrives through some next hops, but not through all."""
     ecmp = trace.observed.ecmp
     if ecmp is None:
@@ -40,7 +45,7 @@ def unequal_next_hops(trace: TracedPacket, facts: ClusterFacts) -> Finding | Non
     return packet_finding("next_hops", verdict, arriving=ecmp.arriving, count=ecmp.count, why=ecmp.why)
 
 
-def no_router(trace: TracedPacket, facts: ClusterFacts) -> Finding | None:
+def no_router(trace: TracedPacket, model: Model) -> Finding | None:
     """Report a switch of the sender or the receiver that has neither a router nor a physical network."""
     stage = trace.outcome.stage if trace.outcome is not None else None
     if stage is not None and stage.name == "ls_in_l2_unknown":
@@ -49,30 +54,30 @@ def no_router(trace: TracedPacket, facts: ClusterFacts) -> Finding | None:
         endpoint = trace.destination
     else:
         return None
-    if in_networks(trace.packet.ip_dst, trace.source.cidr) or not _is_isolated(endpoint.lsp, facts):
+    if in_networks(trace.packet.ip_dst, trace.source.cidr) or not _is_isolated(endpoint.lsp, model):
         return None
     return packet_finding("no_router", Verdict.DROPPED, switch=endpoint.switch)
 
 
-def _is_isolated(port_name: str, facts: ClusterFacts) -> bool:
+def _is_isolated(port_name: str, model: Model) -> bool:
     """Return whether the switch of a port has no localnet port and no port with a peer."""
-    bindings = facts.bindings
+    bindings = known_bindings(model)
     port = bindings.ports.get(port_name)
     if port is None or bindings.localnet_of(port_name):
         return False
     return not any(other.datapath == port.datapath and other.peer for other in bindings.ports.values())
 
 
-def next_hop_without_port(trace: TracedPacket, facts: ClusterFacts) -> Finding | None:
+def next_hop_without_port(trace: TracedPacket, model: Model) -> Finding | None:
     """Report a next hop that no port has, on a switch where nothing else could reply."""
     hop = trace.unresolved_hop
     if not hop or trace.last_stage is None or trace.last_stage.block is None:
         return None
-    port = facts.bindings.dead_end_port(trace.last_stage.block.inport, hop)
+    port = known_bindings(model).dead_end_port(trace.last_stage.block.inport, hop)
     return packet_finding("unowned_address", Verdict.DROPPED, target=hop, port=port) if port else None
 
 
-def router_is_next_hop(trace: TracedPacket, facts: ClusterFacts) -> Finding | None:
+def router_is_next_hop(trace: TracedPacket, model: Model) -> Finding | None:
     """Report a next hop that is an address of the router itself.
 
     Kube-OVN's default VPC has such a default route. Policies are meant to send the pods of each node's port group
@@ -80,14 +85,14 @@ def router_is_next_hop(trace: TracedPacket, facts: ClusterFacts) -> Finding | No
     """
     if trace.reason != "resolve" or not trace.is_ordinary_request or _may_leave_by_other_nic(trace):
         return None
-    router = router_with_own_next_hop(trace, facts)
+    router = router_with_own_next_hop(trace, model)
     if not router:
         return None
     source = trace.source
     packet = trace.packet
     group = f"{source.switch}.{source.node}".replace("-", ".")
     return packet_finding(
-        _why_own_hop(trace, facts, router, group),
+        _why_own_hop(trace, model, router, group),
         Verdict.DROPPED,
         ip=trace.unresolved_hop,
         router=router,
@@ -99,19 +104,26 @@ def router_is_next_hop(trace: TracedPacket, facts: ClusterFacts) -> Finding | No
     )
 
 
-def _why_own_hop(trace: TracedPacket, facts: ClusterFacts, router: str, group: str) -> str:
+def _why_own_hop(trace: TracedPacket, model: Model, router: str, group: str) -> str:
     """Return the key for what sends a packet to its router's own address. ``group`` is that of the sender's node."""
     packet = trace.packet
     if policy := _rerouting_policy(trace, router):
         return "pod_own_hop" if policy.priority == POD_GATEWAY_PRIORITY else "policy_own_hop"
-    members = facts.address_set(f"{group}_ip{packet.family}")
+    members = address_set(model, f"{group}_ip{packet.family}")
     if members is None:
         return "own_hop"
     if packet.ip_src in members:
         return "no_node_policy"
     if packet.ip_src not in trace.source.ips:
         return "vip_not_in_group"
-    return "no_pod_policy" if facts.has_own_gateway(trace.source) else "not_in_group"
+    return "no_pod_policy" if _has_own_gateway(model, trace.source) else "not_in_group"
+
+
+def _has_own_gateway(model: Model, nic: Endpoint) -> bool:
+    """Return whether a pod asks for an EIP, SNAT or a gateway. It then needs no policy of its node."""
+    pod = model.object(Pod, nic.pod_key)
+    names = ("north_gateway",) if model.flags.enable_eip_snat is False else ("north_gateway", "eip", "snat")
+    return pod is not None and any(map(pod.ovn_annotation, names))
 
 
 def _rerouting_policy(trace: TracedPacket, router: str) -> Stage | None:
@@ -121,12 +133,12 @@ def _rerouting_policy(trace: TracedPacket, router: str) -> Stage | None:
     return next((stage for stage in policies if any(map(_REROUTES.search, stage.actions))), None)
 
 
-def router_with_own_next_hop(trace: TracedPacket, facts: ClusterFacts) -> str:
+def router_with_own_next_hop(trace: TracedPacket, model: Model) -> str:
     """Return the router where the packet waits if the next hop is an address of that router; otherwise ""."""
     stage = trace.last_stage
     if stage is None or stage.block is None:
         return ""
-    bindings = facts.bindings
+    bindings = known_bindings(model)
     router_port = bindings.ports.get(stage.block.inport)
     owners = {
         bindings.ports[name].datapath for name in bindings.routed(trace.source.lsp, trace.unresolved_hop)
@@ -134,18 +146,20 @@ def router_with_own_next_hop(trace: TracedPacket, facts: ClusterFacts) -> str:
     return stage.datapath if router_port is not None and router_port.datapath in owners else ""
 
 
-def no_gateway_node(trace: TracedPacket, facts: ClusterFacts) -> Finding | None:
+def no_gateway_node(trace: TracedPacket, model: Model) -> Finding | None:
     """Report a NAT rule for the packet on a router whose external port has no gateway node.
 
     Without one, a router has no flows for its NAT rules (ovn-nb(5), Logical_Router, nat).
     """
-    router, port = _external_router_port(trace, facts)
-    if not port or f"cr-{port}" in facts.bindings.ports:
+    router, port = _external_router_port(trace, model)
+    if not port or f"cr-{port}" in known_bindings(model).ports:
         return None
     packet = trace.packet
-    routers = [row for row in facts.rows("Logical_Router", "name", "nat") if row["name"] == router]
+    routers = [
+        row for row in northbound_rows(model, "Logical_Router", "name", "nat") if row["name"] == router
+    ]
     rule_ids = {uuid for row in routers for uuid in many(row["nat"])}
-    for rule in facts.rows("NAT", "_uuid", "external_ip", "logical_ip"):
+    for rule in northbound_rows(model, "NAT", "_uuid", "external_ip", "logical_ip"):
         applies = packet.ip_dst == rule["external_ip"] or in_networks(packet.ip_src, str(rule["logical_ip"]))
         if applies and rule["_uuid"] in rule_ids:
             return packet_finding(
@@ -154,33 +168,33 @@ def no_gateway_node(trace: TracedPacket, facts: ClusterFacts) -> Finding | None:
     return None
 
 
-def diverted_from_node(trace: TracedPacket, facts: ClusterFacts) -> Finding | None:
+def diverted_from_node(trace: TracedPacket, model: Model) -> Finding | None:
     """Report a policy route that outranks Kube-OVN's own route to a node, and leads to a physical network.
 
     If the detour takes too many recirculations, these decide the verdict.
     """
     if not trace.goes_to_physical_network or trace.source.lsp in trace.outputs:
         return None
-    router, port = _external_router_port(trace, facts)
+    router, port = _external_router_port(trace, model)
     policy = _rerouting_policy(trace, router) if port else None
-    if policy is None or (policy.priority or 0) <= NODE_PRIORITY or router != facts.flags.cluster_router:
+    if policy is None or (policy.priority or 0) <= NODE_PRIORITY or router != model.flags.cluster_router:
         return None
-    receiver = facts.receiver(trace.destination, trace.last_address())
+    receiver = known_receiver(model, trace.destination, trace.last_address())
     if receiver.kind != "node" and not receiver.host_network:
         return None
-    loss = too_many_recirculations(trace, facts)
+    loss = too_many_recirculations(trace, model)
     verdict = loss.verdict if loss else Verdict.LEFT
     finding = packet_finding("rerouted_out", verdict, router=router, match=policy.match)
     return replace(finding, title=join(" ", (finding.title, loss.title))) if loss else finding
 
 
-def leaves_untranslated(trace: TracedPacket, facts: ClusterFacts) -> Finding | None:
+def leaves_untranslated(trace: TracedPacket, model: Model) -> Finding | None:
     """Report a packet that a router sends to a physical network with the pod's own source address."""
-    if not trace.outputs or not all(port in facts.bindings.networks for port in trace.outputs):
+    if not trace.outputs or not all(port in known_bindings(model).networks for port in trace.outputs):
         return None
     packet = trace.packet
     keeps_address = trace.last_address("src") == packet.ip_src and packet.ip_src in trace.source.ips
-    router, port = _external_router_port(trace, facts)
+    router, port = _external_router_port(trace, model)
     if not port or not keeps_address or trace.source.lsp in trace.outputs:
         return None
     policy = _rerouting_policy(trace, router)
@@ -192,25 +206,25 @@ def leaves_untranslated(trace: TracedPacket, facts: ClusterFacts) -> Finding | N
     return packet_finding("own_address", Verdict.LEFT, port=port, router=router, address=packet.ip_dst)
 
 
-def _external_router_port(trace: TracedPacket, facts: ClusterFacts) -> tuple[str, str]:
+def _external_router_port(trace: TracedPacket, model: Model) -> tuple[str, str]:
     """Return the last router on the path and its output port, if that is on a physical network; otherwise two ""."""
     egress = (step.block for step in reversed(trace.flows.stages) if step.stage.name.startswith("lr_out"))
     block = next(egress, None)
     if block is None:
         return "", ""
     port = block.outport.removeprefix("cr-")
-    return (block.datapath, port) if facts.bindings.localnet_of(port) else ("", "")
+    return (block.datapath, port) if known_bindings(model).localnet_of(port) else ("", "")
 
 
-def hidden_behind_nodes(trace: TracedPacket, facts: ClusterFacts) -> Finding | None:
+def hidden_behind_nodes(trace: TracedPacket, model: Model) -> Finding | None:
     """Report a packet that leaves to a physical network for a pod that is hidden there by natOutgoing."""
     source = trace.source
     if not trace.goes_to_physical_network or trace.destination.vpc not in ("", source.vpc):
         return None
     address = trace.last_address()
-    if not address or leaves_untranslated(trace, facts):
+    if not address or leaves_untranslated(trace, model):
         return None
-    for subnet in facts.subnets():
+    for subnet in model.objects(Subnet):
         if subnet.vpc == source.vpc and _is_hidden(subnet) and in_networks(address, subnet.cidr_block):
             return packet_finding(
                 "behind_nodes", Verdict.DROPPED, address=address, subnet=subnet.name, switch=source.switch
@@ -223,16 +237,16 @@ def _is_hidden(subnet: Subnet) -> bool:
     return subnet.nat_outgoing and not subnet.vlan and not subnet.ovn_annotation("bgp")
 
 
-def leaves_ovn(trace: TracedPacket, facts: ClusterFacts) -> Finding | None:
+def leaves_ovn(trace: TracedPacket, model: Model) -> Finding | None:
     """Report a packet that OVN hands to a node or a physical network, to be routed further."""
     if not trace.goes_to_nodes and not trace.goes_to_physical_network:
         return None
     if trace.needs_load_balancer:
         return _service_request_leaves(trace)
     finding = _direct_request_leaves(trace) if misses_destination(trace) else None
-    if finding is None or finding.key != "leaves" or not _is_up_to_nat_outgoing(trace, facts):
+    if finding is None or finding.key != "leaves" or not _is_up_to_nat_outgoing(trace, model):
         return finding
-    nat_outgoing = facts.has_nat_outgoing(trace.source.switch)
+    nat_outgoing = has_nat_outgoing(model, trace.source.switch)
     if nat_outgoing is None:
         return finding
     key = "end.leaves_masqueraded" if nat_outgoing else "end.leaves_routed"
@@ -240,17 +254,26 @@ def leaves_ovn(trace: TracedPacket, facts: ClusterFacts) -> Finding | None:
     return replace(finding, title=title, facts={**finding.facts, "nat_outgoing": nat_outgoing})
 
 
-def _is_up_to_nat_outgoing(trace: TracedPacket, facts: ClusterFacts) -> bool:
+def _is_up_to_nat_outgoing(trace: TracedPacket, model: Model) -> bool:
     """Return whether a node gets a pod's request, with the pod's own address, for an address outside of all subnets."""
     source = trace.source
     if not trace.goes_to_nodes or trace.is_reply or trace.is_to_node or source.kind not in WORKLOAD_KINDS:
         return False
     if (trace.last_address("src") or trace.packet.ip_src) not in source.ips:
         return False
-    subnets = facts.subnets()  # none if they could not be read
-    return bool(subnets) and not any(
-        in_networks(trace.packet.ip_dst, subnet.cidr_block) for subnet in subnets
-    )
+    with suppress(UnreadError):  # this only decides the wording
+        return not any(
+            in_networks(trace.packet.ip_dst, subnet.cidr_block) for subnet in model.objects(Subnet)
+        )
+    return False
+
+
+def has_nat_outgoing(model: Model, name: str) -> bool | None:
+    """Return whether nodes masquerade a subnet's traffic; None if unread, or if the subnet has exceptions."""
+    with suppress(UnreadError):
+        if (subnet := model.object(Subnet, name)) and not subnet.has_nat_exceptions:
+            return subnet.nat_outgoing
+    return None
 
 
 def _service_request_leaves(trace: TracedPacket) -> Finding | None:
@@ -294,44 +317,43 @@ def _leaves_for_address(trace: TracedPacket) -> Finding | None:
     return packet_finding("leaves", Verdict.LEFT, port=port, place=place, address=address)
 
 
-def node_bypasses_ovn(trace: TracedPacket, facts: ClusterFacts) -> Finding | None:
+def node_bypasses_ovn(trace: TracedPacket, model: Model) -> Finding | None:
     """Report that a sending node has no route into OVN for the packet."""
     source = trace.source
     if source.kind != "node" or not trace.is_direct_request or not _is_routed_by_kernel(trace):
         return None
-    if leaves_ovn(trace, facts):
+    if leaves_ovn(trace, model):
         return None
     address = trace.packet.ip_dst
     is_for_node_network = trace.is_to_node and not in_networks(address, source.cidr)
-    if not is_for_node_network and _routes_by_ovn0(source.node, address, facts) is not False:
+    if not is_for_node_network and _routes_by_ovn0(source.node, address, model) is not False:
         return None
     if any(
         isinstance(problem, NoJoinAddress) and problem.port == source.lsp
-        for problem in check_path(trace, facts).problems
+        for problem in check_path(trace, model).problems
     ):
         return None  # that is why it has no route
     return _kernel_decides("node_sends", Verdict.LEFT, place=source.key, address=address)
 
 
-def _routes_by_ovn0(node: str, address: str, facts: ClusterFacts) -> bool | None:
+def _routes_by_ovn0(node: str, address: str, model: Model) -> bool | None:
     """Return whether a node has a route by ovn0 to an address; None if that is not known.
 
     Kube-OVN makes one for each ready overlay subnet of the default VPC (kube-ovn pkg/daemon, reconcileRouters).
     """
-    device = facts.read("ip route", lambda: device_to(facts.model, node, address))
-    if device is not None:
-        return device == "ovn0"
-    subnets = facts.subnets()
+    with suppress(UnreadError):
+        return device_to(model, node, address) == "ovn0"
+    subnets = model.objects(Subnet)
     if not subnets:
         return None
     routed = (subnet for subnet in subnets if not subnet.vlan or subnet.logical_gateway)
     return any(
-        subnet.vpc == facts.flags.cluster_router and in_networks(address, subnet.cidr_block)
+        subnet.vpc == model.flags.cluster_router and in_networks(address, subnet.cidr_block)
         for subnet in routed
     )
 
 
-def sender_selects_nic(trace: TracedPacket, facts: ClusterFacts) -> Finding | None:
+def sender_selects_nic(trace: TracedPacket, model: Model) -> Finding | None:
     """Report that the routes of the sending pod may select another NIC than the traced attachment."""
     if not _may_leave_by_other_nic(trace) or not trace.is_ordinary_request:
         return None
@@ -348,7 +370,7 @@ def _may_leave_by_other_nic(trace: TracedPacket) -> bool:
     return _is_routed_by_kernel(trace)
 
 
-def receiver_selects_nic(trace: TracedPacket, facts: ClusterFacts) -> Finding | None:
+def receiver_selects_nic(trace: TracedPacket, model: Model) -> Finding | None:
     """Report a packet from another subnet to an attachment NIC. The pod may send its reply by its first NIC."""
     deliveries = (
         end for end in trace.flows.outcomes if end.verdict is Verdict.DELIVERED and not end.port_type
@@ -386,10 +408,10 @@ def _kernel_decides(key: str, verdict: Verdict | None, **facts: str) -> Finding:
     return replace(packet_finding(key, verdict, **facts), next_step=next_step)
 
 
-def unclaimed_virtual_address(trace: TracedPacket, facts: ClusterFacts) -> Finding | None:
+def unclaimed_virtual_address(trace: TracedPacket, model: Model) -> Finding | None:
     """Report a virtual address that none of its parent ports has claimed."""
     hop = trace.unresolved_hop
-    virtual = facts.bindings.virtual(trace.packet.inport, hop) if hop else None
+    virtual = known_bindings(model).virtual(trace.packet.inport, hop) if hop else None
     if virtual is None or virtual.parent:
         return None
     return packet_finding(

@@ -1,6 +1,6 @@
 """The rules that decide what happens to a traced packet.
 
-To add a rule: write a function of the trace and the facts in one of the ``*_rules`` modules, add it to ``RULES``, and
+To add a rule: write a function of the trace and the model in one of the ``*_rules`` modules, add it to ``RULES``, and
 add its texts ``end.KEY`` and ``next.KEY`` to texts/explain.toml. tests/unit/diagnosis/test_rules.py shows how
 to test it.
 A rule that needs only the two endpoints may also belong in ``_RULES_WITHOUT_FLOWS``; see there.
@@ -24,15 +24,22 @@ from ko_tui.backend.diagnosis import (
     service_rules,
     subject_rules,
 )
-from ko_tui.backend.diagnosis.facts import ClusterFacts, NoFacts
-from ko_tui.backend.diagnosis.model import Diagnosis
+from ko_tui.backend.diagnosis.model import PATH_UNREAD, TO_ITSELF, Diagnosis
 from ko_tui.backend.diagnosis.traced_packet import TracedPacket
 from ko_tui.backend.finding import Finding
+from ko_tui.backend.model.findings import add_unread, unread_finding
+from ko_tui.backend.model.model import Model
+from ko_tui.backend.model.ports import BINDINGS
+from ko_tui.backend.model.unread import UnreadError
+from ko_tui.backend.source import NotFoundError
+from ko_tui.errors import KoError
+from ko_tui.i18n import N_, tr
+from ko_tui.ovn.verdict import Verdict
 
-DiagnosisRule = Callable[[TracedPacket, ClusterFacts], Finding | None]
+DiagnosisRule = Callable[[TracedPacket, Model], Finding | None]
 
 
-def logical_flows(trace: TracedPacket, facts: ClusterFacts) -> Finding:
+def logical_flows(trace: TracedPacket, model: Model) -> Finding:
     """Return the verdict of the flows themselves. Its key is the reason of their outcome, such as ``acl``."""
     flows = trace.flows
     return verdict_finding(trace.reason or "no_outcome", flows.verdict, flows.headline, decided_by="flows")
@@ -48,7 +55,7 @@ RULES: tuple[DiagnosisRule, ...] = (
     endpoint_rules.ended_pod,
     install_rules.no_ready_endpoint,
     service_rules.stale_endpoint,
-    service_rules.offline_endpoints,
+    service_rules.failed_health_check,
     # A port on the path does not work.
     subject_rules.problems_in_flows,
     route_rules.unclaimed_virtual_address,
@@ -72,7 +79,6 @@ RULES: tuple[DiagnosisRule, ...] = (
     subject_rules.problems_beyond_flows,
     route_rules.diverted_from_node,
     node_rules.too_many_recirculations,
-    subject_rules.unread_subjects,
     # OVN passes it on, and something else decides.
     route_rules.leaves_untranslated,
     endpoint_rules.reply,
@@ -107,33 +113,62 @@ _RULES_WITHOUT_FLOWS: tuple[DiagnosisRule, ...] = (
 """The rules that also run before the trace, when no destination MAC address can be found for the packet.
 
 Add a rule here, as well as to ``RULES``, if it needs only the packet and its two endpoints, and its finding explains
-more than the error about the MAC address. It gets empty flows and ``NoFacts``. If it matches, the packet is traced
+more than the error about the MAC address. It gets empty flows and no facts. If it matches, the packet is traced
 with a placeholder address, and the error is not raised.
 """
 
 
-def diagnose(trace: TracedPacket, facts: ClusterFacts) -> Diagnosis:
+def diagnose(trace: TracedPacket, model: Model) -> Diagnosis:
     """Return the findings about a packet, with its notes and with what could not be read."""
-    findings = tuple(apply_rules(RULES, trace, facts))
-    return Diagnosis((*findings, *trace.observed.notes, *facts.unread.values()))
+    decision, unread = decide(trace, model)
+    return decision.followed_by(*trace.observed.notes, *unread)
 
 
-def apply_rules(
-    rules: Iterable[DiagnosisRule], trace: TracedPacket, facts: ClusterFacts
-) -> Iterator[Finding]:
-    """Yield the findings of the rules up to the first with a verdict. Later rules do not run, so they read nothing.
+def decide(
+    trace: TracedPacket, model: Model, rules: Iterable[DiagnosisRule] = RULES
+) -> tuple[Diagnosis, list[Finding]]:
+    """Return the findings of the rules up to the first with a verdict, and notes on what they could not read.
 
-    A rule that crashes gives a note. The caller must not trust a delivery then: see ``collecting_crashes``.
+    After a failed read, a good verdict is unknown. A rule that crashes gives a note: see ``collecting_crashes``.
     """
+    errors: list[UnreadError] = []
+    findings = list(_apply_rules(rules, trace, model, errors))
+    if findings[-1].verdict not in (Verdict.DROPPED, Verdict.PARTLY) and findings[-1].key != TO_ITSELF:
+        errors += trace.checked[model].errors if model in trace.checked else ()
+        failed = next((error for error in errors if error.is_error or error.source == BINDINGS), None)
+        if failed and findings[-1].verdict is not Verdict.UNKNOWN:
+            findings[-1] = _unread_path(failed)
+    unread: list[Finding] = []
+    for error in errors:
+        add_unread(unread, error)
+    return Diagnosis(tuple(findings)), unread
+
+
+def _apply_rules(
+    rules: Iterable[DiagnosisRule], trace: TracedPacket, model: Model, errors: list[UnreadError]
+) -> Iterator[Finding]:
     for rule in rules:
-        finding = run_check(rule, trace, facts)
-        if finding is None:
+        try:
+            finding = run_check(rule, trace, model)
+        except KoError as error:
+            if not isinstance(error, NotFoundError):
+                errors.append(UnreadError.of(error, N_("An object or row")))
             continue
-        yield finding
-        if finding.verdict is not None:
-            return
+        if finding is not None:
+            yield finding
+            if finding.verdict is not None:
+                return
 
 
-def endpoints_decide(trace: TracedPacket, facts: NoFacts) -> bool:
+def _unread_path(error: UnreadError) -> Finding:
+    title = tr(
+        "The flows pass the packet, but its path was not checked: {name} could not be read.",
+        name=unread_finding(error).facts["name"],
+    )
+    return verdict_finding(PATH_UNREAD, Verdict.UNKNOWN, title, error.advice, node=error.node)
+
+
+def endpoints_decide(trace: TracedPacket) -> bool:
     """Return whether the two endpoints alone decide about a packet that has not been traced."""
-    return any(finding.key != CRASHED for finding in apply_rules(_RULES_WITHOUT_FLOWS, trace, facts))
+    findings = _apply_rules(_RULES_WITHOUT_FLOWS, trace, Model(None), [])
+    return any(finding.key != CRASHED for finding in findings)

@@ -7,30 +7,27 @@ from collections.abc import Iterable, Iterator, Sequence
 from msgspec.structs import replace
 
 from ko_tui.backend.cluster.endpoints import NODE_PORT, Endpoint
-from ko_tui.backend.cluster.packet_findings import verdict_finding
 from ko_tui.backend.diagnosis.bindings import exit_port, nodes_passed
 from ko_tui.backend.diagnosis.endpoint_rules import other_vpc
-from ko_tui.backend.diagnosis.facts import ClusterFacts
-from ko_tui.backend.diagnosis.model import PATH_UNREAD
 from ko_tui.backend.diagnosis.traced_packet import TracedPacket
 from ko_tui.backend.finding import Finding
-from ko_tui.backend.model.checks import CheckResult
-from ko_tui.backend.model.findings import path_finding, unread_finding
+from ko_tui.backend.model.checks import CheckResult, check_subjects
+from ko_tui.backend.model.findings import path_finding
+from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.path import PacketPath
-from ko_tui.backend.model.ports import BINDINGS, nic_of_port
+from ko_tui.backend.model.ports import known_bindings, known_receiver, nic_of_port
 from ko_tui.backend.model.problem import Problem
-from ko_tui.backend.model.unread import UnreadError
+from ko_tui.backend.model.unread import SkippedError, UnreadError
 from ko_tui.backend.network.nodes.subject import NodeSubject
 from ko_tui.backend.network.ports.subject import Nic, Port, needs_port
-from ko_tui.i18n import tr
 from ko_tui.ovn.output.trace_model import UNBOUND
 from ko_tui.ovn.verdict import Verdict
 
 
-def problems_in_flows(trace: TracedPacket, facts: ClusterFacts) -> Finding | None:
+def problems_in_flows(trace: TracedPacket, model: Model) -> Finding | None:
     """Report a problem that changes what the logical flows do with the packet, unless its ends are not connected."""
-    finding = _worst(trace, facts, is_in_flows=True)
-    return None if finding is None or other_vpc(trace, facts) or _is_never_translated(trace) else finding
+    finding = _worst(trace, model, is_in_flows=True)
+    return None if finding is None or other_vpc(trace, model) or _is_never_translated(trace) else finding
 
 
 def _is_never_translated(trace: TracedPacket) -> bool:
@@ -39,40 +36,24 @@ def _is_never_translated(trace: TracedPacket) -> bool:
     return trace.misses_load_balancer and not any(block.outport.startswith(NODE_PORT) for block in blocks)
 
 
-def problems_beyond_flows(trace: TracedPacket, facts: ClusterFacts) -> Finding | None:
+def problems_beyond_flows(trace: TracedPacket, model: Model) -> Finding | None:
     """Report a problem that affects a packet which the flows pass."""
-    return None if trace.flows.verdict is Verdict.DROPPED else _worst(trace, facts, is_in_flows=False)
+    return None if trace.flows.verdict is Verdict.DROPPED else _worst(trace, model, is_in_flows=False)
 
 
-def unread_subjects(trace: TracedPacket, facts: ClusterFacts) -> Finding | None:
-    """Withhold a good verdict if a read has failed that could show a problem. Other gaps are notes."""
-    if trace.flows.verdict is Verdict.DROPPED:
-        return None
-    errors = check_path(trace, facts).errors
-    failed = next((error for error in errors if error.is_error or error.source == BINDINGS), None)
-    for error in errors:
-        if not error.is_not_saved:
-            facts.add_unread(error)
-    if failed is None:
-        return None
-    unread = unread_finding(failed)
-    title = tr(
-        "The flows pass the packet, but its path was not checked: {name} could not be read.",
-        name=unread.facts["name"],
-    )
-    return verdict_finding(PATH_UNREAD, Verdict.UNKNOWN, title, unread.next_step, node=failed.node)
-
-
-def check_path(trace: TracedPacket, facts: ClusterFacts) -> CheckResult:
+def check_path(trace: TracedPacket, model: Model) -> CheckResult:
     """Check the ports and nodes on a packet's path, and what they depend on."""
-    if facts.checked is None or facts.checked[0] is not trace:
-        nodes = map(NodeSubject.named, nodes_passed(trace, facts))
-        facts.checked = trace, facts.check([*_ports(trace, facts), *nodes])
-    return facts.checked[1]
+    if model not in trace.checked:
+        nodes = map(NodeSubject.named, nodes_passed(trace, model))
+        try:
+            trace.checked[model] = check_subjects(model, [*_ports(trace, model), *nodes])
+        except SkippedError:
+            trace.checked[model] = CheckResult()
+    return trace.checked[model]
 
 
-def _worst(trace: TracedPacket, facts: ClusterFacts, *, is_in_flows: bool) -> Finding | None:
-    result = check_path(trace, facts)
+def _worst(trace: TracedPacket, model: Model, *, is_in_flows: bool) -> Finding | None:
+    result = check_path(trace, model)
     problems = [
         problem for problem in (*result.problems, *result.expected) if problem.is_in_flows == is_in_flows
     ]
@@ -81,7 +62,7 @@ def _worst(trace: TracedPacket, facts: ClusterFacts, *, is_in_flows: bool) -> Fi
     if not problems:
         return None
     problems.sort(key=lambda problem: (problem in result.causes, problem.subject.node != trace.source.node))
-    return deciding_finding(problems, _path(trace, facts))
+    return deciding_finding(problems, _path(trace, model))
 
 
 def deciding_finding(problems: Iterable[Problem], path: PacketPath) -> Finding | None:
@@ -102,28 +83,35 @@ def deciding_finding(problems: Iterable[Problem], path: PacketPath) -> Finding |
     return replace(finding, facts={**finding.facts, "is_sender": finding.facts.get("port") == path.sender})
 
 
-def _ports(trace: TracedPacket, facts: ClusterFacts) -> Iterator[Port]:
+def _ports(trace: TracedPacket, model: Model) -> Iterator[Port]:
     """Yield the ports of both ends, those that the packet reaches or ends at, and others with one of its addresses."""
     receiver = trace.destination
     if receiver.kind == "service" or trace.reason in ("receiver_disabled", "resolve"):
-        receiver = facts.receiver(receiver, trace.unresolved_hop or trace.last_address())
+        receiver = known_receiver(model, receiver, trace.unresolved_hop or trace.last_address())
     nics = {nic.lsp: nic for nic in (trace.source, receiver) if needs_port(nic)}
     names = [*nics, *_receivers(trace), _unbound_port(trace), _router_port(trace)]
     for name in filter(None, dict.fromkeys(names)):
-        nic = nics.get(name) or _nic_of(name, facts)
+        nic = nics.get(name) or _nic_of(name, model)
         yield Nic.of(nic) if nic and needs_port(nic) else Port.named(name)
-    if facts.bindings.conflicts:  # the pods and nodes behind these ports are not on the path
+    if known_bindings(model).conflicts:  # the pods and nodes behind these ports are not on the path
         owners = {
-            owner for port, address in _addresses(trace) for owner in facts.bindings.owners(port, address)
+            owner
+            for port, address in _addresses(trace)
+            for owner in known_bindings(model).owners(port, address)
         }
         yield from map(Port.named, sorted(owners.difference(names)))
 
 
-def _nic_of(name: str, facts: ClusterFacts) -> Endpoint | None:
-    port = facts.bindings.ports.get(name)
+def _nic_of(name: str, model: Model) -> Endpoint | None:
+    port = known_bindings(model).ports.get(name)
     if port is None or port.type:
         return None
-    return facts.read("Pod", lambda: nic_of_port(facts.model, name))
+    try:
+        return nic_of_port(model, name)
+    except UnreadError as error:
+        if error.is_error:
+            raise
+        return None
 
 
 def _receivers(trace: TracedPacket) -> Sequence[str]:
@@ -144,17 +132,17 @@ def _router_port(trace: TracedPacket) -> str:
     return stage.block.outport if stage.block.pipeline == "egress" else stage.block.inport
 
 
-def _path(trace: TracedPacket, facts: ClusterFacts) -> PacketPath:
-    nodes = nodes_passed(trace, facts)
+def _path(trace: TracedPacket, model: Model) -> PacketPath:
+    nodes = nodes_passed(trace, model)
     receiver = next(iter(trace.outputs), "")
-    is_overlay = receiver in facts.bindings.ports and not facts.bindings.localnet_of(receiver)
-    network = facts.bindings.networks.get(exit_port(trace, facts))
+    is_overlay = receiver in known_bindings(model).ports and not known_bindings(model).localnet_of(receiver)
+    network = known_bindings(model).networks.get(exit_port(trace, model))
     return PacketPath(
-        model=facts.model,
+        model=model,
         sender=trace.packet.inport,
         receivers=_receivers(trace),
         destination=trace.packet.ip_dst,
-        end_nodes=(trace.source.node, _destination_node(trace, facts)),
+        end_nodes=(trace.source.node, _destination_node(trace, model)),
         tunnel_nodes=nodes if is_overlay and len(nodes) > 1 else (),
         addresses={address for _, address in _addresses(trace)},
         exit=(next(reversed(nodes), ""), network) if network else None,
@@ -163,9 +151,9 @@ def _path(trace: TracedPacket, facts: ClusterFacts) -> PacketPath:
     )
 
 
-def _destination_node(trace: TracedPacket, facts: ClusterFacts) -> str:
+def _destination_node(trace: TracedPacket, model: Model) -> str:
     if trace.destination.kind == "service":
-        return facts.receiver(trace.destination, trace.last_address()).node
+        return known_receiver(model, trace.destination, trace.last_address()).node
     return trace.destination.node
 
 

@@ -9,6 +9,8 @@ from msgspec import Struct
 from ko_tui.backend.cluster.endpoints import Endpoint
 from ko_tui.backend.diagnosis.nat_gateway import GatewayPass
 from ko_tui.backend.finding import Finding
+from ko_tui.backend.model.checks import CheckResult
+from ko_tui.backend.model.model import Model
 from ko_tui.backend.network.services.proxy import ProxiedService
 from ko_tui.ovn.explain.model import ExplainedStage, ExplainedTrace
 from ko_tui.ovn.explain.priorities import policy_purpose
@@ -56,6 +58,11 @@ class TracedPacket(Struct, frozen=True, dict=True):
     requested: str = ""  # the destination as the request has it: a name or an address
     observed: Observations = NO_OBSERVATIONS
     proxied: ProxiedService | None = None
+
+    @cached_property
+    def checked(self) -> dict[Model, CheckResult]:
+        """The results of ``check_path``, which several rules need."""
+        return {}
 
     @cached_property
     def outcome(self) -> Outcome | None:

@@ -10,7 +10,7 @@ from typing import NamedTuple
 from msgspec import Struct
 
 from ko_tui.backend.cluster.all_nodes import map_parallel
-from ko_tui.backend.cluster.chassis import in_userspace, tunnel_types
+from ko_tui.backend.cluster.chassis import tunnel_types
 from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.routes import Link, parse_links
 from ko_tui.backend.cluster.switch_ports import switch_ports
@@ -21,6 +21,8 @@ from ko_tui.backend.follow.health import nodes_with
 from ko_tui.backend.follow.kernel_drops import KernelDrops
 from ko_tui.backend.follow.model import CapturePoint, PathCapture
 from ko_tui.backend.follow.points import nodes_to_watch
+from ko_tui.backend.model.current import current_model
+from ko_tui.backend.model.nodes import in_userspace
 from ko_tui.backend.network.nodes.daemons import SwitchSilent
 from ko_tui.backend.source import Cancel
 from ko_tui.errors import KoError
@@ -125,7 +127,7 @@ def _tunnel_devices(cluster: Cluster, node: str, links: Sequence[Link]) -> list[
     if devices := [name for name in _TUNNEL_DEVICES.values() if name in names]:
         return devices
     try:
-        types = set() if in_userspace(cluster, node) else tunnel_types(cluster, node)
+        types = set() if in_userspace(current_model(cluster), node) else tunnel_types(cluster, node)
     except KoError:  # the packets can be counted without the southbound database
         return []
     return [name for kind, name in _TUNNEL_DEVICES.items() if kind in types]

@@ -10,10 +10,11 @@ from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.endpoints import Endpoint
 from ko_tui.backend.cluster.services import host_of
 from ko_tui.backend.cluster.switch_ports import switch_ports
-from ko_tui.backend.diagnosis.facts import ClusterFacts
 from ko_tui.backend.diagnosis.nat_gateway import gateway_behind, interface_to
 from ko_tui.backend.follow.conntrack import tracked_endpoints
 from ko_tui.backend.follow.model import CapturePoint, PathCapture
+from ko_tui.backend.model.current import current_model
+from ko_tui.backend.model.ports import known_bindings
 from ko_tui.backend.trace.model import TraceResult
 from ko_tui.errors import ClusterError
 from ko_tui.ovn.addresses import in_networks
@@ -46,7 +47,7 @@ def nodes_to_watch(cluster: Cluster, paths: Sequence[PathCapture]) -> list[str]:
     uses_gateway = any(point.kind == "outside" for point in points)
     with paths[0].recording_unread("Port_Binding"):
         node_by_chassis = node_names(cluster)
-        for port in ClusterFacts(cluster).bindings.ports.values():
+        for port in known_bindings(current_model(cluster)).ports.values():
             if port.name in ports or (uses_gateway and port.type == "chassisredirect"):
                 nodes.append(node_by_chassis.get(port.chassis, ""))
     return list(dict.fromkeys(filter(None, nodes)))

@@ -11,8 +11,9 @@ from msgspec.structs import replace
 
 from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.port_bindings import PortBinding
-from ko_tui.backend.diagnosis.facts import ClusterFacts
 from ko_tui.backend.history.past_state import cluster_with_databases
+from ko_tui.backend.model.model import Model
+from ko_tui.backend.model.ports import known_bindings
 from ko_tui.backend.trace.local import simulate_verdict
 from ko_tui.backend.trace.model import TracePlan, TraceResult
 from ko_tui.backend.trace.next_hop import PhysicalMacError
@@ -160,7 +161,7 @@ def _uplink(result: TraceResult) -> PortBinding | None:
     source = result.plan.source
     if not source.vlan:
         return None
-    bindings = result.facts.bindings
+    bindings = known_bindings(result.model)
     name = bindings.localnet_of(source.lsp)
     return bindings.ports.get(name) if name in result.traced.outputs else None
 
@@ -172,7 +173,7 @@ def _names_of_ends(plan: TracePlan) -> set[str]:
 def _detached(result: TraceResult) -> TraceResult:
     """Return a result that keeps neither its simulator nor its tables in memory. A history has many results."""
     continued = result.continued and replace(result.continued, result=_detached(result.continued.result))
-    return replace(result, steps=(), facts=ClusterFacts(result.facts.cluster), continued=continued)
+    return replace(result, steps=(), model=Model(result.model.cluster, is_narrow=True), continued=continued)
 
 
 def _endpoint_traces(cluster: Cluster, request: TraceRequest, endpoints: Iterable[str]) -> list[TraceResult]:

@@ -2,14 +2,17 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
+from contextlib import contextmanager
 
 from msgspec.structs import replace
 
 from ko_tui.backend.cluster.packet_findings import SEVERITY_OF
 from ko_tui.backend.finding import Finding, Severity, caused_by, plain_facts
 from ko_tui.backend.model.problem import Problem
-from ko_tui.backend.model.unread import UnreadError
+from ko_tui.backend.model.unread import SkippedError, UnreadError
+from ko_tui.backend.source import NotFoundError
+from ko_tui.errors import KoError
 from ko_tui.i18n import english, join, tr
 from ko_tui.ovn.verdict import Verdict
 
@@ -100,6 +103,25 @@ def unread_finding(error: UnreadError) -> Finding:
     title = tr("{name} could not be read: {why}", name=name, why=error.reason)
     facts = {"name": english(name), "node": error.node}
     return Finding(Severity.UNKNOWN, "unread", title, next_step=error.advice, facts=facts)
+
+
+def add_unread(findings: list[Finding], error: UnreadError) -> None:
+    """Add the finding of a failed read, once for each source. What was skipped or not saved gets none."""
+    if not isinstance(error, SkippedError) and not error.is_not_saved:
+        finding = unread_finding(error)
+        if all((other.key, other.facts) != (finding.key, finding.facts) for other in findings):
+            findings.append(finding)
+
+
+@contextmanager
+def noting_unread(findings: list[Finding], source: str = "") -> Iterator[None]:
+    """End the block if a read fails, with :func:`add_unread`. An object that has just gone ends it silently."""
+    try:
+        yield
+    except NotFoundError:
+        pass
+    except KoError as error:
+        add_unread(findings, UnreadError.of(error, source))
 
 
 def summarize(observations: Sequence[tuple[str, str]]) -> str:

@@ -120,14 +120,14 @@ class Model:
 
     def __init__(
         self,
-        cluster: Cluster,
+        cluster: Cluster | None,
         database: Database | None = None,
         *,
         is_narrow: bool = False,
         budget: Budget | None = None,
         is_fresh: bool = False,
     ) -> None:
-        self.cluster = cluster
+        self._cluster = cluster
         self.budget = budget
         self.read_at: dict[str, float] = {}  # of the oldest fact of each node, by ``clock.now``
         self.settled: dict[
@@ -144,6 +144,17 @@ class Model:
         self._shared: dict[_Call, Any] = {}
         self._shared_readers = Readers[_Call]()
         self._reads: Reads = set()
+
+    @property
+    def cluster(self) -> Cluster:
+        """What the facts are read from. Without one, as for a preview, every read raises SkippedError."""
+        if self._cluster is None:
+            raise SkippedError
+        return self._cluster
+
+    @cluster.setter
+    def cluster(self, cluster: Cluster) -> None:
+        self._cluster = cluster
 
     @cached_property
     def flags(self) -> ControllerFlags:
@@ -458,8 +469,9 @@ class Model:
         self._reads.add(hash(kind))
         store = self._stores.get(kind)
         if store is None:
-            store = self._stores[kind] = ObjectStore(KINDS[kind])
+            store = ObjectStore(KINDS[kind])
             store.update(self.cluster)
+            store = self._stores.setdefault(kind, store)
         if store.failure is not None:
             raise store.failure.with_traceback(None)
         return store

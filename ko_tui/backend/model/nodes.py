@@ -115,6 +115,12 @@ def chassis_of(model: Model, node: str) -> Chassis | None:
     return chassis_table(model).by_node.get(node)
 
 
+def in_userspace(model: Model, node: str) -> bool:
+    """Return whether ovs-vswitchd forwards the packets of a node (DPDK), and not the kernel."""
+    chassis = chassis_of(model, node)
+    return chassis is not None and chassis.in_userspace
+
+
 @fact("Chassis")
 def lag_seconds(model: Model) -> float:
     """Return for how long the first node has had the configuration that others lack; 0 if that is unknown."""

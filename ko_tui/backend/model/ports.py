@@ -8,15 +8,17 @@ from functools import partial
 from ko_tui.backend.cluster.clock import STARTUP_SECONDS, is_recent, scheduled_seconds
 from ko_tui.backend.cluster.connection import ROWS_AGE
 from ko_tui.backend.cluster.endpoints import NODE_PORT, Endpoint, node_endpoint, pod_endpoints
-from ko_tui.backend.cluster.lookup import endpoint_of_port, owner_of_port
+from ko_tui.backend.cluster.lookup import endpoint_of_port, owner_of_port, receiver
 from ko_tui.backend.cluster.pod_events import needs_address, pending_pods, waits_for_kubelet
 from ko_tui.backend.cluster.port_bindings import PortBinding, PortBindings, port_bindings
 from ko_tui.backend.kinds.nodes import Node
 from ko_tui.backend.kinds.pods import Pod, VirtualMachine
 from ko_tui.backend.model.facts import fact
 from ko_tui.backend.model.model import Model
+from ko_tui.backend.model.unread import UnreadError
 from ko_tui.backend.progress import current_cancel
 from ko_tui.backend.source import VMIS, ForbiddenError, NotFoundError, NotInSnapshotError
+from ko_tui.errors import ClusterError
 
 BINDINGS = "Port_Binding"
 SWITCH_PORTS = "Logical_Switch_Port"
@@ -134,3 +136,19 @@ def node_after_migration(model: Model, namespace: str, vm: str) -> str | None:
         if not ended or is_recent(model.cluster, ended):
             return None
     return status.node_name
+
+
+def known_bindings(model: Model) -> PortBindings:
+    """Return :func:`all_bindings`; no ports if they cannot be read. The checks of a port report that."""
+    try:
+        return all_bindings(model)
+    except UnreadError:
+        return PortBindings({})
+
+
+def known_receiver(model: Model, destination: Endpoint, address: str) -> Endpoint:
+    """Return the pod that gets a packet for an address; the destination itself if none is known."""
+    try:
+        return receiver(model.cluster, destination, address)
+    except ClusterError:
+        return destination

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Collection, Hashable, Iterable, Iterator, Mapping, Sequence
+from contextlib import suppress
 from functools import cache, partial
 
 from msgspec.structs import replace
@@ -10,7 +11,6 @@ from msgspec.structs import replace
 from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.endpoints import Endpoint, by_address
 from ko_tui.backend.diagnosis.cause import rules_selecting
-from ko_tui.backend.diagnosis.facts import ClusterFacts
 from ko_tui.backend.diagnosis.nat_gateway import treats_alike
 from ko_tui.backend.finding import Finding
 from ko_tui.backend.model.budget import Budget
@@ -18,6 +18,7 @@ from ko_tui.backend.model.checks import check_subjects, with_dependencies
 from ko_tui.backend.model.current import current_model
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.nodes import chassis_of
+from ko_tui.backend.model.unread import UnreadError
 from ko_tui.backend.network.nodes.subject import NodeSubject
 from ko_tui.backend.network.policies.unchecked import unchecked_policies
 from ko_tui.backend.network.ports.subject import Nic, needs_port
@@ -25,6 +26,7 @@ from ko_tui.backend.progress import check_cancelled, step
 from ko_tui.backend.trace.connection_check import ConnectionCheck
 from ko_tui.backend.trace.request import TraceRequest
 from ko_tui.backend.trace.simulator_cache import SIMULATOR_LOCK
+from ko_tui.errors import ClusterError
 from ko_tui.i18n import N_
 from ko_tui.ovn.simulate.equivalence import EquivalenceClasses
 from ko_tui.ovn.simulate.footprint import Footprints, TraceFootprint
@@ -138,10 +140,12 @@ class EndpointClasses:
         """Return the endpoints that the same rules of a policy select as a peer. Its explanation depends on that."""
         family = 6 if ":" in cause.facts["peer"]["address"] else 4
         key = (cause.cause and (cause.cause.kind, cause.cause.path), cause.facts["direction"], family)
-        facts = ClusterFacts(self._cluster)
-        selecting = facts.read("rules", partial(rules_selecting, self._cluster, cause))
+        try:
+            selecting = rules_selecting(self._cluster, cause)
+        except ClusterError:
+            return 1 << self.numbers[peer.key]
         if selecting is None:
-            return 1 << self.numbers[peer.key] if facts.unread else self.all
+            return self.all
         if key not in self._by_rules:
             self._by_rules[key] = self.partition(self.all, selecting)
         return self._by_rules[key].get(selecting(peer), 0)
@@ -157,9 +161,9 @@ class EndpointClasses:
 
 def _members(cluster: Cluster, endpoints: Sequence[Endpoint]) -> list[Member]:
     """Return the endpoints with what, besides the flows, the rules of a diagnosis read about them."""
-    facts = ClusterFacts(cluster)
+    model = current_model(cluster)
     condition = _conditions(Model(cluster, is_narrow=True, budget=Budget()), endpoints)
-    settings = cache(partial(_node_settings, facts))
+    settings = cache(partial(_node_settings, model))
     members = []
     for endpoint in endpoints:
         check_cancelled()
@@ -168,15 +172,23 @@ def _members(cluster: Cluster, endpoints: Sequence[Endpoint]) -> list[Member]:
             (endpoint.security_groups, tuple(nic.cidr for nic in endpoint.attached)),
             settings(endpoint.node),
             condition.get(endpoint.key),
-            facts.read("NetworkPolicy", partial(unchecked_policies, cluster, endpoint)),
+            _outside_policies(cluster, endpoint),
         )
         members.append(Member(endpoint.lsp, _addresses(endpoint), shared(kind), endpoint.uid))
     return members
 
 
-def _node_settings(facts: ClusterFacts, node: str) -> Hashable:
-    chassis = facts.read("Chassis", partial(chassis_of, facts.model, node))
-    return chassis and (chassis.tunnel_types, frozenset(chassis.bridges or ()), chassis.in_userspace)
+def _node_settings(model: Model, node: str) -> Hashable:
+    with suppress(UnreadError):  # each trace reports that
+        chassis = chassis_of(model, node)
+        return chassis and (chassis.tunnel_types, frozenset(chassis.bridges or ()), chassis.in_userspace)
+    return None
+
+
+def _outside_policies(cluster: Cluster, endpoint: Endpoint) -> Hashable:
+    with suppress(ClusterError):  # each trace reports that
+        return unchecked_policies(cluster, endpoint)
+    return None
 
 
 def _conditions(model: Model, endpoints: Sequence[Endpoint]) -> dict[str, Hashable]:

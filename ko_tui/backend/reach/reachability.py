@@ -79,7 +79,7 @@ def reach_from(cluster: Cluster, request: TraceRequest, source: Endpoint) -> tup
     result, check, *_ = DestinationTracer(cluster, request, destination, endpoints).trace(source)
     cause = check.cause
     if cause is None and check.last_lost is not None:
-        cause = find_cause(check.last_lost.traced, check.last_lost.facts)
+        cause = find_cause(check.last_lost.traced, check.last_lost.model)
     blocker = Blocker.from_cause(cause)
     if blocker.object is None and destination.kind == "service":
         service = ObjectRef("Service", destination.name, namespace=destination.namespace)

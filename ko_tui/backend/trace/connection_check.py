@@ -6,6 +6,7 @@ Nothing is explained in detail, so thousands of connections can be checked in se
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
+from contextlib import suppress
 
 from msgspec import Struct
 from msgspec.structs import replace
@@ -25,6 +26,7 @@ from ko_tui.backend.trace.model import TracePlan, TraceResult
 from ko_tui.backend.trace.next_hop import NoDestinationMacError
 from ko_tui.backend.trace.proxy import plan_to_endpoint, trace_past_proxy
 from ko_tui.backend.trace.return_path import plan_reply, trace_return_path
+from ko_tui.errors import ClusterError
 from ko_tui.i18n import join, tr
 from ko_tui.ovn.packet import split_port
 from ko_tui.ovn.simulate.conntrack import Tracker
@@ -160,7 +162,9 @@ class ConnectionCheck:
             )  # a hairpin has the Service's address as its source; the rule alone misleads
         else:
             detail = CauseDetail.RULE
-        cause = find_cause(result.traced, result.facts, detail)
+        cause = None
+        with suppress(ClusterError):  # the loss is then described by its flow
+            cause = find_cause(result.traced, result.model, detail)
         if cause is not None and cause.cause is not None:
             self.causes.append(cause)
         return cause if cause is not None and cause.title else None

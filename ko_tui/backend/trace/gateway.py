@@ -6,6 +6,7 @@ import ipaddress
 
 from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.diagnosis.nat_gateway import FROM_VPC, GatewayPass, gateway_behind, read_gateway_pass
+from ko_tui.backend.model.ports import known_bindings
 from ko_tui.backend.source import Cancel
 from ko_tui.backend.trace.model import TraceResult
 from ko_tui.backend.trace.request import TraceRequest
@@ -38,7 +39,7 @@ def pass_gateway(cluster: Cluster, result: TraceResult, *, cancel: Cancel | None
 def _forwarding_port(result: TraceResult, target: str) -> str:
     """Return the port of a pod that gets an IP packet for an address that is not its own; otherwise ""."""
     packet = result.plan.packet
-    port = result.facts.bindings.ports.get(next(iter(result.flows.trace.outputs), ""))
+    port = known_bindings(result.model).ports.get(next(iter(result.flows.trace.outputs), ""))
     if packet.protocol not in IP_PROTOCOLS or port is None or port.type or port.name == packet.inport:
         return ""
     return "" if target in port.addresses or ipaddress.ip_address(target).is_multicast else port.name

@@ -9,11 +9,13 @@ import time
 from collections.abc import Callable, Iterator
 
 from ko_tui.backend.cluster.connection import Cluster
-from ko_tui.backend.cluster.lookup import check_port
+from ko_tui.backend.cluster.lookup import check_port, known_names
 from ko_tui.backend.cluster.packet_findings import info_note, warning_note
 from ko_tui.backend.diagnosis.bindings import stop_at_unbound_ports, stop_where_misrouted, stopped_node
-from ko_tui.backend.diagnosis.facts import ClusterFacts
 from ko_tui.backend.finding import Finding
+from ko_tui.backend.model.current import current_model
+from ko_tui.backend.model.model import Model
+from ko_tui.backend.model.ports import known_bindings
 from ko_tui.backend.source import Cancel
 from ko_tui.backend.trace.model import TraceFailedError, TracePlan, TraceResult
 from ko_tui.backend.trace.sender_port import sender_port_error
@@ -45,7 +47,7 @@ def run_local(
     cancel: Cancel | None = None,
     connections: Tracker | None = None,
     real: Callable[[], str] | None = None,
-    facts: ClusterFacts | None = None,
+    model: Model | None = None,
 ) -> TraceResult:
     """Simulate a plan and explain the trace. Raises UsageError for an invalid packet, and TraceFailedError.
 
@@ -77,12 +79,12 @@ def run_local(
     check_simulation(simulation)
     trace = simulation.trace()
     trace.text = as_printed.text
-    facts = facts or ClusterFacts(cluster)
+    model = model or current_model(cluster)
     is_corrected = simulation is not as_printed
     return TraceResult.diagnosed(
         plan,
-        explain_flows(plan, trace, facts, backend="" if is_corrected else plan.lb_dst),
-        facts,
+        explain_flows(plan, trace, model, backend="" if is_corrected else plan.lb_dst),
+        model,
         notes,
         commands=plan.commands,
         duration_ms=(time.monotonic() - started) * 1000,
@@ -112,51 +114,51 @@ def simulate_verdict(
     with SIMULATOR_LOCK:
         simulation = simulator.send(port.datapath, state_of(packet) | {"inport": port.tunnel_key}, options)
     trace = simulation.tree()
-    facts = ClusterFacts(cluster)
-    _apply_bindings(plan, trace, facts)
-    flows = _summarize_flows(plan, trace, simulation.stages(), facts)
+    model = current_model(cluster)
+    _apply_bindings(plan, trace, model)
+    flows = _summarize_flows(plan, trace, simulation.stages(), model)
     return TraceResult.diagnosed(
-        plan, flows, facts, engine="local", connections=simulation.tracker, steps=(simulation.steps,)
+        plan, flows, model, engine="local", connections=simulation.tracker, steps=(simulation.steps,)
     )
 
 
 def _summarize_flows(
-    plan: TracePlan, trace: Trace, stages: list[ExplainedStage], facts: ClusterFacts
+    plan: TracePlan, trace: Trace, stages: list[ExplainedStage], model: Model
 ) -> ExplainedTrace:
     """Return the flows with a headline and a reason only if they do not deliver the packet."""
     if trace.verdict is Verdict.DELIVERED:
         return ExplainedTrace(trace, trace.verdict, "", stages=stages, outcomes=trace.outcomes)
     outcome = main_outcome(trace)
-    names = facts.names(plan.source, plan.destination)
+    names = known_names(model.cluster, plan.source, plan.destination)
     reason = reason_text(outcome, stages, names) if outcome is not None else ""
     title = headline(trace, outcome, outcome.decided if outcome is not None else None, reason, names)
     return ExplainedTrace(trace, trace.verdict, title, reason=reason, stages=stages, outcomes=trace.outcomes)
 
 
-def explain_flows(plan: TracePlan, trace: Trace, facts: ClusterFacts, *, backend: str) -> ExplainedTrace:
+def explain_flows(plan: TracePlan, trace: Trace, model: Model, *, backend: str) -> ExplainedTrace:
     """Correct a trace by the port bindings, and explain it. ``backend`` is the ``--lb-dst`` that it was made with."""
-    _apply_bindings(plan, trace, facts)
-    names = facts.names(plan.source, plan.destination)
-    return explain_trace(trace, names=names, backend=backend, with_texts=facts.cluster.explains_stages)
+    _apply_bindings(plan, trace, model)
+    names = known_names(model.cluster, plan.source, plan.destination)
+    return explain_trace(trace, names=names, backend=backend, with_texts=model.cluster.explains_stages)
 
 
-def _apply_bindings(plan: TracePlan, trace: Trace, facts: ClusterFacts) -> None:
+def _apply_bindings(plan: TracePlan, trace: Trace, model: Model) -> None:
     source = plan.source
     # On a node whose ovn-controller has stopped, the ports are unbound but still reach each other.
-    if source.node != plan.destination.node or not stopped_node(source, plan.destination, facts):
-        stop_at_unbound_ports(trace, plan.packet.inport, facts.bindings)
-    stop_where_misrouted(trace, source, plan.packet.ip_dst, plan.lb_dst, facts.bindings)
+    if source.node != plan.destination.node or not stopped_node(source, plan.destination, model):
+        stop_at_unbound_ports(trace, plan.packet.inport, known_bindings(model))
+    stop_where_misrouted(trace, source, plan.packet.ip_dst, plan.lb_dst, known_bindings(model))
 
 
 def simulate_like_ovn_trace(
-    cluster: Cluster, plan: TracePlan, real: Callable[[], str], facts: ClusterFacts, cancel: Cancel | None
+    cluster: Cluster, plan: TracePlan, real: Callable[[], str], model: Model, cancel: Cancel | None
 ) -> TraceResult | None:
     """Return the packet of a run of ovn-trace as the network treats it. ``real`` waits for the output of that run.
 
     Returns None if the simulator fails or prints another text; then its copy of the database is out of date.
     """
     try:
-        result = run_local(cluster, plan, cancel=cancel, real=real, facts=facts)
+        result = run_local(cluster, plan, cancel=cancel, real=real, model=model)
         real_text = real()
     except KoError:
         return None  # the caller uses ovn-trace's own result, or reports its error

@@ -14,11 +14,12 @@ from ko_tui.backend.cluster.endpoints import Endpoint
 from ko_tui.backend.cluster.packet_findings import warning_note
 from ko_tui.backend.cluster.runner import CommandRun
 from ko_tui.backend.cluster.services import load_balancer_backends
-from ko_tui.backend.diagnosis.facts import ClusterFacts
 from ko_tui.backend.diagnosis.model import Diagnosis, NextStep, flow_notes
 from ko_tui.backend.diagnosis.rules import diagnose, logical_flows
 from ko_tui.backend.diagnosis.traced_packet import NO_OBSERVATIONS, Observations, TracedPacket
 from ko_tui.backend.finding import Finding
+from ko_tui.backend.model.current import current_model
+from ko_tui.backend.model.model import Model
 from ko_tui.backend.network.services.proxy import ProxiedService
 from ko_tui.backend.trace.ofproto_model import DatapathTrace
 from ko_tui.backend.trace.request import OUTPUT_FORMS, Engine, TraceRequest
@@ -129,13 +130,13 @@ class TraceResult(Struct, frozen=True, dict=True):
     """A finished trace. Read its verdict from ``diagnosis``; ``explained`` and ``whole`` are the same for renderers.
 
     ``flows`` is what the logical flows alone do with the packet. ``packet_diagnosis`` is what the rules make of that,
-    of ``observed`` and of ``facts``.
+    of ``observed`` and of ``model``.
     """
 
     plan: TracePlan
     flows: ExplainedTrace
     observed: Observations
-    facts: ClusterFacts
+    model: Model
     packet_diagnosis: Diagnosis
     commands: tuple[CommandRun, ...] = ()
     duration_ms: float = 0.0
@@ -155,28 +156,28 @@ class TraceResult(Struct, frozen=True, dict=True):
         cls,
         plan: TracePlan,
         flows: ExplainedTrace,
-        facts: ClusterFacts,
+        model: Model,
         notes: Sequence[Finding] = (),
         **fields: Any,
     ) -> TraceResult:
         """Return the result for the flows of a plan, with the verdict of the rules. ``notes`` are the engine's."""
         warnings = (warning_note("request", text) for text in plan.warnings)
         observed = Observations((*warnings, *notes, *flow_notes(flows)))
-        return cls(plan, flows, observed, facts, diagnose(plan.traced(flows, observed), facts), **fields)
+        return cls(plan, flows, observed, model, diagnose(plan.traced(flows, observed), model), **fields)
 
     @classmethod
     def untraced(cls, cluster: Cluster, plan: TracePlan, why: str) -> TraceResult:
         """Return a result with an unknown verdict, for a plan that could not be traced."""
         flows = ExplainedTrace(Trace(""), Verdict.UNKNOWN, why)
-        facts = ClusterFacts(cluster)
+        model = current_model(cluster)
         return cls(
-            plan, flows, NO_OBSERVATIONS, facts, Diagnosis((logical_flows(plan.traced(flows), facts),))
+            plan, flows, NO_OBSERVATIONS, model, Diagnosis((logical_flows(plan.traced(flows), model),))
         )
 
     def with_observations(self, **changes: Any) -> TraceResult:
         """Return the result with other fields of ``observed``, and with the verdict of the rules on them."""
         observed = replace(self.observed, **changes)
-        diagnosis = diagnose(self.plan.traced(self.flows, observed), self.facts)
+        diagnosis = diagnose(self.plan.traced(self.flows, observed), self.model)
         return replace(self, observed=observed, packet_diagnosis=diagnosis)
 
     def with_notes(self, *, first: Sequence[Finding] = (), last: Sequence[Finding] = ()) -> TraceResult:

@@ -59,7 +59,7 @@ def _trace_with_reply(cluster: Cluster, result: TraceResult, cancel: Cancel | No
         resumed = run_local(cluster, plan, cancel=cancel, real=lambda: result.flows.trace.text)
     except KoError:
         return None  # the trace up to the wait is complete without it
-    return resumed.diagnosis.applied_to(place_on_nodes(resumed.traced, resumed.facts))
+    return resumed.diagnosis.applied_to(place_on_nodes(resumed.traced, resumed.model))
 
 
 def _is_independent_of_mac(outcome: Outcome) -> bool:

@@ -9,6 +9,7 @@ from __future__ import annotations
 
 import ipaddress
 from collections.abc import Iterable
+from contextlib import suppress
 from functools import partial
 
 from msgspec import Struct
@@ -22,10 +23,12 @@ from ko_tui.backend.cluster.question import THIS_QUESTION
 from ko_tui.backend.cluster.runner import CommandRun
 from ko_tui.backend.cluster.switch_ports import switch_ports
 from ko_tui.backend.cluster.tool_errors import require_success
-from ko_tui.backend.diagnosis.facts import ClusterFacts
 from ko_tui.backend.diagnosis.node_rules import check_physical_network
 from ko_tui.backend.drift.findings import difference_findings
 from ko_tui.backend.kinds.subnets import Subnet
+from ko_tui.backend.model.current import current_model
+from ko_tui.backend.model.ports import known_bindings
+from ko_tui.backend.model.unread import UnreadError
 from ko_tui.backend.source import SUBNETS, NotInSnapshotError
 from ko_tui.backend.trace.request import TraceRequest
 from ko_tui.errors import ClusterError, KoError
@@ -307,8 +310,12 @@ def _learned_mac(cluster: Cluster, address: str) -> str:
 
 def _probe(cluster: Cluster, source: Endpoint, address: str) -> ChosenMac:
     """Find a MAC address by ARP or neighbour discovery from the sender's network namespace, as the sender would."""
-    facts = ClusterFacts(cluster)
-    if fault := check_physical_network(source, source.node, facts.bindings.localnet_of(source.lsp), facts):
+    model = current_model(cluster)
+    localnet = known_bindings(model).localnet_of(source.lsp)
+    fault = None
+    with suppress(UnreadError):  # the probe decides then
+        fault = check_physical_network(source, source.node, localnet, model)
+    if fault:
         raise PhysicalMacError(fault.title, fault.next_step)
     _check_probe_allowed(cluster, address)
     listing = switch_ports(cluster, source.node)

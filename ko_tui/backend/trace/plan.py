@@ -26,7 +26,6 @@ from ko_tui.backend.cluster.port_bindings import port_bindings
 from ko_tui.backend.cluster.services import host_of, not_an_endpoint
 from ko_tui.backend.cluster.static_routes import unused_routes
 from ko_tui.backend.diagnosis.expected_acls import PortFilter
-from ko_tui.backend.diagnosis.facts import NoFacts
 from ko_tui.backend.diagnosis.rules import endpoints_decide
 from ko_tui.backend.diagnosis.traced_packet import WORKLOAD_KINDS
 from ko_tui.backend.model.checks import prefetch, with_dependencies
@@ -184,7 +183,7 @@ class _Planner:
         except NoDestinationMacError as error:
             plan = self._finish(packet, ChosenMac(UNKNOWN_MAC, error.what))
             no_flows = ExplainedTrace(Trace(""), Verdict.UNKNOWN, "")
-            if endpoints_decide(plan.traced(no_flows), NoFacts(self.cluster)):
+            if endpoints_decide(plan.traced(no_flows)):
                 return plan  # their verdict is more useful than the error
             raise
         _require_valid(tr("the next hop"), [next_hop.mac], _is_full_mac)

@@ -5,9 +5,10 @@ from __future__ import annotations
 from msgspec.structs import replace
 
 from ko_tui.backend.cluster.connection import Cluster
+from ko_tui.backend.cluster.lookup import cached_names
 from ko_tui.backend.crashes import collecting_crashes
 from ko_tui.backend.diagnosis.bindings import stop_at_unbound_ports
-from ko_tui.backend.diagnosis.facts import NoFacts
+from ko_tui.backend.model.model import Model
 from ko_tui.backend.trace.crashed_checks import with_crashes
 from ko_tui.backend.trace.deciding_packet import trace_deciding_packet, trace_worst_next_hop
 from ko_tui.backend.trace.local import check_simulation, simulator_options
@@ -71,6 +72,6 @@ def _simulate(cluster: Cluster, plan: TracePlan, connections: Tracker | None) ->
     bindings = cluster.cache.peek("port-bindings")
     if bindings is not None and plan.source.node != plan.destination.node:
         stop_at_unbound_ports(trace, plan.packet.inport, bindings.value)
-    facts = NoFacts(cluster)
-    flows = explain_trace(trace, names=facts.names(plan.source, plan.destination))
-    return TraceResult.diagnosed(plan, flows, facts, engine="local", connections=simulation.tracker)
+    model = Model(None)
+    flows = explain_trace(trace, names=cached_names(cluster, plan.source, plan.destination))
+    return TraceResult.diagnosed(plan, flows, model, engine="local", connections=simulation.tracker)

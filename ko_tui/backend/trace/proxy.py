@@ -33,7 +33,7 @@ def trace_past_proxy(result: TraceResult, trace: Callable[[TracePlan], TraceResu
     proxied = plan.proxied
     if proxied is None or plan.request.ct or result.diagnosis.deciding.key != TO_PROXY:
         return result
-    cluster = result.facts.cluster
+    cluster = result.model.cluster
     key = f"node//{result.diagnosis.deciding.facts['node']}"
     node = known_port(cluster, result.traced.outputs[0])
     node = node or cluster.cache.get(key, partial(find_endpoint, cluster, key, "")).value

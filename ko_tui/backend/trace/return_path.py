@@ -21,6 +21,7 @@ from ko_tui.backend.diagnosis.details import with_cluster_options
 from ko_tui.backend.diagnosis.model import NextStep
 from ko_tui.backend.diagnosis.next_steps import delivered_step, next_step
 from ko_tui.backend.model.findings import is_of_problem
+from ko_tui.backend.model.ports import known_bindings
 from ko_tui.backend.source import Cancel, NotFoundError
 from ko_tui.backend.trace.model import ReturnPath, TracePlan, TraceResult
 from ko_tui.backend.trace.next_hop import WrongGatewayError
@@ -94,7 +95,7 @@ def _waits_for_router_outside(reply: TraceResult, client: Endpoint) -> bool:
     """Return whether the reply to a client outside waits for the MAC address of a next hop on a physical network."""
     if reply.diagnosis.verdict is not Verdict.CONTROLLER or client.kind != "address":
         return False
-    return any(port in reply.facts.bindings.networks for _, port, _ in reply.flows.trace.passed)
+    return any(port in known_bindings(reply.model).networks for _, port, _ in reply.flows.trace.passed)
 
 
 def _steps_after_reply(result: TraceResult, responder: Endpoint) -> tuple[NextStep, ...]:
@@ -102,7 +103,7 @@ def _steps_after_reply(result: TraceResult, responder: Endpoint) -> tuple[NextSt
     steps = result.packet_diagnosis.next_steps
     if not steps or responder.kind not in ("pod", "vm"):
         return ()
-    return (*steps[:-1], with_cluster_options(delivered_step("answered", responder.key), result.facts))
+    return (*steps[:-1], with_cluster_options(delivered_step("answered", responder.key), result.model))
 
 
 def has_traceable_reply(result: TraceResult) -> bool:

@@ -81,14 +81,14 @@ def _plan_behind_gateway(cluster: Cluster, result: TraceResult) -> tuple[TraceRe
 
 def _with_details(cluster: Cluster, result: TraceResult) -> TraceResult:
     """Return the result with the nodes on its path, the age of the dropping flow, and its detailed diagnosis."""
-    flows = place_on_nodes(result.traced, result.facts)
+    flows = place_on_nodes(result.traced, result.model)
     age = None
     if uuid := _flow_to_date(result):
         from ko_tui.backend.database_log.flow_age import flow_since  # slow to import, and only drops need it
 
         age = cluster.pool.submit(flow_since, cluster, uuid)
     trace = result.plan.traced(flows, result.observed)
-    diagnosis = run_check(diagnose_in_detail, trace, result.facts, _fix_args(result.plan.request))
+    diagnosis = run_check(diagnose_in_detail, trace, result.model, _fix_args(result.plan.request))
     if isinstance(diagnosis, Crash):
         diagnosis = result.packet_diagnosis.followed_by(diagnosis)
     if age is not None:

@@ -13,7 +13,9 @@ from ko_tui.backend.cluster.packet_findings import warning_note
 from ko_tui.backend.cluster.port_bindings import port_bindings
 from ko_tui.backend.cluster.services import load_balancer_backends
 from ko_tui.backend.cluster.tool_errors import refused_by_follower
-from ko_tui.backend.diagnosis.facts import ClusterFacts
+from ko_tui.backend.model.current import current_model
+from ko_tui.backend.model.model import Model
+from ko_tui.backend.model.ports import known_bindings
 from ko_tui.backend.source import Cancel
 from ko_tui.backend.trace.engine import EngineProposal, propose_engine
 from ko_tui.backend.trace.local import explain_flows, run_local, simulate_like_ovn_trace
@@ -79,17 +81,17 @@ def _trace_in_cluster(
     started = time.monotonic()
     if cluster.leader("sb").cut_off:
         return _simulate_without_quorum(cluster, plan, cancel)
-    facts = ClusterFacts(cluster)
+    model = current_model(cluster)
     running = cluster.pool.submit(run_ovn_trace, cluster, plan, cancel)
     simulated = None
     if copy_error is None:
-        simulated = simulate_like_ovn_trace(cluster, plan, lambda: running.result().detailed, facts, cancel)
+        simulated = simulate_like_ovn_trace(cluster, plan, lambda: running.result().detailed, model, cancel)
     real = running.result()
     if refused_by_follower(real.run) and not real.leader.certain:
         return _simulate_without_quorum(cluster, real.plan, cancel)
-    if facts.bindings.ports and plan.packet.inport not in facts.bindings.ports:
+    if known_bindings(model).ports and plan.packet.inport not in known_bindings(model).ports:
         raise sender_port_error(cluster, plan)
-    return _with_run(simulated or _explain_output(real, facts, cancel, copy_error), real, started)
+    return _with_run(simulated or _explain_output(real, model, cancel, copy_error), real, started)
 
 
 def _simulate_without_quorum(cluster: Cluster, plan: TracePlan, cancel: Cancel | None) -> TraceResult:
@@ -99,32 +101,33 @@ def _simulate_without_quorum(cluster: Cluster, plan: TracePlan, cancel: Cancel |
 
 
 def _explain_output(
-    real: OvnTraceRun, facts: ClusterFacts, cancel: Cancel | None, copy_error: KoError | None
+    real: OvnTraceRun, model: Model, cancel: Cancel | None, copy_error: KoError | None
 ) -> TraceResult:
     """Explain an output of ovn-trace that the simulator has not reproduced. The database may just have changed."""
-    cluster = facts.cluster
+    cluster = model.cluster
     plan = real.plan
     trace = parse(real.detailed)
     check_trace(trace, real.run)
     if copy_error is None:
         with suppress(KoError):  # the trace is then shown as not checked
             load_simulator(cluster, cancel=cancel, max_age=0.0)
-        if simulated := simulate_like_ovn_trace(cluster, plan, lambda: real.detailed, facts, cancel):
+        if simulated := simulate_like_ovn_trace(cluster, plan, lambda: real.detailed, model, cancel):
             return simulated
     notes = []
-    if may_be_wrong(trace, plan.packet.ip_src) or _compares_connections(trace, facts):
+    if may_be_wrong(trace, plan.packet.ip_src) or _compares_connections(trace, model):
         why = copy_error.what if copy_error else tr("A trace on the SB copy gave a different result.")
         text = tr("The result of ovn-trace may be wrong for this packet. {why}", why=why)
         notes.append(warning_note("not_checked", text))
-    return TraceResult.diagnosed(plan, explain_flows(plan, trace, facts, backend=plan.lb_dst), facts, notes)
+    return TraceResult.diagnosed(plan, explain_flows(plan, trace, model, backend=plan.lb_dst), model, notes)
 
 
-def _compares_connections(trace: Trace, facts: ClusterFacts) -> bool:
+def _compares_connections(trace: Trace, model: Model) -> bool:
     """Return whether a load balancer changes the packet while ``acl_ct_translation`` is on, which ovn-trace ignores."""
     if not load_balancer_backends(trace):
         return False
-    options = facts.read("SB_Global", lambda: northd_options(facts.cluster)) or {}
-    return options.get("acl_ct_translation") == "true"
+    with suppress(KoError):
+        return northd_options(model.cluster).get("acl_ct_translation") == "true"
+    return True
 
 
 def _with_run(result: TraceResult, real: OvnTraceRun, started: float) -> TraceResult:

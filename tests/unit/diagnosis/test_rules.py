@@ -8,16 +8,15 @@ import pytest
 from msgspec.structs import replace
 
 from ko_tui.backend.cluster.endpoints import Endpoint
-from ko_tui.backend.cluster.port_bindings import PortBinding
-from ko_tui.backend.diagnosis import endpoint_rules, facts, route_rules, service_rules
+from ko_tui.backend.cluster.port_bindings import PortBindings
+from ko_tui.backend.diagnosis import endpoint_rules, route_rules, service_rules
 from ko_tui.backend.diagnosis.details import TUNNEL_NOT_SHOWN
-from ko_tui.backend.diagnosis.facts import ClusterFacts
 from ko_tui.backend.diagnosis.model import flow_notes
-from ko_tui.backend.diagnosis.rules import RULES, apply_rules, diagnose, logical_flows
+from ko_tui.backend.diagnosis.rules import RULES, decide, diagnose, logical_flows
 from ko_tui.backend.diagnosis.traced_packet import EcmpSplit, Observations, TracedPacket
-from ko_tui.backend.finding import Severity
 from ko_tui.backend.model import ports
-from ko_tui.backend.source import ForbiddenError, NotFoundError
+from ko_tui.backend.model.model import Model
+from ko_tui.backend.source import ExecTimeoutError, ForbiddenError, NotFoundError
 from ko_tui.backend.trace.plan import prepare_trace
 from ko_tui.backend.trace.request import parse_line
 from ko_tui.backend.trace.whole import trace_request, trace_whole_path
@@ -27,7 +26,6 @@ from ko_tui.ovn.output.trace_model import Outcome, Trace
 from ko_tui.ovn.packet import Packet, Protocol
 from ko_tui.ovn.verdict import Verdict
 from tests.changed_model import changed_model
-from tests.plain_facts import PlainFacts
 
 
 def pod(name: str, number: int, node: str) -> Endpoint:
@@ -46,19 +44,10 @@ def pod(name: str, number: int, node: str) -> Endpoint:
     )
 
 
-def port_of(endpoint: Endpoint, **changes: Any) -> PortBinding:
-    port = PortBinding(
-        endpoint.lsp, "", "net", True, endpoint.ips, endpoint.mac, chassis=f"uuid-{endpoint.node}"
-    )
-    return replace(port, **changes)
-
-
 CLIENT = pod("client", 2, "node1")
 SERVER = pod("server", 3, "node2")
 SERVICE = Endpoint("service", "web", "default", ips=("10.96.0.1",), ports=("80/TCP",))
 OUTSIDE = Endpoint("address", "192.0.2.1", ips=("192.0.2.1",))
-PORTS = (port_of(CLIENT), port_of(SERVER))
-NODES = {"uuid-node1": "node1", "uuid-node2": "node2"}
 
 
 def delivered(destination: Endpoint = SERVER, to: str = SERVER.lsp, **fields: Any) -> TracedPacket:
@@ -72,71 +61,50 @@ def delivered(destination: Endpoint = SERVER, to: str = SERVER.lsp, **fields: An
     return TracedPacket(replace(packet, **fields), CLIENT, destination, flows, requested=destination.key)
 
 
-def healthy(**results: Any) -> PlainFacts:
-    return PlainFacts(*PORTS, nodes=NODES, **results)
-
-
 CASES = {
     "ended": (
         endpoint_rules.ended_pod,
         delivered(replace(SERVER, phase="Failed")),
-        healthy(),
         Verdict.DROPPED,
     ),
     "other_vpc": (
         endpoint_rules.other_vpc,
         delivered(replace(SERVER, vpc="vpc2", switch="net2"), to="node-node1"),
-        healthy(),
         Verdict.DROPPED,
     ),
-    "other_port": (endpoint_rules.other_port, delivered(to="third.default"), healthy(), Verdict.DROPPED),
-    "to_itself": (endpoint_rules.to_itself, delivered(CLIENT), healthy(), Verdict.DELIVERED),
-    "answer": (endpoint_rules.reply, delivered(ct=("est,rpl",)), healthy(), None),
-    "leaves": (route_rules.leaves_ovn, delivered(OUTSIDE, to="node-node1"), healthy(), Verdict.LEFT),
+    "other_port": (endpoint_rules.other_port, delivered(to="third.default"), Verdict.DROPPED),
+    "to_itself": (endpoint_rules.to_itself, delivered(CLIENT), Verdict.DELIVERED),
+    "answer": (endpoint_rules.reply, delivered(ct=("est,rpl",)), None),
+    "leaves": (route_rules.leaves_ovn, delivered(OUTSIDE, to="node-node1"), Verdict.LEFT),
     "next_hops": (
         route_rules.unequal_next_hops,
         replace(delivered(), observed=Observations(ecmp=EcmpSplit(1, 2, Verdict.DROPPED, "no route"))),
-        healthy(),
         Verdict.PARTLY,
     ),
     "not_served": (
         service_rules.port_not_served,
         delivered(SERVICE, dst_port=81),
-        healthy(),
-        Verdict.DROPPED,
-    ),
-    "stale_endpoint": (
-        service_rules.stale_endpoint,
-        replace(delivered(SERVICE), backend="10.16.0.3:80"),
-        healthy(is_stale_endpoint=True),
         Verdict.DROPPED,
     ),
     "service_ping": (
         service_rules.ping,
         delivered(SERVICE, "node-node1", protocol=Protocol.ICMP),
-        healthy(),
         Verdict.LEFT,
-    ),
-    "first_connection": (
-        service_rules.first_connection_lost,
-        replace(delivered(), observed=Observations(is_affinity_repeat=True)),
-        healthy(in_userspace=True),
-        Verdict.PARTLY,
     ),
 }
 
 
 @pytest.mark.parametrize("key", CASES)
 def test_a_rule_finds_its_fault(key: str) -> None:
-    rule, trace, plain_facts, verdict = CASES[key]
-    finding = rule(trace, plain_facts)
+    rule, trace, verdict = CASES[key]
+    finding = rule(trace, Model(None))
     assert (finding.key, finding.verdict) == (key, verdict)
     assert "{" not in finding.title + finding.next_step
-    assert diagnose(trace, plain_facts).findings[0] == finding
+    assert diagnose(trace, Model(None)).findings[0] == finding
 
 
 def test_no_rule_applies_to_a_healthy_packet() -> None:
-    diagnosis = diagnose(delivered(), healthy())
+    diagnosis = diagnose(delivered(), Model(None))
     assert [finding.key for finding in diagnosis.findings] == ["output"]
     assert diagnosis.is_by_flows
     assert diagnosis.reason_key == ""
@@ -150,7 +118,7 @@ def test_the_flows_decide_last() -> None:
 def test_rules_after_the_first_verdict_do_not_run() -> None:
     rules = (endpoint_rules.reply, endpoint_rules.ended_pod, lambda *_: pytest.fail("it ran"))
     trace = delivered(replace(SERVER, phase="Succeeded"), ct=("est,rpl",))
-    assert [finding.key for finding in apply_rules(rules, trace, healthy())] == ["answer", "ended"]
+    assert [finding.key for finding in decide(trace, Model(None), rules)[0].findings] == ["answer", "ended"]
 
 
 def raising(error: Exception) -> Any:
@@ -160,25 +128,30 @@ def raising(error: Exception) -> Any:
     return fail
 
 
-def test_an_unreadable_fact_differs_from_an_absent_one() -> None:
-    cluster_facts = ClusterFacts(None)
-    assert cluster_facts.read("Node", raising(NotFoundError("gone"))) is None
-    assert not cluster_facts.unread
-    assert cluster_facts.read("Node", raising(ForbiddenError("denied"))) is None
-    (finding,) = cluster_facts.unread.values()
-    assert (finding.key, finding.severity, finding.facts) == (
-        "unread",
-        Severity.UNKNOWN,
-        {"name": "Node", "node": ""},
-    )
+@pytest.mark.parametrize(
+    ("error", "notes", "verdict"),
+    [
+        (NotFoundError("gone"), [], Verdict.DELIVERED),
+        (ForbiddenError("denied"), ["unread"], Verdict.DELIVERED),
+        (ExecTimeoutError("late", begun=False), ["unread"], Verdict.UNKNOWN),
+    ],
+)
+def test_failed_read_of_any_rule_is_reported(error: Exception, notes: list[str], verdict: Verdict) -> None:
+    decision, unread = decide(delivered(), Model(None), (raising(error), logical_flows))
+    assert [note.key for note in unread] == notes
+    assert decision.verdict is verdict
+
+
+def test_backend_that_is_in_no_slice_is_stale() -> None:
+    trace = replace(delivered(SERVICE), backend="10.16.0.3:80")
+    assert service_rules.stale_endpoint(trace, Model(changed_model())).key == "stale_endpoint"
 
 
 def test_unreadable_port_bindings_give_no_good_verdict(monkeypatch: pytest.MonkeyPatch) -> None:
     session = changed_model()
     allowed = prepare_trace(session, parse_line("default/client default/server tcp 80"))
     refused = prepare_trace(session, parse_line("default/server prod/api tcp 80"))
-    for module in (facts, ports):
-        monkeypatch.setattr(module, "port_bindings", raising(ForbiddenError("denied")))
+    monkeypatch.setattr(ports, "port_bindings", raising(ForbiddenError("denied")))
     result = trace_whole_path(session, session.other, allowed)
     assert (result.works, result.diagnosis.reason_key) == (None, "path_unread")
     assert result.diagnosis.find({"unread"}).facts["name"] == "Port_Binding"
@@ -213,8 +186,9 @@ def test_a_reply_that_is_routed_out_needs_no_snat(
 ) -> None:
     monkeypatch.setattr(route_rules, "_external_router_port", lambda *_: ("router", "port"))
     monkeypatch.setattr(TracedPacket, "last_address", lambda *_: CLIENT.ips[0])
-    known = healthy()
-    known.bindings.networks["localnet.net"] = "provider"
-    finding = route_rules.leaves_untranslated(delivered(to="localnet.net", ct=(state,)), known)
+    bindings = PortBindings({})
+    bindings.networks["localnet.net"] = "provider"
+    monkeypatch.setattr(route_rules, "known_bindings", lambda _: bindings)
+    finding = route_rules.leaves_untranslated(delivered(to="localnet.net", ct=(state,)), Model(None))
     assert finding is not None
     assert finding.key == key

@@ -7,13 +7,11 @@ from collections.abc import Iterator
 import pytest
 from msgspec.structs import replace
 
-from ko_tui.backend.diagnosis.facts import ClusterFacts
 from ko_tui.backend.diagnosis.model import ENDPOINT_NOTES
 from ko_tui.backend.diagnosis.next_steps import steps_by_flows
 from ko_tui.backend.diagnosis.route_rules import leaves_ovn
-from ko_tui.backend.kinds.subnets import Subnet
+from ko_tui.backend.model.model import Model
 from ko_tui.backend.session import Session
-from ko_tui.backend.source import SUBNETS
 from ko_tui.backend.trace.model import TracePlan, TraceResult
 from ko_tui.backend.trace.plan import prepare_trace
 from ko_tui.backend.trace.request import parse_line
@@ -23,8 +21,8 @@ from ko_tui.ovn.explain.objects import ObjectNames
 from ko_tui.ovn.explain.trace import explain_trace
 from ko_tui.ovn.output.ovn_trace import parse
 from ko_tui.ovn.verdict import Verdict
-from tests.plain_facts import PlainFacts
-from tests.saved import MODEL_COMMAND, open_model
+from tests.changed_rows import ChangedCluster
+from tests.saved import MODEL_COMMAND, MODEL_FILE, open_model
 
 
 @pytest.fixture(scope="module")
@@ -35,8 +33,17 @@ def model() -> Iterator[Session]:
     session.close()
 
 
-def next_steps(plan: TracePlan, flows: ExplainedTrace, facts: ClusterFacts | None = None) -> list[str]:
-    return [step.text for step in steps_by_flows(plan.traced(flows), ObjectNames(), facts or PlainFacts())]
+def with_nat_outgoing(value: bool | None) -> Model:
+    """Return a model whose default Subnet has this ``natOutgoing``; for None, it has exceptions."""
+    cluster = ChangedCluster(MODEL_FILE)
+    exceptions = [{"action": "forward", "match": {"dstIPs": "8.8.8.8"}}] if value is None else []
+    spec = {"natOutgoing": value is not False, "natOutgoingPolicyRules": exceptions}
+    cluster.edit_object("Subnet", "ovn-default", lambda subnet: subnet["spec"].update(spec))
+    return Model(cluster.session)
+
+
+def next_steps(plan: TracePlan, flows: ExplainedTrace, facts: Model | None = None) -> list[str]:
+    return [step.text for step in steps_by_flows(plan.traced(flows), ObjectNames(), facts or Model(None))]
 
 
 def traced(session: Session, line: str) -> TraceResult:
@@ -100,7 +107,7 @@ def test_the_node_is_asked_by_what_the_subnet_does(
     model: Session, masquerades: bool | None, words: str
 ) -> None:
     result = traced(model, "default/client 8.8.8.8 icmp")
-    steps = next_steps(result.plan, result.flows, PlainFacts(has_nat_outgoing=masquerades))
+    steps = next_steps(result.plan, result.flows, with_nat_outgoing(masquerades))
     assert words in steps[0]
 
 
@@ -114,10 +121,9 @@ def test_the_verdict_states_nat_outgoing_if_it_applies(
     result = traced(model, "client 8.8.8.8")
     plan = replace(result.plan, source=replace(result.plan.source, kind=kind))
     packet = plan.traced(result.flows)
-    without_subnets = leaves_ovn(packet, PlainFacts(has_nat_outgoing=in_subnet))
+    without_subnets = leaves_ovn(packet, Model(None))
     assert without_subnets is not None and "nat_outgoing" not in without_subnets.facts
-    subnets = [Subnet(item) for item in model.source.list(SUBNETS).items]
-    finding = leaves_ovn(packet, PlainFacts(has_nat_outgoing=in_subnet, subnets=subnets))
+    finding = leaves_ovn(packet, with_nat_outgoing(in_subnet))
     assert finding is not None and finding.facts.get("nat_outgoing") is in_verdict
     assert ("natOutgoing" in finding.title) == (in_verdict is not None)
 

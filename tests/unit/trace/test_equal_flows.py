@@ -6,7 +6,7 @@ from typing import Any
 
 import pytest
 
-from ko_tui.backend.diagnosis.facts import ClusterFacts
+from ko_tui.backend.model.model import Model
 from ko_tui.backend.snapshot.source import SnapshotSource
 from ko_tui.backend.trace.local import simulate_like_ovn_trace
 from ko_tui.backend.trace.request import parse_line
@@ -49,7 +49,7 @@ def notes(*flows: tuple[str, str]) -> list[str]:
     result = trace_request(session, parse_line("vpc2/tenant-a 198.51.100.7 icmp"))
     found = [note for note in result.explained.notes if "several flows of priority" in note]
     printed = result.explained.trace.text
-    live = simulate_like_ovn_trace(session, result.plan, lambda: printed, ClusterFacts(session), None)
+    live = simulate_like_ovn_trace(session, result.plan, lambda: printed, Model(session), None)
     assert live is not None
     assert [note for note in live.explained.notes if "several flows of priority" in note] == found
     return found

@@ -8,9 +8,9 @@ import msgspec
 import pytest
 from msgspec.structs import replace
 
-from ko_tui.backend.diagnosis.facts import ClusterFacts
 from ko_tui.backend.diagnosis.model import Diagnosis
 from ko_tui.backend.diagnosis.rules import logical_flows
+from ko_tui.backend.model.model import Model
 from ko_tui.backend.session import Session
 from ko_tui.backend.trace.model import TraceResult
 from ko_tui.backend.trace.plan import prepare_trace
@@ -50,7 +50,7 @@ def traced(session: Session, choice: int) -> TraceResult:
         made = simulator.run(
             packet.datapath, packet.microflow(), SimulationOptions(packet.ct, picks=(choice,))
         )
-    return TraceResult.diagnosed(plan, explain_trace(made.trace()), ClusterFacts(session))
+    return TraceResult.diagnosed(plan, explain_trace(made.trace()), Model(session))
 
 
 def test_the_endpoint_that_was_traced_is_explained(session: Session) -> None:
@@ -69,7 +69,7 @@ def test_the_endpoint_that_was_traced_is_explained(session: Session) -> None:
 def test_a_drop_that_has_gone_since_is_told(session: Session) -> None:
     allowed = traced(session, 0)
     allowed = replace(
-        allowed, packet_diagnosis=Diagnosis((logical_flows(traced(session, 1).traced, allowed.facts),))
+        allowed, packet_diagnosis=Diagnosis((logical_flows(traced(session, 1).traced, allowed.model),))
     )
     with replay_trace(session, allowed) as replay:
         (line,) = why_not_lines(replay.why_not())

@@ -14,6 +14,7 @@ from ko_tui.backend.model.nodes import (
     chassis_of,
     controller_status,
     flow_count,
+    in_userspace,
     lag_seconds,
     last_rejected_flow,
     ovs_pod_name,
@@ -196,8 +197,7 @@ def _silent_switch(model: Model, node: NodeSubject, silence: NoResponse) -> Prob
     pod = ovs_pod_name(model, node.name)
     if not silence.is_stopped:
         return SwitchSilent(node, silence.why, pod)
-    chassis = chassis_of(model, node.name)
-    if chassis is not None and chassis.in_userspace:
+    if in_userspace(model, node.name):
         return UserspaceSwitchStopped(node, silence.why, pod)
     return SwitchStopped(node, silence.why, pod)
 
