@@ -19,11 +19,11 @@ parts; ``whois`` is a short example of each.
 
         def execute(self, cluster: Cluster, cancel: Cancel, frontend: Frontend) -> PingResult:
             with frontend.interruptible(tr("stopping")):
-                subnets = [Subnet(item) for item in cluster.source.list(SUBNETS).items]
+                subnets = current_model(cluster).objects(Subnet)
                 ...
             return PingResult(replies, ok=replies > 0)
 
-``SUBNETS`` and the other kinds are in ``backend/source.py``; views such as ``Subnet`` are in ``backend/views.py``.
+``Subnet`` and the other kinds are in ``backend/kinds/``.
 
 **2. The renderer**, in ``render/``: ``def render_ping(result, query, page) -> Iterable[Block]``. See
 ``render/page.py``. Options that only change the output, such as ``--all`` or ``--csv``, are ordinary fields, which the
@@ -316,6 +316,9 @@ class Query(Struct, Generic[R_co], frozen=True, kw_only=True):
     reads_past: ClassVar[bool] = True
     """False if the answer has no meaning for a cluster at an earlier time. The ``:`` line then uses the present."""
 
+    judges_network: ClassVar[bool] = True
+    """False if ``ok`` only means that the command has worked. Stale data then does not change it."""
+
     @classmethod
     def help(cls) -> str:
         """Return the English help: the docstring of the class, or of its nearest base with one, on one line."""
@@ -378,8 +381,23 @@ class Query(Struct, Generic[R_co], frozen=True, kw_only=True):
             raise TypeError(f"{type(self).__name__}.run() needs a cluster")
         with fresh_facts() if self.observes_changes else question(), collecting_crashes() as crashes:
             result = self.execute(cluster, cancel or Cancel(), frontend or Frontend())
+            if self.judges_network and not self.observes_changes:
+                result = _with_doubts(result, cluster, frontend or Frontend())
         result = _with_file_warnings(result, cluster.info)
         return _with_crashes(result, crashes, frontend or Frontend()) if crashes else result
+
+
+def _with_doubts(result: R, cluster: Cluster, frontend: Frontend) -> R:
+    """Return a result that is not a yes if the databases may be stale. Doubts that it lacks are shown as notes."""
+    from ko_tui.backend.model.doubts import doubts  # a refused command ends without the model
+
+    findings = doubts(cluster)
+    if not findings:
+        return result
+    missing = [doubt for doubt in findings if all(doubt.title not in own.title for own in result.findings)]
+    for doubt in missing:
+        frontend.note(doubt.title)
+    return replace(result, ok=None if result.ok else result.ok, findings=[*result.findings, *missing])
 
 
 def _with_crashes(result: R, crashes: Sequence[Crash], frontend: Frontend) -> R:

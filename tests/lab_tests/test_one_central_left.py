@@ -126,8 +126,8 @@ def test_a_trace_is_made_of_what_is_left_and_says_so(left: RunningLab) -> None:
     with session_on(left) as session:
         result = trace_request(session, parse_line("default/client default/server icmp"))
     assert result.flows.verdict is Verdict.DELIVERED and result.engine == "local"
-    assert result.works is not False  # unknown, once the nodes have lost the database
-    notes = "\n".join(result.explained.notes)
+    assert result.works is None
+    notes = "\n".join([result.explained.headline, *result.explained.notes])
     assert "has lost quorum" in notes and "may be stale" in notes and central(left)[SURVIVOR] in notes
 
 

@@ -296,11 +296,22 @@ class Cluster:
                 continue
             if not refused_by_follower(run) or not may_repeat(argv) or leader.cut_off:
                 return run, leader
-            successor = _wait_for_election(self, database, leader, cancel or self._closed)
+            successor = self._wait_for_election(database, leader, cancel or self._closed)
             if successor is None:
                 return run, leader
             if not successor.certain and (successor.pod, tuple(argv_for(successor))) == (leader.pod, argv):
                 return run, leader  # the same command would fail on the same follower
+
+    def _wait_for_election(
+        self, database: DatabaseName, previous: DatabaseLeader, cancel: Cancel
+    ) -> DatabaseLeader | None:
+        """Return the new leader; None if no server responds. This waits only if ``previous`` was certain to lead."""
+        deadline = time.monotonic() + (ELECTION_SECONDS if previous.certain else 0.0)
+        while True:
+            leader = self.fresh_leader(database)
+            is_elected = leader is not None and leader.certain
+            if is_elected or time.monotonic() >= deadline or cancel.wait(ELECTION_POLL_SECONDS):
+                return leader
 
     def rows(
         self,
@@ -402,18 +413,6 @@ class Cluster:
         finally:
             if self._watcher is watcher:
                 self._watcher = None
-
-
-def _wait_for_election(
-    cluster: Cluster, database: DatabaseName, previous: DatabaseLeader, cancel: Cancel
-) -> DatabaseLeader | None:
-    """Return the new leader; None if no server responds. This waits only if ``previous`` was certain to lead."""
-    deadline = time.monotonic() + (ELECTION_SECONDS if previous.certain else 0.0)
-    while True:
-        leader = cluster.fresh_leader(database)
-        is_elected = leader is not None and leader.certain
-        if is_elected or time.monotonic() >= deadline or cancel.wait(ELECTION_POLL_SECONDS):
-            return leader
 
 
 class _OutputTracker:

@@ -43,7 +43,7 @@ CUT_OFF_SECONDS = 1.0  # how long to wait for other servers once one is disconne
 class DatabaseLeader(Struct, frozen=True):
     """The pod to read a database from.
 
-    ``certain`` is False if no server reports itself as leader. ``pod`` is then a follower whose data may be stale, and
+    ``certain`` is False if no server leads most of the pods. ``pod`` is then one whose data may be stale, and
     tools need ``--no-leader-only``. ``cut_off`` means that this follower is disconnected from its cluster: OVN's own
     tools reject such a server (lib/ovsdb-cs.c), but ovsdb-client can read it. ``why`` explains the choice to the user.
     ``status`` is what a certain leader reported.
@@ -61,6 +61,7 @@ class _ServerStatus(Struct, frozen=True):
 
     pod: Pod
     run: CommandRun
+    running_pods: int
 
     @property
     def role(self) -> str:
@@ -80,7 +81,10 @@ class _ServerStatus(Struct, frozen=True):
 
     @property
     def leads(self) -> bool:
-        return self.role in ("leader", "standalone")
+        """Whether it leads a cluster that has most of the running pods. After a split, the others have a leader too."""
+        if self.role == "leader":
+            return not 0 < 2 * len(self.raft.servers) <= self.running_pods
+        return self.role == "standalone"
 
     @property
     def has_leader(self) -> bool:
@@ -151,7 +155,9 @@ class _LeaderSearch:
     def _query(self, pod: Pod) -> _ServerStatus | None:
         """Return the status of a pod's server; None, and record the error, if the command cannot run."""
         try:
-            return _ServerStatus(pod, self._run(tool_container(pod.raw), role_command(self._database)))
+            return _ServerStatus(
+                pod, self._run(tool_container(pod.raw), role_command(self._database)), len(self._running)
+            )
         except KoError as error:
             self._errors.append(error)
             return None
@@ -181,6 +187,9 @@ class _LeaderSearch:
         for status in statuses:
             if status.leads:
                 return self._reported_leader(status)
+        for status in statuses:
+            if status.role == "leader":
+                return self._minority_leader(status, statuses)
         if not any(status.role for status in statuses):
             raise self._no_response()
         return self._best_follower(statuses)
@@ -195,6 +204,20 @@ class _LeaderSearch:
             note=self._label_note(),
         )
         return DatabaseLeader(tool_container(pod.raw), True, why, status=status.raft)
+
+    def _minority_leader(self, status: _ServerStatus, statuses: Sequence[_ServerStatus]) -> DatabaseLeader:
+        """Return the leader of a small cluster. It is certain if no other server is in a cluster of its own."""
+        clusters = {other.raft.cluster_id for other in statuses} - {""}
+        if len(statuses) == len(self._running) and len(clusters) == 1:
+            return self._reported_leader(status)
+        why = tr(
+            "{name} leads only {count} of {total} servers of {schema}. The others may have different data.",
+            name=status.pod.name,
+            count=len(status.raft.servers),
+            total=len(self._running),
+            schema=SCHEMA[self._database],
+        )
+        return DatabaseLeader(tool_container(status.pod.raw), False, why)
 
     def _label_note(self) -> str:
         """Return why the label did not identify the leader."""

@@ -10,6 +10,7 @@ from ko_tui.ovn.ovsdb.rows import many
 from ko_tui.ovn.versions import DEFAULT, OvnVersion, nearest
 from ko_tui.util.regex import regex
 
+NORTHD_STATUS = ("ovn-appctl", "-T", "5", "-t", "ovn-northd", "status")
 OPTIONS_AGE = 60.0  # seconds
 _RELEASE = regex(r"(\d\d)\.(\d\d)\b")
 _FIRST_TO_ERASE_TAGS = (26, 9)  # 26.03.1 keeps them

@@ -18,6 +18,7 @@ from ko_tui.backend.diagnosis.policy_drift import find_policy_drift
 from ko_tui.backend.diagnosis.rules import decide
 from ko_tui.backend.diagnosis.traced_packet import TracedPacket
 from ko_tui.backend.finding import Finding
+from ko_tui.backend.model.doubts import STALE, doubts
 from ko_tui.backend.model.findings import noting_unread
 from ko_tui.backend.model.model import Model
 from ko_tui.i18n import N_, join
@@ -60,6 +61,7 @@ def diagnose_in_detail(trace: TracedPacket, model: Model, fix_args: Sequence[str
         *decision.findings,
         *_engine_notes(trace),
         *unread,
+        *(() if decision.deciding.key == STALE else doubts(model.cluster)),
     )
     causes = (cause,) if cause is not None and cause.title else ()
     return Diagnosis(findings, causes, tuple(with_cluster_options(step, model) for step in steps), difference)

@@ -9,6 +9,9 @@ A rule that needs only the two endpoints may also belong in ``_RULES_WITHOUT_FLO
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Iterator
+from contextlib import suppress
+
+from msgspec.structs import replace
 
 from ko_tui.backend.cluster.packet_findings import verdict_finding
 from ko_tui.backend.crashes import (
@@ -27,10 +30,11 @@ from ko_tui.backend.diagnosis import (
 from ko_tui.backend.diagnosis.model import PATH_UNREAD, TO_ITSELF, Diagnosis
 from ko_tui.backend.diagnosis.traced_packet import TracedPacket
 from ko_tui.backend.finding import Finding
+from ko_tui.backend.model.doubts import doubts
 from ko_tui.backend.model.findings import add_unread, unread_finding
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.ports import BINDINGS
-from ko_tui.backend.model.unread import UnreadError
+from ko_tui.backend.model.unread import SkippedError, UnreadError
 from ko_tui.backend.source import NotFoundError
 from ko_tui.errors import KoError
 from ko_tui.i18n import N_, tr
@@ -129,7 +133,8 @@ def decide(
 ) -> tuple[Diagnosis, list[Finding]]:
     """Return the findings of the rules up to the first with a verdict, and notes on what they could not read.
 
-    After a failed read, a good verdict is unknown. A rule that crashes gives a note: see ``collecting_crashes``.
+    After a failed read, or on stale data, a good verdict is unknown. A rule that crashes gives a note: see
+    ``collecting_crashes``.
     """
     errors: list[UnreadError] = []
     findings = list(_apply_rules(rules, trace, model, errors))
@@ -138,6 +143,8 @@ def decide(
         failed = next((error for error in errors if error.is_error or error.source == BINDINGS), None)
         if failed and findings[-1].verdict is not Verdict.UNKNOWN:
             findings[-1] = _unread_path(failed)
+        elif findings[-1].verdict is not Verdict.UNKNOWN:
+            findings[-1] = _stale_verdict(model) or findings[-1]
     unread: list[Finding] = []
     for error in errors:
         add_unread(unread, error)
@@ -158,6 +165,14 @@ def _apply_rules(
             yield finding
             if finding.verdict is not None:
                 return
+
+
+def _stale_verdict(model: Model) -> Finding | None:
+    with suppress(SkippedError):
+        for doubt in doubts(model.cluster):
+            title = tr("The flows pass the packet, but may be out of date. {why}", why=doubt.title)
+            return replace(doubt, title=title, verdict=Verdict.UNKNOWN)
+    return None
 
 
 def _unread_path(error: UnreadError) -> Finding:

@@ -22,6 +22,7 @@ from ko_tui.backend.crashes import (
 from ko_tui.backend.guard.modes import STRICT
 from ko_tui.backend.health.consequences import Roots
 from ko_tui.backend.health.tracing import deciding_tables, trace_connections
+from ko_tui.backend.model.doubts import doubts
 from ko_tui.backend.model.node_limit import MAX_NODES, NodeLimit
 from ko_tui.backend.model.problem import Problem
 from ko_tui.backend.network.ports.inside import InsidePod
@@ -156,7 +157,7 @@ def _current(
     pause = STRICT_SECONDS if cluster.options.mode == STRICT else 0.0
     confirmed_at = now() - replica.value.delay
     problems = health.checked.problems if health else []
-    if is_unchanged and problems == last.problems and endpoints == last.endpoints:
+    if is_unchanged and not doubts(cluster) and problems == last.problems and endpoints == last.endpoints:
         return replace(last, confirmed_at=confirmed_at, endpoints=endpoints, pause_until=now() + pause)
     cpu_before = time.thread_time()
     load_simulator(cluster, cancel=cancel, max_age=TRACE_AGE)
@@ -166,6 +167,8 @@ def _current(
     )
     seconds = time.thread_time() - cpu_before
     pause = max(pause, PAUSE_FACTOR * seconds if seconds > FREE_SECONDS else 0.0)
+    if doubts(cluster):  # they can end without a change of the tables
+        tables = ()
     return _Traced(connections, confirmed_at, tables, endpoints, problems, now() + pause)
 
 

@@ -22,7 +22,6 @@ from ko_tui.backend.inventory.pod_groups import PodGroup, group_pods
 from ko_tui.backend.inventory.port_states import port_states, read_facts
 from ko_tui.backend.query import Frontend, Query, Result, all_ok, argument, option
 from ko_tui.backend.source import Cancel
-from ko_tui.backend.stale_copies import with_stale_findings
 from ko_tui.backend.status.connections import describe_unread_pods
 from ko_tui.errors import UsageError
 from ko_tui.i18n import english, tr
@@ -132,7 +131,7 @@ class Pods(Query[PodsResult], frozen=True):
         else:
             groups = group_pods(states, by_workload=self.by == "workload")
             result = PodsResult(groups=[_group_row(group) for group in groups], ok=ok, findings=findings)
-        return with_stale_findings(cluster, result, frontend)
+        return result
 
     def _selected_states(
         self, cluster: Cluster, cancel: Cancel, frontend: Frontend

@@ -49,6 +49,7 @@ from ko_tui.backend.kinds.pods import Pod
 from ko_tui.backend.model.budget import Budget, has_own_netns
 from ko_tui.backend.model.checks import check_subjects
 from ko_tui.backend.model.current import current_model
+from ko_tui.backend.model.doubts import doubts
 from ko_tui.backend.model.findings import brief_finding, is_of_problem, pod_finding
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.pods import INSIDE_PODS
@@ -58,7 +59,6 @@ from ko_tui.backend.network.ports.subject import Nic, needs_port
 from ko_tui.backend.reach.classes import has_own_port
 from ko_tui.backend.reach.reachability import Reachability
 from ko_tui.backend.source import PODS, Cancel, ExecCancelledError, RequestCancelledError
-from ko_tui.backend.stale_copies import stale_findings
 from ko_tui.backend.status.collect import collect_health
 from ko_tui.backend.status.drift import with_pod_drift
 from ko_tui.backend.status.model import CHASSIS, DRIFT, NODE_CONDITIONS, PORTS, Health
@@ -478,8 +478,9 @@ def _trace_connections(
 ) -> Iterator[NetworkStates]:
     with background_work():
         flows = load_simulator(cluster, cancel=cancel)
-    if facts.is_stale != bool(stale_findings(cluster)):
+    if facts.is_stale != bool(doubts(cluster)):
         facts.is_stale = not facts.is_stale
+        facts.traced_on = ()
         yield port_states(facts.endpoints, facts)
     inputs = (facts.endpoints, *deciding_tables(flows.value.southbound.database))
     facts.is_outdated = not all(map(is_, inputs, facts.traced_on))

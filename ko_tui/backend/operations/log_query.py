@@ -33,6 +33,8 @@ class Log(Query[LogResult], frozen=True):
 
     output_formats: ClassVar = ()
 
+    judges_network: ClassVar = False
+
     def needs(self) -> Iterator[Need]:
         yield Live("log")
         yield Probe(tr("log runs tar and ps on each node"))

@@ -49,6 +49,8 @@ class Preflight(Query[PreflightResult], frozen=True):
 
     reads_past: ClassVar = False
 
+    judges_network: ClassVar = False
+
     def execute(self, cluster: Cluster, cancel: Cancel, frontend: Frontend) -> PreflightResult:
         try:
             namespace = cluster.namespace

@@ -35,6 +35,8 @@ class RunTool(Query[ToolResult], frozen=True):
     output_formats: ClassVar = ()
     external_tool: ClassVar = "OVN and OVS"
 
+    judges_network: ClassVar = False
+
     @property
     def streams(self) -> bool:
         return True

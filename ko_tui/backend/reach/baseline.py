@@ -15,6 +15,7 @@ from ko_tui.backend.cluster.endpoints import Endpoint
 from ko_tui.backend.cluster.listing import inventory_findings, list_objects
 from ko_tui.backend.cluster.lookup import service_ports
 from ko_tui.backend.finding import Finding, unread
+from ko_tui.backend.model.doubts import doubts
 from ko_tui.backend.model.node_limit import NodeLimit
 from ko_tui.backend.model.unread import UnreadError
 from ko_tui.backend.network.policies.decoding import decode_policy
@@ -26,7 +27,6 @@ from ko_tui.backend.reach.reachability import OnProgress, Reachability, ignore_p
 from ko_tui.backend.reach.result import Reach
 from ko_tui.backend.reach.selection import ALL, EndpointSelector, group_by, workload_key
 from ko_tui.backend.source import Cancel
-from ko_tui.backend.stale_copies import stale_findings
 from ko_tui.backend.trace.request import TraceRequest
 from ko_tui.errors import KoError
 from ko_tui.i18n import tr
@@ -101,7 +101,7 @@ def make_baseline(
         reasons.setdefault(sources, _reasons(selector, sources, states, results[0]))
     tests = tuple(_test(selector, to, sources) for sources, to in texts.items())
     workloads = _backend_workloads(cluster, selector, cancel)
-    findings += [*nodes.findings, *stale_findings(cluster)]
+    findings += [*nodes.findings, *doubts(cluster)]
     return Baseline(tests, tuple(reasons.values()), workloads, left_out, findings)
 
 

@@ -10,6 +10,7 @@ from typing import Annotated
 from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.listing import inventory_findings
 from ko_tui.backend.finding import Finding, Severity
+from ko_tui.backend.model.doubts import doubts
 from ko_tui.backend.model.node_limit import NodeLimit
 from ko_tui.backend.progress import step
 from ko_tui.backend.query import Frontend, Query, Result, all_ok, argument, option
@@ -19,7 +20,6 @@ from ko_tui.backend.reach.connectivity import ConnectivityResult, check_connecti
 from ko_tui.backend.reach.connectivity_file import parse_tests, read_tests
 from ko_tui.backend.reach.failures import describe_failures
 from ko_tui.backend.source import Cancel
-from ko_tui.backend.stale_copies import stale_findings, with_stale_findings
 from ko_tui.i18n import N_, tr
 from ko_tui.util.files import check_free, writable, write_file
 
@@ -68,10 +68,10 @@ class Check(Query[CheckResult], frozen=True):
             results, ok=None if ok and unlisted else ok, findings=[*findings, *unlisted, *nodes.findings]
         )
         if self.junit:
-            doubts = [*unlisted, *stale_findings(cluster)]
-            _save(Path(self.junit), junit_xml(results, doubts, path.stem, time.monotonic() - started))
+            unknown = [*unlisted, *doubts(cluster)]
+            _save(Path(self.junit), junit_xml(results, unknown, path.stem, time.monotonic() - started))
             frontend.note(tr("wrote {path}", path=self.junit))
-        return with_stale_findings(cluster, checked, frontend)
+        return checked
 
     def _write_baseline(self, cluster: Cluster, cancel: Cancel, frontend: Frontend) -> CheckResult:
         path = Path(self.file)

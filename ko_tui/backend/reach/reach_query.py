@@ -29,7 +29,6 @@ from ko_tui.backend.reach.policy_drift import failed_comparison
 from ko_tui.backend.reach.reachability import reach
 from ko_tui.backend.reach.result import Reach, ReachState
 from ko_tui.backend.source import Cancel
-from ko_tui.backend.stale_copies import with_stale_findings
 from ko_tui.backend.trace.ping_note import note_ping
 from ko_tui.backend.trace.request import EVERY_SOURCE, TraceRequest, check_request, parse_words
 from ko_tui.backend.trace.workloads import with_chosen_pods
@@ -98,8 +97,7 @@ class ReachQuery(Query[ReachResult], frozen=True):
         uncompared = [] if cancel.cancelled else failed_comparison(cluster)
         for note in (*nodes.notes, *(finding.title for finding in uncompared)):
             frontend.note(note)
-        result = replace(result, findings=[*result.findings, *nodes.findings, *uncompared])
-        return with_stale_findings(cluster, result, frontend)
+        return replace(result, findings=[*result.findings, *nodes.findings, *uncompared])
 
     def _request(self) -> TraceRequest:
         return check_request(parse_words([EVERY_SOURCE, *self.words]))

@@ -72,6 +72,8 @@ class SnapshotQuery(Query[SnapshotResult], frozen=True):
 
     output_formats: ClassVar = ()
 
+    judges_network: ClassVar = False
+
     @classmethod
     def rewrite_args(cls, args: list[str], frontend: Frontend) -> list[str]:
         """Raise UsageError with the right line for ``snapshot FILE`` and ``snapshot [save] -o FILE``."""

@@ -114,6 +114,8 @@ class DatabaseQuery(Query[DatabaseResult], frozen=True):
 
     database: ClassVar[DatabaseName]
 
+    judges_network: ClassVar = False
+
     def needs(self) -> Iterator[Need]:
         restores = self.action == "restore" and self.database == "nb" and not self.status
         if restores or self.action == "kick":

@@ -6,10 +6,10 @@ from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.lookup import NotTraceableError, missing_port
 from ko_tui.backend.model.checks import check_subjects
 from ko_tui.backend.model.current import current_model
+from ko_tui.backend.model.doubts import doubts
 from ko_tui.backend.model.findings import path_finding
 from ko_tui.backend.network.ports.rows import Missing
 from ko_tui.backend.network.ports.subject import Nic, needs_port
-from ko_tui.backend.stale_copies import stale_findings
 from ko_tui.backend.trace.model import TracePlan
 from ko_tui.i18n import N_
 
@@ -28,7 +28,7 @@ def sender_port_error(cluster: Cluster, plan: TracePlan) -> NotTraceableError:
     if source.lsp != plan.packet.inport:
         return missing_port(plan.packet.inport)
     model = current_model(cluster)
-    is_current = needs_port(source) and not (cluster.is_past or stale_findings(cluster))
+    is_current = needs_port(source) and not (cluster.is_past or doubts(cluster))
     problems = check_subjects(model, [Nic.of(source)]).problems if is_current else ()
     for problem in problems:
         if isinstance(problem, Missing):

@@ -16,6 +16,7 @@ from ko_tui.backend.diagnosis.model import ENDPOINT_NOTES, SERVICE_SUMMARY, Diag
 from ko_tui.backend.diagnosis.next_steps import next_step
 from ko_tui.backend.finding import Finding, Severity
 from ko_tui.backend.model.checks import check_subjects
+from ko_tui.backend.model.doubts import STALE
 from ko_tui.backend.model.node_limit import NodeLimit
 from ko_tui.backend.network.ports.subject import Nic, needs_port
 from ko_tui.backend.network.services.endpoints import backend_pods
@@ -29,7 +30,7 @@ from ko_tui.backend.trace.model import ServiceEndpoint, TracePlan, TraceResult
 from ko_tui.backend.trace.plan import make_plan
 from ko_tui.backend.trace.request import TraceRequest
 from ko_tui.backend.trace.run import run_trace
-from ko_tui.backend.trace.simulator_cache import COPY_NOTE, STALE_NOTE, update_simulator
+from ko_tui.backend.trace.simulator_cache import COPY_NOTE, update_simulator
 from ko_tui.catalog import text_for
 from ko_tui.errors import KoError
 from ko_tui.i18n import N_, tr
@@ -298,7 +299,7 @@ def _with_failures(
         PAST_PROXY,
         "unread",
         COPY_NOTE,
-        STALE_NOTE,
+        STALE,
         *ENDPOINT_NOTES,
     }
     # If the shown packet arrives, its reply is what is lost.

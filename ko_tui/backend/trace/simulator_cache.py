@@ -13,6 +13,7 @@ from ko_tui.backend.cluster.cache import Cached
 from ko_tui.backend.cluster.connection import ROWS_AGE, Cluster
 from ko_tui.backend.cluster.packet_findings import info_note, warning_note
 from ko_tui.backend.finding import Finding
+from ko_tui.backend.model.doubts import doubts
 from ko_tui.backend.source import Cancel, ExecCancelledError, RequestCancelledError
 from ko_tui.errors import KoError
 from ko_tui.i18n import tr
@@ -24,16 +25,14 @@ MAX_AGE = 300.0  # seconds for which the copy of a live cluster is used; a trace
 TRACE_AGE = 1.0  # seconds: a trace shows a change that was made just before it
 SIMULATOR_LOCK = threading.Lock()  # a simulator runs one trace at a time
 COPY_NOTE = "southbound_copy"
-STALE_NOTE = "uncertain_leader"
 _KEY = "simulator"
 
 
 class _Copy(Struct, frozen=True):
-    """A simulator and its database. ``doubt`` and ``delay`` are those of the database's Replica."""
+    """A simulator and its database. ``delay`` is that of the database's Replica."""
 
     simulator: Simulator
     database: Database
-    doubt: str = ""
     delay: float = 0.0
 
 
@@ -71,12 +70,12 @@ def _current_copy(cluster: Cluster, cancel: Cancel | None, max_age: float) -> _C
     ).value
     database = replica.database
     if cached is None or cached.value.database.schema != database.schema:
-        return _Copy(Simulator(database), database, replica.doubt, replica.delay)
+        return _Copy(Simulator(database), database, replica.delay)
     simulator = cached.value.simulator
     if rows := list(_changed_rows(cached.value.database, database)):
         with SIMULATOR_LOCK:  # the old simulator gives up its loaded tables
             simulator = simulator.updated(database, rows)
-    return _Copy(simulator, database, replica.doubt, replica.delay)
+    return _Copy(simulator, database, replica.delay)
 
 
 def _changed_rows(old: Database, new: Database) -> Iterator[tuple[str, str]]:
@@ -100,7 +99,12 @@ def southbound_is_cached(cluster: Cluster) -> bool:
 def has_current_simulator(cluster: Cluster) -> bool:
     """Return whether a simulator is loaded, and its copy is neither old nor in doubt."""
     cached = cluster.cache.peek(_KEY)
-    return cached is not None and not cached.value.doubt and southbound_is_cached(cluster)
+    return (
+        cached is not None
+        and not cached.value.delay
+        and southbound_is_cached(cluster)
+        and not doubts(cluster)
+    )
 
 
 @contextmanager
@@ -124,7 +128,7 @@ def _is_cheap_to_update(cluster: Cluster) -> bool:
 
 
 def copy_notes(cluster: Cluster, why: str = "") -> list[Finding]:
-    """Return notes on the copy of a live cluster: its age, and why it may be out of date.
+    """Return notes on the copy of a live cluster, with its age.
 
     ``why`` is the reason why ovn-trace was not run, if ko-tui has decided that.
     """
@@ -141,6 +145,4 @@ def copy_notes(cluster: Cluster, why: str = "") -> list[Finding]:
     else:
         text = tr("Traced by ko-tui on a copy of the SB database from {age:.0f} s ago.", age=cached.age)
         notes = [warning_note(COPY_NOTE, text)]
-    if cached.value.doubt:
-        notes.append(warning_note(STALE_NOTE, cached.value.doubt))
     return notes

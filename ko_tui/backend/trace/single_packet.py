@@ -24,7 +24,6 @@ from ko_tui.backend.trace.ovn_trace import OvnTraceRun, check_trace, may_be_wron
 from ko_tui.backend.trace.request import TraceRequest
 from ko_tui.backend.trace.sender_port import sender_port_error
 from ko_tui.backend.trace.simulator_cache import (
-    STALE_NOTE,
     TRACE_AGE,
     copy_notes,
     load_simulator,
@@ -132,7 +131,7 @@ def _compares_connections(trace: Trace, model: Model) -> bool:
 
 def _with_run(result: TraceResult, real: OvnTraceRun, started: float) -> TraceResult:
     """Return a result as that of a run of ovn-trace. ``started`` is in time.monotonic() seconds."""
-    result = replace(
+    return replace(
         result,
         plan=real.plan,
         commands=(*real.plan.commands, real.run),
@@ -141,6 +140,3 @@ def _with_run(result: TraceResult, real: OvnTraceRun, started: float) -> TraceRe
         printed=real.printed,
         steps=(),
     )
-    if real.leader.certain:
-        return result
-    return result.with_notes(last=[warning_note(STALE_NOTE, real.leader.why)])

@@ -5,7 +5,6 @@ from __future__ import annotations
 from collections.abc import Callable, Sequence
 from contextlib import closing
 from functools import partial
-from math import inf
 from typing import NamedTuple
 
 from msgspec.structs import replace
@@ -17,7 +16,7 @@ from ko_tui.backend.finding import Finding
 from ko_tui.backend.reach.comparison import NetworkComparison, comparable_endpoints, compare
 from ko_tui.backend.reach.network_state import NetworkState
 from ko_tui.backend.what_if.application import Application
-from ko_tui.backend.what_if.database_copy import DATABASES, DatabaseCopy
+from ko_tui.backend.what_if.database_copy import DatabaseCopy
 from ko_tui.backend.what_if.new_pods import Precedent, replaced_pod
 from ko_tui.backend.what_if.own_flows import disputed_findings, own_flows_state, stock_ranking_findings
 from ko_tui.backend.what_if.plan import ChangePlan, plan_change
@@ -98,7 +97,7 @@ def try_change(
         new_nics = [nic for key, nic in after.changed_nics.items() if key not in existing]
         endpoints = comparable_endpoints([*inventory.endpoints, *new_nics])
         comparison = compare(before, after, endpoints, witness)
-        notes = [*_stale_notes(cluster), *_release_notes(cluster, release_of(old_databases["sb"]))]
+        notes = list(_release_notes(cluster, release_of(old_databases["sb"])))
         if on_changed is not None:
             on_changed(after.cluster)
     doubts = disputed_findings(comparison)
@@ -116,12 +115,6 @@ def try_change(
         refused=applied.refused,
         findings=list(findings.values()),
     )
-
-
-def _stale_notes(cluster: Cluster) -> list[str]:
-    """Return why the copied databases may be stale."""
-    doubts = (cluster.replica(name, max_age=inf).value.doubt for name in DATABASES)
-    return list(dict.fromkeys(filter(None, doubts)))
 
 
 def _release_notes(cluster: Cluster, used: str) -> list[str]:

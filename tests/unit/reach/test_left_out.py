@@ -16,7 +16,10 @@ from ko_tui.backend.cluster.replica import Replica
 from ko_tui.backend.finding import Severity
 from ko_tui.backend.inventory import port_states
 from ko_tui.backend.inventory.pods import Pods
+from ko_tui.backend.inventory.whois import Whois
+from ko_tui.backend.inventory.why import Why
 from ko_tui.backend.model import checks
+from ko_tui.backend.model.doubts import doubts
 from ko_tui.backend.model.node_limit import NodeLimit
 from ko_tui.backend.query import Query, Result
 from ko_tui.backend.reach import baseline, reachability
@@ -27,7 +30,6 @@ from ko_tui.backend.session import Session, open_session
 from ko_tui.backend.snapshot.archive import FORMAT, SnapshotManifest, write_archive
 from ko_tui.backend.snapshot.save import _Saver
 from ko_tui.backend.source import Cancel, RequestCancelledError
-from ko_tui.backend.stale_copies import stale_findings
 from ko_tui.backend.trace.query import TraceQuery
 from ko_tui.errors import ClusterError
 from ko_tui.render.grid import cell_piece
@@ -129,13 +131,17 @@ def test_write_reports_what_was_left_out_or_may_be_stale(
         (Check(tests=TO_SERVER.replace("allow", "deny")), False),
         (ReachQuery(("default/server",), sources="~^default/client$"), True),
         (Pods("~^default/client$"), True),
+        (Why("default/client"), True),
+        (TraceQuery(("default/client", "default/server", "tcp", "80")), True),
+        (TraceQuery(("default/client", "svc/default/web", "tcp", "80")), True),
+        (Whois("10.16.0.10"), True),
     ],
 )
 def test_a_stale_copy_turns_a_yes_into_unknown(model: Session, query: Query[Result], ok: bool) -> None:
     assert query.run(model).ok is ok
     put_in_doubt(model)
     result = query.run(model)
-    assert result.ok is (None if ok else False) and "database.stale" in keys(result)
+    assert result.ok is None and "database.stale" in keys(result)
 
 
 def test_a_pod_gets_no_tick_from_a_stale_copy(model: Session) -> None:
@@ -152,7 +158,7 @@ def test_a_snapshot_keeps_the_doubt(model: Session, tmp_path: Path) -> None:
         manifest = writer.finish(SnapshotManifest(FORMAT, "2026-01-01T00:00:00Z"))
     assert [failure.reason for failure in manifest.failed] == [DOUBT]
     saved = open_session(SessionOptions(snapshot=str(path)))
-    (finding,) = stale_findings(saved)
+    (finding,) = doubts(saved)
     saved.close()
     assert finding.title.endswith(DOUBT)
 
@@ -161,7 +167,7 @@ def test_the_junit_report_of_a_stale_copy_does_not_pass(model: Session, tmp_path
     report = tmp_path / "report.xml"
     put_in_doubt(model)
     Check(tests=TO_SERVER, junit=str(report)).run(model)
-    assert 'name="database.stale"' in report.read_text() and 'errors="1"' in report.read_text()
+    assert 'name="database.stale"' in report.read_text() and 'errors="0"' not in report.read_text()
 
 
 @pytest.mark.usefixtures("queried")

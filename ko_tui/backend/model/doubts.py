@@ -1,0 +1,61 @@
+"""Why the rows that were read from OVN may not be current. No answer that rests on them is a yes."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from contextlib import suppress
+from functools import partial
+
+from ko_tui.backend.cluster.connection import ROWS_AGE, Cluster
+from ko_tui.backend.cluster.databases import SCHEMA, DatabaseName
+from ko_tui.backend.cluster.northd import NORTHD_STATUS
+from ko_tui.backend.cluster.pods import CENTRAL, tool_container
+from ko_tui.backend.finding import Finding, Severity
+from ko_tui.backend.kinds.pods import Pod
+from ko_tui.backend.model.unread import UnreadError
+from ko_tui.errors import ClusterError, KoError
+from ko_tui.i18n import tr
+from ko_tui.ovn.output.northd_status import parse_northd
+
+STALE = "database.stale"
+DOUBT_AGE = 60.0  # seconds after which a copy in doubt is read again
+
+
+def doubts(cluster: Cluster) -> list[Finding]:
+    """Return a finding for each doubt about the databases that were read, or saved. Without one, no command runs."""
+    reasons = [*_stale_reasons(cluster, "nb"), *_stale_reasons(cluster, "sb")]
+    reasons += getattr(cluster.source, "saved_doubts", ())
+    advice = tr("Check ovn-central: ko-tui status")
+    return [
+        Finding(Severity.UNKNOWN, STALE, reason, next_step=advice)
+        for reason in dict.fromkeys(reasons)
+        if reason
+    ]
+
+
+def _stale_reasons(cluster: Cluster, name: DatabaseName) -> Iterator[str]:
+    leader = cluster.cache.peek(("leader", name))
+    replica = cluster.cache.peek(("replica", name))
+    try:
+        if leader and not leader.value.certain and not (current := cluster.leader(name)).certain:
+            yield current.why
+        elif replica and replica.value.doubt and not replica.value.delay:  # a screen shows a delay as an age
+            yield cluster.replica(name, max_age=DOUBT_AGE).value.doubt
+    except KoError as error:
+        yield UnreadError.of(error, SCHEMA[name]).reason
+    needs_northd = name == "sb" and (leader or replica) and cluster.has_node_outputs
+    if (
+        needs_northd
+        and cluster.cache.get(_lacks_northd, partial(_lacks_northd, cluster), max_age=ROWS_AGE).value
+    ):
+        yield tr("No ovn-northd is active, so the SB database may lack recent changes.")
+
+
+def _lacks_northd(cluster: Cluster) -> bool:
+    """Return whether no ovn-northd is active. They are queried only if Kube-OVN has labelled none as active."""
+    with suppress(ClusterError):  # the one that did not respond may be active
+        pods = [pod for pod in cluster.app_pods(CENTRAL) if Pod(pod).is_running]
+        if {pod.labels.get("ovn-northd-leader") for pod in pods} == {"false"}:
+            runs = (cluster.run(tool_container(pod), NORTHD_STATUS, timeout=8) for pod in pods)
+            return all(parse_northd(run.stdout, run.stderr).state != "active" for run in runs)
+    return False
