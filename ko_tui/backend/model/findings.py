@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator, Mapping, Sequence
+from collections.abc import Hashable, Iterable, Iterator, Mapping, Sequence
 from contextlib import contextmanager
 
 from msgspec.structs import replace
@@ -20,54 +20,63 @@ MAX_NAMES = 10  # objects that one finding lists
 
 
 def finding_of(problem: Problem, namespace: str) -> Finding:
-    """Return the finding of one problem. ``namespace`` is that of Kube-OVN."""
-    facts = problem.facts() | {"count": 1, "objects": sorted({problem.subject.name, *problem.nodes})}
-    title, evidence, effect, advice = (
-        tr(text, namespace=namespace, **facts) if text else ""
-        for text in (problem.title, problem.evidence, problem.effect, problem.advice)
-    )
-    subject = problem.subject
-    return Finding(
-        problem.severity,
-        problem.key,
-        title,
-        evidence,
-        effect,
-        advice,
-        subject.name,
-        plain_facts(facts),
-        subject.owner,
-    )
+    """Return the finding of one problem. ``namespace`` is that of Kube-OVN, unless the problem has its own."""
+    return _merged([problem], namespace)
 
 
 def cluster_findings(
     problems: Iterable[Problem], causes: Mapping[Problem, Problem], namespace: str
 ) -> list[Finding]:
-    """Return one finding for all problems of a type that have the same type of cause, marked as its consequence."""
-    groups: dict[tuple[type, type | None], list[Problem]] = {}
+    """Return one finding for the problems of a group whose causes are of one group, marked as their consequence."""
+    groups: dict[tuple[Hashable, Hashable], list[Problem]] = {}
     for problem in problems:
         cause = causes.get(problem)
-        groups.setdefault((type(problem), type(cause) if cause else None), []).append(problem)
-    merged = {types: _merged(group, namespace) for types, group in groups.items()}
-    findings = []
-    for (_, cause_type), finding in merged.items():
-        root = merged.get((cause_type, None)) if cause_type else None
-        findings.append(caused_by(finding, root) if root else finding)
-    return findings
+        groups.setdefault((problem.group, cause.group if cause else None), []).append(problem)
+    merged = {key: _merged(group, namespace) for key, group in groups.items()}
+    for key, group in groups.items():
+        if root := merged.get((key[1], None)):
+            merged[key] = caused_by(merged[key], root)
+            if all(causes[problem].resolves(problem) for problem in group):
+                merged[key] = replace(merged[key], next_step="")
+    return list(merged.values())
 
 
 def _merged(problems: Sequence[Problem], namespace: str) -> Finding:
     first = problems[0]
-    finding = finding_of(first, namespace)
     by_label = {problem.label: problem for problem in problems}
-    objects = sorted({name for problem in problems for name in (problem.subject.name, *problem.nodes)})
-    finding = replace(finding, facts={**finding.facts, "count": len(by_label), "objects": objects})
-    if len(by_label) == 1:
-        return finding
-    seen = [(label, tr(problem.evidence, **problem.facts())) for label, problem in by_label.items()]
-    return replace(
-        finding, title=tr(first.many, **first.facts(), count=len(by_label)), evidence=summarize(seen)
+    objects = sorted({name for problem in problems for name in (problem.about, *problem.nodes)})
+    of_group = first.merged_facts(problems)
+    facts = first.facts() | {"count": len(by_label), "objects": objects} | of_group
+    is_many = len(by_label) > 1
+    texts = (
+        first.many if is_many and first.many else first.title,
+        first.evidence,
+        first.effect,
+        first.advice,
     )
+    title, evidence, effect, advice = (_fill(text, facts, namespace) for text in texts)
+    if is_many and not of_group:
+        evidence = summarize(
+            [
+                (label, _fill(problem.evidence, problem.facts(), namespace))
+                for label, problem in by_label.items()
+            ]
+        )
+    return Finding(
+        first.severity,
+        first.key,
+        title,
+        evidence,
+        effect,
+        advice,
+        first.about,
+        plain_facts(facts),
+        first.owner,
+    )
+
+
+def _fill(template: str, facts: Mapping[str, object], namespace: str) -> str:
+    return tr(template, **{"namespace": namespace, **facts}) if template else ""
 
 
 def pod_finding(problem: Problem, namespace: str) -> Finding:

@@ -96,8 +96,6 @@ class Problem(Struct, frozen=True):
 
     key: ClassVar[str]
     """Stable, and the same in the output of every command."""
-    severity: ClassVar[Severity] = Severity.WARNING
-    """For the cluster."""
     verdict: ClassVar[Verdict | None] = None
     """For a packet that it affects; None if packets pass."""
     is_in_flows: ClassVar[bool] = False
@@ -108,13 +106,33 @@ class Problem(Struct, frozen=True):
     """For a difference between two sources: the seconds that the responsible daemon needs. See ``settling.py``."""
 
     title: ClassVar[str]
-    many: ClassVar[str]
-    """The title for several subjects."""
+    many: ClassVar[str] = ""
+    """The title for several subjects, if that differs."""
     brief: ClassVar[str] = ""
     """A few words for the row of a pod that has it, or depends on its subject. Without them, pods do not show it."""
     evidence: ClassVar[str] = ""
     effect: ClassVar[str] = ""
     advice: ClassVar[str] = ""
+
+    @property
+    def severity(self) -> Severity:
+        """For the cluster. A subclass can replace it with a constant."""
+        return Severity.WARNING
+
+    @property
+    def about(self) -> str:
+        """The name of the object to look at."""
+        return self.subject.name
+
+    @property
+    def owner(self) -> ObjectRef | None:
+        """The object or row that a person would change."""
+        return self.subject.owner
+
+    @property
+    def group(self) -> Hashable:
+        """Problems of one group are one finding for the cluster."""
+        return type(self)
 
     @property
     def label(self) -> str:
@@ -136,6 +154,10 @@ class Problem(Struct, frozen=True):
         subject = self.subject
         return {"name": subject.name, "node": subject.node, **asdict(self), "subject": subject.name}
 
+    def merged_facts(self, group: Sequence[Self]) -> dict[str, object]:
+        """Return the values that describe its whole group. Without any, the evidence lists each problem."""
+        return {}
+
     def affects(self, path: PacketPath) -> bool:
         """Return whether it affects a packet that has the subject on its path. Raises UnreadError."""
         return self.verdict is not None
@@ -146,4 +168,8 @@ class Problem(Struct, frozen=True):
 
     def explains(self, other: Problem) -> bool:
         """Return whether it causes another problem of its subject, or of one that depends on its subject."""
+        return False
+
+    def resolves(self, other: Problem) -> bool:
+        """Return whether its advice also ends a problem that it explains, which then needs no advice."""
         return False
