@@ -34,7 +34,7 @@ def test_it_is_small_and_names_no_folder_or_registry_of_the_lab() -> None:
 @pytest.mark.parametrize(
     ("line", "key"),
     [
-        (EMPTY_SERVICE, "no_ready_endpoint"),
+        (EMPTY_SERVICE, "service.empty"),
         ("vpc2/tenant-a svc/kube-system/kube-dns udp 53", "not_balanced"),
     ],
 )

@@ -32,7 +32,7 @@ from ko_tui.ovn.simulate.clauses import state_of
 from ko_tui.ovn.simulate.matching import Scope, UnknownName, compile_match
 from ko_tui.ovn.versions import DEFAULT
 
-_EXPLAINED = frozenset({"acl", "no_ready_endpoint", "ended_pod", "port_not_served", "to_itself"})
+_EXPLAINED = frozenset({"acl", "service.empty", "ended_pod", "port_not_served", "to_itself"})
 """The reasons for a loss that no row of a switch or router can be behind."""
 _DECIDING_STAGES = {POLICY: "lr_in_policy", ROUTE: "lr_in_ip_routing"}
 _PATH_CASES = frozenset({"switch", "router", "router_port", "peering", "external", "localnet"})

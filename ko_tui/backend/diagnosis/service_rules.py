@@ -13,11 +13,19 @@ from ko_tui.backend.cluster.services import host_of, load_balancer_backends
 from ko_tui.backend.diagnosis.route_rules import router_with_own_next_hop
 from ko_tui.backend.diagnosis.traced_packet import WORKLOAD_KINDS, TracedPacket, translates_destination
 from ko_tui.backend.finding import Finding
+from ko_tui.backend.kinds.services import Service
+from ko_tui.backend.model.findings import path_finding
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.nodes import device_to, in_userspace
+from ko_tui.backend.model.object_subject import ObjectSubject
 from ko_tui.backend.model.rows import northbound_rows
 from ko_tui.backend.model.unread import UnreadError
-from ko_tui.backend.network.services.endpoints import lacks_ready_endpoint, ready_endpoints, stale_endpoints
+from ko_tui.backend.network.services.endpoints import (
+    NoEndpointForConnection,
+    lacks_ready_endpoint,
+    ready_endpoints,
+    stale_endpoints,
+)
 from ko_tui.backend.network.services.health_checks import offline_endpoints
 from ko_tui.catalog import text_for
 from ko_tui.ovn.addresses import in_networks
@@ -143,13 +151,8 @@ def has_unused_endpoints(trace: TracedPacket, model: Model) -> bool:
 
 def no_endpoint_finding(service: Endpoint) -> Finding:
     """Return the verdict on a connection to a Service without a ready endpoint."""
-    return packet_finding(
-        "no_ready_endpoint",
-        Verdict.DROPPED,
-        end=service.key,
-        namespace=service.namespace,
-        service=service.name,
-    )
+    problem = NoEndpointForConnection(ObjectSubject.named(Service, service.title))
+    return path_finding(problem, problem.verdict, "")
 
 
 def _stays_untranslated(trace: TracedPacket) -> bool:

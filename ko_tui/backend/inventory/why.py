@@ -27,6 +27,7 @@ from ko_tui.backend.inventory.pod_prefetch import prefetch_for_pod
 from ko_tui.backend.inventory.port_states import endpoint_problems, is_policy_note, read_facts, read_states
 from ko_tui.backend.inventory.whois import Whois, WhoisResult, whois
 from ko_tui.backend.network.ports.inside import AddressRemoved, MacChanged
+from ko_tui.backend.network.services.endpoints import NoEndpoints
 from ko_tui.backend.query import Frontend, Query, argument, connection_argument, option
 from ko_tui.backend.reach.reach_query import ReachQuery, ReachResult
 from ko_tui.backend.report_result import ReportResult, report_result
@@ -113,7 +114,7 @@ def _diagnose(
 def _explain_service(cluster: Cluster, service: Endpoint, cancel: Cancel, frontend: Frontend) -> ReachResult:
     """Return which sources can connect to a Service and, if it has no ready endpoint, why."""
     result = ReachQuery((service.key,)).execute(cluster, cancel, frontend)
-    if all(reach.key != "no_ready_endpoint" for reach in result.sources):
+    if all(reach.key != NoEndpoints.key for reach in result.sources):
         return result
     cause = _with_cluster_flags(cluster, run_check(explain_empty_service, cluster, service))
     return replace(result, findings=[cause, *result.findings])

@@ -37,15 +37,11 @@ from ko_tui.backend.status.custom_resources import add_objects
 from ko_tui.backend.status.database_updates import raft_version, update_databases
 from ko_tui.backend.status.drift import add_drift
 from ko_tui.backend.status.failed_pods import read_failed_pods
-from ko_tui.backend.status.health_check_sources import health_check_faults
 from ko_tui.backend.status.held_back import read_held_back
 from ko_tui.backend.status.invalid_rows import invalid_row_faults
-from ko_tui.backend.status.load_balancer_pods import pending_load_balancers
-from ko_tui.backend.status.lost_endpoints import add_lost_endpoints
 from ko_tui.backend.status.model import (
     CHASSIS,
     DRIFT,
-    LOAD_BALANCERS,
     PORTS,
     Health,
 )
@@ -59,7 +55,6 @@ from ko_tui.backend.status.raft_state import is_unknown
 from ko_tui.backend.status.routing import routing_faults
 from ko_tui.backend.status.rules import evaluate_health
 from ko_tui.backend.status.schedule import CENTRAL_COMMANDS, MAX_NODES, NodeChoice, Schedule, session_schedule
-from ko_tui.backend.status.services import add_empty_services
 from ko_tui.backend.status.southbound import add_untranslated_rows
 from ko_tui.backend.status.subjects import (
     add_checked,
@@ -167,7 +162,6 @@ def collect_health(
     _read_parts([_Part("", read_others), _Part(CHASSIS, read_nodes)], health, None)
     if not packets:  # last, since they depend on the faults of pods and on the comparison
         last = [
-            _Part("EndpointSlices", partial(add_lost_endpoints, cluster, health, cancel)),
             _Part("OVN_Northbound", partial(_add_invalid_rows, cluster, health)),
         ]
         if deep and not nodes:
@@ -260,7 +254,6 @@ def _logical_network_parts(cluster: Cluster, health: Health, cancel: Cancel | No
         _Part(N_("Kube-OVN objects"), partial(add_objects, cluster, health, cancel)),
         _Part(N_("Kube-OVN objects"), lambda: health.faults.extend(routing_faults(cluster, cancel))),
         _Part(N_("BFD sessions"), lambda: health.faults.extend(bfd_faults(cluster))),
-        _Part(LOAD_BALANCERS, lambda: health.faults.extend(health_check_faults(cluster))),
     ]
 
 
@@ -281,8 +274,6 @@ def _control_plane_parts(
         _Part(N_("waiting pods"), lambda: health.waiting.extend(read_waiting_pods(cluster))),
         _Part(N_("Kube-OVN objects"), lambda: health.held_back.update(read_held_back(cluster))),
         _Part(N_("southbound rows"), partial(add_untranslated_rows, cluster, health, cancel)),
-        _Part(LOAD_BALANCERS, partial(add_empty_services, cluster, health)),
-        _Part(LOAD_BALANCERS, lambda: health.faults.extend(pending_load_balancers(cluster))),
         _Part(N_("MAC bindings"), partial(central.add_mac_binding_count, cluster, health)),
     ]
 

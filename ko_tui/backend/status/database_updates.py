@@ -11,7 +11,6 @@ from ko_tui.backend.cluster.leader import DatabaseLeader
 from ko_tui.backend.cluster.port_bindings import BINDINGS_KEY
 from ko_tui.backend.cluster.replica import Replica
 from ko_tui.backend.guard.modes import STRICT
-from ko_tui.backend.status.services import FAULTS_KEY
 from ko_tui.errors import KoError
 
 CURRENT_AGE = 5.0  # seconds; less than the time between two refreshes
@@ -26,15 +25,12 @@ def update_databases(cluster: Cluster) -> str:
     if cluster.options.mode == STRICT:
         return ""
     seen = cluster.cache.peek(_SEEN_KEY)
-    old_south, old_north = seen.value if seen else (None, None)
     updating_north = cluster.pool.submit(_update, cluster, "nb")
     south = _update(cluster, "sb")
     north = updating_north.result()
-    if _has_changed(old_south, south, "Port_Binding"):
+    if _has_changed(seen.value if seen else None, south, "Port_Binding"):
         cluster.cache.forget(BINDINGS_KEY)
-    if _has_changed(old_north, north, "Load_Balancer"):
-        cluster.cache.forget(FAULTS_KEY)
-    cluster.cache.put(_SEEN_KEY, (south, north))
+    cluster.cache.put(_SEEN_KEY, south)
     return next((replica.doubt for replica in (south, north) if replica and replica.doubt), "")
 
 

@@ -290,7 +290,6 @@ class Health(Struct):
         0.0  # the age of the oldest result of a command; an open screen renews them in turns
     )
     databases_unknown: bool = False
-    services_listed: bool = True  # otherwise some of the empty Services are missing
     connections: PodConnections | None = None  # added by backend/health/, once they are traced
     timeline: Timeline | None = None  # only for a live cluster
     series: dict[str, tuple[float, ...]] = field(default_factory=dict)  # see HealthTrends
@@ -353,14 +352,6 @@ class Health(Struct):
         """The objects whose rows kube-ovn-controller or ovn-northd may still be writing, each with its kind."""
         owners = (difference.owner for difference in self.drift.in_progress)
         return [*dict.fromkeys(f"{owner.kind} {owner.path}" for owner in owners), *self.being_translated]
-
-    @property
-    def empty_services(self) -> list[str]:
-        """The names of the Services without endpoints that have no finding of their own."""
-        lost = {fault.object for fault in self.faults if fault.key == "service.lost_endpoints"}
-        return [
-            fault.object for fault in self.faults if fault.key == "service.empty" and fault.object not in lost
-        ]
 
     @property
     def skipped(self) -> str:

@@ -12,7 +12,6 @@ from ko_tui.backend.status.faults import affected_objects, fault_name, merge_fau
 from ko_tui.backend.status.model import Health, UnreadyObject
 from ko_tui.backend.status.object_states.lists import kubectl_command
 from ko_tui.backend.status.routing import is_named_by_difference
-from ko_tui.backend.status.services import EMPTY_SERVICE
 from ko_tui.i18n import tr
 
 
@@ -23,7 +22,7 @@ def check_faults(health: Health) -> Iterator[Finding]:
     for fault in health.faults:
         if is_named_by_difference(fault, health.drift):
             continue
-        if fault.key != EMPTY_SERVICE and not _is_explained(health, fault, unready):
+        if not _is_explained(health, fault, unready):
             groups.setdefault((fault.key, fault.facts["case"]), []).append(fault)
     for key in sorted(groups):
         yield merge_faults(sorted(groups[key], key=fault_name))

@@ -33,6 +33,7 @@ from ko_tui.backend.model.unread import UnreadError
 from ko_tui.backend.network.nodes.registration import ChassisHost
 from ko_tui.backend.network.nodes.subject import NodeSubject
 from ko_tui.backend.network.ports.subject import Nic, Port, needs_port
+from ko_tui.backend.network.services import health_check_sources, load_balancer_pods, lost_endpoints  # noqa: F401
 from ko_tui.backend.source import ForbiddenError, NotInSnapshotError, advice_for_inconclusive
 from ko_tui.backend.status.model import CHASSIS, NODE_CONDITIONS, PORTS, TUNNELS, ChassisHealth, Health
 from ko_tui.i18n import tr

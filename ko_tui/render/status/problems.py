@@ -1,4 +1,4 @@
-"""The problems on the Status screen: the findings of ``status``, and those of empty Services and network tests."""
+"""The problems on the Status screen: the findings of ``status``, and those of network tests."""
 
 from __future__ import annotations
 
@@ -11,14 +11,12 @@ from ko_tui.backend.finding import Finding, Severity, is_consequence
 from ko_tui.backend.health.consequences import UNREACHABLE, Roots, connection_findings
 from ko_tui.backend.reach.failures import MAX_NAMED
 from ko_tui.backend.status.drift import drift_notes
-from ko_tui.backend.status.services import EMPTY_SERVICE
-from ko_tui.i18n import plural, tr
+from ko_tui.i18n import tr
 from ko_tui.render.connectivity import failure_sentences, paths_summary
-from ko_tui.render.lines import named
 from ko_tui.render.status.banner import Headline
 from ko_tui.render.status.observations import StatusObservations
 from ko_tui.render.status.signs import RANKS, is_problem, worst
-from ko_tui.render.status.times import HOUR, age_text, clock_time
+from ko_tui.render.status.times import age_text, clock_time
 
 if TYPE_CHECKING:
     from ko_tui.backend.health.overview import Overview
@@ -27,9 +25,6 @@ if TYPE_CHECKING:
     from ko_tui.errors import KoError
 
 TESTS = "tests"  # the key of a finding that only this screen has
-_SERVICES_LISTED = (
-    "services listed"  # observed like a problem: a Service that appears with it is not newly empty
-)
 
 
 class ListedProblem(NamedTuple):
@@ -77,7 +72,6 @@ def assess(
     entries: list[ListedProblem] = []
     if health is not None:
         entries += _status_problems(health)
-        entries += _empty_service_problems(health, observations, overview.time)
     if tests is not None:
         entries.append(ListedProblem(tests, command="test"))
     if health is None and overview.connections is not None:
@@ -87,9 +81,6 @@ def assess(
     assessment = Assessment(overview, entries, dns_age)
     if health is not None:
         subjects: list[Hashable] = [entry.subject for entry in entries]
-        subjects += [(EMPTY_SERVICE, name) for name in health.empty_services]
-        if health.services_listed:
-            subjects.append(_SERVICES_LISTED)
         observations.add(overview.time, assessment.state, subjects, is_complete=not health.unread)
     return assessment
 
@@ -124,6 +115,8 @@ def _listed(finding: Finding) -> ListedProblem:
     if finding.key.startswith(UNREACHABLE) and finding.facts["destination"]:
         words = (finding.facts[fact] for fact in ("pod", "destination", "protocol", "port"))
         return ListedProblem(finding, command=" ".join(["trace", *map(str, filter(None, words))]))
+    if finding.key.startswith("service."):
+        return ListedProblem(finding, command=f"why svc/{finding.object}")
     is_about_pod = finding.object and (
         finding.key.startswith(("port.", "pod.")) or finding.facts.get("kind") == "Pod"
     )
@@ -143,31 +136,6 @@ def _status_problems(health: Health) -> Iterator[ListedProblem]:
     if health.skipped:
         title = tr("Some nodes were not queried")
         yield ListedProblem(Finding(Severity.INFO, "node.not_asked", title, health.skipped))
-
-
-def _empty_service_problems(
-    health: Health, observations: StatusObservations, now: float
-) -> Iterator[ListedProblem]:
-    """Yield a warning for the Services that lost their endpoints within the last hour, and a note for the others.
-
-    Most clusters have Services that are scaled to zero.
-    """
-    listed_at = observations.onset(_SERVICES_LISTED, now) if health.services_listed else 0.0
-    earliest = max(now - HOUR, listed_at)
-    groups: dict[Severity, list[str]] = {}
-    for name in health.empty_services:
-        is_new = observations.onset((EMPTY_SERVICE, name), now) > earliest
-        groups.setdefault(Severity.WARNING if is_new else Severity.INFO, []).append(name)
-    for severity, names in groups.items():
-        title = plural(
-            len(names),
-            "Service {name} has no endpoints",
-            "{count:,} Services have no endpoints",
-            name=names[0],
-        )
-        evidence = named(names, MAX_NAMED) if len(names) > 1 else ""
-        finding = Finding(severity, EMPTY_SERVICE, title, evidence, object=names[0])
-        yield ListedProblem(finding, command=f"pods {names[0]}")
 
 
 def network_tests_finding(results: Sequence[ConnectivityResult]) -> Finding:

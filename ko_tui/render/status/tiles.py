@@ -17,11 +17,11 @@ from ko_tui.backend.finding import Severity, is_consequence
 from ko_tui.backend.health.consequences import UNREACHABLE
 from ko_tui.backend.network.nodes.daemons import MAX_NB_CFG_LAG
 from ko_tui.backend.network.ports.subject import PortProblem
+from ko_tui.backend.network.services.endpoints import NoEndpoints
+from ko_tui.backend.network.services.lost_endpoints import LostEndpoints
 from ko_tui.backend.status.faults import fault_name
-from ko_tui.backend.status.lost_endpoints import LOST_ENDPOINTS
 from ko_tui.backend.status.model import LOAD_BALANCERS, NODE_CONDITIONS, PORTS, TUNNELS
 from ko_tui.backend.status.raft_state import is_unknown, leads
-from ko_tui.backend.status.services import EMPTY_SERVICE
 from ko_tui.backend.status.timeline import extend_timeline
 from ko_tui.i18n import plural, tr
 from ko_tui.render.glyphs import glyphs
@@ -303,7 +303,7 @@ def _pods_tile(assessment: Assessment) -> list[Line]:
     return [
         _dns_line(assessment),
         _ports_line(health),
-        _services_line(health, assessment),
+        _services_line(health),
         BLANK,
         *_pod_details(assessment),
     ]
@@ -363,22 +363,17 @@ def _ports_line(health: Health) -> Line:
     return signed("ok", tr("all ports bound"))
 
 
-def _services_line(health: Health, assessment: Assessment) -> Line:
+def _services_line(health: Health) -> Line:
     if count := len(_stale_services(health)):
         return signed("warning", plural(count, "{count:,} stale Service", "{count:,} stale Svcs"))
-    if count := len(_faulty_objects(health, LOST_ENDPOINTS.__eq__)):
+    if count := len(_faulty_objects(health, LostEndpoints.key.__eq__)):
         return signed("warning", plural(count, "{count:,} Service down", "{count:,} Svcs down"))
     if _lacking_balancers(health):
         return signed("warning", tr("LB missing"))
     if LOAD_BALANCERS in health.unread:
         return signed("unknown", tr("Services unread"))
-    if count := len(health.empty_services):
-        state = worst(
-            entry.check.severity for entry in assessment.entries if entry.check.key == EMPTY_SERVICE
-        )
-        return signed(state, plural(count, "{count:,} empty Service", "{count:,} empty Svcs"))
-    if not health.services_listed:
-        return signed("info", tr("Svcs not listed"))
+    if count := len(_faulty_objects(health, NoEndpoints.key.__eq__)):
+        return signed("info", plural(count, "{count:,} empty Service", "{count:,} empty Svcs"))
     return signed("ok", tr("Services OK"))
 
 
@@ -393,7 +388,7 @@ def _pod_details(assessment: Assessment) -> Iterator[Line]:
         ("warning", tr("port"), _faulty_ports(overview.health)),
         ("warning", tr("stale"), _stale_services(overview.health)),
         ("warning", tr("no LB"), _lacking_balancers(overview.health)),
-        ("info", tr("empty"), overview.health.empty_services),
+        ("info", tr("empty"), _faulty_objects(overview.health, NoEndpoints.key.__eq__)),
     ):
         yield from ([sign(state), (f" {padded(note, 6)}", "dim"), (one_line(name), "")] for name in names[:3])
 

@@ -56,7 +56,7 @@ def test_each_problem_has_an_example() -> None:
 @each_example
 def test_example_covers_the_commands_that_show_its_problem(example: Example) -> None:
     assert example.connection or example.problem.verdict is None
-    assert example.pod or not example.problem.brief
+    assert example.pod or not example.problem.brief or example.problem.key.startswith("service.")
 
 
 @each_example

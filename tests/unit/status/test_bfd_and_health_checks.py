@@ -11,10 +11,14 @@ import pytest
 from ko_tui.backend.cluster.chassis import node_names
 from ko_tui.backend.cluster.options import SessionOptions
 from ko_tui.backend.cluster.port_bindings import port_bindings
+from ko_tui.backend.kinds.subnets import Subnet
+from ko_tui.backend.model.checks import check_subjects
+from ko_tui.backend.model.model import Model
+from ko_tui.backend.model.object_subject import ObjectAudit
+from ko_tui.backend.network.services.health_check_sources import GatewayInHealthCheck
 from ko_tui.backend.session import Session, open_session
 from ko_tui.backend.source import ExecResult
 from ko_tui.backend.status.bfd import bfd_faults, stale_sessions
-from ko_tui.backend.status.health_check_sources import health_check_faults
 from ko_tui.backend.status.schedule import NodeChoice
 from tests.changed_rows import REAL_FILE
 from tests.saved import uncached
@@ -95,4 +99,5 @@ def test_a_health_check_from_the_gateway(
     mac = gateway.mac if has_router_mac else "56:45:71:b3:b8:bf"
     for port in (80, 443):
         insert(session, "Service_Monitor", logical_port=backend.name, port=port, src_ip=address, src_mac=mac)
-    assert len(list(health_check_faults(session))) == count
+    result = check_subjects(Model(session), [ObjectAudit.named(Subnet, "ovn-default")])
+    assert sum(isinstance(problem, GatewayInHealthCheck) for problem in result.problems) == count

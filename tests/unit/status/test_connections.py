@@ -20,10 +20,14 @@ from ko_tui.backend.health.query import Status
 from ko_tui.backend.inventory.network_facts import NetworkFacts
 from ko_tui.backend.inventory.port_states import _state_without_faults, read_states
 from ko_tui.backend.inventory.why import Why
+from ko_tui.backend.kinds.services import Service
+from ko_tui.backend.model.checks import check_subjects
+from ko_tui.backend.model.model import Model
+from ko_tui.backend.model.object_subject import ObjectAudit
+from ko_tui.backend.network.services.lost_endpoints import LostEndpoints
 from ko_tui.backend.source import ENDPOINT_SLICES
 from ko_tui.backend.status.connections import FailedPodConnection, PodConnections, TargetCheck
-from ko_tui.backend.status.lost_endpoints import add_lost_endpoints
-from ko_tui.backend.status.model import ComponentHealth, Health, WaitingPod
+from ko_tui.backend.status.model import ComponentHealth, Health
 from ko_tui.backend.status.stopped_controller import with_stopped_controller
 from ko_tui.ovn.object_ref import ObjectRef
 from ko_tui.util.escaping import utc_time
@@ -186,9 +190,11 @@ def test_a_service_has_lost_its_endpoints(conditions: dict[str, bool], minutes: 
 
 
 def _lost(cluster: ChangedCluster, *waiting: str) -> list[str]:
-    health = Health(0.0, waiting=[WaitingPod(pod, "", 90.0) for pod in waiting])
-    add_lost_endpoints(cluster.session, health)
-    return [fault.object for fault in health.faults]
+    for pod in waiting:
+        port = ".".join(reversed(pod.split("/")))
+        cluster.set_south("Port_Binding", f"logical_port={port}", chassis=["set", []])
+    result = check_subjects(Model(cluster.session), [ObjectAudit.named(Service, "kube-system/kube-dns")])
+    return [problem.subject.name for problem in result.problems if isinstance(problem, LostEndpoints)]
 
 
 def _edit_dns_slice(cluster: ChangedCluster, *endpoints: dict[str, Any]) -> None:

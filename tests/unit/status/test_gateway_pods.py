@@ -14,8 +14,12 @@ from ko_tui.backend.cluster.routes import interface_by_routes
 from ko_tui.backend.controller_flags import ControllerFlags
 from ko_tui.backend.diagnosis import nat_gateway
 from ko_tui.backend.finding import Finding
+from ko_tui.backend.kinds.services import Service
+from ko_tui.backend.model.findings import finding_of
+from ko_tui.backend.model.model import Model
+from ko_tui.backend.model.object_subject import ObjectAudit
+from ko_tui.backend.network.services.load_balancer_pods import check_external_address
 from ko_tui.backend.source import ExecResult, NotInSnapshotError, PodRef
-from ko_tui.backend.status.load_balancer_pods import pending_load_balancers
 from ko_tui.backend.status.model import Health
 from ko_tui.backend.status.nat_gateways import add_gateway_faults
 from ko_tui.ovn.output.nat_rules import NatPacket
@@ -138,15 +142,19 @@ def pending(errors: Sequence[str], objects: Any = OBJECTS, *, enabled: bool = Tr
     cluster = cluster_of(ObjectSource([*objects, ovs]))
     cluster.cache.get("controller flags", lambda: ControllerFlags(enable_lb_svc=enabled))
     cluster.cache.get("controller errors", lambda: errors)
-    return list(pending_load_balancers(cluster))
+    model = Model(cluster)
+    return [
+        finding_of(problem, "")
+        for service in model.objects(Service)
+        for problem in check_external_address(model, ObjectAudit.of(service), service)
+    ]
 
 
 def test_a_load_balancer_without_an_address() -> None:
     errors = (FOLDER / "lb-svc-errors.txt").read_text().splitlines()
     (fault,) = pending(errors)
-    assert (fault.object, fault.facts["case"], fault.facts["gateway"]) == (
+    assert (fault.object, fault.facts["gateway"]) == (
         "default/lb",
-        "gateway",
         "198.51.100.1",
     )
     (of_another_pod,) = pending([line.replace("198.51.100.10", "198.51.100.11") for line in errors])

@@ -21,13 +21,13 @@ from ko_tui.backend.status.timeline import extend_timeline
 from ko_tui.ovn.explain.changes import ObjectChange
 from ko_tui.ovn.object_ref import ObjectRef
 from ko_tui.ovn.output.cluster_status import RaftStatus
-from ko_tui.render.glyphs import glyphs, use_glyphs
+from ko_tui.render.glyphs import use_glyphs
 from ko_tui.render.lines import plain
 from ko_tui.render.sparkline import sparkline
 from ko_tui.render.status.banner import STATE_LABELS, Headline, banner_rows
 from ko_tui.render.status.last_hour import LABEL, MARGIN
 from ko_tui.render.status.model import StatusModel
-from ko_tui.render.status.tiles import _services_line, node_map
+from ko_tui.render.status.tiles import node_map
 from ko_tui.widgets.past_banner import past_text
 
 NOW = 1_800_000_000.0
@@ -231,19 +231,6 @@ def test_the_time_of_an_election_stays_while_the_members_are_not_queried_again()
     assert model_of(later).tile("databases", 17, 3).lines == model_of(first).tile("databases", 17, 3).lines
 
 
-def test_a_service_that_is_only_found_late_is_a_note() -> None:
-    model = model_of(overview(15, services_listed=False), overview(faults=[EMPTY]))
-    assert model.headline().state == "ok"
-    assert not model.entries and model.list_footer(overflows=False).startswith("1 note")
-
-
 def test_the_worst_problem_shows_its_cause_in_a_full_list() -> None:
     blocks = model_of(overview(findings=[WARNING] * 4)).problem_blocks(76, 3)
     assert list(map(len, blocks)) == [2, 1, 1, 1]
-
-
-@pytest.mark.parametrize("is_listed", [True, False])
-def test_services_get_a_tick_only_if_they_were_listed(is_listed: bool) -> None:
-    state = overview(services_listed=is_listed)
-    line = _services_line(state.health, model_of(state).assessment)
-    assert (glyphs().ok in plain(line)) == is_listed

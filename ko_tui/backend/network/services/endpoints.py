@@ -14,6 +14,8 @@ from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.controller import controller_flags
 from ko_tui.backend.cluster.endpoints import Endpoint
 from ko_tui.backend.cluster.lookup import pods_of
+from ko_tui.backend.finding import Severity
+from ko_tui.backend.model.problem import Problem
 from ko_tui.backend.network.services.backends import (
     SERVICE_NAME_LABEL,
     Backend,
@@ -23,9 +25,27 @@ from ko_tui.backend.network.services.backends import (
 from ko_tui.backend.objects import KubeObject
 from ko_tui.backend.source import ENDPOINT_SLICES
 from ko_tui.errors import KoError
+from ko_tui.i18n import N_
 from ko_tui.ovn.packet import split_port, with_port
+from ko_tui.ovn.verdict import Verdict
 
 SLICES_AGE = 10.0  # seconds
+
+
+class NoEndpoints(Problem, frozen=True):
+    """That is normal for a Service that is scaled to zero."""
+
+    key = "service.empty"
+    severity = Severity.INFO
+    verdict = Verdict.DROPPED
+    title = N_("Service {name} has no ready endpoints")
+    many = N_("{count} Services have no ready endpoints")
+    brief = N_("no endpoints")
+    advice = N_("Find the cause: ko-tui why svc/{name}")
+
+
+class NoEndpointForConnection(NoEndpoints, frozen=True):
+    title = N_("svc/{name} has no ready endpoint for this connection")
 
 
 class ReadyEndpoint(NamedTuple):

@@ -1,11 +1,8 @@
-"""Find Services that had ready endpoints within the last hour, and have none now.
-
-One that never had any, or is scaled to zero, is a matter of its application: see services.py.
-"""
+"""Find the Services without a ready endpoint. That is a fault if they had one within the last hour."""
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterator, Mapping, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from contextlib import suppress
 from datetime import datetime
 from functools import partial
@@ -16,25 +13,28 @@ import msgspec
 from ko_tui.backend.cluster.clock import STARTUP_SECONDS, cluster_now
 from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.database_size import SMALL_MB
+from ko_tui.backend.cluster.endpoints import pod_endpoints, service_endpoint
+from ko_tui.backend.cluster.pod_events import needs_address
 from ko_tui.backend.cluster.services import host_of
 from ko_tui.backend.database_log.files import LargeLog, NoHistory
 from ko_tui.backend.database_log.log import read_database_log
-from ko_tui.backend.drift.findings import is_fault
 from ko_tui.backend.drift.progress import last_change
-from ko_tui.backend.finding import Finding, Severity
 from ko_tui.backend.guard.modes import STRICT
 from ko_tui.backend.kinds.pods import Pod
-from ko_tui.backend.kinds.services import Service
+from ko_tui.backend.kinds.services import EndpointSlice, Service
+from ko_tui.backend.model.facts import fact
 from ko_tui.backend.model.findings import join_first
-from ko_tui.backend.network.services.backends import SERVICE_NAME_LABEL, TRIGGERED_AT, backends_in
+from ko_tui.backend.model.model import Model
+from ko_tui.backend.model.object_subject import ObjectAudit, ObjectSubject
+from ko_tui.backend.model.ports import binding
+from ko_tui.backend.model.problem import Problem
+from ko_tui.backend.network.ports.subject import needs_port
+from ko_tui.backend.network.services.backends import TRIGGERED_AT, backends_in, slices_of
+from ko_tui.backend.network.services.endpoints import NoEndpoints
 from ko_tui.backend.objects import KubeObject
-from ko_tui.backend.source import ENDPOINT_SLICES, PODS, SERVICES, Cancel, NotInSnapshotError
-from ko_tui.backend.status.faults import affected_objects, make_fault
-from ko_tui.backend.status.model import Health
-from ko_tui.i18n import tr
+from ko_tui.i18n import N_
 from ko_tui.ovn.ovsdb.history import History
 
-LOST_ENDPOINTS = "service.lost_endpoints"
 RECENT_SECONDS = 3600.0  # after this, a Service that stays unready is a matter of its application
 HISTORY_AGE = 300.0  # seconds for which an open screen keeps the former backends
 _FIRST_STATUS_SECONDS = 2.0  # the kubelet sets a pod's start time and its first Ready condition together
@@ -44,43 +44,52 @@ _FormerBackends = Mapping[str, Mapping[str, float]]
 """By the address of a Service and that of a backend: the last time at which the northbound log names them."""
 
 
-def add_lost_endpoints(cluster: Cluster, health: Health, cancel: Cancel | None = None) -> None:
-    """Add a fault for each Service that has lost its endpoints. Raises ClusterError."""
-    with suppress(NotInSnapshotError):
-        troubled = _troubled_pods(health)
-        for service, slices in _unready_services(cluster, cancel):
-            if names := _listed_pods(slices):
-                fault = _unready_fault(cluster, service, slices, names, troubled)
-            else:
-                fault = _selector_fault(cluster, service, slices)
-            if fault is not None:
-                health.faults.append(fault)
+class LostEndpoints(Problem, frozen=True):
+    key = "service.lost_endpoints"
+    title = NoEndpoints.title
+    many = NoEndpoints.many
+    brief = N_("no ready endpoints")
+    evidence = N_("not ready: {seen}")
+    effect = N_("Connections to it fail.")
+    advice = NoEndpoints.advice
+
+    seen: str
 
 
-def _troubled_pods(health: Health) -> set[str]:
-    """Return the names in the faults and differences, and the pods that wait for an address."""
-    faults = (fault for fault in health.faults if fault.severity in (Severity.CRITICAL, Severity.WARNING))
-    affected = (difference.affected for difference in health.drift.differences if is_fault(difference))
-    subjects = {
-        problem.subject.name for problem in health.checked.problems if problem.severity is not Severity.INFO
-    }
-    return {pod.pod for pod in health.waiting}.union(subjects, *map(affected_objects, faults), *affected)
+class SelectorChanged(LostEndpoints, frozen=True):
+    evidence = N_("its selector no longer matches {seen}")
 
 
-def _unready_services(cluster: Cluster, cancel: Cancel | None) -> list[tuple[Service, Sequence[KubeObject]]]:
-    """Return the Services without a ready endpoint, each with its slices."""
-    slices: dict[str, list[KubeObject]] = {}
-    for item in cluster.objects(ENDPOINT_SLICES, cancel=cancel):
-        name = item.labels.get(SERVICE_NAME_LABEL, "")
-        if item.namespace != cluster.namespace or not name.startswith(_OWN_PREFIXES):
-            slices.setdefault(f"{item.namespace}/{name}", []).append(item)
-    unready = {
-        key: items
-        for key, items in slices.items()
-        if not any(backend.ready for backend in backends_in(items))
-    }
-    services = cluster.objects(SERVICES, cancel=cancel) if unready else ()
-    return [(Service(item), unready[item.key]) for item in services if item.key in unready]
+@ObjectAudit.check_kinds(Service)
+def check_endpoints(model: Model, subject: ObjectSubject, service: Service) -> Iterator[Problem]:
+    """Check that a Service with EndpointSlices has a ready endpoint in one of them."""
+    if service.namespace == model.namespace and service.name.startswith(_OWN_PREFIXES):
+        return
+    slices = _slices(model, service)
+    if not slices or any(backend.ready for backend in backends_in(slices)):
+        return
+    if loss := _loss(model, subject):
+        yield loss
+    elif service_endpoint(service.raw).ips:
+        yield NoEndpoints(subject)
+
+
+def _slices(model: Model, service: Service) -> list[KubeObject]:
+    return slices_of((item.raw for item in model.objects(EndpointSlice, service.namespace)), service.name)
+
+
+@fact("Pod")  # since the result changes with time
+def _loss(model: Model, subject: ObjectSubject) -> Problem | None:
+    service = model.object(Service, subject.name)
+    slices = _slices(model, service) if service else []
+    if service is None or not slices:
+        return None
+    if names := _listed_pods(slices):
+        return (
+            LostEndpoints(subject, join_first(names, ", ")) if _have_failed(model, service, slices) else None
+        )
+    names = _deselected_pods(model, service, slices)
+    return SelectorChanged(subject, join_first(names, ", ")) if names else None
 
 
 def _listed_pods(slices: Sequence[KubeObject]) -> list[str]:
@@ -90,46 +99,35 @@ def _listed_pods(slices: Sequence[KubeObject]) -> list[str]:
     )
 
 
-def _unready_fault(
-    cluster: Cluster,
-    service: Service,
-    slices: Sequence[KubeObject],
-    names: Sequence[str],
-    troubled: Collection[str],
-) -> Finding | None:
-    """Return the fault of a Service whose pods have been unready for a minute, if it worked or the network failed."""
-    pods = [pod for pod in _pods_beside(cluster, service) if pod.name in names]
+def _have_failed(model: Model, service: Service, slices: Sequence[KubeObject]) -> bool:
+    """Return whether the pods have been unready for a minute, and either worked before or have no network."""
+    pods = [pod for name in _listed_pods(slices) if (pod := model.object(Pod, f"{service.namespace}/{name}"))]
     changes = [*(item.annotations.get(TRIGGERED_AT, "") for item in slices), *map(_unready_since, pods)]
-    age = cluster_now(cluster) - max(map(_unix_time, changes))
+    age = cluster_now(model.cluster) - max(map(_unix_time, changes))
     if not STARTUP_SECONDS < age < RECENT_SECONDS:
-        return None
-    if not (any(pod.key in troubled or _was_ready(pod) for pod in pods) or _backends_of(cluster, service)):
-        return None
-    seen = tr("not ready: {seen}", seen=join_first(names, ", "))
-    return make_fault(LOST_ENDPOINTS, service.key, seen, namespace=service.namespace, pod=names[0])
+        return False
+    if any(_was_ready(pod) or _lacks_network(model, pod) for pod in pods):
+        return True
+    return bool(_backends_of(model.cluster, service))
 
 
-def _selector_fault(cluster: Cluster, service: Service, slices: Sequence[KubeObject]) -> Finding | None:
-    """Return the fault of a Service whose former backends still run, but no longer match its selector."""
+def _lacks_network(model: Model, pod: Pod) -> bool:
+    ports = [binding(model, nic.lsp) for nic in pod_endpoints(pod.raw) if needs_port(nic)]
+    return needs_address(pod) or not all(port and port.bound for port in ports)
+
+
+def _deselected_pods(model: Model, service: Service, slices: Sequence[KubeObject]) -> list[str]:
+    """Return the former backends of a Service that still run, but no longer match its selector."""
+    cluster = model.cluster
     changed_at = max(_unix_time(last_change(item)) for item in slices)  # a snapshot lacks the times of edits
     if not service.selector or (cluster.live and cluster_now(cluster) - changed_at > RECENT_SECONDS):
-        return None
+        return []
     backends = _backends_of(cluster, service)
-    names = sorted(
+    return sorted(
         pod.name
-        for pod in (_pods_beside(cluster, service) if backends else ())
+        for pod in (model.objects(Pod, service.namespace) if backends else ())
         if _was_backend(pod, backends) and not service.selector.items() <= pod.labels.items()
     )
-    if not names:
-        return None
-    seen = tr("its selector no longer matches {pods}", pods=join_first(names, ", "))
-    return make_fault(
-        LOST_ENDPOINTS, service.key, seen, case="selector", namespace=service.namespace, service=service.name
-    )
-
-
-def _pods_beside(cluster: Cluster, service: Service) -> Iterator[Pod]:
-    return map(Pod, cluster.source.list(PODS, namespace=service.namespace).items)
 
 
 def _unready_since(pod: Pod) -> str:

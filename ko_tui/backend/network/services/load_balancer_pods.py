@@ -1,0 +1,101 @@
+"""Find the LoadBalancer Services that Kube-OVN serves by a pod (``--enable-lb-svc``), and that have no address.
+
+The controller sets up the pod, requests the MAC address of the attachment's gateway with arping, adds the DNAT rules,
+and only then writes the address to the Service (Kube-OVN 1.14 to 1.16, service_lb.go and lb-svc.sh).
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterator
+
+from ko_tui.backend.cluster.clock import STARTUP_SECONDS, seconds_since
+from ko_tui.backend.cluster.connection import Cluster
+from ko_tui.backend.kinds.pods import Pod
+from ko_tui.backend.kinds.services import Service
+from ko_tui.backend.model.facts import fact
+from ko_tui.backend.model.model import Model
+from ko_tui.backend.model.object_subject import ObjectAudit, ObjectSubject
+from ko_tui.backend.model.problem import Problem
+from ko_tui.backend.source import PODS
+from ko_tui.backend.status.pod_messages import controller_errors
+from ko_tui.i18n import N_, join, tr
+
+_PROVIDER = "ovn.kubernetes.io/attachmentprovider"
+
+
+class NoExternalAddress(Problem, frozen=True):
+    key = "service.no_address"
+    title = N_("LoadBalancer Service {name} has no external address")
+    many = N_("{count} LoadBalancer Services have no external address")
+    evidence = "{seen}"
+    effect = N_("It cannot be reached from outside the cluster.")
+    advice = N_(
+        "The kube-ovn-controller log shows why: kubectl logs -n {namespace} -l app=kube-ovn-controller "
+        "--tail=2000 | grep -B2 {name}"
+    )
+
+    seen: str
+
+
+class SilentAttachmentGateway(NoExternalAddress, frozen=True):
+    advice = N_(
+        "Check that {gateway} is on the VLAN and the host interface of attachment {provider}, or correct its Subnet."
+    )
+
+    gateway: str
+    provider: str
+
+
+@ObjectAudit.check_kinds(Service)
+def check_external_address(model: Model, subject: ObjectSubject, service: Service) -> Iterator[Problem]:
+    """Check that such a Service has its address after a minute."""
+    is_served = (
+        service.type == "LoadBalancer" and _PROVIDER in service.annotations and model.flags.enable_lb_svc
+    )
+    is_pending = is_served and not (service.load_balancer_ips or service.metadata.deletion_timestamp)
+    if is_pending and (problem := _overdue(model, subject)):
+        yield problem
+
+
+@fact("Pod")  # since the result changes with time
+def _overdue(model: Model, subject: ObjectSubject) -> Problem | None:
+    service = model.object(Service, subject.name)
+    if service is None:
+        return None
+    pod = _pod_of(model.cluster, service)
+    created = max(item.metadata.creation_timestamp for item in (service, pod or service))
+    is_new = seconds_since(model.cluster, created) < STARTUP_SECONDS
+    return None if is_new else _explain(model.cluster, subject, service.annotations.get(_PROVIDER, ""), pod)
+
+
+def _pod_of(cluster: Cluster, service: Service) -> Pod | None:
+    selector = f"namespace={service.namespace},service={service.name}"
+    pods = cluster.source.list(PODS, namespace=service.namespace, label_selector=selector).items
+    return max(map(Pod, pods), key=lambda pod: pod.is_running, default=None)
+
+
+def _explain(cluster: Cluster, subject: ObjectSubject, provider: str, pod: Pod | None) -> Problem:
+    annotations = pod.annotations if pod else {}
+    address = annotations.get(f"{provider}.kubernetes.io/ip_address", "")
+    gateway = annotations.get(f"{provider}.kubernetes.io/gateway", "")
+    errors = {line: set(re.split(r'[\s":]+', line)) - {""} for line in controller_errors(cluster)}
+    if pod and any({"arping", address, gateway} <= words for words in errors.values()):
+        seen = tr(
+            "gateway {gateway} of the attachment network does not reply to ARP requests from {address} in pod {pod}",
+            gateway=gateway,
+            address=address,
+            pod=pod.key,
+        )
+        return SilentAttachmentGateway(subject, seen, gateway, provider)
+    lines = [line for line, words in errors.items() if subject.name in words]
+    quotes = [tr("Log of kube-ovn-controller: {line}", line=line) for line in lines[-1:]]
+    return NoExternalAddress(subject, join(". ", [_describe_pod(pod), *quotes]))
+
+
+def _describe_pod(pod: Pod | None) -> str:
+    if pod is None:
+        return tr("it has no lb-svc pod")
+    if pod.is_running:
+        return tr("pod {pod} is running, but is not set up", pod=pod.key)
+    return tr("pod {pod} is not running", pod=pod.key)
