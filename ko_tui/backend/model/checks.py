@@ -260,6 +260,7 @@ def _first_causes(model: Model, result: CheckResult) -> dict[Problem, Problem]:
     """Return the first cause of each problem that one of its subject, or of a dependency, explains."""
     direct: dict[Problem, Problem] = {}
     shared = [subject for subject in result.by_subject if subject.is_shared]
+    shared_problems = [problem for problem in result.problems if problem.is_shared]
     for subject, problems in result.by_subject.items():
         candidates = [
             cause
@@ -268,7 +269,7 @@ def _first_causes(model: Model, result: CheckResult) -> dict[Problem, Problem]:
             if type(cause).explains is not Problem.explains
         ]
         for problem in problems:
-            for cause in candidates:
+            for cause in (*candidates, *shared_problems):
                 if cause.explains(problem) and _root(direct, cause) != problem:
                     direct[problem] = cause
                     break

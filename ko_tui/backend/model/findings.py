@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Hashable, Iterable, Mapping, Sequence
 
 from msgspec.structs import replace
 
@@ -40,15 +40,15 @@ def finding_of(problem: Problem, namespace: str) -> Finding:
 def cluster_findings(
     problems: Iterable[Problem], causes: Mapping[Problem, Problem], namespace: str
 ) -> list[Finding]:
-    """Return one finding for all problems of a type that have the same type of cause, marked as its consequence."""
-    groups: dict[tuple[type, type | None], list[Problem]] = {}
+    """Return one finding for all problems of a group whose causes are of one group, marked as their consequence."""
+    groups: dict[tuple[Hashable, Hashable], list[Problem]] = {}
     for problem in problems:
         cause = causes.get(problem)
-        groups.setdefault((type(problem), type(cause) if cause else None), []).append(problem)
+        groups.setdefault((problem.group, cause.group if cause else None), []).append(problem)
     merged = {types: _merged(group, namespace) for types, group in groups.items()}
     findings = []
-    for (_, cause_type), finding in merged.items():
-        root = merged.get((cause_type, None)) if cause_type else None
+    for (_, cause_group), finding in merged.items():
+        root = merged.get((cause_group, None)) if cause_group else None
         findings.append(caused_by(finding, root) if root else finding)
     return findings
 

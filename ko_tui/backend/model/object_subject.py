@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections import defaultdict
 from collections.abc import Callable, Hashable, Iterable, Iterator, Sequence
 from contextlib import suppress
+from functools import partial
 from math import inf
 from typing import Any, Self
 
@@ -13,6 +14,7 @@ from ko_tui.backend.kinds.base import ObjectT, TypedObject
 from ko_tui.backend.kinds.registry import KINDS
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.problem import Check, Problem, Subject
+from ko_tui.backend.model.slow_reads import SlowRead
 from ko_tui.backend.model.unread import UnreadError
 from ko_tui.ovn.object_ref import ObjectRef
 
@@ -54,12 +56,16 @@ class ObjectSubject(Subject, frozen=True):
     @classmethod
     def all(cls, model: Model) -> Iterator[Self]:
         """Yield the objects of the kinds that have checks. An unlisted kind is one subject without a name."""
-        for name, kind in KINDS.items():
-            if (cls, name) in _CHECKS:
-                try:
-                    yield from map(cls.of, model.objects(kind))
-                except UnreadError:
-                    yield cls.named(kind, "")
+        kinds = [kind for name, kind in KINDS.items() if (cls, name) in _CHECKS]
+        if model.cluster.live:
+            model.read_ahead(
+                SlowRead(partial(model.objects, kind)) for kind in kinds if kind.kind not in model.kinds
+            )
+        for kind in kinds:
+            try:
+                yield from map(cls.of, model.objects(kind))
+            except UnreadError:
+                yield cls.named(kind, "")
 
     def checks(self) -> Sequence[Check[Self]]:
         return _CHECKS.get((type(self), self.kind), ())

@@ -104,6 +104,8 @@ class Problem(Struct, frozen=True):
     """Whether it changes what the logical flows do, so that it can be the reason for their drop."""
     is_central: ClassVar[bool] = False
     """Whether it is in what kube-ovn-controller or ovn-northd writes, so that no fault of its node causes it."""
+    is_shared: ClassVar[bool] = False
+    """Whether it can explain the problems of subjects that do not depend on its own."""
     delay: ClassVar[float] = 0.0
     """For a difference between two sources: the seconds that the responsible daemon needs. See ``settling.py``."""
 
@@ -115,6 +117,11 @@ class Problem(Struct, frozen=True):
     evidence: ClassVar[str] = ""
     effect: ClassVar[str] = ""
     advice: ClassVar[str] = ""
+
+    @property
+    def group(self) -> Hashable:
+        """The problems of one group share a finding, which has the texts of the first."""
+        return type(self)
 
     @property
     def label(self) -> str:
