@@ -91,6 +91,11 @@ class _Router(NamedTuple):
         return self.has_ports and hop not in ("", "discard") and not in_networks(hop, self.networks)
 
 
+def router_rows(cluster: Cluster) -> Sequence[Row]:
+    """Return the routers with their ``name``, ``static_routes`` and ``policies``."""
+    return cluster.select(_QUERIES, max_age=MAX_AGE)[0].value
+
+
 def unused_routes(cluster: Cluster) -> Sequence[UnusedRoute]:
     """Return the routes and policies that ovn-northd ignores."""
     return cluster.cache.get("unused routes", lambda: list(_find_unused(cluster)), max_age=MAX_AGE).value

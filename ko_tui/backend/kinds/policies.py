@@ -41,6 +41,7 @@ class SecurityGroupStatus(Part, frozen=True):
 
 class SecurityGroup(TypedObject, frozen=True):
     resource = SECURITY_GROUPS
+    unready_effect = N_("Its pods still use older rules.")
     aliases = ("sg",)
     references = (
         ReferenceField(
@@ -65,3 +66,7 @@ class SecurityGroup(TypedObject, frozen=True):
     @property
     def is_ready(self) -> bool:
         return not self.unsynced_directions
+
+    @property
+    def unready_reason(self) -> str:
+        return tr("not applied: {rules}", rules=", ".join(self.unsynced_directions))

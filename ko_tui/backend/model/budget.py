@@ -9,6 +9,7 @@ from msgspec import Struct
 from ko_tui.backend.cluster.endpoints import Endpoint
 
 MAX_POD_EXECS = 50  # up to which all pods are read
+MAX_GATEWAYS = 8  # each takes three or four execs
 MAX_UNREADY = 8  # pods that are read otherwise: one without its address fails the kubelet's network probes
 
 
@@ -18,6 +19,7 @@ class Budget(Struct, frozen=True):
     nodes: frozenset[str] = frozenset()
     kept: frozenset[str] = frozenset()
     pods: frozenset[str] = frozenset()
+    gateways: int | None = MAX_GATEWAYS  # how many pods of NAT gateways are read; None for all
 
 
 def has_own_netns(nic: Endpoint) -> bool:

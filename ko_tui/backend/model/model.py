@@ -120,19 +120,20 @@ class Model:
 
     def __init__(
         self,
-        cluster: Cluster,
+        cluster: Cluster | None,
         database: Database | None = None,
         *,
         is_narrow: bool = False,
         budget: Budget | None = None,
         is_fresh: bool = False,
     ) -> None:
-        self.cluster = cluster
+        self._cluster = cluster
         self.budget = budget
         self.read_at: dict[str, float] = {}  # of the oldest fact of each node, by ``clock.now``
         self.settled: dict[
             Hashable, bool | UnreadError
         ] = {}  # whether a difference has lasted, by its identity
+        self.is_updated = False
         self._northbound = database
         self._is_fresh = is_fresh
         self._facts: dict[_Call, Any] = {}
@@ -144,6 +145,17 @@ class Model:
         self._shared: dict[_Call, Any] = {}
         self._shared_readers = Readers[_Call]()
         self._reads: Reads = set()
+
+    @property
+    def cluster(self) -> Cluster:
+        """What the facts are read from. Without one, as for a preview, every read raises SkippedError."""
+        if self._cluster is None:
+            raise SkippedError
+        return self._cluster
+
+    @cluster.setter
+    def cluster(self, cluster: Cluster) -> None:
+        self._cluster = cluster
 
     @cached_property
     def flags(self) -> ControllerFlags:
@@ -395,6 +407,7 @@ class Model:
         The results of nodes are kept until :meth:`set_budget`. Return the outdated reads, and the keys that changed.
         """
         self.settled = {}
+        self.is_updated = True
         if self.budget is not None:
             self.budget = Budget(kept=self.budget.nodes | self.budget.kept, pods=self.budget.pods)
         outdated: Reads = set()
@@ -458,8 +471,9 @@ class Model:
         self._reads.add(hash(kind))
         store = self._stores.get(kind)
         if store is None:
-            store = self._stores[kind] = ObjectStore(KINDS[kind])
+            store = ObjectStore(KINDS[kind])
             store.update(self.cluster)
+            store = self._stores.setdefault(kind, store)
         if store.failure is not None:
             raise store.failure.with_traceback(None)
         return store

@@ -138,6 +138,11 @@ class Problem(Struct, frozen=True):
         """The nodes that it concerns."""
         return (self.subject.node,) if self.subject.node else ()
 
+    @property
+    def awaits_address(self) -> str:
+        """The node or pod that has this problem for as long as it gets no address, or ""."""
+        return ""
+
     def facts(self) -> dict[str, object]:
         """Return the values for its texts and for JSON."""
         subject = self.subject

@@ -74,6 +74,10 @@ class NoJoinPort(Problem, frozen=True):
     effect = N_("Pods cannot reach it or leave the cluster through it.")
     advice = N_("kube-ovn-controller has not set it up; see its log.")
 
+    @property
+    def awaits_address(self) -> str:
+        return self.subject.name
+
 
 @NodeSubject.check
 def check_conditions(model: Model, node: NodeSubject) -> Iterator[Problem]:

@@ -1,0 +1,1 @@
+"""The ways out of a subnet: routers, gateway nodes and pods, BFD and BGP."""

@@ -1,0 +1,1 @@
+"""What holds for every registered kind: readiness, references, deletions and events."""

@@ -1,0 +1,108 @@
+"""Compare the IP objects with the pods. Source: Kube-OVN 1.14 to 1.16, pkg/controller: ip.go and gc.go."""
+
+from __future__ import annotations
+
+
+
+class OrphanedIp(ObjectProblem, frozen=True):
+    key = "ip.orphan"
+    severity = Severity.INFO
+    delay = OBJECT_DELAY
+    verb = "delete"
+    title = N_("IP {name} belongs to a pod that no longer exists")
+    many = N_("{count} IP objects belong to pods that no longer exist")
+    evidence = "{address} ({pod})"
+    effect = N_("No other pod can get this address.")
+    advice = N_("Release the address: {command}")
+    subnet: str
+    address: str
+    pod: str
+
+
+class UnrecordedAddress(ObjectProblem, frozen=True):
+    key = "ip.unrecorded"
+    delay = OBJECT_DELAY
+    title = N_("No IP object has the address of pod {name}")
+    many = N_("No IP objects have the addresses of {count} pods")
+    evidence = "{seen}"
+    effect = N_("The pod may have lost its port, and another pod can get the same address.")
+    advice = N_("Recreate pod {name}.")
+    subnet: str
+    address: str
+    seen: str
+
+
+def _allocations(pod: Pod) -> Iterator[Claim]:
+    """Yield the addresses that the controller has given to each NIC. One that needs no IP object has no ``pod``."""
+    annotations = pod.annotations
+    key = intern(pod.key)
+    user = (_vm_of(pod) or key) if needs_network(pod) else ""
+    for allocated in keys_with_suffix(tuple(annotations), ".kubernetes.io/allocated"):
+        prefix = allocated.removesuffix("allocated")
+        if annotations[allocated] == "true" and (addresses := annotations.get(f"{prefix}ip_address")):
+            yield Claim("Pod", key, annotations.get(f"{prefix}logical_switch", ""), addresses, user)
+
+
+def _vm_of(pod: Pod) -> str:
+    for owner in pod.metadata.owner_references:
+        if owner.kind == "VirtualMachineInstance":
+            return f"{pod.namespace}/{owner.name}"
+    return ""
+
+
+ALLOCATIONS = Index(
+    "Pod", lambda pod: [(shard, nic) for nic in _allocations(pod) for shard in shards_of(nic.addresses.split(","))]
+)
+_RECORDED = Index("IP", lambda ip: [((ip.pod, ip.subnet), ip.spec.ip_address)])
+
+
+@derived
+def _unmatched(model: Model, shard: int) -> Collection[Outlier]:
+    """Return the pods of a shard without a matching IP object, and the IP objects whose address no pod has."""
+    nics = model.lookup(ALLOCATIONS, shard)
+    ips = [claim for claim in claims_in(model, shard) if claim.pod]
+    in_use = {(nic.subnet, nic.addresses) for nic in nics}
+    recorded = {(ip.subnet, ip.addresses, ip.pod) for ip in ips}
+    unused = (ip for ip in ips if (ip.subnet, ip.addresses) not in in_use)
+    unrecorded = (nic for nic in nics if nic.pod and (nic.subnet, nic.addresses, nic.pod) not in recorded)
+    return {Outlier(claim.key, "", claim.kind) for claim in (*unused, *unrecorded)}
+
+
+@Outlier.search
+def _all_unmatched(model: Model) -> Iterable[Outlier]:
+    return chain.from_iterable(_unmatched(model, shard) for shard in SHARDS)
+
+
+@Outlier.check_kinds(IP)
+def check_pod_exists(model: Model, subject: ObjectSubject, ip: IP) -> Iterator[Problem]:
+    """Check that the pod of an IP object exists. Those of a VM, of a StatefulSet and reserved ones outlive it."""
+    if not ip.pod or model.object(Pod, ip.pod) or not is_established(model, ip) or _is_kept(model, ip):
+        return
+    # The deletion of an IP object frees its address, so no pod of any name may have that.
+    if any(subject in _unmatched(model, shard) for shard in shards_of(ip.addresses)):
+        yield OrphanedIp(subject, ip.subnet, ip.spec.ip_address, ip.pod)
+
+
+def _is_kept(model: Model, ip: IP) -> bool:
+    if not ip.labels or ip.labels.get(RESERVED_LABEL) == "true" or ip.metadata.owner_references:
+        return True
+    if not ip.name.startswith(f"{ip.spec.pod_name}.{ip.spec.namespace}"):
+        return True  # the address of a router port, which in 1.14 has a namespace and no owner
+    if ip.spec.pod_type == "StatefulSet":
+        return not is_missing(model, "StatefulSet", ip.pod.rpartition("-")[0])
+    return bool(ip.spec.pod_type)
+
+
+
+@Outlier.check_kinds(Pod)
+def check_recorded(model: Model, subject: ObjectSubject, pod: Pod) -> Iterator[Problem]:
+    """Check that each address of a pod is in one of its IP objects, in any spelling."""
+    if not needs_network(pod) or not is_established(model, pod):
+        return
+    for nic in _allocations(pod):
+        known = sorted(model.lookup(_RECORDED, (pod.key, nic.subnet)) or model.lookup(_RECORDED, (nic.pod, nic.subnet)))
+        address = nic.addresses
+        is_recorded = set(map(packed, address.split(","))) <= set(map(packed, ",".join(known).split(",")))
+        if not is_recorded and model.object(Subnet, nic.subnet):
+            differs = tr("{address} in the pod, {other} in its IP object", address=address, other=", ".join(known))
+            yield UnrecordedAddress(subject, nic.subnet, address, differs if known else f"{address} ({nic.subnet})")
