@@ -129,6 +129,18 @@ class ChangedCluster:
         self._objects[KINDS[kind].resource, item.key] = item
         _forget_reads(self.session)
 
+    def patch_object(self, kind: str, key: str, **parts: Mapping[str, Any]) -> None:
+        """Set fields of the ``metadata``, ``spec`` or ``status`` of an object, or add to its maps there."""
+
+        def patch(fields: dict[str, Any]) -> None:
+            for part, values in parts.items():
+                for name, value in values.items():
+                    fields[part][name] = (
+                        fields[part].get(name, {}) | value if isinstance(value, dict) else value
+                    )
+
+        self.edit_object(kind, key, patch)
+
     def add_object(self, kind: str, fields: Mapping[str, Any]) -> None:
         """Add an object or an Event in its JSON form."""
         item = msgspec.convert(fields, KubeObject)
@@ -158,6 +170,13 @@ class ChangedCluster:
         self._source._databases["sb"] = commit(
             south, [{"op": "update", "table": table, "where": where, "row": columns}]
         )
+        _forget_reads(self.session)
+
+    def insert_south(self, table: str, **columns: Any) -> None:
+        """Insert a southbound row."""
+        south = self._source.database("sb")
+        self._original_south = self._original_south or south
+        self._source._databases["sb"] = south.changed([(table, str(uuid4()), columns)])
         _forget_reads(self.session)
 
     def edit_output(self, node: str, pattern: str, edit: Callable[[str], str | ExecResult]) -> None:

@@ -4,23 +4,28 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 from functools import cache
-from typing import Any, cast
+from typing import Any, NoReturn, cast
 
 import msgspec
 
 from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.object_list import ObjectList, ObjectScope
 from ko_tui.backend.cluster.options import SessionOptions
+from ko_tui.backend.cluster.question import question
 from ko_tui.backend.finding import Finding
 from ko_tui.backend.kinds.events import Event
 from ko_tui.backend.kinds.registry import KINDS
 from ko_tui.backend.kube.decoding import read_object
+from ko_tui.backend.model.budget import Budget
+from ko_tui.backend.model.checks import CheckResult, check_all
+from ko_tui.backend.model.findings import cluster_findings
+from ko_tui.backend.model.model import Model
+from ko_tui.backend.model.object_subject import ObjectAudit
+from ko_tui.backend.network import object_checks  # noqa: F401 (registers the checks)
+from ko_tui.backend.network.objects.events import WarnedObject
+from ko_tui.backend.network.objects.subject import ObjectStatus, Outlier
 from ko_tui.backend.objects import KubeObject
-from ko_tui.backend.source import Listing, NotFoundError, Resource, Source, SourceInfo
-from ko_tui.backend.status import object_rules
-from ko_tui.backend.status.custom_resources import add_objects
-from ko_tui.backend.status.model import Health
-from ko_tui.backend.status.object_states.collect import add_object_states
+from ko_tui.backend.source import Listing, NotFoundError, NotInSnapshotError, Resource, Source, SourceInfo
 from tests.recordings import FOLDER, Object, Recording, load_recordings
 
 LATER = "2099-01-01T00:00:00Z"  # by then, every recorded state has lasted for long
@@ -52,6 +57,11 @@ class ObjectSource:
         objects = ObjectList(ObjectScope(resource), Listing(self._objects.get(resource, [])))
         return objects.select(ObjectScope(resource, options.get("namespace"), *selectors))
 
+    def database(self, *_: object, **__: object) -> NoReturn:
+        raise NotInSnapshotError("not recorded")
+
+    exec = database
+
     def get(self, resource: Resource, namespace: str, name: str) -> KubeObject:
         for item in self._objects.get(resource, ()):
             if (item.namespace, item.name) == (namespace, name):
@@ -64,13 +74,16 @@ def cluster_of(source: ObjectSource) -> Cluster:
     return Cluster(cast(Source, source), SessionOptions())
 
 
+def check_objects(model: Model) -> CheckResult:
+    """Run the checks of a status that read only objects."""
+    with question():
+        return check_all(model, ObjectStatus, ObjectAudit, Outlier, WarnedObject)
+
+
 def object_findings(objects: Iterable[Object]) -> list[Finding]:
     """Return the findings of a status that come from objects alone."""
-    cluster, health = cluster_of(ObjectSource(objects)), Health(0.0)
-    add_objects(cluster, health)
-    add_object_states(cluster, health)
-    rules = (object_rules.check_faults, object_rules.check_unready_nat, object_rules.check_unready_objects)
-    return [finding for rule in rules for finding in rule(health)]
+    result = check_objects(Model(cluster_of(ObjectSource(objects)), budget=Budget()))
+    return cluster_findings(result.problems, result.causes, "kube-system")
 
 
 @cache

@@ -38,7 +38,9 @@ async def test_a_crashed_check_is_reported_with_the_path_of_its_report(
     running: Running, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     async with running((200, 24), open_session=open_demo) as driven:
-        monkeypatch.setattr("ko_tui.backend.status.routing._route_faults", lambda *_, **__: int("x"))
+        monkeypatch.setattr(
+            "ko_tui.backend.network.gateways.routes._faulty_routes", lambda *_, **__: int("x")
+        )
         with recording_crashes():
             await driven.command("map")
             await driven.until(lambda: driven.heard(CheckCrashed))

@@ -13,6 +13,9 @@ from ko_tui.backend.model.problem import Problem
 from tests.changed_rows import ChangedCluster
 from tests.support import examples
 
+LONG_AGO = "2020-01-01T00:00:00Z"
+ESTABLISHED = {"creationTimestamp": LONG_AGO}  # the metadata of an object that is not new
+
 
 class Example(NamedTuple):
     """A ``change`` to the demo that gives a ``subject`` a ``problem``.
@@ -28,6 +31,12 @@ class Example(NamedTuple):
 
     def __str__(self) -> str:
         return f"{self.problem.__name__}-{self.subject}"
+
+
+def patched(kind: str, key: str, **parts: Any) -> Callable[[ChangedCluster], None]:
+    """Return a change that sets fields of an object, and makes it old enough to be checked."""
+    parts["metadata"] = ESTABLISHED | parts.get("metadata", {})
+    return lambda cluster: cluster.patch_object(kind, key, **parts)
 
 
 def all_examples() -> list[Example]:

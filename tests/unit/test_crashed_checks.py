@@ -59,10 +59,10 @@ def keys(findings: list[Finding]) -> set[str]:
 @pytest.mark.parametrize(
     ("command", "function"),
     [
-        ("map", "status.routing._route_faults"),
-        ("pods dhcp-pod", "status.routing._route_faults"),
+        ("map", "network.gateways.routes._faulty_routes"),
+        ("pods dhcp-pod", "network.gateways.routes._faulty_routes"),
         ("pods dhcp-pod", "inventory.port_states._trace_targets"),
-        ("why default/client", "status.routing._route_faults"),
+        ("why default/client", "network.gateways.routes._faulty_routes"),
         ("why default/client", "inventory.port_states.pod_drift"),
         ("why default/client", "network.ports.inside.may_enter"),
         ("why default/client", "reach.tracer.plan_between"),

@@ -55,6 +55,13 @@ class UnusedRoute(NamedTuple):
         """Whether ovn-northd can parse the next hop."""
         return is_plain_address(self.hop) if self.why == "policy" else is_route_hop(self.hop)
 
+    @property
+    def key(self) -> str:
+        """The key of the problem that leaves it unused."""
+        if not self.has_valid_hop:
+            return "row.invalid"
+        return "bfd.down" if self.why == "bfd" else "route.unused"
+
     def matches(self, **addresses: str) -> bool:
         """Return whether it applies to a packet from ``src`` to ``dst``. Of a policy, only the addresses count."""
         terms = [(self.by, self.prefix)]
@@ -177,8 +184,10 @@ def why_route_unused(cluster: Cluster, router: str, address: str) -> str:
     return ""
 
 
-def ignored_routes(cluster: Cluster, stages: Sequence[ExplainedStage], **addresses: str) -> Iterator[str]:
-    """Yield why each unused route or policy has no effect that would otherwise outrank the one in a trace.
+def ignored_routes(
+    cluster: Cluster, stages: Sequence[ExplainedStage], **addresses: str
+) -> Iterator[UnusedRoute]:
+    """Yield each unused route or policy that would otherwise outrank the one in a trace.
 
     ``addresses`` are ``src`` and ``dst`` of the packet.
     """
@@ -192,9 +201,7 @@ def ignored_routes(cluster: Cluster, stages: Sequence[ExplainedStage], **address
             policy_ranks[step.datapath] = step.stage.priority or 0
     if route_ranks:
         yield from (
-            route.text()
-            for route in _outranking(cluster, route_ranks, policy_ranks)
-            if route.matches(**addresses)
+            route for route in _outranking(cluster, route_ranks, policy_ranks) if route.matches(**addresses)
         )
 
 

@@ -74,8 +74,8 @@ def with_cluster_options(step: NextStep, model: Model) -> NextStep:
 def _unused_route_notes(trace: TracedPacket, model: Model, cause: Finding | None) -> list[Finding]:
     """Return a note for each route or policy that would apply to the packet, but that ovn-northd leaves out."""
     packet = trace.packet
-    texts = ignored_routes(model.cluster, trace.flows.stages, src=packet.ip_src, dst=packet.ip_dst)
-    notes = [warning_note("unused_route", text) for text in texts]
+    routes = ignored_routes(model.cluster, trace.flows.stages, src=packet.ip_src, dst=packet.ip_dst)
+    notes = [warning_note(route.key, route.text()) for route in routes]
     return [note for note in notes if cause is None or note.title != cause.title]
 
 

@@ -2,21 +2,45 @@
 
 from __future__ import annotations
 
+from msgspec.structs import replace
+
 from ko_tui.backend.cluster.packet_findings import verdict_finding, warning_note
-from ko_tui.backend.diagnosis.nat_gateway import (
-    NAT_GATEWAY,
-    GatewayPass,
-    find_dnat_object,
-    find_snat_object,
-    unsaved_gateway,
-)
+from ko_tui.backend.diagnosis.subject_rules import gateway_finding
 from ko_tui.backend.diagnosis.traced_packet import TracedPacket
 from ko_tui.backend.finding import Finding, Severity
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.ports import known_bindings
+from ko_tui.backend.network.gateways.pods import (
+    NAT_GATEWAY,
+    GatewayPass,
+    find_dnat_object,
+    find_source_object,
+    unsaved_gateway,
+)
 from ko_tui.i18n import join, tr
 from ko_tui.ovn.output.nat_rules import NatRule
 from ko_tui.ovn.verdict import Verdict
+
+
+def nat_problem(trace: TracedPacket, model: Model) -> Finding | None:
+    """Report the problem of an EIP or a NAT rule that a gateway pod lacks for the packet."""
+    gateway = trace.observed.gateway
+    loss = lost_at_gateway(trace, model)
+    if (
+        gateway is None
+        or loss is None
+        or loss.key not in ("gateway_no_dnat", "gateway_no_snat", "gateway_no_address")
+    ):
+        return None
+    # Most traces never need these checks.
+    from ko_tui.backend.network.gateways.nat import nat_subjects
+
+    is_dnat = loss.key == "gateway_no_dnat"
+    missing = find_dnat_object(model.cluster, gateway.flow) if is_dnat else find_source_object(model, gateway)
+    if missing is None:
+        return None
+    finding = gateway_finding(trace, model, nat_subjects(gateway.pod, *missing), missing_nat=missing)
+    return finding or replace(loss, next_step=missing_rule_advice(missing))
 
 
 def lost_at_gateway(trace: TracedPacket, model: Model) -> Finding | None:
@@ -25,30 +49,33 @@ def lost_at_gateway(trace: TracedPacket, model: Model) -> Finding | None:
     if gateway is None or not gateway.is_known:
         return None
     if gateway.interface == "lo" and gateway.dnat is None:
-        return None if gateway.flow.protocol == "icmp" else _no_dnat_rule(gateway, model)
+        return None if gateway.flow.protocol == "icmp" else _no_dnat_rule(gateway)
     if not gateway.forwards:
         return _forwarding_off(gateway)
     if gateway.interface is None:
         return _no_route(gateway)
     if gateway.missing_address and gateway.dnat is None:
         return _no_address(gateway)
-    return _reply_lost(gateway, model) or _no_backend(gateway)
+    return _reply_lost(gateway) or _no_backend(gateway)
 
 
-def _no_dnat_rule(gateway: GatewayPass, model: Model) -> Finding:
+def _no_dnat_rule(gateway: GatewayPass) -> Finding:
     title = tr(
         "Dropped by NAT gateway {gateway}: it has no DNAT rule for {target} and this port.",
         gateway=gateway.name,
         target=gateway.flow.destination,
     )
-    return _dropped(
-        "gateway_no_dnat", gateway, title, missing_dnat_advice(find_dnat_object(model.cluster, gateway.flow))
+    return _dropped("gateway_no_dnat", gateway, title, missing_rule_advice(None))
+
+
+def missing_rule_advice(requested_by: tuple[str, str] | None) -> str:
+    """Return what to do about a missing rule, given kind and name of its object; without one, a DNAT rule."""
+    if requested_by is None:
+        return tr("Add an IptablesFIPRule or IptablesDnatRule.")
+    kind, name = requested_by
+    return tr(
+        "{kind} {name} covers it, but the gateway lacks its rule: recreate {name}.", kind=kind, name=name
     )
-
-
-def missing_dnat_advice(requested_by: tuple[str, str] | None) -> str:
-    """Return what to do about a missing DNAT rule, given kind and name of the object that requests it."""
-    return _recreate(*requested_by) if requested_by else tr("Add an IptablesFIPRule or IptablesDnatRule.")
 
 
 def _forwarding_off(gateway: GatewayPass) -> Finding:
@@ -92,7 +119,7 @@ def missing_address_advice(pod: str) -> str:
     return tr("Check that its IptablesEIP is ready. If it is, recreate the pod {gateway}.", gateway=pod)
 
 
-def _reply_lost(gateway: GatewayPass, model: Model) -> Finding | None:
+def _reply_lost(gateway: GatewayPass) -> Finding | None:
     """Return a finding if the gateway keeps the source address, so that no reply comes back through it."""
     if gateway.snat is not None or ":" in gateway.flow.destination:
         return None
@@ -100,7 +127,7 @@ def _reply_lost(gateway: GatewayPass, model: Model) -> Finding | None:
         # The objects do not show the gateway's own hairpin rules.
         return _no_hairpin_snat(gateway, gateway.dnat.to[0]) if gateway.is_read else None
     # The policies of an egress gateway may leave addresses as they are.
-    return _no_snat_rule(gateway, model) if gateway.kind == NAT_GATEWAY else None
+    return _no_snat_rule(gateway) if gateway.kind == NAT_GATEWAY else None
 
 
 def _no_hairpin_snat(gateway: GatewayPass, backend: str) -> Finding:
@@ -115,18 +142,14 @@ def _no_hairpin_snat(gateway: GatewayPass, backend: str) -> Finding:
     return _dropped("gateway_no_hairpin", gateway, title, advice)
 
 
-def _no_snat_rule(gateway: GatewayPass, model: Model) -> Finding:
+def _no_snat_rule(gateway: GatewayPass) -> Finding:
     source = gateway.flow.source
     title = tr(
         "Lost behind NAT gateway {gateway}: it has no SNAT rule for {source}, so no reply arrives.",
         gateway=gateway.name,
         source=source,
     )
-    if name := find_snat_object(model.cluster, source):
-        is_empty = gateway.is_read and not gateway.has_rules  # without its chains, no rule can be added
-        advice = _recreate_pod(gateway.name) if is_empty else _recreate("IptablesSnatRule", name)
-    else:
-        advice = tr("Add an IptablesSnatRule for {source}.", source=source)
+    advice = tr("Add an IptablesSnatRule for {source}.", source=source)
     return _dropped("gateway_no_snat", gateway, title, advice)
 
 
@@ -139,16 +162,6 @@ def _no_backend(gateway: GatewayPass) -> Finding | None:
 
 def _dropped(key: str, gateway: GatewayPass, title: str, advice: str) -> Finding:
     return verdict_finding(key, Verdict.DROPPED, title, advice, gateway=gateway.name)
-
-
-def _recreate_pod(pod: str) -> str:
-    return tr("The pod {gateway} has lost all its NAT rules: recreate it.", gateway=pod)
-
-
-def _recreate(kind: str, name: str) -> str:
-    return tr(
-        "{kind} {name} covers it, but the gateway lacks its rule: recreate {name}.", kind=kind, name=name
-    )
 
 
 def passes_gateway(trace: TracedPacket, model: Model) -> Finding | None:

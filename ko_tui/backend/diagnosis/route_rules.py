@@ -9,10 +9,10 @@ from msgspec.structs import replace
 
 from ko_tui.backend.cluster.endpoints import NODE_PORT, Endpoint
 from ko_tui.backend.cluster.packet_findings import packet_finding
-from ko_tui.backend.cluster.static_routes import NODE_PRIORITY, POD_GATEWAY_PRIORITY
+from ko_tui.backend.cluster.static_routes import NODE_PRIORITY
 from ko_tui.backend.diagnosis.endpoint_rules import misses_destination
 from ko_tui.backend.diagnosis.node_rules import too_many_recirculations
-from ko_tui.backend.diagnosis.subject_rules import check_path
+from ko_tui.backend.diagnosis.subject_rules import check_path, gateway_finding
 from ko_tui.backend.diagnosis.traced_packet import WORKLOAD_KINDS, TracedPacket
 from ko_tui.backend.finding import Finding
 from ko_tui.backend.kinds.pods import Pod
@@ -77,15 +77,41 @@ def next_hop_without_port(trace: TracedPacket, model: Model) -> Finding | None:
     return packet_finding("unowned_address", Verdict.DROPPED, target=hop, port=port) if port else None
 
 
+def subnet_gateway_problem(trace: TracedPacket, model: Model) -> Finding | None:
+    """Report a problem of the gateway of the sender's subnet, for a packet that needs it to leave the cluster."""
+    router = _looping_router(trace, model)
+    is_leaving = leaves_ovn(trace, model) and _is_up_to_nat_outgoing(trace, model)
+    if not is_leaving and (not router or _rerouting_policy(trace, router)):
+        return None
+    from ko_tui.backend.network.gateways.subnet_gateways import SubnetGateway
+
+    return gateway_finding(trace, model, [SubnetGateway.named(Subnet, trace.source.switch)])
+
+
+def router_problem(trace: TracedPacket, model: Model) -> Finding | None:
+    """Report a problem of the policy that reroutes the packet to its own router."""
+    router = _looping_router(trace, model)
+    policy = _rerouting_policy(trace, router) if router else None
+    if policy is None:
+        return None
+    from ko_tui.backend.network.gateways.routes import LogicalRouter
+
+    return gateway_finding(trace, model, [LogicalRouter(router, "")], reroute=(policy.priority, policy.match))
+
+
+def _looping_router(trace: TracedPacket, model: Model) -> str:
+    if trace.reason != "resolve" or not trace.is_ordinary_request or _may_leave_by_other_nic(trace):
+        return ""
+    return router_with_own_next_hop(trace, model)
+
+
 def router_is_next_hop(trace: TracedPacket, model: Model) -> Finding | None:
     """Report a next hop that is an address of the router itself.
 
     Kube-OVN's default VPC has such a default route. Policies are meant to send the pods of each node's port group
     to that node instead, so the finding names what is missing for this pod.
     """
-    if trace.reason != "resolve" or not trace.is_ordinary_request or _may_leave_by_other_nic(trace):
-        return None
-    router = router_with_own_next_hop(trace, model)
+    router = _looping_router(trace, model)
     if not router:
         return None
     source = trace.source
@@ -107,9 +133,7 @@ def router_is_next_hop(trace: TracedPacket, model: Model) -> Finding | None:
 def _why_own_hop(trace: TracedPacket, model: Model, router: str, group: str) -> str:
     """Return the key for what sends a packet to its router's own address. ``group`` is that of the sender's node."""
     packet = trace.packet
-    if policy := _rerouting_policy(trace, router):
-        return "pod_own_hop" if policy.priority == POD_GATEWAY_PRIORITY else "policy_own_hop"
-    members = address_set(model, f"{group}_ip{packet.family}")
+    members = None if _rerouting_policy(trace, router) else address_set(model, f"{group}_ip{packet.family}")
     if members is None:
         return "own_hop"
     if packet.ip_src in members:

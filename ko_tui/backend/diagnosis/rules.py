@@ -49,6 +49,7 @@ RULES: tuple[DiagnosisRule, ...] = (
     install_rules.proxy_note,
     # Results of tracing further than this one packet.
     gateway_rules.gateway_note,
+    gateway_rules.nat_problem,
     gateway_rules.lost_at_gateway,
     route_rules.unequal_next_hops,
     # The destination is gone, or OVN has outdated data about it.
@@ -92,9 +93,11 @@ RULES: tuple[DiagnosisRule, ...] = (
     install_rules.first_network,
     install_rules.policy_not_checked,
     service_rules.unused_cluster_ip,
+    route_rules.subnet_gateway_problem,
     route_rules.leaves_ovn,
     route_rules.sender_selects_nic,
     route_rules.receiver_selects_nic,
+    route_rules.router_problem,
     route_rules.router_is_next_hop,
     service_rules.first_connection_lost,
     gateway_rules.passes_gateway,

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Sequence
+from typing import Any
 
 from msgspec.structs import replace
 
@@ -16,7 +17,7 @@ from ko_tui.backend.model.findings import path_finding
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.path import PacketPath
 from ko_tui.backend.model.ports import known_bindings, known_receiver, nic_of_port
-from ko_tui.backend.model.problem import Problem
+from ko_tui.backend.model.problem import Problem, Subject
 from ko_tui.backend.model.unread import SkippedError, UnreadError
 from ko_tui.backend.network.nodes.subject import NodeSubject
 from ko_tui.backend.network.ports.subject import Nic, Port, needs_port
@@ -63,6 +64,24 @@ def _worst(trace: TracedPacket, model: Model, *, is_in_flows: bool) -> Finding |
         return None
     problems.sort(key=lambda problem: (problem in result.causes, problem.subject.node != trace.source.node))
     return deciding_finding(problems, _path(trace, model))
+
+
+def gateway_finding(
+    trace: TracedPacket, model: Model, subjects: Iterable[Subject], **details: Any
+) -> Finding | None:
+    """Report a problem of the gateway or router where the flows end. ``details`` are further fields of the path.
+
+    Raises UnreadError if there is none, but a read has failed.
+    """
+    result = check_subjects(model, subjects)
+    finding = (
+        deciding_finding(result.problems, replace(_path(trace, model), **details))
+        if result.problems
+        else None
+    )
+    if finding is None and (failed := [error for error in result.errors if error.is_error]):
+        raise failed[0]
+    return finding
 
 
 def deciding_finding(problems: Iterable[Problem], path: PacketPath) -> Finding | None:

@@ -7,10 +7,10 @@ from functools import cached_property
 from msgspec import Struct
 
 from ko_tui.backend.cluster.endpoints import Endpoint
-from ko_tui.backend.diagnosis.nat_gateway import GatewayPass
 from ko_tui.backend.finding import Finding
 from ko_tui.backend.model.checks import CheckResult
 from ko_tui.backend.model.model import Model
+from ko_tui.backend.network.gateways.pods import GatewayPass
 from ko_tui.backend.network.services.proxy import ProxiedService
 from ko_tui.ovn.explain.model import ExplainedStage, ExplainedTrace
 from ko_tui.ovn.explain.priorities import policy_purpose

@@ -14,8 +14,9 @@ from ko_tui.backend.model.checks import check_subjects
 from ko_tui.backend.model.current import current_model
 from ko_tui.backend.model.problem import Problem
 from ko_tui.backend.network.nodes.subject import NodeSubject
+from ko_tui.backend.network.objects.readiness import NatUnready
 from ko_tui.backend.status.collect import collect_health
-from ko_tui.backend.status.model import Health, UnreadyObject
+from ko_tui.backend.status.model import Health
 from ko_tui.i18n import join
 from ko_tui.ovn.addresses import in_networks
 
@@ -56,14 +57,14 @@ def cause_from_status(cluster: Cluster, path: PathCapture, *nodes: str) -> Findi
     return None
 
 
-def find_unready_nat_rule(cluster: Cluster, path: PathCapture) -> UnreadyObject | None:
-    """Return a NAT rule for the path's source that is not ready."""
+def find_unready_nat_rule(cluster: Cluster, path: PathCapture) -> NatUnready | None:
+    """Return the problem of a NAT rule for the path's source that is not ready."""
     source = path.result.plan.source
-    address = path.packet.ip_src
-    for rule in read_health(cluster, path, [source.node]).unready:
-        covers_address = "/" in rule.serves and in_networks(address, rule.serves)
-        if covers_address or rule.serves in (address, source.switch, source.lsp, source.cidr):
-            return rule
+    for problem in read_health(cluster, path, [source.node]).checked.problems:
+        if isinstance(problem, NatUnready) and problem.serves:
+            is_named = problem.serves in (source.switch, source.lsp)
+            if is_named or in_networks(path.packet.ip_src, problem.serves):
+                return problem
     return None
 
 

@@ -111,14 +111,13 @@ def _check_next_hop_mac(cluster: Cluster, path: PathCapture) -> Finding | None:
 def _check_snat(cluster: Cluster, path: PathCapture, exit_name: str) -> Finding | None:
     """Return a finding if the source's NAT rule is not ready, or packets leave with their overlay address."""
     if rule := find_unready_nat_rule(cluster, path):
-        reason = rule.reason or tr("its status gives no reason")
         return cause(
             "not_ready",
             node=exit_name,
-            name=rule.name,
-            reason=reason,
-            kind=rule.kind,
-            resource=rule.kind.lower(),
+            name=rule.subject.name,
+            reason=rule.reason,
+            kind=rule.subject.kind,
+            resource=rule.subject.kind.lower(),
         )
     if path.packet.ip_src in path.egress_sources and not path.result.plan.source.vlan:
         key = "not_masqueraded" if path.is_routed_by_node else "own_address"

@@ -10,11 +10,11 @@ from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.endpoints import Endpoint
 from ko_tui.backend.cluster.services import host_of
 from ko_tui.backend.cluster.switch_ports import switch_ports
-from ko_tui.backend.diagnosis.nat_gateway import gateway_behind, interface_to
 from ko_tui.backend.follow.conntrack import tracked_endpoints
 from ko_tui.backend.follow.model import CapturePoint, PathCapture
 from ko_tui.backend.model.current import current_model
 from ko_tui.backend.model.ports import known_bindings
+from ko_tui.backend.network.gateways.pods import gateway_behind, interface_to
 from ko_tui.backend.trace.model import TraceResult
 from ko_tui.errors import ClusterError
 from ko_tui.ovn.addresses import in_networks

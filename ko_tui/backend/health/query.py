@@ -30,7 +30,6 @@ from ko_tui.backend.status.model import (
     NorthdHealth,
     RestoreHealth,
     Timeline,
-    UnreadyObject,
     WaitingPod,
 )
 from ko_tui.errors import KoError, UsageError
@@ -83,7 +82,6 @@ class StatusResult(Result, frozen=True, kw_only=True):
     faults: Sequence[Finding]
     endpoints: Sequence[LeaderEndpoint]
     waiting: Sequence[WaitingPod]
-    unready: Sequence[UnreadyObject]
     not_ready: Mapping[str, str]
     restore: RestoreHealth | None
     mac_bindings: int | None
@@ -196,7 +194,6 @@ def status_result(health: Health, *, saved_at: str = "", cluster_label: str = ""
         ],
         endpoints=health.endpoints,
         waiting=health.waiting,
-        unready=health.unready,
         not_ready=health.not_ready,
         restore=health.restore,
         mac_bindings=health.mac_bindings,

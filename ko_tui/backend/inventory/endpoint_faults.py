@@ -1,6 +1,6 @@
 """Assign what the checks, the status and the comparison show to endpoints.
 
-A fault of a subnet or Service applies to each endpoint there if texts/checks.toml has the key ``network.KEY``.
+A fault of a Service applies to each endpoint there if texts/checks.toml has the key ``network.KEY``.
 """
 
 from __future__ import annotations
@@ -12,9 +12,11 @@ from ko_tui.backend.drift.difference import Difference
 from ko_tui.backend.drift.findings import difference_findings
 from ko_tui.backend.drift.policies.by_hand import IS_GENERAL
 from ko_tui.backend.finding import Finding, Severity, make_finding
+from ko_tui.backend.kinds.subnets import Subnet
 from ko_tui.backend.model.checks import CheckResult, with_dependencies
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.problem import Problem
+from ko_tui.backend.network.gateways.subnet_gateways import SubnetGateway
 from ko_tui.backend.network.ports.subject import Nic
 from ko_tui.backend.status.faults import fault_name
 from ko_tui.backend.status.model import Health
@@ -25,7 +27,7 @@ FaultsByObject = Mapping[tuple[str, str], Finding]
 
 
 def faults_by_object(health: Health | None) -> FaultsByObject:
-    """Return the faults of subnets and Services."""
+    """Return the faults of Services."""
     return {
         (fault.key.partition(".")[0], fault_name(fault)): make_finding(f"network.{fault.key}")
         for fault in (health.faults if health else ())
@@ -47,7 +49,7 @@ def problems_by_endpoint(
     by_key = {}
     for endpoint in endpoints:
         nic = nodes.get(endpoint.node, endpoint) if endpoint.host_network else endpoint
-        subjects = with_dependencies(model, [Nic.of(nic)])
+        subjects = with_dependencies(model, [Nic.of(nic), SubnetGateway.named(Subnet, endpoint.switch)])
         problems = [
             problem for subject in subjects for problem in by_name.get((type(subject), subject.name), ())
         ]

@@ -14,16 +14,25 @@ from msgspec.structs import replace
 
 from ko_tui.backend.cluster.chassis import node_names
 from ko_tui.backend.cluster.connection import Cluster
-from ko_tui.backend.cluster.controller import controller_flags
+from ko_tui.backend.cluster.endpoints import Endpoint
+from ko_tui.backend.cluster.listing import list_in_parallel
 from ko_tui.backend.finding import Finding, Severity
 from ko_tui.backend.inventory.map_entry import MapEntry, all_problems, is_serious
-from ko_tui.backend.inventory.map_facts import MapFacts, map_problem
+from ko_tui.backend.inventory.map_problems import GATEWAY_PORT, check_map, map_problem, objects_by_name
 from ko_tui.backend.kinds.base import AddressHolder, NatRuleObject
 from ko_tui.backend.kinds.nat_gateways import IptablesEIP, VpcNatGateway
+from ko_tui.backend.kinds.nodes import Node
 from ko_tui.backend.kinds.ovn_nat import OvnEip, OvnNatRule
 from ko_tui.backend.kinds.registry import kinds_of
 from ko_tui.backend.kinds.subnets import ProviderNetwork, Subnet, Vlan
 from ko_tui.backend.kinds.vpcs import Vpc
+from ko_tui.backend.model.budget import Budget
+from ko_tui.backend.model.facts import derived
+from ko_tui.backend.model.model import Model
+from ko_tui.backend.model.ports import all_endpoints
+from ko_tui.backend.network.nodes.conditions import NotReady
+from ko_tui.backend.network.objects.references import BrokenReference
+from ko_tui.backend.network.objects.subject import CHECKED_KINDS
 from ko_tui.backend.objects import DEFAULT_PROVIDER
 from ko_tui.backend.query import Frontend, Query, Result
 from ko_tui.backend.source import Cancel
@@ -61,33 +70,39 @@ def network_map(cluster: Cluster, *, cancel: Cancel | None = None) -> list[MapEn
 
     What could not be checked is a problem of the first entry.
     """
-    facts = MapFacts(cluster, cancel)
-    providers = [_provider_entry(facts, provider) for provider in facts.objects(ProviderNetwork).values()]
-    entries = [*_vpc_entries(cluster, facts), *providers]
+    cluster.inventory(cancel=cancel)  # the slowest read
+    model = Model(cluster, budget=Budget())
+    list_in_parallel(cluster, CHECKED_KINDS)
+    providers = [
+        _provider_entry(model, provider) for provider in objects_by_name(model, ProviderNetwork).values()
+    ]
+    entries = [*_vpc_entries(model), *providers]
     if entries:
-        entries[0].problems += facts.unread
+        entries[0].problems += check_map(model).unknown
     return entries
 
 
 def _entry(
-    facts: MapFacts, entry_kind: str, kind: str, name: str, address: str = "", details: Sequence[str] = ()
+    model: Model, entry_kind: str, kind: str, name: str, address: str = "", details: Sequence[str] = ()
 ) -> MapEntry:
     """Return the entry for the Kubernetes object ``kind``/``name``, with its problems."""
-    problems = list(facts.problems[kind, name])
+    problems = list(check_map(model).problems[kind, name])
     return MapEntry(
         entry_kind, name, address, details=tuple(details), problems=problems, ref=ObjectRef(kind, name)
     )
 
 
-def _vpc_entries(cluster: Cluster, facts: MapFacts) -> list[MapEntry]:
-    vpcs = {name: _entry(facts, "vpc", "Vpc", name) for name in facts.objects(Vpc)}
-    subnets = [(subnet.vpc, _subnet_entry(facts, subnet)) for subnet in facts.objects(Subnet).values()]
-    for name, entry in (*subnets, *_router_gateways(cluster, facts)):
+def _vpc_entries(model: Model) -> list[MapEntry]:
+    vpcs = {name: _entry(model, "vpc", "Vpc", name) for name in objects_by_name(model, Vpc)}
+    subnets = [
+        (subnet.vpc, _subnet_entry(model, subnet)) for subnet in objects_by_name(model, Subnet).values()
+    ]
+    for name, entry in (*subnets, *_router_gateways(model)):
         vpcs.setdefault(name, MapEntry("vpc", name)).entries.append(entry)
-    default_vpc = controller_flags(cluster).cluster_router
+    default_vpc = model.flags.cluster_router
     for vpc in vpcs.values():
-        vpc.entries += _nat_gateways(facts, vpc.name)
-        vpc.entries += _peerings(facts, vpc.name)
+        vpc.entries += _nat_gateways(model, vpc.name)
+        vpc.entries += _peerings(model, vpc.name)
         _sum_up(vpc, default_vpc)
     _add_overlaps(subnets, vpcs)
     return sorted(vpcs.values(), key=lambda vpc: (vpc.name != default_vpc, vpc.name))
@@ -104,11 +119,11 @@ def _sum_up(vpc: MapEntry, default_vpc: str) -> None:
         vpc.details += (tr("no external gateway"),)
 
 
-def _subnet_entry(facts: MapFacts, subnet: Subnet) -> MapEntry:
+def _subnet_entry(model: Model, subnet: Subnet) -> MapEntry:
     entry = _entry(
-        facts, "subnet", "Subnet", subnet.name, subnet.cidr_block, list(_subnet_details(facts, subnet))
+        model, "subnet", "Subnet", subnet.name, subnet.cidr_block, list(_subnet_details(model, subnet))
     )
-    endpoints = facts.endpoints.get(subnet.name, [])
+    endpoints = _endpoints_by_subnet(model).get(subnet.name, [])
     entry.ports = len(endpoints)
     free = (subnet.available_ips(network.version) for network in parse_networks(subnet.cidr_block))
     entry.free_ips = min((int(min(count, sys.maxsize)) for count in free if count is not None), default=None)
@@ -116,13 +131,6 @@ def _subnet_entry(facts: MapFacts, subnet: Subnet) -> MapEntry:
         entry.sender = min(
             endpoints, key=lambda endpoint: endpoint.kind == "node"
         ).key  # a pod, if there is one
-    if family := facts.full_subnets.get(subnet.name):
-        entry.problems.append(
-            map_problem("subnet.full", subnet.name, tr("No free {family} addresses", family=family))
-        )
-    if subnet.gateway_type == "centralized":
-        no_node = tr("No gateway node: external connections fail")
-        entry.problems += _gateway_problems(facts, subnet.name, _gateway_node(subnet), no_node)
     return entry
 
 
@@ -130,8 +138,8 @@ def _gateway_node(subnet: Subnet) -> str:
     return subnet.active_gateway or subnet.gateway_node
 
 
-def _subnet_details(facts: MapFacts, subnet: Subnet) -> Iterator[str]:
-    if vlan := facts.objects(Vlan).get(subnet.vlan):
+def _subnet_details(model: Model, subnet: Subnet) -> Iterator[str]:
+    if vlan := objects_by_name(model, Vlan).get(subnet.vlan):
         provider = vlan.spec.provider
         if vlan_id := vlan.spec.id:
             yield tr("VLAN {id} on {provider}", id=vlan_id, provider=provider)
@@ -148,17 +156,28 @@ def _subnet_details(facts: MapFacts, subnet: Subnet) -> Iterator[str]:
         yield tr("SNAT on each node")
 
 
-def _gateway_problems(facts: MapFacts, name: str, node: str, no_node_text: str) -> Iterator[Finding]:
-    if not node:
-        yield map_problem("gateway.no_node", name, no_node_text)
-    elif node in facts.unready_nodes:
-        text = tr("Node {node} is not ready: external connections fail", node=node)
-        yield map_problem("gateway.node_not_ready", name, text)
+@derived
+def _endpoints_by_subnet(model: Model) -> Mapping[str, Sequence[Endpoint]]:
+    """Return the endpoints from which a packet can be traced."""
+    by_subnet: dict[str, list[Endpoint]] = {}
+    for endpoint in all_endpoints(model):
+        if endpoint.lsp and endpoint.ips and not endpoint.why_untraceable:
+            by_subnet.setdefault(endpoint.switch, []).append(endpoint)
+    return by_subnet
 
 
-def _router_gateways(cluster: Cluster, facts: MapFacts) -> Iterator[tuple[str, MapEntry]]:
+def _gateway_problems(model: Model, port: str, node: str) -> Iterator[Finding]:
+    yield from check_map(model).problems[GATEWAY_PORT, port]
+    if (host := model.object(Node, node)) and not host.is_ready:
+        yield map_problem(
+            NotReady.key, node, tr("Node {node} is not ready: external connections fail", node=node)
+        )
+
+
+def _router_gateways(model: Model) -> Iterator[tuple[str, MapEntry]]:
     """Yield each gateway port with the name of its router."""
     columns = ("logical_port", "chassis", "mac", "options")
+    cluster = model.cluster
     bindings = cluster.rows("sb", "Port_Binding", columns, where=("type=chassisredirect",)).value
     if not bindings:
         return
@@ -172,7 +191,7 @@ def _router_gateways(cluster: Cluster, facts: MapFacts) -> Iterator[tuple[str, M
         node = next((nodes.get(str(chassis), "") for chassis in many(binding["chassis"])), "")
         yield (
             router,
-            _gateway_entry(facts, router, port.removeprefix(f"{router}-"), _port_address(binding), node),
+            _gateway_entry(model, router, port, _port_address(binding), node),
         )
 
 
@@ -189,65 +208,70 @@ def _port_address(binding: Row) -> str:
     return next((value.partition("/")[0] for value in values if "/" in value), "")
 
 
-def _gateway_entry(facts: MapFacts, vpc: str, external_subnet: str, address: str, node: str) -> MapEntry:
-    eips = [eip for eip in facts.objects(OvnEip).values() if eip.spec.external_subnet == external_subnet]
+def _gateway_entry(model: Model, vpc: str, port: str, address: str, node: str) -> MapEntry:
+    external_subnet = port.removeprefix(f"{vpc}-")
+    eips = [
+        eip for eip in objects_by_name(model, OvnEip).values() if eip.spec.external_subnet == external_subnet
+    ]
     return MapEntry(
         "gateway",
         external_subnet,
         address,
         details=(tr("active on {node}", node=node) if node else tr("not active on any node"),),
-        problems=list(
-            _gateway_problems(facts, external_subnet, node, tr("No node hosts it: external connections fail"))
-        ),
-        entries=_nat_entries(facts, OvnEip, eips, vpc),
+        problems=list(_gateway_problems(model, f"cr-{port}", node)),
+        entries=_nat_entries(model, OvnEip, eips, vpc),
         ref=ObjectRef("Subnet", external_subnet),
     )
 
 
-def _nat_gateways(facts: MapFacts, vpc: str) -> Iterator[MapEntry]:
+def _nat_gateways(model: Model, vpc: str) -> Iterator[MapEntry]:
     """Yield the gateway pods of a VPC, with their NAT rules."""
-    for name, gateway in facts.objects(VpcNatGateway).items():
+    for name, gateway in objects_by_name(model, VpcNatGateway).items():
         if gateway.spec.vpc == vpc:
             address = gateway.spec.lan_ip
-            entry = _entry(facts, "gateway", "VpcNatGateway", name, address, [tr("gateway pod")])
-            eips = [eip for eip in facts.objects(IptablesEIP).values() if eip.spec.gateway == name]
-            entry.entries = _nat_entries(facts, IptablesEIP, eips)
+            entry = _entry(model, "gateway", "VpcNatGateway", name, address, [tr("gateway pod")])
+            eips = [eip for eip in objects_by_name(model, IptablesEIP).values() if eip.spec.gateway == name]
+            entry.entries = _nat_entries(model, IptablesEIP, eips)
             yield entry
 
 
 def _nat_entries(
-    facts: MapFacts, eip_kind: type[AddressHolder], eips: Sequence[AddressHolder], vpc: str = ""
+    model: Model, eip_kind: type[AddressHolder], eips: Sequence[AddressHolder], vpc: str = ""
 ) -> list[MapEntry]:
     """Return the NAT rules that use these EIPs, only those of ``vpc`` if it is given, and then the unused EIPs."""
     addresses = {eip.name: next(iter(eip.addresses), "") for eip in eips}
     entries = []
     used = set()
-    for rule in _nat_rules(facts, eip_kind, vpc):
+    for rule in _nat_rules(model, eip_kind, vpc):
         if rule.eip in addresses:
             used.add(rule.eip)
-            entries.append(_nat_rule_entry(facts, rule, addresses[rule.eip]))
+            entries.append(_nat_rule_entry(model, rule, addresses[rule.eip]))
     for eip in eips:
         is_for_nat = not isinstance(eip, OvnEip) or eip.spec.type in ("", "nat")
         if eip.name not in used and is_for_nat:
             entries.append(
-                _entry(facts, "nat", eip.kind, eip.name, addresses[eip.name], [tr("EIP without a rule")])
+                _entry(model, "nat", eip.kind, eip.name, addresses[eip.name], [tr("EIP without a rule")])
             )
     return entries
 
 
-def _nat_rules(facts: MapFacts, eip_kind: type[AddressHolder], vpc: str) -> Iterator[NatRuleObject]:
+def _nat_rules(model: Model, eip_kind: type[AddressHolder], vpc: str) -> Iterator[NatRuleObject]:
     """Yield the NAT rules for a kind of EIP, except those of a VPC other than ``vpc``."""
     for kind in kinds_of(NatRuleObject).values():
         if kind.eip_kind is eip_kind:
-            yield from (rule for rule in facts.objects(kind).values() if not vpc or rule.vpc in ("", vpc))
+            yield from (
+                rule for rule in objects_by_name(model, kind).values() if not vpc or rule.vpc in ("", vpc)
+            )
 
 
-def _nat_rule_entry(facts: MapFacts, rule: NatRuleObject, address: str) -> MapEntry:
+def _nat_rule_entry(model: Model, rule: NatRuleObject, address: str) -> MapEntry:
     internal = next(iter(rule.inner_addresses), "?")
-    pod = next((nic.key for nics in facts.endpoints.values() for nic in nics if internal in nic.ips), "")
+    pod = next(
+        (nic.key for nics in _endpoints_by_subnet(model).values() for nic in nics if internal in nic.ips), ""
+    )
     name = (rule.spec.vpc_subnet if isinstance(rule, OvnNatRule) else "") or pod
     target = f"{name} ({internal})" if name else internal
-    entry = _entry(facts, "nat", rule.kind, rule.name, address, [_nat_rule_text(rule, target)])
+    entry = _entry(model, "nat", rule.kind, rule.name, address, [_nat_rule_text(rule, target)])
     entry.sender = pod
     return entry
 
@@ -267,8 +291,8 @@ def _nat_rule_text(rule: NatRuleObject, target: str) -> str:
     return tr("floating IP of {target}", target=target)
 
 
-def _peerings(facts: MapFacts, name: str) -> Iterator[MapEntry]:
-    vpcs = facts.objects(Vpc)
+def _peerings(model: Model, name: str) -> Iterator[MapEntry]:
+    vpcs = objects_by_name(model, Vpc)
     if name not in vpcs:
         return
     for peering in vpcs[name].peerings:
@@ -276,7 +300,7 @@ def _peerings(facts: MapFacts, name: str) -> Iterator[MapEntry]:
         entry = MapEntry("peering", remote, peering.local_address, ref=ObjectRef("Vpc", name))
         if remote not in vpcs:
             entry.problems.append(
-                map_problem("peering.no_vpc", name, tr("VPC {name} does not exist", name=remote))
+                map_problem(BrokenReference.key, name, tr("VPC {name} does not exist", name=remote))
             )
         elif all(back.remote_vpc != name for back in vpcs[remote].peerings):
             text = tr("VPC {name} has no matching peering: no packets pass", name=remote)
@@ -284,27 +308,22 @@ def _peerings(facts: MapFacts, name: str) -> Iterator[MapEntry]:
         yield entry
 
 
-def _provider_entry(facts: MapFacts, provider: ProviderNetwork) -> MapEntry:
+def _provider_entry(model: Model, provider: ProviderNetwork) -> MapEntry:
     interface = tr("interface {name}", name=provider.spec.default_interface)
     nodes = plural(len(provider.status.ready_nodes), "{count} node", "{count} nodes")
-    entry = _entry(facts, "provider", "ProviderNetwork", provider.name, details=(interface, nodes))
-    vlans = (vlan for vlan in facts.objects(Vlan).values() if vlan.spec.provider == provider.name)
-    entry.entries = [_vlan_entry(facts, vlan) for vlan in vlans]
+    entry = _entry(model, "provider", "ProviderNetwork", provider.name, details=(interface, nodes))
+    vlans = (vlan for vlan in objects_by_name(model, Vlan).values() if vlan.spec.provider == provider.name)
+    entry.entries = [_vlan_entry(model, vlan) for vlan in vlans]
     return entry
 
 
-def _vlan_entry(facts: MapFacts, vlan: Vlan) -> MapEntry:
+def _vlan_entry(model: Model, vlan: Vlan) -> MapEntry:
     vlan_id = vlan.spec.id
     details = [tr("VLAN {id}", id=vlan_id) if vlan_id else tr("untagged")]
-    for subnet in facts.objects(Subnet).values():
+    for subnet in objects_by_name(model, Subnet).values():
         if subnet.vlan == vlan.name:
             details.append(tr("subnet {name}", name=subnet.name))
-    entry = _entry(facts, "vlan", "Vlan", vlan.name, details=details)
-    if vlan.status.conflict:
-        entry.problems.append(
-            map_problem("vlan.conflict", vlan.name, tr("Another VLAN object has the same ID"))
-        )
-    return entry
+    return _entry(model, "vlan", "Vlan", vlan.name, details=details)
 
 
 def _add_overlaps(subnets: Sequence[tuple[str, MapEntry]], vpcs: Mapping[str, MapEntry]) -> None:

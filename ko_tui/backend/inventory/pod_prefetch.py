@@ -10,8 +10,8 @@ from ko_tui.backend.cluster.listing import list_in_parallel
 from ko_tui.backend.cluster.lookup import endpoints_on
 from ko_tui.backend.cluster.pods import CNI
 from ko_tui.backend.inventory.pod_peers import with_target_backends
+from ko_tui.backend.network.objects.subject import CHECKED_KINDS
 from ko_tui.backend.source import Cancel
-from ko_tui.backend.status.custom_resources import CHECKED_KINDS
 from ko_tui.ovn.row_names import POLICY_ID_KEYS
 
 

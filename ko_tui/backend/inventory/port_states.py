@@ -37,7 +37,6 @@ from ko_tui.backend.health.connections import PAUSE_FACTOR, limit_to_faulty_node
 from ko_tui.backend.health.consequences import Roots, pod_state, unverified_states, without_false_intent
 from ko_tui.backend.health.tracing import deciding_tables, trace_connections
 from ko_tui.backend.inventory.endpoint_faults import (
-    FaultsByObject,
     differences_by_name,
     faults_by_object,
     problems_by_endpoint,
@@ -112,22 +111,16 @@ def read_facts(
 
 def endpoint_problems(endpoint: Endpoint, facts: NetworkFacts) -> list[Finding]:
     """Return all problems of an endpoint, causes first; or its state, if that is unknown."""
-    problems = (
-        [] if endpoint.phase in ENDED_PHASES else _problems(endpoint, facts, _faults(facts), pod_finding)
-    )
+    problems = [] if endpoint.phase in ENDED_PHASES else _problems(endpoint, facts, pod_finding)
     if not all(map(is_policy_note, problems)):
         return problems
     states = port_states([endpoint], facts).values()
     return [*problems, *(state for state in states if state.severity not in PASSED and state not in problems)]
 
 
-def _faults(facts: NetworkFacts) -> FaultsByObject:
-    return faults_by_object(facts.health)
-
-
 def port_states(endpoints: Iterable[Endpoint], facts: NetworkFacts) -> NetworkStates:
     """Return the state of each endpoint that has a network, or should have one, unless it is not known yet."""
-    faults = _faults(facts)
+    faults = faults_by_object(facts.health)
     default = _state_without_faults(facts)
     defaults_by_node = dict.fromkeys(_unrecorded_nodes(facts), make_finding("network.unrecorded"))
     if default is not None and default.key == "network.well":
@@ -146,7 +139,7 @@ def port_states(endpoints: Iterable[Endpoint], facts: NetworkFacts) -> NetworkSt
             continue
         else:
             state = _state(
-                _problems(endpoint, facts, faults, brief_finding),
+                _problems(endpoint, facts, brief_finding),
                 defaults_by_node.get(endpoint.node, default),
             )
         if state is not None:
@@ -195,12 +188,10 @@ def _worst(problems: Sequence[Finding]) -> Finding | None:
     return min(problems, key=lambda problem: RANK[problem.severity]) if problems else None
 
 
-def _problems(
-    endpoint: Endpoint, facts: NetworkFacts, faults: FaultsByObject, describe: _Describe
-) -> list[Finding]:
+def _problems(endpoint: Endpoint, facts: NetworkFacts, describe: _Describe) -> list[Finding]:
     """Return the problems of an endpoint, causes first. Without a port, that is the only one."""
     key = endpoint.key
-    problems = _port_problems(endpoint, facts, faults, describe)
+    problems = _port_problems(endpoint, facts, describe)
     if problems and problems[0].key in _NO_NETWORK:
         return [facts.missing_steps.get(key, problems[0])]
     problems += facts.differences.get(key) or facts.differences.get(endpoint.lsp, ())
@@ -208,9 +199,7 @@ def _problems(
     return [*problems, facts.blocked[key]] if key in facts.blocked else problems
 
 
-def _port_problems(
-    endpoint: Endpoint, facts: NetworkFacts, faults: FaultsByObject, describe: _Describe
-) -> list[Finding]:
+def _port_problems(endpoint: Endpoint, facts: NetworkFacts, describe: _Describe) -> list[Finding]:
     """Return what is wrong with an endpoint's port, its node and its subnet."""
     if endpoint.phase == "Pending" and not facts.is_past:
         return [make_finding("network.starting")]
@@ -221,8 +210,7 @@ def _port_problems(
     if facts.is_past and (has_no_port or any(isinstance(problem, Missing) for problem in problems)):
         return [make_finding("network.port.absent")]
     namespace = facts.health.namespace if facts.health else DEFAULT_NAMESPACE
-    findings = [describe(problem, namespace) for problem in problems]
-    return [*findings, *filter(None, [faults.get(("subnet", endpoint.switch))])]
+    return [describe(problem, namespace) for problem in problems]
 
 
 def _state_without_faults(facts: NetworkFacts) -> Finding | None:

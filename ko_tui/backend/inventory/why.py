@@ -26,13 +26,18 @@ from ko_tui.backend.inventory.network_facts import NetworkFacts
 from ko_tui.backend.inventory.pod_prefetch import prefetch_for_pod
 from ko_tui.backend.inventory.port_states import endpoint_problems, is_policy_note, read_facts, read_states
 from ko_tui.backend.inventory.whois import Whois, WhoisResult, whois
+from ko_tui.backend.kinds.pods import Pod
+from ko_tui.backend.model.current import current_model
+from ko_tui.backend.model.findings import finding_of
+from ko_tui.backend.model.model import Model
+from ko_tui.backend.network.objects.subject import Outlier
 from ko_tui.backend.network.ports.inside import AddressRemoved, MacChanged
+from ko_tui.backend.network.subnets.manifests import check_applied_subnets
 from ko_tui.backend.query import Frontend, Query, argument, connection_argument, option
 from ko_tui.backend.reach.reach_query import ReachQuery, ReachResult
 from ko_tui.backend.report_result import ReportResult, report_result
-from ko_tui.backend.source import PODS, Cancel
+from ko_tui.backend.source import Cancel
 from ko_tui.backend.status.connections import TARGET_NAMES, TARGET_PHRASES
-from ko_tui.backend.status.object_states.applied_subnets import other_subnet_faults
 from ko_tui.backend.status.pod_network import pod_network
 from ko_tui.backend.trace.query import TraceQuery
 from ko_tui.backend.trace.reports import AnyTraceReport
@@ -179,13 +184,19 @@ def explain_network(cluster: Cluster, nic: Endpoint, cancel: Cancel | None = Non
     return Report(report.title, [_with_cluster_flags(cluster, check) for check in report.checks])
 
 
+def _manifest_findings(model: Model, nic: Endpoint) -> Iterator[Finding]:
+    if pod := model.object(Pod, nic.pod_key):
+        for problem in check_applied_subnets(model, Outlier.of(pod), pod):
+            yield finding_of(problem, model.namespace)
+
+
 def _check_running(cluster: Cluster, nics: Sequence[Endpoint], cancel: Cancel | None) -> list[Finding]:
     """Return what works for a pod that has been set up, and then its problems, causes first."""
     facts = read_facts(cluster, cancel, only={nic.key for nic in nics}, nics=nics)
     problems = (problem for nic in nics for problem in endpoint_problems(nic, facts))
     checks = [
         *_inside_steps(nics, facts),
-        *findings_of(other_subnet_faults, cluster.source.get(PODS, nics[0].namespace, nics[0].name)),
+        *findings_of(_manifest_findings, current_model(cluster), nics[0]),
         *dict.fromkeys(problem for problem in problems if problem.key not in _SHOWN_AS_STEPS),
     ]
     checks = without_repeated_crashes([*checks, *facts.crashes])

@@ -14,7 +14,7 @@ from ko_tui.backend.kinds.base import (
 )
 from ko_tui.backend.objects import DEFAULT_PROVIDER
 from ko_tui.backend.source import SUBNETS, JsonObject, kube_ovn
-from ko_tui.i18n import N_
+from ko_tui.i18n import N_, tr
 from ko_tui.ovn.addresses import split_list
 
 Count = int | float | str | None
@@ -268,9 +268,7 @@ class Vlan(TypedObject, frozen=True):
     resource = kube_ovn("vlans")
     unready_effect = N_("Pods in its subnets may have no network.")
     fails_at_once = True
-    references = (
-        ReferenceField("provider", "ProviderNetwork", unready_effect),
-    )
+    references = (ReferenceField("provider", "ProviderNetwork", unready_effect),)
 
     spec: VlanSpec = VlanSpec()
     status: VlanStatus = VlanStatus()

@@ -19,7 +19,7 @@ class Budget(Struct, frozen=True):
     nodes: frozenset[str] = frozenset()
     kept: frozenset[str] = frozenset()
     pods: frozenset[str] = frozenset()
-    gateways: int | None = MAX_GATEWAYS  # how many pods of NAT gateways are read; None for all
+    gateways: int | None = 0  # how many pods of NAT gateways are read; None for all
 
 
 def has_own_netns(nic: Endpoint) -> bool:

@@ -58,12 +58,14 @@ class CheckResult(Struct, dict=True):
         return list(distinct.values())
 
 
-def check_subjects(model: Model, subjects: Iterable[Subject]) -> CheckResult:
-    """Check subjects and all that they depend on. Raises only when cancelled.
+def check_subjects(
+    model: Model, subjects: Iterable[Subject], *, types: Sequence[type[Subject]] = ()
+) -> CheckResult:
+    """Check subjects, every subject of some ``types``, and all that they depend on. Raises only when cancelled.
 
     On a live cluster, this waits to confirm new differences between two sources.
     """
-    return _judge(model, _find(model, with_dependencies(model, subjects)))
+    return _judge(model, _find_all(model, types, subjects))
 
 
 def check_all(model: Model, *types: type[Subject]) -> CheckResult:
@@ -92,15 +94,17 @@ def with_dependencies(model: Model, subjects: Iterable[Subject]) -> list[Subject
     return ordered
 
 
-def _find_all(model: Model, types: Sequence[type[Subject]]) -> CheckResult:
-    subjects: list[Subject] = []
+def _find_all(model: Model, types: Sequence[type[Subject]], named: Iterable[Subject] = ()) -> CheckResult:
+    subjects = list(named)
     errors = []
+    crashes = []
     for subject_type in types:
         try:
-            subjects += subject_type.all(model)
-        except UnreadError as error:
-            errors.append(error)
+            crashes.append(run_check(lambda each: subjects.extend(each.all(model)), subject_type))
+        except KoError as error:
+            errors.append(UnreadError.of(error, subject_type.__name__))
     result = _find(model, with_dependencies(model, subjects))
+    result.crashes += filter(None, crashes)
     if errors:
         result.unread[None] = errors
     return result

@@ -11,6 +11,8 @@ from math import inf
 from sys import intern
 from typing import Any, Generic, TypeVar, cast
 
+from msgspec.structs import replace
+
 from ko_tui.backend.cluster.connection import ROWS_AGE, Cluster
 from ko_tui.backend.cluster.controller import controller_flags, controller_release
 from ko_tui.backend.cluster.pods import DEFAULT_NAMESPACE
@@ -409,7 +411,7 @@ class Model:
         self.settled = {}
         self.is_updated = True
         if self.budget is not None:
-            self.budget = Budget(kept=self.budget.nodes | self.budget.kept, pods=self.budget.pods)
+            self.budget = replace(self.budget, nodes=frozenset(), kept=self.budget.nodes | self.budget.kept)
         outdated: Reads = set()
         changed: dict[str, set[str]] = {}
         for kind, store in self._stores.items():

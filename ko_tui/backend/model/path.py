@@ -21,8 +21,12 @@ class PacketPath(Struct, frozen=True, kw_only=True):
     addresses: Collection[str] = ()  # the IP and MAC addresses by which it and its reply are delivered
     exit: tuple[str, str] | None = None  # the node and the physical network by which it leaves OVN
     unbound_port: str = ""  # where it ends because that port is on no node
-    reroute: tuple[int, str] | None = None  # the priority and match of the router policy that sets its last next hop
-    missing_nat: tuple[str, str] | None = None  # the kind and name of the EIP or rule that its gateway pod lacks
+    reroute: tuple[int, str] | None = (
+        None  # the priority and match of the router policy that sets its last next hop
+    )
+    missing_nat: tuple[str, str] | None = (
+        None  # the kind and name of the EIP or rule that its gateway pod lacks
+    )
     is_filtered: bool = False  # an ACL drops it
 
     def passes(self, port: str) -> bool:

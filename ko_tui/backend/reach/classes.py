@@ -11,7 +11,6 @@ from msgspec.structs import replace
 from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.endpoints import Endpoint, by_address
 from ko_tui.backend.diagnosis.cause import rules_selecting
-from ko_tui.backend.diagnosis.nat_gateway import treats_alike
 from ko_tui.backend.finding import Finding
 from ko_tui.backend.model.budget import Budget
 from ko_tui.backend.model.checks import check_subjects, with_dependencies
@@ -19,6 +18,7 @@ from ko_tui.backend.model.current import current_model
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.nodes import chassis_of
 from ko_tui.backend.model.unread import UnreadError
+from ko_tui.backend.network.gateways.pods import treats_alike
 from ko_tui.backend.network.nodes.subject import NodeSubject
 from ko_tui.backend.network.policies.unchecked import unchecked_policies
 from ko_tui.backend.network.ports.subject import Nic, needs_port

@@ -40,7 +40,6 @@ from ko_tui.backend.crashes import (
     run_check,
 )
 from ko_tui.backend.database_log.files import content_argv, fetch_log, prefer_longest_log, size_argv
-from ko_tui.backend.diagnosis.nat_gateway import record_gateways
 from ko_tui.backend.flows.openflow import DUMP_FLOWS, DUMP_GROUPS, DUMP_SECONDS
 from ko_tui.backend.kinds.base import UndecodableError
 from ko_tui.backend.kinds.events import Event
@@ -49,6 +48,8 @@ from ko_tui.backend.kinds.registry import KINDS
 from ko_tui.backend.kinds.workloads import Workload
 from ko_tui.backend.model.budget import has_own_netns
 from ko_tui.backend.model.node_limit import NodeLimit
+from ko_tui.backend.network.gateways.pods import record_gateways
+from ko_tui.backend.network.subnets.manifests import applied_subnets
 from ko_tui.backend.objects import KubeObject, Metadata
 from ko_tui.backend.operations.daemon_logs import read_daemon_logs
 from ko_tui.backend.operations.members import describe_unreached
@@ -84,7 +85,6 @@ from ko_tui.backend.source import (
 from ko_tui.backend.status.collect import collect_health
 from ko_tui.backend.status.components import COMPONENT_NAMES
 from ko_tui.backend.status.failed_pods import POD_EVENT_REASONS
-from ko_tui.backend.status.object_states.applied_subnets import applied_subnets
 from ko_tui.errors import ClusterError, KoError, UsageError
 from ko_tui.i18n import N_, tr
 from ko_tui.ovn.ovsdb.writer import standalone_file

@@ -16,10 +16,11 @@ from ko_tui.backend.kinds.ips import IP
 from ko_tui.backend.kinds.pods import Pod
 from ko_tui.backend.kinds.registry import HOLDER_KINDS, KUBE_OVN_KINDS
 from ko_tui.backend.kinds.subnets import Subnet
+from ko_tui.backend.model.current import current_model
+from ko_tui.backend.model.findings import cluster_findings
+from ko_tui.backend.network.objects.subject import ObjectStatus
+from ko_tui.backend.network.subnets.counters import check_free
 from ko_tui.backend.source import PODS
-from ko_tui.backend.status.custom_resources import full_subnet, unready_object
-from ko_tui.backend.status.model import Health
-from ko_tui.backend.status.object_rules import check_faults
 from ko_tui.i18n import join, tr
 from ko_tui.ovn.addresses import in_networks, parse_networks, split_addresses
 
@@ -64,14 +65,15 @@ def subnet_obstacles(
         for kind, name in missing_parents(cluster, subnet):
             finding = make_finding("pod.parent", kind=kind, name=name, subnet=subnet.name)
             yield Obstacle(finding, (*_UNUSABLE_SUBNET, f'"{name}" not found'))
-        if unready := unready_object(cluster, subnet):
-            finding = make_finding("pod.parent", "unready", subnet=subnet.name, why=unready.reason)
+        if subnet.failed_condition:
+            finding = make_finding("pod.parent", "unready", subnet=subnet.name, why=subnet.unready_reason)
             yield Obstacle(finding, _UNUSABLE_SUBNET)
     if not needs_free_address:
         return
-    full = list(filter(None, map(full_subnet, subnets)))
+    model = current_model(cluster)
+    full = [problem for subnet in subnets for problem in check_free(model, ObjectStatus.of(subnet), subnet)]
     if len(full) == len(subnets):
-        for finding in check_faults(Health(0.0, cluster.namespace, faults=full)):
+        for finding in cluster_findings(full, {}, model.namespace):
             # A full subnet is only a warning until a pod needs an address from it.
             yield Obstacle(replace(finding, severity=Severity.CRITICAL), ("NoAvailableAddress",))
     elif all(map(_has_no_addresses, subnets)):

@@ -24,21 +24,17 @@ from ko_tui.backend.crashes import (
 )
 from ko_tui.backend.finding import RANK, Severity
 from ko_tui.backend.kinds.pods import Pod
-from ko_tui.backend.model.budget import Budget, choose_pods
+from ko_tui.backend.model.budget import MAX_GATEWAYS, Budget, choose_pods
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.objects import KubeObject
 from ko_tui.backend.source import Cancel
 from ko_tui.backend.status import central
-from ko_tui.backend.status.bfd import bfd_faults, stale_sessions
-from ko_tui.backend.status.bgp_speakers import add_speaker_faults
 from ko_tui.backend.status.command_recorder import CommandRecorder
 from ko_tui.backend.status.components import read_components, read_leases
-from ko_tui.backend.status.custom_resources import add_objects
 from ko_tui.backend.status.database_updates import raft_version, update_databases
 from ko_tui.backend.status.drift import add_drift
 from ko_tui.backend.status.failed_pods import read_failed_pods
 from ko_tui.backend.status.health_check_sources import health_check_faults
-from ko_tui.backend.status.held_back import read_held_back
 from ko_tui.backend.status.invalid_rows import invalid_row_faults
 from ko_tui.backend.status.load_balancer_pods import pending_load_balancers
 from ko_tui.backend.status.lost_endpoints import add_lost_endpoints
@@ -49,14 +45,11 @@ from ko_tui.backend.status.model import (
     PORTS,
     Health,
 )
-from ko_tui.backend.status.nat_gateways import GATEWAYS, add_gateway_faults
 from ko_tui.backend.status.node_logs import repeated_messages
 from ko_tui.backend.status.nodes import list_nodes
-from ko_tui.backend.status.object_states.collect import add_object_states
 from ko_tui.backend.status.placement import read_omitted_nodes
 from ko_tui.backend.status.raft_rules import check_raft
 from ko_tui.backend.status.raft_state import is_unknown
-from ko_tui.backend.status.routing import routing_faults
 from ko_tui.backend.status.rules import evaluate_health
 from ko_tui.backend.status.schedule import CENTRAL_COMMANDS, MAX_NODES, NodeChoice, Schedule, session_schedule
 from ko_tui.backend.status.services import add_empty_services
@@ -127,6 +120,7 @@ def collect_health(
         parts.append(
             _Part(DRIFT, partial(add_drift, cluster, health, nodes, is_repeated, cancel, subnet=subnet))
         )
+    gateways = _gateway_limit(deep=deep and not nodes, is_scheduled=is_scheduled)
     others_read = threading.Event()
 
     def choose(model: Model) -> NodeChoice:
@@ -157,7 +151,11 @@ def collect_health(
             except KoError as error:  # the ports can still be checked
                 health.unread[CHASSIS] = error.what
                 choice = NodeChoice()
-            subjects = _Part(PORTS, partial(_add_subjects, model, health, nodes, subnet, choice, inside_pods))
+            budget = Budget(frozenset(choice.due), frozenset(choice.kept), gateways=gateways)
+            subjects = _Part(
+                PORTS,
+                partial(_add_subjects, model, health, nodes, subnet, budget, inside_pods, packets=packets),
+            )
             _read_parts(
                 [subjects, *_node_parts(cluster, health, choice, cancel, logs=logs, packets=packets)],
                 health,
@@ -170,11 +168,6 @@ def collect_health(
             _Part("EndpointSlices", partial(add_lost_endpoints, cluster, health, cancel)),
             _Part("OVN_Northbound", partial(_add_invalid_rows, cluster, health)),
         ]
-        if deep and not nodes:
-            gateways = partial(
-                add_gateway_faults, cluster, health, cancel, every=all_nodes, repeated=is_repeated
-            )
-            last.append(_Part(GATEWAYS, gateways))
         _read_parts(last, health, cancel)
     _mark_unknown(health)
     health.not_queried = sum(not chassis.was_queried for chassis in health.chassis) if deep else 0
@@ -182,8 +175,14 @@ def collect_health(
     health.commands = recorder.commands()
     health.sort()
     schedule.record_trouble(_troubled_nodes(health), central=_central_is_troubled(health))
-    _add_findings(cluster, health, nodes, subnet)
+    _add_findings(cluster, health, nodes)
     return health
+
+
+def _gateway_limit(*, deep: bool, is_scheduled: bool) -> int | None:
+    if not deep:
+        return 0
+    return MAX_GATEWAYS if is_scheduled else None
 
 
 def _read_parts(parts: Sequence[_Part], health: Health, cancel: Cancel | None) -> None:
@@ -207,15 +206,17 @@ def _add_subjects(
     health: Health,
     nodes: Collection[str],
     subnet: str,
-    choice: NodeChoice,
+    budget: Budget,
     inside_pods: Callable[[Endpoint], bool] | None,
+    *,
+    packets: bool,
 ) -> None:
     """Check the ports and nodes, with what commands show on the chosen nodes."""
     pods: list[Endpoint] = []
     if inside_pods:
         pods = list(filter(inside_pods, endpoints_in_scope(model.cluster, nodes)))
-    model.set_budget(Budget(frozenset(choice.due), frozenset(choice.kept), choose_pods(pods)))
-    add_checked(model, health, check_scope(model, nodes, subnet), nodes)
+    model.set_budget(replace(budget, pods=choose_pods(pods)))
+    add_checked(model, health, check_scope(model, nodes, subnet, packets=packets), nodes)
     if inside_pods:
         add_entered_pods(model, health, pods)
 
@@ -223,13 +224,7 @@ def _add_subjects(
 def _node_parts(
     cluster: Cluster, health: Health, choice: NodeChoice, cancel: Cancel | None, *, logs: bool, packets: bool
 ) -> Iterator[_Part]:
-    if not choice.nodes:
-        return
-    yield _Part(N_("BFD sessions"), lambda: health.faults.extend(stale_sessions(cluster, choice, cancel)))
-    if packets:
-        return
-    yield _Part(N_("BGP speakers"), partial(add_speaker_faults, cluster, health, choice, cancel))
-    if logs:
+    if choice.nodes and logs and not packets:
         yield _Part("logs", lambda: health.faults.extend(repeated_messages(cluster, choice, cancel)))
 
 
@@ -257,9 +252,6 @@ def _central_parts(
 
 def _logical_network_parts(cluster: Cluster, health: Health, cancel: Cancel | None) -> list[_Part]:
     return [
-        _Part(N_("Kube-OVN objects"), partial(add_objects, cluster, health, cancel)),
-        _Part(N_("Kube-OVN objects"), lambda: health.faults.extend(routing_faults(cluster, cancel))),
-        _Part(N_("BFD sessions"), lambda: health.faults.extend(bfd_faults(cluster))),
         _Part(LOAD_BALANCERS, lambda: health.faults.extend(health_check_faults(cluster))),
     ]
 
@@ -277,9 +269,7 @@ def _control_plane_parts(
         _Part("leases", lambda: health.leases.extend(read_leases(cluster, cancel))),
         _Part(N_("leader endpoints"), partial(central.add_leader_endpoints, cluster, health)),
         _Part("restore", partial(central.add_restore, cluster, health)),
-        _Part(N_("object states"), partial(add_object_states, cluster, health, cancel)),
         _Part(N_("waiting pods"), lambda: health.waiting.extend(read_waiting_pods(cluster))),
-        _Part(N_("Kube-OVN objects"), lambda: health.held_back.update(read_held_back(cluster))),
         _Part(N_("southbound rows"), partial(add_untranslated_rows, cluster, health, cancel)),
         _Part(LOAD_BALANCERS, partial(add_empty_services, cluster, health)),
         _Part(LOAD_BALANCERS, lambda: health.faults.extend(pending_load_balancers(cluster))),
@@ -314,13 +304,11 @@ def _central_is_troubled(health: Health) -> bool:
     )
 
 
-def _add_findings(cluster: Cluster, health: Health, nodes: Collection[str], subnet: str) -> None:
+def _add_findings(cluster: Cluster, health: Health, nodes: Collection[str]) -> None:
     """Apply the rules. Only a state of the whole cluster is added to its trends and its timeline."""
     if nodes:
         trends = HealthTrends()
         health.keep_nodes(nodes)
-        if subnet:
-            health.keep_subnet(subnet)
     else:
         trends = cluster.cache.get("health-history", HealthTrends, max_age=math.inf).value
         health.timeline = record_timeline(cluster, health) if cluster.live else None

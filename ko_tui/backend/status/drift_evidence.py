@@ -18,8 +18,8 @@ from ko_tui.backend.drift.difference import Difference
 from ko_tui.backend.drift.progress import last_change
 from ko_tui.backend.finding import Finding
 from ko_tui.backend.kinds.registry import KINDS
+from ko_tui.backend.network.objects.subject import kubectl_command
 from ko_tui.backend.source import EVENTS
-from ko_tui.backend.status.object_states.lists import kubectl_command
 from ko_tui.backend.status.pod_messages import controller_errors, is_failed_attempt
 from ko_tui.errors import KoError
 from ko_tui.i18n import join, tr

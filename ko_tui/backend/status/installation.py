@@ -116,9 +116,7 @@ def check_default_vpc(cluster: Cluster) -> list[Finding]:
         routes = len(many(router["static_routes"]))
         if policies and routes:  # otherwise the status has a finding
             checks.append(
-                make_finding(
-                    "router.policies", "ok", name=flags.cluster_router, policies=policies, routes=routes
-                )
+                make_finding("router.policies", name=flags.cluster_router, policies=policies, routes=routes)
             )
     for switch in cluster.rows(
         "nb", "Logical_Switch", ("name", "load_balancer"), record=flags.default_ls

@@ -17,6 +17,8 @@ from ko_tui.backend.kinds.containers import image_tag
 from ko_tui.backend.model.checks import CheckResult
 from ko_tui.backend.model.nodes import CONNECTED
 from ko_tui.backend.model.problem import Problem
+from ko_tui.backend.network.gateways.nat import GATEWAYS
+from ko_tui.backend.network.gateways.pods import NAT_GATEWAY
 from ko_tui.backend.network.nodes.conditions import NotReady
 from ko_tui.backend.network.nodes.subject import NodeSubject
 from ko_tui.backend.operations.members import RaftMember, describe_unreached
@@ -189,20 +191,6 @@ class WaitingPod(Struct, frozen=True):
     cause: str = ""
 
 
-class UnreadyObject(Struct, frozen=True):
-    """An object of Kube-OVN that is not ready, or whose last change failed. ``reason`` is "" if none is known."""
-
-    kind: str
-    name: str
-    reason: str = ""
-    refers_to: str = ""  # the EIP or gateway that it uses, or the object that is missing
-    nodes: tuple[str, ...] = ()  # where it is not ready
-    missing: bool = False  # the object that it refers to does not exist
-    serves: str = ""  # what a NAT rule translates: an address, a network or a subnet's name
-    target: str = ""  # the kind of refers_to
-    field: str = ""  # of its spec, which names refers_to
-
-
 class RestoreHealth(Struct, frozen=True):
     """An unfinished restore of the northbound database.
 
@@ -261,9 +249,6 @@ class Health(Struct):
     components: list[ComponentHealth] = field(default_factory=list)
     failed_pods: list[FailedPod] = field(default_factory=list)
     omitted: list[OmittedNode] = field(default_factory=list)
-    held_back: dict[str, set[str]] = field(
-        default_factory=dict
-    )  # a rejected Subnet -> waiting nodes and pods
     leases: list[LeaseHealth] = field(default_factory=list)
     chassis: list[ChassisHealth] = field(default_factory=list)
     faults: list[Finding] = field(default_factory=list)
@@ -273,7 +258,6 @@ class Health(Struct):
     southbound_unchecked: str = ""  # why the southbound rows were not compared
     endpoints: list[LeaderEndpoint] = field(default_factory=list)
     waiting: list[WaitingPod] = field(default_factory=list)
-    unready: list[UnreadyObject] = field(default_factory=list)
     checked: CheckResult = field(default_factory=CheckResult)
     entered_pods: set[str] = field(default_factory=set)  # those that the checks have looked into
     restore: RestoreHealth | None = None
@@ -344,6 +328,9 @@ class Health(Struct):
         for item in self.drift.unchecked:
             if not item.is_error:  # those are in ``unread``
                 kinds_by_reason.setdefault(item.reason, []).append(item.kind)
+        for error in self.checked.errors:
+            if error.source == GATEWAYS and not error.is_error:
+                kinds_by_reason.setdefault(error.reason, []).append(NAT_GATEWAY)
         if self.southbound_unchecked:
             kinds_by_reason.setdefault(self.southbound_unchecked, []).append("OVN_Southbound")
         return [(join(", ", dict.fromkeys(kinds)), reason) for reason, kinds in kinds_by_reason.items()]
@@ -437,12 +424,6 @@ class Health(Struct):
         """Remove what concerns only other nodes."""
         self.faults = [fault for fault in self.faults if fault.facts.get("node", "") in ("", *nodes)]
         self.omitted = [item for item in self.omitted if item.node in nodes]
-
-    def keep_subnet(self, subnet: str) -> None:
-        """Remove what concerns only other subnets."""
-        self.faults = [fault for fault in self.faults if fault.key != "subnet.full" or fault.object == subnet]
-        self.faults = [fault for fault in self.faults if fault.facts.get("subnet", subnet) == subnet]
-        self.unready = [item for item in self.unready if item.kind != "Subnet" or item.name == subnet]
 
     def sort(self) -> None:
         """Sort what parallel reads have added, so that the same state is always shown the same way."""

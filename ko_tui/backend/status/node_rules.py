@@ -6,9 +6,11 @@ from collections.abc import Collection, Iterator, Mapping
 
 from msgspec.structs import replace
 
+from ko_tui.backend.drift.difference import Difference
 from ko_tui.backend.finding import Finding, caused_by, make_finding
 from ko_tui.backend.model.findings import cluster_findings, summarize
 from ko_tui.backend.model.problem import Problem
+from ko_tui.backend.network.gateways.routes import DeadRoute
 from ko_tui.backend.network.nodes.conditions import NotReady
 from ko_tui.backend.network.nodes.daemons import ControllerStopped, Disconnected, NotSaved, OvsPodNotReady
 from ko_tui.backend.network.ports.rows import Disabled, Missing, SharedAddress, WrongMac
@@ -17,6 +19,7 @@ from ko_tui.backend.status.model import Health
 from ko_tui.backend.status.raft_rules import redundancy_effect
 from ko_tui.backend.status.raft_state import lost_servers
 from ko_tui.i18n import join
+from ko_tui.ovn.addresses import in_networks
 from ko_tui.util.regex import regex
 
 _DIFFERENCES = {
@@ -86,6 +89,8 @@ def check_problems(health: Health) -> Iterator[Finding]:
 def _is_covered(health: Health, problem: Problem, differing: Collection[tuple[str, str]]) -> bool:
     if isinstance(problem, PortProblem):
         return any((name, problem.subject.port) in differing for name in _DIFFERENCES.get(problem.key, ()))
+    if isinstance(problem, DeadRoute):
+        return any(_cuts_off(item, problem) for item in health.drift.differences)
     if isinstance(problem, OvsPodNotReady):
         return any(
             component.name.startswith("ovs-ovn") and component.lacks_pods for component in health.components
@@ -96,6 +101,19 @@ def _is_covered(health: Health, problem: Problem, differing: Collection[tuple[st
         and not isinstance(problem, ControllerStopped)
         and not health.has_leader("sb")
     )
+
+
+def _cuts_off(link: Difference, route: DeadRoute) -> bool:
+    """Return whether a link has the network of a next hop. That of a missing external port may not be known."""
+    if link.facts.get("router") != route.subject.name or link.case not in (
+        "switch",
+        "router_port",
+        "external",
+        "peering",
+    ):
+        return False
+    networks = str(link.facts.get("networks", ""))
+    return in_networks(route.hop, networks) if networks else link.case == "external" and not link.uuid
 
 
 def _wrong_port(health: Health) -> Finding | None:

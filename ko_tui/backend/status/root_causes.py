@@ -8,11 +8,12 @@ from functools import partial
 from ko_tui.backend.cluster.clock import STARTUP_SECONDS
 from ko_tui.backend.cluster.pods import CNI
 from ko_tui.backend.finding import Finding, caused_by
+from ko_tui.backend.network.objects.readiness import Unready
+from ko_tui.backend.network.subnets.held_back import NodeInSubnet
 from ko_tui.backend.status.model import FailedPod, Health
 from ko_tui.backend.status.placement import OVS
 
 _Test = Callable[[Finding], bool]
-_NODE_KEY = "node//"  # of the endpoint of a node
 _WITHOUT_DAEMON = {OVS: ("chassis.missing", "chassis.silent"), CNI: ("chassis.missing",)}
 
 
@@ -37,13 +38,9 @@ def _test_for(health: Health, root: Finding) -> _Test | None:
     """Return the test for the consequences of a finding; None if it is not about a setting."""
     if root.key == "daemonset.omits" and root.object in _WITHOUT_DAEMON:
         return partial(_lacks_daemon, health, root.object, set(root.facts["objects"]))
-    if root.key == "object.not_ready" and root.facts["kind"] == "Subnet":
-        held = {name for subnet in root.facts["objects"] for name in health.held_back.get(subnet, ())}
-        return partial(_lacks_address, health, held) if held else None
-    if root.key == "address.node":
-        nodes = {fault.object for fault in health.faults if fault.key == root.key}
-        return partial(_lacks_address, health, nodes)
-    return None
+    causes = (problem for problem in health.checked.problems if problem.key == root.key)
+    held = {name for cause in causes if isinstance(cause, (Unready, NodeInSubnet)) for name in cause.held}
+    return partial(_lacks_address, health, held) if held else None
 
 
 def _failed_pods(health: Health, finding: Finding) -> list[FailedPod]:
@@ -70,6 +67,4 @@ def _lacks_address(health: Health, held: set[str], finding: Finding) -> bool:
         )
     if finding.key == "controller.pods_wait":
         return all(pod.pod in held for pod in health.waiting if pod.seconds > STARTUP_SECONDS)
-    if finding.key in ("node.no_port", "port.missing"):
-        return all(name.removeprefix(_NODE_KEY) in held for name in finding.facts["objects"])
     return False

@@ -53,8 +53,6 @@ RULES: tuple[Callable[[Health], Iterator[Finding]], ...] = (
     central_rules.check_leader_services,
     component_rules.check_versions,
     growth_rules.check_table_sizes,
-    object_rules.check_unready_nat,
-    object_rules.check_unready_objects,
 )
 """Findings of the same severity keep this order, so causes come before their effects."""
 

@@ -25,20 +25,36 @@ from ko_tui.backend.model.nodes import (
     flow_count,
     ovs_pod_name,
 )
-from ko_tui.backend.model.object_subject import ObjectAudit, ObjectSubject
+from ko_tui.backend.model.object_subject import ObjectSubject
 from ko_tui.backend.model.pods import INSIDE_PODS, pod_links
 from ko_tui.backend.model.ports import all_bindings
-from ko_tui.backend.model.problem import Subject
+from ko_tui.backend.model.problem import Problem, Subject
 from ko_tui.backend.model.unread import UnreadError
+from ko_tui.backend.network.gateways.nat import GATEWAYS
 from ko_tui.backend.network.nodes.registration import ChassisHost
 from ko_tui.backend.network.nodes.subject import NodeSubject
+from ko_tui.backend.network.object_checks import AUDITS, SOURCES, TOPOLOGY
 from ko_tui.backend.network.ports.subject import Nic, Port, needs_port
 from ko_tui.backend.source import ForbiddenError, NotInSnapshotError, advice_for_inconclusive
 from ko_tui.backend.status.model import CHASSIS, NODE_CONDITIONS, PORTS, TUNNELS, ChassisHealth, Health
 from ko_tui.i18n import tr
 
-_ALL_SUBJECTS = (NodeSubject, ChassisHost, Nic, Port, ObjectSubject, ObjectAudit)
-_PARTS = {"Chassis": CHASSIS, "Node": NODE_CONDITIONS, OPEN_VSWITCH: TUNNELS, INSIDE_PODS: INSIDE_PODS}
+_ALL_SUBJECTS: tuple[type[Subject], ...] = (
+    NodeSubject,
+    ChassisHost,
+    Nic,
+    Port,
+    ObjectSubject,
+    *TOPOLOGY,
+    *AUDITS,
+)
+_PARTS = {
+    "Chassis": CHASSIS,
+    "Node": NODE_CONDITIONS,
+    OPEN_VSWITCH: TUNNELS,
+    INSIDE_PODS: INSIDE_PODS,
+    **SOURCES,
+}
 """The name in ``Health.unread`` by the source of a fact. Any other is PORTS."""
 
 
@@ -57,7 +73,7 @@ def status_model(cluster: Cluster, *, is_repeated: bool) -> Iterator[Model]:
         cluster.cache.put("status model", model)
 
 
-def check_scope(model: Model, nodes: Collection[str], subnet: str) -> CheckResult:
+def check_scope(model: Model, nodes: Collection[str], subnet: str, *, packets: bool = False) -> CheckResult:
     """Check some ``nodes`` with their NICs, or only those in a ``subnet``; without nodes, everything."""
     if not nodes:
         return check_all(model, *_ALL_SUBJECTS)
@@ -67,7 +83,19 @@ def check_scope(model: Model, nodes: Collection[str], subnet: str) -> CheckResul
     with suppress(UnreadError):  # the checks of the nodes report it
         subjects += ChassisHost.all(model)
         subjects += (Port.named(port.name) for port in all_bindings(model).ports.values() if port.type)
-    return check_subjects(model, subjects)
+    result = check_subjects(model, subjects, types=TOPOLOGY if packets else TOPOLOGY + AUDITS)
+    return replace(
+        result, problems=[item for item in result.problems if not _is_out_of_scope(item, nodes, subnet)]
+    )
+
+
+def _is_out_of_scope(problem: Problem, nodes: Collection[str], subnet: str) -> bool:
+    """Return whether a problem concerns only another node, or another subnet."""
+    subject = problem.subject
+    kind = subject.owner.kind if subject.owner else ""
+    node = subject.name if kind == "Node" and not subject.node else subject.node
+    own = subject.name if kind == "Subnet" else problem.facts().get("subnet", subnet)
+    return (node not in ("", *nodes) and not isinstance(subject, ChassisHost)) or subnet not in ("", own)
 
 
 def endpoints_in_scope(cluster: Cluster, nodes: Collection[str]) -> Sequence[Endpoint]:
@@ -86,7 +114,7 @@ def add_checked(model: Model, health: Health, result: CheckResult, nodes: Collec
     silent = {chassis.node for chassis in health.chassis if chassis.problem}
     for error in result.errors:
         # The comparison reports the pods that may not be listed, and ``pods_not_read`` those that may not be entered.
-        is_reported = not error.is_error and error.source in ("Pod", INSIDE_PODS)
+        is_reported = not error.is_error and error.source in ("Pod", INSIDE_PODS, GATEWAYS)
         if not is_reported and error.node not in silent:
             health.unread[_PARTS.get(error.source, PORTS)] = error.reason
 

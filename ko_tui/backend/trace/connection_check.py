@@ -16,8 +16,8 @@ from ko_tui.backend.cluster.endpoints import Endpoint
 from ko_tui.backend.cluster.packet_findings import verdict_finding
 from ko_tui.backend.diagnosis.cause import UNNAMED_CAUSES, CauseDetail, find_cause
 from ko_tui.backend.diagnosis.model import LOST_REPLY
-from ko_tui.backend.diagnosis.nat_gateway import GatewayPass
 from ko_tui.backend.finding import Finding
+from ko_tui.backend.network.gateways.pods import GatewayPass
 from ko_tui.backend.source import Cancel
 from ko_tui.backend.trace.deciding_packet import trace_deciding_packet, trace_worst_next_hop
 from ko_tui.backend.trace.gateway import pass_gateway, requests_sent_back

@@ -12,11 +12,11 @@ from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.endpoints import Endpoint, node_endpoint, pod_endpoints, service_endpoint
 from ko_tui.backend.cluster.lookup import NotTraceableError
 from ko_tui.backend.cluster.port_bindings import port_bindings
-from ko_tui.backend.diagnosis.gateway_rules import missing_address_advice, missing_dnat_advice
-from ko_tui.backend.diagnosis.nat_gateway import find_dnat_object, missing_address, read_nat_rules
+from ko_tui.backend.diagnosis.gateway_rules import missing_address_advice, missing_rule_advice
 from ko_tui.backend.kinds.nat_gateways import IptablesEIP
 from ko_tui.backend.kinds.nodes import Node
 from ko_tui.backend.kinds.services import Service, ServicePort
+from ko_tui.backend.network.gateways.pods import find_dnat_object, missing_address, read_nat_rules
 from ko_tui.backend.network.services.backends import SERVICE_NAME_LABEL, Backend, backends_in, proxy_backends
 from ko_tui.backend.objects import KubeObject
 from ko_tui.backend.source import (
@@ -205,7 +205,7 @@ class _EntranceSearch:
         if rule is None:
             raise NotTraceableError(
                 tr("NAT gateway {gateway} has no DNAT rule for {address} and this port.", **values),
-                missing_dnat_advice(find_dnat_object(self.cluster, flow)),
+                missing_rule_advice(find_dnat_object(self.cluster, flow)),
             )
         requested = (backend for backend in rule.to if request.backend in (backend, split_port(backend)[0]))
         internal, port = split_port(next(requested, rule.to[0]))

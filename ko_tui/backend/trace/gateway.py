@@ -5,8 +5,8 @@ from __future__ import annotations
 import ipaddress
 
 from ko_tui.backend.cluster.connection import Cluster
-from ko_tui.backend.diagnosis.nat_gateway import FROM_VPC, GatewayPass, gateway_behind, read_gateway_pass
 from ko_tui.backend.model.ports import known_bindings
+from ko_tui.backend.network.gateways.pods import FROM_VPC, GatewayPass, gateway_behind, read_gateway_pass
 from ko_tui.backend.source import Cancel
 from ko_tui.backend.trace.model import TraceResult
 from ko_tui.backend.trace.request import TraceRequest

@@ -15,7 +15,9 @@ from ko_tui.backend.diagnosis.model import Diagnosis
 from ko_tui.backend.drift.compare import cluster_drift
 from ko_tui.backend.finding import Finding
 from ko_tui.backend.flows.openflow import DUMP_GROUPS
-from ko_tui.backend.model.checks import CheckResult
+from ko_tui.backend.model.checks import CheckResult, check_all
+from ko_tui.backend.model.model import Model
+from ko_tui.backend.network.gateways.routes import LogicalRouter, OwnHop, OwnHopOfPod
 from ko_tui.backend.network.policies.explanations import overriding_exceptions
 from ko_tui.backend.network.policies.peers import Peer
 from ko_tui.backend.network.ports.rows import SharedAddress
@@ -27,7 +29,6 @@ from ko_tui.backend.status import drift_evidence
 from ko_tui.backend.status.drift import add_drift
 from ko_tui.backend.status.model import Health
 from ko_tui.backend.status.node_rules import check_problems
-from ko_tui.backend.status.routing import routing_faults
 from ko_tui.backend.trace.endpoint_selection import hashed_fields
 from ko_tui.backend.trace.request import parse_line
 from ko_tui.backend.trace.whole import trace_request
@@ -67,21 +68,18 @@ def change_gets(session: Session, resource: object, change: Any) -> None:
     session.source.get = changed  # type: ignore[method-assign,assignment]
 
 
-@pytest.mark.parametrize(("priority", "key"), [(29250, "pod_own_hop"), (29100, "policy_own_hop")])
-def test_a_policy_to_the_routers_own_address_in_a_trace(priority: int, key: str) -> None:
+def test_a_flow_to_the_routers_own_address_without_such_a_policy() -> None:
     flows = changed_model().rows("sb", "Logical_Flow", ("_uuid", "match", "actions")).value
     (flow,) = (row for row in flows if row["match"] == f"ip4.src == ${NODE_GROUP}")
     actions = "reg0 = 100.64.0.1;" + str(flow["actions"]).partition(";")[2]
-    changed = changed_model(
-        ("sb", "Logical_Flow", str(flow["_uuid"]), {"actions": actions, "priority": priority})
-    )
-    assert diagnosis_of(changed, "default/server 8.8.8.8 icmp").deciding.key == key
+    changed = changed_model(("sb", "Logical_Flow", str(flow["_uuid"]), {"actions": actions}))
+    assert diagnosis_of(changed, "default/server 8.8.8.8 icmp").deciding.key == "own_hop"
 
 
 def test_a_policy_to_the_routers_own_address_in_the_status(real: ChangedCluster) -> None:
-    def own_hops() -> list[tuple[str, str]]:
-        faults = routing_faults(real.session)
-        return [(fault.facts["case"], fault.facts["hop"]) for fault in faults if fault.key == "route.own_hop"]
+    def own_hops() -> list[tuple[type, str]]:
+        problems = check_all(Model(real.session), LogicalRouter).problems
+        return [(type(problem), problem.hop) for problem in problems if isinstance(problem, OwnHop)]
 
     assert not own_hops()
     policy = {
@@ -91,7 +89,7 @@ def test_a_policy_to_the_routers_own_address_in_the_status(real: ChangedCluster)
         "nexthops": "100.64.0.1",
     }
     real.insert("Logical_Router_Policy", policy, ("Logical_Router", "ovn-cluster", "policies"))
-    assert own_hops() == [("pod", "100.64.0.1")]
+    assert own_hops() == [(OwnHopOfPod, "100.64.0.1")]
 
 
 def test_a_pod_with_an_eip_does_not_belong_in_the_group_of_its_node() -> None:

@@ -9,8 +9,9 @@ from typing import Any
 import pytest
 from msgspec.structs import replace
 
-from ko_tui.backend.inventory.map_entry import MapEntry
+from ko_tui.backend.inventory.map_entry import MapEntry, all_problems
 from ko_tui.backend.inventory.network_map import NetworkMap, network_map
+from ko_tui.backend.network.ports.binding import GatewayUnbound
 from ko_tui.backend.objects import KubeObject, Metadata
 from ko_tui.backend.source import ForbiddenError, Resource
 from ko_tui.cli.entry import main
@@ -82,10 +83,11 @@ def test_in_chinese(model: list[MapEntry]) -> None:
 
 def test_what_is_wrong_has_a_sentence(broken: list[MapEntry]) -> None:
     shown = text(broken)
-    assert "not active on any node" in shown and "No node hosts it: external connections fail" in shown
+    assert "not active on any node" in shown
+    assert GatewayUnbound.key in {problem.key for problem in all_problems(broken)}
     assert "Overlaps vpc2-net in the same VPC: routes are ambiguous" in shown
     assert "VPC vpc2 has no matching peering: no packets pass" in shown
-    assert "No gateway node: external connections fail" in shown
+    assert "Subnet central has no ready gateway node" in shown
     assert "198.51.100.7  DNAT TCP 80 to 10.99.0.3 port 8080" in shown
     assert "IptablesDnatRule is not ready" in shown
 
@@ -107,11 +109,11 @@ def test_the_command_line(capsys: pytest.CaptureFixture[str]) -> None:
 
 
 def test_what_could_not_be_checked_makes_the_map_unknown(monkeypatch: pytest.MonkeyPatch) -> None:
-    def refuse(*_: object) -> None:
+    def refuse(*_: object, **__: object) -> None:
         raise ForbiddenError("not allowed")
 
-    monkeypatch.setattr("ko_tui.backend.inventory.map_facts.port_bindings", refuse)
-    monkeypatch.setattr("ko_tui.backend.inventory.map_facts.routing_faults", refuse)
+    monkeypatch.setattr("ko_tui.backend.model.ports.port_bindings", refuse)
+    monkeypatch.setattr("ko_tui.backend.network.gateways.routes.unused_routes", refuse)
     result = NetworkMap().run(changed_model())
     assert result.ok is None
     assert [finding.key for finding in result.findings].count("unread") == 2

@@ -10,7 +10,7 @@ import pytest
 
 from ko_tui.backend.cluster.cache import TtlCache
 from ko_tui.backend.cluster.runner import CommandRun
-from ko_tui.backend.diagnosis.nat_gateway import read_nat_rules
+from ko_tui.backend.network.gateways.pods import read_nat_rules
 from ko_tui.backend.objects import KubeObject, Metadata
 from ko_tui.backend.source import PodRef, ProgramStartError
 from ko_tui.ovn.output.nat_rules import NatPacket, read_rules, read_shared_rules, translating_rule

@@ -8,7 +8,7 @@ from collections.abc import Iterator
 import pytest
 
 from ko_tui.backend.cluster.endpoints import Endpoint
-from ko_tui.backend.diagnosis import nat_gateway
+from ko_tui.backend.network.gateways import pods as nat_gateway
 from ko_tui.backend.reach import reachability as tracing
 from ko_tui.backend.reach.reachability import reach
 from ko_tui.backend.reach.result import Reach, as_seen_from

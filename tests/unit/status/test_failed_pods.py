@@ -25,9 +25,8 @@ from ko_tui.backend.snapshot.redaction.text import TextRedactor
 from ko_tui.backend.source import EVENTS, ApiUnavailableError, ForbiddenError, Listing, PodRef, Resource
 from ko_tui.backend.status.components import component_pods, read_components
 from ko_tui.backend.status.failed_pods import MAX_PODS, read_failed_pods
-from ko_tui.backend.status.held_back import read_held_back
 from ko_tui.backend.status.installation import check_controller_log
-from ko_tui.backend.status.model import ChassisHealth, Health, UnreadyObject
+from ko_tui.backend.status.model import ChassisHealth, Health
 from ko_tui.backend.status.placement import read_omitted_nodes
 from ko_tui.backend.status.rules import evaluate_health
 from ko_tui.ovn.explain.log_ending import log_ending

@@ -22,7 +22,6 @@ from ko_tui.backend.network.nodes.daemons import (
 )
 from ko_tui.backend.network.nodes.subject import NodeSubject
 from ko_tui.backend.operations.members import RaftMember
-from ko_tui.backend.status.faults import make_fault
 from ko_tui.backend.status.model import (
     ChassisHealth,
     ComponentHealth,
@@ -180,7 +179,6 @@ CASES: list[tuple[str, Severity, Callable[[Health], object]]] = [
     ("restore.stopped", Severity.WARNING, lambda h: restoring(h, "stopped")),
     ("restore.under_way", Severity.INFO, lambda h: restoring(h, "here")),
     ("restore.under_way", Severity.INFO, lambda h: restoring(h, "elsewhere")),
-    ("bfd.down", Severity.WARNING, lambda h: h.faults.append(make_fault("bfd.down", "10.16.0.9", "vpc1-gw"))),
     ("endpoint.count", Severity.CRITICAL, lambda h: h.endpoints.append(LeaderEndpoint("ovn-sb", ()))),
     ("endpoint.count", Severity.WARNING, lambda h: h.endpoints.append(LeaderEndpoint("ovn-sb", ("a", "b")))),
     ("version.skew", Severity.WARNING, lambda h: h.components.extend(images("v1.14.0", "v1.15.2"))),

@@ -12,18 +12,19 @@ import pytest
 
 from ko_tui.backend.cluster.routes import interface_by_routes
 from ko_tui.backend.controller_flags import ControllerFlags
-from ko_tui.backend.diagnosis import nat_gateway
 from ko_tui.backend.finding import Finding
+from ko_tui.backend.model.checks import CheckResult, check_all
+from ko_tui.backend.model.model import Model
+from ko_tui.backend.network.gateways import pods as nat_gateway
+from ko_tui.backend.network.gateways.nat import NatGatewayPod
 from ko_tui.backend.source import ExecResult, NotInSnapshotError, PodRef
 from ko_tui.backend.status.load_balancer_pods import pending_load_balancers
-from ko_tui.backend.status.model import Health
-from ko_tui.backend.status.nat_gateways import add_gateway_faults
 from ko_tui.ovn.output.nat_rules import NatPacket
 from tests.recorded_objects import LATER, ObjectSource, cluster_of
 
 FOLDER = Path(__file__).parents[2] / "fixtures" / "gateways"
 OBJECTS = json.loads((FOLDER / "objects.json").read_text())
-EIPS = ["IptablesEIP eipf (203.0.113.20)", "IptablesEIP eips01 (203.0.113.32)"]
+EIPS = ["IptablesEIP eipf", "IptablesEIP eips01"]
 DNAT, FIP, SNAT = "IptablesDnatRule dnat01", "IptablesFIPRule fip", "IptablesSnatRule snat01"
 
 
@@ -49,10 +50,8 @@ class Gateway:
         kept = (line for line in lines if not any(text in line for text in self.without))
         return ExecResult("".join(kept).encode(), b"", 0, 0.0)
 
-    def health(self) -> Health:
-        health = Health(0.0)
-        add_gateway_faults(self.cluster, health)
-        return health
+    def check(self) -> CheckResult:
+        return check_all(Model(self.cluster), NatGatewayPod)
 
     def passes(self, destination: str) -> nat_gateway.GatewayPass:
         (pod,) = nat_gateway.gateway_pods(self.cluster, nat_gateway.NAT_GATEWAY)
@@ -73,9 +72,12 @@ class Gateway:
     ],
 )
 def test_what_the_pod_lacks(without: Sequence[str], missing: list[str]) -> None:
-    health = Gateway(*without).health()
-    assert sorted(name for fault in health.faults for name in fault.facts["missing"]) == missing
-    assert not health.not_checked
+    result = Gateway(*without).check()
+    assert (
+        sorted(" ".join(pair) for problem in result.problems for pair in problem.facts()["missing"])
+        == missing
+    )
+    assert not result.unread
 
 
 @pytest.mark.parametrize(
@@ -88,8 +90,8 @@ def test_rules_that_could_not_be_read_are_not_missing(stderr: str, is_unread: bo
                 return ExecResult(b"", stderr.encode(), 1, 0.0)
             return super().exec(pod, argv, **options)
 
-    health = Failing("-A ").health()
-    assert (bool(health.unread), bool(health.faults)) == (is_unread, not is_unread)
+    result = Failing("-A ").check()
+    assert (bool(result.unread), bool(result.problems)) == (is_unread, not is_unread)
 
 
 def changed(name: str, part: str, **fields: Any) -> Any:
@@ -108,14 +110,14 @@ def changed(name: str, part: str, **fields: Any) -> Any:
     ],
 )
 def test_a_rule_that_is_being_changed_is_left_out(objects: Any) -> None:
-    assert not Gateway("-A SHARED_SNAT", objects=objects).health().faults
+    assert not Gateway("-A SHARED_SNAT", objects=objects).check().problems
 
 
 def test_a_pod_that_is_new_or_was_not_saved_is_not_checked() -> None:
     created = max(item["metadata"]["creationTimestamp"] for item in OBJECTS)
     for gateway in (Gateway("-A ", taken_at=created), Gateway(is_saved=False)):
-        health = gateway.health()
-        assert not health.faults and [kinds for kinds, _ in health.not_checked] == ["VpcNatGateway"]
+        result = gateway.check()
+        assert not result.problems and [error.is_error for error in result.errors] == [False]
 
 
 def test_a_packet_passes_by_the_saved_state_of_the_pod() -> None:

@@ -5,9 +5,26 @@ findings/bfd-*.sh show the behaviour of OVN 23.03 and 26.09 that these checks re
 
 from __future__ import annotations
 
+from collections.abc import Iterable, Iterator, Mapping, Sequence
+from ipaddress import ip_interface
+from typing import Self
 
-from ko_tui.backend.model.nodes import TIMEOUT
+from ko_tui.backend.cluster.connection import Cluster
+from ko_tui.backend.cluster.port_bindings import PortBinding
+from ko_tui.backend.cluster.tool_errors import require_success
+from ko_tui.backend.finding import Severity
+from ko_tui.backend.model.facts import fact
+from ko_tui.backend.model.model import Model
+from ko_tui.backend.model.nodes import TIMEOUT, chassis_table, node_fact
+from ko_tui.backend.model.ports import ROWS_MAX_AGE, binding
+from ko_tui.backend.model.problem import Problem, Subject
+from ko_tui.backend.model.unread import SkippedError
+from ko_tui.backend.source import NotInSnapshotError
+from ko_tui.i18n import N_
+from ko_tui.ovn.addresses import in_networks, parse_network
 from ko_tui.ovn.ovsdb.rows import Row
+from ko_tui.util.regex import regex
+
 BFD_SESSIONS = N_("BFD sessions")
 SILENT_SECONDS = 30  # at least; a working session detects a failure much sooner
 _COLUMNS = ("_uuid", "logical_port", "dst_ip", "status", "min_rx", "detect_mult")
@@ -73,7 +90,9 @@ class BfdStale(BfdProblem, frozen=True):
     title = N_("BFD session to {name} is recorded as up, but is down")
     many = N_("{count} BFD sessions are recorded as up, but are down")
     evidence = N_("{port} on {node} has received no BFD packet for {seconds} s")
-    effect = N_("OVN still sends traffic to this next hop. The status can stay up when ovn-controller restarts.")
+    effect = N_(
+        "OVN still sends traffic to this next hop. The status can stay up when ovn-controller restarts."
+    )
     advice = N_(
         "Check the next hop. To stop using it until it responds: ko-tui --allow-write sbctl set BFD {row} status=down"
     )
@@ -104,8 +123,7 @@ def check_session(model: Model, session: BfdSession) -> Iterator[Problem]:
             source = _source_in_other_network(port, session.name)
             yield (BfdFromOtherNetwork if source else BfdDown)(session, session.port, source)
         case "up" if port:
-            with suppress(UnreadError):  # an older snapshot lacks the flows, and a silent node has its own problem
-                yield from _check_packets(model, session, port, row)
+            yield from _check_packets(model, session, port, row)
 
 
 def _check_packets(model: Model, session: BfdSession, port: PortBinding, row: Row) -> Iterator[Problem]:
@@ -115,7 +133,10 @@ def _check_packets(model: Model, session: BfdSession, port: PortBinding, row: Ro
     flows = _incoming_flows(model, node, "udp6" if ":" in session.name else "udp")
     own = {str(ip_interface(network).ip) for network in _networks(port, session.name)}
     # An IPv6 next hop can also send to the link-local address.
-    idle = min((int(seconds) for seconds, address in flows if address in own or address.startswith("fe80:")), default=0)
+    idle = min(
+        (int(seconds) for seconds, address in flows if address in own or address.startswith("fe80:")),
+        default=0,
+    )
     detection_seconds = int(row["min_rx"]) * int(row["detect_mult"]) / 1000
     if idle > max(SILENT_SECONDS, 2 * detection_seconds):
         yield BfdStale(session, port.name, node, idle, row["_uuid"])
@@ -125,7 +146,11 @@ def _check_packets(model: Model, session: BfdSession, port: PortBinding, row: Ro
 def _incoming_flows(cluster: Cluster, node: str, protocol: str) -> Sequence[tuple[str, str]]:
     """Return the idle seconds and the address of each flow."""
     argv = ("ovs-ofctl", "dump-flows", "br-int", f"{protocol},tp_dst=3784")
-    return _INCOMING_FLOW.findall(require_success(cluster.run(cluster.ovs(node), argv, timeout=TIMEOUT)).stdout)
+    try:
+        run = cluster.run(cluster.ovs(node), argv, timeout=TIMEOUT)
+    except NotInSnapshotError:  # an older one
+        raise SkippedError from None
+    return _INCOMING_FLOW.findall(require_success(run).stdout)
 
 
 def _networks(port: PortBinding, hop: str) -> list[str]:
@@ -143,5 +168,3 @@ def _source_in_other_network(port: PortBinding | None, hop: str) -> str:
     except ValueError:  # the column takes any text
         return ""
     return networks[0] if containing and networks[0] not in containing else ""
-
-

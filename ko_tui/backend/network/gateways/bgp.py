@@ -6,8 +6,26 @@ But its image has the client ``gobgp``, which queries it on localhost (Kube-OVN 
 
 from __future__ import annotations
 
+from collections.abc import Iterable, Iterator, Sequence
+from functools import partial
+from typing import NamedTuple, Self
 
-from ko_tui.backend.model.nodes import TIMEOUT
+from ko_tui.backend.cluster.connection import Cluster
+from ko_tui.backend.cluster.runner import kubectl_line
+from ko_tui.backend.kinds.pods import Pod
+from ko_tui.backend.model.ages import is_being_applied
+from ko_tui.backend.model.facts import fact
+from ko_tui.backend.model.model import Model
+from ko_tui.backend.model.nodes import TIMEOUT, node_fact
+from ko_tui.backend.model.problem import Problem, Subject
+from ko_tui.backend.model.slow_reads import SlowRead
+from ko_tui.backend.model.unread import UnreadError
+from ko_tui.backend.network.nodes.subject import NodeSubject
+from ko_tui.backend.source import PODS, PodRef
+from ko_tui.errors import KoError
+from ko_tui.i18n import N_, join, tr
+from ko_tui.util.regex import regex
+
 BGP_SPEAKERS = N_("BGP speakers")
 LIST_NEIGHBORS = ("gobgp", "neighbor")  # its JSON would include the password of the session
 ESTABLISHED = "Establ"
@@ -53,7 +71,9 @@ class NoBgpSession(Problem, frozen=True):
     many = N_("{count} BGP speakers lack a session")
     evidence = "{seen}"
     effect = N_("Its routes are not announced, so external hosts may not reach these addresses.")
-    advice = N_("Compare the addresses, AS numbers and password with the router's, and check TCP port 179: {command}")
+    advice = N_(
+        "Compare the addresses, AS numbers and password with the router's, and check TCP port 179: {command}"
+    )
     seen: str
     command: str
 
@@ -89,13 +109,21 @@ def check_speaker(model: Model, speaker: BgpSpeaker) -> Iterator[Problem]:
 @fact(BGP_SPEAKERS)
 def _speakers(model: Model) -> Sequence[tuple[Pod, str]]:
     pods = map(Pod, model.cluster.source.list(PODS, namespace=model.namespace).items)
-    return [(pod, each.name) for pod in pods if pod.is_running for each in pod.containers if each.name in _CONTAINERS]
+    return [
+        (pod, each.name)
+        for pod in pods
+        if pod.is_running
+        for each in pod.containers
+        if each.name in _CONTAINERS
+    ]
 
 
 @node_fact
 def _neighbors(cluster: Cluster, node: str, speaker: BgpSpeaker) -> Sequence[Neighbor]:
     try:
-        run = cluster.run(PodRef(cluster.namespace, speaker.name, speaker.container), LIST_NEIGHBORS, timeout=TIMEOUT)
+        run = cluster.run(
+            PodRef(cluster.namespace, speaker.name, speaker.container), LIST_NEIGHBORS, timeout=TIMEOUT
+        )
     except KoError as error:
         raise UnreadError.of(error, BGP_SPEAKERS, node) from None
     if neighbors := parse_neighbors(run.stdout):
@@ -114,5 +142,3 @@ def _describe(neighbor: Neighbor) -> str:
     if neighbor.duration == "never":
         return tr("{peer} was never established", peer=peer)
     return tr("{peer} has been down for {duration}", peer=peer, duration=neighbor.duration)
-
-

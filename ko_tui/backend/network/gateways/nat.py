@@ -6,9 +6,40 @@ vpc_nat_gateway.go). A pod that gets a new network namespace, as after a reboot,
 
 from __future__ import annotations
 
+from collections.abc import Iterable, Iterator, Sequence
+from functools import partial
+from typing import NamedTuple, Self
 
-
-from ko_tui.backend.network.gateways.pods import MAX_AGE
+from ko_tui.backend.cluster.question import THIS_QUESTION
+from ko_tui.backend.finding import Severity
+from ko_tui.backend.kinds.nat_gateways import IptablesEIP
+from ko_tui.backend.model.ages import is_within
+from ko_tui.backend.model.facts import fact
+from ko_tui.backend.model.findings import join_first
+from ko_tui.backend.model.model import Model
+from ko_tui.backend.model.path import PacketPath
+from ko_tui.backend.model.problem import Problem, Subject
+from ko_tui.backend.model.slow_reads import SlowRead
+from ko_tui.backend.model.unread import UnreadError
+from ko_tui.backend.network.gateways.pods import (
+    MAX_AGE,
+    NAT_GATEWAY,
+    gateway_name,
+    gateway_pods,
+    is_readable,
+    object_rules,
+    pod_rules,
+    read_addresses,
+    started_at,
+)
+from ko_tui.backend.network.objects import readiness  # noqa: F401 (registers the check)
+from ko_tui.backend.network.objects.subject import ObjectStatus, kubectl_command
+from ko_tui.backend.objects import KubeObject
+from ko_tui.errors import KoError
+from ko_tui.i18n import N_, tr
+from ko_tui.ovn.object_ref import ObjectRef
+from ko_tui.ovn.output.nat_rules import NatRule, has_rule
+from ko_tui.ovn.verdict import Verdict
 
 KEPT_SECONDS = 600.0  # for which an open screen keeps the state of an unchanged pod
 RETRY_SECONDS = 120.0  # the same for a pod that lacks something, or could not be read
@@ -27,12 +58,16 @@ class NatGatewayPod(Subject, frozen=True):
     @classmethod
     def all(cls, model: Model) -> Iterator[Self]:
         """Yield the pods of the gateways with a ready EIP. Raises UnreadError after the budget's last one."""
+        limit = model.read(_limit)
+        if limit == 0:
+            return
         used = {eip.spec.gateway for eip in _ready_eips(model)}
         pods = [pod for pod in _running_pods(model) if gateway_name(pod) in used] if used else []
-        limit = model.budget.gateways if model.budget and model.cluster.live else None
         yield from map(cls.of, pods[:limit])
         if limit and len(pods) > limit:
-            raise _unchecked(tr("Only the {count} most recently started gateway pods were read.", count=limit))
+            raise _unchecked(
+                tr("Only the {count} most recently started gateway pods were read.", count=limit)
+            )
 
     @property
     def owner(self) -> ObjectRef:
@@ -75,6 +110,10 @@ class _Wanted(NamedTuple):
         return f"{self.kind} {self.name} ({self.address})" if self.address else f"{self.kind} {self.name}"
 
 
+def nat_subjects(pod: KubeObject, kind: str, name: str) -> list[Subject]:
+    """Return the subjects whose problems can keep an EIP or a rule out of a gateway's pod."""
+    return [NatGatewayPod.of(pod), ObjectStatus(name, "", kind)]
+
 
 @NatGatewayPod.check
 def check_applied(model: Model, gateway: NatGatewayPod) -> Iterator[Problem]:
@@ -114,7 +153,15 @@ def _read_lacking(model: Model, pod: KubeObject, wanted: Sequence[_Wanted]) -> l
         rules = pod_rules(model.cluster, pod, 4, None, max_age=model.max_age(MAX_AGE))
     except KoError as error:
         return UnreadError.of(error, GATEWAYS)
-    return [item for item in wanted if not (has_rule(rules, item.rule) if item.rule else item.address in addresses)]
+    return [
+        item
+        for item in wanted
+        if not (has_rule(rules, item.rule) if item.rule else item.address in addresses)
+    ]
+
+
+def _limit(model: Model) -> int | None:
+    return model.budget.gateways if model.budget else None
 
 
 def _unchecked(reason: str) -> UnreadError:
@@ -137,5 +184,3 @@ def _wanted(model: Model, gateway: str) -> Iterator[_Wanted]:
         has_its_eip = addresses.get(item.spec.eip) == item.status.v4_ip
         if has_its_eip and not item.is_changing and not item.metadata.deletion_timestamp:
             yield _Wanted(item.kind, item.name, rule=rule)
-
-

@@ -2,8 +2,27 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterable, Iterator, Mapping, Sequence
+from typing import Self
 
-from ko_tui.backend.cluster.static_routes import POD_GATEWAY_PRIORITY, looping_policies, router_rows, unused_routes
+from ko_tui.backend.cluster.controller import controller_release
+from ko_tui.backend.cluster.static_routes import (
+    POD_GATEWAY_PRIORITY,
+    LoopingPolicy,
+    UnusedRoute,
+    looping_policies,
+    router_rows,
+    unused_routes,
+)
+from ko_tui.backend.model.facts import fact
+from ko_tui.backend.model.model import Model
+from ko_tui.backend.model.path import PacketPath
+from ko_tui.backend.model.problem import Problem, Subject
+from ko_tui.backend.model.releases import is_recorded
+from ko_tui.i18n import N_, tr
+from ko_tui.ovn.object_ref import ObjectRef
+from ko_tui.ovn.ovsdb.rows import many
+from ko_tui.ovn.verdict import Verdict
 
 ROUTES = N_("routes")
 _UNUSED_ROUTE_TEXTS = {
@@ -101,6 +120,11 @@ def _faulty_routes(model: Model) -> Sequence[UnusedRoute | LoopingPolicy]:
     return [*unused_routes(model.cluster), *looping_policies(model.cluster)]
 
 
+@fact(ROUTES)
+def _release(model: Model) -> tuple[int, int] | None:
+    return controller_release(model.cluster)
+
+
 @LogicalRouter.check
 def check_next_hops(model: Model, router: LogicalRouter) -> Iterator[Problem]:
     """Check that the router can reach the next hop of each route and policy."""
@@ -108,7 +132,7 @@ def check_next_hops(model: Model, router: LogicalRouter) -> Iterator[Problem]:
         if isinstance(route, LoopingPolicy):
             loop = OwnHopOfPod if route.priority == POD_GATEWAY_PRIORITY else OwnHop
             yield loop(router, route.match, route.hop, route.priority)
-        elif route.why != "bfd" and route.has_valid_hop:  # the others have their own problems
+        elif route.key == DeadRoute.key:
             seen = tr(_UNUSED_ROUTE_TEXTS[route.why], prefix=route.prefix, hop=route.hop)
             variant = DeadTransitRoute if route.why == "transit" else DeadRoute
             yield variant(router, route.prefix, route.hop, seen)
@@ -118,5 +142,10 @@ def check_next_hops(model: Model, router: LogicalRouter) -> Iterator[Problem]:
 def check_default_router(model: Model, router: LogicalRouter) -> Iterator[Problem]:
     """Check that the default router has policies and routes. For a recorded release, each row is compared."""
     counts = _row_counts(model).get(router.name)
-    if counts and 0 in counts and router.name == model.flags.cluster_router and not is_recorded(model.image_release):
+    if (
+        counts
+        and 0 in counts
+        and router.name == model.flags.cluster_router
+        and not is_recorded(_release(model))
+    ):
         yield EmptyRouter(router, *counts)

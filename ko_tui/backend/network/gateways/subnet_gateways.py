@@ -2,6 +2,18 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterator
+
+from ko_tui.backend.kinds.nodes import Node
+from ko_tui.backend.kinds.subnets import Subnet
+from ko_tui.backend.model.ages import is_being_applied
+from ko_tui.backend.model.model import Model
+from ko_tui.backend.model.object_subject import ObjectSubject
+from ko_tui.backend.model.path import PacketPath
+from ko_tui.backend.model.problem import Problem, Subject
+from ko_tui.backend.network.objects.subject import ObjectProblem
+from ko_tui.i18n import N_, tr
+from ko_tui.ovn.verdict import Verdict
 
 
 class SubnetGateway(ObjectSubject, frozen=True):
@@ -23,7 +35,9 @@ class NoGatewayNode(ObjectProblem, frozen=True):
     gateways: str
 
     def verdict_on(self, path: PacketPath) -> Verdict:
-        return Verdict.UNKNOWN if path.receivers else Verdict.DROPPED  # a node that is not ready may still forward
+        return (
+            Verdict.UNKNOWN if path.receivers else Verdict.DROPPED
+        )  # a node that is not ready may still forward
 
 
 @SubnetGateway.check_kinds(Subnet)

@@ -2,7 +2,21 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterator
+from functools import partial
 
+from ko_tui.backend.finding import Severity
+from ko_tui.backend.kinds.subnets import Subnet
+from ko_tui.backend.model.facts import fact
+from ko_tui.backend.model.model import Model
+from ko_tui.backend.model.object_subject import ObjectSubject
+from ko_tui.backend.model.ports import ROWS_MAX_AGE, SWITCH_PORTS
+from ko_tui.backend.model.problem import Problem
+from ko_tui.backend.network.gateways.routes import ROUTES
+from ko_tui.backend.network.gateways.subnet_gateways import is_in_service
+from ko_tui.backend.network.objects.subject import ObjectProblem, ObjectStatus
+from ko_tui.i18n import N_
+from ko_tui.ovn.addresses import in_networks, parse_address
 from ko_tui.ovn.ovsdb.rows import Row, many
 
 
@@ -46,5 +60,3 @@ def _vips_without_policy(model: Model) -> list[str]:
 
 def _addresses(port: Row, column: str) -> set[str]:
     return set(" ".join(many(port[column])).split())
-
-

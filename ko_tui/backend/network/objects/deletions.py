@@ -5,11 +5,30 @@ The advice is never to remove a finalizer: what its owner still has to clean up 
 
 from __future__ import annotations
 
+from collections.abc import Hashable, Iterator
+from contextlib import suppress
+
+from ko_tui.backend.kinds.base import TypedObject
+from ko_tui.backend.kinds.registry import KINDS, KUBE_OVN_KINDS
+from ko_tui.backend.kinds.subnets import Subnet
+from ko_tui.backend.model.ages import duration_since, is_within
+from ko_tui.backend.model.findings import join_first
+from ko_tui.backend.model.model import Index, Model
+from ko_tui.backend.model.object_subject import ObjectSubject
+from ko_tui.backend.model.problem import Problem
+from ko_tui.backend.model.unread import UnreadError
+from ko_tui.backend.network.objects.links import referrers
+from ko_tui.backend.network.objects.readiness import SEE_CONTROLLER_LOG
+from ko_tui.backend.network.objects.subject import ObjectProblem, Outlier, describe_holder
+from ko_tui.backend.network.subnets.counters import Miscounted
+from ko_tui.i18n import N_, tr
 
 DELETION_SECONDS = 300.0  # the time that a deletion may take, with that of the pods that use the object
 _U2O_PREFIX = "u2o-interconnection."  # this IP object does not hold its subnet
 _CONTROLLER_FINALIZERS = ("kubeovn.io/kube-ovn-controller", "kube-ovn-controller")
-_TERMINATING = [Index(kind, lambda item: [(None, item.key)] if item.is_terminating else ()) for kind in KUBE_OVN_KINDS]
+_TERMINATING = [
+    Index(kind, lambda item: [(None, item.key)] if item.is_terminating else ()) for kind in KUBE_OVN_KINDS
+]
 _ADVICE = {
     "": SEE_CONTROLLER_LOG,
     "foreign": N_("Kube-OVN has released it. Check the controller that owns this finalizer."),
@@ -76,5 +95,7 @@ def _holders(model: Model, item: TypedObject) -> Iterator[TypedObject]:
     """Yield the objects that the controller waits for."""
     for kind in KINDS.values():
         if any(reference.holds and reference.target == item.kind for reference in kind.references):
-            keys = (key for key in referrers(model, kind, item.kind, item.key) if not key.startswith(_U2O_PREFIX))
+            keys = (
+                key for key in referrers(model, kind, item.kind, item.key) if not key.startswith(_U2O_PREFIX)
+            )
             yield from filter(None, (model.object(kind, key) for key in keys))

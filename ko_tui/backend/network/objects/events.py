@@ -2,8 +2,26 @@
 
 from __future__ import annotations
 
+from collections.abc import Hashable, Iterable, Iterator, Mapping
+from contextlib import suppress
+from functools import partial
+from math import inf
+from typing import Self
 
+from ko_tui.backend.kinds.base import TypedObject
 from ko_tui.backend.kinds.events import Event
+from ko_tui.backend.kinds.registry import KINDS, KUBE_OVN_KINDS
+from ko_tui.backend.model.ages import is_within
+from ko_tui.backend.model.facts import fact
+from ko_tui.backend.model.model import Index, Model
+from ko_tui.backend.model.problem import Problem, Subject
+from ko_tui.backend.model.unread import UnreadError
+from ko_tui.backend.network.nodes.subject import NodeSubject
+from ko_tui.backend.network.objects.readiness import is_unready
+from ko_tui.backend.network.objects.subject import CHECKED_KINDS, kubectl_command
+from ko_tui.backend.progress import current_cancel
+from ko_tui.backend.source import EVENTS
+from ko_tui.i18n import N_, join, tr
 
 MIN_REPEATS = 3  # the first attempts of the controller often fail only because another object is late
 REPEAT_SECONDS = 360.0  # client-go sends an event that keeps occurring at least every five minutes
@@ -88,7 +106,9 @@ def _repeating(model: Model) -> Mapping[tuple[str, str], Event]:
     cached = cache.get(_repeating, fetch, max_age=REPEAT_SECONDS if _has_webhook(model) else inf)
     if cached.value or cached.taken_at < cache.renewed_at or _was_edited(model, cached.age + REREAD_SECONDS):
         cached = cache.get(_repeating, fetch, max_age=REREAD_SECONDS)
-    return {(event.object_kind, event.object_key): event for event in cached.value if event.count >= MIN_REPEATS}
+    return {
+        (event.object_kind, event.object_key): event for event in cached.value if event.count >= MIN_REPEATS
+    }
 
 
 def _list_warnings(model: Model) -> list[Event]:
@@ -104,9 +124,9 @@ def _list_warnings(model: Model) -> list[Event]:
 
 
 def _known_objects(model: Model) -> Iterator[TypedObject]:
-    for kind in (*CHECKED_KINDS.values(), Node):
+    for kind in (*CHECKED_KINDS, "Node"):
         with suppress(UnreadError):  # the checks of that kind report it
-            yield from model.objects(kind)
+            yield from model.objects(KINDS[kind])
 
 
 def _has_webhook(model: Model) -> bool:
@@ -140,10 +160,11 @@ def _repeated(event: Event, text: str) -> str:
     )
 
 
-
 def _is_resolved(event: Event, item: TypedObject) -> bool:
     """Return whether an object was replaced, edited or has become ready since an event."""
     if event.object_uid not in ("", item.metadata.uid, item.name):  # for a node, the UID can be its name
         return True
     ready = item.condition("Ready")
-    return _edited_at(item) > event.last_seen or bool(ready and ready.is_true and ready.since >= event.last_seen)
+    return _edited_at(item) > event.last_seen or bool(
+        ready and ready.is_true and ready.since >= event.last_seen
+    )

@@ -6,6 +6,18 @@ nodes that a ProviderNetwork excludes, and the attachment in a Subnet's provider
 
 from __future__ import annotations
 
+from collections.abc import Collection, Hashable, Iterator, Sequence
+from functools import lru_cache
+from typing import Any, NamedTuple
+
+from ko_tui.backend.cluster.pod_annotations import parse_attachments
+from ko_tui.backend.kinds.base import ReferenceField, TypedObject
+from ko_tui.backend.kinds.pods import DEFAULT_NETWORK_ANNOTATION, NETWORK_ANNOTATIONS, Pod
+from ko_tui.backend.kinds.registry import KINDS
+from ko_tui.backend.model.model import Index, Model
+from ko_tui.backend.model.unread import UnreadError
+from ko_tui.backend.source import NotFoundError
+from ko_tui.errors import KoError
 
 
 class ObjectLink(NamedTuple):
@@ -53,7 +65,6 @@ def _spec_values(fields: Any, path: str, when: Sequence[str]) -> list[str]:
         return [text for entry in values for text in _spec_values(entry, rest, when)]
     applies = not when or str(fields.get(when[0]) or "") in when[1:]
     return [str(entry) for entry in values if entry and applies]
-
 
 
 def _entries(item: TypedObject) -> Iterator[tuple[Hashable, Any]]:

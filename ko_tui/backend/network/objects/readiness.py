@@ -2,6 +2,29 @@
 
 from __future__ import annotations
 
+from collections.abc import Hashable, Iterator
+from contextlib import suppress
+
+from msgspec.structs import replace
+
+from ko_tui.backend.kinds.base import NatRuleObject, TypedObject
+from ko_tui.backend.kinds.nat_gateways import IptablesEIP, VpcNatGateway
+from ko_tui.backend.kinds.nodes import Node
+from ko_tui.backend.kinds.ovn_nat import OvnEip
+from ko_tui.backend.kinds.registry import KINDS
+from ko_tui.backend.kinds.subnets import ProviderNetwork, Subnet
+from ko_tui.backend.model.ages import is_being_applied
+from ko_tui.backend.model.model import Model
+from ko_tui.backend.model.object_subject import ObjectSubject
+from ko_tui.backend.model.path import PacketPath
+from ko_tui.backend.model.problem import Problem
+from ko_tui.backend.model.unread import UnreadError
+from ko_tui.backend.network.objects.links import ObjectLink, broken_link, links_of
+from ko_tui.backend.network.objects.subject import CHECKED_KINDS, ObjectProblem, ObjectStatus, kubectl_command
+from ko_tui.backend.network.subnets.claims import why_unassignable
+from ko_tui.backend.network.subnets.held_back import held_back_by
+from ko_tui.i18n import N_, tr
+from ko_tui.ovn.verdict import Verdict
 
 SEE_CONTROLLER_LOG = N_(
     "The kube-ovn-controller log shows why: kubectl logs -n {namespace} -l app=kube-ovn-controller --tail=2000 | "
@@ -46,6 +69,7 @@ class NatUnready(Unready, frozen=True):
     key = "nat.not_ready"
     verdict = Verdict.DROPPED
     effect = N_("External connections through it fail.")
+    serves: str = ""  # what a rule translates: an address, a network, or the name of a Subnet or IP object
 
     def affects(self, path: PacketPath) -> bool:
         return self.subject.identity == path.missing_nat
@@ -70,7 +94,10 @@ def check_ready(model: Model, subject: ObjectSubject, item: TypedObject) -> Iter
     reason = item.unready_reason or tr("its status gives no reason")
     problem: Unready
     if isinstance(item, _NAT_KINDS):
-        problem = NatUnready(subject, reason, tr(SEE_CONTROLLER_LOG, namespace=model.namespace, name=item.name))
+        fix = tr(SEE_CONTROLLER_LOG, namespace=model.namespace, name=item.name)
+        problem = NatUnready(
+            subject, reason, fix, serves=item.internal_side if isinstance(item, NatRuleObject) else ""
+        )
     else:
         command = kubectl_command("describe", item.kind, item.key)
         problem = Unready(subject, reason, tr("Its events may show more: {command}", command=command))
@@ -91,7 +118,9 @@ def _fails_with_nodes(model: Model, item: TypedObject) -> bool:
 def _with_cause(model: Model, problem: Unready, item: TypedObject) -> Unready:
     """Return a problem with what is missing; else, if it has no reason, with an unready parent or its address."""
     if link := broken_link(model, item):
-        problem = replace(problem, reason=tr("{kind} {name} does not exist", kind=link.kind, name=link.name), link=link)
+        problem = replace(
+            problem, reason=tr("{kind} {name} does not exist", kind=link.kind, name=link.name), link=link
+        )
         fix = tr("Create {target} {refers_to}, or correct {field} of {kind} {name}.", **problem.facts())
         return replace(problem, fix=fix)
     if item.unready_reason:

@@ -2,6 +2,20 @@
 
 from __future__ import annotations
 
+from collections.abc import Hashable, Iterator
+
+from ko_tui.backend.kinds.base import TypedObject
+from ko_tui.backend.kinds.pods import Pod
+from ko_tui.backend.kinds.registry import KINDS
+from ko_tui.backend.model.ages import is_established
+from ko_tui.backend.model.model import Model
+from ko_tui.backend.model.object_subject import ObjectSubject
+from ko_tui.backend.model.problem import Problem
+from ko_tui.backend.model.unread import UnreadError
+from ko_tui.backend.network.objects.links import all_targets, broken_link, is_missing, referrers
+from ko_tui.backend.network.objects.readiness import is_unready
+from ko_tui.backend.network.objects.subject import OBJECT_DELAY, ObjectProblem, Outlier, needs_network
+from ko_tui.i18n import N_, tr
 
 _ADVICE = {
     ("Namespace", "Subnet"): N_(

@@ -2,8 +2,20 @@
 
 from __future__ import annotations
 
-
 import shlex
+from collections.abc import Callable, Iterable, Iterator
+from contextlib import suppress
+from typing import ClassVar
+
+from ko_tui.backend.kinds.base import TypedObject
+from ko_tui.backend.kinds.ips import IP
+from ko_tui.backend.kinds.pods import Pod
+from ko_tui.backend.kinds.registry import KINDS, KUBE_OVN_KINDS
+from ko_tui.backend.model.model import Model
+from ko_tui.backend.model.object_subject import ObjectSubject
+from ko_tui.backend.model.problem import Problem, Subject
+from ko_tui.backend.model.unread import UnreadError
+from ko_tui.backend.network.objects.links import links_of
 
 OBJECT_DELAY = 2.0  # seconds in which kube-ovn-controller updates the objects that depend on a changed one
 CHECKED_KINDS = {name: kind for name, kind in KUBE_OVN_KINDS.items() if kind is not IP}
@@ -73,5 +85,3 @@ def needs_network(pod: Pod) -> bool:
 def describe_holder(item: TypedObject) -> str:
     """Return the kind and the name of an object, with the pod or VM if it is an IP object."""
     return f"IP {item.name} ({item.pod})" if isinstance(item, IP) and item.pod else f"{item.kind} {item.key}"
-
-

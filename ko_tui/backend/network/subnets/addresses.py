@@ -5,8 +5,30 @@ A pod, Vip or EIP may ask for an address in ``excludeIps``.
 
 from __future__ import annotations
 
+from collections.abc import Iterator
+from itertools import chain
 
-from ko_tui.backend.kinds.pods import Namespace
+from ko_tui.backend.finding import Severity
+from ko_tui.backend.kinds.base import AddressHolder
+from ko_tui.backend.kinds.pods import Namespace, Pod
+from ko_tui.backend.kinds.registry import HOLDER_KINDS
+from ko_tui.backend.kinds.subnets import Subnet
+from ko_tui.backend.model.ages import is_established
+from ko_tui.backend.model.findings import join_first
+from ko_tui.backend.model.model import Index, Model
+from ko_tui.backend.model.object_subject import ObjectSubject
+from ko_tui.backend.model.problem import Problem
+from ko_tui.backend.network.objects.subject import OBJECT_DELAY, ObjectProblem, Outlier
+from ko_tui.backend.network.ports.rows import SharedAddress
+from ko_tui.backend.network.subnets.claims import (
+    Claim,
+    OddAddress,
+    odd_addresses,
+    odd_addresses_by_subnet,
+    shards_of,
+)
+from ko_tui.i18n import N_
+
 _REPLICA_ADDRESSES = Index(
     "Pod",
     lambda pod: [
@@ -81,7 +103,9 @@ class ExcludesUsed(ObjectProblem, frozen=True):
     title = N_("excludeIps of Subnet {name} covers addresses that are in use")
     many = N_("excludeIps of {count} subnets covers addresses that are in use")
     evidence = N_("{excluded} contains {addresses}")
-    effect = N_("This subnet has a duplicate address. Extending excludeIps over addresses in use can cause that.")
+    effect = N_(
+        "This subnet has a duplicate address. Extending excludeIps over addresses in use can cause that."
+    )
     advice = N_("Unless these pods have fixed addresses, remove their addresses from excludeIps: {command}")
     excluded: str
     addresses: str
@@ -136,7 +160,9 @@ def _was_chosen(model: Model, claim: Claim) -> bool:
     namespace = model.object(Namespace, pod.namespace)
     if namespace is None or namespace.ovn_annotation("ip_pool"):
         return False
-    return any(len(model.lookup(_REPLICA_ADDRESSES, owner.uid)) > 1 for owner in pod.metadata.owner_references)
+    return any(
+        len(model.lookup(_REPLICA_ADDRESSES, owner.uid)) > 1 for owner in pod.metadata.owner_references
+    )
 
 
 @Outlier.check_kinds(Subnet)

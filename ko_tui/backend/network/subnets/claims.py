@@ -5,8 +5,25 @@ They are split into shards by the last bits of an address, so that a changed pod
 
 from __future__ import annotations
 
-
+from collections.abc import Hashable, Iterable, Iterator, Mapping, Sequence
+from functools import cached_property
+from itertools import chain
 from operator import attrgetter
+from sys import intern
+from typing import Literal, NamedTuple
+
+from msgspec import Struct
+
+from ko_tui.backend.cluster.endpoints import has_port
+from ko_tui.backend.kinds.base import AddressHolder, TypedObject
+from ko_tui.backend.kinds.ips import IP
+from ko_tui.backend.kinds.registry import HOLDER_KINDS
+from ko_tui.backend.kinds.subnets import Subnet
+from ko_tui.backend.model.facts import derived
+from ko_tui.backend.model.model import Index, Model
+from ko_tui.i18n import tr
+from ko_tui.ovn.addresses import AddressRanges, packed, split_list
+
 SHARDS = range(64)
 RESERVED_LABEL = "ovn.kubernetes.io/ip_reserved"
 Oddity = Literal["duplicate", "outside", "gateway", "excluded"]
@@ -53,7 +70,10 @@ def _layout_entries(subnet: Subnet) -> Iterator[tuple[str, SubnetLayout]]:
     if not subnet.is_rejected:
         has_router_port = has_port(subnet.provider) and (not subnet.vlan or subnet.logical_gateway)
         excluded = tuple(subnet.excluded_ips)
-        yield subnet.name, SubnetLayout(subnet.cidr_block, subnet.gateway, excluded, has_router_port, bool(subnet.vlan))
+        yield (
+            subnet.name,
+            SubnetLayout(subnet.cidr_block, subnet.gateway, excluded, has_router_port, bool(subnet.vlan)),
+        )
 
 
 def shards_of(addresses: Iterable[str]) -> set[int]:

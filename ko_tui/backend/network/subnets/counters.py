@@ -2,16 +2,45 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterator
+
+from ko_tui.backend.finding import Severity
+from ko_tui.backend.kinds.ips import IP
+from ko_tui.backend.kinds.registry import HOLDER_KINDS
+from ko_tui.backend.kinds.subnets import Subnet
+from ko_tui.backend.model.ages import is_established, is_within
+from ko_tui.backend.model.facts import derived
+from ko_tui.backend.model.findings import join_first
+from ko_tui.backend.model.model import Index, Model
+from ko_tui.backend.model.object_subject import ObjectAudit, ObjectSubject
+from ko_tui.backend.model.problem import Problem
+from ko_tui.backend.network.objects.links import referrers
+from ko_tui.backend.network.objects.subject import OBJECT_DELAY, ObjectProblem, ObjectStatus
+from ko_tui.backend.network.subnets.claims import (
+    RESERVED_LABEL,
+    SHARDS,
+    claims_in,
+    odd_addresses_by_subnet,
+    shards_of,
+)
+from ko_tui.backend.network.subnets.ip_objects import ALLOCATIONS
+from ko_tui.i18n import N_
+from ko_tui.ovn.addresses import AddressRanges, packed
 
 MIN_LEAKED = 8  # the status of a subnet can miss the last few changes
 _OWN_ADDRESSES = 2  # of a subnet: for u2oInterconnection and for the multicast querier
 _SUBNET_LABEL = "ovn.kubernetes.io/subnet"
 _VIPS_AND_EIPS = [
-    Index(kind, lambda item: () if item.labels.get(RESERVED_LABEL) else [(item.labels.get(_SUBNET_LABEL), item.key)])
+    Index(
+        kind,
+        lambda item: () if item.labels.get(RESERVED_LABEL) else [(item.labels.get(_SUBNET_LABEL), item.key)],
+    )
     for kind in HOLDER_KINDS
     if kind != "IP"
 ]
-_IP_CHANGES = Index("IP", lambda ip: [(ip.subnet, None if ip.is_terminating else ip.metadata.creation_timestamp)])
+_IP_CHANGES = Index(
+    "IP", lambda ip: [(ip.subnet, None if ip.is_terminating else ip.metadata.creation_timestamp)]
+)
 """When the IP objects of each subnet were created, with None if one is being deleted."""
 
 
@@ -91,7 +120,9 @@ def check_count(model: Model, subject: ObjectSubject, subnet: Subnet) -> Iterato
     if not _is_counted(model, subnet):
         return
     odd = odd_addresses_by_subnet(model).get(subnet.name, ())
-    excluded = {each.claim for each in odd if each.claim.kind == "IP" and packed(each.address) in each.layout.excluded}
+    excluded = {
+        each.claim for each in odd if each.claim.kind == "IP" and packed(each.address) in each.layout.excluded
+    }
     in_ips = len(referrers(model, IP, "Subnet", subnet.name)) - len(excluded)
     actual = in_ips + sum(len(model.lookup(index, subnet.name)) for index in _VIPS_AND_EIPS)
     if _is_miscounted(subnet, in_ips, actual) and _are_ips_established(model, subnet):
@@ -101,7 +132,6 @@ def check_count(model: Model, subject: ObjectSubject, subnet: Subnet) -> Iterato
 def _is_miscounted(subnet: Subnet, in_ips: int, actual: int) -> bool:
     seems_full = any(subnet.used_ips(version) and subnet.available_ips(version) == 0 for version in (4, 6))
     return not in_ips - _OWN_ADDRESSES <= subnet.used_addresses <= actual + (0 if seems_full else 1)
-
 
 
 @ObjectAudit.check_kinds(Subnet)

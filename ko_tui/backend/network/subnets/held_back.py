@@ -5,8 +5,21 @@ Source: Kube-OVN 1.14 to 1.16, handleAddNode in pkg/controller/node.go, which al
 
 from __future__ import annotations
 
+from collections.abc import Collection, Iterable, Iterator, Sequence
 
-from ko_tui.backend.kinds.pods import Namespace
+from ko_tui.backend.cluster.endpoints import has_port
+from ko_tui.backend.cluster.pod_events import needs_address, pending_pods
+from ko_tui.backend.kinds.nodes import Node
+from ko_tui.backend.kinds.pods import Namespace, Pod
+from ko_tui.backend.kinds.subnets import Subnet
+from ko_tui.backend.model.facts import derived, fact
+from ko_tui.backend.model.model import Index, Model
+from ko_tui.backend.model.object_subject import ObjectSubject
+from ko_tui.backend.model.problem import Problem
+from ko_tui.backend.network.objects.subject import ObjectProblem, Outlier
+from ko_tui.backend.network.subnets.claims import layout_of
+from ko_tui.i18n import N_
+from ko_tui.ovn.addresses import AddressRanges, packed
 
 
 class NodeInSubnet(ObjectProblem, frozen=True):
@@ -21,13 +34,18 @@ class NodeInSubnet(ObjectProblem, frozen=True):
     subnet: str
     cidr: str
 
+    @property
+    def held(self) -> Collection[str]:
+        return (self.subject.name,)
+
     def explains(self, other: Problem) -> bool:
         return other.awaits_address == self.subject.name
 
 
 _NODE_ADDRESSES = Index("Node", lambda node: [(None, (node.name, address)) for address in node.internal_ips])
 _OVERLAYS = Index(
-    "Subnet", lambda subnet: [(subnet.vpc, subnet.name)] if not subnet.vlan and has_port(subnet.provider) else ()
+    "Subnet",
+    lambda subnet: [(subnet.vpc, subnet.name)] if not subnet.vlan and has_port(subnet.provider) else (),
 )
 
 
@@ -66,7 +84,6 @@ def _held_nodes(model: Model, subnet: Subnet) -> Iterator[str]:
     for node in model.objects(Node):
         if not node.ovn_annotation("port_name") and any(packed(ip) in networks for ip in node.internal_ips):
             yield node.name
-
 
 
 def _held_pods(model: Model, subnet: Subnet) -> Iterator[str]:

@@ -2,6 +2,24 @@
 
 from __future__ import annotations
 
+from collections.abc import Collection, Iterable, Iterator
+from itertools import chain
+from sys import intern
+
+from ko_tui.backend.finding import Severity
+from ko_tui.backend.kinds.ips import IP
+from ko_tui.backend.kinds.pods import Pod
+from ko_tui.backend.kinds.subnets import Subnet
+from ko_tui.backend.model.ages import is_established
+from ko_tui.backend.model.facts import derived
+from ko_tui.backend.model.model import Index, Model
+from ko_tui.backend.model.object_subject import ObjectSubject
+from ko_tui.backend.model.problem import Problem
+from ko_tui.backend.network.objects.links import is_missing, keys_with_suffix
+from ko_tui.backend.network.objects.subject import OBJECT_DELAY, ObjectProblem, Outlier, needs_network
+from ko_tui.backend.network.subnets.claims import RESERVED_LABEL, SHARDS, Claim, claims_in, shards_of
+from ko_tui.i18n import N_, tr
+from ko_tui.ovn.addresses import packed
 
 
 class OrphanedIp(ObjectProblem, frozen=True):
@@ -51,7 +69,8 @@ def _vm_of(pod: Pod) -> str:
 
 
 ALLOCATIONS = Index(
-    "Pod", lambda pod: [(shard, nic) for nic in _allocations(pod) for shard in shards_of(nic.addresses.split(","))]
+    "Pod",
+    lambda pod: [(shard, nic) for nic in _allocations(pod) for shard in shards_of(nic.addresses.split(","))],
 )
 _RECORDED = Index("IP", lambda ip: [((ip.pod, ip.subnet), ip.spec.ip_address)])
 
@@ -93,16 +112,21 @@ def _is_kept(model: Model, ip: IP) -> bool:
     return bool(ip.spec.pod_type)
 
 
-
 @Outlier.check_kinds(Pod)
 def check_recorded(model: Model, subject: ObjectSubject, pod: Pod) -> Iterator[Problem]:
     """Check that each address of a pod is in one of its IP objects, in any spelling."""
     if not needs_network(pod) or not is_established(model, pod):
         return
     for nic in _allocations(pod):
-        known = sorted(model.lookup(_RECORDED, (pod.key, nic.subnet)) or model.lookup(_RECORDED, (nic.pod, nic.subnet)))
+        known = sorted(
+            model.lookup(_RECORDED, (pod.key, nic.subnet)) or model.lookup(_RECORDED, (nic.pod, nic.subnet))
+        )
         address = nic.addresses
         is_recorded = set(map(packed, address.split(","))) <= set(map(packed, ",".join(known).split(",")))
         if not is_recorded and model.object(Subnet, nic.subnet):
-            differs = tr("{address} in the pod, {other} in its IP object", address=address, other=", ".join(known))
-            yield UnrecordedAddress(subject, nic.subnet, address, differs if known else f"{address} ({nic.subnet})")
+            differs = tr(
+                "{address} in the pod, {other} in its IP object", address=address, other=", ".join(known)
+            )
+            yield UnrecordedAddress(
+                subject, nic.subnet, address, differs if known else f"{address} ({nic.subnet})"
+            )

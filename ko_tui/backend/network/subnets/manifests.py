@@ -5,6 +5,20 @@ kube-ovn-controller writes the subnet that it chose into the annotation that hel
 
 from __future__ import annotations
 
+from collections.abc import Iterable, Iterator
+
+import msgspec
+
+from ko_tui.backend.cluster.kinds import LAST_APPLIED
+from ko_tui.backend.kinds.pods import Pod
+from ko_tui.backend.model.model import Index, Model
+from ko_tui.backend.model.object_subject import ObjectSubject
+from ko_tui.backend.model.problem import Problem
+from ko_tui.backend.network.objects.subject import ObjectProblem, Outlier
+from ko_tui.backend.objects import KubeObject
+from ko_tui.i18n import N_
+from ko_tui.ovn.addresses import split_list
+from ko_tui.util.decoders import json_decoder
 
 _SWITCH = ".kubernetes.io/logical_switch"
 
@@ -31,7 +45,6 @@ def applied_subnets(pod: KubeObject) -> dict[str, str]:
     except msgspec.MsgspecError:
         return {}
     return {key: value for key, value in annotations.items() if key.endswith(_SWITCH)}
-
 
 
 _WITH_SUBNETS = Index("Pod", lambda pod: [(None, pod.key)] if applied_subnets(pod.raw) else ())

@@ -5,20 +5,30 @@ from __future__ import annotations
 import json
 from collections.abc import Iterable
 from copy import deepcopy
+from datetime import datetime
+from itertools import filterfalse
 from typing import Any
 
 import pytest
 from msgspec.structs import replace
 
 from ko_tui.backend.cluster.kinds import LAST_APPLIED
-from ko_tui.backend.finding import Finding
+from ko_tui.backend.finding import is_consequence
 from ko_tui.backend.kinds.registry import KINDS
-from ko_tui.backend.source import ForbiddenError, Listing, Resource
-from ko_tui.backend.status.model import Health
-from ko_tui.backend.status.object_states import collect, events
-from ko_tui.backend.status.object_states.lists import ObjectLists
-from ko_tui.errors import KoError
-from tests.recorded_objects import LATER, ObjectSource, cluster_of, object_findings, stuck_objects
+from ko_tui.backend.model.budget import Budget
+from ko_tui.backend.model.model import Model
+from ko_tui.backend.network.objects.events import WebhookDenial, WebhookDown
+from ko_tui.backend.network.subnets.claims import SHARDS, odd_addresses
+from ko_tui.backend.network.subnets.ip_objects import _unmatched
+from ko_tui.backend.source import Cancel, ForbiddenError, Listing, Resource
+from tests.recorded_objects import (
+    LATER,
+    ObjectSource,
+    check_objects,
+    cluster_of,
+    object_findings,
+    stuck_objects,
+)
 from tests.recordings import Object, load_crds
 
 JUST_BEFORE = "2098-12-31T23:59:30Z"
@@ -51,7 +61,7 @@ def edited(case: str, changes: dict[str, dict[str, Any] | None], *more: Object) 
         ("vlan-without-provider", "object.reference", "vlan7", {"target": "ProviderNetwork"}),
         ("gateway-without-vpc", "object.reference", "gw1", {"target": "Vpc"}),
         ("peer-missing", "object.reference", "ten-c", {"field": "spec.vpcPeerings.remoteVpc"}),
-        ("eip-without-gateway", "nat.not_ready", "e1", {"target": "VpcNatGateway", "count": 2}),
+        ("eip-without-gateway", "nat.not_ready", "e1", {"target": "VpcNatGateway"}),
         ("rule-without-eip", "nat.not_ready", "s1", {"target": "OvnEip", "refers_to": "gone"}),
         ("egress-gateway-without-subnet", "object.not_ready", "tenant-a/eg1", {"field": "externalSubnet"}),
         ("pool-without-subnet", "object.not_ready", "pool1", {"refers_to": "gone"}),
@@ -61,12 +71,12 @@ def edited(case: str, changes: dict[str, dict[str, Any] | None], *more: Object) 
         ("pod-has-gateway-address", "address.gateway", "p1.shop", {"owner": "shop/p1"}),
         ("subnet-narrowed", "address.outside", "p1.shop", {"address": "10.70.0.200"}),
         ("ip-deleted", "ip.unrecorded", "shop/p1", {"subnet": "new-net"}),
-        ("subnet-held-by-vip", "object.deleting", "new-net", {"case": "used", "holders": ["Vip v1"]}),
+        ("subnet-held-by-vip", "object.deleting", "new-net", {"case": "used", "kind": "Subnet"}),
         ("subnet-held-by-finalizer", "object.deleting", "new-net", {"case": "foreign"}),
     ],
 )
 def test_a_broken_state_is_one_finding(case: str, key: str, name: str | None, facts: Object) -> None:
-    (finding,) = object_findings(stuck_objects()[case].after.objects.values())
+    (finding,) = filterfalse(is_consequence, object_findings(stuck_objects()[case].after.objects.values()))
     assert finding.key == key and name in (None, finding.facts["name"])
     assert {fact: finding.facts[fact] for fact in facts} == facts
 
@@ -141,7 +151,7 @@ def test_an_address_that_a_pod_has_is_never_offered_for_release() -> None:
 def test_two_ip_objects_with_one_address() -> None:
     taken = stuck_objects()[PINNED_POD].after.objects["IP//a1.tenant-a"]["spec"]["ipAddress"]
     objects = edited(PINNED_POD, {"IP//p1.shop": {"spec|subnet": "ten-a-net", "spec|ipAddress": taken}})
-    assert summary(objects) == [("address.duplicate", taken), ("ip.unrecorded", "shop/p1")]
+    assert summary(objects) == [("address.duplicate", "p1.shop"), ("ip.unrecorded", "shop/p1")]
 
 
 @pytest.mark.parametrize(
@@ -217,10 +227,9 @@ def test_nothing_is_missing_from_a_list_that_was_not_read(is_refused: bool) -> N
                 raise ForbiddenError("forbidden")
             return Listing([], complete=False, reason="page 1 failed")
 
-    health = Health(0.0)
-    with pytest.raises(KoError):
-        collect.add_object_states(cluster_of(Restricted(edited("vlan-without-provider", {}))), health)
-    assert [fault.object for fault in health.faults] == ["vlan7"]
+    result = check_objects(Model(cluster_of(Restricted(edited("vlan-without-provider", {})))))
+    assert [problem.subject.name for problem in result.problems] == ["vlan7"]
+    assert {error.source for error in result.errors} >= {"Pod", "Vpc"}
 
 
 class LiveCluster:
@@ -229,24 +238,23 @@ class LiveCluster:
     def __init__(self, monkeypatch: pytest.MonkeyPatch, objects: list[Object]) -> None:
         self.source = ObjectSource(objects)
         self.source.info = replace(self.source.info, kind="live")
-        self.source.clock_ahead = 1e9
-        self.cluster = cluster_of(self.source)
+        self.source.clock_ahead = datetime.fromisoformat(LATER).timestamp()
         self.settled = objects
         self.seconds = 0.0
-        for module in (collect, events):
-            monkeypatch.setattr(module, "now", lambda: self.seconds)
-        monkeypatch.setattr(collect.Cancel, "wait", lambda *_: self.source.replace(self.settled))
+        for module in ("cluster.cache", "cluster.clock", "cluster.question", "model.checks", "model.model"):
+            monkeypatch.setattr(f"ko_tui.backend.{module}.now", lambda: self.seconds, raising=False)
+        monkeypatch.setattr(Cancel, "wait", lambda *_: self.source.replace(self.settled))
+        self.model = Model(cluster_of(self.source), budget=Budget())
 
     def keys_at(self, seconds: float) -> list[str]:
         self.seconds = seconds
-        health = Health(0.0)
-        collect.add_object_states(self.cluster, health)
-        return [fault.key for fault in health.faults]
+        self.model.update()
+        return [problem.key for problem in check_objects(self.model).problems]
 
 
 @pytest.mark.parametrize(
     ("gone", "keys"),
-    [((), ["ip.orphan"] * 2), (("IP//p1.shop",), []), (("IP//p1.shop", "IP//a1.tenant-a"), [])],
+    [((), ["ip.orphan"] * 2), (("IP//p1.shop",), ["ip.orphan"]), (("IP//p1.shop", "IP//a1.tenant-a"), [])],
 )
 def test_a_command_reads_twice(
     monkeypatch: pytest.MonkeyPatch, gone: tuple[str, ...], keys: list[str]
@@ -257,11 +265,10 @@ def test_a_command_reads_twice(
     assert live.keys_at(0) == keys
 
 
-def test_an_open_screen_gives_the_controller_time(monkeypatch: pytest.MonkeyPatch) -> None:
-    live = LiveCluster(monkeypatch, edited(PINNED_POD, {}))
-    assert not live.keys_at(0)
-    live.source.replace(edited(PINNED_POD, {"Pod/shop/p1": None}))
-    assert [live.keys_at(seconds) for seconds in (10, 30, 40)] == [[], [], ["ip.orphan"]]
+def test_a_new_object_is_checked_once_it_is_a_minute_old(monkeypatch: pytest.MonkeyPatch) -> None:
+    changes = {"Pod/shop/p1": None, "IP//p1.shop": {"metadata|creationTimestamp": JUST_BEFORE}}
+    live = LiveCluster(monkeypatch, edited(PINNED_POD, changes))
+    assert [live.keys_at(seconds) for seconds in (0, 20, 40)] == [[], [], ["ip.orphan"]]
 
 
 def test_an_open_screen_reads_events_only_after_a_change(monkeypatch: pytest.MonkeyPatch) -> None:
@@ -273,7 +280,9 @@ def test_an_open_screen_reads_events_only_after_a_change(monkeypatch: pytest.Mon
         return live.source.requests.count("events")
 
     assert lists_until(0, 100, 200) == 1
-    live.source.replace(edited(PINNED_POD, {"Vlan//vlan100": {"metadata|generation": 7}}))
+    live.source.replace(
+        edited(PINNED_POD, {"Vlan//vlan100": {"metadata|managedFields": [{"time": "2099-01-01T00:03:25Z"}]}})
+    )
     assert lists_until(210, 220) == 2
     assert lists_until(280, 350, 900) == 3
 
@@ -327,13 +336,17 @@ def test_a_pod_in_another_subnet_than_its_manifest_names(wanted: str, count: int
 @pytest.mark.parametrize(
     ("error", "last_seen", "cases"),
     [
-        ('admission webhook "pod-ip-validating.kube-ovn.io" denied the request', JUST_BEFORE, [""]),
-        ('failed calling webhook "pod-ip-validating.kube-ovn.io": timeout', JUST_BEFORE, ["down"]),
+        (
+            'admission webhook "pod-ip-validating.kube-ovn.io" denied the request',
+            JUST_BEFORE,
+            [WebhookDenial],
+        ),
+        ('failed calling webhook "pod-ip-validating.kube-ovn.io": timeout', JUST_BEFORE, [WebhookDown]),
         ('admission webhook "pod-ip-validating.kube-ovn.io" denied the request', LONG_BEFORE, []),
         ('admission webhook "policy.example.com" denied the request', JUST_BEFORE, []),
     ],
 )
-def test_a_pod_that_the_webhook_refuses(error: str, last_seen: str, cases: list[str]) -> None:
+def test_a_pod_that_the_webhook_refuses(error: str, last_seen: str, cases: list[type]) -> None:
     event = {
         "kind": "Event",
         "metadata": {"name": "vm1.1", "namespace": "shop"},
@@ -345,31 +358,19 @@ def test_a_pod_that_the_webhook_refuses(error: str, last_seen: str, cases: list[
         "lastTimestamp": last_seen,
     }
     webhook = {"Pod/shop/p1": {"metadata|labels|app": "kube-ovn-webhook"}}
-    findings = object_findings(edited(PINNED_POD, dict(webhook), event))
-    assert [(finding.object, finding.facts["case"]) for finding in findings] == [
+    result = check_objects(Model(cluster_of(ObjectSource(edited(PINNED_POD, dict(webhook), event)))))
+    assert [(problem.subject.name, type(problem)) for problem in result.problems] == [
         ("shop/vm1", case) for case in cases
     ]
 
 
-def test_a_check_is_repeated_only_for_changed_or_new_objects(monkeypatch: pytest.MonkeyPatch) -> None:
-    runs: list[bool] = []
-
-    def check(objects: ObjectLists) -> list[Finding]:
-        runs.append(all(map(objects.is_settled, objects.of_kind("Pod"))))
-        return []
-
-    monkeypatch.setattr(collect, "CHECKS", [check])
-    source = ObjectSource([])
-    cluster = cluster_of(source)
-
-    def runs_after(changes: dict[str, dict[str, Any] | None]) -> list[bool]:
-        runs.clear()
-        source.replace(edited(PINNED_POD, changes))
-        for _ in range(2):
-            collect.add_object_states(cluster, Health(0.0))
-        return runs
-
-    assert runs_after({}) == [True]
-    assert runs_after({"IP//p1.shop": None}) == []
-    assert runs_after({"Pod/shop/p1": None}) == [True]
-    assert runs_after({"Pod/shop/p1": {"metadata|creationTimestamp": JUST_BEFORE}}) == [False, False]
+@pytest.mark.parametrize(("pod", "count"), [({"status|podIP": ""}, 0), (None, 1)])
+def test_a_changed_pod_repeats_at_most_its_shard(pod: dict[str, Any] | None, count: int) -> None:
+    source = ObjectSource(edited(PINNED_POD, {}))
+    model = Model(cluster_of(source))
+    check_objects(model)
+    before = [(odd_addresses(model, shard), _unmatched(model, shard)) for shard in SHARDS]
+    source.replace(edited(PINNED_POD, {"Pod/shop/p1": pod, "Subnet//new-net": {"status|v4availableIPs": 7}}))
+    model.update()
+    assert all(odd_addresses(model, shard) is before[shard][0] for shard in SHARDS)
+    assert sum(_unmatched(model, shard) is not before[shard][1] for shard in SHARDS) == count

@@ -29,6 +29,7 @@ from ko_tui.backend.kinds.nat_gateways import (
     IptablesSnatRule,
 )
 from ko_tui.backend.kinds.pods import Pod
+from ko_tui.backend.model.model import Model
 from ko_tui.backend.objects import KubeObject
 from ko_tui.backend.source import PODS, Cancel, NotInSnapshotError, ProgramStartError
 from ko_tui.errors import ClusterError, KoError
@@ -65,7 +66,6 @@ class GatewayPass(Struct, frozen=True):
     interface: str | None = None
     forwards: bool = True
     is_read: bool = False
-    has_rules: bool = True
     is_unsaved: bool = False
     missing_address: str = ""
     backend_problem: str = ""
@@ -120,7 +120,6 @@ def read_gateway_pass(
         interface=interface,
         forwards=forwards.result(),
         is_read=is_readable(cluster, pod),
-        has_rules=bool(rules),
         is_unsaved=_is_unsaved(cluster, pod),
         missing_address=missing_address(cluster, pod, snat.to[0], cancel) if snat and snat.to else "",
     )
@@ -179,28 +178,24 @@ def _read_pod(cluster: Cluster, pod: KubeObject) -> None:
     _run(cluster, pod, None, *_SHOW_ROUTES)
     for family in (4, 6):
         _run(cluster, pod, None, *_show_forwarding(family))
-    _pod_rules(cluster, pod, 4, None)
+    pod_rules(cluster, pod, 4, None)
     if _EGRESS_LABEL in pod.labels:
         with suppress(
             ToolFailedError
         ):  # the kernel may have no IPv6; a trace that needs these rules reports that
-            _pod_rules(cluster, pod, 6, None)
+            pod_rules(cluster, pod, 6, None)
 
 
-def read_addresses(cluster: Cluster, pod: KubeObject, cancel: Cancel | None = None) -> set[str]:
+def read_addresses(
+    cluster: Cluster, pod: KubeObject, cancel: Cancel | None = None, max_age: float = MAX_AGE
+) -> set[str]:
     """Return the addresses of the interfaces that are up in a gateway's pod."""
 
     def read() -> set[str]:
         links = parse_links(require_success(_run(cluster, pod, cancel, "ip", "addr", "show")).stdout)
         return {address for link in links for address in link.addresses}
 
-    return cluster.cache.get(("gateway addresses", pod.key), read, max_age=MAX_AGE).value
-
-
-def forget_pod(cluster: Cluster, pod: KubeObject) -> None:
-    """Make the next call read the addresses and IPv4 rules of a gateway's pod again."""
-    cluster.cache.forget(("gateway addresses", pod.key))
-    cluster.cache.forget(("nat rules", pod.key, 4))
+    return cluster.cache.get(("gateway addresses", pod.key), read, max_age=max_age).value
 
 
 def missing_address(cluster: Cluster, pod: KubeObject, address: str, cancel: Cancel | None = None) -> str:
@@ -229,12 +224,16 @@ def read_nat_rules(
 ) -> list[NatRule]:
     """Return the NAT rules in a gateway's pod. If a snapshot lacks them, return those that its objects request."""
     if is_readable(cluster, pod):
-        return _pod_rules(cluster, pod, family, cancel)
+        return pod_rules(cluster, pod, family, cancel)
     read = partial(_requested_rules, cluster, pod)
     return cluster.cache.get(("requested nat rules", pod.key), read, max_age=MAX_AGE).value
 
 
-def _pod_rules(cluster: Cluster, pod: KubeObject, family: int, cancel: Cancel | None) -> list[NatRule]:
+def pod_rules(
+    cluster: Cluster, pod: KubeObject, family: int, cancel: Cancel | None, max_age: float = MAX_AGE
+) -> list[NatRule]:
+    """Return the NAT rules in a gateway's pod."""
+
     def read() -> list[NatRule]:
         if family == 6:
             is_left_out = not cluster.live and _NAT_LABEL in pod.labels
@@ -243,7 +242,7 @@ def _pod_rules(cluster: Cluster, pod: KubeObject, family: int, cancel: Cancel | 
         iptables = _iptables_rules(cluster, pod, "iptables", cancel)
         return [*nftables.result(), *iptables]  # the kernel evaluates nftables first
 
-    return cluster.cache.get(("nat rules", pod.key, family), read, max_age=MAX_AGE).value
+    return cluster.cache.get(("nat rules", pod.key, family), read, max_age=max_age).value
 
 
 def _iptables_rules(cluster: Cluster, pod: KubeObject, tool: str, cancel: Cancel | None) -> list[NatRule]:
@@ -381,12 +380,20 @@ def find_dnat_object(cluster: Cluster, flow: NatPacket) -> tuple[str, str] | Non
     return None
 
 
-def find_snat_object(cluster: Cluster, source: str) -> str | None:
-    """Return the name of the IptablesSnatRule that covers a source address."""
-    rules = cluster.cache.get(
-        "snat objects", lambda: _readable(cluster, IptablesSnatRule), max_age=MAX_AGE
-    ).value
-    return next((rule.name for rule in rules if in_networks(source, rule.spec.internal_cidr)), None)
+def find_source_object(model: Model, gateway: GatewayPass) -> tuple[str, str] | None:
+    """Return kind and name of the EIP whose address a gateway lacks, or else of its rule for a packet's source."""
+    eips = {
+        eip.name: eip for eip in model.objects(IptablesEIP) if eip.spec.gateway == gateway_name(gateway.pod)
+    }
+    if gateway.missing_address:
+        return next(
+            ((eip.kind, name) for name, eip in eips.items() if gateway.missing_address in eip.addresses), None
+        )
+    for rule in (*model.objects(IptablesFIPRule), *model.objects(IptablesSnatRule)):
+        is_own = rule.eip in eips or model.object(IptablesEIP, rule.eip) is None
+        if is_own and in_networks(gateway.flow.source, rule.internal_side):
+            return rule.kind, rule.name
+    return None
 
 
 def _readable(cluster: Cluster, kind: type[ObjectT]) -> list[ObjectT]:

@@ -14,8 +14,6 @@ from ko_tui.backend.objects import KubeObject, Metadata
 from ko_tui.backend.snapshot.source import SnapshotSource
 from ko_tui.backend.source import Listing, Resource
 from ko_tui.backend.status.collect import collect_health
-from ko_tui.backend.status.custom_resources import add_objects
-from ko_tui.backend.status.model import Health
 from tests.changed_model import changed_model
 from tests.changed_rows import ChangedCluster
 from tests.saved import MODEL_FILE
@@ -42,15 +40,14 @@ def found(monkeypatch: pytest.MonkeyPatch, **objects: dict[str, Any]) -> list[Fi
 
 
 def test_an_eip_without_its_gateway_stops_its_rules_too(monkeypatch: pytest.MonkeyPatch) -> None:
-    (finding,) = found(
+    finding, rule = found(
         monkeypatch,
         iptables_eips__shop={"spec": {"natGwDp": "gw1"}, "status": {"ready": False}},
         iptables_snat_rules__out={"spec": {"eip": "shop"}, "status": {}},
     )
     assert finding.key == "nat.not_ready"
-    assert finding.evidence == (
-        "IptablesEIP shop: VpcNatGateway gw1 does not exist; IptablesSnatRule out: IptablesEIP shop is not ready"
-    )
+    assert (finding.object, finding.facts["refers_to"]) == ("shop", "gw1")
+    assert (rule.object, rule.facts["caused_by_object"]) == ("out", "shop")
     assert finding.next_step == "Create VpcNatGateway gw1, or correct natGwDp of IptablesEIP shop."
 
 
@@ -61,14 +58,12 @@ def test_an_eip_that_gives_no_reason(monkeypatch: pytest.MonkeyPatch) -> None:
 
 
 def test_a_rule_names_what_it_translates(monkeypatch: pytest.MonkeyPatch) -> None:
-    found(
+    findings = found(
         monkeypatch,
         ovn_eips__eip1={"spec": {"type": "nat"}, "status": {"ready": False}},
         ovn_fips__fip1={"spec": {"ovnEip": "eip1", "v4Ip": "10.16.0.12"}, "status": {"ready": False}},
     )
-    health = Health(0.0)
-    add_objects(changed_model(), health)
-    assert [(one.name, one.serves) for one in health.unready] == [("eip1", ""), ("fip1", "10.16.0.12")]
+    assert [(one.object, one.facts["serves"]) for one in findings] == [("eip1", ""), ("fip1", "10.16.0.12")]
 
 
 def test_what_is_well_or_not_in_use_is_no_finding(monkeypatch: pytest.MonkeyPatch) -> None:
@@ -91,7 +86,7 @@ def test_full_and_rejected_subnets(monkeypatch: pytest.MonkeyPatch) -> None:
         "reason": "ValidateLogicalSwitchFailed",
         "message": "overlaps",
     }
-    full, rejected, miscounted = found(
+    rejected, full, miscounted = found(
         monkeypatch,
         subnets__a={"spec": {"protocol": "IPv4"}, "status": {"conditions": [failed]}},
         subnets__join={"spec": {"protocol": "Dual"}, "status": {"v4availableIPs": "0", "v4usingIPs": "253"}},
@@ -99,10 +94,7 @@ def test_full_and_rejected_subnets(monkeypatch: pytest.MonkeyPatch) -> None:
     assert (miscounted.key, miscounted.facts["counted"]) == ("subnet.counter", 253)
     assert rejected.title == "Subnet a is not ready"
     assert rejected.evidence == "ValidateLogicalSwitchFailed: overlaps"
-    assert (
-        full.title == "Subnet join has no free addresses"
-        and full.evidence == "join: 253 IPv4 addresses in use"
-    )
+    assert full.title == "Subnet join has no free addresses" and full.evidence == "253 IPv4 addresses in use"
 
 
 def test_a_network_that_is_not_ready_on_a_lost_node_is_told_of_the_node(
@@ -129,7 +121,7 @@ def test_what_the_controller_could_not_apply(monkeypatch: pytest.MonkeyPatch) ->
         security_groups__web={"status": {"ingressLastSyncSuccess": False, "egressLastSyncSuccess": True}},
         vlans__v7={"status": {"conflict": True}},
     )
-    assert [(f.title, f.evidence) for f in findings] == [
+    assert sorted((f.title, f.evidence) for f in findings) == [
         ("ProviderNetwork net1 is not ready", "n2: InitOVSBridgeFailed: no eth9"),
         ("SecurityGroup web is not ready", "not applied: ingress"),
         ("Vlan v7 is not ready", "another Vlan of its provider network has the same ID"),
@@ -222,7 +214,7 @@ def test_gateways_and_vpcs_that_do_not_work(monkeypatch: pytest.MonkeyPatch) -> 
         vpcs__vpc2={"status": {"standby": False}},
         vpcs__ovn_cluster={"status": {"standby": True}},
     )
-    assert [(f.title, f.evidence) for f in findings] == [
+    assert sorted((f.title, f.evidence) for f in findings) == [
         ("Subnet dhcp-net has no ready gateway node", "gatewayNode: lost, kube-ovn-worker9"),
         ("Vpc vpc2 is not ready", "its status gives no reason"),
     ]

@@ -1,0 +1,48 @@
+"""The subjects of ``objects/``, ``subnets/`` and ``gateways/``. Importing this registers all their checks."""
+
+from __future__ import annotations
+
+from ko_tui.backend.kinds.registry import KUBE_OVN_KINDS
+from ko_tui.backend.model.object_subject import ObjectAudit
+from ko_tui.backend.model.problem import Subject
+from ko_tui.backend.network.gateways import bfd, bgp, nat, routes, subnet_gateways, vips
+from ko_tui.backend.network.objects import deletions, events, readiness, references
+from ko_tui.backend.network.objects.subject import ObjectStatus, Outlier
+from ko_tui.backend.network.subnets import addresses, counters, held_back, ip_objects, manifests
+from ko_tui.i18n import N_
+
+__all__ = [
+    "addresses",
+    "counters",
+    "deletions",
+    "held_back",
+    "ip_objects",
+    "manifests",
+    "readiness",
+    "references",
+    "vips",
+]
+
+TOPOLOGY: tuple[type[Subject], ...] = (
+    ObjectStatus,
+    subnet_gateways.SubnetGateway,
+    routes.LogicalRouter,
+    bfd.BfdSession,
+)
+"""What packets pass through."""
+AUDITS: tuple[type[Subject], ...] = (
+    ObjectAudit,
+    Outlier,
+    events.WarnedObject,
+    bgp.BgpSpeaker,
+    nat.NatGatewayPod,
+)
+"""What needs all pods, events, or commands in pods."""
+SOURCES = {
+    **dict.fromkeys([*KUBE_OVN_KINDS, routes.ROUTES], N_("Kube-OVN objects")),
+    **dict.fromkeys(
+        ["Event", "Namespace", "NetworkAttachmentDefinition", "StatefulSet"], N_("object states")
+    ),
+    **{name: name for name in (bfd.BFD_SESSIONS, bgp.BGP_SPEAKERS, nat.GATEWAYS)},
+}
+"""What to call the part of the cluster that is unknown if one of their sources cannot be read."""

@@ -1,1 +1,0 @@
-"""The states of Kubernetes objects: references, deletions, addresses and events. None of this reads OVN."""

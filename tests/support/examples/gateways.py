@@ -1,0 +1,119 @@
+"""Faults of routes, gateways, BFD and BGP."""
+
+from __future__ import annotations
+
+from functools import partial
+from pathlib import Path
+
+from ko_tui.backend.network.gateways import bfd, bgp, nat, routes, subnet_gateways, vips
+from ko_tui.backend.network.objects.readiness import NatUnready
+from tests.changed_rows import ChangedCluster
+from tests.startup_records import RECORDS
+from tests.support.problem_examples import Example, patched
+
+FIXTURES = Path(__file__).parents[2] / "fixtures"
+NODE = "kube-ovn-worker2"
+_OUT = "default/server 8.8.8.8 tcp 443"
+_MATCH = (
+    "ip4.src == $ovn.default.kube.ovn.worker_ip4"  # of the policy for the pods on the node of default/server
+)
+_HOP = "10.0.2.2"
+
+
+def _reroute(cluster: ChangedCluster, hop: str, subnet: str = "join") -> None:
+    """Give the policy another next hop, and its flow too."""
+    (policy,) = cluster.database.find("Logical_Router_Policy", ("_uuid",), [f'match="{_MATCH}"'])
+    cluster.set("Logical_Router_Policy", policy["_uuid"], nexthops=hop)
+    rest = cluster.south_row("Logical_Flow", f'match="{_MATCH}"')["actions"].partition(";")[2]
+    cluster.set_south(
+        "Logical_Flow", f'match="{_MATCH}"', actions=f"reg0 = {hop};{rest.replace('join', subnet)}"
+    )
+
+
+def _add_nat_gateway(cluster: ChangedCluster, *, is_ready: bool) -> None:
+    """Make default/web-1 the NAT gateway of default/server, with an SNAT object but without its rule."""
+    _reroute(cluster, "10.16.0.13", "ovn-default")
+    labels = {"ovn.kubernetes.io/vpc-nat-gw": "true", "app": "vpc-nat-gw-gw1"}
+    patched("Pod", "default/web-1", metadata={"labels": labels}, status={"containerStatuses": []})(cluster)
+    status = {"ready": True, "ip": "203.0.113.32", "v4ip": "203.0.113.32", "natGwDp": "gw1"}
+    cluster.add_object("VpcNatGateway", {"metadata": {"name": "gw1"}})
+    cluster.add_object(
+        "IptablesEIP", {"metadata": {"name": "eip"}, "spec": {"natGwDp": "gw1"}, "status": status}
+    )
+    rule = {"spec": {"eip": "eip", "internalCIDR": "10.16.0.0/16"}, "status": status | {"ready": is_ready}}
+    cluster.add_object("IptablesSnatRule", {"metadata": {"name": "out"}, **rule})
+    cluster.edit_output(NODE, "^cat .*forward", lambda _: "1")
+    for pattern, name in (
+        ("^ip addr show$", "addresses"),
+        ("show table all", "routes"),
+        ("^iptables", "rules"),
+    ):
+        cluster.edit_output(NODE, pattern, partial(_recorded, f"gateways/{name}"))
+
+
+def _recorded(name: str, saved: str) -> str:
+    return saved or (FIXTURES / f"{name}.txt").read_text()
+
+
+def _empty_router(cluster: ChangedCluster) -> None:
+    cluster.set("Logical_Router", "ovn-cluster", policies=["set", []])
+    template = {"spec": {"containers": [{"name": "kube-ovn-controller", "image": "kube-ovn:v1.13.0"}]}}
+    cluster.patch_object("Deployment", "kube-system/kube-ovn-controller", spec={"template": template})
+
+
+def _allow_vip(cluster: ChangedCluster) -> None:
+    cluster.set(
+        "Logical_Switch_Port", "web-1.default", port_security="ce:f3:38:10:6b:0a 10.16.0.13 10.16.0.200"
+    )
+
+
+def add_bfd_session(
+    cluster: ChangedCluster,
+    status: str,
+    hop: str = _HOP,
+    networks: str = "10.0.2.1/24",
+    flows: str = "stale-23.03",
+) -> None:
+    """Add a gateway router's port with a BFD session."""
+    chassis = ["uuid", cluster.south_row("Chassis", f"hostname={NODE}")["_uuid"]]
+    mac = f"02:00:00:00:00:01 {networks}"
+    cluster.insert_south("Port_Binding", logical_port="gw-net", type="l3gateway", mac=mac, chassis=chassis)
+    cluster.insert_south("BFD", logical_port="gw-net", dst_ip=hop, status=status, min_rx=1000, detect_mult=5)
+    cluster.edit_output(NODE, "tp_dst=3784", lambda _: RECORDS[f"bfd-{flows}"])
+
+
+def add_speaker(
+    cluster: ChangedCluster, output: str = "lost", namespace: str = "kube-system", *, is_ready: bool = True
+) -> None:
+    """Add a BGP speaker with an output of gobgp 3.10; without one, the command is not saved."""
+    container = {"name": "kube-ovn-speaker" if is_ready else "vpc-nat-gw-speaker", "ready": is_ready}
+    pod = {
+        "metadata": {"name": "speaker", "namespace": namespace},
+        "spec": {"nodeName": NODE, "hostNetwork": True, "containers": [container]},
+        "status": {"phase": "Running", "containerStatuses": [container]},
+    }
+    cluster.add_object("Pod", pod)
+    if output:
+        cluster.edit_output(NODE, "gobgp", partial(_recorded, f"bgp/{output}"))
+
+
+EXAMPLES = [
+    Example(
+        subnet_gateways.NoGatewayNode,
+        "ovn-default",
+        patched("Subnet", "ovn-default", spec={"gatewayType": "centralized", "gatewayNode": "gone"}),
+        _OUT,
+        "default/server",
+    ),
+    Example(vips.UnroutedVip, "ovn-default", _allow_vip),
+    Example(routes.DeadRoute, "ovn-cluster", partial(_reroute, hop="10.99.0.1")),
+    Example(routes.OwnHop, "ovn-cluster", partial(_reroute, hop="100.64.0.1"), _OUT),
+    Example(routes.EmptyRouter, "ovn-cluster", _empty_router),
+    Example(nat.RulesNotApplied, "gw1", partial(_add_nat_gateway, is_ready=True), _OUT),
+    Example(NatUnready, "out", partial(_add_nat_gateway, is_ready=False), _OUT),
+    Example(bfd.BfdDown, _HOP, partial(add_bfd_session, status="down")),
+    Example(bfd.BfdUnused, _HOP, partial(add_bfd_session, status="admin_down")),
+    Example(bfd.BfdStale, _HOP, partial(add_bfd_session, status="up")),
+    Example(bgp.NoBgpSession, "speaker", add_speaker),
+    Example(bgp.SpeakerStopped, "speaker", partial(add_speaker, is_ready=False)),
+]

@@ -1,0 +1,35 @@
+"""Faults that an object of any kind can have."""
+
+from __future__ import annotations
+
+from functools import partial
+
+from ko_tui.backend.network.objects import deletions, events, readiness, references
+from tests.changed_rows import ChangedCluster
+from tests.support.problem_examples import LONG_AGO, Example, patched
+
+_DENIED = 'admission webhook "pod-ip-validating.kube-ovn.io" denied the request'
+
+
+def _warn(cluster: ChangedCluster, message: str = "") -> None:
+    event = {
+        "metadata": {"namespace": "default", "name": "warning"},
+        "involvedObject": {"apiVersion": "kubeovn.io/v1", "kind": "Subnet", "name": "join"},
+        "type": "Warning",
+        "reason": "Failed",
+        "message": message,
+        "count": 9,
+        "lastTimestamp": cluster.session.info.taken_at,
+    }
+    cluster.add_object("Event", event)
+
+
+EXAMPLES = [
+    Example(readiness.Unready, "vlan100", patched("Vlan", "vlan100", status={"conflict": True})),
+    Example(references.BrokenReference, "vpc2", patched("Vpc", "vpc2", spec={"defaultSubnet": "gone"})),
+    Example(
+        deletions.StuckDeletion, "vpc2", patched("Vpc", "vpc2", metadata={"deletionTimestamp": LONG_AGO})
+    ),
+    Example(events.RepeatedWarning, "join", _warn),
+    Example(events.WebhookDenial, "join", partial(_warn, message=_DENIED)),
+]
