@@ -84,6 +84,6 @@ def test_a_route_behind_a_missing_port_is_no_second_finding(tmp_path: Path) -> N
     commands = "lr-route-add ovn-cluster 198.51.100.0/28 10.17.0.9 -- lsp-del dhcp-net-ovn-cluster"
     with model_with(Fault(commands=commands), tmp_path) as session:
         health = collect_health(session)
-    assert "route.unused" in {fault.key for fault in health.faults}
+    assert "route.unused" in {problem.key for problem in health.checked.problems}
     keys = {finding.key for finding in health.findings}
     assert "drift.subnet" in keys and "route.unused" not in keys

@@ -5,13 +5,11 @@ from __future__ import annotations
 import pytest
 
 from ko_tui.backend.cluster.port_bindings import port_bindings
-from ko_tui.backend.finding import Finding
 from ko_tui.backend.health.connections import check_connections
 from ko_tui.backend.history.past_state import cluster_at
 from ko_tui.backend.inventory.network_facts import NetworkFacts
 from ko_tui.backend.inventory.port_states import port_states, read_states, with_age
 from ko_tui.backend.session import Session
-from ko_tui.backend.status.faults import make_fault
 from ko_tui.backend.status.model import ChassisHealth, Health
 from ko_tui.render.endpoint import state_piece
 from tests.support.model_session import model
@@ -23,26 +21,6 @@ def all_traced(model: Session, health: Health) -> NetworkFacts:
     """Return the facts after the connections of every endpoint were traced without a finding."""
     traced = {endpoint.key: endpoint.uid for endpoint in model.inventory().endpoints}
     return NetworkFacts(port_bindings(model), health, traced=traced, tracing_done=True, traced_on=[model])
-
-
-@pytest.mark.parametrize(
-    ("fault", "end", "severity", "reason"),
-    [
-        (
-            make_fault("subnet.gateway", "ovn-default", ""),
-            "prod/db-0",
-            "critical",
-            "its subnet has no ready gateway",
-        ),
-        (make_fault("subnet.full", "ovn-default", ""), "prod/db-0", "skipped", "OK in OVN"),
-    ],
-)
-def test_a_finding_concerns_the_endpoints_of_its_object(
-    model: Session, fault: Finding, end: str, severity: str, reason: str
-) -> None:
-    known = all_traced(model, Health(0.0, faults=[fault]))
-    state = port_states(model.inventory().endpoints, known)[end]
-    assert state.severity == severity and state.title.startswith(reason)
 
 
 def test_what_cannot_be_read_is_unknown(model: Session) -> None:

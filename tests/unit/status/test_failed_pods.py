@@ -16,7 +16,7 @@ from ko_tui.backend.kinds.pods import Pod
 from ko_tui.backend.model.checks import CheckResult
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.unread import UnreadError
-from ko_tui.backend.network.nodes.conditions import NoJoinPort, NoNetworkPlugin
+from ko_tui.backend.network.nodes.conditions import NoNetworkPlugin
 from ko_tui.backend.network.nodes.daemons import check_release
 from ko_tui.backend.network.nodes.registration import NoChassis
 from ko_tui.backend.network.nodes.subject import NodeSubject
@@ -383,26 +383,6 @@ def test_taints_count_for_the_pinger_only_if_it_has_no_pod(broken: Broken, count
     for node in omit(broken, "kube-ovn-pinger", count, tolerations=[]):
         broken.changed.edit_object("Node", node, lambda item: item["spec"].update(taints=taints))
     assert len(omitted(broken)) == expected
-
-
-@pytest.mark.parametrize(("cidr", "cause"), [("172.18.0.0/16", "object.not_ready"), ("10.16.0.0/16", None)])
-def test_a_rejected_subnet_is_the_cause_for_nodes_inside_it(
-    broken: Broken, cidr: str, cause: str | None
-) -> None:
-    node = "kube-ovn-worker"
-
-    def reject(item: dict[str, Any]) -> None:
-        item["spec"]["cidrBlock"] = cidr
-        item["status"]["conditions"] = [{"type": "Validated", "status": "False"}]
-
-    broken.changed.edit_object("Subnet", "ovn-default", reject)
-    broken.changed.edit_object("Node", node, lambda item: item["metadata"].update(annotations={}))
-    findings = broken.findings(
-        held_back=read_held_back(broken.session),
-        unready=[UnreadyObject("Subnet", "ovn-default")],
-        checked=CheckResult([NoJoinPort(NodeSubject.named(node))]),
-    )
-    assert {finding.key: finding.facts.get("caused_by") for finding in findings}["node.no_port"] == cause
 
 
 UNKNOWN_FIELD = 'match "flags.tunnel_rx == 1": Syntax error at `flags.tunnel_rx\' expecting field name.'

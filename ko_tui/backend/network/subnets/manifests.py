@@ -17,7 +17,6 @@ from ko_tui.backend.model.problem import Problem
 from ko_tui.backend.network.objects.subject import ObjectProblem, Outlier
 from ko_tui.backend.objects import KubeObject
 from ko_tui.i18n import N_
-from ko_tui.ovn.addresses import split_list
 from ko_tui.util.decoders import json_decoder
 
 _SWITCH = ".kubernetes.io/logical_switch"
@@ -62,5 +61,5 @@ def check_applied_subnets(model: Model, subject: ObjectSubject, pod: Pod) -> Ite
         provider = annotation.removesuffix(_SWITCH)
         given = pod.annotations.get(annotation, "")
         is_in_use = pod.ovn_annotation("allocated", provider) == "true" and not pod.has_ended
-        if is_in_use and wanted and given and given not in split_list(wanted):
+        if is_in_use and wanted and given and given not in map(str.strip, wanted.split(",")):
             yield OtherSubnet(subject, given, wanted, provider)

@@ -10,6 +10,12 @@ from ko_tui.backend.finding import Finding, Severity
 from ko_tui.backend.health.diagnose import diagnose
 from ko_tui.backend.inventory.map_entry import is_serious
 from ko_tui.backend.inventory.network_map import network_map
+from ko_tui.backend.model.budget import Budget
+from ko_tui.backend.model.checks import check_all
+from ko_tui.backend.model.findings import cluster_findings
+from ko_tui.backend.model.model import Model
+from ko_tui.backend.network.nodes.subject import NodeSubject
+from ko_tui.backend.network.objects.subject import ObjectStatus
 from ko_tui.backend.objects import KubeObject, Metadata
 from ko_tui.backend.snapshot.source import SnapshotSource
 from ko_tui.backend.source import Listing, Resource
@@ -252,3 +258,15 @@ def test_policies_that_kube_ovn_ignores_are_not_missing() -> None:
     health = collect_health(cluster.session)
     assert health.findings == before
     assert "NetworkPolicy" in {item.kind for item in health.drift.unchecked}
+
+
+@pytest.mark.parametrize(("cidr", "cause"), [("172.18.0.0/16", "object.not_ready"), ("10.16.0.0/16", None)])
+def test_a_rejected_subnet_is_the_cause_for_nodes_inside_it(
+    cluster: ChangedCluster, cidr: str, cause: str | None
+) -> None:
+    rejected = {"conditions": [{"type": "Validated", "status": "False"}]}
+    cluster.patch_object("Subnet", "ovn-default", spec={"cidrBlock": cidr}, status=rejected)
+    cluster.edit_object("Node", "kube-ovn-worker", lambda item: item["metadata"].update(annotations={}))
+    result = check_all(Model(cluster.session, budget=Budget()), NodeSubject, ObjectStatus)
+    findings = cluster_findings(result.problems, result.causes, "kube-system")
+    assert {finding.key: finding.facts.get("caused_by") for finding in findings}["node.no_port"] == cause
