@@ -42,10 +42,13 @@ _REPLICA_ADDRESSES = Index(
 class AddressProblem(ObjectProblem, frozen=True):
     delay = OBJECT_DELAY
     evidence = "{address}, {subnet} ({seen})"
-    owner: str
+    holder: str
     address: str
     subnet: str
     seen: str
+
+    def facts(self) -> dict[str, object]:
+        return super().facts() | {"owner": self.holder}
 
 
 class OutsideSubnet(AddressProblem, frozen=True):
