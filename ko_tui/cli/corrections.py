@@ -8,7 +8,7 @@ from itertools import pairwise
 
 from ko_tui.backend.cluster.names import is_name, is_url, kind_of
 from ko_tui.backend.cluster.pods import DEFAULT_NAMESPACE
-from ko_tui.backend.status.components import COMPONENT_NAMES, COMPONENT_WORKLOADS
+from ko_tui.backend.network.control_plane.workloads import COMPONENT_NAMES, COMPONENT_WORKLOADS
 from ko_tui.cli.global_options import (
     COMMON_OPTIONS,
     NAMESPACE_OPTIONS,

@@ -19,7 +19,6 @@ from ko_tui.backend.model.ports import all_bindings
 from ko_tui.backend.network.ports.subject import Nic
 from ko_tui.backend.session import open_session
 from ko_tui.backend.status.model import Health
-from ko_tui.backend.status.southbound import add_untranslated_rows
 from ko_tui.backend.trace.query import TraceQuery
 from tests.lab.cluster import Lab
 from tests.lab.running import RunningLab
@@ -146,7 +145,9 @@ def test_pods_that_come_and_go_between_two_reads_have_no_problem(running_lab: Ru
 def test_a_port_that_is_newer_than_the_northbound_copy_is_translated(
     running_lab: RunningLab, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr("ko_tui.backend.status.southbound.NORTHD_DELAY", 0.001)  # the lab's log is short
+    monkeypatch.setattr(
+        "ko_tui.backend.network.control_plane.translation.NORTHD_DELAY", 0.001
+    )  # the lab's log is short
     options = SessionOptions(kubeconfig=str(running_lab.kubeconfig), context="admin")
     health = Health(0.0)
     with closing(open_session(options)) as session, session.question():

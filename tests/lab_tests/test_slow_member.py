@@ -26,5 +26,5 @@ def test_a_slow_leader(running_lab: RunningLab) -> None:
     assert leader.certain
     assert health.findings == []
     assert health.exit_code == 0
-    assert pod in {member.pod for member in health.members["sb"] if member.slow}
+    assert pod in {member.pod for member in health.plane.members["sb"] if member.slow}
     assert any("slow" in text for line in health_lines(health, 80) for text, _ in line)

@@ -8,10 +8,10 @@ from pathlib import Path
 
 import pytest
 
+from ko_tui.backend.cluster.daemon_logs import read_daemon_logs
 from ko_tui.backend.cluster.databases import DatabaseName
 from ko_tui.backend.cluster.options import SessionOptions
 from ko_tui.backend.database_log.log import read_database_log
-from ko_tui.backend.operations.daemon_logs import read_daemon_logs
 from ko_tui.backend.session import Session, open_session
 from ko_tui.backend.snapshot.save import save_snapshot
 from ko_tui.backend.snapshot.source import open_snapshot

@@ -20,16 +20,14 @@ from ko_tui.backend.cluster.options import SessionOptions
 from ko_tui.backend.finding import Severity
 from ko_tui.backend.health.diagnose import diagnose
 from ko_tui.backend.kube import api_client
+from ko_tui.backend.network.control_plane import translation as southbound
 from ko_tui.backend.session import Session, open_session
 from ko_tui.backend.snapshot.query import SnapshotQuery
 from ko_tui.backend.snapshot.save import save_snapshot
 from ko_tui.backend.snapshot.source import open_snapshot
 from ko_tui.backend.source import PodRef
-from ko_tui.backend.status import components as leases
-from ko_tui.backend.status import southbound
 from ko_tui.backend.status.collect import collect_health
 from ko_tui.backend.status.model import Health
-from ko_tui.backend.status.southbound import add_untranslated_rows
 from ko_tui.cli.entry import main
 from ko_tui.util.clock import now
 from tests.lab.api import controllers
@@ -88,13 +86,13 @@ def test_a_well_cluster(running_lab: RunningLab) -> None:
     assert health.severity is None, health.findings
     assert not health.partial and health.exit_code == 0
     for database in ("nb", "sb"):
-        members = health.members[database]  # type: ignore[index]
+        members = health.plane.members[database]  # type: ignore[index]
         assert sorted(m.status.role for m in members) == ["follower", "follower", "leader"]
         assert all(m.storage == "ok" for m in members)
-    assert sorted(n.state for n in health.northd) == ["active", "standby", "standby"]
+    assert sorted(n.state for n in health.plane.northd) == ["active", "standby", "standby"]
     assert all(c.registered and c.controller == "connected" and c.flows for c in health.chassis)
-    assert health.logical_flows and health.mac_bindings is not None
-    assert {c.name for c in health.components} >= {
+    assert health.plane.logical_flows and health.plane.mac_bindings is not None
+    assert {c.name for c in health.plane.components} >= {
         "ovn-central",
         "ovs-ovn",
         "kube-ovn-cni",
@@ -202,7 +200,7 @@ def test_a_dead_member(broken: RunningLab) -> None:
     health = health_when(broken, lambda h: "raft.stale_member" in keys(h))
     finding = next(f for f in health.findings if f.key == "raft.stale_member")
     assert finding.severity is Severity.WARNING and finding.next_step and finding.effect
-    assert any(m.problem for m in health.members["sb"])
+    assert any(m.problem for m in health.plane.members["sb"])
     broken.cluster.start_raft_member(victim, "sb")
     health_when(broken, lambda h: not keys(h))
 
@@ -215,9 +213,9 @@ def test_a_stuck_member(broken: RunningLab) -> None:
     broken.cluster.freeze(pid)
     try:
         health = health_when(broken, lambda h: "raft.stale_member" in keys(h))
-        problems = [m.problem for m in health.members["nb"] if m.problem]
+        problems = [m.problem for m in health.plane.members["nb"] if m.problem]
         assert len(problems) == 1 and "stuck" in problems[0]
-        assert list(health.members) == ["nb", "sb"]
+        assert list(health.plane.members) == ["nb", "sb"]
     finally:
         broken.cluster.thaw(pid)
     health_when(broken, lambda h: not keys(h))

@@ -13,7 +13,6 @@ import pytest
 
 from ko_tui.backend.cluster.options import SessionOptions
 from ko_tui.backend.session import open_session
-from ko_tui.backend.status.invalid_rows import invalid_row_faults
 from ko_tui.ovn.address_columns import ADDRESS_COLUMNS
 from tests.ovn_tools.northd import Northd, running_northd
 

@@ -8,9 +8,9 @@ from urllib.parse import parse_qsl
 
 import pytest
 
+from ko_tui.backend.cluster.members import control_socket
 from ko_tui.backend.cluster.options import SessionOptions
 from ko_tui.backend.database_log.changes import changes_since
-from ko_tui.backend.operations.members import control_socket
 from ko_tui.backend.session import open_session
 from tests.lab.places import until
 from tests.lab.running import RunningLab

@@ -14,10 +14,10 @@ from pathlib import Path
 import pytest
 
 from ko_tui.backend.cluster.options import SessionOptions
+from ko_tui.backend.cluster.restore_journal import STEPS, RestoreJournal, load
 from ko_tui.backend.guard.rbac import rbac_objects
 from ko_tui.backend.kube.client import open_live
 from ko_tui.backend.operations.backup import backup
-from ko_tui.backend.operations.restore.journal import STEPS, RestoreJournal, load
 from ko_tui.backend.operations.restore.plan import plan_restore
 from ko_tui.backend.operations.temporary.leftovers import find_leftovers
 from ko_tui.backend.session import Session, open_session

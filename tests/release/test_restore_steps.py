@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 
-from ko_tui.backend.operations.restore.journal import PUT_BACK
+from ko_tui.backend.cluster.restore_journal import PUT_BACK
 from ko_tui.backend.operations.restore.steps import RestoreStoppedError
 from ko_tui.errors import UsageError
 from tests.support.restore_cases import (

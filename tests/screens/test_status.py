@@ -10,13 +10,15 @@ from typing import Any
 import pytest
 from msgspec.structs import replace
 
+from ko_tui.backend.cluster.members import RaftMember
 from ko_tui.backend.drift.difference import Difference, Drift
 from ko_tui.backend.finding import Finding, Severity
 from ko_tui.backend.health.overview import Overview
-from ko_tui.backend.operations.members import RaftMember
+from ko_tui.backend.network.control_plane.central import NorthdHealth
+from ko_tui.backend.network.control_plane.workloads import ComponentHealth
 from ko_tui.backend.source import ApiUnavailableError
 from ko_tui.backend.status.collect import collect_health
-from ko_tui.backend.status.model import ChassisHealth, ComponentHealth, Health, NorthdHealth
+from ko_tui.backend.status.model import ChassisHealth, Health
 from ko_tui.config import Settings
 from ko_tui.errors import KoError
 from ko_tui.ovn.object_ref import ObjectRef

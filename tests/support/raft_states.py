@@ -8,7 +8,7 @@ import re
 from pathlib import Path
 
 from ko_tui.backend.cluster.databases import DatabaseName
-from ko_tui.backend.operations.members import RaftMember
+from ko_tui.backend.cluster.members import RaftMember
 from ko_tui.backend.status.model import (
     Health,
 )

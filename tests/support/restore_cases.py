@@ -9,7 +9,7 @@ from pathlib import Path
 
 import pytest
 
-from ko_tui.backend.operations.restore.journal import STEPS, CentralNode, RestoreJournal, load
+from ko_tui.backend.cluster.restore_journal import STEPS, CentralNode, RestoreJournal, load
 from ko_tui.backend.operations.restore.member_files import DATABASE_FILES
 from ko_tui.backend.operations.restore.steps import Restore
 from ko_tui.errors import ClusterError

@@ -9,7 +9,7 @@ from typing import Any
 import pytest
 
 from ko_tui.backend.cluster.cache import TtlCache
-from ko_tui.backend.operations.members import RaftMember
+from ko_tui.backend.cluster.members import RaftMember
 from ko_tui.backend.status.model import ChassisHealth, Health
 from ko_tui.ovn.output.cluster_status import RaftStatus
 

@@ -39,6 +39,7 @@ from ko_tui.backend.cluster.row_reader import select
 from ko_tui.backend.cluster.runner import AuditSink, CommandRun, CommandRunner, RunOptions
 from ko_tui.backend.cluster.southbound_inventory import southbound_inventory
 from ko_tui.backend.cluster.tool_errors import refused_by_follower
+from ko_tui.backend.cluster.trends import Trends
 from ko_tui.backend.cluster.write_watch import WriteWatch, stop_watches
 from ko_tui.backend.guard.check import Guard
 from ko_tui.backend.objects import KubeObject
@@ -87,6 +88,7 @@ class Cluster:
         if self.options.is_long_lived:
             self.source.keep_current()
         self.cache = TtlCache()
+        self.trends = Trends()
         self.runner = CommandRunner(source, guard, audit, self.options.mode)
         self.has_saved_databases = hasattr(source, "database")
         # A database file, an earlier time and a changed copy have none.

@@ -13,9 +13,9 @@ from typing import NamedTuple
 from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.databases import SCHEMA, DatabaseName, database_path
 from ko_tui.backend.cluster.followers import find_reader
+from ko_tui.backend.cluster.members import probe_members
 from ko_tui.backend.cluster.pods import CENTRAL, tool_container
 from ko_tui.backend.cluster.tool_errors import require_success
-from ko_tui.backend.operations.members import probe_members
 from ko_tui.backend.source import Cancel, NotInSnapshotError, PodRef
 from ko_tui.errors import ClusterError, UsageError
 from ko_tui.i18n import N_, tr

@@ -8,11 +8,12 @@ from collections.abc import Collection, Iterable
 from msgspec.structs import replace
 
 from ko_tui.backend.cluster.connection import Cluster
-from ko_tui.backend.finding import Finding
+from ko_tui.backend.finding import Finding, Severity
 from ko_tui.backend.follow.model import PathCapture
 from ko_tui.backend.model.checks import check_subjects
 from ko_tui.backend.model.current import current_model
 from ko_tui.backend.model.problem import Problem
+from ko_tui.backend.network.control_plane.northd import Paused
 from ko_tui.backend.network.nodes.subject import NodeSubject
 from ko_tui.backend.status.collect import collect_health
 from ko_tui.backend.status.model import Health, UnreadyObject
@@ -69,10 +70,8 @@ def find_unready_nat_rule(cluster: Cluster, path: PathCapture) -> UnreadyObject 
 
 def northd_notes(health: Health) -> list[str]:
     """Return a note if ovn-northd is paused everywhere, since the flows may then be out of date."""
-    if any(northd.state == "active" for northd in health.northd):
-        return []
-    paused = (finding for finding in health.findings if finding.key == "northd.paused")
-    return [join(". ", (finding.title, finding.effect)) for finding in paused]
+    critical = (finding for finding in health.findings if finding.severity is Severity.CRITICAL)
+    return [join(". ", (finding.title, finding.effect)) for finding in critical if finding.key == Paused.key]
 
 
 def _cached_health(cluster: Cluster, nodes: Collection[str]) -> Health:

@@ -24,6 +24,9 @@ from ko_tui.backend.health.consequences import Roots
 from ko_tui.backend.health.tracing import deciding_tables, trace_connections
 from ko_tui.backend.model.node_limit import MAX_NODES, NodeLimit
 from ko_tui.backend.model.problem import Problem
+from ko_tui.backend.network.control_plane.raft_state import are_all_down
+from ko_tui.backend.network.control_plane.subject import PlaneSubject
+from ko_tui.backend.network.nodes.logs import NodeLogs
 from ko_tui.backend.network.ports.inside import InsidePod
 from ko_tui.backend.reach.reachability import EndpointFilter, Reachability, any_endpoint
 from ko_tui.backend.source import Cancel, ExecCancelledError, NotInSnapshotError, RequestCancelledError
@@ -99,9 +102,9 @@ def check_connections(
 
 
 def _why_not_traced(health: Health, *, any_size: bool) -> str:
-    if health.all_databases_down:
+    if are_all_down(health.plane.members):
         return tr("the databases are down")
-    if not any_size and (health.logical_flows or 0) > LARGE_FLOWS:
+    if not any_size and (health.plane.logical_flows or 0) > LARGE_FLOWS:
         return tr("the cluster is large. To trace them: ko-tui status --all-pods")
     return ""
 
@@ -155,7 +158,11 @@ def _current(
     endpoints = cluster.inventory(cancel=cancel).endpoints
     pause = STRICT_SECONDS if cluster.options.mode == STRICT else 0.0
     confirmed_at = now() - replica.value.delay
-    problems = health.checked.problems if health else []
+    problems = [
+        problem
+        for problem in (health.checked.problems if health else ())
+        if not isinstance(problem.subject, PlaneSubject | NodeLogs)
+    ]
     if is_unchanged and problems == last.problems and endpoints == last.endpoints:
         return replace(last, confirmed_at=confirmed_at, endpoints=endpoints, pause_until=now() + pause)
     cpu_before = time.thread_time()

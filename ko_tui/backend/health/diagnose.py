@@ -20,11 +20,11 @@ from ko_tui.backend.health.connections import check_connections
 from ko_tui.backend.health.consequences import with_connections
 from ko_tui.backend.health.node_settings import NODE_CHECKERS, settings_groups
 from ko_tui.backend.kinds.subnets import Subnet
+from ko_tui.backend.network.nodes.logs import node_messages
 from ko_tui.backend.source import NODES, PODS, SUBNETS, Cancel, NotFoundError
 from ko_tui.backend.status import installation
 from ko_tui.backend.status.check_groups import CheckGroup, run_groups
 from ko_tui.backend.status.collect import collect_health
-from ko_tui.backend.status.node_logs import node_messages
 from ko_tui.backend.status.pinger import PINGER, run_pingers, validate_targets
 from ko_tui.backend.status.rules import passed_checks
 from ko_tui.errors import KoError, UsageError

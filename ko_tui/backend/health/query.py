@@ -16,23 +16,17 @@ from ko_tui.backend.finding import Finding, Severity
 from ko_tui.backend.health.connections import check_connections
 from ko_tui.backend.health.consequences import with_connections
 from ko_tui.backend.model.findings import finding_of
+from ko_tui.backend.network.control_plane.central import NorthdHealth
+from ko_tui.backend.network.control_plane.controller import LeaseHealth, WaitingPod
+from ko_tui.backend.network.control_plane.leaders import LeaderEndpoint
+from ko_tui.backend.network.control_plane.restore import RestoreHealth
+from ko_tui.backend.network.control_plane.workloads import ComponentHealth
 from ko_tui.backend.query import Frontend, Query, Result, option, to_json
 from ko_tui.backend.reach.reachability import any_endpoint
 from ko_tui.backend.source import Cancel, RequestCancelledError
 from ko_tui.backend.status.collect import collect_health
 from ko_tui.backend.status.connections import PodConnections
-from ko_tui.backend.status.model import (
-    ChassisHealth,
-    ComponentHealth,
-    Health,
-    LeaderEndpoint,
-    LeaseHealth,
-    NorthdHealth,
-    RestoreHealth,
-    Timeline,
-    UnreadyObject,
-    WaitingPod,
-)
+from ko_tui.backend.status.model import ChassisHealth, Health, Timeline, UnreadyObject
 from ko_tui.errors import KoError, UsageError
 from ko_tui.i18n import tr
 from ko_tui.util.escaping import utc_time
@@ -178,14 +172,15 @@ def status_result(health: Health, *, saved_at: str = "", cluster_label: str = ""
         in_progress=health.in_progress,
         taken_at=utc_time(health.taken_at),
         namespace=health.namespace,
-        central_namespace=health.central_namespace,
+        central_namespace=health.plane.namespace,
         members={
-            database: [member.facts() for member in members] for database, members in health.members.items()
+            database: [member.facts() for member in members]
+            for database, members in health.plane.members.items()
         },
-        labels=health.labels,
-        northd=health.northd,
-        components=health.components,
-        leases=health.leases,
+        labels=health.plane.labels,
+        northd=health.plane.northd,
+        components=health.plane.components,
+        leases=health.plane.leases,
         chassis=health.chassis,
         nodes_not_queried=sum(not chassis.was_queried for chassis in health.chassis),
         pods_not_read=health.pods_not_read,
@@ -194,14 +189,14 @@ def status_result(health: Health, *, saved_at: str = "", cluster_label: str = ""
             *health.faults,
             *(finding_of(problem, health.namespace) for problem in health.checked.problems),
         ],
-        endpoints=health.endpoints,
-        waiting=health.waiting,
+        endpoints=health.plane.endpoints,
+        waiting=health.plane.waiting,
         unready=health.unready,
         not_ready=health.not_ready,
-        restore=health.restore,
-        mac_bindings=health.mac_bindings,
-        logical_flows=health.logical_flows,
-        flows_estimated=health.flows_estimated,
+        restore=health.plane.restore,
+        mac_bindings=health.plane.mac_bindings,
+        logical_flows=health.plane.logical_flows,
+        flows_estimated=health.plane.flows_estimated,
         history=_in_utc(health.timeline) if health.timeline else None,
         health=health,
         cluster_label=cluster_label,

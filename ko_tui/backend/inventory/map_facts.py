@@ -9,6 +9,7 @@ from typing import Any
 from ko_tui.backend.cluster.all_nodes import map_parallel
 from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.endpoints import Endpoint
+from ko_tui.backend.cluster.pods import CENTRAL
 from ko_tui.backend.cluster.port_bindings import port_bindings
 from ko_tui.backend.crashes import (
     run_check,
@@ -21,11 +22,14 @@ from ko_tui.backend.finding import Finding, Severity
 from ko_tui.backend.flows.logical import datapaths
 from ko_tui.backend.kinds.base import NatRuleObject, ObjectT
 from ko_tui.backend.kinds.registry import KINDS, kinds_of
+from ko_tui.backend.model.current import current_model
+from ko_tui.backend.model.findings import finding_of
+from ko_tui.backend.network.control_plane.invalid_rows import check_row_addresses
+from ko_tui.backend.network.control_plane.subject import Central
 from ko_tui.backend.objects import KubeObject
 from ko_tui.backend.source import Cancel, NotFoundError, NotInSnapshotError
 from ko_tui.backend.status.bfd import bfd_faults
 from ko_tui.backend.status.custom_resources import add_objects
-from ko_tui.backend.status.invalid_rows import invalid_row_faults
 from ko_tui.backend.status.model import Health, UnreadyObject
 from ko_tui.backend.status.routing import routing_faults
 from ko_tui.errors import KoError
@@ -128,8 +132,9 @@ class MapFacts:
                 )
 
     def _add_invalid_rows(self, cluster: Cluster) -> None:
-        for fault in invalid_row_faults(cluster):
-            if fault.cause is not None and (owner := fault.cause.owner) is not None:
+        for problem in check_row_addresses(current_model(cluster), Central(CENTRAL, "")):
+            if problem.owner and (owner := problem.owner.owner):
+                fault = finding_of(problem, cluster.namespace)
                 text = tr("{name}: {text}", name=fault.title, text=fault.evidence)
                 self.problems[owner.kind, owner.path].append(map_problem(fault.key, owner.path, text))
 

@@ -2,7 +2,8 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+from collections.abc import Collection, Iterable
+from typing import Literal
 
 from msgspec import Struct
 
@@ -13,11 +14,16 @@ MAX_UNREADY = 8  # pods that are read otherwise: one without its address fails t
 
 
 class Budget(Struct, frozen=True):
-    """The ``nodes`` to query, those whose earlier results are ``kept``, and the keys of the ``pods`` to look into."""
+    """The ``nodes`` to query, those whose earlier results are ``kept``, and the keys of the ``pods`` to look into.
+
+    ``daemons`` are those that are queried in ovn-central. Of the reads there, only the ``due`` ones are repeated.
+    """
 
     nodes: frozenset[str] = frozenset()
     kept: frozenset[str] = frozenset()
     pods: frozenset[str] = frozenset()
+    daemons: tuple[Literal["northd", "nb", "sb"], ...] = ("northd", "nb", "sb")
+    due: Collection[str] = ("daemons", "size")
 
 
 def has_own_netns(nic: Endpoint) -> bool:

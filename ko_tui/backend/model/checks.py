@@ -260,6 +260,10 @@ def _first_causes(model: Model, result: CheckResult) -> dict[Problem, Problem]:
     """Return the first cause of each problem that one of its subject, or of a dependency, explains."""
     direct: dict[Problem, Problem] = {}
     shared = [subject for subject in result.by_subject if subject.is_shared]
+    of_node: dict[str, list[Problem]] = {}  # a shared subject runs on nodes, but does not have them checked
+    for problem in result.problems:
+        if problem.subject.name == problem.subject.node:
+            of_node.setdefault(problem.subject.node, []).append(problem)
     for subject, problems in result.by_subject.items():
         candidates = [
             cause
@@ -268,7 +272,10 @@ def _first_causes(model: Model, result: CheckResult) -> dict[Problem, Problem]:
             if type(cause).explains is not Problem.explains
         ]
         for problem in problems:
-            for cause in candidates:
+            on_nodes = [
+                cause for node in problem.nodes for cause in of_node.get(node, ()) if subject.is_shared
+            ]
+            for cause in (*on_nodes, *candidates):
                 if cause.explains(problem) and _root(direct, cause) != problem:
                     direct[problem] = cause
                     break

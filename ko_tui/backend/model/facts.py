@@ -11,6 +11,7 @@ from ko_tui.backend.model.unread import UnreadError
 from ko_tui.errors import KoError
 
 T = TypeVar("T")
+D = TypeVar("D")
 Ts = TypeVarTuple("Ts")
 
 
@@ -21,9 +22,13 @@ def fact(source: str) -> Callable[[Callable[[Model, *Ts], T]], Callable[[Model, 
     """
 
     def decorate(function: Callable[[Model, *Ts], T]) -> Callable[[Model, *Ts], T]:
+        @wraps(function)
         def read(model: Model, *arguments: *Ts) -> T:
             try:
-                return function(model, *arguments)
+                if arguments:
+                    return function(model, *arguments)
+                # Several threads often need a fact of the whole cluster at the same time.
+                return model.cluster.cache.share((model, function), lambda: function(model, *arguments))
             except KoError as error:
                 raise UnreadError.of(error, source) from None
 
@@ -44,3 +49,11 @@ def derived(function: Callable[[Model, *Ts], T]) -> Callable[[Model, *Ts], T]:
         return model.shared(function, *arguments)
 
     return held
+
+
+def read_or(default: D, read: Callable[[*Ts], T], *arguments: *Ts) -> T | D:
+    """Return a fact, or ``default`` if it cannot be read. Use it only if another check reports that."""
+    try:
+        return read(*arguments)
+    except UnreadError:
+        return default

@@ -192,6 +192,10 @@ class Model:
             return inf
         return self.max_age(usual) if self._is_narrow else THIS_QUESTION
 
+    def central_max_age(self, read: str, usual: float) -> float:
+        """Return :meth:`max_age` for a read in ovn-central; see ``Budget.due``."""
+        return self.max_age(usual) if self.budget is None or read in self.budget.due else inf
+
     def may_query(self, node: str) -> bool:
         """Return whether the model has the output of commands on a node."""
         self._reads.add(hash((Budget, node)))
@@ -407,7 +411,7 @@ class Model:
         """
         self.settled = {}
         if self.budget is not None:
-            self.budget = Budget(kept=self.budget.nodes | self.budget.kept, pods=self.budget.pods)
+            self.budget = Budget(kept=self.budget.nodes | self.budget.kept, pods=self.budget.pods, due=())
         outdated: Reads = set()
         changed: dict[str, set[str]] = {}
         for kind, store in self._stores.items():

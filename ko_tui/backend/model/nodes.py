@@ -280,3 +280,10 @@ def node_state(model: Model, name: str) -> NodeState | None:
         split_addresses(node.ovn_annotation("ip_address")),
         node.ovn_annotation("tunnel_interface"),
     )
+
+
+@fact("Node")
+def unready_nodes(model: Model) -> Mapping[str, str]:
+    """Return "False" or "Unknown" for each node that is not ready. The kubelet of an unknown one does not report."""
+    conditions = {node.name: node.condition("Ready") for node in model.objects(Node)}
+    return {name: ready.status for name, ready in conditions.items() if ready and not ready.is_true}

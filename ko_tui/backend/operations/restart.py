@@ -10,8 +10,9 @@ from msgspec import Struct
 from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.databases import SCHEMA, DatabaseName
 from ko_tui.backend.cluster.pods import CENTRAL, ComponentNotFoundError
+from ko_tui.backend.cluster.rollout_state import rollout_of
 from ko_tui.backend.finding import OnText
-from ko_tui.backend.operations.rollout import Waiter, find_workload, rollout_of, selector_of
+from ko_tui.backend.operations.rollout import Waiter, find_workload, selector_of
 from ko_tui.backend.source import (
     PODS,
     Cancel,

@@ -27,8 +27,10 @@ from ko_tui import __version__
 from ko_tui.backend.cluster.all_nodes import UnresponsiveNodes
 from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.controller import controller_container
+from ko_tui.backend.cluster.daemon_logs import read_daemon_logs
 from ko_tui.backend.cluster.databases import SCHEMA, DatabaseName
 from ko_tui.backend.cluster.kinds import CUSTOM_GROUPS, LAST_APPLIED
+from ko_tui.backend.cluster.members import describe_unreached
 from ko_tui.backend.cluster.pods import CENTRAL, CONTROLLER, OVS_LABELS, node_ips
 from ko_tui.backend.cluster.switch_ports import LIST_INTERFACES
 from ko_tui.backend.cluster.tool_calls import prepare_call
@@ -49,9 +51,9 @@ from ko_tui.backend.kinds.registry import KINDS
 from ko_tui.backend.kinds.workloads import Workload
 from ko_tui.backend.model.budget import has_own_netns
 from ko_tui.backend.model.node_limit import NodeLimit
+from ko_tui.backend.network.control_plane.failed_pods import POD_EVENT_REASONS
+from ko_tui.backend.network.control_plane.workloads import COMPONENT_NAMES
 from ko_tui.backend.objects import KubeObject, Metadata
-from ko_tui.backend.operations.daemon_logs import read_daemon_logs
-from ko_tui.backend.operations.members import describe_unreached
 from ko_tui.backend.progress import TICK_SECONDS, ProgressStep, step
 from ko_tui.backend.snapshot.archive import (
     FORMAT,
@@ -82,8 +84,6 @@ from ko_tui.backend.source import (
     Source,
 )
 from ko_tui.backend.status.collect import collect_health
-from ko_tui.backend.status.components import COMPONENT_NAMES
-from ko_tui.backend.status.failed_pods import POD_EVENT_REASONS
 from ko_tui.backend.status.object_states.applied_subnets import applied_subnets
 from ko_tui.errors import ClusterError, KoError, UsageError
 from ko_tui.i18n import N_, tr
@@ -296,11 +296,10 @@ class _Saver(Struct):
             self.recorded,
             all_nodes=nodes.are_all,
             nodes=only,
-            logs=True,
             inside_pods=has_own_netns,
             cancel=self.cancel,
         )
-        for database, members in health.members.items():
+        for database, members in health.plane.members.items():
             if unreached := describe_unreached(members):
                 self.writer.failed.append(SaveFailure(f"status of {SCHEMA[database]}", unreached))
 

@@ -2,10 +2,7 @@
 
 from __future__ import annotations
 
-import time
 from collections.abc import Iterator, Sequence
-from concurrent.futures import ThreadPoolExecutor
-from functools import partial
 from pathlib import Path
 from typing import Annotated, Any, ClassVar, Literal
 
@@ -13,21 +10,25 @@ from msgspec import UNSET, Struct, UnsetType
 from msgspec.structs import replace
 
 from ko_tui.backend.cluster.connection import Cluster
-from ko_tui.backend.cluster.databases import DatabaseName
+from ko_tui.backend.cluster.databases import SCHEMA, DatabaseName
+from ko_tui.backend.cluster.members import RaftMember, members_in
 from ko_tui.backend.cluster.options import SessionOptions
-from ko_tui.backend.cluster.pods import CENTRAL
-from ko_tui.backend.finding import Finding
+from ko_tui.backend.cluster.question import question
+from ko_tui.backend.cluster.restore_journal import journal_path, load
+from ko_tui.backend.cluster.restore_progress import next_steps
+from ko_tui.backend.finding import causes_first
+from ko_tui.backend.model.budget import Budget
+from ko_tui.backend.model.checks import check_subjects
+from ko_tui.backend.model.findings import cluster_findings
+from ko_tui.backend.model.model import Model
+from ko_tui.backend.network.control_plane.central import query_daemons
+from ko_tui.backend.network.control_plane.subject import RaftCluster
 from ko_tui.backend.operations.backup import backup, default_path
 from ko_tui.backend.operations.kick import describe_kick, kick, plan_kick
-from ko_tui.backend.operations.members import RaftMember, probe_members
-from ko_tui.backend.operations.restore.journal import journal_path, load
 from ko_tui.backend.operations.restore.plan import plan_restore, result_text, resume_plan, run_restore
-from ko_tui.backend.operations.restore.progress import next_steps
 from ko_tui.backend.progress import step
 from ko_tui.backend.query import Frontend, Live, Need, Query, Result, Write, all_ok, argument, option
 from ko_tui.backend.source import Cancel
-from ko_tui.backend.status.model import Health
-from ko_tui.backend.status.raft_rules import check_raft
 from ko_tui.errors import UsageError
 from ko_tui.i18n import N_, tr
 from ko_tui.util.files import output_path
@@ -164,9 +165,14 @@ class DatabaseQuery(Query[DatabaseResult], frozen=True):
 
     def _members(self, cluster: Cluster, frontend: Frontend) -> MembersResult:
         databases: tuple[DatabaseName, ...] = ("nb", "sb") if self.action == "dbstatus" else (self.database,)
-        with ThreadPoolExecutor(len(databases)) as pool:  # a silent pod then delays the result only once
-            members = dict(zip(databases, pool.map(partial(probe_members, cluster), databases), strict=True))
-        findings = _raft_findings(cluster, members)
+        model = Model(cluster, is_narrow=True, budget=Budget(daemons=databases))
+        with question():
+            members = {name: members_in(query_daemons(model, name), name) for name in databases}
+            result = check_subjects(model, (RaftCluster(SCHEMA[name], "") for name in databases))
+        findings = [
+            replace(finding, next_step=cluster.options.add_cluster_flags_to_advice(finding.next_step))
+            for finding in causes_first(cluster_findings(result.problems, result.causes, model.namespace))
+        ]
         if self.raw or self.json:
             for finding in findings:
                 frontend.note(finding.title)
@@ -212,16 +218,6 @@ def _is_healthy(member: RaftMember) -> bool | None:
     if member.unreached or (member.is_healthy and not member.storage):
         return None
     return member.is_healthy and member.storage == "ok"
-
-
-def _raft_findings(cluster: Cluster, members: dict[DatabaseName, list[RaftMember]]) -> list[Finding]:
-    """Return the findings of ``ko-tui status`` about these databases, such as a lost quorum."""
-    health = Health(time.time(), cluster.namespace, members=members)
-    health.central_namespace = next(
-        (pod.namespace for pod in cluster.app_pods(CENTRAL)), cluster.central_namespace
-    )
-    add_flags = cluster.options.add_cluster_flags_to_advice
-    return [replace(finding, next_step=add_flags(finding.next_step)) for finding in check_raft(health)]
 
 
 def _last_restore(cluster: Cluster) -> RestoreResult:

@@ -8,10 +8,10 @@ from collections.abc import Sequence
 from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.controller import controller_flags
 from ko_tui.backend.cluster.pods import CONTROLLER, tool_container
+from ko_tui.backend.cluster.rollout_state import rollout_of
 from ko_tui.backend.finding import Finding, make_finding
 from ko_tui.backend.kinds.pods import Pod
 from ko_tui.backend.kinds.registry import KUBE_OVN_KINDS
-from ko_tui.backend.operations.rollout import rollout_of
 from ko_tui.backend.source import (
     CRDS,
     DAEMONSETS,

@@ -64,7 +64,9 @@ def _troubled_pods(health: Health) -> set[str]:
     subjects = {
         problem.subject.name for problem in health.checked.problems if problem.severity is not Severity.INFO
     }
-    return {pod.pod for pod in health.waiting}.union(subjects, *map(affected_objects, faults), *affected)
+    return {pod.pod for pod in health.plane.waiting}.union(
+        subjects, *map(affected_objects, faults), *affected
+    )
 
 
 def _unready_services(cluster: Cluster, cancel: Cancel | None) -> list[tuple[Service, Sequence[KubeObject]]]:

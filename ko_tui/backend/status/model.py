@@ -3,30 +3,26 @@
 from __future__ import annotations
 
 from collections.abc import Collection, Mapping, Sequence
-from typing import TYPE_CHECKING, ClassVar, Literal
 
 from msgspec import Struct, field
 
 from ko_tui.backend.cluster.databases import DatabaseName
+from ko_tui.backend.cluster.members import describe_unreached
 from ko_tui.backend.crashes import (
     Crash,
 )
 from ko_tui.backend.drift.difference import Drift
 from ko_tui.backend.finding import RANK, Finding, Severity, is_consequence
-from ko_tui.backend.kinds.containers import image_tag
 from ko_tui.backend.model.checks import CheckResult
 from ko_tui.backend.model.nodes import CONNECTED
 from ko_tui.backend.model.problem import Problem
+from ko_tui.backend.network.control_plane.summary import ControlPlane
+from ko_tui.backend.network.control_plane.translation import Untranslated
 from ko_tui.backend.network.nodes.conditions import NotReady
+from ko_tui.backend.network.nodes.logs import KeepsLogging
 from ko_tui.backend.network.nodes.subject import NodeSubject
-from ko_tui.backend.operations.members import RaftMember, describe_unreached
 from ko_tui.backend.status.connections import PodConnections
-from ko_tui.backend.status.raft_state import accepts_writes, is_down
 from ko_tui.i18n import N_, english, join, tr
-
-if TYPE_CHECKING:
-    from ko_tui.ovn.explain.log_ending import LogEnding
-
 
 # The parts of the state that other code looks up in Health.unread.
 TUNNELS = "tunnels"
@@ -38,110 +34,6 @@ DRIFT = N_("northbound rows")
 LOAD_BALANCERS = N_("load balancers")
 
 _EXIT_CODES = {Severity.CRITICAL: 2, Severity.WARNING: 1, Severity.UNKNOWN: 3}  # as Nagios plugins have them
-_ALWAYS_NEEDED = ("ovn-central", "kube-ovn-controller", "kube-ovn-cni")
-
-
-class NorthdHealth(Struct, frozen=True):
-    """One ovn-northd. ``state`` is active, standby or paused, or "" if it did not respond; ``problem`` is why.
-
-    If no command reached its pod, ``unreached`` is the advice for that, and ``error`` is the error without its title.
-    """
-
-    pod: str
-    node: str
-    state: str
-    problem: str = ""
-    unreached: str = ""
-    error: str = ""
-
-    not_in_json: ClassVar = ("error",)
-
-
-class ComponentHealth(Struct, frozen=True):
-    """A workload of Kube-OVN. ``kind`` is Deployment or DaemonSet, or "" if the workload does not exist."""
-
-    name: str
-    kind: str
-    wanted: int
-    available: int
-    updated: int
-    restarts: int
-    images: tuple[str, ...] = ()
-    down: tuple[str, str] | None = None  # a pod whose container is not running, and why
-    node_ips: tuple[str, ...] = ()  # of ovn-central: the addresses that should have a member
-
-    not_in_json: ClassVar = ("node_ips",)
-
-    @property
-    def lacks_pods(self) -> bool:
-        """Whether pods are missing. Some components need one even if they are scaled to 0 or match no node."""
-        return self.available < (self.wanted or int(self.name in _ALWAYS_NEEDED))
-
-    @property
-    def versions(self) -> list[str]:
-        """The distinct tags of its images. An image that is pinned only by its digest has none."""
-        return list(dict.fromkeys(filter(None, map(image_tag, self.images))))
-
-
-class OmittedNode(Struct, frozen=True):
-    """A node on which a DaemonSet runs no pod, and the ``reason`` in its template."""
-
-    component: str
-    node: str
-    reason: str
-
-
-PodFailure = Literal["unscheduled", "image", "refused", "not_created", "ended", "restarted", "not_ready"]
-"""How far a pod gets. The kubelet has ``refused`` to start a container, or has ``not_created`` it yet."""
-
-
-class FailedPod(Struct, frozen=True):
-    """A pod of Kube-OVN that does not start or keeps restarting, with the first container that fails."""
-
-    component: str
-    namespace: str
-    name: str
-    node: str
-    created_at: str
-    failure: PodFailure = "ended"
-    container: str = ""
-    state: str = ""
-    restarts: int = 0
-    is_previous: bool = False  # the failure is in the log of the previous run
-    is_out_of_memory: bool = False
-    event: str = ""  # what the kubelet or the scheduler reported
-    ending: LogEnding | None = None
-    unread: str = ""  # why its log could not be read
-
-    @property
-    def is_down(self) -> bool:
-        """Whether its container is not running."""
-        return self.failure not in ("restarted", "not_ready")
-
-    @property
-    def message_key(self) -> str:
-        """The key of the log message that is its cause, or ""."""
-        message = self.ending.message if self.ending and not self.is_out_of_memory else None
-        return message.key if message else ""
-
-    @property
-    def has_cause(self) -> bool:
-        return self.is_out_of_memory or bool(self.message_key)
-
-    @property
-    def needs(self) -> tuple[str, ...]:
-        """The components whose failure would explain its own."""
-        return self.ending.needs if self.ending and self.message_key else ()
-
-
-class LeaseHealth(Struct, frozen=True):
-    """The leader election of a controller. ``age`` is the seconds since the lease was renewed, or None if unknown."""
-
-    name: str
-    holder: str
-    age: float | None
-    duration: int = 15
-    behind: float = 0.0  # seconds by which the holder's clock is behind the API server's
 
 
 class ChassisHealth(Struct, frozen=True):
@@ -173,22 +65,6 @@ class ChassisHealth(Struct, frozen=True):
         return self.registered and not self.problem and not self.is_disconnected
 
 
-class LeaderEndpoint(Struct, frozen=True):
-    """The ready addresses of ovn-nb, ovn-sb or ovn-northd: the Services that point to a leader."""
-
-    service: str
-    addresses: tuple[str, ...]
-
-
-class WaitingPod(Struct, frozen=True):
-    """A pod that has been on a node for ``seconds`` and has no address yet. ``cause`` is from its events."""
-
-    pod: str
-    node: str
-    seconds: float
-    cause: str = ""
-
-
 class UnreadyObject(Struct, frozen=True):
     """An object of Kube-OVN that is not ready, or whose last change failed. ``reason`` is "" if none is known."""
 
@@ -201,22 +77,6 @@ class UnreadyObject(Struct, frozen=True):
     serves: str = ""  # what a NAT rule translates: an address, a network or a subnet's name
     target: str = ""  # the kind of refers_to
     field: str = ""  # of its spec, which names refers_to
-
-
-class RestoreHealth(Struct, frozen=True):
-    """An unfinished restore of the northbound database.
-
-    ``state`` is "here" if a process on this machine is running it, "stopped" if it was started on this machine and
-    is no longer running, and "elsewhere" if only its ``pods`` in the cluster were found.
-    """
-
-    state: Literal["here", "stopped", "elsewhere"]
-    next_step: str
-    step: str = ""
-    began: str = ""
-    progress: str = ""
-    central_stopped: bool = False
-    pods: tuple[str, ...] = ()
 
 
 class LeaderTerm(Struct, frozen=True, array_like=True):
@@ -253,33 +113,17 @@ class Health(Struct):
 
     taken_at: float
     namespace: str = "kube-system"  # of Kube-OVN
-    central_namespace: str = ""  # differs only if ovn-central runs in another cluster or namespace
-    members: dict[DatabaseName, list[RaftMember]] = field(default_factory=dict)
-    labels: dict[str, list[tuple[str, bool]]] = field(default_factory=dict)  # leader label -> (pod, ready)
-    crashing: list[str] = field(default_factory=list)  # ovn-central pods that are down after a restart
-    northd: list[NorthdHealth] = field(default_factory=list)
-    components: list[ComponentHealth] = field(default_factory=list)
-    failed_pods: list[FailedPod] = field(default_factory=list)
-    omitted: list[OmittedNode] = field(default_factory=list)
+    plane: ControlPlane = ControlPlane()
     held_back: dict[str, set[str]] = field(
         default_factory=dict
     )  # a rejected Subnet -> waiting nodes and pods
-    leases: list[LeaseHealth] = field(default_factory=list)
     chassis: list[ChassisHealth] = field(default_factory=list)
     faults: list[Finding] = field(default_factory=list)
     drift: Drift = Drift()
     drift_findings: list[Finding] = field(default_factory=list)
-    being_translated: list[str] = field(default_factory=list)  # northbound rows, each with its table
-    southbound_unchecked: str = ""  # why the southbound rows were not compared
-    endpoints: list[LeaderEndpoint] = field(default_factory=list)
-    waiting: list[WaitingPod] = field(default_factory=list)
     unready: list[UnreadyObject] = field(default_factory=list)
     checked: CheckResult = field(default_factory=CheckResult)
     entered_pods: set[str] = field(default_factory=set)  # those that the checks have looked into
-    restore: RestoreHealth | None = None
-    mac_bindings: int | None = None
-    logical_flows: int | None = None
-    flows_estimated: bool = False  # logical_flows is an upper bound
     findings: list[Finding] = field(default_factory=list)
     unread: dict[str, str] = field(default_factory=dict)  # the English name of a part -> why it was not read
     crashes: list[Crash] = field(default_factory=list)  # a part that crashed is also ``unread``
@@ -293,11 +137,8 @@ class Health(Struct):
     services_listed: bool = True  # otherwise some of the empty Services are missing
     connections: PodConnections | None = None  # added by backend/health/, once they are traced
     timeline: Timeline | None = None  # only for a live cluster
-    series: dict[str, tuple[float, ...]] = field(default_factory=dict)  # see HealthTrends
+    series: dict[str, tuple[float, ...]] = field(default_factory=dict)  # see Trends
     commands: list[str] = field(default_factory=list)  # shell commands that read the same state
-
-    def __post_init__(self) -> None:
-        self.central_namespace = self.central_namespace or self.namespace
 
     @property
     def not_ready(self) -> dict[str, str]:
@@ -310,7 +151,11 @@ class Health(Struct):
 
     @property
     def node_problems(self) -> list[Problem]:
-        return [problem for problem in self.checked.problems if isinstance(problem.subject, NodeSubject)]
+        return [
+            problem
+            for problem in self.checked.problems
+            if isinstance(problem.subject, NodeSubject) or problem.key == KeepsLogging.key
+        ]
 
     @property
     def severity(self) -> Severity | None:
@@ -344,15 +189,19 @@ class Health(Struct):
         for item in self.drift.unchecked:
             if not item.is_error:  # those are in ``unread``
                 kinds_by_reason.setdefault(item.reason, []).append(item.kind)
-        if self.southbound_unchecked:
-            kinds_by_reason.setdefault(self.southbound_unchecked, []).append("OVN_Southbound")
+        if reason := self.plane.translation.unchecked:
+            kinds_by_reason.setdefault(reason, []).append("OVN_Southbound")
         return [(join(", ", dict.fromkeys(kinds)), reason) for reason, kinds in kinds_by_reason.items()]
 
     @property
     def in_progress(self) -> list[str]:
         """The objects whose rows kube-ovn-controller or ovn-northd may still be writing, each with its kind."""
         owners = (difference.owner for difference in self.drift.in_progress)
-        return [*dict.fromkeys(f"{owner.kind} {owner.path}" for owner in owners), *self.being_translated]
+        overdue = {problem.label for problem in self.checked.problems if isinstance(problem, Untranslated)}
+        return [
+            *dict.fromkeys(f"{owner.kind} {owner.path}" for owner in owners),
+            *sorted(set(self.plane.translation.differing) - overdue),
+        ]
 
     @property
     def empty_services(self) -> list[str]:
@@ -390,7 +239,7 @@ class Health(Struct):
         """The state in one line: why it is unknown, the first finding, or "healthy"."""
         if self.is_unknown:
             reasons = [
-                *map(describe_unreached, self.members.values()),
+                *map(describe_unreached, self.plane.members.values()),
                 *(join(": ", pair) for pair in self.not_read),
                 *(crash.title for crash in self.crashes),
             ]
@@ -409,25 +258,6 @@ class Health(Struct):
         first = tr("{severity}: {finding}", severity=tr(worst.severity), finding=worst.title)
         return tr("{first} (and {count} more)", first=first, count=len(others)) if others else first
 
-    @property
-    def versions(self) -> list[str]:
-        """The distinct versions of the components."""
-        return list(dict.fromkeys(version for component in self.components for version in component.versions))
-
-    @property
-    def all_members(self) -> list[RaftMember]:
-        """The members of both databases."""
-        return [member for members in self.members.values() for member in members]
-
-    @property
-    def all_databases_down(self) -> bool:
-        """Whether no server of either database responds. Other findings about ovn-central then follow from that."""
-        return bool(self.members) and all(map(is_down, self.members.values()))
-
-    def has_leader(self, database: DatabaseName) -> bool:
-        """Return whether a database accepts writes; True if that is unknown."""
-        return accepts_writes(self.members.get(database, ()))
-
     def working_nodes(self) -> set[str]:
         """Return the nodes whose chassis is healthy, and has no fault that loses packets."""
         impaired = {problem.subject.name for problem in self.node_problems if problem.verdict}
@@ -436,7 +266,6 @@ class Health(Struct):
     def keep_nodes(self, nodes: Collection[str]) -> None:
         """Remove what concerns only other nodes."""
         self.faults = [fault for fault in self.faults if fault.facts.get("node", "") in ("", *nodes)]
-        self.omitted = [item for item in self.omitted if item.node in nodes]
 
     def keep_subnet(self, subnet: str) -> None:
         """Remove what concerns only other subnets."""
@@ -446,6 +275,5 @@ class Health(Struct):
 
     def sort(self) -> None:
         """Sort what parallel reads have added, so that the same state is always shown the same way."""
-        self.members = dict(sorted(self.members.items()))
         self.unread = dict(sorted(self.unread.items()))
         self.faults.sort(key=lambda fault: (fault.key, fault.facts["name"]))

@@ -2,22 +2,16 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterator, Mapping
+from collections.abc import Collection, Iterator
 
 from msgspec.structs import replace
 
-from ko_tui.backend.finding import Finding, caused_by, make_finding
-from ko_tui.backend.model.findings import cluster_findings, summarize
+from ko_tui.backend.finding import Finding, caused_by
+from ko_tui.backend.model.findings import cluster_findings
 from ko_tui.backend.model.problem import Problem
-from ko_tui.backend.network.nodes.conditions import NotReady
-from ko_tui.backend.network.nodes.daemons import ControllerStopped, Disconnected, NotSaved, OvsPodNotReady
 from ko_tui.backend.network.ports.rows import Disabled, Missing, SharedAddress, WrongMac
 from ko_tui.backend.network.ports.subject import PortProblem
 from ko_tui.backend.status.model import Health
-from ko_tui.backend.status.raft_rules import redundancy_effect
-from ko_tui.backend.status.raft_state import lost_servers
-from ko_tui.i18n import join
-from ko_tui.util.regex import regex
 
 _DIFFERENCES = {
     Missing.key: ("drift.port_missing", "drift.node_port"),
@@ -25,47 +19,6 @@ _DIFFERENCES = {
     Disabled.key: ("enabled",),
 }
 """The keys or columns of the differences that name the same fault, by the key of a problem."""
-_POD_IN_ERROR = regex(r" in \S+/\S+(?= (?:within|was) )")
-
-
-def check_unreached_nodes(health: Health) -> Iterator[Finding]:
-    """Yield one finding for the nodes that no command reached, unless another finding explains that."""
-    lost = {member.node for server in lost_servers(health.members) for member in server.silent_members}
-    lost -= {chassis.node for chassis in health.chassis if chassis.unreached}
-    explained = lost | health.not_ready.keys() | set(_unsaved_nodes(health))
-    errors = {node: error for node, error in _unreached_errors(health).items() if node not in explained}
-    if not errors:
-        return
-    first = next(iter(errors))
-    yield make_finding(
-        "node.unreached",
-        "databases" if health.databases_unknown else "",
-        about=first,
-        count=len(errors),
-        node=first,
-        seen=summarize(list(errors.items())),
-        unreached=_first_advice(health, errors),
-    )
-
-
-def _unsaved_nodes(health: Health) -> list[str]:
-    return [problem.subject.name for problem in health.checked.problems if isinstance(problem, NotSaved)]
-
-
-def _unreached_errors(health: Health) -> dict[str, str]:
-    """Return the error for each node with a pod that no command reached."""
-    errors = {chassis.node: chassis.problem for chassis in health.chassis if chassis.unreached}
-    errors |= {northd.node: northd.error for northd in health.northd if northd.unreached}
-    errors |= {member.node: member.status.problem for member in health.all_members if member.unreached}
-    # This only shortens the evidence: without the pod's name, the same error on many nodes is written once.
-    return {node: _POD_IN_ERROR.sub("", error).rstrip(".") for node, error in errors.items()}
-
-
-def _first_advice(health: Health, nodes: Mapping[str, str]) -> str:
-    advice = [chassis.unreached for chassis in health.chassis if chassis.node in nodes]
-    advice += [northd.unreached for northd in health.northd if northd.node in nodes]
-    advice += [member.unreached for member in health.all_members if member.node in nodes]
-    return next(filter(None, advice))
 
 
 def check_problems(health: Health) -> Iterator[Finding]:
@@ -75,9 +28,7 @@ def check_problems(health: Health) -> Iterator[Finding]:
     differing |= {(item.column, item.row) for item in health.drift.differences}
     problems = [problem for problem in result.problems if not _is_covered(health, problem, differing)]
     for finding in cluster_findings(problems, result.causes, health.namespace):
-        if finding.key == NotReady.key and (effect := _effect_on_databases(health)):
-            yield replace(finding, effect=join(" ", (finding.effect, effect)))
-        elif finding.key == SharedAddress.key and (root := _wrong_port(health)):
+        if finding.key == SharedAddress.key and (root := _wrong_port(health)):
             yield caused_by(replace(finding, next_step=""), root)
         else:
             yield finding
@@ -86,16 +37,7 @@ def check_problems(health: Health) -> Iterator[Finding]:
 def _is_covered(health: Health, problem: Problem, differing: Collection[tuple[str, str]]) -> bool:
     if isinstance(problem, PortProblem):
         return any((name, problem.subject.port) in differing for name in _DIFFERENCES.get(problem.key, ()))
-    if isinstance(problem, OvsPodNotReady):
-        return any(
-            component.name.startswith("ovs-ovn") and component.lacks_pods for component in health.components
-        )
-    # Without a leader, no node can be connected.
-    return (
-        isinstance(problem, Disconnected)
-        and not isinstance(problem, ControllerStopped)
-        and not health.has_leader("sb")
-    )
+    return False
 
 
 def _wrong_port(health: Health) -> Finding | None:
@@ -108,13 +50,3 @@ def _wrong_port(health: Health) -> Finding | None:
             if all(owners.intersection(problem.owners) for problem in shared):
                 return finding
     return None
-
-
-def _effect_on_databases(health: Health) -> str:
-    """Return what the nodes that are not ready mean for the databases; "" if no member is lost there."""
-    lost = [
-        server
-        for server in lost_servers(health.members)
-        if any(member.node in health.not_ready for member in server.silent_members)
-    ]
-    return redundancy_effect(lost) if lost else ""

@@ -1,4 +1,4 @@
-"""Put findings below the setting that causes them: a DaemonSet that omits nodes, or a Subnet that was rejected."""
+"""Put findings below the setting that causes them: a Subnet that was rejected."""
 
 from __future__ import annotations
 
@@ -6,14 +6,12 @@ from collections.abc import Callable, Collection, Sequence
 from functools import partial
 
 from ko_tui.backend.cluster.clock import STARTUP_SECONDS
-from ko_tui.backend.cluster.pods import CNI
 from ko_tui.backend.finding import Finding, caused_by
-from ko_tui.backend.status.model import FailedPod, Health
-from ko_tui.backend.status.placement import OVS
+from ko_tui.backend.network.control_plane.startup import PodFails
+from ko_tui.backend.status.model import Health
 
 _Test = Callable[[Finding], bool]
 _NODE_KEY = "node//"  # of the endpoint of a node
-_WITHOUT_DAEMON = {OVS: ("chassis.missing", "chassis.silent"), CNI: ("chassis.missing",)}
 
 
 def with_root_causes(health: Health, findings: Sequence[Finding]) -> list[Finding]:
@@ -35,8 +33,6 @@ def _is_among(finding: Finding, identities: Collection[tuple[str, str]]) -> bool
 
 def _test_for(health: Health, root: Finding) -> _Test | None:
     """Return the test for the consequences of a finding; None if it is not about a setting."""
-    if root.key == "daemonset.omits" and root.object in _WITHOUT_DAEMON:
-        return partial(_lacks_daemon, health, root.object, set(root.facts["objects"]))
     if root.key == "object.not_ready" and root.facts["kind"] == "Subnet":
         held = {name for subnet in root.facts["objects"] for name in health.held_back.get(subnet, ())}
         return partial(_lacks_address, health, held) if held else None
@@ -46,30 +42,19 @@ def _test_for(health: Health, root: Finding) -> _Test | None:
     return None
 
 
-def _failed_pods(health: Health, finding: Finding) -> list[FailedPod]:
+def _failed_pods(health: Health, finding: Finding) -> list[PodFails]:
     names = finding.facts["objects"] if "failure" in finding.facts else ()
-    return [pod for pod in health.failed_pods if pod.name in names]
-
-
-def _lacks_daemon(health: Health, daemon: str, nodes: set[str], finding: Finding) -> bool:
-    if pods := _failed_pods(health, finding):
-        return all(pod.node in nodes and daemon in pod.needs for pod in pods)
-    if finding.key == "node.not_ready":
-        # The kubelet reports "container runtime network not ready" until the plugin is installed.
-        return all(node in nodes and "network" in why.lower() for node, why in health.not_ready.items())
-    return finding.key in _WITHOUT_DAEMON[daemon] and nodes.issuperset(finding.facts["objects"])
+    return [pod for pod in health.checked.problems if isinstance(pod, PodFails) and pod.pod in names]
 
 
 def _lacks_address(health: Health, held: set[str], finding: Finding) -> bool:
     if pods := _failed_pods(health, finding):
         return all(
-            pod.node in held
-            if pod.message_key == "no_node_address"
-            else f"{pod.namespace}/{pod.name}" in held
+            pod.node in held if pod.message == "no_node_address" else f"{pod.namespace}/{pod.pod}" in held
             for pod in pods
         )
     if finding.key == "controller.pods_wait":
-        return all(pod.pod in held for pod in health.waiting if pod.seconds > STARTUP_SECONDS)
+        return all(pod.pod in held for pod in health.plane.waiting if pod.seconds > STARTUP_SECONDS)
     if finding.key in ("node.no_port", "port.missing"):
         return all(name.removeprefix(_NODE_KEY) in held for name in finding.facts["objects"])
     return False

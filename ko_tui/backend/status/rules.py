@@ -8,71 +8,57 @@ from msgspec.structs import replace
 
 from ko_tui.backend.cluster.databases import SCHEMA
 from ko_tui.backend.crashes import (
-    Crash,
     findings_of,
-    run_check,
     without_repeated_crashes,
 )
 from ko_tui.backend.finding import Finding, Severity, causes_first, make_finding
-from ko_tui.backend.status import (
-    central_rules,
-    component_rules,
-    drift,
-    growth_rules,
-    node_rules,
-    object_rules,
-    placement,
-    raft_membership,
-    raft_rules,
-    root_causes,
-    startup_rules,
-    stopped_controller,
-)
+from ko_tui.backend.network.control_plane.components import Unavailable
+from ko_tui.backend.network.control_plane.placement import OmitsNode
+from ko_tui.backend.network.control_plane.startup import PodFails
+from ko_tui.backend.status import drift, node_rules, object_rules, root_causes
 from ko_tui.backend.status.connections import TARGET_PHRASES, TargetCheck, describe_counts
 from ko_tui.backend.status.model import PORTS, Health
-from ko_tui.backend.status.trends import HealthTrends
 from ko_tui.i18n import tr
 
 RULES: tuple[Callable[[Health], Iterator[Finding]], ...] = (
-    central_rules.check_restore,
-    central_rules.check_central_replicas,
-    raft_rules.check_raft,
-    raft_membership.check_node_ips,
-    placement.check_omitted_nodes,
-    node_rules.check_unreached_nodes,
-    central_rules.check_leader_labels,
-    central_rules.check_northd_standbys,
-    central_rules.check_active_northd,
-    startup_rules.check_failed_pods,
-    component_rules.check_leases,
-    component_rules.check_waiting_pods,
-    component_rules.check_components,
     node_rules.check_problems,
     drift.check_drift,
     object_rules.check_faults,
-    central_rules.check_leader_services,
-    component_rules.check_versions,
-    growth_rules.check_table_sizes,
     object_rules.check_unready_nat,
     object_rules.check_unready_objects,
 )
 """Findings of the same severity keep this order, so causes come before their effects."""
 
 
-def evaluate_health(health: Health, trends: HealthTrends | None = None) -> list[Finding]:
-    """Return the findings of all rules, the most serious first. ``trends`` must include ``health``."""
+# Among findings of the same severity, those about the control plane come first, from its base upwards.
+_FIRST = (
+    "restore.",
+    "central.",
+    "database.",
+    "raft.no_",
+    "raft.",
+    "storage.",
+    "daemonset.",
+    "node.unreached",
+    "label.",
+    "northd.",
+    "component.failed",
+    "controller.",
+    "component.",
+)
+_LAST = ("log.", "row.", "endpoint.", "version.", "growth.")
+
+
+def evaluate_health(health: Health) -> list[Finding]:
+    """Return the findings of all rules, the most serious first."""
     findings = [finding for rule in RULES for finding in findings_of(rule, health)]
-    for add_causes in (
-        startup_rules.with_failed_causes,
-        stopped_controller.with_stopped_controller,
-        root_causes.with_root_causes,
-    ):
-        outcome = run_check(add_causes, health, findings)
-        findings = [*findings, outcome] if isinstance(outcome, Crash) else outcome
-    if trends is not None:
-        findings += findings_of(growth_rules.check_growth, health, trends)
-        findings += findings_of(growth_rules.check_elections, health, trends)
-    return causes_first(without_repeated_crashes([*findings, *health.crashes]))
+    findings = findings_of(root_causes.with_root_causes, health, findings)
+    return causes_first(without_repeated_crashes([*findings, *health.crashes]), _position)
+
+
+def _position(finding: Finding) -> int:
+    positions = (number for number, prefix in enumerate(_FIRST) if finding.key.startswith(prefix))
+    return next(positions, len(_FIRST) + finding.key.startswith(_LAST))
 
 
 def passed_checks(health: Health) -> Iterator[Finding]:
@@ -82,13 +68,15 @@ def passed_checks(health: Health) -> Iterator[Finding]:
     """
     if health.crashes:
         return
-    faulty = {pod.component for pod in health.failed_pods} | {item.component for item in health.omitted}
+    faulty = {
+        problem.name for problem in health.checked.problems if isinstance(problem, PodFails | OmitsNode)
+    }
     working = health.working_nodes()
-    for component in health.components:
+    for component in health.plane.components:
         if not component.lacks_pods and component.name not in faulty:
             name = component.name
             yield make_finding(
-                f"component.{name}", "ok", name=name, available=component.available, wanted=component.wanted
+                Unavailable.key, name=name, available=component.available, wanted=component.wanted
             )
     yield from _passed_database_checks(health)
     yield from drift.drift_checks(health)
@@ -117,13 +105,11 @@ def _passed_connections(check: TargetCheck) -> Finding:
 
 
 def _passed_database_checks(health: Health) -> Iterator[Finding]:
-    for endpoint in health.endpoints:
+    for endpoint in health.plane.endpoints:
         if len(endpoint.addresses) == 1:
-            yield make_finding(
-                "endpoint.count", "ok", services=endpoint.service, evidence=endpoint.addresses[0]
-            )
-    for database, members in health.members.items():
+            yield make_finding("endpoint.count", services=endpoint.service, evidence=endpoint.addresses[0])
+    for database, members in health.plane.members.items():
         for member in members:
             if member.is_healthy:
                 role = member.status.role or member.status.kind
-                yield make_finding("raft.status", "ok", about=member.pod, name=SCHEMA[database], role=role)
+                yield make_finding("raft.status", about=member.pod, name=SCHEMA[database], role=role)

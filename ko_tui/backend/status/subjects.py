@@ -30,6 +30,12 @@ from ko_tui.backend.model.pods import INSIDE_PODS, pod_links
 from ko_tui.backend.model.ports import all_bindings
 from ko_tui.backend.model.problem import Subject
 from ko_tui.backend.model.unread import UnreadError
+from ko_tui.backend.network.control_plane.placement import OmitsNode
+from ko_tui.backend.network.control_plane.subject import Central, Components, Northd, RaftCluster
+from ko_tui.backend.network.control_plane.summary import PLANE_SOURCES
+from ko_tui.backend.network.control_plane.translation import NorthboundRows
+from ko_tui.backend.network.control_plane.unreached import Kubelets
+from ko_tui.backend.network.nodes.logs import NodeLogs
 from ko_tui.backend.network.nodes.registration import ChassisHost
 from ko_tui.backend.network.nodes.subject import NodeSubject
 from ko_tui.backend.network.ports.subject import Nic, Port, needs_port
@@ -37,8 +43,15 @@ from ko_tui.backend.source import ForbiddenError, NotInSnapshotError, advice_for
 from ko_tui.backend.status.model import CHASSIS, NODE_CONDITIONS, PORTS, TUNNELS, ChassisHealth, Health
 from ko_tui.i18n import tr
 
-_ALL_SUBJECTS = (NodeSubject, ChassisHost, Nic, Port, ObjectSubject, ObjectAudit)
-_PARTS = {"Chassis": CHASSIS, "Node": NODE_CONDITIONS, OPEN_VSWITCH: TUNNELS, INSIDE_PODS: INSIDE_PODS}
+_CONTROL_PLANE = (RaftCluster, Northd, Central, Components, NorthboundRows, Kubelets)
+_ALL_SUBJECTS = (*_CONTROL_PLANE, NodeLogs, NodeSubject, ChassisHost, Nic, Port, ObjectSubject, ObjectAudit)
+_PARTS = {
+    "Chassis": CHASSIS,
+    "Node": NODE_CONDITIONS,
+    OPEN_VSWITCH: TUNNELS,
+    INSIDE_PODS: INSIDE_PODS,
+    **{source: source for source in (*PLANE_SOURCES, "logs")},
+}
 """The name in ``Health.unread`` by the source of a fact. Any other is PORTS."""
 
 
@@ -57,7 +70,7 @@ def status_model(cluster: Cluster, *, is_repeated: bool) -> Iterator[Model]:
         cluster.cache.put("status model", model)
 
 
-def check_scope(model: Model, nodes: Collection[str], subnet: str) -> CheckResult:
+def check_scope(model: Model, nodes: Collection[str], subnet: str, *, packets: bool = False) -> CheckResult:
     """Check some ``nodes`` with their NICs, or only those in a ``subnet``; without nodes, everything."""
     if not nodes:
         return check_all(model, *_ALL_SUBJECTS)
@@ -67,7 +80,14 @@ def check_scope(model: Model, nodes: Collection[str], subnet: str) -> CheckResul
     with suppress(UnreadError):  # the checks of the nodes report it
         subjects += ChassisHost.all(model)
         subjects += (Port.named(port.name) for port in all_bindings(model).ports.values() if port.type)
-    return check_subjects(model, subjects)
+    for part in (Northd, Kubelets) if packets else _CONTROL_PLANE:
+        subjects += part.all(model)
+    subjects += (NodeLogs(node, node) for node in nodes if not packets)
+    result = check_subjects(model, subjects)
+    return replace(
+        result,
+        problems=[item for item in result.problems if not isinstance(item, OmitsNode) or item.node in nodes],
+    )
 
 
 def endpoints_in_scope(cluster: Cluster, nodes: Collection[str]) -> Sequence[Endpoint]:

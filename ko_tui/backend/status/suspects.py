@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Hashable, Iterable
+from collections.abc import Hashable, Iterable, Sequence
 from contextlib import suppress
 
 from ko_tui.backend.cluster.chassis import read_chassis
@@ -12,6 +12,9 @@ from ko_tui.backend.finding import Severity
 from ko_tui.backend.kinds.pods import Pod
 from ko_tui.backend.model.nodes import CHASSIS_AGE
 from ko_tui.backend.model.problem import Problem
+from ko_tui.backend.network.control_plane.controller import PodWaits
+from ko_tui.backend.network.control_plane.subject import PlaneSubject
+from ko_tui.backend.network.nodes.logs import NodeLogs
 from ko_tui.backend.status.model import Health
 from ko_tui.backend.status.nodes import list_nodes
 from ko_tui.errors import KoError
@@ -30,7 +33,7 @@ def pod_versions(pods: Iterable[Pod]) -> Hashable:
     return frozenset((pod.uid, pod.restarts, pod.is_ready, frozenset(pod.labels.items())) for pod in pods)
 
 
-def suspect_nodes(cluster: Cluster, health: Health, problems: Iterable[Problem]) -> list[str]:
+def suspect_nodes(cluster: Cluster, problems: Sequence[Problem]) -> list[str]:
     """Return the nodes that look wrong, ordered by how much a command there can show. Raises KoError.
 
     ``problems`` are those that the databases and the objects show. A lag is only one sign among others:
@@ -47,24 +50,24 @@ def suspect_nodes(cluster: Cluster, health: Health, problems: Iterable[Problem])
         *(
             node
             for problem in sorted(problems, key=lambda problem: problem.key.startswith("node."))
+            if not isinstance(problem.subject, PlaneSubject | NodeLogs)
             for node in problem.nodes
         ),
         *(node.name for node in list_nodes(cluster) if node.name not in served),
         *sorted(pod.node for pod in _node_pods(cluster, CNI) if not pod.is_ready),
-        *(pod.node for pod in health.waiting if pod.cause),
+        *(problem.node for problem in problems if isinstance(problem, PodWaits) and problem.cause),
     ]
     return list(dict.fromkeys(suspects))
 
 
 def faulty_nodes(health: Health) -> set[str]:
     """Return the nodes that a problem of a node or a port concerns, or that keep logging an error."""
-    nodes = {
+    return {
         node
         for problem in health.checked.problems
-        if problem.severity is not Severity.INFO
+        if problem.severity is not Severity.INFO and not isinstance(problem.subject, PlaneSubject)
         for node in problem.nodes
     }
-    return nodes.union(fault.object for fault in health.faults if fault.key == "log.repeated")
 
 
 def _node_pods(cluster: Cluster, *apps: str) -> list[Pod]:

@@ -14,8 +14,8 @@ import msgspec
 
 from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.databases import DatabaseName
+from ko_tui.backend.network.control_plane.raft_state import leads
 from ko_tui.backend.status.model import Health, LagPeriod, LeaderTerm, Timeline
-from ko_tui.backend.status.raft_state import leads
 from ko_tui.util.decoders import json_decoder
 from ko_tui.util.files import locked, replace_file, state_path
 
@@ -70,7 +70,7 @@ def extend_timeline(timeline: Timeline | None, health: Health) -> Timeline:
     now = health.taken_at
     timeline = timeline or Timeline(now)
     leaders = dict(timeline.leaders)
-    for database in health.members:
+    for database in health.plane.members:
         if current := _current_leader(health, database):
             leaders[database] = _with_leader(leaders.get(database, ()), current, now)
     lags = [period for period in timeline.lags if now - DAY < period.until <= now + RESOLUTION]
@@ -81,10 +81,10 @@ def extend_timeline(timeline: Timeline | None, health: Health) -> Timeline:
 
 def _current_leader(health: Health, database: DatabaseName) -> LeaderTerm | None:
     """Return the leader, with an empty ``pod`` if there is none; None if the leader did not respond."""
-    if leader := next(filter(leads, health.members[database]), None):
+    if leader := next(filter(leads, health.plane.members[database]), None):
         elected = health.taken_at - (leader.status.election_won_ms or 0) / 1000
         return LeaderTerm(elected, leader.pod, leader.status.term)
-    return None if health.has_leader(database) else LeaderTerm(health.taken_at, "", 0)
+    return None if health.plane.has_leader(database) else LeaderTerm(health.taken_at, "", 0)
 
 
 def _with_leader(terms: Sequence[LeaderTerm], current: LeaderTerm, now: float) -> Sequence[LeaderTerm]:

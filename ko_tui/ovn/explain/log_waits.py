@@ -21,6 +21,7 @@ _WAITS = {
     "waits_for_ovs": (regex(""), ("daemon config:", *_GATEWAY_CHECKED)),
     "no_node_address": (regex(""), _GATEWAY_CHECKED),
     "no_encap": (regex(""), ("Claiming lport",)),
+    "versions": (regex(""), ("Claiming lport",)),
     "no_bridge": (regex(".*No such file"), ("br-int.mgmt: connected",)),
     "database_down": (
         regex("failed to (?:create|connect to) OVN|OVN database echo"),

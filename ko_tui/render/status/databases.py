@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping, Sequence
 from typing import TYPE_CHECKING
 
+from ko_tui.backend.network.control_plane.central import NorthdHealth
 from ko_tui.i18n import N_, tr
 from ko_tui.render.lines import Line, Piece, Tone, cut, padded, section
 from ko_tui.render.status.table import FixedColumn, headings, problem_lines, row_cells
@@ -12,8 +13,8 @@ from ko_tui.render.status.times import age_text
 from ko_tui.util.escaping import one_line
 
 if TYPE_CHECKING:
-    from ko_tui.backend.operations.members import RaftMember
-    from ko_tui.backend.status.model import Health, NorthdHealth
+    from ko_tui.backend.cluster.members import RaftMember
+    from ko_tui.backend.status.model import Health
 
 WIDE = 140  # from this width on, the first table has all columns
 NARROW = 76  # below this width, it has only the role and the term
@@ -41,7 +42,7 @@ _NORTHD_TONES: dict[str, Tone] = {"active": "good", "standby": ""}
 
 def database_table(health: Health, width: int) -> list[Line]:
     """Return the table of the ovn-central pods, with the problems of each below its row."""
-    northd = {daemon.pod: daemon for daemon in health.northd}
+    northd = {daemon.pod: daemon for daemon in health.plane.northd}
     members = _members_by_pod(health)
     pods = sorted({*members, *northd})
     if not pods:
@@ -104,7 +105,7 @@ def _total(columns: Sequence[FixedColumn]) -> int:
 def _members_by_pod(health: Health, *, only_clustered: bool = False) -> dict[str, dict[str, RaftMember]]:
     """Return the members of each pod by their database."""
     pods: dict[str, dict[str, RaftMember]] = {}
-    for database, members in health.members.items():
+    for database, members in health.plane.members.items():
         for member in members:
             if not only_clustered or member.status.kind == "clustered":
                 pods.setdefault(member.pod, {})[database] = member
@@ -115,7 +116,7 @@ def _databases_with_one_leader(health: Health) -> set[str]:
     """Return the databases whose members all name the same leader."""
     return {
         database
-        for database, members in health.members.items()
+        for database, members in health.plane.members.items()
         if len({member.status.leader_nick for member in members if member.status.kind == "clustered"}) == 1
     }
 

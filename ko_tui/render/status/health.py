@@ -160,7 +160,7 @@ def _component_table(health: Health) -> list[Line]:
         FixedColumn(N_("VERSION"), 0),
     )
     lines: list[Line] = []
-    for component in health.components:
+    for component in health.plane.components:
         cells = row_cells(
             columns,
             (one_line(component.name), ""),
@@ -207,12 +207,12 @@ def _node_cells(chassis: ChassisHealth, name_width: int) -> list[Piece]:
 
 def _leader_lines(health: Health) -> list[Line]:
     lines: list[Line] = []
-    for lease in health.leases:
+    for lease in health.plane.leases:
         age = tr("age unknown") if lease.age is None else tr("renewed {age:.0f} s ago", age=lease.age)
         is_late = (lease.age or 0) > lease.duration * 2
         holder: Piece = (f"{one_line(lease.holder)}  ", "dim")
         lines.append([(f" {one_line(lease.name):<24}", ""), holder, (age, "bad" if is_late else "dim")])
-    for endpoint in health.endpoints:
+    for endpoint in health.plane.endpoints:
         addresses = ", ".join(map(one_line, endpoint.addresses))
         target: Piece = (addresses, "dim") if addresses else (tr("no endpoint"), "bad")
         lines.append([(f" Service {one_line(endpoint.service):<16}", ""), target])
@@ -222,8 +222,8 @@ def _leader_lines(health: Health) -> list[Line]:
 def status_counts(health: Health) -> Iterator[StatusCount]:
     """Yield the counts that are known. Those without a field in ``health`` appear from the second query on."""
     for name, label, value in (
-        ("logical_flows", tr("logical flows"), health.logical_flows),
-        ("mac_bindings", tr("MAC bindings"), health.mac_bindings),
+        ("logical_flows", tr("logical flows"), health.plane.logical_flows),
+        ("mac_bindings", tr("MAC bindings"), health.plane.mac_bindings),
         ("disconnections", tr("disconnections"), None),
         ("findings", tr("findings"), None),
     ):
@@ -231,7 +231,7 @@ def status_counts(health: Health) -> Iterator[StatusCount]:
         if value is None and len(series) > 1:
             value = int(series[-1])
         if value is not None:
-            bound = "<" if name == "logical_flows" and health.flows_estimated else ""
+            bound = "<" if name == "logical_flows" and health.plane.flows_estimated else ""
             yield StatusCount(name, label, f"{bound}{value:,}", series)
 
 

@@ -128,7 +128,7 @@ def _election_lane(overview: Overview, lane: Lane) -> Lane:
         return lane
     timeline = health.timeline or extend_timeline(None, health)
     lane.now = health.taken_at  # the times of leaders are by this machine's clock
-    lane.observe(_known_terms(timeline, health.taken_at, sum(map(bool, health.members.values()))))
+    lane.observe(_known_terms(timeline, health.taken_at, sum(map(bool, health.plane.members.values()))))
     leaders = [leader for history in timeline.leaders.values() for leader in history]
     for leader in leaders:
         # A leader since the first query was not elected at that time, only first seen.

@@ -55,8 +55,8 @@ def summary_line(health: Health, width: int) -> Line:
 def with_version(summary: Line, health: Health, width: int) -> Line:
     """Return a summary line with the versions of Kube-OVN at its end, if they are known and fit."""
     gap = "  " if width < NARROW else "   "
-    line: Line = [*summary, (f"{gap}Kube-OVN {visible(', '.join(health.versions))}", "dim")]
-    return line if health.versions and sum(cell_len(piece[0]) for piece in line) <= width else summary
+    line: Line = [*summary, (f"{gap}Kube-OVN {visible(', '.join(health.plane.versions))}", "dim")]
+    return line if health.plane.versions and sum(cell_len(piece[0]) for piece in line) <= width else summary
 
 
 def age_lines(health: Health) -> list[Line]:
@@ -79,12 +79,12 @@ def age_notes(health: Health) -> list[str]:
 
 
 def _figures(health: Health) -> Iterator[_Figure]:
-    for database in health.members:
+    for database in health.plane.members:
         yield _database_figure(health, database)
-    if health.northd:
+    if health.plane.northd:
         yield _northd_figure(health)
-    if health.components:
-        yield _ratio(tr("components"), [not component.lacks_pods for component in health.components])
+    if health.plane.components:
+        yield _ratio(tr("components"), [not component.lacks_pods for component in health.plane.components])
     if health.chassis:
         yield _node_figure(health)
 
@@ -107,13 +107,13 @@ def _ratio(label: str, healthy: list[bool]) -> _Figure:
 
 
 def _database_figure(health: Health, database: DatabaseName) -> _Figure:
-    members = health.members[database]
+    members = health.plane.members[database]
     responding = sum(not member.problem for member in members)
     leaders = sum(member.status.is_leader for member in members)
     is_clustered = any(member.status.kind == "clustered" for member in members)
     lacks_single_leader = is_clustered and leaders != 1
     value = f"{responding}/{len(members)}"
-    if not leaders and health.has_leader(database):
+    if not leaders and health.plane.has_leader(database):
         if is_clustered or not responding:  # the leader may be among those that were not reached
             value += tr(" reachable")
     elif lacks_single_leader:
@@ -122,10 +122,14 @@ def _database_figure(health: Health, database: DatabaseName) -> _Figure:
 
 
 def _northd_figure(health: Health) -> _Figure:
-    states = [northd.state for northd in health.northd]
+    states = [northd.state for northd in health.plane.northd]
     active = states.count("active")
     paused = states.count("paused")
-    if not active and any(northd.unreached for northd in health.northd) and health.has_leader("sb"):
+    if (
+        not active
+        and any(northd.unreached for northd in health.plane.northd)
+        and health.plane.has_leader("sb")
+    ):
         return _Figure("northd", tr("not queried"), is_healthy=False)
     value = tr("{active} active", active=active)
     if paused:

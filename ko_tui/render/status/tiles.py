@@ -15,12 +15,13 @@ from rich.cells import cell_len
 from ko_tui.backend.drift.findings import is_fault
 from ko_tui.backend.finding import Severity, is_consequence
 from ko_tui.backend.health.consequences import UNREACHABLE
+from ko_tui.backend.network.control_plane.central import NorthdHealth
+from ko_tui.backend.network.control_plane.raft_state import is_unknown, leads
 from ko_tui.backend.network.nodes.daemons import MAX_NB_CFG_LAG
 from ko_tui.backend.network.ports.subject import PortProblem
 from ko_tui.backend.status.faults import fault_name
 from ko_tui.backend.status.lost_endpoints import LOST_ENDPOINTS
 from ko_tui.backend.status.model import LOAD_BALANCERS, NODE_CONDITIONS, PORTS, TUNNELS
-from ko_tui.backend.status.raft_state import is_unknown, leads
 from ko_tui.backend.status.services import EMPTY_SERVICE
 from ko_tui.backend.status.timeline import extend_timeline
 from ko_tui.i18n import plural, tr
@@ -37,8 +38,8 @@ from ko_tui.util.escaping import one_line
 
 if TYPE_CHECKING:
     from ko_tui.backend.cluster.databases import DatabaseName
-    from ko_tui.backend.operations.members import RaftMember
-    from ko_tui.backend.status.model import ChassisHealth, Health, NorthdHealth
+    from ko_tui.backend.cluster.members import RaftMember
+    from ko_tui.backend.status.model import ChassisHealth, Health
 
 SUMMARY_ROWS = 3
 DATABASES: tuple[DatabaseName, ...] = ("nb", "sb")
@@ -116,14 +117,14 @@ def _databases_tile(health: Health, now: float, width: int) -> list[Line]:
     for database in DATABASES:
         lines += [
             BLANK,
-            *(_member_row(database, member, width) for member in health.members.get(database, ())),
+            *(_member_row(database, member, width) for member in health.plane.members.get(database, ())),
         ]
     return lines
 
 
 def _last_election(health: Health, now: float) -> Line:
     """Return the time of the last election. The timeline has it: the age that a member reported may be old."""
-    leaders = [member for member in health.all_members if leads(member)]
+    leaders = [member for member in health.plane.all_members if leads(member)]
     if all(leader.status.election_won_ms is None for leader in leaders):
         return BLANK
     timeline = extend_timeline(health.timeline, health)
@@ -133,11 +134,11 @@ def _last_election(health: Health, now: float) -> Line:
 
 
 def _database_line(health: Health, database: DatabaseName) -> Line:
-    members = health.members.get(database, [])
+    members = health.plane.members.get(database, [])
     name = database.upper()
     if not members or is_unknown(members):
         return signed("unknown", tr("{name} unknown", name=name))
-    if not health.has_leader(database):
+    if not health.plane.has_leader(database):
         return signed("critical", tr("{name} no leader", name=name))
     leaders = [pod_suffix(member.pod) for member in members if leads(member)]
     if len(leaders) > 1:
@@ -168,9 +169,12 @@ def _row(state: str, name: str, value: str, width: int) -> Line:
 
 
 def _control_tile(health: Health, width: int) -> list[Line]:
-    components = health.components
+    components = health.plane.components
     if not components:
-        return [_northd_line(health.northd), signed("unknown", tr("{name} unknown", name=tr("workloads")))]
+        return [
+            _northd_line(health.plane.northd),
+            signed("unknown", tr("{name} unknown", name=tr("workloads"))),
+        ]
     ready = sum(not component.lacks_pods for component in components)
     restarts = sum(component.restarts for component in components)
     summary = tr("{ready}/{count} components", ready=ready, count=len(components))
@@ -184,7 +188,7 @@ def _control_tile(health: Health, width: int) -> list[Line]:
         for component in components
     ]
     return [
-        _northd_line(health.northd),
+        _northd_line(health.plane.northd),
         signed("ok" if ready == len(components) else "warning", summary),
         [(plural(restarts, "{count:,} restart", "{count:,} restarts"), "dim")],
         BLANK,
@@ -231,7 +235,7 @@ def _host(name: str) -> str:
 def _faulty_nodes(health: Health) -> set[str]:
     """Return the nodes with a fault of their own, or under pressure."""
     faults = [fault for fault in health.faults if fault.key.startswith(_KEY_PREFIXES["nodes"])]
-    names = {fault.facts.get("node", fault_name(fault)) for fault in faults if fault.key != "log.earlier"}
+    names = {fault.facts.get("node", fault_name(fault)) for fault in faults}
     return names.union(problem.subject.name for problem in health.node_problems)
 
 
@@ -359,7 +363,7 @@ def _ports_line(health: Health) -> Line:
     if PORTS in health.unread:
         return signed("unknown", tr("{name} unknown", name=tr("ports")))
     if any(finding.key == "controller.pods_wait" for finding in health.findings):
-        return signed("warning", tr("{count:,} without IP", count=len(health.waiting)))
+        return signed("warning", tr("{count:,} without IP", count=len(health.plane.waiting)))
     return signed("ok", tr("all ports bound"))
 
 

@@ -10,8 +10,8 @@ from textual import events
 from textual.containers import Container
 from textual.widget import Widget
 
+from ko_tui.backend.cluster.members import describe_servers
 from ko_tui.backend.cluster.question import fresh_facts
-from ko_tui.backend.operations.members import describe_servers
 from ko_tui.backend.source import ExecCancelledError
 from ko_tui.errors import KoError
 from ko_tui.i18n import N_, tr

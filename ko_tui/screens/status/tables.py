@@ -84,7 +84,7 @@ class OverviewScreen(BaseScreen):
             return "", "plain"
         servers = [
             f"# {database.upper()} on {member.pod}, node {member.node}\n{member.output.strip()}\n"
-            for database, members in self.health.members.items()
+            for database, members in self.health.plane.members.items()
             for member in members
             if member.output.strip()
         ]

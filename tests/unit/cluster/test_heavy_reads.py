@@ -42,8 +42,8 @@ def test_status_estimates_the_flows() -> None:
     session, source = with_cells(LARGE)
     health = collect_health(session, deep=False)
     assert source.count("count-flows") == 0
-    assert health.logical_flows == 140_000
-    assert health.flows_estimated
+    assert health.plane.logical_flows == 140_000
+    assert health.plane.flows_estimated
 
 
 def test_no_server_counts_flows() -> None:

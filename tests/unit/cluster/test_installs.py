@@ -135,8 +135,12 @@ def test_a_hosted_central_and_the_nodes_are_both_found(clusters: Clusters) -> No
     cluster = clusters["kube-proxy"]
     assert {pod.namespace for pod in cluster.app_pods(CENTRAL, CNI)} == {"hcp", "kube-system"}
     health = collect_health(cluster, deep=False)
-    assert (health.namespace, health.central_namespace, health.findings) == ("kube-system", "hcp", [])
-    assert (health.components[0].kind, len(health.members["nb"]), len(health.endpoints)) == (
+    assert (health.namespace, health.plane.namespace, health.findings) == ("kube-system", "hcp", [])
+    assert (
+        health.plane.components[0].kind,
+        len(health.plane.members["nb"]),
+        len(health.plane.endpoints),
+    ) == (
         "StatefulSet",
         3,
         3,

@@ -6,7 +6,7 @@ from contextlib import closing
 
 import msgspec
 
-from ko_tui.backend.drift.southbound import mismatches, read_southbound
+from ko_tui.backend.network.control_plane.southbound import mismatches, read_southbound
 from tests.drift.mutation_run import SAMPLE, SAMPLE_SNAPSHOT, Judged, names_any, open_saved, status_after
 from tests.drift.probes import Network, Probe, read_hosts
 from tests.recordings import read_records

@@ -9,10 +9,10 @@ import pytest
 from msgspec.structs import replace
 
 from ko_tui.backend.database_log.files import LargeLog, NoHistory
-from ko_tui.backend.drift.southbound import Mismatch, mismatches, read_southbound
-from ko_tui.backend.status import southbound
+from ko_tui.backend.network.control_plane import translation as southbound
+from ko_tui.backend.network.control_plane.southbound import Mismatch, mismatches, read_southbound
+from ko_tui.backend.network.control_plane.translation import NORTHD_DELAY
 from ko_tui.backend.status.model import Health
-from ko_tui.backend.status.southbound import NORTHD_DELAY, add_untranslated_rows
 from tests.changed_rows import ChangedCluster
 from tests.saved import uncached
 

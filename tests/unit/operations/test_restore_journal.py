@@ -9,7 +9,7 @@ from pathlib import Path
 import pytest
 from hypothesis import given
 
-from ko_tui.backend.operations.restore.journal import (
+from ko_tui.backend.cluster.restore_journal import (
     PUT_BACK,
     RestoreJournal,
     journal_path,
@@ -17,7 +17,7 @@ from ko_tui.backend.operations.restore.journal import (
     lock_restore,
     save,
 )
-from ko_tui.backend.operations.restore.progress import next_steps
+from ko_tui.backend.cluster.restore_progress import next_steps
 from ko_tui.backend.source import SourceInfo
 from ko_tui.errors import UsageError
 from tests.support.restore_journals import at, journals

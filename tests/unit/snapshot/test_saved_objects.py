@@ -8,9 +8,9 @@ import pytest
 from ko_tui.backend.cluster.kinds import LAST_APPLIED
 from ko_tui.backend.kinds.nat_gateways import VpcNatGateway
 from ko_tui.backend.kinds.pods import Pod
+from ko_tui.backend.network.control_plane.failed_pods import POD_EVENT_REASONS
 from ko_tui.backend.objects import KubeObject, Metadata
 from ko_tui.backend.snapshot.save import _Saver, _to_save
-from ko_tui.backend.status.failed_pods import POD_EVENT_REASONS
 from ko_tui.backend.status.object_states.applied_subnets import applied_subnets
 from tests.changed_model import changed_model
 

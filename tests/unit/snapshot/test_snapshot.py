@@ -12,8 +12,8 @@ from typing import Any
 import msgspec
 import pytest
 
+from ko_tui.backend.cluster.daemon_logs import read_daemon_logs
 from ko_tui.backend.operations.backup import backup
-from ko_tui.backend.operations.daemon_logs import read_daemon_logs
 from ko_tui.backend.session import Session
 from ko_tui.backend.snapshot.archive import FORMAT, Archive, SnapshotError, write_archive
 from ko_tui.backend.snapshot.source import SnapshotSource, open_snapshot

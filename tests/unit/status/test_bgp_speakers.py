@@ -11,7 +11,6 @@ import pytest
 from ko_tui.backend.finding import Finding, Severity
 from ko_tui.backend.source import PodRef, ProgramStartError
 from ko_tui.backend.status.bgp_speakers import add_speaker_faults, parse_neighbors
-from ko_tui.backend.status.components import read_components
 from ko_tui.backend.status.model import Health
 from ko_tui.backend.status.object_rules import check_faults
 from ko_tui.backend.status.schedule import NodeChoice

@@ -20,11 +20,12 @@ from ko_tui.backend.health.query import Status
 from ko_tui.backend.inventory.network_facts import NetworkFacts
 from ko_tui.backend.inventory.port_states import _state_without_faults, read_states
 from ko_tui.backend.inventory.why import Why
+from ko_tui.backend.network.control_plane.controller import WaitingPod
+from ko_tui.backend.network.control_plane.workloads import ComponentHealth
 from ko_tui.backend.source import ENDPOINT_SLICES
 from ko_tui.backend.status.connections import FailedPodConnection, PodConnections, TargetCheck
 from ko_tui.backend.status.lost_endpoints import add_lost_endpoints
-from ko_tui.backend.status.model import ComponentHealth, Health, WaitingPod
-from ko_tui.backend.status.stopped_controller import with_stopped_controller
+from ko_tui.backend.status.model import Health
 from ko_tui.ovn.object_ref import ObjectRef
 from ko_tui.util.escaping import utc_time
 from tests.changed_model import NO_NODE, changed_model

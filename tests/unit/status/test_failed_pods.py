@@ -16,6 +16,8 @@ from ko_tui.backend.kinds.pods import Pod
 from ko_tui.backend.model.checks import CheckResult
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.unread import UnreadError
+from ko_tui.backend.network.control_plane.failed_pods import MAX_PODS
+from ko_tui.backend.network.control_plane.workloads import component_pods
 from ko_tui.backend.network.nodes.conditions import NoJoinPort, NoNetworkPlugin
 from ko_tui.backend.network.nodes.daemons import check_release
 from ko_tui.backend.network.nodes.registration import NoChassis
@@ -23,12 +25,9 @@ from ko_tui.backend.network.nodes.subject import NodeSubject
 from ko_tui.backend.objects import KubeObject, Metadata
 from ko_tui.backend.snapshot.redaction.text import TextRedactor
 from ko_tui.backend.source import EVENTS, ApiUnavailableError, ForbiddenError, Listing, PodRef, Resource
-from ko_tui.backend.status.components import component_pods, read_components
-from ko_tui.backend.status.failed_pods import MAX_PODS, read_failed_pods
 from ko_tui.backend.status.held_back import read_held_back
 from ko_tui.backend.status.installation import check_controller_log
 from ko_tui.backend.status.model import ChassisHealth, Health, UnreadyObject
-from ko_tui.backend.status.placement import read_omitted_nodes
 from ko_tui.backend.status.rules import evaluate_health
 from ko_tui.ovn.explain.log_ending import log_ending
 from ko_tui.util.escaping import utc_time
@@ -289,7 +288,7 @@ def test_diagnose_reports_an_error_that_lasts(broken: Broken) -> None:
 
 
 def test_only_some_pods_of_a_component_are_read(broken: Broken, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("ko_tui.backend.status.failed_pods.MAX_PODS", MAX_PODS - 1)
+    monkeypatch.setattr("ko_tui.backend.network.control_plane.failed_pods.MAX_PODS", MAX_PODS - 1)
     for number in range(MAX_PODS):
         broken.fail(CNI, RECORDS["bad-token"], number)
     (finding,) = broken.findings()
@@ -302,7 +301,7 @@ def test_the_init_container_of_an_egress_gateway_is_read(
     metadata = Metadata("way-out-0", "shop", labels={"app": "vpc-egress-gateway"})
     status = {"phase": "Pending", "initContainerStatuses": [{"name": "init", "state": broken.ended()}]}
     pod = Pod(KubeObject(metadata, status=status))
-    monkeypatch.setattr("ko_tui.backend.status.failed_pods.pending_pods", lambda _: [pod])
+    monkeypatch.setattr("ko_tui.backend.network.control_plane.failed_pods.pending_pods", lambda _: [pod])
     broken.logs["way-out-0", "init", False] = RECORDS["gateway-unreachable"]
     (finding,) = broken.findings()
     assert (finding.key, finding.facts["message"]) == ("component.gateway", "gateway_hop")

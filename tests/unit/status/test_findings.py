@@ -9,8 +9,15 @@ import pytest
 from msgspec.structs import replace
 
 from ko_tui.backend.cluster.databases import DatabaseName
+from ko_tui.backend.cluster.members import RaftMember
 from ko_tui.backend.finding import Finding, Severity
 from ko_tui.backend.model.checks import CheckResult
+from ko_tui.backend.network.control_plane.central import NorthdHealth
+from ko_tui.backend.network.control_plane.controller import LeaseHealth, WaitingPod
+from ko_tui.backend.network.control_plane.leaders import LeaderEndpoint
+from ko_tui.backend.network.control_plane.raft_state import DISCONNECTED, is_unknown
+from ko_tui.backend.network.control_plane.restore import RestoreHealth
+from ko_tui.backend.network.control_plane.workloads import ComponentHealth
 from ko_tui.backend.network.nodes.conditions import NotReady
 from ko_tui.backend.network.nodes.daemons import (
     Behind,
@@ -21,21 +28,9 @@ from ko_tui.backend.network.nodes.daemons import (
     Silent,
 )
 from ko_tui.backend.network.nodes.subject import NodeSubject
-from ko_tui.backend.operations.members import RaftMember
 from ko_tui.backend.status.faults import make_fault
-from ko_tui.backend.status.model import (
-    ChassisHealth,
-    ComponentHealth,
-    Health,
-    LeaderEndpoint,
-    LeaseHealth,
-    NorthdHealth,
-    RestoreHealth,
-    WaitingPod,
-)
-from ko_tui.backend.status.raft_state import DISCONNECTED, is_unknown
+from ko_tui.backend.status.model import ChassisHealth, Health
 from ko_tui.backend.status.rules import evaluate_health
-from ko_tui.backend.status.trends import HealthTrends
 from ko_tui.ovn.output.cluster_status import RaftStatus, parse_status
 from ko_tui.ovn.output.daemon_errors import silence_kind, why_silent
 from ko_tui.ovn.output.northd_status import parse_northd

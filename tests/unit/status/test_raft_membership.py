@@ -4,9 +4,10 @@ from __future__ import annotations
 
 import pytest
 
+from ko_tui.backend.cluster.members import RaftMember
 from ko_tui.backend.finding import Finding
-from ko_tui.backend.operations.members import RaftMember
-from ko_tui.backend.status.model import ComponentHealth, Health
+from ko_tui.backend.network.control_plane.workloads import ComponentHealth
+from ko_tui.backend.status.model import Health
 from ko_tui.backend.status.rules import evaluate_health
 from ko_tui.ovn.output.cluster_status import parse_status
 from tests.startup_records import RECORDS

@@ -9,14 +9,16 @@ import pytest
 from rich.cells import cell_len
 
 from ko_tui.backend.cluster.cache import Cached
+from ko_tui.backend.cluster.members import RaftMember
 from ko_tui.backend.drift.difference import Difference, Drift
 from ko_tui.backend.finding import Finding, Severity
 from ko_tui.backend.health.consequences import Roots, connection_findings
 from ko_tui.backend.health.overview import Overview, RecentChanges
-from ko_tui.backend.operations.members import RaftMember
+from ko_tui.backend.network.control_plane.central import NorthdHealth
+from ko_tui.backend.network.control_plane.workloads import ComponentHealth
 from ko_tui.backend.status.connections import FailedPodConnection, PodConnections, TargetCheck
 from ko_tui.backend.status.faults import make_fault
-from ko_tui.backend.status.model import ChassisHealth, ComponentHealth, Health, NorthdHealth
+from ko_tui.backend.status.model import ChassisHealth, Health
 from ko_tui.backend.status.timeline import extend_timeline
 from ko_tui.ovn.explain.changes import ObjectChange
 from ko_tui.ovn.object_ref import ObjectRef
@@ -227,7 +229,7 @@ def test_a_critical_problem_that_no_row_counts_marks_its_tile() -> None:
 def test_the_time_of_an_election_stays_while_the_members_are_not_queried_again() -> None:
     first = overview(600)
     assert first.health is not None
-    later = overview(members=first.health.members, timeline=extend_timeline(None, first.health))
+    later = overview(members=first.health.plane.members, timeline=extend_timeline(None, first.health))
     assert model_of(later).tile("databases", 17, 3).lines == model_of(first).tile("databases", 17, 3).lines
 
 

@@ -8,14 +8,15 @@ from typing import Literal
 from ko_tui.backend.cluster.all_nodes import map_parallel
 from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.databases import DatabaseName
+from ko_tui.backend.cluster.members import RaftMember, probe_members
 from ko_tui.backend.cluster.pods import CENTRAL, tool_container
+from ko_tui.backend.cluster.rollout_state import rollout_of
 from ko_tui.backend.finding import OnText
 from ko_tui.backend.kinds.pods import Pod
-from ko_tui.backend.operations.members import RaftMember, probe_members
 from ko_tui.backend.operations.perf.model import (
     Recovery,
 )
-from ko_tui.backend.operations.rollout import RolloutStuckError, Waiter, find_workload, rollout_of
+from ko_tui.backend.operations.rollout import RolloutStuckError, Waiter, find_workload
 from ko_tui.backend.source import PODS, Cancel
 from ko_tui.errors import ClusterError, KoError
 from ko_tui.i18n import N_, english, tr

@@ -12,13 +12,13 @@ from typing import Any, Unpack
 
 from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.databases import DatabaseName
+from ko_tui.backend.cluster.members import probe_members
 from ko_tui.backend.cluster.pods import CENTRAL
+from ko_tui.backend.cluster.restore_journal import HELPER_APP
 from ko_tui.backend.cluster.runner import RunOptions
 from ko_tui.backend.finding import OnText, quiet
 from ko_tui.backend.kinds.pods import Pod
 from ko_tui.backend.objects import KubeObject
-from ko_tui.backend.operations.members import probe_members
-from ko_tui.backend.operations.restore.journal import HELPER_APP
 from ko_tui.backend.operations.rollout import Waiter
 from ko_tui.backend.operations.temporary.manifests import (
     CONTAINER,

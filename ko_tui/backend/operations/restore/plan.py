@@ -10,16 +10,9 @@ from msgspec import Struct
 
 from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.databases import SOCKETS
+from ko_tui.backend.cluster.members import describe_unreached, probe_members
 from ko_tui.backend.cluster.pods import CENTRAL, node_ips, tool_container
-from ko_tui.backend.cluster.tool_errors import require_success
-from ko_tui.backend.finding import OnText
-from ko_tui.backend.kinds.nodes import Node
-from ko_tui.backend.kinds.pods import Pod
-from ko_tui.backend.kinds.workloads import Workload
-from ko_tui.backend.objects import KubeObject
-from ko_tui.backend.operations.members import describe_unreached, probe_members
-from ko_tui.backend.operations.restore.central import SECONDS, Central, files_volume
-from ko_tui.backend.operations.restore.journal import (
+from ko_tui.backend.cluster.restore_journal import (
     HELPER_APP,
     CentralNode,
     RestoreJournal,
@@ -27,6 +20,14 @@ from ko_tui.backend.operations.restore.journal import (
     load,
     lock_restore,
 )
+from ko_tui.backend.cluster.restore_progress import progress_text, restore_command
+from ko_tui.backend.cluster.tool_errors import require_success
+from ko_tui.backend.finding import OnText
+from ko_tui.backend.kinds.nodes import Node
+from ko_tui.backend.kinds.pods import Pod
+from ko_tui.backend.kinds.workloads import Workload
+from ko_tui.backend.objects import KubeObject
+from ko_tui.backend.operations.restore.central import SECONDS, Central, files_volume
 from ko_tui.backend.operations.restore.member_files import (
     NB_FILE,
     NB_SCHEMA,
@@ -34,7 +35,6 @@ from ko_tui.backend.operations.restore.member_files import (
     examine,
     most_recent,
 )
-from ko_tui.backend.operations.restore.progress import restore_command
 from ko_tui.backend.operations.restore.steps import Restore
 from ko_tui.backend.source import DAEMONSETS, DEPLOYMENTS, NODES, PODS, Cancel, NotFoundError
 from ko_tui.errors import KoError, UsageError
@@ -202,15 +202,6 @@ def is_in_progress(cluster: Cluster) -> bool:
     """Return whether a restore of this cluster was begun here and has not ended."""
     journal = load(journal_path(cluster.info))
     return journal is not None and not journal.ended
-
-
-def progress_text(journal: RestoreJournal) -> str:
-    """Return the progress in words: ``done: reach, keep; it stopped at 'prepare'``."""
-    last = journal.events[-1] if journal.events else None
-    broken = (
-        tr("; it stopped at {step!r}", step=last.step) if last is not None and last.what != "done" else ""
-    )
-    return tr("done: {done}{broken}", done=", ".join(journal.done) or tr("nothing yet"), broken=broken)
 
 
 def _read_given(file: Path) -> tuple[bytes, MemberFile]:

@@ -17,9 +17,10 @@ from pathlib import Path
 
 from msgspec import structs
 
+from ko_tui.backend.cluster.restore_journal import PUT_BACK, STEPS, RestoreJournal, save
+from ko_tui.backend.cluster.restore_progress import next_steps, restore_command
 from ko_tui.backend.finding import OnText
 from ko_tui.backend.operations.restore.central import Central
-from ko_tui.backend.operations.restore.journal import PUT_BACK, STEPS, RestoreJournal, save
 from ko_tui.backend.operations.restore.member_files import (
     DATABASE_FILES,
     NB_FILE,
@@ -30,7 +31,6 @@ from ko_tui.backend.operations.restore.member_files import (
     most_recent,
     restorable_data,
 )
-from ko_tui.backend.operations.restore.progress import next_steps, restore_command
 from ko_tui.errors import ClusterError, KoError, UsageError
 from ko_tui.i18n import N_, join, tr
 from ko_tui.ovn.ovsdb.database import Database

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import shlex
 
-from ko_tui.backend.operations.restore.journal import PUT_BACK, RestoreJournal
+from ko_tui.backend.cluster.restore_journal import PUT_BACK, RestoreJournal
 from ko_tui.i18n import tr
 
 
@@ -34,3 +34,12 @@ def next_steps(journal: RestoreJournal) -> str:
         kept=journal.kept,
         stamp=journal.stamp,
     )
+
+
+def progress_text(journal: RestoreJournal) -> str:
+    """Return the progress in words: ``done: reach, keep; it stopped at 'prepare'``."""
+    last = journal.events[-1] if journal.events else None
+    broken = (
+        tr("; it stopped at {step!r}", step=last.step) if last is not None and last.what != "done" else ""
+    )
+    return tr("done: {done}{broken}", done=", ".join(journal.done) or tr("nothing yet"), broken=broken)

@@ -2,12 +2,10 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator, Mapping, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 
-from msgspec import Struct
-
-from ko_tui.backend.cluster.databases import DatabaseName
-from ko_tui.backend.operations.members import RaftMember
+from ko_tui.backend.cluster.databases import SCHEMA, DatabaseName
+from ko_tui.backend.cluster.members import RaftMember
 from ko_tui.i18n import N_
 from ko_tui.ovn.output.cluster_status import RaftServer, RaftStatus, quorum
 
@@ -15,17 +13,6 @@ from ko_tui.ovn.output.cluster_status import RaftServer, RaftStatus, quorum
 MEMBER = "cluster member"
 FAILED = N_("failed")
 DISCONNECTED = N_("disconnected from the cluster (election timeout)")
-
-
-class LostServer(Struct, frozen=True):
-    """A server that the leader of ``database`` lists, and that no responding pod runs."""
-
-    database: DatabaseName
-    server: RaftServer
-    is_only: bool  # no other server of this database is lost
-    silent_members: tuple[RaftMember, ...]  # one of these pods may be the server's
-    responding: int
-    size: int
 
 
 def clustered(members: Iterable[RaftMember]) -> list[RaftMember]:
@@ -89,22 +76,30 @@ def may_be_restored(members: Sequence[RaftMember]) -> bool:
     return len(members) - len(silent) < quorum(len(members)) and all(member.ended for member in silent)
 
 
-def lost_servers(databases: Mapping[DatabaseName, Sequence[RaftMember]]) -> Iterator[LostServer]:
-    """Yield the lost servers of each database that has a leader."""
-    for database, members in databases.items():
-        responding = clustered(members)
-        leader = next((member.status for member in responding if member.status.is_leader), None)
-        if leader is None:
-            continue
-        silent = tuple(member for member in members if member.status.kind != "clustered")
-        servers = _unmatched_peers(leader, members)
-        for server in servers:
-            yield LostServer(
-                database, server, len(servers) == 1, silent, len(responding), len(leader.servers)
-            )
+def are_all_down(databases: Mapping[DatabaseName, Sequence[RaftMember]]) -> bool:
+    """Return whether no server of any database responds. Other faults of ovn-central then follow from that."""
+    return bool(databases) and all(map(is_down, databases.values()))
 
 
-def _unmatched_peers(leader: RaftStatus, members: Sequence[RaftMember]) -> list[RaftServer]:
+def are_unknown(databases: Mapping[DatabaseName, Sequence[RaftMember]]) -> bool:
+    """Return whether the state of either database is unknown."""
+    return len(databases) < len(SCHEMA) or any(
+        not members or is_unknown(members) for members in databases.values()
+    )
+
+
+def reported_leader(members: Iterable[RaftMember]) -> RaftMember | None:
+    """Return the first member that reports itself as leader, even if it has lost contact."""
+    return next((member for member in clustered(members) if member.status.is_leader), None)
+
+
+def silent_members(members: Iterable[RaftMember]) -> list[RaftMember]:
+    """Return the members that did not respond as part of a cluster."""
+    return [member for member in members if member.status.kind != "clustered"]
+
+
+def lost_servers(leader: RaftStatus, members: Sequence[RaftMember]) -> list[RaftServer]:
+    """Return the servers that the leader lists, and that no responding pod runs."""
     responding = {member.status.nick for member in clustered(members)}
     peers = [server for server in leader.peers if server.nick not in responding]
     if any(member.unreached for member in members):

@@ -6,28 +6,31 @@ A healthy pod costs no request. What was read about a container that has ended i
 from __future__ import annotations
 
 import math
-from collections.abc import Collection, Iterator, Mapping, Sequence
+from collections.abc import Mapping, Sequence
 from contextlib import suppress
-from typing import NamedTuple
+from typing import Literal, NamedTuple
 
+from msgspec import Struct
 from msgspec.structs import replace
 
 from ko_tui.backend.cluster.all_nodes import map_parallel
 from ko_tui.backend.cluster.clock import STARTUP_SECONDS, scheduled_seconds, seconds_since
 from ko_tui.backend.cluster.connection import Cluster
+from ko_tui.backend.cluster.daemon_logs import TAIL
 from ko_tui.backend.cluster.pod_events import pending_pods
 from ko_tui.backend.cluster.pods import describe_container
 from ko_tui.backend.kinds.containers import ContainerStatus
 from ko_tui.backend.kinds.events import Event
 from ko_tui.backend.kinds.pods import Pod
-from ko_tui.backend.operations.daemon_logs import TAIL
-from ko_tui.backend.source import EVENTS, Cancel, ForbiddenError, PodRef
-from ko_tui.backend.status.components import component_pods
-from ko_tui.backend.status.model import ComponentHealth, FailedPod, PodFailure
-from ko_tui.backend.status.nodes import list_nodes
+from ko_tui.backend.model.facts import fact
+from ko_tui.backend.model.model import Model
+from ko_tui.backend.model.nodes import unready_nodes
+from ko_tui.backend.network.control_plane.workloads import all_components, component_pods
+from ko_tui.backend.progress import current_cancel
+from ko_tui.backend.source import EVENTS, ForbiddenError, PodRef
 from ko_tui.errors import KoError
 from ko_tui.i18n import tr
-from ko_tui.ovn.explain.log_ending import log_ending
+from ko_tui.ovn.explain.log_ending import LogEnding, log_ending
 from ko_tui.util.clock import now
 from ko_tui.util.regex import regex
 
@@ -47,6 +50,49 @@ _LOG_IS_GONE = (
 )
 
 
+PodFailure = Literal["unscheduled", "image", "refused", "not_created", "ended", "restarted", "not_ready"]
+"""How far a pod gets. The kubelet has ``refused`` to start a container, or has ``not_created`` it yet."""
+
+
+class FailedPod(Struct, frozen=True):
+    """A pod of Kube-OVN that does not start or keeps restarting, with the first container that fails."""
+
+    component: str
+    namespace: str
+    name: str
+    node: str
+    created_at: str
+    failure: PodFailure = "ended"
+    container: str = ""
+    state: str = ""
+    restarts: int = 0
+    is_previous: bool = False  # the failure is in the log of the previous run
+    is_out_of_memory: bool = False
+    event: str = ""  # what the kubelet or the scheduler reported
+    ending: LogEnding | None = None
+    unread: str = ""  # why its log could not be read
+
+    @property
+    def is_down(self) -> bool:
+        """Whether its container is not running."""
+        return self.failure not in ("restarted", "not_ready")
+
+    @property
+    def message_key(self) -> str:
+        """The key of the log message that is its cause, or ""."""
+        message = self.ending.message if self.ending and not self.is_out_of_memory else None
+        return message.key if message else ""
+
+    @property
+    def has_cause(self) -> bool:
+        return self.is_out_of_memory or bool(self.message_key)
+
+    @property
+    def needs(self) -> tuple[str, ...]:
+        """The components whose failure would explain its own."""
+        return self.ending.needs if self.ending and self.message_key else ()
+
+
 class _Details(NamedTuple):
     """A pod with its log and events, and the time of ``clock.now`` until which these are kept."""
 
@@ -54,19 +100,18 @@ class _Details(NamedTuple):
     pod: FailedPod
 
 
-def read_failed_pods(
-    cluster: Cluster,
-    components: Sequence[ComponentHealth],
-    nodes: Collection[str] = (),
-    cancel: Cancel | None = None,
-) -> list[FailedPod]:
-    """Return up to MAX_PODS pods of each component that fail, those on ``nodes`` first. Raises KoError."""
+@fact("components")
+def all_failed_pods(model: Model) -> Sequence[FailedPod]:
+    """Return up to MAX_PODS pods of each component that fail, those on the nodes of the budget first."""
+    cluster = model.cluster
     pods = {
-        component.name: component_pods(cluster, component.name) for component in components if component.kind
+        component.name: component_pods(cluster, component.name)
+        for component in all_components(model)
+        if component.kind
     }
     with suppress(ForbiddenError):  # the part of the status that lists them reports this
         pods[GATEWAY] = list(filter(_is_gateway, pending_pods(cluster)))
-    failed = [pod for name in pods for pod in _failed_of_component(cluster, name, pods[name], nodes)]
+    failed = [pod for name in pods for pod in _failed_of_component(model, name, pods[name])]
     cached = cluster.cache.peek(_CACHE_KEY)
     known: Mapping[FailedPod, _Details] = cached.value if cached else {}
 
@@ -74,7 +119,7 @@ def read_failed_pods(
         details = known.get(pod)
         return details if details and now() < details.expires_at else _read_details(cluster, pod)
 
-    outcomes = map_parallel(failed, read, cancel=cancel)
+    outcomes = map_parallel(failed, read, cancel=current_cancel())
     details = {pod: outcome for pod, outcome in outcomes if isinstance(outcome, _Details)}
     cluster.cache.put(_CACHE_KEY, details)
     return [details[pod].pod if pod in details else pod for pod in failed]
@@ -85,22 +130,12 @@ def _is_gateway(pod: Pod) -> bool:
     return pod.labels.get("app") == "vpc-egress-gateway" or "ovn.kubernetes.io/vpc-nat-gw" in pod.labels
 
 
-def _failed_of_component(
-    cluster: Cluster, component: str, pods: Sequence[Pod], nodes: Collection[str]
-) -> list[FailedPod]:
-    failed = list(filter(None, (_failed_pod(cluster, component, pod) for pod in pods)))
-    lost = set(_lost_nodes(cluster)) if failed else set()
-    failed = [pod for pod in failed if pod.node not in lost]
-    failed.sort(key=lambda pod: (pod.node not in nodes, not pod.is_down, pod.name))
+def _failed_of_component(model: Model, component: str, pods: Sequence[Pod]) -> list[FailedPod]:
+    """Where the kubelet does not report, the states of pods are old, and their logs hang."""
+    candidates = (_failed_pod(model.cluster, component, pod) for pod in pods)
+    failed = [pod for pod in candidates if pod and unready_nodes(model).get(pod.node) != "Unknown"]
+    failed.sort(key=lambda pod: (not model.may_query(pod.node), not pod.is_down, pod.name))
     return failed[:MAX_PODS]
-
-
-def _lost_nodes(cluster: Cluster) -> Iterator[str]:
-    """Yield the nodes whose kubelet does not report. The states of their pods are old, and their logs hang."""
-    for node in list_nodes(cluster):
-        ready = node.condition("Ready")
-        if ready and ready.status == "Unknown":
-            yield node.name
 
 
 def _failed_pod(cluster: Cluster, component: str, pod: Pod) -> FailedPod | None:

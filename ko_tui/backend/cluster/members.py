@@ -15,13 +15,11 @@ from msgspec.structs import replace
 from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.databases import SCHEMA, DatabaseName
 from ko_tui.backend.cluster.leader import role_command
-from ko_tui.backend.cluster.pods import CENTRAL, LEADER_SERVICES, tool_container, why_not_running
+from ko_tui.backend.cluster.pods import CENTRAL, tool_container, why_not_running
 from ko_tui.backend.cluster.runner import CommandRun
 from ko_tui.backend.kinds.pods import Pod
-from ko_tui.backend.network.services.backends import backends_in, slices_of
 from ko_tui.backend.objects import KubeObject
 from ko_tui.backend.source import (
-    ENDPOINT_SLICES,
     ContainerNotFoundError,
     ForbiddenError,
     advice_for_inconclusive,
@@ -215,14 +213,3 @@ def _listed_servers(members: Sequence[RaftMember]) -> list[tuple[str, str, RaftM
         server.nick: server.address for member in responding.values() for server in member.status.servers
     }
     return [(nick, address, responding.get(nick)) for nick, address in addresses.items()]
-
-
-def leader_endpoints(cluster: Cluster) -> dict[str, tuple[str, ...]]:
-    """Return the ready addresses of each leader Service that has EndpointSlices. Raises a ClusterError."""
-    items = cluster.source.list(ENDPOINT_SLICES, namespace=cluster.central_namespace).items
-    addresses = {}
-    for service in LEADER_SERVICES:
-        if slices := slices_of(items, service):
-            ready = {backend.address for backend in backends_in(slices) if backend.ready}
-            addresses[service] = tuple(sorted(ready))
-    return addresses

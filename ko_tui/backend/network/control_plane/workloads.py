@@ -1,37 +1,63 @@
-"""Read the workloads of Kube-OVN, and the lease of kube-ovn-controller."""
+"""The facts about the workloads of Kube-OVN."""
 
 from __future__ import annotations
 
-import math
-import time
-from typing import NamedTuple
+from collections.abc import Iterable, Sequence
+from functools import partial
+from typing import ClassVar, NamedTuple
+
+from msgspec import Struct
 
 from ko_tui.backend.cluster.all_nodes import map_parallel
-from ko_tui.backend.cluster.clock import seconds_since
 from ko_tui.backend.cluster.connection import Cluster
-from ko_tui.backend.cluster.object_cache import whole_object
-from ko_tui.backend.cluster.pods import CENTRAL, CONTROLLER, OVS_LABELS, node_ips, why_not_running
+from ko_tui.backend.cluster.pods import CENTRAL, OVS_LABELS, node_ips, why_not_running
+from ko_tui.backend.cluster.rollout_state import rollout_of
+from ko_tui.backend.kinds.containers import image_tag
 from ko_tui.backend.kinds.pods import Pod
 from ko_tui.backend.kinds.registry import WORKLOAD_KINDS
-from ko_tui.backend.kinds.workloads import Lease
+from ko_tui.backend.model.facts import fact, read_or
+from ko_tui.backend.model.model import Model
 from ko_tui.backend.objects import KubeObject
-from ko_tui.backend.operations.rollout import rollout_of
 from ko_tui.backend.source import (
     DAEMONSETS,
     DEPLOYMENTS,
-    LEASES,
     PODS,
     STATEFULSETS,
-    Cancel,
     NotFoundError,
     Resource,
 )
-from ko_tui.backend.status.model import ComponentHealth, LeaseHealth
-from ko_tui.i18n import tr
+from ko_tui.i18n import join, tr
 
-SUSPECT_AGE = 30.0  # seconds; an older lease may still be renewed, by a pod whose clock is behind
-RENEWAL_SECONDS = 10.0  # a running controller renews its lease within this time
-POLL_SECONDS = 0.5
+OVS = "ovs-ovn"
+OVS_DPDK = "ovs-ovn-dpdk"
+PREVIOUS_LOG = join(" ", ["", "--previous"])  # as finished text, so that it is not quoted in a command
+_ALWAYS_NEEDED = ("ovn-central", "kube-ovn-controller", "kube-ovn-cni")
+
+
+class ComponentHealth(Struct, frozen=True):
+    """A workload of Kube-OVN. ``kind`` is Deployment or DaemonSet, or "" if the workload does not exist."""
+
+    name: str
+    kind: str
+    wanted: int
+    available: int
+    updated: int
+    restarts: int
+    images: tuple[str, ...] = ()
+    down: tuple[str, str] | None = None  # a pod whose container is not running, and why
+    node_ips: tuple[str, ...] = ()  # of ovn-central: the addresses that should have a member
+
+    not_in_json: ClassVar = ("node_ips",)
+
+    @property
+    def lacks_pods(self) -> bool:
+        """Whether pods are missing. Some components need one even if they are scaled to 0 or match no node."""
+        return self.available < (self.wanted or int(self.name in _ALWAYS_NEEDED))
+
+    @property
+    def versions(self) -> list[str]:
+        """The distinct tags of its images. An image that is pinned only by its digest has none."""
+        return list(dict.fromkeys(filter(None, map(image_tag, self.images))))
 
 
 class _Workload(NamedTuple):
@@ -47,8 +73,8 @@ _WORKLOADS = (
     _Workload(DEPLOYMENTS, "ovn-central", CENTRAL, is_required=True),
     _Workload(DEPLOYMENTS, "kube-ovn-controller", "kube-ovn-controller", is_required=True),
     _Workload(DEPLOYMENTS, "kube-ovn-monitor", "kube-ovn-monitor"),
-    _Workload(DAEMONSETS, "ovs-ovn", "ovs", is_required=True),
-    _Workload(DAEMONSETS, "ovs-ovn-dpdk", "ovs-dpdk"),
+    _Workload(DAEMONSETS, OVS, "ovs", is_required=True),
+    _Workload(DAEMONSETS, OVS_DPDK, "ovs-dpdk"),
     _Workload(DAEMONSETS, "kube-ovn-cni", "kube-ovn-cni", is_required=True),
     _Workload(DAEMONSETS, "kube-ovn-pinger", "kube-ovn-pinger"),
     _Workload(DAEMONSETS, _SPEAKER, _SPEAKER),
@@ -61,10 +87,11 @@ COMPONENT_WORKLOADS = {
 """The workload of each component, as kubectl takes it."""
 
 
-def read_components(cluster: Cluster) -> list[ComponentHealth]:
-    """Return the workloads of Kube-OVN in a fixed order, without optional ones that do not exist. Raises KoError."""
+@fact("components")
+def all_components(model: Model) -> Sequence[ComponentHealth]:
+    """Return the workloads of Kube-OVN in a fixed order, without optional ones that do not exist."""
     components: dict[_Workload, ComponentHealth | None] = {}
-    for workload, outcome in map_parallel(_WORKLOADS, lambda workload: _read_component(cluster, workload)):
+    for workload, outcome in map_parallel(_WORKLOADS, partial(_read_component, model.cluster)):
         if isinstance(outcome, ComponentHealth):
             components[workload] = outcome
         elif not isinstance(outcome, NotFoundError):
@@ -72,6 +99,22 @@ def read_components(cluster: Cluster) -> list[ComponentHealth]:
     ordered = list(filter(None, map(components.get, _WORKLOADS)))
     # If none of them exists, Kube-OVN is in another namespace.
     return ordered if any(component.kind for component in ordered) else []
+
+
+def component_named(model: Model, name: str) -> ComponentHealth | None:
+    """Return one of :func:`all_components`, or None."""
+    return next((component for component in all_components(model) if component.name == name), None)
+
+
+def is_central_stopped(model: Model) -> bool:
+    """Return whether ovn-central is known to be scaled to zero."""
+    component = read_or(None, component_named, model, CENTRAL)
+    return component is not None and not component.wanted
+
+
+def versions_of(components: Iterable[ComponentHealth]) -> list[str]:
+    """Return the distinct versions of components."""
+    return list(dict.fromkeys(version for component in components for version in component.versions))
 
 
 def _read_component(cluster: Cluster, workload: _Workload) -> ComponentHealth:
@@ -124,30 +167,3 @@ def _first_down(pods: list[Pod]) -> tuple[str, str] | None:
         if why := why_not_running(pod.raw):
             return pod.name, tr("{why}, on {node}", why=why, node=pod.node)
     return None
-
-
-def read_leases(cluster: Cluster, cancel: Cancel | None = None) -> list[LeaseHealth]:
-    """Return the lease of kube-ovn-controller, if it has one. An old lease takes up to RENEWAL_SECONDS to check."""
-    try:
-        spec = Lease(cluster.source.get(LEASES, cluster.namespace, CONTROLLER)).spec
-    except NotFoundError:
-        return []
-    holder = spec.holder_identity
-    duration = spec.lease_duration_seconds or 15
-    renew_time = spec.renew_time
-    if not renew_time:
-        return [LeaseHealth(CONTROLLER, holder, None, duration)]
-    age = seconds_since(cluster, renew_time)
-    if cluster.live and age > SUSPECT_AGE and _wait_for_renewal(cluster, renew_time, cancel or Cancel()):
-        return [LeaseHealth(CONTROLLER, holder, 0.0, duration, behind=age)]
-    return [LeaseHealth(CONTROLLER, holder, age, duration)]
-
-
-def _wait_for_renewal(cluster: Cluster, renew_time: str, cancel: Cancel) -> bool:
-    """Return whether the lease changes within RENEWAL_SECONDS after ``renew_time`` was first seen."""
-    first_seen = cluster.cache.get(("lease", CONTROLLER, renew_time), time.monotonic, max_age=math.inf).value
-    while time.monotonic() - first_seen < RENEWAL_SECONDS and not cancel.wait(POLL_SECONDS):
-        lease = Lease(whole_object(cluster.source, LEASES, cluster.namespace, CONTROLLER))
-        if lease.spec.renew_time != renew_time:
-            return True
-    return False

@@ -1,0 +1,132 @@
+"""The facts about ovn-central: its pods, the members of both databases, and ovn-northd. They raise UnreadError."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+from contextlib import suppress
+from functools import partial
+from typing import ClassVar
+
+from msgspec import Struct
+
+from ko_tui.backend.cluster.databases import DatabaseName
+from ko_tui.backend.cluster.members import PodRuns, RaftMember, member_commands, members_in, query_pods
+from ko_tui.backend.cluster.pods import CENTRAL, why_not_running
+from ko_tui.backend.cluster.question import THIS_QUESTION
+from ko_tui.backend.cluster.runner import CommandRun
+from ko_tui.backend.kinds.pods import Pod
+from ko_tui.backend.model.budget import Budget
+from ko_tui.backend.model.facts import fact
+from ko_tui.backend.model.model import Model
+from ko_tui.backend.model.unread import SkippedError, UnreadError
+from ko_tui.backend.network.control_plane.raft_state import accepts_writes
+from ko_tui.backend.source import (
+    ContainerNotFoundError,
+    ForbiddenError,
+    advice_for_inconclusive,
+    is_inconclusive,
+)
+from ko_tui.errors import KoError
+from ko_tui.i18n import N_, tr
+from ko_tui.ovn.output.northd_status import parse_northd
+
+_NORTHD_STATUS = ("ovn-appctl", "-T", "5", "-t", "ovn-northd", "status")
+
+_MEMBERS: Mapping[DatabaseName, str] = {"nb": N_("northbound members"), "sb": N_("southbound members")}
+
+
+class NorthdHealth(Struct, frozen=True):
+    """One ovn-northd. ``state`` is active, standby or paused, or "" if it did not respond; ``problem`` is why.
+
+    If no command reached its pod, ``unreached`` is the advice for that, and ``error`` is the error without its title.
+    """
+
+    pod: str
+    node: str
+    state: str
+    problem: str = ""
+    unreached: str = ""
+    error: str = ""
+
+    not_in_json: ClassVar = ("error",)
+
+
+@fact("components")
+def central_pods(model: Model) -> Sequence[Pod]:
+    """Return the pods of ovn-central, ready or not."""
+    return list(map(Pod, model.cluster.app_pods(CENTRAL, max_age=2.0)))
+
+
+def central_namespace(model: Model) -> str:
+    """Return the namespace of ovn-central, which can differ from that of Kube-OVN."""
+    return next((pod.namespace for pod in central_pods(model)), model.cluster.central_namespace)
+
+
+def query_daemons(model: Model, needed: str) -> Sequence[PodRuns]:
+    """Return what all daemons of the budget report in each pod, if the ``needed`` one is among them. Raises KoError."""
+    daemons = (model.budget or Budget()).daemons
+    if needed not in daemons:
+        raise SkippedError
+    commands: list[tuple[str, ...]] = []
+    for daemon in daemons:
+        commands += [_NORTHD_STATUS] if daemon == "northd" else member_commands(daemon)
+    cluster = model.cluster
+    query = partial(query_pods, cluster, cluster.app_pods(CENTRAL, max_age=2.0), commands)
+    max_age = model.central_max_age("daemons", THIS_QUESTION)
+    return cluster.cache.get((query_daemons, daemons), query, max_age=max_age).value
+
+
+@fact("components")
+def raft_members(model: Model, database: DatabaseName) -> Sequence[RaftMember]:
+    """Return the members of a database. They are unread if the user may query none of them."""
+    members = members_in(query_daemons(model, database), database)
+    if members and all(member.forbidden for member in members):
+        reason = members[0].problem
+        if len(members) > 1:
+            reason = tr("{problem} (and {count} more)", problem=reason, count=len(members) - 1)
+        raise UnreadError(reason, source=_MEMBERS[database])
+    return members
+
+
+def known_members(model: Model) -> dict[DatabaseName, Sequence[RaftMember]]:
+    """Return the members of the databases that can be read."""
+    members = {}
+    for database in _MEMBERS:
+        with suppress(UnreadError):  # the checks of that database report it
+            members[database] = raft_members(model, database)
+    return members
+
+
+def have_leaders(model: Model) -> bool:
+    """Return whether both databases accept writes; True if that is unknown."""
+    return all(map(accepts_writes, known_members(model).values()))
+
+
+@fact("northd")
+def northd_states(model: Model) -> Sequence[NorthdHealth]:
+    """Return the ovn-northd of each pod. They are unread if the user may query none of them."""
+    outcomes = [
+        (Pod(queried.pod), queried.runs[_NORTHD_STATUS]) for queried in query_daemons(model, "northd")
+    ]
+    refusals = [outcome for _, outcome in outcomes if isinstance(outcome, ForbiddenError)]
+    if refusals and len(refusals) == len(outcomes):
+        raise refusals[0]
+    return sorted((_northd(pod, run) for pod, run in outcomes), key=lambda northd: northd.pod)
+
+
+def _northd(pod: Pod, run: CommandRun | KoError) -> NorthdHealth:
+    if isinstance(run, KoError):
+        return _failed_northd(pod, run)
+    status = parse_northd(run.stdout, run.stderr)
+    return NorthdHealth(pod.name, pod.node, status.state, status.problem)
+
+
+def _failed_northd(pod: Pod, error: KoError) -> NorthdHealth:
+    """Return an ovn-northd that did not respond. Its problem is worded like a member's, so that it is shown once."""
+    if isinstance(error, ContainerNotFoundError) and (why := why_not_running(pod.raw)):
+        problem = why
+    elif is_inconclusive(error):
+        problem = f"{error.title}: {error.what}"
+    else:
+        problem = error.what
+    return NorthdHealth(pod.name, pod.node, "", problem, advice_for_inconclusive(error), error.what)

@@ -1,0 +1,165 @@
+"""Check for tables that are large or grow fast, and for frequent elections.
+
+The checks are facts, since their counts change often and their results do not.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Hashable, Iterable, Sequence
+
+from msgspec.structs import asdict
+
+from ko_tui.backend.cluster.clock import format_duration
+from ko_tui.backend.cluster.database_size import SIZE_AGE, max_flows
+from ko_tui.backend.cluster.members import RaftMember
+from ko_tui.backend.cluster.trends import Trend
+from ko_tui.backend.finding import Severity
+from ko_tui.backend.model.facts import fact
+from ko_tui.backend.model.model import Model
+from ko_tui.backend.model.problem import Problem
+from ko_tui.backend.network.control_plane.central import known_members
+from ko_tui.backend.network.control_plane.raft_state import leads
+from ko_tui.backend.network.control_plane.subject import Central
+from ko_tui.i18n import N_
+
+MAX_MAC_BINDINGS = 20_000
+MAX_LOGICAL_FLOWS = 1_000_000
+# A table grows fast if it has grown both by this factor and by this many rows.
+GROWTH_FACTOR = 1.5
+MORE_MAC_BINDINGS = 1_000
+MORE_LOGICAL_FLOWS = 10_000
+MANY_ELECTIONS = 3
+
+
+class ManyMacBindings(Problem, frozen=True):
+    key = "growth.mac_binding"
+    title = N_("{number} learned MAC bindings")
+    evidence = N_("more than {limit}")
+    effect = N_("Each creates flows on every node; ovn-controller slows down.")
+    advice = N_("Set mac_binding_age_threshold on the routers that learn them.")
+    number: int
+    limit: int
+
+
+class ManyFlows(Problem, frozen=True):
+    key = "growth.logical_flow"
+    severity = Severity.INFO
+    title = N_("{number} logical flows")
+    evidence = N_("more than {limit}")
+    effect = N_("ovn-northd and ovn-controller are slow to process each change.")
+    advice = N_("See which datapaths have the most on the pipeline screen.")
+    number: int
+    limit: int
+
+
+class ManyFlowsEstimated(ManyFlows, frozen=True):
+    title = N_("Up to {number} logical flows")
+    advice = N_(
+        "To count them by datapath, run ko-tui sbctl count-flows. That blocks the SB leader for seconds."
+    )
+
+
+class Growth(Problem, frozen=True):
+    evidence = N_("rose from {first:.0f} to {last:.0f}")
+    effect = N_("Each change goes to every node; ovn-northd and ovn-controller fall behind.")
+    advice = N_("See which datapath is growing on the pipeline screen, and what was deployed since.")
+    trend: Trend
+
+    @property
+    def group(self) -> Hashable:
+        return self
+
+    def facts(self) -> dict[str, object]:
+        trend = self.trend
+        return (
+            super().facts()
+            | asdict(trend)
+            | {"more": trend.last - trend.first, "seconds": format_duration(trend.seconds)}
+        )
+
+
+class MacBindingsGrow(Growth, frozen=True):
+    key = "growth.mac_bindings_fast"
+    title = N_("{more:.0f} more learned MAC bindings within {seconds}")
+
+
+class FlowsGrow(Growth, frozen=True):
+    key = "growth.logical_flows_fast"
+    title = N_("Up to {more:.0f} more logical flows within {seconds}")
+    advice = ManyFlowsEstimated.advice
+
+
+class Elections(Growth, frozen=True):
+    key = "raft.elections"
+    title = N_("{elections} elections of {database} within {seconds}")
+    evidence = N_("term rose from {first:.0f} to {last:.0f}")
+    effect = N_("Clients are disconnected each time, and writes are delayed.")
+    advice = N_(
+        "Check the disks and the load of the ovn-central nodes; a longer election timer may be needed."
+    )
+    database: str
+    elections: int
+
+
+@fact(N_("MAC bindings"))
+def mac_binding_count(model: Model) -> int:
+    """Return the number of rows in MAC_Binding."""
+    return len(model.cluster.rows("sb", "MAC_Binding", ("_uuid",), max_age=SIZE_AGE).value)
+
+
+@fact(N_("logical flows"))
+def logical_flow_count(model: Model) -> int | None:
+    """Return the number of logical flows. On a live cluster it is an upper bound: counting can block the SB leader."""
+    if model.cluster.live:
+        return max_flows(model.cluster, model.central_max_age("size", SIZE_AGE))
+    from ko_tui.backend.flows.logical import flow_counts  # slow to import, and only needed for a snapshot
+
+    return sum(flow_counts(model.cluster).value.values())
+
+
+def leader_term(members: Iterable[RaftMember]) -> int | None:
+    """Return the term of the leader, or None. A member that is cut off raises its own without any election."""
+    return max((member.status.term for member in filter(leads, members)), default=None)
+
+
+@Central.check
+@fact("MAC bindings")
+def check_mac_bindings(model: Model, central: Central) -> Sequence[Problem]:
+    """Check the number of MAC bindings, and its growth since the first status of the session."""
+    count = mac_binding_count(model)
+    problems: list[Problem] = (
+        [ManyMacBindings(central, count, MAX_MAC_BINDINGS)] if count > MAX_MAC_BINDINGS else []
+    )
+    if (trend := model.cluster.trends.trend("mac_bindings", count)) and _is_fast(trend, MORE_MAC_BINDINGS):
+        problems.append(MacBindingsGrow(central, trend))
+    return problems
+
+
+@Central.check
+@fact("logical flows")
+def check_logical_flows(model: Model, central: Central) -> Sequence[Problem]:
+    """Check the number of logical flows, and its growth since the first status of the session."""
+    count = logical_flow_count(model) or 0
+    variant = ManyFlowsEstimated if model.cluster.live else ManyFlows
+    problems: list[Problem] = (
+        [variant(central, count, MAX_LOGICAL_FLOWS)] if count > MAX_LOGICAL_FLOWS else []
+    )
+    if (trend := model.cluster.trends.trend("logical_flows", count)) and _is_fast(trend, MORE_LOGICAL_FLOWS):
+        problems.append(FlowsGrow(central, trend))
+    return problems
+
+
+def _is_fast(trend: Trend, min_rows: int) -> bool:
+    return trend.last >= max(trend.first * GROWTH_FACTOR, trend.first + min_rows)
+
+
+@Central.check
+@fact("components")
+def check_elections(model: Model, central: Central) -> Sequence[Problem]:
+    """Check that the databases have had few elections since the first status of the session."""
+    problems = []
+    for database, members in known_members(model).items():
+        terms = model.cluster.trends.trend(f"{database}_term", leader_term(members))
+        if terms is not None and terms.rises >= MANY_ELECTIONS:
+            problems.append(Elections(central, terms, database.upper(), terms.rises))
+    return problems

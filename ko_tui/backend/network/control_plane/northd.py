@@ -1,0 +1,100 @@
+"""Check that one ovn-northd is active, and that the others can take over."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+from typing import Self
+
+from ko_tui.backend.finding import Severity
+from ko_tui.backend.model.model import Model
+from ko_tui.backend.model.problem import Problem
+from ko_tui.backend.network.control_plane.central import central_namespace, have_leaders, northd_states
+from ko_tui.backend.network.control_plane.subject import Northd
+from ko_tui.i18n import N_, tr
+
+
+class NoneActive(Problem, frozen=True):
+    key = "northd.none"
+    severity = Severity.CRITICAL
+    title = N_("No ovn-northd is active")
+    evidence = "{states}"
+    effect = N_("Changes to the northbound database do not reach the nodes.")
+    advice = N_("See the ovn-northd logs in the ovn-central pods; it needs both databases.")
+    states: str
+
+    def explains(self, other: Problem) -> bool:
+        return other.key == "northd.untranslated" and self.severity is Severity.CRITICAL
+
+
+class Paused(NoneActive, frozen=True):
+    key = "northd.paused"
+    title = N_("ovn-northd is paused")
+    advice = N_("kubectl exec -n {namespace} {pod} -- ovn-appctl -t ovn-northd resume")
+    namespace: str
+    pod: str
+
+
+class StandbyPaused(Paused, frozen=True):
+    severity = Severity.WARNING
+    effect = N_("The active one works, but the paused one cannot take over from it.")
+
+
+class SeveralActive(Problem, frozen=True):
+    key = "northd.many"
+    title = N_("{active} ovn-northd instances are active at the same time")
+    evidence = "{states}"
+    effect = N_("Both write the same rows.")
+    advice = N_("They share a lock in the southbound database: check whether it has split.")
+    states: str
+    active: int
+
+
+class StandbySilent(Problem, frozen=True):
+    key = "northd.silent"
+    title = N_("{count} of {all} ovn-northd does not respond")
+    many = N_("{count} of {all} ovn-northd do not respond")
+    evidence = "{silent}"
+    effect = N_("The active one works, but fewer standbys are left.")
+    advice = N_("kubectl logs -n {namespace} {pod}")
+    namespace: str
+    pod: str
+    silent: str
+    all: int
+
+    @property
+    def label(self) -> str:
+        return self.pod
+
+    def merged_facts(self, group: Sequence[Self]) -> dict[str, object]:
+        return {"silent": "; ".join(problem.silent for problem in group)}
+
+
+@Northd.check
+def check_active(model: Model, subject: Northd) -> Iterator[Problem]:
+    """Check that none is paused, and exactly one is active. For that, both databases need a leader."""
+    daemons = northd_states(model)
+    states = ", ".join(f"{northd.pod} {northd.state or northd.problem or 'silent'}" for northd in daemons)
+    active = sum(northd.state == "active" for northd in daemons)
+    if paused := [northd.pod for northd in daemons if northd.state == "paused"]:
+        variant = StandbyPaused if active else Paused
+        yield variant(subject, states, central_namespace(model), paused[0])
+    elif active > 1:
+        yield SeveralActive(subject, states, active)
+    elif daemons and not active and not any(northd.unreached for northd in daemons) and have_leaders(model):
+        yield NoneActive(subject, states)
+
+
+@Northd.check
+def check_standbys(model: Model, subject: Northd) -> Iterator[Problem]:
+    """Check that the others respond while one is active."""
+    daemons = northd_states(model)
+    is_active = any(northd.state == "active" for northd in daemons)
+    for northd in daemons:
+        if is_active and not (northd.state or northd.unreached):
+            seen = tr(
+                "{pod} on {node}: {problem}",
+                pod=northd.pod,
+                node=northd.node,
+                problem=northd.problem or "silent",
+            )
+            yield StandbySilent(subject, central_namespace(model), northd.pod, seen, len(daemons))

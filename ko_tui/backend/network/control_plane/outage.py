@@ -1,0 +1,88 @@
+"""What follows if a component of Kube-OVN does not work."""
+
+from __future__ import annotations
+
+from ko_tui.backend.cluster.pods import CENTRAL, CNI, CONTROLLER
+from ko_tui.backend.finding import Severity
+from ko_tui.backend.model.model import Model
+from ko_tui.backend.model.problem import Problem
+from ko_tui.backend.network.control_plane.central import have_leaders
+from ko_tui.backend.network.control_plane.failed_pods import GATEWAY
+from ko_tui.backend.network.control_plane.workloads import OVS, OVS_DPDK, ComponentHealth
+from ko_tui.backend.network.nodes.conditions import NoNetworkPlugin
+from ko_tui.backend.network.nodes.daemons import Disconnected, OvsPodNotReady, Silent
+from ko_tui.backend.network.nodes.registration import NoChassis
+from ko_tui.i18n import N_, tr
+
+_EFFECTS = {
+    CENTRAL: N_("Without a quorum of its databases, the network cannot be changed."),
+    CONTROLLER: N_("New pods get no address, and changes to Services and policies have no effect."),
+    CNI: N_("New pods there get no network."),
+    OVS: Silent.effect,
+    OVS_DPDK: Silent.effect,
+    GATEWAY: N_("This pod forwards no traffic for its gateway."),
+    "kube-ovn-speaker": N_("Those nodes announce no routes by BGP."),
+    "kube-ovn-monitor": N_("Its metrics are missing."),
+    "kube-ovn-pinger": N_("Its metrics are missing."),
+}
+_OPTIONAL = (OVS_DPDK, "kube-ovn-monitor", "kube-ovn-pinger")
+_CONTROLLER_WORK = ("drift.", "controller.", "node.no_port", "ip.orphan", "subnet.counter")
+
+_NOT_ITS_WORK = (
+    "by_hand",
+    "port_manual",
+    "port_annotation",
+    "gateway_gone",
+    "remote_gateway",
+    "former_router",
+)
+
+
+class ComponentProblem(Problem, frozen=True):
+    """The component ``name`` lacks pods. It ``has_outage`` if it does not work at all."""
+
+    effect = "{impact}"
+    name: str
+    namespace: str
+    available: int
+    wanted: int
+    has_outage: bool
+
+    @property
+    def severity(self) -> Severity:
+        if self.name in _OPTIONAL:
+            return Severity.INFO
+        return Severity.WARNING if self.available or self.name == GATEWAY else Severity.CRITICAL
+
+    def facts(self) -> dict[str, object]:
+        has_spare = (
+            self.name in (CENTRAL, CONTROLLER) and self.available < self.wanted and not self.has_outage
+        )
+        impact = tr("Reduced redundancy; no impact yet.") if has_spare else tr(_EFFECTS[self.name])
+        return super().facts() | {"impact": impact}
+
+    def explains(self, other: Problem) -> bool:
+        if self.name in (OVS, OVS_DPDK):
+            return isinstance(other, OvsPodNotReady)
+        if self.name == CONTROLLER and self.has_outage:
+            return other.key.startswith(_CONTROLLER_WORK) and not any(
+                part in other.key for part in _NOT_ITS_WORK
+            )
+        return self.name == CENTRAL and self.has_outage and other.key.startswith("controller.")
+
+    def resolves(self, other: Problem) -> bool:
+        """A starting controller writes neither NAT rules nor altered values."""
+        is_left = other.key == "drift.nat" or other.facts().get("difference") == "different"
+        return self.name == CONTROLLER and other.key.startswith(_CONTROLLER_WORK) and not is_left
+
+
+def has_outage(model: Model, component: ComponentHealth) -> bool:
+    """Return whether a component does not work at all."""
+    return not component.available or (component.name == CENTRAL and not have_leaders(model))
+
+
+def follows_from_daemon(problem: Problem, daemon: str) -> bool:
+    """Return whether a node has a problem because ovs-ovn or kube-ovn-cni, which sets the tunnel address, is down."""
+    if daemon == OVS and isinstance(problem, (Silent, Disconnected)):
+        return True
+    return daemon in (OVS, CNI) and isinstance(problem, (NoChassis, NoNetworkPlugin))

@@ -1,0 +1,180 @@
+"""Check for pods of Kube-OVN that do not start or keep restarting: the cause, and what follows from it."""
+
+from __future__ import annotations
+
+from collections.abc import Hashable, Iterator, Sequence
+from typing import Self
+
+from ko_tui.backend.cluster.pods import CENTRAL, CNI
+from ko_tui.backend.model.findings import join_first
+from ko_tui.backend.model.model import Model
+from ko_tui.backend.model.problem import Problem
+from ko_tui.backend.network.control_plane.failed_pods import GATEWAY, FailedPod, PodFailure, all_failed_pods
+from ko_tui.backend.network.control_plane.outage import ComponentProblem, follows_from_daemon, has_outage
+from ko_tui.backend.network.control_plane.subject import Components
+from ko_tui.backend.network.control_plane.workloads import OVS, PREVIOUS_LOG, component_named
+from ko_tui.i18n import N_, join, tr
+
+MAX_QUOTED = 300  # characters of a log line or an event
+
+
+_TITLES = {
+    "unscheduled": N_("No node can run a pod of {name}"),
+    "restarted": N_("{name} keeps restarting on {where}"),
+    "not_ready": N_("{name} is not ready on {where}"),
+}
+# The problems that follow if a pod of ovn-central is not ready, and if it is down.
+_CENTRAL_UNREADY = ("endpoint.count", "label.dead_pod")
+_CENTRAL_DOWN = (
+    *_CENTRAL_UNREADY,
+    "database.silent",
+    "raft.no_quorum",
+    "raft.stale_member",
+    "northd.silent",
+    "northd.none",
+)
+
+
+class PodFails(ComponentProblem, frozen=True):
+    """``message`` is the key of the log message that is its cause, and ``needs`` the components that lead to that."""
+
+    key = "component.failed"
+    title = "{headline}"
+    evidence = "{seen}"
+    advice = "{step}"
+    pod: str
+    node: str
+    container: str
+    failure: PodFailure
+    message: str
+    line: str
+    needs: tuple[str, ...]
+    is_down: bool
+    has_cause: bool
+    seen: str
+    step: str
+
+    @property
+    def about(self) -> str:
+        return self.pod
+
+    @property
+    def label(self) -> str:
+        return self.pod
+
+    @property
+    def group(self) -> Hashable:
+        return type(self), self.name, self.failure, self.message
+
+    def merged_facts(self, group: Sequence[Self]) -> dict[str, object]:
+        title = _TITLES.get(self.failure, N_("{name} does not start on {where}"))
+        if self.name == GATEWAY and self.failure == "unscheduled":
+            title = N_("No node can run gateway pod {namespace}/{pod}")
+        elif self.name == GATEWAY and self.is_down:
+            title = N_("Gateway pod {namespace}/{pod} does not start")
+        where = join_first([other.node or other.pod for other in group], ", ")
+        return {"headline": tr(title, name=self.name, namespace=self.namespace, pod=self.pod, where=where)}
+
+    def explains(self, other: Problem) -> bool:
+        if not (self.is_down or self.has_cause):
+            return super().explains(other)
+        if isinstance(other, PodFails):
+            return self._is_needed_by(other)
+        if self.name == CENTRAL and other.key in (_CENTRAL_DOWN if self.is_down else _CENTRAL_UNREADY):
+            return self.failure != "restarted" and (self.has_outage or other.facts().get("pod") == self.pod)
+        return super().explains(other) or (
+            other.subject.node == self.node and follows_from_daemon(other, self.name)
+        )
+
+    def _is_needed_by(self, other: PodFails) -> bool:
+        wait_for_each_other = self.name == other.name and self.needs
+        if self.name not in other.needs or wait_for_each_other:
+            return False
+        return self.node == other.node if self.name in (OVS, CNI) else self.has_outage
+
+
+@Components.check
+def check_pods(model: Model, subject: Components) -> Iterator[Problem]:
+    """Check that the pods of the components and of gateways start, and keep running."""
+    for pod in all_failed_pods(model):
+        component = component_named(model, pod.component)
+        yield PodFails(
+            subject,
+            name=pod.component,
+            namespace=pod.namespace,
+            available=component.available if component else 0,
+            wanted=component.wanted if component else 1,
+            has_outage=component is not None and has_outage(model, component),
+            pod=pod.name,
+            node=pod.node,
+            container=pod.container,
+            failure=pod.failure,
+            message=pod.message_key,
+            line=pod.ending.line[:MAX_QUOTED] if pod.ending else "",
+            needs=pod.needs,
+            is_down=pod.is_down,
+            has_cause=pod.has_cause,
+            seen=join(" ", _evidence(pod)),
+            step=_advice(pod),
+        )
+
+
+def _advice(pod: FailedPod) -> str:
+    if pod.is_out_of_memory:
+        return tr(
+            "Raise the memory limit of container {container}, and check the free memory of {node}.",
+            container=pod.container,
+            node=pod.node,
+        )
+    if pod.ending and pod.ending.message:
+        return pod.ending.message.next_step
+    if pod.failure == "image":
+        return tr(
+            "Check the name and tag of the image, the pull secret, and that {node} reaches the registry.",
+            node=pod.node,
+        )
+    if pod.failure == "unscheduled" and pod.component != GATEWAY:
+        return tr(
+            "Compare its node selector, tolerations and replicas with the nodes: kubectl describe pod -n "
+            "{namespace} {pod}",
+            namespace=pod.namespace,
+            pod=pod.name,
+        )
+    if pod.failure in ("unscheduled", "refused", "not_created"):
+        return tr(
+            "See its events: kubectl describe pod -n {namespace} {pod}", namespace=pod.namespace, pod=pod.name
+        )
+    return tr(
+        "Read the whole log: kubectl logs -n {namespace} {pod} -c {container}{before}",
+        namespace=pod.namespace,
+        pod=pod.name,
+        container=pod.container,
+        before=PREVIOUS_LOG if pod.is_previous else "",
+    )
+
+
+def _evidence(pod: FailedPod) -> Iterator[str]:
+    """Yield the cause if it is known, the state of the container, and what the kubelet and the log show."""
+    ending = pod.ending
+    if pod.is_out_of_memory:
+        yield tr("It ran out of memory.")
+    elif ending and ending.message:
+        yield ending.message.cause
+        if ending.unreached:
+            yield tr("No response from {addresses}.", addresses=", ".join(ending.unreached))
+    name = f"{pod.name}[{pod.container}]" if pod.container else pod.name
+    yield tr("{pod}: {state}.", pod=name, state=pod.state)
+    if pod.event:
+        yield tr("Kubernetes: {text}", text=_quoted(pod.event))
+    if pod.unread:
+        yield tr("Its log could not be read: {why}", why=pod.unread)
+    elif ending and pod.failure != "not_created" and not (ending.message and ending.line in pod.event):
+        line = _quoted(ending.line)
+        yield tr("Log: {line}", line=line) if ending.message else tr("Last log line: {line}", line=line)
+
+
+def _quoted(text: str) -> str:
+    """Return a text on one line. Of a long one, the start and the end are kept: an error ends with its cause."""
+    text = " ".join(text.split())
+    half = MAX_QUOTED // 2
+    return text if len(text) <= MAX_QUOTED else f"{text[:half]} ... {text[-half:]}"

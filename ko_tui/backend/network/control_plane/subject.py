@@ -1,0 +1,89 @@
+"""The parts of the control plane as subjects."""
+
+from __future__ import annotations
+
+from collections.abc import Hashable, Iterable, Sequence
+from functools import partial
+from typing import Any, ClassVar, Self
+
+from ko_tui.backend.cluster.databases import SCHEMA, DatabaseName
+from ko_tui.backend.cluster.pods import CENTRAL
+from ko_tui.backend.model.model import Model
+from ko_tui.backend.model.problem import Check, Problem, Subject
+from ko_tui.backend.model.slow_reads import SlowRead
+from ko_tui.backend.network.control_plane.central import raft_members
+
+
+class PlaneSubject(Subject, frozen=True):
+    """A part of the control plane. ``names`` are all subjects of its type."""
+
+    is_shared = True
+    names: ClassVar[Sequence[str]] = ()
+
+    @classmethod
+    def all(cls, model: Model) -> Iterable[Self]:
+        return [cls(name, "") for name in cls.names]
+
+    def slow_reads(self, model: Model) -> Iterable[SlowRead]:
+        """Return the checks themselves: they only take long for their reads."""
+        return [SlowRead(partial(_read_for, check, model, self)) for check in self.checks()]
+
+
+def _read_for(check: Check[Any], model: Model, subject: Subject) -> None:
+    list(check(model, subject))
+
+
+class Central(PlaneSubject, frozen=True):
+    """ovn-central as a whole, with the contents of its databases."""
+
+    names = (CENTRAL,)
+
+
+class Northd(PlaneSubject, frozen=True):
+    """All instances of ovn-northd."""
+
+    names = ("ovn-northd",)
+
+
+class Components(PlaneSubject, frozen=True):
+    """The Deployments and DaemonSets of Kube-OVN, and their pods."""
+
+    names = ("Kube-OVN",)
+
+
+class RaftCluster(PlaneSubject, frozen=True):
+    """The servers of one database, named after its schema."""
+
+    names = tuple(SCHEMA.values())
+
+    @property
+    def database(self) -> DatabaseName:
+        return "nb" if self.name == SCHEMA["nb"] else "sb"
+
+    def slow_reads(self, model: Model) -> Iterable[SlowRead]:
+        return [SlowRead(partial(raft_members, model, self.database))]
+
+
+class RaftProblem(Problem, frozen=True):
+    """A problem of one database. Each is a finding of its own, unless a subclass has a wider group."""
+
+    subject: RaftCluster
+
+    @property
+    def group(self) -> Hashable:
+        return self
+
+    def merged_facts(self, group: Sequence[Self]) -> dict[str, object]:
+        names = " and ".join(problem.subject.name for problem in group)
+        return {"names": names, "database": self.subject.database}
+
+
+class MemberProblem(RaftProblem, frozen=True):
+    """A problem that the servers of both databases in a ``pod`` usually share."""
+
+    pod: str
+    node: str
+
+    @property
+    def group(self) -> Hashable:
+        return type(self), self.pod

@@ -1,0 +1,111 @@
+"""Check that commands reach the pods of Kube-OVN. Where none does, OVN may still be healthy."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Iterator, Sequence
+
+from ko_tui.backend.finding import Severity
+from ko_tui.backend.model.budget import Budget
+from ko_tui.backend.model.facts import fact, read_or
+from ko_tui.backend.model.model import Model
+from ko_tui.backend.model.nodes import NoResponse, bridge, controller_status, flow_count, unready_nodes
+from ko_tui.backend.model.problem import Problem
+from ko_tui.backend.model.slow_reads import SlowRead
+from ko_tui.backend.model.unread import UnreadError
+from ko_tui.backend.network.control_plane.central import known_members, northd_states
+from ko_tui.backend.network.control_plane.raft_state import (
+    are_unknown,
+    lost_servers,
+    reported_leader,
+    silent_members,
+)
+from ko_tui.backend.network.control_plane.subject import PlaneSubject
+from ko_tui.backend.source import NotInSnapshotError, advice_for_inconclusive
+from ko_tui.errors import KoError
+from ko_tui.i18n import N_
+from ko_tui.util.regex import regex
+
+_POD_IN_ERROR = regex(r" in \S+/\S+(?= (?:within|was) )")
+
+
+class Kubelets(PlaneSubject, frozen=True):
+    """The way from the API server into the pods that other checks have queried."""
+
+    names = ("kubelets",)
+
+    def slow_reads(self, model: Model) -> Iterable[SlowRead]:
+        return ()
+
+
+class Unreached(Problem, frozen=True):
+    key = "node.unreached"
+    title = N_("No response from the pods on node {node}")
+    many = N_("No response from the pods on {count} nodes")
+    evidence = "{seen}"
+    effect = N_("The state of OVN and Open vSwitch there is unknown; they may be healthy.")
+    advice = "{unreached}"
+    node: str
+    seen: str
+    unreached: str
+
+    @property
+    def about(self) -> str:
+        return self.node
+
+    @property
+    def label(self) -> str:
+        return self.node
+
+
+class DatabasesUnreached(Unreached, frozen=True):
+    severity = Severity.UNKNOWN
+    effect = N_("The state of the databases, OVN and Open vSwitch there is unknown; they may be healthy.")
+
+
+@Kubelets.check
+@fact("components")  # it reads the whole budget
+def check_reached(model: Model, kubelets: Kubelets) -> Sequence[Problem]:
+    """Check that commands have run on each ready node, unless a snapshot lacks it."""
+    failed = dict(_node_errors(model))
+    errors = {node: (error.what, advice_for_inconclusive(error)) for node, error in failed.items()}
+    errors = _central_errors(model) | {node: error for node, error in errors.items() if error[1]}
+    if not errors:
+        return []
+    known = {node for node, error in failed.items() if isinstance(error, NotInSnapshotError)}
+    known.update(read_or((), unready_nodes, model))
+    variant = DatabasesUnreached if are_unknown(known_members(model)) else Unreached
+    # Without the pod's name, the same error on many nodes is written once.
+    return [
+        variant(kubelets, node, _POD_IN_ERROR.sub("", error).rstrip("."), advice)
+        for node, (error, advice) in sorted(errors.items())
+        if node not in known
+    ]
+
+
+def _node_errors(model: Model) -> Iterator[tuple[str, KoError]]:
+    budget = model.budget or Budget()
+    for node in budget.nodes | budget.kept:
+        try:
+            controller_status(model, node)
+            if not isinstance(flow_count(model, node), NoResponse):
+                bridge(model, node)
+        except UnreadError as error:
+            if error.cause is not None:
+                yield node, error.cause
+
+
+def _central_errors(model: Model) -> dict[str, tuple[str, str]]:
+    """Return the error and the advice for each node, except where a leader has lost its server too."""
+    errors = {
+        northd.node: (northd.error, northd.unreached)
+        for northd in read_or((), northd_states, model)
+        if northd.unreached
+    }
+    lost: set[str] = set()
+    for members in known_members(model).values():
+        errors |= {
+            member.node: (member.status.problem, member.unreached) for member in members if member.unreached
+        }
+        if (leader := reported_leader(members)) and lost_servers(leader.status, members):
+            lost.update(member.node for member in silent_members(members))
+    return {node: errors[node] for node in errors.keys() - lost}

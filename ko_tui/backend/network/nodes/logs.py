@@ -1,0 +1,138 @@
+"""Find the messages that the daemons of a node keep logging. No trace reads them."""
+
+from __future__ import annotations
+
+from collections.abc import Hashable, Iterable, Sequence
+from contextlib import suppress
+from functools import partial
+from typing import Self
+
+from ko_tui.backend.cluster.clock import cluster_now
+from ko_tui.backend.cluster.connection import Cluster
+from ko_tui.backend.cluster.daemon_logs import TAIL, LogLine, read_daemon_logs
+from ko_tui.backend.cluster.pods import CNI, OVS_LABELS, ComponentNotFoundError, ovs_pod
+from ko_tui.backend.cluster.tool_errors import lacks_file, require_success
+from ko_tui.backend.finding import Severity
+from ko_tui.backend.kinds.pods import Pod
+from ko_tui.backend.model.facts import fact
+from ko_tui.backend.model.model import Model
+from ko_tui.backend.model.nodes import TIMEOUT, all_node_names, controller_status
+from ko_tui.backend.model.problem import Problem, Subject
+from ko_tui.backend.model.slow_reads import SlowRead
+from ko_tui.backend.network.nodes.subject import NodeSubject
+from ko_tui.backend.source import ForbiddenError, NotInSnapshotError
+from ko_tui.errors import PolicyRefusal
+from ko_tui.i18n import N_, tr
+from ko_tui.ovn.explain.logs import MAX_QUOTED, LogMessage, group_messages
+from ko_tui.util.escaping import utc_time
+
+RECENT_SECONDS = 600.0  # a message that was last logged before that is only a note
+MIN_REPEATS = 3
+LOG_AGE = 60.0  # seconds for which a log is cached
+_VSWITCHD_LOG = "/var/log/openvswitch/ovs-vswitchd.log"  # it is not in the log of any container
+
+
+class NodeLogs(Subject, frozen=True):
+    """The logs of ovs-vswitchd, ovn-controller and kube-ovn-cni on a node."""
+
+    @classmethod
+    def all(cls, model: Model) -> Iterable[Self]:
+        return [cls(name, name) for name in all_node_names(model)]
+
+    def depends_on(self, model: Model) -> Iterable[Subject]:
+        return [NodeSubject.named(self.node)]
+
+    def slow_reads(self, model: Model) -> Iterable[SlowRead]:
+        return (
+            [SlowRead(partial(_repeated, model, self.node), self.node)] if model.may_query(self.node) else ()
+        )
+
+
+class KeepsLogging(Problem, frozen=True):
+    key = "log.repeated"
+    title = N_("Node {node} keeps logging a critical message")
+    many = N_("{count} nodes keep logging a critical message, including {node}")
+    evidence = "{seen}"
+    effect = "{means}"
+    advice = "{step}"
+    message: str  # its key in the catalogue
+    seen: str
+    means: str
+    step: str
+
+    @property
+    def group(self) -> Hashable:
+        return type(self), self.message
+
+
+class LoggedEarlier(KeepsLogging, frozen=True):
+    key = "log.earlier"
+    severity = Severity.INFO
+    title = N_("Node {node} repeated a critical message in the last hour")
+    many = N_("{count} nodes repeated a critical message in the last hour, including {node}")
+    effect = N_("Not logged in the last 10 minutes. {means}")
+
+
+def node_messages(cluster: Cluster, node: str, max_age: float = LOG_AGE) -> list[LogMessage]:
+    """Return the kinds of messages a node logged within ``log_seconds``, the most serious first. Raises KoError."""
+    read = partial(_read_messages, cluster, node)
+    return cluster.cache.get(("messages", node), read, max_age=max_age).value
+
+
+def _read_messages(cluster: Cluster, node: str) -> list[LogMessage]:
+    seconds = cluster.options.log_seconds
+    since = utc_time(cluster_now(cluster) - seconds)
+    lines: list[LogLine] = []
+    # This comes first because its time limit ends the wait for a node that does not respond.
+    with suppress(NotInSnapshotError, PolicyRefusal):
+        run = cluster.run(cluster.ovs(node), ("tail", "-n", str(TAIL), _VSWITCHD_LOG), timeout=TIMEOUT)
+        log = "" if lacks_file(run) else require_success(run).stdout  # it is missing while it is rotated
+        lines += [LogLine(text, "ovs-vswitchd", text) for text in log.splitlines()]
+    with suppress(
+        ForbiddenError
+    ):  # otherwise an open screen would repeat the command above with every status
+        for daemon_lines in read_daemon_logs(cluster, node).values():
+            lines += daemon_lines
+    starts = {
+        daemon: max(since, _ready_since(cluster, node, daemon)) for daemon in {line.daemon for line in lines}
+    }
+    return group_messages(
+        filter(None, (line.message() for line in lines if seconds and line.time >= starts[line.daemon]))
+    )
+
+
+def _ready_since(cluster: Cluster, node: str, daemon: str) -> str:
+    """Return when the pod of a daemon last became ready. What it logged until then is over."""
+    pods = cluster.app_pods(CNI) if daemon == CNI else cluster.app_pods(*OVS_LABELS)
+    ready = Pod(ovs_pod(pods, node)).condition("Ready")
+    return ready.since if ready else ""
+
+
+@NodeLogs.check
+def check_logs(model: Model, logs: NodeLogs) -> Sequence[Problem]:
+    """Check that no daemon has repeated a critical message since its pod became ready."""
+    return _repeated(model, logs.node) if model.may_query(logs.node) else ()
+
+
+@fact("logs")
+def _repeated(model: Model, node: str) -> Sequence[Problem]:
+    controller_status(model, node)  # raises if no command runs there, which saves a second timeout
+    try:
+        messages = node_messages(model.cluster, node, max(model.node_max_age(node, LOG_AGE), LOG_AGE))
+    except (NotInSnapshotError, ComponentNotFoundError, ForbiddenError):
+        return []  # logs are optional, and a missing pod is a problem of its own
+    recent = utc_time(cluster_now(model.cluster) - RECENT_SECONDS)
+    problems = []
+    for message in messages:
+        if message.key and message.weight == "bad" and message.count >= MIN_REPEATS:
+            seen = tr(
+                "{count} times, last at {time} UTC: {text}",
+                count=message.count,
+                time=message.last[11:],
+                text=message.text[:MAX_QUOTED],
+            )
+            variant = KeepsLogging if message.last > recent else LoggedEarlier
+            problems.append(
+                variant(NodeLogs(node, node), message.key, seen, message.meaning, message.next_step)
+            )
+    return problems
