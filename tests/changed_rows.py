@@ -9,10 +9,12 @@ from typing import Any
 from uuid import uuid4
 
 import msgspec
+import pytest
 
 from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.copied_source import CopiedSource
 from ko_tui.backend.cluster.options import SessionOptions
+from ko_tui.backend.cluster.trends import Trends
 from ko_tui.backend.drift.incremental import IncrementalComparison
 from ko_tui.backend.drift.registry import COMPARISONS
 from ko_tui.backend.kinds.pods import Pod
@@ -40,6 +42,7 @@ class ChangedCluster:
         self._source = uncached(self.session)
         self._objects: dict[tuple[Resource, str], KubeObject | None] = {}
         self._original = self.database
+        self.patches = pytest.MonkeyPatch()  # for limits that are too high to reach
         saved = _SavedObjects(self._source)
         changed: Any = CopiedSource(saved, {}, self._objects)  # type: ignore[arg-type]
         self._source.list = lambda resource, on_page=None, **options: changed.list(resource, **options)
@@ -64,6 +67,8 @@ class ChangedCluster:
         self._objects.clear()
         self._outputs.clear()
         self._logs.clear()
+        self.patches.undo()
+        self.session.trends = Trends()
         if self._original_south is not None:
             self._source._databases["sb"] = self._original_south
         _forget_reads(self.session)

@@ -13,12 +13,12 @@ import pytest
 from ko_tui.backend.cluster.lookup import find_endpoint
 from ko_tui.backend.cluster.options import SessionOptions
 from ko_tui.backend.database_log.log import read_database_log
-from ko_tui.backend.model.checks import check_subjects
+from ko_tui.backend.model.checks import check_all, check_subjects
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.ports import all_bindings
+from ko_tui.backend.network.control_plane.translation import NorthboundRows
 from ko_tui.backend.network.ports.subject import Nic
 from ko_tui.backend.session import open_session
-from ko_tui.backend.status.model import Health
 from ko_tui.backend.trace.query import TraceQuery
 from tests.lab.cluster import Lab
 from tests.lab.running import RunningLab
@@ -149,14 +149,13 @@ def test_a_port_that_is_newer_than_the_northbound_copy_is_translated(
         "ko_tui.backend.network.control_plane.translation.NORTHD_DELAY", 0.001
     )  # the lab's log is short
     options = SessionOptions(kubeconfig=str(running_lab.kubeconfig), context="admin")
-    health = Health(0.0)
     with closing(open_session(options)) as session, session.question():
         session.database("nb")
         read_database_log(session, "nb")
         running_lab.cluster.nbctl("--wait=hv", "lsp-add", "ovn-default", "newer")
         try:
-            add_untranslated_rows(session, health)
+            result = check_all(Model(session), NorthboundRows)
         finally:
             running_lab.cluster.nbctl("--wait=sb", "lsp-del", "newer")
-    assert not health.faults
-    assert "Logical_Switch_Port newer" in health.being_translated
+    assert not result.problems
+    assert "Logical_Switch_Port newer" in [problem.label for problem in result.passing]

@@ -85,9 +85,9 @@ def test_health_and_diagnosis(single: RunningLab, line: CommandLine) -> None:
     said = json.loads(line(single, "status", "--json").out)
     assert not [f for f in said["findings"] if f["key"].startswith("raft.")], said["findings"]
     done = line(single, "diagnose", "all", "--no-probes", "--json")
-    found = {c["key"]: c for c in json.loads(done.out)["checks"]}
+    found = {name: c for c in json.loads(done.out)["checks"] for name in (c["key"], c["title"])}
     assert found["router.policies"]["severity"] == "ok"
-    assert found["component.ovn-central"]["evidence"] == "1 of 1 ready"
+    assert found["ovn-central"]["evidence"] == "1 of 1 ready"
 
 
 def test_the_copy_sees_two_compactions_of_one_size(single: RunningLab) -> None:

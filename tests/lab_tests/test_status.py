@@ -20,7 +20,12 @@ from ko_tui.backend.cluster.options import SessionOptions
 from ko_tui.backend.finding import Severity
 from ko_tui.backend.health.diagnose import diagnose
 from ko_tui.backend.kube import api_client
-from ko_tui.backend.network.control_plane import translation as southbound
+from ko_tui.backend.model.checks import check_all
+from ko_tui.backend.model.model import Model
+from ko_tui.backend.model.problem import Problem
+from ko_tui.backend.network.control_plane import translation
+from ko_tui.backend.network.control_plane.failed_pods import all_failed_pods
+from ko_tui.backend.network.control_plane.translation import NorthboundRows, translation_state
 from ko_tui.backend.session import Session, open_session
 from ko_tui.backend.snapshot.query import SnapshotQuery
 from ko_tui.backend.snapshot.save import save_snapshot
@@ -281,13 +286,13 @@ def test_a_change_that_a_paused_northd_leaves(
     broken.cluster.nbctl("create", "Address_Set", "name=late")
     session = open_session(SessionOptions(kubeconfig=str(broken.kubeconfig), context="admin", mode=mode))
     try:
-        first, second = Health(0.0), Health(0.0)
-        add_untranslated_rows(session, first)
-        monkeypatch.setattr(southbound, "NORTHD_DELAY", 1.0)
+        first = translation_state(Model(session))
+        problems: list[Problem] = []
+        monkeypatch.setattr(translation, "NORTHD_DELAY", 1.0)
 
         def has_fault() -> bool:
-            add_untranslated_rows(session, second)
-            return bool(second.faults)
+            problems.extend(check_all(Model(session), NorthboundRows).problems)
+            return bool(problems)
 
         until(has_fault, "the mismatch to last", step=0.1)
     finally:
@@ -295,10 +300,8 @@ def test_a_change_that_a_paused_northd_leaves(
         broken.cluster.nbctl("destroy", "Address_Set", "late")
         for index in range(3):
             broken.cluster.pause_northd(index, resume=True)
-    assert not first.faults and (first.in_progress == ["Address_Set late"] or first.not_checked)
-    assert [(fault.key, fault.facts["name"]) for fault in second.faults] == [
-        ("northd.untranslated", "Address_Set late")
-    ]
+    assert not first.overdue and (first.differing == {"Address_Set late"} or first.unchecked)
+    assert [(fault.key, fault.label) for fault in problems] == [("northd.untranslated", "Address_Set late")]
     health_when(broken, lambda h: not keys(h))
 
 
@@ -475,7 +478,7 @@ def test_clocks_that_differ(running_lab: RunningLab, monkeypatch: pytest.MonkeyP
     """Ours is ahead: nothing is wrong with the cluster. A node's is behind: its lease is renewed all the same."""
     for module in (cluster_clock, api_client):  # the lab lives in this process, with the clock as it is
         monkeypatch.setattr(module, "now", lambda: now() + 3600)
-    assert not keys(health_when(running_lab, lambda h: bool(h.leases)))
+    assert not keys(health_when(running_lab, lambda h: bool(h.plane.leases)))
     monkeypatch.undo()
     running_lab.labels.controller_clock = datetime.timedelta(minutes=-20)
     try:
@@ -488,7 +491,9 @@ def test_clocks_that_differ(running_lab: RunningLab, monkeypatch: pytest.MonkeyP
 
 
 def test_a_blind_controller(broken: RunningLab, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(leases, "RENEWAL_SECONDS", 1.0)  # for which a renewal is waited for
+    monkeypatch.setattr(
+        "ko_tui.backend.network.control_plane.controller.RENEWAL_SECONDS", 1.0
+    )  # for which a renewal is waited for
     broken.labels.controller_is_blind = True
 
     def stale(lease: dict[str, dict[str, str]]) -> None:
@@ -532,7 +537,7 @@ def test_a_controller_that_renews_its_lease_and_serves_nobody(
         "message": "error=NoAvailableAddress",
     }
     broken.server.store.create(broken.server.catalogue.of("Event"), event)
-    health = health_when(broken, lambda h: bool(h.waiting) and bool(h.waiting[0].cause))
+    health = health_when(broken, lambda h: bool(h.plane.waiting) and bool(h.plane.waiting[0].cause))
     finding = next(f for f in health.findings if f.key == "controller.pods_wait")
     assert finding.evidence == "default/pending: error=NoAvailableAddress"
     broken.patch("Pod", "pending", "default", back)
@@ -583,7 +588,7 @@ def test_an_ovn_central_that_crashes_over_and_over(
         running_lab.patch("Pod", name, "kube-system", crashing)
     try:
         health = health_when(
-            running_lab, lambda h: all(c.available == 0 for c in h.components if "central" in c.name)
+            running_lab, lambda h: all(c.available == 0 for c in h.plane.components if "central" in c.name)
         )
         cause, finding = health.findings
         assert cause.severity is Severity.CRITICAL and "memory limit" in cause.next_step
@@ -620,23 +625,23 @@ def test_the_previous_log_is_read_once_and_saved(broken: RunningLab, tmp_path: P
     broken.patch("Pod", pod.name, "kube-system", lambda item: item.update(status=crashing))
     session = opened(broken)
     try:
-        assert [pod.message_key for pod in collect_health(session).failed_pods] == ["networks_overlap"]
+        assert [pod.message_key for pod in all_failed_pods(Model(session))] == ["networks_overlap"]
         for redact in (False, True):
             file = tmp_path / f"{redact}.kosnap"
             SnapshotQuery("save", str(file), redact=redact).run(session)
             saved = Session(open_snapshot(file))
             health = collect_health(saved)
-            (failed,) = health.failed_pods
+            (failed,) = all_failed_pods(Model(saved))
             text = saved.source.logs(PodRef(failed.namespace, failed.name, failed.container), previous=True)
             saved.close()
             assert failed.message_key == "networks_overlap"
             own = [
                 finding.key for finding in health.findings if finding.key.startswith(("component.", "raft."))
             ]
-            assert own == ["component.kube-ovn-controller"]
+            assert own == ["component.failed"]
             assert (b"payroll" in text, b"10.16.0.0/24" in text) == (not redact, not redact)
         del controllers.previous_logs[pod.name]
-        assert [pod.message_key for pod in collect_health(session).failed_pods] == ["networks_overlap"]
+        assert [pod.message_key for pod in all_failed_pods(Model(session))] == ["networks_overlap"]
     finally:
         session.close()
         broken.patch("Pod", pod.name, "kube-system", lambda item: item.update(status=status))

@@ -15,6 +15,7 @@ from ko_tui.backend.drift.difference import Difference, Drift
 from ko_tui.backend.finding import Finding, Severity
 from ko_tui.backend.health.overview import Overview
 from ko_tui.backend.network.control_plane.central import NorthdHealth
+from ko_tui.backend.network.control_plane.summary import ControlPlane
 from ko_tui.backend.network.control_plane.workloads import ComponentHealth
 from ko_tui.backend.source import ApiUnavailableError
 from ko_tui.backend.status.collect import collect_health
@@ -56,16 +57,15 @@ def member(pod: str, role: str = "follower", leader: str = "aaaa", **more: Any) 
 def health(findings: int = 0, active: int = 2) -> Health:
     """Three members; northd is active in the last pod unless said."""
     found = Health(time.time())
-    for database in ("nb", "sb"):
-        found.members[database] = [  # type: ignore[index]
-            member(PODS[0], "leader", "self"),
-            member(PODS[1]),
-            member(PODS[2]),
-        ]
+    members = [member(PODS[0], "leader", "self"), member(PODS[1]), member(PODS[2])]
     states = ["standby", "standby", "standby"]
     states[active] = "active"
-    found.northd = [NorthdHealth(pod, "node", state, "") for pod, state in zip(PODS, states, strict=True)]
-    found.components = [ComponentHealth("ovs-ovn", "DaemonSet", 3, 2, 3, 0, ("kube-ovn:v1.12.22",))]
+    found.plane = ControlPlane(
+        members={"nb": members, "sb": list(members)},
+        northd=[NorthdHealth(pod, "node", state, "") for pod, state in zip(PODS, states, strict=True)],
+        components=[ComponentHealth("ovs-ovn", "DaemonSet", 3, 2, 3, 0, ("kube-ovn:v1.12.22",))],
+        logical_flows=15,
+    )
     found.chassis = [ChassisHealth("kube-ovn-worker", True, "172.18.0.3", 0, "connected", 1434)]
     found.findings = [
         Finding(
@@ -74,7 +74,6 @@ def health(findings: int = 0, active: int = 2) -> Health:
         for n in range(findings)
     ]
     found.series = {"logical_flows": (10.0, 20.0, 15.0)}
-    found.logical_flows = 15
     return found
 
 
@@ -104,8 +103,8 @@ def test_however_much_is_wrong_all_is_summed_up_on_top() -> None:
 
 def test_two_leaders_and_a_silent_northd_are_told() -> None:
     found = health()
-    found.members["nb"][1] = member(PODS[1], "leader", "self")
-    found.northd[2] = NorthdHealth(PODS[2], "node", "", "no answer within 5 s")
+    found.plane.members["nb"][1] = member(PODS[1], "leader", "self")
+    found.plane.northd[2] = NorthdHealth(PODS[2], "node", "", "no answer within 5 s")
     shown = lines(found, 160)
     assert "NB 3/3, 2 leaders" in shown[1] and "northd 0 active" in shown[1]
     assert any("northd: no answer within 5 s" in line for line in shown)
@@ -121,7 +120,7 @@ def test_a_wide_screen_says_whom_each_member_follows() -> None:
 
 def test_a_narrow_screen_says_it_below_and_what_the_columns_mean() -> None:
     found = health()
-    found.members["sb"][1] = replace(found.members["sb"][1], storage="inconsistent data")
+    found.plane.members["sb"][1] = replace(found.plane.members["sb"][1], storage="inconsistent data")
     shown = lines(found, 80)
     start = next(number for number, line in enumerate(shown) if "NB LEADER" in line)
     table = shown[start : start + 4]
@@ -295,7 +294,7 @@ async def test_another_look_sends_the_cells_that_changed_alone(running: Running)
             return [line for line in map(int, moves) if line in rows]
 
         assert {*sent()} == {*rows}
-        looked.health = replace(looked.health, logical_flows=4321)
+        looked.health = replace(looked.health, plane=replace(looked.health.plane, logical_flows=4321))
         await driven.press("r")
         await driven.sees("4,321")
         assert len({*sent()}) == 1

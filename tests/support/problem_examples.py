@@ -25,6 +25,7 @@ class Example(NamedTuple):
     change: Callable[[ChangedCluster], object]
     connection: str = ""
     pod: str = ""
+    about: str = ""  # if that is not the subject
 
     def __str__(self) -> str:
         return f"{self.problem.__name__}-{self.subject}"

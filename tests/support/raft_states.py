@@ -9,9 +9,6 @@ from pathlib import Path
 
 from ko_tui.backend.cluster.databases import DatabaseName
 from ko_tui.backend.cluster.members import RaftMember
-from ko_tui.backend.status.model import (
-    Health,
-)
 from ko_tui.ovn.output.cluster_status import parse_status
 
 FIXTURE = Path(__file__).parents[1] / "fixtures" / "raft" / "cluster-status.jsonl.xz"
@@ -33,11 +30,13 @@ def recorded(release: int) -> dict[str, RaftMember]:
     return found[release]
 
 
-def cluster(release: int, situation: str, database: DatabaseName = "nb") -> Health:
-    health = Health(0.0)
-    pattern = f"cluster-status-{database}-node"
-    health.members[database] = [
-        m for name, m in recorded(release).items() if name.startswith(pattern) and name.endswith(situation)
+def recorded_members(release: int, situation: str, database: DatabaseName = "nb") -> list[RaftMember]:
+    """Return the three members of a recorded cluster."""
+    prefix = f"cluster-status-{database}-node"
+    members = [
+        member
+        for name, member in recorded(release).items()
+        if name.startswith(prefix) and name.endswith(situation)
     ]
-    assert len(health.members[database]) == 3
-    return health
+    assert len(members) == 3
+    return members

@@ -10,6 +10,7 @@ import pytest
 
 from ko_tui.backend.cluster.cache import TtlCache
 from ko_tui.backend.cluster.members import RaftMember
+from ko_tui.backend.network.control_plane.summary import ControlPlane
 from ko_tui.backend.status.model import ChassisHealth, Health
 from ko_tui.ovn.output.cluster_status import RaftStatus
 
@@ -27,7 +28,9 @@ def query(
 ) -> Health:
     """Return what a status query collects at START + ``at`` seconds."""
     status = RaftStatus("clustered", role=role, term=term, election_won_ms=won_ms)
-    health = Health(START + at, members={"nb": [RaftMember(POD + leader, "n1", True, status)]})
+    health = Health(
+        START + at, plane=ControlPlane(members={"nb": [RaftMember(POD + leader, "n1", True, status)]})
+    )
     health.chassis = [ChassisHealth("n1", True, lag=0), ChassisHealth("n2", True, lag=lag)]
     return health
 

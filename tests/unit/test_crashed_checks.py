@@ -127,11 +127,7 @@ def test_no_pod_has_a_tick(demo: EditableDemo, monkeypatch: pytest.MonkeyPatch) 
 @pytest.mark.parametrize(
     "part",
     [
-        "central.add_northd",
-        "central.add_members",
-        "central.add_leader_endpoints",
-        "read_components",
-        "read_leases",
+        "summarize_plane",
         "add_checked",
         "check_scope",
         "add_drift",

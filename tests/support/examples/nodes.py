@@ -3,12 +3,14 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from functools import partial
 from typing import Any
 
-from ko_tui.backend.network.nodes import conditions, daemons, devices, registration, tunnels
+from ko_tui.backend.cluster.clock import cluster_now
+from ko_tui.backend.network.nodes import conditions, daemons, devices, logs, registration, tunnels
 from ko_tui.backend.source import ExecResult, NotInSnapshotError
+from ko_tui.util.escaping import utc_time
 from tests.changed_rows import ChangedCluster
 from tests.support.problem_examples import Example
 
@@ -103,7 +105,26 @@ def _use_vxlan(cluster: ChangedCluster) -> None:
     cluster.set_south("Encap", 'ip="172.18.0.4"', type="vxlan")
 
 
+def log_errors(cluster: ChangedCluster, minutes: Sequence[int], ready_minutes: int = 100) -> None:
+    """Let ovn-controller log a critical message and a warning so many minutes ago."""
+    ready_at, *times = (
+        utc_time(cluster_now(cluster.session) - 60 * ago) for ago in (ready_minutes, *minutes)
+    )
+    pod = cluster.session.ovs(NODE)
+    ready = [{"type": "Ready", "status": "True", "lastTransitionTime": ready_at}]
+    cluster.edit_object(
+        "Pod", f"{pod.namespace}/{pod.name}", lambda ovs: ovs["status"].update(conditions=ready)
+    )
+    texts = (
+        "patch|WARN|Bridge 'br-a' not found for network 'a'",
+        "timeval|WARN|Unreasonably long 9ms poll interval",
+    )
+    cluster.set_log(pod.name, "".join(f"{time} {time}|00001|{text}\n" for time in times for text in texts))
+
+
 EXAMPLES = [
+    Example(logs.KeepsLogging, NODE, partial(log_errors, minutes=(3, 2, 1))),
+    Example(logs.LoggedEarlier, NODE, partial(log_errors, minutes=(50, 40, 30))),
     Example(conditions.NotReady, NODE, _condition("Ready", "Unknown"), *_TO_POD),
     Example(conditions.UnderPressure, NODE, _condition("MemoryPressure", "True")),
     Example(conditions.NetworkUnavailable, NODE, _condition("NetworkUnavailable", "True")),

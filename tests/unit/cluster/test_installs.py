@@ -127,7 +127,7 @@ def test_pods(clusters: Clusters, install: str, states: dict[str, str]) -> None:
 
 
 def test_images_with_digests_have_their_tags_as_versions(clusters: Clusters) -> None:
-    components = collect_health(clusters["cilium"], deep=False).components
+    components = collect_health(clusters["cilium"], deep=False).plane.components
     assert {version for component in components for version in component.versions} == {"v1.16.2"}
 
 

@@ -8,10 +8,7 @@ from pathlib import Path
 
 import pytest
 
-from ko_tui.backend.cluster.clock import cluster_now
 from ko_tui.backend.explain.text import explain_text
-from ko_tui.backend.snapshot.source import SnapshotSource
-from ko_tui.backend.status.collect import collect_health
 from ko_tui.catalog import read_texts
 from ko_tui.cli.entry import main
 from ko_tui.i18n import LANGUAGES, set_language
@@ -22,8 +19,6 @@ from ko_tui.ovn.explain.state.outputs import explain_state
 from ko_tui.render.explain.sections import explanation_lines
 from ko_tui.render.lines import plain
 from ko_tui.util.data_files import load_toml
-from ko_tui.util.escaping import utc_time
-from tests.saved import open_model
 from tests.startup_records import RECORDS
 
 CATALOGUE = load_toml(Path(catalogue.__file__).parent / "data" / "logs.toml")
@@ -126,30 +121,6 @@ def test_failures_of_kube_ovn_are_grouped_by_their_cause() -> None:
         "\n".join(f"{HEADS['kube-ovn']}failed to add pod {one}" for one in errors)
     ).problems
     assert [problem.split()[0] for problem in problems] == ["2x", "1x"]
-
-
-@pytest.mark.parametrize(
-    ("minutes", "keys"),
-    [((3, 2, 1), ["log.repeated"]), ((50, 40, 30), ["log.earlier"]), ((70, 2, 1), []), ((), [])],
-)
-def test_status_finds_a_critical_message_repeated_in_the_last_hour(
-    minutes: tuple[int, ...], keys: list[str], monkeypatch: pytest.MonkeyPatch
-) -> None:
-    session = open_model()
-    times = [utc_time(cluster_now(session) - 60 * ago) for ago in minutes]
-    said = (
-        "patch|WARN|Bridge 'br-a' not found for network 'a'",
-        "timeval|WARN|Unreasonably long 9ms poll interval",
-    )
-    log = "".join(f"{time} {time}|00001|{text}\n" for time in times for text in said).encode()
-    pod = session.ovs("kube-ovn-worker").name
-    monkeypatch.setattr(SnapshotSource, "logs", lambda _, of, **__: log if of.name == pod else b"")
-    found = [finding for finding in collect_health(session).findings if finding.key.startswith("log.")]
-    session.close()
-    assert [finding.key for finding in found] == keys
-    for finding in found:
-        assert finding.object == "kube-ovn-worker" and finding.evidence.startswith("3 times")
-        assert "bridge br-a" in finding.effect and "kube-ovn-cni" in finding.next_step
 
 
 def test_a_long_log_is_read_in_parts_with_the_same_result(

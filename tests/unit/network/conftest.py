@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterator
+
 import pytest
 
 from ko_tui.backend.snapshot.source import demo_path
@@ -14,6 +16,6 @@ def demo() -> ChangedCluster:
 
 
 @pytest.fixture
-def cluster(demo: ChangedCluster) -> ChangedCluster:
+def cluster(demo: ChangedCluster) -> Iterator[ChangedCluster]:
+    yield demo
     demo.undo()
-    return demo

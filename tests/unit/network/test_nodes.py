@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+from collections.abc import Sequence
 
 import pytest
 
@@ -15,6 +16,7 @@ from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.nodes import all_node_names
 from ko_tui.backend.model.problem import Problem, Subject
 from ko_tui.backend.network.nodes import conditions, daemons, devices, registration, tunnels
+from ko_tui.backend.network.nodes.logs import NodeLogs, check_logs
 from ko_tui.backend.network.ports import binding, rows
 from ko_tui.backend.reach.reachability import reach
 from ko_tui.backend.source import Cancel, ExecResult, ExecTimeoutError, ForbiddenError
@@ -23,7 +25,7 @@ from ko_tui.backend.trace.request import parse_line, parse_words
 from ko_tui.backend.trace.whole import trace_request
 from ko_tui.ovn.verdict import Verdict
 from tests.changed_rows import ChangedCluster
-from tests.support.examples.nodes import NODE
+from tests.support.examples.nodes import NODE, log_errors
 from tests.support.followed_paths import way
 from tests.support.problem_examples import subclasses_in_network
 from tests.unit.network.questions import (
@@ -235,3 +237,14 @@ def test_follow_takes_no_doubt_for_the_cause(
     make(cluster, problem)
     predicted = predict_drop(cluster.session, way(cluster.session, FROM_POD), Cancel())
     assert (predicted and predicted.key) == (problem.key if is_cause else None)
+
+
+@pytest.mark.parametrize(
+    ("minutes", "ready_minutes", "count"), [((5, 4, 3), 6, 1), ((5, 4, 3), 2, 0), ((70, 2, 1), 100, 0)]
+)
+def test_log_lines_count_for_an_hour_and_until_their_pod_becomes_ready(
+    cluster: ChangedCluster, minutes: Sequence[int], ready_minutes: int, count: int
+) -> None:
+    log_errors(cluster, minutes, ready_minutes)
+    problems = check_logs(Model(cluster.session), NodeLogs(NODE, NODE))
+    assert [problem.key for problem in problems] == ["log.repeated"] * count

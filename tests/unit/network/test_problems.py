@@ -27,6 +27,7 @@ from tests.saved import uncached
 from tests.support.problem_examples import Example, all_examples, subclasses_in_network
 
 EXAMPLES = all_examples()
+ONLY_LIVE = {"clock.skew", "restore.stopped"}  # no saved cluster has these; see the lab tests
 each_example = pytest.mark.parametrize("example", EXAMPLES, ids=str)
 
 
@@ -50,7 +51,7 @@ def keys(findings: Iterable[Finding]) -> list[str]:
 
 def test_each_problem_has_an_example() -> None:
     defined = {problem.key for problem in subclasses_in_network(Problem) if hasattr(problem, "key")}
-    assert defined == {example.problem.key for example in EXAMPLES}
+    assert defined - ONLY_LIVE == {example.problem.key for example in EXAMPLES}
 
 
 @each_example
@@ -66,7 +67,8 @@ def test_commands_agree(cluster: ChangedCluster, example: Example) -> None:
     session = cluster.session
     key = example.problem.key
     findings = Status().run(session).findings
-    assert any(finding.key == key and example.subject in finding.facts["objects"] for finding in findings)
+    about = example.about or example.subject
+    assert any(finding.key == key and about in finding.facts["objects"] for finding in findings)
     if example.pod:
         (row,) = Pods(f"~^{example.pod}$").run(session).pods
         assert row.check == key

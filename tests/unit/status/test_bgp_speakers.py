@@ -9,6 +9,8 @@ from typing import Any
 import pytest
 
 from ko_tui.backend.finding import Finding, Severity
+from ko_tui.backend.model.model import Model
+from ko_tui.backend.network.control_plane.workloads import all_components
 from ko_tui.backend.source import PodRef, ProgramStartError
 from ko_tui.backend.status.bgp_speakers import add_speaker_faults, parse_neighbors
 from ko_tui.backend.status.model import Health
@@ -101,5 +103,5 @@ def test_a_speaker_that_is_down_is_a_component_without_pods(label: str) -> None:
         "status": {"desiredNumberScheduled": 2, "numberAvailable": 1},
     }
     objects = [*stuck_objects()["ip-reserved"].after.objects.values(), pod, daemon_set]
-    speaker = read_components(cluster_of(ObjectSource(objects)))[-1]
+    speaker = all_components(Model(cluster_of(ObjectSource(objects))))[-1]
     assert speaker.name == name and speaker.lacks_pods and speaker.down and speaker.down[0] == "speaker-1"

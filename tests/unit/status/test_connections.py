@@ -21,7 +21,7 @@ from ko_tui.backend.inventory.network_facts import NetworkFacts
 from ko_tui.backend.inventory.port_states import _state_without_faults, read_states
 from ko_tui.backend.inventory.why import Why
 from ko_tui.backend.network.control_plane.controller import WaitingPod
-from ko_tui.backend.network.control_plane.workloads import ComponentHealth
+from ko_tui.backend.network.control_plane.summary import ControlPlane
 from ko_tui.backend.source import ENDPOINT_SLICES
 from ko_tui.backend.status.connections import FailedPodConnection, PodConnections, TargetCheck
 from ko_tui.backend.status.lost_endpoints import add_lost_endpoints
@@ -94,28 +94,6 @@ def test_a_root_is_as_serious_as_its_consequences_and_comes_before_them() -> Non
     ]
 
 
-def test_what_a_stopped_controller_leaves_undone_is_below_it() -> None:
-    stopped = ComponentHealth("kube-ovn-controller", "Deployment", 0, 0, 0, 0)
-    root, stale, by_hand, lost = (
-        Finding(Severity.WARNING, key, key, next_step="advice")
-        for key in (
-            "component.kube-ovn-controller",
-            "drift.service",
-            "drift.acl_by_hand_drops",
-            "unreachable.dns",
-        )
-    )
-    findings = with_stopped_controller(Health(0.0, components=[stopped]), [root, stale, by_hand])
-    assert [(is_consequence(finding), finding.next_step) for finding in findings] == [
-        (False, "advice"),
-        (True, ""),
-        (False, "advice"),
-    ]
-    assert caused_by(lost, findings[1]).facts["caused_by"] == root.key
-    running = Health(0.0, components=[replace(stopped, wanted=3, available=1)])
-    assert with_stopped_controller(running, [root, stale]) == [root, stale]
-
-
 def test_the_release_is_known_without_a_pod_of_the_controller() -> None:
     cluster = ChangedCluster()
     for pod in cluster.session.app_pods("kube-ovn-controller"):
@@ -146,7 +124,7 @@ def test_an_egress_policy_does_not_mark_the_destinations() -> None:
 
 def test_an_unchanged_cluster_is_traced_once_and_a_large_one_on_request() -> None:
     session = changed_model()
-    large = Health(0.0, logical_flows=10**6)
+    large = Health(0.0, plane=ControlPlane(logical_flows=10**6))
     skipped = traced.check_connections(session, large)
     assert skipped.not_checked and not (skipped.checks or skipped.is_error)
     first = traced.check_connections(session, large, any_size=True)
@@ -187,7 +165,7 @@ def test_a_service_has_lost_its_endpoints(conditions: dict[str, bool], minutes: 
 
 
 def _lost(cluster: ChangedCluster, *waiting: str) -> list[str]:
-    health = Health(0.0, waiting=[WaitingPod(pod, "", 90.0) for pod in waiting])
+    health = Health(0.0, plane=ControlPlane(waiting=[WaitingPod(pod, "", 90.0) for pod in waiting]))
     add_lost_endpoints(cluster.session, health)
     return [fault.object for fault in health.faults]
 

@@ -6,18 +6,20 @@ import json
 
 import pytest
 
+from ko_tui.backend.network.control_plane import central
 from ko_tui.backend.status import database_query
 from ko_tui.cli.entry import main
 from tests.saved import ON_MODEL
-from tests.support.raft_states import cluster
+from tests.support.raft_states import recorded_members
 
 LOST = "OVN_Northbound has lost quorum"
 
 
 @pytest.fixture
 def no_quorum(monkeypatch: pytest.MonkeyPatch) -> None:
-    recorded = cluster(1, "-no-quorum-25s").members["nb"]
-    monkeypatch.setattr(database_query, "probe_members", lambda _cluster, _database: recorded)
+    recorded = recorded_members(1, "-no-quorum-25s")
+    for module in (database_query, central):
+        monkeypatch.setattr(module, "members_in", lambda _pods, _database: recorded)
 
 
 @pytest.mark.usefixtures("no_quorum")

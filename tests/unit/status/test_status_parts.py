@@ -15,6 +15,7 @@ from ko_tui.backend.finding import Finding, Severity
 from ko_tui.backend.health.consequences import Roots, connection_findings
 from ko_tui.backend.health.overview import Overview, RecentChanges
 from ko_tui.backend.network.control_plane.central import NorthdHealth
+from ko_tui.backend.network.control_plane.summary import ControlPlane
 from ko_tui.backend.network.control_plane.workloads import ComponentHealth
 from ko_tui.backend.status.connections import FailedPodConnection, PodConnections, TargetCheck
 from ko_tui.backend.status.faults import make_fault
@@ -50,9 +51,11 @@ def overview(ago: float = 0, dns: PodConnections | None = None, **changes: Any) 
     status = RaftStatus("clustered", role="leader", status="cluster member", election_won_ms=won_ms)
     members = [RaftMember("ovn-central-2kx7p", "n1", True, status)]
     parts: dict[str, Any] = {
-        "members": {"nb": members, "sb": members},
-        "northd": [NorthdHealth("ovn-central-2kx7p", "n1", "active")],
-        "components": [ComponentHealth("ovs-ovn", "DaemonSet", 1, 1, 1, 0)],
+        "plane": ControlPlane(
+            members={"nb": members, "sb": members},
+            northd=[NorthdHealth("ovn-central-2kx7p", "n1", "active")],
+            components=[ComponentHealth("ovs-ovn", "DaemonSet", 1, 1, 1, 0)],
+        ),
         "chassis": [ChassisHealth("n1", True, lag=0, controller="connected")],
         "findings": connection_findings(dns, Roots(())) if dns else [],
     }
@@ -229,7 +232,7 @@ def test_a_critical_problem_that_no_row_counts_marks_its_tile() -> None:
 def test_the_time_of_an_election_stays_while_the_members_are_not_queried_again() -> None:
     first = overview(600)
     assert first.health is not None
-    later = overview(members=first.health.plane.members, timeline=extend_timeline(None, first.health))
+    later = overview(plane=first.health.plane, timeline=extend_timeline(None, first.health))
     assert model_of(later).tile("databases", 17, 3).lines == model_of(first).tile("databases", 17, 3).lines
 
 

@@ -6,8 +6,7 @@ The checks are facts, since their counts change often and their results do not.
 from __future__ import annotations
 
 from collections.abc import Hashable, Iterable, Sequence
-
-from msgspec.structs import asdict
+from typing import Self
 
 from ko_tui.backend.cluster.clock import format_duration
 from ko_tui.backend.cluster.database_size import SIZE_AGE, max_flows
@@ -63,18 +62,22 @@ class Growth(Problem, frozen=True):
     evidence = N_("rose from {first:.0f} to {last:.0f}")
     effect = N_("Each change goes to every node; ovn-northd and ovn-controller fall behind.")
     advice = N_("See which datapath is growing on the pipeline screen, and what was deployed since.")
-    trend: Trend
+    first: float
+    last: float
+    more: float
+    seconds: str
+    rises: int
+    database: str
 
     @property
     def group(self) -> Hashable:
         return self
 
-    def facts(self) -> dict[str, object]:
-        trend = self.trend
-        return (
-            super().facts()
-            | asdict(trend)
-            | {"more": trend.last - trend.first, "seconds": format_duration(trend.seconds)}
+    @classmethod
+    def of(cls, central: Central, trend: Trend, database: str = "") -> Self:
+        more = trend.last - trend.first
+        return cls(
+            central, trend.first, trend.last, more, format_duration(trend.seconds), trend.rises, database
         )
 
 
@@ -91,14 +94,12 @@ class FlowsGrow(Growth, frozen=True):
 
 class Elections(Growth, frozen=True):
     key = "raft.elections"
-    title = N_("{elections} elections of {database} within {seconds}")
+    title = N_("{rises} elections of {database} within {seconds}")
     evidence = N_("term rose from {first:.0f} to {last:.0f}")
     effect = N_("Clients are disconnected each time, and writes are delayed.")
     advice = N_(
         "Check the disks and the load of the ovn-central nodes; a longer election timer may be needed."
     )
-    database: str
-    elections: int
 
 
 @fact(N_("MAC bindings"))
@@ -131,7 +132,7 @@ def check_mac_bindings(model: Model, central: Central) -> Sequence[Problem]:
         [ManyMacBindings(central, count, MAX_MAC_BINDINGS)] if count > MAX_MAC_BINDINGS else []
     )
     if (trend := model.cluster.trends.trend("mac_bindings", count)) and _is_fast(trend, MORE_MAC_BINDINGS):
-        problems.append(MacBindingsGrow(central, trend))
+        problems.append(MacBindingsGrow.of(central, trend))
     return problems
 
 
@@ -145,7 +146,7 @@ def check_logical_flows(model: Model, central: Central) -> Sequence[Problem]:
         [variant(central, count, MAX_LOGICAL_FLOWS)] if count > MAX_LOGICAL_FLOWS else []
     )
     if (trend := model.cluster.trends.trend("logical_flows", count)) and _is_fast(trend, MORE_LOGICAL_FLOWS):
-        problems.append(FlowsGrow(central, trend))
+        problems.append(FlowsGrow.of(central, trend))
     return problems
 
 
@@ -161,5 +162,5 @@ def check_elections(model: Model, central: Central) -> Sequence[Problem]:
     for database, members in known_members(model).items():
         terms = model.cluster.trends.trend(f"{database}_term", leader_term(members))
         if terms is not None and terms.rises >= MANY_ELECTIONS:
-            problems.append(Elections(central, terms, database.upper(), terms.rises))
+            problems.append(Elections.of(central, terms, database.upper()))
     return problems

@@ -11,12 +11,17 @@ import msgspec
 import pytest
 
 from ko_tui.backend.cluster.clock import cluster_now
+from ko_tui.backend.cluster.pods import CENTRAL
 from ko_tui.backend.finding import Finding, Severity
 from ko_tui.backend.kinds.pods import Pod
-from ko_tui.backend.model.checks import CheckResult
+from ko_tui.backend.model.checks import CheckResult, check_all
 from ko_tui.backend.model.model import Model
+from ko_tui.backend.model.problem import Problem
 from ko_tui.backend.model.unread import UnreadError
-from ko_tui.backend.network.control_plane.failed_pods import MAX_PODS
+from ko_tui.backend.network.control_plane.failed_pods import MAX_PODS, all_failed_pods
+from ko_tui.backend.network.control_plane.leaders import LabelOnDeadPod
+from ko_tui.backend.network.control_plane.placement import OmitsNode
+from ko_tui.backend.network.control_plane.subject import Central, Components
 from ko_tui.backend.network.control_plane.workloads import component_pods
 from ko_tui.backend.network.nodes.conditions import NoJoinPort, NoNetworkPlugin
 from ko_tui.backend.network.nodes.daemons import check_release
@@ -28,12 +33,12 @@ from ko_tui.backend.source import EVENTS, ApiUnavailableError, ForbiddenError, L
 from ko_tui.backend.status.held_back import read_held_back
 from ko_tui.backend.status.installation import check_controller_log
 from ko_tui.backend.status.model import ChassisHealth, Health, UnreadyObject
-from ko_tui.backend.status.rules import evaluate_health
 from ko_tui.ovn.explain.log_ending import log_ending
 from ko_tui.util.escaping import utc_time
 from tests.changed_rows import ChangedCluster
 from tests.saved import uncached
 from tests.startup_records import RECORDS
+from tests.unit.network.control_plane.given import findings_with
 
 CONTROLLER = "kube-ovn-controller"
 CNI = "kube-ovn-cni"
@@ -119,10 +124,10 @@ class Broken:
             "Deployment", f"kube-system/{component}", lambda item: item["status"].update(counts)
         )
 
-    def findings(self, **parts: Any) -> list[Finding]:
-        components = read_components(self.session)
-        failed = read_failed_pods(self.session, components)
-        return evaluate_health(Health(0.0, components=components, failed_pods=failed, **parts))
+    def findings(self, *others: Problem, **parts: Any) -> list[Finding]:
+        """Return the findings about the components, together with some other problems."""
+        model = Model(self.session)
+        return findings_with(model, [*check_all(model, Components).problems, *others], **parts)
 
     def _logs(self, pod: PodRef, *, previous: bool = False, **_: Any) -> bytes:
         self.requests.append(pod)
@@ -177,8 +182,8 @@ def test_the_previous_log_is_explained_and_read_once_for_each_restart(broken: Br
     pod = broken.fail(CONTROLLER, RECORDS["cidr-overlap"])
     broken.set_available(CONTROLLER, 0)
     (finding,) = broken.findings()
-    assert (finding.key, finding.severity, finding.object) == (
-        f"component.{CONTROLLER}",
+    assert (finding.facts["name"], finding.severity, finding.object) == (
+        CONTROLLER,
         Severity.CRITICAL,
         pod,
     )
@@ -251,9 +256,9 @@ def test_the_component_that_failed_first_is_the_cause_of_the_others(broken: Brok
         broken.set_available(name, 0)
     root, *others = broken.findings()
     assert (root.object, root.facts["message"]) == (central, "central_address")
-    assert [(finding.key, finding.facts["caused_by_object"]) for finding in others] == [
-        (f"component.{CONTROLLER}", central),
-        (f"component.{CNI}", central),
+    assert [(finding.facts["name"], finding.facts["caused_by_object"]) for finding in others] == [
+        (CONTROLLER, central),
+        (CNI, central),
     ]
 
 
@@ -263,16 +268,14 @@ def test_only_the_switch_of_its_own_node_stops_the_cni(
 ) -> None:
     broken.fail(CNI, RECORDS["cni-waits"], state={"running": {}}, lastState={})
     broken.fail("ovs-ovn", RECORDS["ovs-read-only"], ovs_number)
-    (cni,) = (finding for finding in broken.findings() if finding.key == f"component.{CNI}")
+    (cni,) = (finding for finding in broken.findings() if finding.facts["name"] == CNI)
     assert ("caused_by" in cni.facts) is is_consequence
 
 
 def test_a_node_without_its_plugin_follows_from_the_cni(broken: Broken) -> None:
     broken.fail(CNI, "Failed to install cni config\n", init="install-cni")
-    (node,) = {pod.node for pod in read_failed_pods(broken.session, read_components(broken.session))}
-    root, effect = broken.findings(
-        checked=CheckResult([NoNetworkPlugin(NodeSubject.named(node), "network not ready")])
-    )
+    (node,) = {pod.node for pod in all_failed_pods(Model(broken.session))}
+    root, effect = broken.findings(NoNetworkPlugin(NodeSubject.named(node), "network not ready"))
     assert (root.facts["message"], effect.facts["caused_by"]) == ("cni_install", root.key)
 
 
@@ -304,7 +307,7 @@ def test_the_init_container_of_an_egress_gateway_is_read(
     monkeypatch.setattr("ko_tui.backend.network.control_plane.failed_pods.pending_pods", lambda _: [pod])
     broken.logs["way-out-0", "init", False] = RECORDS["gateway-unreachable"]
     (finding,) = broken.findings()
-    assert (finding.key, finding.facts["message"]) == ("component.gateway", "gateway_hop")
+    assert (finding.facts["name"], finding.facts["message"]) == ("gateway", "gateway_hop")
     assert "10.60.0.1" in finding.evidence
 
 
@@ -314,7 +317,9 @@ def test_a_probe_shows_that_the_database_is_standalone(broken: Broken) -> None:
     broken.warn(
         "Unhealthy", 'Readiness probe failed: "cluster/status" is not a valid command\novn-appctl: error'
     )
-    root, label = broken.findings(labels={"ovn-northd-leader": [(pod, False)]})
+    root, label = broken.findings(
+        LabelOnDeadPod(Central(CENTRAL, ""), "kube-system", pod, "ovn-northd", has_successor=False)
+    )
     assert (root.facts["message"], label.facts["caused_by"]) == ("standalone", root.key)
 
 
@@ -333,8 +338,8 @@ def omit(broken: Broken, name: str, count: int = 1, **spec: Any) -> list[str]:
 
 
 def omitted(broken: Broken) -> list[tuple[str, str]]:
-    nodes = read_omitted_nodes(broken.session, read_components(broken.session))
-    return [(item.component, item.node) for item in nodes]
+    problems = check_all(Model(broken.session), Components).problems
+    return [(problem.name, problem.node) for problem in problems if isinstance(problem, OmitsNode)]
 
 
 def test_a_ready_node_on_which_kube_ovn_never_ran_has_another_network(broken: Broken) -> None:
@@ -348,13 +353,12 @@ def test_a_selector_that_omits_a_node_is_the_cause(broken: Broken) -> None:
     assert not omitted(broken)
     (node,) = omit(broken, "ovs-ovn", nodeSelector={"datapath": "kernel"})
     broken.fail(CNI, "waiting for ovs ready\n")
-    nodes = read_omitted_nodes(broken.session, read_components(broken.session))
     subject = NodeSubject.named(node)
     root, *effects = broken.findings(
-        omitted=nodes,
-        checked=CheckResult([NoChassis(subject), NoNetworkPlugin(subject, "network not ready")]),
+        NoChassis(subject),
+        NoNetworkPlugin(subject, "network not ready"),
     )
-    assert (root.key, root.facts["objects"]) == ("daemonset.omits", [node])
+    assert (root.key, root.facts["objects"]) == ("daemonset.omits", [node, "ovs-ovn"])
     assert "datapath=kernel" in root.evidence
     assert [effect.facts.get("caused_by") for effect in effects] == [root.key] * 3
 
@@ -398,9 +402,9 @@ def test_a_rejected_subnet_is_the_cause_for_nodes_inside_it(
     broken.changed.edit_object("Subnet", "ovn-default", reject)
     broken.changed.edit_object("Node", node, lambda item: item["metadata"].update(annotations={}))
     findings = broken.findings(
+        NoJoinPort(NodeSubject.named(node)),
         held_back=read_held_back(broken.session),
         unready=[UnreadyObject("Subnet", "ovn-default")],
-        checked=CheckResult([NoJoinPort(NodeSubject.named(node))]),
     )
     assert {finding.key: finding.facts.get("caused_by") for finding in findings}["node.no_port"] == cause
 

@@ -7,10 +7,9 @@ import pytest
 from ko_tui.backend.cluster.members import RaftMember
 from ko_tui.backend.finding import Finding
 from ko_tui.backend.network.control_plane.workloads import ComponentHealth
-from ko_tui.backend.status.model import Health
-from ko_tui.backend.status.rules import evaluate_health
 from ko_tui.ovn.output.cluster_status import parse_status
 from tests.startup_records import RECORDS
+from tests.unit.network.control_plane.given import Given, findings_for
 
 THREE = ("three-leader", "three-follower", "three-third")
 
@@ -20,7 +19,7 @@ def findings(names: tuple[str, ...], *hosts: int, change: tuple[str, str] = ("",
     members = [RaftMember(name, "n", True, status, "ok") for name, status in statuses.items()]
     node_ips = tuple(f"192.0.2.{host}" for host in hosts)
     central = ComponentHealth("ovn-central", "Deployment", 3, 3, 3, 0, node_ips=node_ips)
-    return evaluate_health(Health(0.0, members={"nb": members}, components=[central]))
+    return findings_for(Given({"nb": members}, all_components=[central]))
 
 
 @pytest.mark.parametrize(

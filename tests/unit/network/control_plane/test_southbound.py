@@ -9,9 +9,12 @@ import pytest
 from msgspec.structs import replace
 
 from ko_tui.backend.database_log.files import LargeLog, NoHistory
-from ko_tui.backend.network.control_plane import translation as southbound
+from ko_tui.backend.model.checks import check_all
+from ko_tui.backend.model.model import Model
+from ko_tui.backend.network.control_plane import translation
 from ko_tui.backend.network.control_plane.southbound import Mismatch, mismatches, read_southbound
-from ko_tui.backend.network.control_plane.translation import NORTHD_DELAY
+from ko_tui.backend.network.control_plane.summary import ControlPlane
+from ko_tui.backend.network.control_plane.translation import NORTHD_DELAY, NorthboundRows, translation_state
 from ko_tui.backend.status.model import Health
 from tests.changed_rows import ChangedCluster
 from tests.saved import uncached
@@ -22,9 +25,12 @@ def _mismatches(cluster: ChangedCluster) -> set[Mismatch]:
 
 
 def _health(cluster: ChangedCluster) -> Health:
-    health = Health(0.0)
-    add_untranslated_rows(cluster.session, health)
-    return health
+    model = Model(cluster.session)
+    return Health(
+        0.0,
+        plane=ControlPlane(translation=translation_state(model)),
+        checked=check_all(model, NorthboundRows),
+    )
 
 
 def _change_southbound(
@@ -69,17 +75,19 @@ def test_an_old_mismatch_is_a_fault() -> None:
     cluster = ChangedCluster()
     _change_southbound(cluster, "Port_Binding", "web-1.shop", None)
     _move_time(cluster, "2099-01-01T00:00:00Z")
-    assert [fault.facts["name"] for fault in _health(cluster).faults] == ["Logical_Switch_Port web-1.shop"]
+    assert [problem.label for problem in _health(cluster).checked.problems] == [
+        "Logical_Switch_Port web-1.shop"
+    ]
 
 
 def test_a_new_mismatch_is_a_fault_once_it_has_lasted() -> None:
     cluster = ChangedCluster()
     cluster.insert("Logical_Switch", {"name": "new"})
     _move_time(cluster, "2099-01-01T00:00:00Z")
-    assert (_health(cluster).faults, _health(cluster).in_progress) == ([], ["Logical_Switch new"])
+    assert (_health(cluster).checked.problems, _health(cluster).in_progress) == ([], ["Logical_Switch new"])
     _move_time(cluster, f"2099-01-01T00:00:{NORTHD_DELAY:.0f}Z")
-    cluster.session.cache.put(southbound._FIRST_SEEN, southbound._compare(cluster.session, None))
-    assert [fault.facts["name"] for fault in _health(cluster).faults] == ["Logical_Switch new"]
+    cluster.session.cache.put(translation._FIRST_SEEN, translation._compare(Model(cluster.session)))
+    assert [problem.label for problem in _health(cluster).checked.problems] == ["Logical_Switch new"]
 
 
 @pytest.mark.parametrize("error", [LargeLog, NoHistory])
@@ -89,15 +97,15 @@ def test_a_mismatch_without_a_log_is_remembered(
     def refuse(*_: object, **__: object) -> None:
         raise error("no log")
 
-    monkeypatch.setattr(southbound, "read_database_log", refuse)
+    monkeypatch.setattr(translation, "read_database_log", refuse)
     cluster = ChangedCluster()
     cluster.insert("Logical_Switch", {"name": "new"})
     health = _health(cluster)
-    assert health.not_checked and not health.faults
+    assert health.not_checked and not health.checked.problems
     _move_time(cluster, "2099-01-01T00:00:00Z")
-    monkeypatch.delattr(southbound, "mismatches")  # the tables are unchanged
-    cluster.session.cache.put(southbound._FIRST_SEEN, southbound._compare(cluster.session, None))
-    assert [fault.facts["name"] for fault in _health(cluster).faults] == ["Logical_Switch new"]
+    monkeypatch.delattr(translation, "mismatches")  # the tables are unchanged
+    cluster.session.cache.put(translation._FIRST_SEEN, translation._compare(Model(cluster.session)))
+    assert [problem.label for problem in _health(cluster).checked.problems] == ["Logical_Switch new"]
 
 
 def test_a_log_that_begins_too_late_is_not_checked() -> None:
