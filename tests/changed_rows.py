@@ -21,7 +21,7 @@ from ko_tui.backend.kinds.pods import Pod
 from ko_tui.backend.kinds.registry import KINDS
 from ko_tui.backend.objects import KubeObject
 from ko_tui.backend.session import Session, open_session
-from ko_tui.backend.source import EVENTS, PODS, ExecResult, NotInSnapshotError, PodRef, Resource
+from ko_tui.backend.source import EVENTS, LEASES, PODS, ExecResult, NotInSnapshotError, PodRef, Resource
 from ko_tui.ovn.ovsdb.database import Database
 from ko_tui.ovn.ovsdb.rows import Row
 from tests.recordings import FOLDER
@@ -135,9 +135,9 @@ class ChangedCluster:
         _forget_reads(self.session)
 
     def add_object(self, kind: str, fields: Mapping[str, Any]) -> None:
-        """Add an object or an Event in its JSON form."""
+        """Add an object, an Event or a Lease in its JSON form."""
         item = msgspec.convert(fields, KubeObject)
-        self._objects[EVENTS if kind == "Event" else KINDS[kind].resource, item.key] = item
+        self._objects[{"Event": EVENTS, "Lease": LEASES}.get(kind) or KINDS[kind].resource, item.key] = item
         _forget_reads(self.session)
 
     def set_log(self, pod: str, text: str) -> None:

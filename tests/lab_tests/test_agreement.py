@@ -16,7 +16,7 @@ from ko_tui.backend.database_log.log import read_database_log
 from ko_tui.backend.model.checks import check_all, check_subjects
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.ports import all_bindings
-from ko_tui.backend.network.control_plane.translation import NorthboundRows
+from ko_tui.backend.network.control_plane.subject import NorthboundRows
 from ko_tui.backend.network.ports.subject import Nic
 from ko_tui.backend.session import open_session
 from ko_tui.backend.trace.query import TraceQuery

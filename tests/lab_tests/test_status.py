@@ -25,7 +25,8 @@ from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.problem import Problem
 from ko_tui.backend.network.control_plane import translation
 from ko_tui.backend.network.control_plane.failed_pods import all_failed_pods
-from ko_tui.backend.network.control_plane.translation import NorthboundRows, translation_state
+from ko_tui.backend.network.control_plane.subject import NorthboundRows
+from ko_tui.backend.network.control_plane.translation import translation_state
 from ko_tui.backend.session import Session, open_session
 from ko_tui.backend.snapshot.query import SnapshotQuery
 from ko_tui.backend.snapshot.save import save_snapshot

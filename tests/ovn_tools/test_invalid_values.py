@@ -12,10 +12,9 @@ from typing import NamedTuple
 import pytest
 
 from ko_tui.backend.cluster.options import SessionOptions
-from ko_tui.backend.cluster.pods import CENTRAL
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.network.control_plane.invalid_rows import check_row_addresses
-from ko_tui.backend.network.control_plane.subject import Central
+from ko_tui.backend.network.control_plane.subject import NorthboundRows
 from ko_tui.backend.session import open_session
 from ko_tui.ovn.address_columns import ADDRESS_COLUMNS
 from tests.ovn_tools.northd import Northd, running_northd
@@ -134,7 +133,7 @@ def write_row(northd: Northd, case: str, columns: str) -> list[str]:
     with closing(open_session(SessionOptions(snapshot=str(northd.backup())))) as cluster:
         return [
             str(problem.facts()["case"])
-            for problem in check_row_addresses(Model(cluster), Central(CENTRAL, ""))
+            for problem in check_row_addresses(Model(cluster), NorthboundRows("", ""))
         ]
 
 

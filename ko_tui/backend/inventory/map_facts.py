@@ -9,7 +9,6 @@ from typing import Any
 from ko_tui.backend.cluster.all_nodes import map_parallel
 from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.endpoints import Endpoint
-from ko_tui.backend.cluster.pods import CENTRAL
 from ko_tui.backend.cluster.port_bindings import port_bindings
 from ko_tui.backend.crashes import (
     run_check,
@@ -25,7 +24,7 @@ from ko_tui.backend.kinds.registry import KINDS, kinds_of
 from ko_tui.backend.model.current import current_model
 from ko_tui.backend.model.findings import finding_of
 from ko_tui.backend.network.control_plane.invalid_rows import check_row_addresses
-from ko_tui.backend.network.control_plane.subject import Central
+from ko_tui.backend.network.control_plane.subject import NorthboundRows
 from ko_tui.backend.objects import KubeObject
 from ko_tui.backend.source import Cancel, NotFoundError, NotInSnapshotError
 from ko_tui.backend.status.bfd import bfd_faults
@@ -132,7 +131,7 @@ class MapFacts:
                 )
 
     def _add_invalid_rows(self, cluster: Cluster) -> None:
-        for problem in check_row_addresses(current_model(cluster), Central(CENTRAL, "")):
+        for problem in check_row_addresses(current_model(cluster), NorthboundRows("", "")):
             if problem.owner and (owner := problem.owner.owner):
                 fault = finding_of(problem, cluster.namespace)
                 text = tr("{name}: {text}", name=fault.title, text=fault.evidence)

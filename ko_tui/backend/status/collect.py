@@ -103,7 +103,7 @@ def collect_health(
         cluster.prefetch_database("nb", cancel=cancel)
     recorder = CommandRecorder(cluster, schedule.commands)
     cluster = cast("Cluster", recorder)
-    budget = Budget(daemons=("northd",)) if packets else Budget(due=_due_in_central(cluster, schedule))
+    budget = _central_budget(cluster, schedule, packets=packets)
     parts = [
         *_logical_network_parts(cluster, health, cancel),
         *(() if packets else _control_plane_parts(cluster, health, cancel)),
@@ -223,11 +223,13 @@ def _node_parts(
     yield _Part(N_("BGP speakers"), partial(add_speaker_faults, cluster, health, choice, cancel))
 
 
-def _due_in_central(cluster: Cluster, schedule: Schedule) -> Collection[str]:
+def _central_budget(cluster: Cluster, schedule: Schedule, *, packets: bool) -> Budget:
     """Return the reads in ovn-central whose turn has come. Raises KoError."""
     pods = cluster.app_pods(CENTRAL, max_age=2.0)
+    if packets:
+        return Budget(daemons=("northd",))
     version = (pod_versions(map(Pod, pods)), raft_version(cluster, "nb"), raft_version(cluster, "sb"))
-    return schedule.central_parts({"daemons": CENTRAL_COMMANDS * len(pods), "size": 1}, version)
+    return Budget(due=schedule.central_parts({"daemons": CENTRAL_COMMANDS * len(pods), "size": 1}, version))
 
 
 def _logical_network_parts(cluster: Cluster, health: Health, cancel: Cancel | None) -> list[_Part]:

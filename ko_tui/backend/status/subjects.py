@@ -12,6 +12,7 @@ from msgspec.structs import replace
 from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.endpoints import Endpoint
 from ko_tui.backend.cluster.lookup import endpoints_on
+from ko_tui.backend.cluster.pods import CENTRAL
 from ko_tui.backend.model.budget import Budget, has_own_netns
 from ko_tui.backend.model.checks import CheckResult, check_all, check_subjects
 from ko_tui.backend.model.model import Model
@@ -31,9 +32,15 @@ from ko_tui.backend.model.ports import all_bindings
 from ko_tui.backend.model.problem import Subject
 from ko_tui.backend.model.unread import UnreadError
 from ko_tui.backend.network.control_plane.placement import OmitsNode
-from ko_tui.backend.network.control_plane.subject import Central, Components, Northd, RaftCluster
+from ko_tui.backend.network.control_plane.subject import (
+    Central,
+    Components,
+    NorthboundRows,
+    Northd,
+    RaftCluster,
+    Tables,
+)
 from ko_tui.backend.network.control_plane.summary import PLANE_SOURCES
-from ko_tui.backend.network.control_plane.translation import NorthboundRows
 from ko_tui.backend.network.control_plane.unreached import Kubelets
 from ko_tui.backend.network.nodes.logs import NodeLogs
 from ko_tui.backend.network.nodes.registration import ChassisHost
@@ -43,7 +50,7 @@ from ko_tui.backend.source import ForbiddenError, NotInSnapshotError, advice_for
 from ko_tui.backend.status.model import CHASSIS, NODE_CONDITIONS, PORTS, TUNNELS, ChassisHealth, Health
 from ko_tui.i18n import tr
 
-_CONTROL_PLANE = (RaftCluster, Northd, Central, Components, NorthboundRows, Kubelets)
+_CONTROL_PLANE = (RaftCluster, Northd, Central, Components, NorthboundRows, Tables, Kubelets)
 _ALL_SUBJECTS = (*_CONTROL_PLANE, NodeLogs, NodeSubject, ChassisHost, Nic, Port, ObjectSubject, ObjectAudit)
 _PARTS = {
     "Chassis": CHASSIS,
@@ -80,7 +87,8 @@ def check_scope(model: Model, nodes: Collection[str], subnet: str, *, packets: b
     with suppress(UnreadError):  # the checks of the nodes report it
         subjects += ChassisHost.all(model)
         subjects += (Port.named(port.name) for port in all_bindings(model).ports.values() if port.type)
-    for part in (Northd, Kubelets) if packets else _CONTROL_PLANE:
+    parts = (Northd, Kubelets) if packets else _CONTROL_PLANE
+    for part in parts:
         subjects += part.all(model)
     subjects += (NodeLogs(node, node) for node in nodes if not packets)
     result = check_subjects(model, subjects)
@@ -107,7 +115,7 @@ def add_checked(model: Model, health: Health, result: CheckResult, nodes: Collec
     for error in result.errors:
         # The comparison reports the pods that may not be listed, and ``pods_not_read`` those that may not be entered.
         is_reported = not error.is_error and error.source in ("Pod", INSIDE_PODS)
-        if not is_reported and error.node not in silent:
+        if not is_reported and error.node not in silent and error.source != CENTRAL:  # see ``Unreached``
             health.unread[_PARTS.get(error.source, PORTS)] = error.reason
 
 

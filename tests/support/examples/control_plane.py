@@ -43,6 +43,7 @@ _NORTHD = "ovn-northd status"
 _LONG_AGO = "2020-01-01T00:00:00Z"
 _STOPPED = ExecResult(b"", b'cannot connect to "db.ctl" (Connection refused)', 1, 0.0)
 _CRASHING = [{"name": "ovn-central", "restartCount": 7, "state": {"waiting": {"reason": "CrashLoopBackOff"}}}]
+_ONE_NODE_IP = {"env": [{"name": "NODE_IPS", "value": "172.18.0.2"}]}
 _Change = Callable[[ChangedCluster], object]
 
 
@@ -155,7 +156,9 @@ EXAMPLES = [
         raft_membership.Removed, NB, _output(_STATUS, ExecResult(b"", b"unknown cluster", 2, 0.0), FOLLOWER)
     ),
     Example(
-        raft_membership.ExtraMember, CENTRAL, _replace("Deployment", CENTRAL, "172.18.0.4", "172.18.0.9")
+        raft_membership.ExtraMember,
+        CENTRAL,
+        _update("Deployment", CENTRAL, "spec", template={"spec": {"containers": [_ONE_NODE_IP]}}),
     ),
     Example(northd.NoneActive, "ovn-northd", _output(_NORTHD, "Status: standby", *ALL)),
     Example(northd.Paused, "ovn-northd", _output(_NORTHD, "Status: paused", *ALL)),
@@ -164,23 +167,23 @@ EXAMPLES = [
     Example(translation.Untranslated, "northbound rows", _change_southbound),
     Example(
         invalid_rows.InvalidAddress,
-        CENTRAL,
+        "northbound rows",
         lambda cluster: cluster.set("Logical_Router_Port", "ovn-cluster-join", mac="none"),
         about="join",
     ),
     Example(
         leaders.LabelOnDeadPod,
         CENTRAL,
-        _update("Pod", _LEADER_POD, "status", conditions=[], containerStatuses=_CRASHING),
+        _update("Pod", _LEADER_POD, "status", conditions=[{"type": "Ready", "status": "False"}]),
     ),
     Example(leaders.LabelOnFollower, CENTRAL, _move_label),
     Example(leaders.NoEndpoint, CENTRAL, _empty_service),
     Example(restore.RestoringElsewhere, CENTRAL, partial(_add_pod, app=HELPER_APP)),
     Example(restore.CentralStopped, CENTRAL, _update("Deployment", CENTRAL, "spec", replicas=0)),
-    Example(growth.ManyMacBindings, CENTRAL, _lower("MAX_MAC_BINDINGS")),
-    Example(growth.ManyFlows, CENTRAL, _lower("MAX_LOGICAL_FLOWS")),
-    Example(growth.MacBindingsGrow, CENTRAL, _earlier("mac_bindings", -growth.MORE_MAC_BINDINGS)),
-    Example(growth.FlowsGrow, CENTRAL, _earlier("logical_flows", -growth.MORE_LOGICAL_FLOWS)),
+    Example(growth.ManyMacBindings, "southbound tables", _lower("MAX_MAC_BINDINGS")),
+    Example(growth.ManyFlows, "southbound tables", _lower("MAX_LOGICAL_FLOWS")),
+    Example(growth.MacBindingsGrow, "southbound tables", _earlier("mac_bindings", -growth.MORE_MAC_BINDINGS)),
+    Example(growth.FlowsGrow, "southbound tables", _earlier("logical_flows", -growth.MORE_LOGICAL_FLOWS)),
     Example(growth.Elections, CENTRAL, _earlier("nb_term", -1, 0, 1)),
     Example(
         components.Unavailable, KUBE_OVN, _update("DaemonSet", CNI, "status", numberAvailable=0), about=CNI

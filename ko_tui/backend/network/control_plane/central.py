@@ -62,10 +62,10 @@ def central_namespace(model: Model) -> str:
     return next((pod.namespace for pod in central_pods(model)), model.cluster.central_namespace)
 
 
-def query_daemons(model: Model, needed: str) -> Sequence[PodRuns]:
-    """Return what all daemons of the budget report in each pod, if the ``needed`` one is among them. Raises KoError."""
+def query_daemons(model: Model, *needed: str) -> Sequence[PodRuns]:
+    """Return what all daemons of the budget report in each pod, if the ``needed`` ones are among them. Raises KoError."""
     daemons = (model.budget or Budget()).daemons
-    if needed not in daemons:
+    if not set(needed).issubset(daemons):
         raise SkippedError
     commands: list[tuple[str, ...]] = []
     for daemon in daemons:
@@ -100,6 +100,15 @@ def known_members(model: Model) -> dict[DatabaseName, Sequence[RaftMember]]:
 def have_leaders(model: Model) -> bool:
     """Return whether both databases accept writes; True if that is unknown."""
     return all(map(accepts_writes, known_members(model).values()))
+
+
+@fact(CENTRAL)
+def require_responses(model: Model) -> None:
+    """Raise UnreadError if a command has not reached one of the pods."""
+    for queried in query_daemons(model):
+        for run in queried.runs.values():
+            if isinstance(run, KoError) and is_inconclusive(run):
+                raise UnreadError.of(run, CENTRAL, Pod(queried.pod).node)
 
 
 @fact("northd")

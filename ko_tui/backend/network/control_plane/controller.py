@@ -201,7 +201,7 @@ def _are_databases_healthy(model: Model) -> bool:
         for check in raft.checks()
         for problem in check(model, raft)
     )
-    return all(problem.severity is not Severity.CRITICAL for problem in problems)
+    return read_or(False, all, (problem.severity is not Severity.CRITICAL for problem in problems))
 
 
 @Components.check

@@ -15,10 +15,10 @@ from ko_tui.backend.cluster.trends import Trend
 from ko_tui.backend.finding import Severity
 from ko_tui.backend.model.facts import fact
 from ko_tui.backend.model.model import Model
-from ko_tui.backend.model.problem import Problem
+from ko_tui.backend.model.problem import Problem, Subject
 from ko_tui.backend.network.control_plane.central import known_members
 from ko_tui.backend.network.control_plane.raft_state import leads
-from ko_tui.backend.network.control_plane.subject import Central
+from ko_tui.backend.network.control_plane.subject import Central, Tables
 from ko_tui.i18n import N_
 
 MAX_MAC_BINDINGS = 20_000
@@ -74,10 +74,10 @@ class Growth(Problem, frozen=True):
         return self
 
     @classmethod
-    def of(cls, central: Central, trend: Trend, database: str = "") -> Self:
+    def of(cls, subject: Subject, trend: Trend, database: str = "") -> Self:
         more = trend.last - trend.first
         return cls(
-            central, trend.first, trend.last, more, format_duration(trend.seconds), trend.rises, database
+            subject, trend.first, trend.last, more, format_duration(trend.seconds), trend.rises, database
         )
 
 
@@ -123,30 +123,28 @@ def leader_term(members: Iterable[RaftMember]) -> int | None:
     return max((member.status.term for member in filter(leads, members)), default=None)
 
 
-@Central.check
+@Tables.check
 @fact("MAC bindings")
-def check_mac_bindings(model: Model, central: Central) -> Sequence[Problem]:
+def check_mac_bindings(model: Model, tables: Tables) -> Sequence[Problem]:
     """Check the number of MAC bindings, and its growth since the first status of the session."""
     count = mac_binding_count(model)
     problems: list[Problem] = (
-        [ManyMacBindings(central, count, MAX_MAC_BINDINGS)] if count > MAX_MAC_BINDINGS else []
+        [ManyMacBindings(tables, count, MAX_MAC_BINDINGS)] if count > MAX_MAC_BINDINGS else []
     )
     if (trend := model.cluster.trends.trend("mac_bindings", count)) and _is_fast(trend, MORE_MAC_BINDINGS):
-        problems.append(MacBindingsGrow.of(central, trend))
+        problems.append(MacBindingsGrow.of(tables, trend))
     return problems
 
 
-@Central.check
+@Tables.check
 @fact("logical flows")
-def check_logical_flows(model: Model, central: Central) -> Sequence[Problem]:
+def check_logical_flows(model: Model, tables: Tables) -> Sequence[Problem]:
     """Check the number of logical flows, and its growth since the first status of the session."""
     count = logical_flow_count(model) or 0
     variant = ManyFlowsEstimated if model.cluster.live else ManyFlows
-    problems: list[Problem] = (
-        [variant(central, count, MAX_LOGICAL_FLOWS)] if count > MAX_LOGICAL_FLOWS else []
-    )
+    problems: list[Problem] = [variant(tables, count, MAX_LOGICAL_FLOWS)] if count > MAX_LOGICAL_FLOWS else []
     if (trend := model.cluster.trends.trend("logical_flows", count)) and _is_fast(trend, MORE_LOGICAL_FLOWS):
-        problems.append(FlowsGrow.of(central, trend))
+        problems.append(FlowsGrow.of(tables, trend))
     return problems
 
 

@@ -11,7 +11,7 @@ from ko_tui.backend.model.facts import fact
 from ko_tui.backend.model.findings import summarize
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.problem import Problem
-from ko_tui.backend.network.control_plane.subject import Central
+from ko_tui.backend.network.control_plane.subject import NorthboundRows
 from ko_tui.backend.source import NotInSnapshotError
 from ko_tui.i18n import N_, tr
 from ko_tui.ovn.address_columns import ADDRESS_COLUMNS, AddressColumn
@@ -103,9 +103,9 @@ class InvalidAddress(Problem, frozen=True):
         }
 
 
-@Central.check
+@NorthboundRows.check
 @fact(N_("northbound rows"))
-def check_row_addresses(model: Model, central: Central) -> Sequence[InvalidAddress]:
+def check_row_addresses(model: Model, subject: NorthboundRows) -> Sequence[InvalidAddress]:
     """Check that ovn-northd can parse each address."""
     cluster = model.cluster
     try:
@@ -118,7 +118,7 @@ def check_row_addresses(model: Model, central: Central) -> Sequence[InvalidAddre
         for row in _invalid_rows(cluster, column, database.table(column.table)):
             reference = describe_row(NbRow(column.table, row), rows)
             for value in dict.fromkeys(column.invalid_values(row)):
-                problems.append(InvalidAddress(central, reference, column.name, value, column.case))
+                problems.append(InvalidAddress(subject, reference, column.name, value, column.case))
     return sorted(problems, key=lambda problem: problem.label)
 
 

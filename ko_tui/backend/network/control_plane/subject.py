@@ -11,7 +11,7 @@ from ko_tui.backend.cluster.pods import CENTRAL
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.problem import Check, Problem, Subject
 from ko_tui.backend.model.slow_reads import SlowRead
-from ko_tui.backend.network.control_plane.central import raft_members
+from ko_tui.backend.network.control_plane.central import raft_members, require_responses
 
 
 class PlaneSubject(Subject, frozen=True):
@@ -33,16 +33,39 @@ def _read_for(check: Check[Any], model: Model, subject: Subject) -> None:
     list(check(model, subject))
 
 
-class Central(PlaneSubject, frozen=True):
-    """ovn-central as a whole, with the contents of its databases."""
+class CentralPart(PlaneSubject, frozen=True):
+    """A subject whose checks use what the daemons in ovn-central report."""
+
+
+@CentralPart.check
+def check_responses(model: Model, part: CentralPart) -> Sequence[Problem]:
+    """Mark a subject as unread if a report is missing. Its other checks still judge the rest."""
+    require_responses(model)
+    return ()
+
+
+class Central(CentralPart, frozen=True):
+    """ovn-central as a whole."""
 
     names = (CENTRAL,)
 
 
-class Northd(PlaneSubject, frozen=True):
+class Northd(CentralPart, frozen=True):
     """All instances of ovn-northd."""
 
     names = ("ovn-northd",)
+
+
+class Tables(PlaneSubject, frozen=True):
+    """The sizes of the southbound tables."""
+
+    names = ("southbound tables",)
+
+
+class NorthboundRows(PlaneSubject, frozen=True):
+    """The rows that ovn-northd translates."""
+
+    names = ("northbound rows",)
 
 
 class Components(PlaneSubject, frozen=True):
@@ -51,7 +74,7 @@ class Components(PlaneSubject, frozen=True):
     names = ("Kube-OVN",)
 
 
-class RaftCluster(PlaneSubject, frozen=True):
+class RaftCluster(CentralPart, frozen=True):
     """The servers of one database, named after its schema."""
 
     names = tuple(SCHEMA.values())

@@ -22,7 +22,7 @@ from ko_tui.backend.network.control_plane.southbound import (
     mismatches,
     read_southbound,
 )
-from ko_tui.backend.network.control_plane.subject import PlaneSubject
+from ko_tui.backend.network.control_plane.subject import NorthboundRows
 from ko_tui.backend.progress import current_cancel
 from ko_tui.backend.source import NotInSnapshotError
 from ko_tui.i18n import N_, tr
@@ -47,12 +47,6 @@ class Translation(NamedTuple):
     differing: Collection[str] = ()
     overdue: Mapping[str, Mismatch] = {}
     unchecked: str = ""
-
-
-class NorthboundRows(PlaneSubject, frozen=True):
-    """The rows that ovn-northd translates."""
-
-    names = ("northbound rows",)
 
 
 class Untranslated(Problem, frozen=True):

@@ -19,7 +19,7 @@ from ko_tui.backend.network.control_plane.raft_state import (
     reported_leader,
     silent_members,
 )
-from ko_tui.backend.network.control_plane.subject import PlaneSubject
+from ko_tui.backend.network.control_plane.subject import CentralPart
 from ko_tui.backend.source import NotInSnapshotError, advice_for_inconclusive
 from ko_tui.errors import KoError
 from ko_tui.i18n import N_
@@ -28,7 +28,7 @@ from ko_tui.util.regex import regex
 _POD_IN_ERROR = regex(r" in \S+/\S+(?= (?:within|was) )")
 
 
-class Kubelets(PlaneSubject, frozen=True):
+class Kubelets(CentralPart, frozen=True):
     """The way from the API server into the pods that other checks have queried."""
 
     names = ("kubelets",)

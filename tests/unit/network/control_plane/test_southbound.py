@@ -13,8 +13,9 @@ from ko_tui.backend.model.checks import check_all
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.network.control_plane import translation
 from ko_tui.backend.network.control_plane.southbound import Mismatch, mismatches, read_southbound
+from ko_tui.backend.network.control_plane.subject import NorthboundRows
 from ko_tui.backend.network.control_plane.summary import ControlPlane
-from ko_tui.backend.network.control_plane.translation import NORTHD_DELAY, NorthboundRows, translation_state
+from ko_tui.backend.network.control_plane.translation import NORTHD_DELAY, translation_state
 from ko_tui.backend.status.model import Health
 from tests.changed_rows import ChangedCluster
 from tests.saved import uncached
