@@ -72,6 +72,11 @@ def _replace(kind: str, name: str, old: str, new: str) -> _Change:
     return lambda cluster: cluster.edit_object(kind, f"kube-system/{name}", edit)
 
 
+def _lose_quorum(cluster: ChangedCluster) -> None:
+    _output(_STATUS, _STOPPED, LEADER)(cluster)
+    _status("cluster member", "joining cluster")(cluster)
+
+
 def _move_label(cluster: ChangedCluster) -> None:
     _update("Pod", _LEADER_POD, "metadata", labels={"app": CENTRAL})(cluster)
     _update("Pod", _POD, "metadata", labels={"app": CENTRAL, "ovn-nb-leader": "true"})(cluster)
@@ -138,7 +143,7 @@ def _change_southbound(cluster: ChangedCluster) -> None:
 EXAMPLES = [
     Example(raft_quorum.NoServer, NB, _output(_STATUS, _STOPPED, *ALL)),
     Example(raft_quorum.NoLeader, NB, _output(_STATUS, _STOPPED, LEADER)),
-    Example(raft_quorum.NoQuorum, NB, _output(_STATUS, _STOPPED, LEADER, FOLLOWER)),
+    Example(raft_quorum.NoQuorum, NB, _lose_quorum),
     Example(raft_quorum.TwoClusters, NB, _status("a4a8", "ffff")),
     Example(raft_quorum.SplitBrain, NB, _status("Role: follower", "Role: leader")),
     Example(raft_quorum.OldLeader, NB, _status("follower\nTerm: .*", "leader\nTerm: 1")),

@@ -83,7 +83,7 @@ def test_every_call_names_a_check_and_gives_the_values_of_its_texts() -> None:
             for chosen in product(*many, *(cases(key, one, assigned) for one in call.args[1:])):
                 blanks = placeholders_of(key, chosen)
                 assert blanks <= values, f"{place}: {key} {chosen} lacks {blanks - values}"
-    assert CHECKS.keys() - made <= {"component"}  # what its own checks have in common
+    assert CHECKS.keys() <= made
 
 
 def test_every_fault_gives_the_values_of_its_texts() -> None:
@@ -131,7 +131,7 @@ def test_many_places_with_the_same_result_are_one(nodes: int, said: str) -> None
     ("checks", "status"),
     [
         ([], 3),
-        ([make_finding("northd.many", active=2, states="")], 1),
+        ([Finding(Severity.WARNING, "northd.many", "")], 1),
         ([make_finding("geneve.port", program="")], 0),
         ([make_finding("unread", name="x", why="", advice="")], 3),
     ],

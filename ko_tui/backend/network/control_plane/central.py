@@ -63,7 +63,7 @@ def central_namespace(model: Model) -> str:
 
 
 def query_daemons(model: Model, *needed: str) -> Sequence[PodRuns]:
-    """Return what all daemons of the budget report in each pod, if the ``needed`` ones are among them. Raises KoError."""
+    """Return what the daemons of the budget report, if the ``needed`` ones are among them. Raises KoError."""
     daemons = (model.budget or Budget()).daemons
     if not set(needed).issubset(daemons):
         raise SkippedError
