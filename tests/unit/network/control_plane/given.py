@@ -23,7 +23,7 @@ from ko_tui.backend.network.control_plane.central import NorthdHealth
 from ko_tui.backend.network.control_plane.controller import LeaseHealth, WaitingPod
 from ko_tui.backend.network.control_plane.leaders import LeaderEndpoint
 from ko_tui.backend.network.control_plane.restore import RestoreHealth
-from ko_tui.backend.network.control_plane.subject import Central, Components, Northd, RaftCluster
+from ko_tui.backend.network.control_plane.subject import Central, Components, Northd, RaftCluster, Tables
 from ko_tui.backend.network.control_plane.unreached import Kubelets
 from ko_tui.backend.network.control_plane.workloads import ComponentHealth
 from ko_tui.backend.status.model import Health
@@ -72,7 +72,11 @@ class _GivenModel(Model):
 def findings_for(given: Given) -> list[Finding]:
     model = _GivenModel(given)
     return findings_with(
-        model, [*check_all(model, RaftCluster, Northd, Central, Components, Kubelets).problems, *given.others]
+        model,
+        [
+            *check_all(model, RaftCluster, Northd, Central, Components, Tables, Kubelets).problems,
+            *given.others,
+        ],
     )
 
 
