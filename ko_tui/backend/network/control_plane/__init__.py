@@ -1,35 +1,8 @@
-"""The control plane: both databases, ovn-northd and the workloads of Kube-OVN. No trace checks it."""
+"""The control plane: both databases, ovn-northd and the workloads of Kube-OVN. No trace checks it.
 
-from ko_tui.backend.network.control_plane import (
-    components,
-    controller,
-    growth,
-    invalid_rows,
-    leaders,
-    northd,
-    placement,
-    raft_members,
-    raft_membership,
-    raft_quorum,
-    restore,
-    startup,
-    translation,
-    unreached,
-)
+``nb status`` needs only the checks of Raft. ``summary.py`` imports the others.
+"""
 
-__all__ = [
-    "components",
-    "controller",
-    "growth",
-    "invalid_rows",
-    "leaders",
-    "northd",
-    "placement",
-    "raft_members",
-    "raft_membership",
-    "raft_quorum",
-    "restore",
-    "startup",
-    "translation",
-    "unreached",
-]
+from ko_tui.backend.network.control_plane import raft_members, raft_membership, raft_quorum
+
+__all__ = ["raft_members", "raft_membership", "raft_quorum"]

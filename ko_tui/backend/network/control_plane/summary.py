@@ -11,6 +11,14 @@ from ko_tui.backend.cluster.members import RaftMember
 from ko_tui.backend.cluster.pods import DEFAULT_NAMESPACE
 from ko_tui.backend.model.facts import read_or
 from ko_tui.backend.model.model import Model
+from ko_tui.backend.network.control_plane import (  # noqa: F401 (registers the checks)
+    components,
+    invalid_rows,
+    northd,
+    placement,
+    startup,
+    unreached,
+)
 from ko_tui.backend.network.control_plane.central import (
     NorthdHealth,
     central_namespace,
