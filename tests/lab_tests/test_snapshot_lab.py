@@ -8,10 +8,10 @@ from pathlib import Path
 
 import pytest
 
+from ko_tui.backend.cluster.daemon_logs import read_daemon_logs
 from ko_tui.backend.cluster.databases import DatabaseName
 from ko_tui.backend.cluster.options import SessionOptions
 from ko_tui.backend.database_log.log import read_database_log
-from ko_tui.backend.operations.daemon_logs import read_daemon_logs
 from ko_tui.backend.session import Session, open_session
 from ko_tui.backend.snapshot.save import save_snapshot
 from ko_tui.backend.snapshot.source import open_snapshot
@@ -106,7 +106,7 @@ def test_a_snapshot_is_saved_although_checks_crash(
 ) -> None:
     with recording_crashes(), monkeypatch.context() as patch:
         patch.setenv("XDG_STATE_HOME", str(tmp_path))
-        patch.setattr("ko_tui.backend.status.collect.routing_faults", None)
+        patch.setattr("ko_tui.backend.network.gateways.routes.router_rows", None)
         patch.setattr("ko_tui.backend.status.collect.evaluate_health", None)
         manifest = save_snapshot(sessions[0], tmp_path / "lab.kosnap")
     assert [failure.what for failure in manifest.failed] == ["health", "health"]

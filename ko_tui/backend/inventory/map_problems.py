@@ -23,6 +23,8 @@ from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.ports import all_bindings, binding, known_bindings
 from ko_tui.backend.model.problem import Problem
 from ko_tui.backend.model.unread import UnreadError
+from ko_tui.backend.network.control_plane.invalid_rows import check_row_addresses
+from ko_tui.backend.network.control_plane.subject import NorthboundRows
 from ko_tui.backend.network.gateways.bfd import BfdProblem, BfdSession
 from ko_tui.backend.network.gateways.routes import DeadRoute, OwnHop
 from ko_tui.backend.network.gateways.vips import UnroutedVip
@@ -31,7 +33,6 @@ from ko_tui.backend.network.objects.readiness import Unready
 from ko_tui.backend.network.objects.subject import CHECKED_KINDS
 from ko_tui.backend.network.ports.rows import SharedAddress
 from ko_tui.backend.network.ports.subject import Port
-from ko_tui.backend.status.invalid_rows import invalid_row_faults
 from ko_tui.i18n import tr
 from ko_tui.ovn.object_ref import ObjectRef
 
@@ -106,8 +107,9 @@ def _add_differences(model: Model, problems: MapProblems) -> None:
 
 
 def _add_invalid_rows(model: Model, problems: MapProblems) -> None:
-    for fault in invalid_row_faults(model.cluster):
-        if fault.cause is not None and (owner := fault.cause.owner) is not None:
+    for problem in check_row_addresses(model, NorthboundRows("", "")):
+        if problem.owner and (owner := problem.owner.owner):
+            fault = finding_of(problem, model.namespace)
             text = tr("{name}: {text}", name=fault.title, text=fault.evidence)
             problems[owner.kind, owner.path].append(map_problem(fault.key, owner.path, text))
 

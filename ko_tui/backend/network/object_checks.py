@@ -38,7 +38,7 @@ AUDITS: tuple[type[Subject], ...] = (
     nat.NatGatewayPod,
 )
 """What needs all pods, events, or commands in pods."""
-SOURCES = {
+OBJECT_SOURCES = {
     **dict.fromkeys([*KUBE_OVN_KINDS, routes.ROUTES], N_("Kube-OVN objects")),
     **dict.fromkeys(
         ["Event", "Namespace", "NetworkAttachmentDefinition", "StatefulSet"], N_("object states")

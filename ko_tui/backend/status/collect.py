@@ -2,10 +2,9 @@
 
 from __future__ import annotations
 
-import math
 import threading
 import time
-from collections.abc import Callable, Collection, Iterator, Sequence
+from collections.abc import Callable, Collection, Sequence
 from functools import partial
 from typing import NamedTuple, cast
 
@@ -14,28 +13,24 @@ from msgspec.structs import replace
 from ko_tui.backend.cluster.all_nodes import map_parallel
 from ko_tui.backend.cluster.background import background_work
 from ko_tui.backend.cluster.connection import Cluster
-from ko_tui.backend.cluster.database_size import SIZE_AGE
 from ko_tui.backend.cluster.endpoints import Endpoint
 from ko_tui.backend.cluster.pods import CENTRAL
-from ko_tui.backend.cluster.question import THIS_QUESTION, question
+from ko_tui.backend.cluster.question import question
 from ko_tui.backend.crashes import (
     Crash,
     run_check,
 )
-from ko_tui.backend.finding import RANK, Severity
 from ko_tui.backend.kinds.pods import Pod
 from ko_tui.backend.model.budget import MAX_GATEWAYS, Budget, choose_pods
 from ko_tui.backend.model.model import Model
-from ko_tui.backend.objects import KubeObject
+from ko_tui.backend.network.control_plane.raft_state import are_unknown
+from ko_tui.backend.network.control_plane.subject import RaftProblem
+from ko_tui.backend.network.control_plane.summary import ControlPlane, summarize_plane
 from ko_tui.backend.source import Cancel
-from ko_tui.backend.status import central
 from ko_tui.backend.status.command_recorder import CommandRecorder
-from ko_tui.backend.status.components import read_components, read_leases
 from ko_tui.backend.status.database_updates import raft_version, update_databases
 from ko_tui.backend.status.drift import add_drift
-from ko_tui.backend.status.failed_pods import read_failed_pods
 from ko_tui.backend.status.health_check_sources import health_check_faults
-from ko_tui.backend.status.invalid_rows import invalid_row_faults
 from ko_tui.backend.status.load_balancer_pods import pending_load_balancers
 from ko_tui.backend.status.lost_endpoints import add_lost_endpoints
 from ko_tui.backend.status.model import (
@@ -45,15 +40,10 @@ from ko_tui.backend.status.model import (
     PORTS,
     Health,
 )
-from ko_tui.backend.status.node_logs import repeated_messages
 from ko_tui.backend.status.nodes import list_nodes
-from ko_tui.backend.status.placement import read_omitted_nodes
-from ko_tui.backend.status.raft_rules import check_raft
-from ko_tui.backend.status.raft_state import is_unknown
 from ko_tui.backend.status.rules import evaluate_health
 from ko_tui.backend.status.schedule import CENTRAL_COMMANDS, MAX_NODES, NodeChoice, Schedule, session_schedule
 from ko_tui.backend.status.services import add_empty_services
-from ko_tui.backend.status.southbound import add_untranslated_rows
 from ko_tui.backend.status.subjects import (
     add_checked,
     add_entered_pods,
@@ -63,10 +53,7 @@ from ko_tui.backend.status.subjects import (
 )
 from ko_tui.backend.status.suspects import faulty_nodes, node_versions, pod_versions, suspect_nodes
 from ko_tui.backend.status.timeline import record_timeline
-from ko_tui.backend.status.trends import HealthTrends
-from ko_tui.backend.status.waiting_pods import read_waiting_pods
 from ko_tui.errors import KoError
-from ko_tui.i18n import N_
 
 
 class _Part(NamedTuple):
@@ -87,7 +74,6 @@ def collect_health(
     nodes: Collection[str] = (),
     subnet: str = "",
     packets: bool = False,
-    logs: bool = True,
     inside_pods: Callable[[Endpoint], bool] | None = None,
     cancel: Cancel | None = None,
 ) -> Health:
@@ -95,11 +81,11 @@ def collect_health(
 
     ``deep`` also runs commands on ``all_nodes``, or on those that ``schedule.py`` chooses.
     ``nodes`` limits the state to these nodes, however many, and the control plane; ``subnet`` then also leaves out
-    other subnets. ``packets`` reads only what packets pass through. ``logs`` reads the logs of the nodes. A status
+    other subnets. ``packets`` reads only what packets pass through. A status
     that is ``repeated``, as each of an open screen is, follows the databases and keeps earlier results.
     ``inside_pods`` selects the pods to look into, if they are few. Raises KoError if the cluster is unreachable.
     """
-    health = Health(time.time(), cluster.namespace, central_namespace=cluster.central_namespace)
+    health = Health(time.time(), cluster.namespace)
     is_scheduled = deep and cluster.live and not (nodes or all_nodes)
     is_repeated = cluster.live and not nodes and (repeated or cluster.options.is_long_lived)
     schedule = session_schedule(cluster) if is_repeated and is_scheduled else Schedule()
@@ -109,18 +95,17 @@ def collect_health(
         cluster.prefetch_database("nb", cancel=cancel)
     recorder = CommandRecorder(cluster, schedule.commands)
     cluster = cast("Cluster", recorder)
-    central_pods = cluster.app_pods(CENTRAL, max_age=2.0)
-    central.add_pod_states(health, central_pods)
+    budget = _central_budget(cluster, schedule, packets=packets)
+    if deep and not nodes:
+        budget = replace(budget, gateways=MAX_GATEWAYS if is_scheduled else None)
     parts = [
-        *_central_parts(cluster, health, central_pods, schedule, packets=packets),
         *_logical_network_parts(cluster, health, cancel),
-        *(() if packets else _control_plane_parts(cluster, health, nodes, cancel)),
+        *(() if packets else _control_plane_parts(cluster, health, cancel)),
     ]
     if not packets:
         parts.append(
             _Part(DRIFT, partial(add_drift, cluster, health, nodes, is_repeated, cancel, subnet=subnet))
         )
-    gateways = _gateway_limit(deep=deep and not nodes, is_scheduled=is_scheduled)
     others_read = threading.Event()
 
     def choose(model: Model) -> NodeChoice:
@@ -133,9 +118,7 @@ def collect_health(
             others_read.wait()
         if not is_scheduled:
             return NodeChoice(names)
-        suspects = (
-            suspect_nodes(cluster, health, check_scope(model, nodes, subnet).problems) if must_choose else ()
-        )
+        suspects = suspect_nodes(cluster, check_scope(model, nodes, subnet).problems) if must_choose else ()
         return schedule.choose_nodes(node_versions(cluster), suspects)
 
     def read_others() -> None:
@@ -151,25 +134,28 @@ def collect_health(
             except KoError as error:  # the ports can still be checked
                 health.unread[CHASSIS] = error.what
                 choice = NodeChoice()
-            budget = Budget(frozenset(choice.due), frozenset(choice.kept), gateways=gateways)
             subjects = _Part(
                 PORTS,
-                partial(_add_subjects, model, health, nodes, subnet, budget, inside_pods, packets=packets),
+                partial(
+                    _add_subjects,
+                    model,
+                    health,
+                    nodes,
+                    subnet,
+                    replace(budget, nodes=frozenset(choice.due), kept=frozenset(choice.kept)),
+                    inside_pods,
+                    packets=packets,
+                ),
             )
-            _read_parts(
-                [subjects, *_node_parts(cluster, health, choice, cancel, logs=logs, packets=packets)],
-                health,
-                None,
-            )
+            _read_parts([subjects], health, None)
 
     _read_parts([_Part("", read_others), _Part(CHASSIS, read_nodes)], health, None)
     if not packets:  # last, since they depend on the faults of pods and on the comparison
         last = [
             _Part("EndpointSlices", partial(add_lost_endpoints, cluster, health, cancel)),
-            _Part("OVN_Northbound", partial(_add_invalid_rows, cluster, health)),
         ]
         _read_parts(last, health, cancel)
-    _mark_unknown(health)
+    health.databases_unknown = CHASSIS in health.unread or are_unknown(health.plane.members)
     health.not_queried = sum(not chassis.was_queried for chassis in health.chassis) if deep else 0
     health.oldest_seconds = schedule.oldest_seconds
     health.commands = recorder.commands()
@@ -177,12 +163,6 @@ def collect_health(
     schedule.record_trouble(_troubled_nodes(health), central=_central_is_troubled(health))
     _add_findings(cluster, health, nodes)
     return health
-
-
-def _gateway_limit(*, deep: bool, is_scheduled: bool) -> int | None:
-    if not deep:
-        return 0
-    return MAX_GATEWAYS if is_scheduled else None
 
 
 def _read_parts(parts: Sequence[_Part], health: Health, cancel: Cancel | None) -> None:
@@ -194,11 +174,6 @@ def _read_parts(parts: Sequence[_Part], health: Health, cancel: Cancel | None) -
         elif isinstance(outcome, Crash):
             health.unread[part.name] = outcome.title
             health.crashes.append(outcome)
-
-
-def _add_invalid_rows(cluster: Cluster, health: Health) -> None:
-    if DRIFT not in health.unread or health.crashes:  # a download that has failed is not repeated
-        health.faults.extend(invalid_row_faults(cluster))
 
 
 def _add_subjects(
@@ -217,37 +192,18 @@ def _add_subjects(
         pods = list(filter(inside_pods, endpoints_in_scope(model.cluster, nodes)))
     model.set_budget(replace(budget, pods=choose_pods(pods)))
     add_checked(model, health, check_scope(model, nodes, subnet, packets=packets), nodes)
+    health.plane = ControlPlane() if packets else summarize_plane(model)
     if inside_pods:
         add_entered_pods(model, health, pods)
 
 
-def _node_parts(
-    cluster: Cluster, health: Health, choice: NodeChoice, cancel: Cancel | None, *, logs: bool, packets: bool
-) -> Iterator[_Part]:
-    if choice.nodes and logs and not packets:
-        yield _Part("logs", lambda: health.faults.extend(repeated_messages(cluster, choice, cancel)))
-
-
-def _central_parts(
-    cluster: Cluster, health: Health, pods: Sequence[KubeObject], schedule: Schedule, *, packets: bool
-) -> list[_Part]:
-    """Return the parts that run commands in ovn-central. Those whose turn has not come keep their last results."""
-    costs = {"daemons": CENTRAL_COMMANDS * len(pods), "size": 1}
-    version = (pod_versions(map(Pod, pods)), raft_version(cluster, "nb"), raft_version(cluster, "sb"))
-    due = schedule.central_parts(costs, version)
-    ages = {name: THIS_QUESTION if name in due else math.inf for name in costs}
-    daemons = partial(central.query_daemons, cluster, pods, () if packets else ("nb", "sb"), ages["daemons"])
-    northd = _Part("northd", lambda: central.add_northd(health, daemons()))
+def _central_budget(cluster: Cluster, schedule: Schedule, *, packets: bool) -> Budget:
+    """Return the reads in ovn-central whose turn has come. Raises KoError."""
+    pods = cluster.app_pods(CENTRAL, max_age=2.0)
     if packets:
-        return [northd]
-    return [
-        northd,
-        _Part(N_("northbound members"), lambda: central.add_members(health, daemons(), "nb")),
-        _Part(N_("southbound members"), lambda: central.add_members(health, daemons(), "sb")),
-        _Part(
-            N_("logical flows"), partial(central.add_flow_count, cluster, health, max(ages["size"], SIZE_AGE))
-        ),
-    ]
+        return Budget(daemons=("northd",))
+    version = (pod_versions(map(Pod, pods)), raft_version(cluster, "nb"), raft_version(cluster, "sb"))
+    return Budget(due=schedule.central_parts({"daemons": CENTRAL_COMMANDS * len(pods), "size": 1}, version))
 
 
 def _logical_network_parts(cluster: Cluster, health: Health, cancel: Cancel | None) -> list[_Part]:
@@ -256,33 +212,12 @@ def _logical_network_parts(cluster: Cluster, health: Health, cancel: Cancel | No
     ]
 
 
-def _control_plane_parts(
-    cluster: Cluster, health: Health, nodes: Collection[str], cancel: Cancel | None
-) -> list[_Part]:
-    def add_components() -> None:
-        health.components += read_components(cluster)
-        health.failed_pods += read_failed_pods(cluster, health.components, nodes, cancel)
-        health.omitted += read_omitted_nodes(cluster, health.components)
+def _control_plane_parts(cluster: Cluster, health: Health, cancel: Cancel | None) -> list[_Part]:
 
     return [
-        _Part("components", add_components),
-        _Part("leases", lambda: health.leases.extend(read_leases(cluster, cancel))),
-        _Part(N_("leader endpoints"), partial(central.add_leader_endpoints, cluster, health)),
-        _Part("restore", partial(central.add_restore, cluster, health)),
-        _Part(N_("waiting pods"), lambda: health.waiting.extend(read_waiting_pods(cluster))),
-        _Part(N_("southbound rows"), partial(add_untranslated_rows, cluster, health, cancel)),
         _Part(LOAD_BALANCERS, partial(add_empty_services, cluster, health)),
         _Part(LOAD_BALANCERS, lambda: health.faults.extend(pending_load_balancers(cluster))),
-        _Part(N_("MAC bindings"), partial(central.add_mac_binding_count, cluster, health)),
     ]
-
-
-def _mark_unknown(health: Health) -> None:
-    """Mark the databases if their state is unknown."""
-    databases = (health.members.get("nb"), health.members.get("sb"))
-    health.databases_unknown = CHASSIS in health.unread or any(
-        not members or is_unknown(members) for members in databases
-    )
 
 
 def _troubled_nodes(health: Health) -> set[str]:
@@ -298,25 +233,24 @@ def _central_is_troubled(health: Health) -> bool:
     """Return whether a database or ovn-northd has a problem, or could not be read."""
     return (
         health.databases_unknown
-        or any(RANK[finding.severity] < RANK[Severity.INFO] for finding in check_raft(health))
-        or any(northd.state not in ("active", "standby") for northd in health.northd)
-        or sum(northd.state == "active" for northd in health.northd) != 1
+        or any(isinstance(problem, RaftProblem) for problem in health.checked.problems)
+        or any(northd.state not in ("active", "standby") for northd in health.plane.northd)
+        or sum(northd.state == "active" for northd in health.plane.northd) != 1
     )
 
 
 def _add_findings(cluster: Cluster, health: Health, nodes: Collection[str]) -> None:
     """Apply the rules. Only a state of the whole cluster is added to its trends and its timeline."""
     if nodes:
-        trends = HealthTrends()
         health.keep_nodes(nodes)
     else:
-        trends = cluster.cache.get("health-history", HealthTrends, max_age=math.inf).value
         health.timeline = record_timeline(cluster, health) if cluster.live else None
-    counts = trends.add(health)
     health.findings = [
         replace(finding, next_step=cluster.options.add_cluster_flags_to_advice(finding.next_step))
-        for finding in evaluate_health(health, trends)
+        for finding in evaluate_health(health)
     ]
     health.crashes = [finding for finding in health.findings if isinstance(finding, Crash)]
-    counts["findings"] = len(health.findings)
-    health.series = trends.all_series()
+    if not nodes:
+        flows = {f"openflow/{chassis.node}": chassis.flows for chassis in health.chassis}
+        cluster.trends.add({**health.plane.counts(), **flows, "findings": len(health.findings)})
+        health.series = cluster.trends.all_series()

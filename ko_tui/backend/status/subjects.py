@@ -12,6 +12,7 @@ from msgspec.structs import replace
 from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.endpoints import Endpoint
 from ko_tui.backend.cluster.lookup import endpoints_on
+from ko_tui.backend.cluster.pods import CENTRAL
 from ko_tui.backend.model.budget import Budget, has_own_netns
 from ko_tui.backend.model.checks import CheckResult, check_all, check_subjects
 from ko_tui.backend.model.model import Model
@@ -30,16 +31,31 @@ from ko_tui.backend.model.pods import INSIDE_PODS, pod_links
 from ko_tui.backend.model.ports import all_bindings
 from ko_tui.backend.model.problem import Problem, Subject
 from ko_tui.backend.model.unread import UnreadError
+from ko_tui.backend.network.control_plane.placement import OmitsNode
+from ko_tui.backend.network.control_plane.subject import (
+    Central,
+    Components,
+    NorthboundRows,
+    Northd,
+    RaftCluster,
+    Tables,
+)
+from ko_tui.backend.network.control_plane.summary import PLANE_SOURCES
+from ko_tui.backend.network.control_plane.unreached import Kubelets
 from ko_tui.backend.network.gateways.nat import GATEWAYS
+from ko_tui.backend.network.nodes.logs import NodeLogs
 from ko_tui.backend.network.nodes.registration import ChassisHost
 from ko_tui.backend.network.nodes.subject import NodeSubject
-from ko_tui.backend.network.object_checks import AUDITS, SOURCES, TOPOLOGY
+from ko_tui.backend.network.object_checks import AUDITS, OBJECT_SOURCES, TOPOLOGY
 from ko_tui.backend.network.ports.subject import Nic, Port, needs_port
 from ko_tui.backend.source import ForbiddenError, NotInSnapshotError, advice_for_inconclusive
 from ko_tui.backend.status.model import CHASSIS, NODE_CONDITIONS, PORTS, TUNNELS, ChassisHealth, Health
 from ko_tui.i18n import tr
 
+_CONTROL_PLANE = (RaftCluster, Northd, Central, Components, NorthboundRows, Tables, Kubelets)
 _ALL_SUBJECTS: tuple[type[Subject], ...] = (
+    *_CONTROL_PLANE,
+    NodeLogs,
     NodeSubject,
     ChassisHost,
     Nic,
@@ -53,7 +69,8 @@ _PARTS = {
     "Node": NODE_CONDITIONS,
     OPEN_VSWITCH: TUNNELS,
     INSIDE_PODS: INSIDE_PODS,
-    **SOURCES,
+    **{source: source for source in (*PLANE_SOURCES, "logs")},
+    **OBJECT_SOURCES,
 }
 """The name in ``Health.unread`` by the source of a fact. Any other is PORTS."""
 
@@ -83,7 +100,9 @@ def check_scope(model: Model, nodes: Collection[str], subnet: str, *, packets: b
     with suppress(UnreadError):  # the checks of the nodes report it
         subjects += ChassisHost.all(model)
         subjects += (Port.named(port.name) for port in all_bindings(model).ports.values() if port.type)
-    result = check_subjects(model, subjects, types=TOPOLOGY if packets else TOPOLOGY + AUDITS)
+    subjects += (NodeLogs(node, node) for node in nodes if not packets)
+    types = (Northd, Kubelets, *TOPOLOGY) if packets else (*_CONTROL_PLANE, *TOPOLOGY, *AUDITS)
+    result = check_subjects(model, subjects, types=types)
     return replace(
         result, problems=[item for item in result.problems if not _is_out_of_scope(item, nodes, subnet)]
     )
@@ -92,10 +111,14 @@ def check_scope(model: Model, nodes: Collection[str], subnet: str, *, packets: b
 def _is_out_of_scope(problem: Problem, nodes: Collection[str], subnet: str) -> bool:
     """Return whether a problem concerns only another node, or another subnet."""
     subject = problem.subject
+    if isinstance(problem, OmitsNode):
+        return problem.node not in nodes
+    if not isinstance(subject, TOPOLOGY + AUDITS):
+        return False
     kind = subject.owner.kind if subject.owner else ""
-    node = subject.name if kind == "Node" and not subject.node else subject.node
+    node = subject.name if kind == "Node" else subject.node
     own = subject.name if kind == "Subnet" else problem.facts().get("subnet", subnet)
-    return (node not in ("", *nodes) and not isinstance(subject, ChassisHost)) or subnet not in ("", own)
+    return node not in ("", *nodes) or subnet not in ("", own)
 
 
 def endpoints_in_scope(cluster: Cluster, nodes: Collection[str]) -> Sequence[Endpoint]:
@@ -115,7 +138,7 @@ def add_checked(model: Model, health: Health, result: CheckResult, nodes: Collec
     for error in result.errors:
         # The comparison reports the pods that may not be listed, and ``pods_not_read`` those that may not be entered.
         is_reported = not error.is_error and error.source in ("Pod", INSIDE_PODS, GATEWAYS)
-        if not is_reported and error.node not in silent:
+        if not is_reported and error.node not in silent and error.source != CENTRAL:  # see ``Unreached``
             health.unread[_PARTS.get(error.source, PORTS)] = error.reason
 
 

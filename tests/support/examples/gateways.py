@@ -57,8 +57,8 @@ def _recorded(name: str, saved: str) -> str:
 
 def _empty_router(cluster: ChangedCluster) -> None:
     cluster.set("Logical_Router", "ovn-cluster", policies=["set", []])
-    template = {"spec": {"containers": [{"name": "kube-ovn-controller", "image": "kube-ovn:v1.13.0"}]}}
-    cluster.patch_object("Deployment", "kube-system/kube-ovn-controller", spec={"template": template})
+    for pod in cluster.session.app_pods("kube-ovn-controller"):  # a release whose rows are not compared
+        cluster.patch_object("Pod", pod.key, spec={"containers": [{"image": "kube-ovn:v1.13.0"}]})
 
 
 def _allow_vip(cluster: ChangedCluster) -> None:

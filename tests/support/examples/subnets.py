@@ -24,7 +24,11 @@ def _exclude(cluster: ChangedCluster) -> None:
     for name in ("web-0", "web-1"):
         patched("IP", f"{name}.default")(cluster)
         owners = [{"kind": "ReplicaSet", "uid": "web"}]
-        cluster.patch_object("Pod", f"default/{name}", metadata={"ownerReferences": owners})
+        cluster.patch_object(
+            "Pod",
+            f"default/{name}",
+            metadata={"ownerReferences": owners, "annotations": {"ovn.kubernetes.io/ip_pool": ""}},
+        )
 
 
 def _duplicate(cluster: ChangedCluster) -> None:

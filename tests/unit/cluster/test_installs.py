@@ -127,7 +127,7 @@ def test_pods(clusters: Clusters, install: str, states: dict[str, str]) -> None:
 
 
 def test_images_with_digests_have_their_tags_as_versions(clusters: Clusters) -> None:
-    components = collect_health(clusters["cilium"], deep=False).components
+    components = collect_health(clusters["cilium"], deep=False).plane.components
     assert {version for component in components for version in component.versions} == {"v1.16.2"}
 
 
@@ -135,8 +135,12 @@ def test_a_hosted_central_and_the_nodes_are_both_found(clusters: Clusters) -> No
     cluster = clusters["kube-proxy"]
     assert {pod.namespace for pod in cluster.app_pods(CENTRAL, CNI)} == {"hcp", "kube-system"}
     health = collect_health(cluster, deep=False)
-    assert (health.namespace, health.central_namespace, health.findings) == ("kube-system", "hcp", [])
-    assert (health.components[0].kind, len(health.members["nb"]), len(health.endpoints)) == (
+    assert (health.namespace, health.plane.namespace, health.findings) == ("kube-system", "hcp", [])
+    assert (
+        health.plane.components[0].kind,
+        len(health.plane.members["nb"]),
+        len(health.plane.endpoints),
+    ) == (
         "StatefulSet",
         3,
         3,

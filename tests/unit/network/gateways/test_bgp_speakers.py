@@ -9,8 +9,8 @@ import pytest
 from ko_tui.backend.model.budget import Budget
 from ko_tui.backend.model.checks import check_all
 from ko_tui.backend.model.model import Model
+from ko_tui.backend.network.control_plane.workloads import all_components
 from ko_tui.backend.network.gateways.bgp import BGP_SPEAKERS, BgpSpeaker, FewerBgpSessions, parse_neighbors
-from ko_tui.backend.status.components import read_components
 from tests.changed_rows import ChangedCluster
 from tests.recorded_objects import ObjectSource, cluster_of, stuck_objects
 from tests.support.examples.gateways import add_speaker
@@ -64,5 +64,5 @@ def test_a_speaker_that_is_down_is_a_component_without_pods(label: str) -> None:
         "status": {"desiredNumberScheduled": 2, "numberAvailable": 1},
     }
     objects = [*stuck_objects()["ip-reserved"].after.objects.values(), pod, daemon_set]
-    speaker = read_components(cluster_of(ObjectSource(objects)))[-1]
+    speaker = all_components(Model(cluster_of(ObjectSource(objects))))[-1]
     assert speaker.name == name and speaker.lacks_pods and speaker.down and speaker.down[0] == "speaker-1"

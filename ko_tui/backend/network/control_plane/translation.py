@@ -2,27 +2,30 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Collection, Iterator, Mapping, Sequence
 from operator import is_
 from typing import NamedTuple
 
 from ko_tui.backend.cluster.clock import cluster_now
-from ko_tui.backend.cluster.connection import Cluster
+from ko_tui.backend.cluster.connection import ROWS_AGE, Cluster
 from ko_tui.backend.database_log.files import LargeLog, NoHistory
 from ko_tui.backend.database_log.log import read_database_log
-from ko_tui.backend.drift.southbound import (
+from ko_tui.backend.finding import Severity
+from ko_tui.backend.guard.modes import STRICT
+from ko_tui.backend.model.facts import fact
+from ko_tui.backend.model.model import Model
+from ko_tui.backend.model.problem import Problem
+from ko_tui.backend.network.control_plane.southbound import (
     Mismatch,
     SouthboundRows,
     compared_tables,
     mismatches,
     read_southbound,
 )
-from ko_tui.backend.guard.modes import STRICT
-from ko_tui.backend.model.settling import lasting
-from ko_tui.backend.source import Cancel, NotInSnapshotError
-from ko_tui.backend.status.faults import make_fault
-from ko_tui.backend.status.model import Health
-from ko_tui.i18n import tr
+from ko_tui.backend.network.control_plane.subject import NorthboundRows
+from ko_tui.backend.progress import current_cancel
+from ko_tui.backend.source import NotInSnapshotError
+from ko_tui.i18n import N_, tr
 
 NORTHD_DELAY = 30.0  # seconds; a full run of ovn-northd takes about 10 in a large cluster
 MAX_LOG_MB = 32
@@ -38,44 +41,69 @@ class _Comparison(NamedTuple):
     unchecked: str = ""
 
 
-class _Suspect(NamedTuple):
-    key: str
-    identity: Mismatch
-    delay: float = 1.0  # seconds; the log already covers NORTHD_DELAY
+class Translation(NamedTuple):
+    """The ``differing`` rows, each with its table, and the ``overdue`` ones; or why they are ``unchecked``."""
+
+    differing: Collection[str] = ()
+    overdue: Mapping[str, Mismatch] = {}
+    unchecked: str = ""
 
 
-def add_untranslated_rows(cluster: Cluster, health: Health, cancel: Cancel | None = None) -> None:
-    """Add a fault for each northbound row whose southbound rows have differed for NORTHD_DELAY. Raises KoError.
+class Untranslated(Problem, frozen=True):
+    key = "northd.untranslated"
+    severity = Severity.CRITICAL
+    title = N_("ovn-northd has not translated {name}")
+    many = N_("ovn-northd has not translated {count} northbound rows")
+    evidence = "{seen}"
+    advice = N_("See the log of the active ovn-northd in its ovn-central pod: /var/log/ovn/ovn-northd.log")
+    effect = N_("The nodes do not get these changes: policies, Services and ports keep their old state.")
+    is_central = True
+    delay = (
+        1.0  # the southbound rows can be newer than the northbound copy; its log already covers NORTHD_DELAY
+    )
+    name: str
+    table: str
+    seen: str
 
-    Other rows that differ are in progress, or not checked.
-    """
+    @property
+    def label(self) -> str:
+        return self.name
+
+
+@NorthboundRows.check
+def check_translated(model: Model, rows: NorthboundRows) -> Iterator[Problem]:
+    """Check that no southbound rows have differed from their northbound row for NORTHD_DELAY."""
+    for name, mismatch in translation_state(model).overdue.items():
+        yield Untranslated(rows, name, mismatch.table, _describe(mismatch))
+
+
+@fact(N_("southbound rows"))
+def translation_state(model: Model) -> Translation:
+    """Return the northbound rows whose southbound rows differ."""
     try:
-        comparison = cluster.cache.get(
-            _FIRST_SEEN, lambda: _compare(cluster, cancel), max_age=NORTHD_DELAY
+        comparison = model.cluster.cache.get(
+            _FIRST_SEEN, lambda: _compare(model), max_age=model.max_age(NORTHD_DELAY)
         ).value
     except NotInSnapshotError:  # a file with one database
-        return
+        return Translation()
     if comparison.unchecked:
-        health.southbound_unchecked = comparison.unchecked
-        return
+        return Translation(unchecked=comparison.unchecked)
+    rows = {mismatch: f"{mismatch.table} {mismatch.name}" for mismatch in sorted(comparison.first_seen)}
     start = comparison.time - NORTHD_DELAY
-    overdue = sorted(mismatch for mismatch, time in comparison.first_seen.items() if time <= start)
-    by_row = {f"{mismatch.table} {mismatch.name}": mismatch for mismatch in overdue}
-    health.faults.extend(
-        make_fault("northd.untranslated", row, _describe(mismatch), about="", table=mismatch.table)
-        for row, mismatch in by_row.items()
+    return Translation(
+        set(rows.values()),
+        {row: mismatch for mismatch, row in rows.items() if comparison.first_seen[mismatch] <= start},
     )
-    differing = {f"{mismatch.table} {mismatch.name}" for mismatch in comparison.first_seen}
-    health.being_translated = sorted(differing - by_row.keys())
 
 
-def _compare(cluster: Cluster, cancel: Cancel | None) -> _Comparison:
+def _compare(model: Model) -> _Comparison:
     """Return the next comparison. Only the first needs the log, to find which mismatches are old."""
+    cluster = model.cluster
     previous: _Comparison = cached.value if (cached := cluster.cache.peek(_FIRST_SEEN)) else _Comparison()
-    northbound = cluster.replica("nb", cancel=cancel).value
+    northbound = cluster.replica("nb", cancel=current_cancel(), max_age=model.max_age(ROWS_AGE)).value
     if northbound.doubt:
         return previous._replace(unchecked=northbound.doubt)
-    southbound = read_southbound(cluster)
+    southbound = read_southbound(cluster, model.max_age(ROWS_AGE))
     now = cluster_now(cluster)
     tables = compared_tables(northbound.database, southbound)
     if previous.tables and all(map(is_, tables, previous.tables)):
@@ -84,20 +112,20 @@ def _compare(cluster: Cluster, cancel: Cancel | None) -> _Comparison:
     known = previous.first_seen
     unchecked = ""
     if current and not previous.tables:
-        overdue, unchecked = _overdue(cluster, current, southbound, cancel)
-        known = dict.fromkeys(_confirmed(cluster, overdue, cancel), 0.0)
+        overdue, unchecked = _overdue(cluster, current, southbound)
+        known = dict.fromkeys(overdue, 0.0)
     return _Comparison(now, {mismatch: known.get(mismatch, now) for mismatch in current}, tables, unchecked)
 
 
 def _overdue(
-    cluster: Cluster, current: set[Mismatch], southbound: SouthboundRows, cancel: Cancel | None
+    cluster: Cluster, current: set[Mismatch], southbound: SouthboundRows
 ) -> tuple[list[Mismatch], str]:
     """Return the mismatches that no recent northbound transaction explains, or why that is unknown."""
     unknown_age = tr("Some rows differ, but the log of the NB database does not show for how long.")
     if cluster.live and cluster.options.mode == STRICT:  # which does not allow reading the log
         return [], ""
     try:
-        history = read_database_log(cluster, "nb", limit=MAX_LOG_MB, cancel=cancel).history
+        history = read_database_log(cluster, "nb", limit=MAX_LOG_MB, cancel=current_cancel()).history
     except (LargeLog, NoHistory):  # on a live cluster, a later comparison decides
         return [], "" if cluster.live else unknown_age
     start = cluster_now(cluster) - NORTHD_DELAY
@@ -111,20 +139,6 @@ def _overdue(
         for mismatch in current & mismatches(recent.begin, southbound)
         if (mismatch.member.partition("=")[0] or mismatch.name).encode() not in written
     ], ""
-
-
-def _confirmed(cluster: Cluster, overdue: Sequence[Mismatch], cancel: Cancel | None) -> Sequence[Mismatch]:
-    """Return those that a second reading shows too. The southbound rows can be newer than the copy and its log."""
-    if not cluster.live or not overdue:
-        return overdue
-
-    def read_again(suspects: Sequence[_Suspect]) -> list[_Suspect]:
-        northbound = cluster.database("nb", cancel=cancel, max_age=0.0)
-        current = mismatches(northbound, read_southbound(cluster, max_age=0.0))
-        return [suspect for suspect in suspects if suspect.identity in current]
-
-    suspects = [_Suspect(mismatch.table, mismatch) for mismatch in overdue]
-    return [suspect.identity for suspect in lasting(suspects, read_again, cancel)]
 
 
 def _describe(mismatch: Mismatch) -> str:
