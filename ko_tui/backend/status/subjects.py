@@ -101,7 +101,9 @@ def check_scope(model: Model, nodes: Collection[str], subnet: str, *, packets: b
         subjects += ChassisHost.all(model)
         subjects += (Port.named(port.name) for port in all_bindings(model).ports.values() if port.type)
     subjects += (NodeLogs(node, node) for node in nodes if not packets)
-    types = (Northd, Kubelets, *TOPOLOGY) if packets else (*_CONTROL_PLANE, *TOPOLOGY, *AUDITS)
+    types: Sequence[type[Subject]] = (
+        (Northd, Kubelets, *TOPOLOGY) if packets else (*_CONTROL_PLANE, *TOPOLOGY, *AUDITS)
+    )
     result = check_subjects(model, subjects, types=types)
     return replace(
         result, problems=[item for item in result.problems if not _is_out_of_scope(item, nodes, subnet)]
