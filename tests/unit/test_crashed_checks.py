@@ -59,10 +59,10 @@ def keys(findings: list[Finding]) -> set[str]:
 @pytest.mark.parametrize(
     ("command", "function"),
     [
-        ("map", "status.routing._route_faults"),
-        ("pods dhcp-pod", "status.routing._route_faults"),
+        ("map", "network.gateways.routes._faulty_routes"),
+        ("pods dhcp-pod", "network.gateways.routes._faulty_routes"),
         ("pods dhcp-pod", "inventory.port_states._trace_targets"),
-        ("why default/client", "status.routing._route_faults"),
+        ("why default/client", "network.gateways.routes._faulty_routes"),
         ("why default/client", "inventory.port_states.pod_drift"),
         ("why default/client", "network.ports.inside.may_enter"),
         ("why default/client", "reach.tracer.plan_between"),
@@ -117,7 +117,7 @@ def test_no_source_reaches_a_service_by_a_crashed_trace(
 
 
 def test_no_pod_has_a_tick(demo: EditableDemo, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(collect, "routing_faults", fail)
+    monkeypatch.setattr("ko_tui.backend.network.gateways.routes.router_rows", fail)
     states = read_states(demo.open(), only={"default/dhcp-pod", "vpc2/tenant-b"})
     assert states["default/dhcp-pod"].key == CRASHED
     assert states["vpc2/tenant-b"].severity is Severity.CRITICAL
@@ -127,11 +127,7 @@ def test_no_pod_has_a_tick(demo: EditableDemo, monkeypatch: pytest.MonkeyPatch) 
 @pytest.mark.parametrize(
     "part",
     [
-        "central.add_northd",
-        "central.add_members",
-        "central.add_leader_endpoints",
-        "read_components",
-        "read_leases",
+        "summarize_plane",
         "add_checked",
         "check_scope",
         "add_drift",
@@ -159,7 +155,7 @@ def test_a_status_without_other_findings_is_unknown(
 def test_refreshes_write_one_report(
     demo: EditableDemo, monkeypatch: pytest.MonkeyPatch, errors: list[Exception]
 ) -> None:
-    monkeypatch.setattr(collect, "routing_faults", fail)
+    monkeypatch.setattr("ko_tui.backend.network.gateways.routes.router_rows", fail)
     session = demo.open()
     for _ in range(3):
         entries = assess(read_overview(session), StatusObservations()).entries

@@ -85,6 +85,8 @@ class TypedObject(Struct, HasMetadata, frozen=True, gc=False):
     resource: ClassVar[Resource]
     aliases: ClassVar[Sequence[str]] = ()
     references: ClassVar[Sequence[ReferenceField]] = ()
+    unready_effect: ClassVar[str] = ""
+    fails_at_once: ClassVar[bool] = False  # it is unready only after an error, so a new one needs no time
 
     raw: KubeObject
     metadata: Metadata = Metadata()
@@ -135,6 +137,20 @@ class TypedObject(Struct, HasMetadata, frozen=True, gc=False):
     def is_ready(self) -> bool:
         """Whether its status shows that it is in effect; True for a kind that does not report that."""
         return True
+
+    @property
+    def failed_condition(self) -> StatusCondition | None:
+        """The first Ready or Validated condition that is false."""
+        for condition in self.conditions:
+            if condition.type in ("Ready", "Validated") and condition.status == "False":
+                return condition
+        return None
+
+    @property
+    def unready_reason(self) -> str:
+        """Why it is not ready, if its status shows that."""
+        failed = self.failed_condition
+        return ": ".join(filter(None, (failed.node, failed.reason, failed.message))) if failed else ""
 
     @property
     def vpc(self) -> str:

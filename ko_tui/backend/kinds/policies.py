@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from ko_tui.backend.kinds.base import Part, ReferenceField, TypedObject
 from ko_tui.backend.source import NETWORK_POLICIES, SECURITY_GROUPS, Resource
+from ko_tui.i18n import N_, tr
 
 
 def _cluster_policy(version: str, plural: str) -> Resource:
@@ -41,6 +42,7 @@ class SecurityGroupStatus(Part, frozen=True):
 
 class SecurityGroup(TypedObject, frozen=True):
     resource = SECURITY_GROUPS
+    unready_effect = N_("Its pods still use older rules.")
     aliases = ("sg",)
     references = (
         ReferenceField(
@@ -65,3 +67,7 @@ class SecurityGroup(TypedObject, frozen=True):
     @property
     def is_ready(self) -> bool:
         return not self.unsynced_directions
+
+    @property
+    def unready_reason(self) -> str:
+        return tr("not applied: {rules}", rules=", ".join(self.unsynced_directions))

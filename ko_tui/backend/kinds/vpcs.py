@@ -69,6 +69,7 @@ class VpcStatus(Part, frozen=True):
 
 class Vpc(TypedObject, frozen=True):
     resource = VPCS
+    unready_effect = N_("Its recent changes are not in effect.")
     references = (
         ReferenceField(
             "defaultSubnet", "Subnet", N_("New pods in its namespaces get another subnet, or none.")
@@ -117,6 +118,7 @@ class VpcDnsStatus(Part, frozen=True):
 
 class VpcDns(TypedObject, frozen=True):
     resource = kube_ovn("vpc-dnses")
+    unready_effect = N_("It provides no DNS in its VPC.")
     references = (ReferenceField("vpc", "Vpc"), ReferenceField("subnet", "Subnet"))
 
     spec: VpcDnsSpec = VpcDnsSpec()
@@ -165,6 +167,7 @@ class EgressGatewayStatus(Part, frozen=True):
 
 class VpcEgressGateway(TypedObject, frozen=True):
     resource = kube_ovn("vpc-egress-gateways", namespaced=True)
+    unready_effect = N_("Pods that use it have no external network.")
     references = (
         ReferenceField("vpc", "Vpc"),
         ReferenceField("internalSubnet", "Subnet"),

@@ -2,22 +2,30 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+from collections.abc import Collection, Iterable
+from typing import Literal
 
 from msgspec import Struct
 
 from ko_tui.backend.cluster.endpoints import Endpoint
 
 MAX_POD_EXECS = 50  # up to which all pods are read
+MAX_GATEWAYS = 8  # each takes three or four execs
 MAX_UNREADY = 8  # pods that are read otherwise: one without its address fails the kubelet's network probes
 
 
 class Budget(Struct, frozen=True):
-    """The ``nodes`` to query, those whose earlier results are ``kept``, and the keys of the ``pods`` to look into."""
+    """The ``nodes`` to query, those whose earlier results are ``kept``, and the keys of the ``pods`` to look into.
+
+    ``daemons`` are those that are queried in ovn-central. Of the reads there, only the ``due`` ones are repeated.
+    """
 
     nodes: frozenset[str] = frozenset()
     kept: frozenset[str] = frozenset()
     pods: frozenset[str] = frozenset()
+    daemons: tuple[Literal["northd", "nb", "sb"], ...] = ("northd", "nb", "sb")
+    due: Collection[str] = ("daemons", "size")
+    gateways: int | None = 0  # how many pods of NAT gateways are read; None for all
 
 
 def has_own_netns(nic: Endpoint) -> bool:

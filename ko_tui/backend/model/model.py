@@ -11,6 +11,8 @@ from math import inf
 from sys import intern
 from typing import Any, Generic, TypeVar, cast
 
+from msgspec.structs import replace
+
 from ko_tui.backend.cluster.connection import ROWS_AGE, Cluster
 from ko_tui.backend.cluster.controller import controller_flags, controller_release
 from ko_tui.backend.cluster.pods import DEFAULT_NAMESPACE
@@ -133,6 +135,7 @@ class Model:
         self.settled: dict[
             Hashable, bool | UnreadError
         ] = {}  # whether a difference has lasted, by its identity
+        self.is_updated = False
         self._northbound = database
         self._is_fresh = is_fresh
         self._facts: dict[_Call, Any] = {}
@@ -191,6 +194,10 @@ class Model:
         if self.budget is not None and node in self.budget.kept:
             return inf
         return self.max_age(usual) if self._is_narrow else THIS_QUESTION
+
+    def central_max_age(self, read: str, usual: float) -> float:
+        """Return :meth:`max_age` for a read in ovn-central; see ``Budget.due``."""
+        return self.max_age(usual) if self.budget is None or read in self.budget.due else inf
 
     def may_query(self, node: str) -> bool:
         """Return whether the model has the output of commands on a node."""
@@ -406,8 +413,11 @@ class Model:
         The results of nodes are kept until :meth:`set_budget`. Return the outdated reads, and the keys that changed.
         """
         self.settled = {}
+        self.is_updated = True
         if self.budget is not None:
-            self.budget = Budget(kept=self.budget.nodes | self.budget.kept, pods=self.budget.pods)
+            self.budget = replace(
+                self.budget, nodes=frozenset(), kept=self.budget.nodes | self.budget.kept, due=()
+            )
         outdated: Reads = set()
         changed: dict[str, set[str]] = {}
         for kind, store in self._stores.items():

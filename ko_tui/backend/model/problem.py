@@ -102,6 +102,8 @@ class Problem(Struct, frozen=True):
     """Whether it changes what the logical flows do, so that it can be the reason for their drop."""
     is_central: ClassVar[bool] = False
     """Whether it is in what kube-ovn-controller or ovn-northd writes, so that no fault of its node causes it."""
+    is_shared: ClassVar[bool] = False
+    """Whether it can explain the problems of subjects that do not depend on its own."""
     delay: ClassVar[float] = 0.0
     """For a difference between two sources: the seconds that the responsible daemon needs. See ``settling.py``."""
 
@@ -148,6 +150,11 @@ class Problem(Struct, frozen=True):
     def nodes(self) -> Sequence[str]:
         """The nodes that it concerns."""
         return (self.subject.node,) if self.subject.node else ()
+
+    @property
+    def awaits_address(self) -> str:
+        """The node or pod that has this problem for as long as it gets no address, or ""."""
+        return ""
 
     def facts(self) -> dict[str, object]:
         """Return the values for its texts and for JSON."""

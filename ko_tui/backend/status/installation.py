@@ -8,10 +8,10 @@ from collections.abc import Sequence
 from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.controller import controller_flags
 from ko_tui.backend.cluster.pods import CONTROLLER, tool_container
+from ko_tui.backend.cluster.rollout_state import rollout_of
 from ko_tui.backend.finding import Finding, make_finding
 from ko_tui.backend.kinds.pods import Pod
 from ko_tui.backend.kinds.registry import KUBE_OVN_KINDS
-from ko_tui.backend.operations.rollout import rollout_of
 from ko_tui.backend.source import (
     CRDS,
     DAEMONSETS,
@@ -116,9 +116,7 @@ def check_default_vpc(cluster: Cluster) -> list[Finding]:
         routes = len(many(router["static_routes"]))
         if policies and routes:  # otherwise the status has a finding
             checks.append(
-                make_finding(
-                    "router.policies", "ok", name=flags.cluster_router, policies=policies, routes=routes
-                )
+                make_finding("router.policies", name=flags.cluster_router, policies=policies, routes=routes)
             )
     for switch in cluster.rows(
         "nb", "Logical_Switch", ("name", "load_balancer"), record=flags.default_ls

@@ -25,6 +25,10 @@ class Missing(PortProblem, frozen=True):
     evidence = N_("the SB database lacks {port}")
     advice = N_("Find the cause and its fix: ko-tui why {name}")
 
+    @property
+    def awaits_address(self) -> str:
+        return self.subject.name.removeprefix("node//")
+
     def affects(self, path: PacketPath) -> bool:
         return True
 

@@ -1,0 +1,402 @@
+"""Read what the gateway pod of a VPC does with a packet: its NAT rules, its routes, and whether it forwards.
+
+A VpcNatGateway translates with iptables (kube-ovn dist/images/vpcnatgateway/nat-gateway.sh). A VpcEgressGateway
+masquerades (dist/images/init-vpc-egress-gateway.sh). The functions raise ClusterError unless noted otherwise.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from contextlib import suppress
+from functools import partial
+from math import inf
+
+from msgspec import Struct
+from msgspec.structs import replace
+
+from ko_tui.backend.cluster.all_nodes import map_parallel
+from ko_tui.backend.cluster.connection import Cluster
+from ko_tui.backend.cluster.pods import tool_container
+from ko_tui.backend.cluster.routes import interface_by_routes, parse_links, route_to
+from ko_tui.backend.cluster.runner import CommandRun
+from ko_tui.backend.cluster.tool_errors import ToolFailedError, require_success
+from ko_tui.backend.kinds.base import ObjectT
+from ko_tui.backend.kinds.nat_gateways import (
+    IptablesDnatRule,
+    IptablesEIP,
+    IptablesFIPRule,
+    IptablesRule,
+    IptablesSnatRule,
+)
+from ko_tui.backend.kinds.pods import Pod
+from ko_tui.backend.model.model import Model
+from ko_tui.backend.objects import KubeObject
+from ko_tui.backend.source import PODS, Cancel, NotInSnapshotError, ProgramStartError
+from ko_tui.errors import ClusterError, KoError
+from ko_tui.i18n import tr
+from ko_tui.ovn.addresses import in_networks, parse_networks
+from ko_tui.ovn.output.nat_rules import NatPacket, NatRule, read_rules, read_shared_rules, translating_rule
+from ko_tui.ovn.packet import split_port
+
+NAT_GATEWAY = "VpcNatGateway"
+FROM_VPC = 0x1  # the mark of a packet that came from the VPC
+MAX_AGE = 10.0  # seconds for which rules and routes are cached
+MAX_SAVED = 20  # gateways in a snapshot; each takes about seven execs
+_SHOW_ROUTES = ("ip", "-j", "route", "show", "table", "all")
+_NAT_LABEL = "ovn.kubernetes.io/vpc-nat-gw"
+_EGRESS_LABEL = "ovn.kubernetes.io/vpc-egress-gateway"
+_KIND_BY_LABEL = {_NAT_LABEL: NAT_GATEWAY, _EGRESS_LABEL: "VpcEgressGateway"}
+
+
+class GatewayPass(Struct, frozen=True):
+    """What a gateway pod does with the packet ``flow``. If ``error`` is set, its rules could not be read.
+
+    ``dnat`` and ``snat`` are the rules that translate the packet. For ``interface`` see :func:`interface_to`.
+    ``backend_problem`` is why the packet cannot be sent to the address of the DNAT rule. ``missing_address`` is that
+    of the SNAT rule, if the pod lacks it. Without ``is_read``, the rules are only those that its objects request;
+    with ``is_unsaved``, the pod may have had others.
+    """
+
+    kind: str
+    pod: KubeObject
+    flow: NatPacket
+    error: str = ""
+    dnat: NatRule | None = None
+    snat: NatRule | None = None
+    interface: str | None = None
+    forwards: bool = True
+    is_read: bool = False
+    is_unsaved: bool = False
+    missing_address: str = ""
+    backend_problem: str = ""
+
+    @property
+    def name(self) -> str:
+        return self.pod.key
+
+    @property
+    def is_known(self) -> bool:
+        return not self.error
+
+
+def gateway_behind(cluster: Cluster, port: str) -> tuple[str, KubeObject] | None:
+    """Return kind and pod if a logical port belongs to a gateway of a VPC. Never raises."""
+
+    def find() -> tuple[str, KubeObject] | None:
+        name, _, namespace = port.rpartition(".")
+        if not name:  # the port of a node
+            return None
+        # Most ports are not those of a gateway, and some are not those of a pod at all.
+        with suppress(KoError):
+            pod = cluster.source.get(PODS, namespace, name)
+            return next(
+                ((_KIND_BY_LABEL[label], pod) for label in pod.labels if label in _KIND_BY_LABEL), None
+            )
+        return None
+
+    return cluster.cache.get(("gateway", port), find, max_age=MAX_AGE).value
+
+
+def read_gateway_pass(
+    cluster: Cluster, kind: str, pod: KubeObject, flow: NatPacket, cancel: Cancel | None = None
+) -> GatewayPass:
+    """Return what a gateway does with a packet from its VPC."""
+    family = 6 if ":" in flow.destination else 4
+    cluster.pool.submit(interface_to, cluster, pod, flow.destination, cancel)  # while the rules are read
+    forwards = cluster.pool.submit(_forwards, cluster, pod, family, cancel)
+    rules = read_nat_rules(cluster, pod, family, cancel)
+    dnat = translating_rule(rules, "PREROUTING", flow)
+    translated = flow
+    if dnat is not None:
+        translated = replace(flow, destination=split_port(dnat.to[0])[0], asked=flow.destination)
+    interface = interface_to(cluster, pod, translated.destination, cancel)
+    snat = translating_rule(rules, "POSTROUTING", replace(translated, interface=interface or ""))
+    return GatewayPass(
+        kind,
+        pod,
+        flow,
+        dnat=dnat,
+        snat=snat,
+        interface=interface,
+        forwards=forwards.result(),
+        is_read=is_readable(cluster, pod),
+        is_unsaved=_is_unsaved(cluster, pod),
+        missing_address=missing_address(cluster, pod, snat.to[0], cancel) if snat and snat.to else "",
+    )
+
+
+def is_readable(cluster: Cluster, pod: KubeObject) -> bool:
+    """Return whether the state of a gateway's pod can be read: the cluster is live, or its snapshot has it."""
+
+    def is_saved() -> bool:
+        try:
+            _read_pod(cluster, pod)
+        except NotInSnapshotError:
+            return False
+        return True
+
+    return cluster.live or cluster.cache.get(("saved gateway", pod.key), is_saved, max_age=inf).value
+
+
+def unsaved_gateway(cluster: Cluster, port: str) -> str:
+    """Return the key of the gateway pod behind a port if its state cannot be read; otherwise ""."""
+    gateway = None if cluster.live else gateway_behind(cluster, port)
+    return gateway[1].key if gateway and _is_unsaved(cluster, gateway[1]) else ""
+
+
+def _is_unsaved(cluster: Cluster, pod: KubeObject) -> bool:
+    """Return whether a recorded state lacks a gateway's pod. A copy for what-if predicts its rules from the objects."""
+    return bool(cluster.info.taken_at) and not is_readable(cluster, pod)
+
+
+def gateway_pods(cluster: Cluster, kind: str) -> list[KubeObject]:
+    """Return the running pods of a kind of gateway, the last started first."""
+    label = _NAT_LABEL if kind == NAT_GATEWAY else _EGRESS_LABEL
+    pods = map(Pod, cluster.source.list(PODS, label_selector=label).items)
+    running = [pod.raw for pod in pods if pod.is_running and not pod.metadata.deletion_timestamp]
+    return sorted(running, key=started_at, reverse=True)
+
+
+def started_at(pod: KubeObject) -> str:
+    """Return when a container of a pod last started. After a reboot of its node, the pod has no NAT rules."""
+    starts = (status.started_at for status in Pod(pod).container_statuses if status.state == "running")
+    return max([pod.metadata.creation_timestamp, *starts])
+
+
+def record_gateways(cluster: Cluster, cancel: Cancel | None = None) -> None:
+    """Run the commands that a trace through a gateway needs, so that a snapshot has their output."""
+    pods = [pod for kind in _KIND_BY_LABEL.values() for pod in gateway_pods(cluster, kind)]
+    outcomes = list(map_parallel(pods[:MAX_SAVED], partial(_read_pod, cluster), cancel=cancel))
+    for _, outcome in outcomes:
+        if isinstance(outcome, KoError):
+            raise outcome
+
+
+def _read_pod(cluster: Cluster, pod: KubeObject) -> None:
+    """Read the addresses, routes, settings and rules of a gateway's pod. A VpcNatGateway has no IPv6 rules."""
+    read_addresses(cluster, pod)
+    _run(cluster, pod, None, *_SHOW_ROUTES)
+    for family in (4, 6):
+        _run(cluster, pod, None, *_show_forwarding(family))
+    pod_rules(cluster, pod, 4, None)
+    if _EGRESS_LABEL in pod.labels:
+        with suppress(
+            ToolFailedError
+        ):  # the kernel may have no IPv6; a trace that needs these rules reports that
+            pod_rules(cluster, pod, 6, None)
+
+
+def read_addresses(
+    cluster: Cluster, pod: KubeObject, cancel: Cancel | None = None, max_age: float = MAX_AGE
+) -> set[str]:
+    """Return the addresses of the interfaces that are up in a gateway's pod."""
+
+    def read() -> set[str]:
+        links = parse_links(require_success(_run(cluster, pod, cancel, "ip", "addr", "show")).stdout)
+        return {address for link in links for address in link.addresses}
+
+    return cluster.cache.get(("gateway addresses", pod.key), read, max_age=max_age).value
+
+
+def missing_address(cluster: Cluster, pod: KubeObject, address: str, cancel: Cancel | None = None) -> str:
+    """Return an EIP if the pod of its VpcNatGateway is known to lack it; otherwise ""."""
+    is_known = _NAT_LABEL in pod.labels and is_readable(cluster, pod)
+    return address if is_known and address not in read_addresses(cluster, pod, cancel) else ""
+
+
+def treats_alike(cluster: Cluster, gateway: GatewayPass, source: str) -> bool:
+    """Return whether a gateway treats the same packet from another source address in the same way."""
+    if not gateway.is_known:
+        return True
+    other = read_gateway_pass(cluster, gateway.kind, gateway.pod, replace(gateway.flow, source=source))
+    return _treatment(gateway) == _treatment(other)
+
+
+def _treatment(gateway: GatewayPass) -> tuple[object, object]:
+    """Return what matters of the translations. The SNAT address does so only for a packet that goes back in."""
+    if gateway.dnat is None:
+        return gateway.missing_address, gateway.snat is not None
+    return gateway.dnat.to, gateway.snat.to if gateway.snat is not None else None
+
+
+def read_nat_rules(
+    cluster: Cluster, pod: KubeObject, family: int = 4, cancel: Cancel | None = None
+) -> list[NatRule]:
+    """Return the NAT rules in a gateway's pod. If a snapshot lacks them, return those that its objects request."""
+    if is_readable(cluster, pod):
+        return pod_rules(cluster, pod, family, cancel)
+    read = partial(_requested_rules, cluster, pod)
+    return cluster.cache.get(("requested nat rules", pod.key), read, max_age=MAX_AGE).value
+
+
+def pod_rules(
+    cluster: Cluster, pod: KubeObject, family: int, cancel: Cancel | None, max_age: float = MAX_AGE
+) -> list[NatRule]:
+    """Return the NAT rules in a gateway's pod."""
+
+    def read() -> list[NatRule]:
+        if family == 6:
+            is_left_out = not cluster.live and _NAT_LABEL in pod.labels
+            return [] if is_left_out else _iptables_rules(cluster, pod, "ip6tables", cancel)
+        nftables = cluster.pool.submit(_nftables_rules, cluster, pod, cancel)
+        iptables = _iptables_rules(cluster, pod, "iptables", cancel)
+        return [*nftables.result(), *iptables]  # the kernel evaluates nftables first
+
+    return cluster.cache.get(("nat rules", pod.key, family), read, max_age=max_age).value
+
+
+def _iptables_rules(cluster: Cluster, pod: KubeObject, tool: str, cancel: Cancel | None) -> list[NatRule]:
+    """Return the rules of the legacy backend, or else of the default one: a gateway uses the first with its chains."""
+    legacy = _run(cluster, pod, cancel, f"{tool}-legacy-save", "-c", "-t", "nat")
+    if rules := read_rules(legacy.stdout):
+        return rules
+    rules = read_rules(require_success(_run(cluster, pod, cancel, f"{tool}-save", "-c", "-t", "nat")).stdout)
+    if not rules and "insmod" not in legacy.stderr:  # a kernel without the legacy module has no rules there
+        require_success(legacy)
+    return rules
+
+
+def _nftables_rules(cluster: Cluster, pod: KubeObject, cancel: Cancel | None) -> list[NatRule]:
+    """Return the DNAT rules with several backends; none if the gateway has no nft, or no such table."""
+    try:
+        run = _run(cluster, pod, cancel, "nft", "-j", "list", "table", "ip", "kube-ovn")
+    except (ProgramStartError, NotInSnapshotError):  # a snapshot has no output of a missing program
+        return []
+    return [] if "No such file or directory" in run.stderr else read_shared_rules(require_success(run).stdout)
+
+
+def _requested_rules(cluster: Cluster, pod: KubeObject) -> list[NatRule]:
+    """Return the rules that the ready objects of a VpcNatGateway stand for. A VpcEgressGateway masquerades."""
+    if _EGRESS_LABEL in pod.labels:
+        return [NatRule("POSTROUTING", {}, "MASQUERADE")]
+    rules: dict[tuple[str, ...], NatRule] = {}
+    for _, rule in object_rules(cluster, gateway_name(pod)):
+        key = (rule.chain, *rule.matches.values())
+        is_shared = key in rules and "--dport" in rule.matches
+        rules[key] = replace(rule, to=(*rules[key].to, *rule.to)) if is_shared else rules.get(key, rule)
+    return list(rules.values())
+
+
+def gateway_name(pod: KubeObject) -> str:
+    """Return the name of the VpcNatGateway of a pod."""
+    return Pod(pod).ovn_annotation("vpc_nat_gw") or pod.labels.get("app", "").removeprefix("vpc-nat-gw-")
+
+
+def object_rules(cluster: Cluster, gateway: str) -> Iterator[tuple[IptablesRule, NatRule]]:
+    """Yield each rule that a ready object of a VpcNatGateway stands for, after that object."""
+    for kind in (IptablesFIPRule, IptablesDnatRule, IptablesSnatRule):
+        for item in _listed(cluster, kind):
+            if item.status.v4_ip and item.is_ready and item.status.gateway == gateway:
+                yield from ((item, rule) for rule in _rules_of(item))
+
+
+def _listed(cluster: Cluster, kind: type[ObjectT]) -> list[ObjectT]:
+    return [kind(item) for item in cluster.source.list(kind.resource).items]
+
+
+def _rules_of(item: IptablesRule) -> Iterator[NatRule]:
+    address = item.status.v4_ip
+    internal = item.internal_side
+    if isinstance(item, IptablesDnatRule):
+        protocol, port = _external_port(item)
+        matches = {"-d": address, "-p": protocol, "--dport": port}
+        yield NatRule("PREROUTING", matches, "DNAT", (f"{internal}:{item.spec.internal_port}",))
+        return
+    if isinstance(item, IptablesFIPRule):
+        yield NatRule("PREROUTING", {"-d": address}, "DNAT", (internal,))
+    for network in [network for network in parse_networks(internal) if network.version == 4][:1]:
+        yield NatRule("POSTROUTING", {"-s": str(network)}, "SNAT", (address,))
+
+
+def _external_port(dnat_rule: IptablesDnatRule) -> tuple[str, str]:
+    """Return protocol and external port of an IptablesDnatRule."""
+    return dnat_rule.spec.protocol.lower(), str(dnat_rule.spec.external_port)
+
+
+def interface_to(cluster: Cluster, pod: KubeObject, target: str, cancel: Cancel | None = None) -> str | None:
+    """Return the interface by which a gateway sends packets to an address.
+
+    It is None without a route, "lo" for an address of the gateway itself, and "" if a snapshot lacks the pod.
+    """
+
+    def read() -> str | None:
+        if not cluster.live:
+            return _saved_interface(cluster, pod, target)
+        route = route_to(cluster, tool_container(pod), target, cancel=cancel)
+        return route.interface if route.hop else None
+
+    if not is_readable(cluster, pod):
+        return ""
+    return cluster.cache.get(("route", pod.key, target), read, max_age=MAX_AGE).value
+
+
+def _saved_interface(cluster: Cluster, pod: KubeObject, target: str) -> str | None:
+    """Return what :func:`interface_to` does, by the saved routes. Raises NotInSnapshotError if they do not decide."""
+    if target in read_addresses(cluster, pod):
+        return "lo"
+    run = require_success(_run(cluster, pod, None, *_SHOW_ROUTES))
+    interface = interface_by_routes(run.stdout, target)
+    if interface == "":
+        raise NotInSnapshotError(tr("Its route depends on routing rules, which the snapshot lacks."))
+    return interface
+
+
+def _show_forwarding(family: int) -> tuple[str, ...]:
+    return ("cat", f"/proc/sys/net/{'ipv4/ip_forward' if family == 4 else 'ipv6/conf/all/forwarding'}")
+
+
+def _forwards(cluster: Cluster, pod: KubeObject, family: int, cancel: Cancel | None) -> bool:
+    """Return whether the kernel forwards packets in a gateway's pod.
+
+    If a snapshot lacks the pod, return what Kube-OVN sets: a VpcNatGateway forwards only IPv4.
+    """
+
+    def read() -> bool:
+        run = require_success(_run(cluster, pod, cancel, *_show_forwarding(family)))
+        return run.stdout.strip() != "0"
+
+    if not is_readable(cluster, pod):
+        return family == 4 or _NAT_LABEL not in pod.labels
+    return cluster.cache.get(("forwards", pod.key, family), read, max_age=MAX_AGE).value
+
+
+def _run(cluster: Cluster, pod: KubeObject, cancel: Cancel | None, *argv: str) -> CommandRun:
+    return cluster.run(tool_container(pod), argv, timeout=15, cancel=cancel)
+
+
+def find_dnat_object(cluster: Cluster, flow: NatPacket) -> tuple[str, str] | None:
+    """Return kind and name of the object that requests a DNAT rule for a packet."""
+    eips = {
+        eip.name
+        for eip in _readable(cluster, IptablesEIP)
+        if flow.destination in (eip.status.ip, eip.spec.v4_ip)
+    }
+    for dnat in _readable(cluster, IptablesDnatRule):
+        if dnat.eip in eips and _external_port(dnat) == (flow.protocol, str(flow.port)):
+            return dnat.kind, dnat.name
+    for fip in _readable(cluster, IptablesFIPRule):
+        if fip.eip in eips:
+            return fip.kind, fip.name
+    return None
+
+
+def find_source_object(model: Model, gateway: GatewayPass) -> tuple[str, str] | None:
+    """Return kind and name of the EIP whose address a gateway lacks, or else of its rule for a packet's source."""
+    eips = {
+        eip.name: eip for eip in model.objects(IptablesEIP) if eip.spec.gateway == gateway_name(gateway.pod)
+    }
+    if gateway.missing_address:
+        return next(
+            ((eip.kind, name) for name, eip in eips.items() if gateway.missing_address in eip.addresses), None
+        )
+    for rule in (*model.objects(IptablesFIPRule), *model.objects(IptablesSnatRule)):
+        is_own = rule.eip in eips or model.object(IptablesEIP, rule.eip) is None
+        if is_own and in_networks(gateway.flow.source, rule.internal_side):
+            return rule.kind, rule.name
+    return None
+
+
+def _readable(cluster: Cluster, kind: type[ObjectT]) -> list[ObjectT]:
+    with suppress(ClusterError):  # the objects only decide the advice
+        return _listed(cluster, kind)
+    return []

@@ -1,0 +1,62 @@
+"""Find the VIPs that cannot leave the cluster, because a distributed gateway routes by the pods of each node."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from functools import partial
+
+from ko_tui.backend.finding import Severity
+from ko_tui.backend.kinds.subnets import Subnet
+from ko_tui.backend.model.facts import fact
+from ko_tui.backend.model.model import Model
+from ko_tui.backend.model.object_subject import ObjectSubject
+from ko_tui.backend.model.ports import ROWS_MAX_AGE, SWITCH_PORTS
+from ko_tui.backend.model.problem import Problem
+from ko_tui.backend.network.gateways.routes import ROUTES
+from ko_tui.backend.network.gateways.subnet_gateways import is_in_service
+from ko_tui.backend.network.objects.subject import ObjectProblem, ObjectStatus
+from ko_tui.i18n import N_
+from ko_tui.ovn.addresses import in_networks, parse_address
+from ko_tui.ovn.ovsdb.rows import Row, many
+
+
+class UnroutedVip(ObjectProblem, frozen=True):
+    key = "subnet.vip"
+    severity = Severity.INFO
+    title = N_("A VIP of subnet {name} cannot reach external addresses")
+    many = N_("{count} VIPs cannot reach external addresses")
+    evidence = N_("VIP {address} is not in any node's routing policy")
+    effect = N_("Packets that a pod sends from it to external addresses are dropped.")
+    advice = N_("If it needs external access, set gatewayType: centralized: kubectl edit subnet {name}")
+    address: str
+
+    @property
+    def label(self) -> str:
+        return self.address
+
+
+@ObjectStatus.check_kinds(Subnet)
+def check_vips(model: Model, subject: ObjectSubject, subnet: Subnet) -> Iterator[Problem]:
+    """Check that a routing policy has each VIP of a distributed subnet of the default VPC."""
+    is_distributed = subnet.gateway_type == "distributed" and not subnet.vlan
+    if is_distributed and subnet.vpc == model.flags.cluster_router and is_in_service(model, subnet):
+        vips = _vips_without_policy(model)
+        yield from (UnroutedVip(subject, vip) for vip in vips if in_networks(vip, subnet.cidr_block))
+
+
+@fact(ROUTES)
+def _vips_without_policy(model: Model) -> list[str]:
+    """Return the extra addresses that port security allows, and that are in no address set of a routing policy."""
+    read = partial(model.cluster.rows, max_age=model.max_age(ROWS_MAX_AGE))
+    vips: set[str] = set()
+    for port in read("nb", SWITCH_PORTS, ("addresses", "port_security"), where=("port_security!=[]",)).value:
+        extra = _addresses(port, "port_security") - _addresses(port, "addresses")
+        vips.update(address for address in extra if parse_address(address))
+    if vips:
+        for address_set in read("sb", "Address_Set", ("addresses",)).value:
+            vips.difference_update(many(address_set["addresses"]))
+    return sorted(vips)
+
+
+def _addresses(port: Row, column: str) -> set[str]:
+    return set(" ".join(many(port[column])).split())

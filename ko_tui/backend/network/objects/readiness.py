@@ -1,0 +1,131 @@
+"""Find the objects of Kube-OVN that are not ready or were rejected."""
+
+from __future__ import annotations
+
+from collections.abc import Hashable, Iterator
+from contextlib import suppress
+
+from msgspec.structs import replace
+
+from ko_tui.backend.kinds.base import NatRuleObject, TypedObject
+from ko_tui.backend.kinds.nat_gateways import IptablesEIP, VpcNatGateway
+from ko_tui.backend.kinds.nodes import Node
+from ko_tui.backend.kinds.ovn_nat import OvnEip
+from ko_tui.backend.kinds.registry import KINDS
+from ko_tui.backend.kinds.subnets import ProviderNetwork, Subnet
+from ko_tui.backend.model.ages import is_being_applied
+from ko_tui.backend.model.model import Model
+from ko_tui.backend.model.object_subject import ObjectSubject
+from ko_tui.backend.model.path import PacketPath
+from ko_tui.backend.model.problem import Problem
+from ko_tui.backend.model.unread import UnreadError
+from ko_tui.backend.network.objects.links import ObjectLink, broken_link, links_of
+from ko_tui.backend.network.objects.subject import CHECKED_KINDS, ObjectProblem, ObjectStatus, kubectl_command
+from ko_tui.backend.network.subnets.claims import why_unassignable
+from ko_tui.backend.network.subnets.held_back import held_back_by
+from ko_tui.i18n import N_, tr
+from ko_tui.ovn.verdict import Verdict
+
+SEE_CONTROLLER_LOG = N_(
+    "The kube-ovn-controller log shows why: kubectl logs -n {namespace} -l app=kube-ovn-controller --tail=2000 | "
+    "grep {name}"
+)
+_NAT_KINDS = (VpcNatGateway, IptablesEIP, OvnEip, NatRuleObject)
+
+
+class Unready(ObjectProblem, frozen=True):
+    """``link`` is to the object that it lacks or waits for. ``held`` are the nodes and pods that wait for it."""
+
+    key = "object.not_ready"
+    is_shared = True
+    title = N_("{kind} {name} is not ready")
+    many = N_("{count} objects of kind {kind} are not ready")
+    evidence = "{reason}"
+    effect = "{loss}"
+    advice = "{fix}"
+    reason: str
+    fix: str
+    link: ObjectLink | None = None
+    held: frozenset[str] = frozenset()
+
+    @property
+    def group(self) -> Hashable:
+        return self.key, self.subject.kind
+
+    def facts(self) -> dict[str, object]:
+        facts = super().facts() | {"loss": tr(KINDS[self.subject.kind].unready_effect)}
+        del facts["link"]
+        if link := self.link:
+            facts |= {"target": link.kind, "refers_to": link.name, "field": link.field}
+        return facts
+
+    def explains(self, other: Problem) -> bool:
+        if isinstance(other, Unready) and other.link:
+            return (other.link.kind, other.link.name) == self.subject.identity
+        return other.awaits_address in self.held
+
+
+class NatUnready(Unready, frozen=True):
+    key = "nat.not_ready"
+    verdict = Verdict.DROPPED
+    effect = N_("External connections through it fail.")
+    serves: str = ""  # what a rule translates: an address, a network, or the name of a Subnet or IP object
+
+    def affects(self, path: PacketPath) -> bool:
+        return self.subject.identity == path.missing_nat
+
+
+def is_unready(model: Model, item: TypedObject) -> bool:
+    """Return whether an object of Kube-OVN is not ready, although it has had the time to be."""
+    if item.kind not in CHECKED_KINDS or item.is_terminating:
+        return False
+    failed = item.failed_condition
+    if failed is None and item.is_ready:
+        return False
+    since = (failed.since if failed else "") or item.metadata.creation_timestamp
+    return item.fails_at_once or not is_being_applied(model, since)
+
+
+@ObjectStatus.check_kinds(*CHECKED_KINDS.values())
+def check_ready(model: Model, subject: ObjectSubject, item: TypedObject) -> Iterator[Problem]:
+    """Check that an object is ready. If it is not, give the best reason that the other objects show."""
+    if not is_unready(model, item) or _fails_with_nodes(model, item):
+        return
+    reason = item.unready_reason or tr("its status gives no reason")
+    problem: Unready
+    if isinstance(item, _NAT_KINDS):
+        fix = tr(SEE_CONTROLLER_LOG, namespace=model.namespace, name=item.name)
+        problem = NatUnready(
+            subject, reason, fix, serves=item.internal_side if isinstance(item, NatRuleObject) else ""
+        )
+    else:
+        command = kubectl_command("describe", item.kind, item.key)
+        problem = Unready(subject, reason, tr("Its events may show more: {command}", command=command))
+    with suppress(UnreadError):  # the problem is certain without them
+        problem = _with_cause(model, problem, item)
+        if isinstance(item, Subnet):
+            problem = replace(problem, held=held_back_by(model, item))
+    yield problem
+
+
+def _fails_with_nodes(model: Model, item: TypedObject) -> bool:
+    """Return whether a ProviderNetwork fails only on nodes that are not ready."""
+    names = item.status.not_ready_nodes if isinstance(item, ProviderNetwork) else ()
+    nodes = [model.object(Node, name) for name in names]
+    return bool(nodes) and all(node and not node.is_ready for node in nodes)
+
+
+def _with_cause(model: Model, problem: Unready, item: TypedObject) -> Unready:
+    """Return a problem with what is missing; else, if it has no reason, with an unready parent or its address."""
+    if link := broken_link(model, item):
+        problem = replace(
+            problem, reason=tr("{kind} {name} does not exist", kind=link.kind, name=link.name), link=link
+        )
+        fix = tr("Create {target} {refers_to}, or correct {field} of {kind} {name}.", **problem.facts())
+        return replace(problem, fix=fix)
+    if item.unready_reason:
+        return problem
+    for link in links_of(item):
+        if (parent := model.object(KINDS[link.kind], link.name)) and is_unready(model, parent):
+            return replace(problem, reason=tr(Unready.title, kind=link.kind, name=link.name), link=link)
+    return replace(problem, reason=why_unassignable(model, item) or problem.reason)
