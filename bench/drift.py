@@ -20,7 +20,7 @@ import msgspec
 from bench._figures import at_most
 from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.question import question
-from ko_tui.backend.drift.difference import Difference
+from ko_tui.backend.network.difference import Difference
 from ko_tui.backend.drift.incremental import IncrementalComparison
 from ko_tui.backend.drift.registry import COMPARISONS
 from ko_tui.backend.kinds.registry import KINDS

@@ -10,7 +10,7 @@ from contextlib import closing
 import pytest
 
 from ko_tui.backend.drift.compare import cluster_drift
-from ko_tui.backend.drift.difference import Drift
+from ko_tui.backend.network.difference import Drift
 from ko_tui.backend.finding import Finding
 from ko_tui.backend.status.collect import collect_health
 from tests.lab.kube_ovn.lab import ControllerLab

@@ -17,7 +17,7 @@ from typing import Any
 from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.question import question
 from ko_tui.backend.drift.comparison import ComparisonResult
-from ko_tui.backend.drift.difference import Difference
+from ko_tui.backend.network.difference import Difference
 from ko_tui.backend.drift.findings import describe
 from ko_tui.backend.drift.incremental import IncrementalComparison
 from ko_tui.backend.drift.registry import COMPARISONS

@@ -10,7 +10,7 @@ from typing import Any
 import pytest
 from msgspec.structs import replace
 
-from ko_tui.backend.drift.difference import Difference, Drift
+from ko_tui.backend.network.difference import Difference, Drift
 from ko_tui.backend.finding import Finding, Severity
 from ko_tui.backend.health.overview import Overview
 from ko_tui.backend.operations.members import RaftMember

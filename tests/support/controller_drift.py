@@ -6,7 +6,7 @@ from contextlib import closing
 
 from ko_tui.backend.cluster.options import SessionOptions
 from ko_tui.backend.drift.compare import cluster_drift
-from ko_tui.backend.drift.difference import Drift
+from ko_tui.backend.network.difference import Drift
 from ko_tui.backend.session import Session, open_session
 from tests.lab.kube_ovn.lab import ControllerLab
 

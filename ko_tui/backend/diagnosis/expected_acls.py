@@ -15,8 +15,8 @@ from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.controller import controller_flags, controller_release
 from ko_tui.backend.cluster.endpoints import Endpoint
 from ko_tui.backend.cluster.policies import namespace_labels
-from ko_tui.backend.drift.difference import owner_ref
-from ko_tui.backend.drift.policies.acls import DROPS
+from ko_tui.backend.network.difference import owner_ref
+from ko_tui.backend.network.policies.written_rows.acls import DROPS
 from ko_tui.backend.kinds.nodes import Node
 from ko_tui.backend.kinds.registry import KINDS
 from ko_tui.backend.kinds.subnets import Subnet

@@ -16,7 +16,7 @@ from ko_tui.backend.diagnosis.facts import ClusterFacts
 from ko_tui.backend.diagnosis.model import Diagnosis
 from ko_tui.backend.diagnosis.service_rules import has_unused_endpoints
 from ko_tui.backend.diagnosis.traced_packet import WORKLOAD_KINDS, TracedPacket
-from ko_tui.backend.drift.difference import Difference, owner_ref
+from ko_tui.backend.network.difference import Difference, owner_ref
 from ko_tui.backend.drift.findings import difference_findings
 from ko_tui.backend.finding import Finding, Severity
 from ko_tui.backend.kinds.registry import OVN_NAT_KINDS
@@ -118,7 +118,7 @@ class _Way:
         items = list_objects(self._cluster, "Vpc", []) or ()
         vpc = Vpc(next((item for item in items if item.name == router), KubeObject()))
         rules = [(POLICY, policy.priority, policy.match) for policy in vpc.policy_routes]
-        from ko_tui.backend.drift.network.effects import route_match  # loads all writers
+        from ko_tui.backend.network.subnets.rows.effects import route_match  # loads all writers
         from ko_tui.backend.writers.vpcs import own_routes  # loads all writers
 
         rules += [(ROUTE, *route_match(route.prefix, route.policy)) for route in own_routes(vpc)]

@@ -20,8 +20,8 @@ from ko_tui.backend.diagnosis.cause import with_first_backend
 from ko_tui.backend.diagnosis.expected_acls import ExpectedAcl, PortFilter
 from ko_tui.backend.diagnosis.facts import ClusterFacts
 from ko_tui.backend.diagnosis.traced_packet import WORKLOAD_KINDS, TracedPacket
-from ko_tui.backend.drift.difference import Difference, owner_ref
-from ko_tui.backend.drift.policies.acls import AclRule
+from ko_tui.backend.network.difference import Difference, owner_ref
+from ko_tui.backend.network.policies.written_rows.acls import AclRule
 from ko_tui.backend.finding import Finding, Severity
 from ko_tui.backend.flows.owners import flow_objects
 from ko_tui.backend.network.policies.acls import EGRESS, INGRESS, TrafficDirection
@@ -140,7 +140,7 @@ def _check(trace: TracedPacket, facts: ClusterFacts, passage: _Passage) -> Findi
     if should_drop == passage.is_dropped and (should_drop or is_applied):
         return None
     from ko_tui.backend.drift.compare import drift_of  # loads all comparisons
-    from ko_tui.backend.drift.policies.connections import PolicyDifferences, connection_finding
+    from ko_tui.backend.network.policies.written_rows.connections import PolicyDifferences, connection_finding
 
     drift = drift_of(facts.cluster, _suspects(facts, passage, port_filter, expected))
     differences = [*drift.differences, *drift.in_progress]

@@ -11,7 +11,7 @@ from msgspec import Struct
 from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.databases import DatabaseName
 from ko_tui.backend.cluster.options import SessionOptions
-from ko_tui.backend.drift.difference import Unchecked
+from ko_tui.backend.network.difference import Unchecked
 from ko_tui.backend.finding import Finding, Severity
 from ko_tui.backend.health.connections import check_connections
 from ko_tui.backend.health.consequences import with_connections

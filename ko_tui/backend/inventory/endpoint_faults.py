@@ -8,9 +8,9 @@ from __future__ import annotations
 from collections.abc import Hashable, Mapping, Sequence
 
 from ko_tui.backend.cluster.endpoints import Endpoint
-from ko_tui.backend.drift.difference import Difference
+from ko_tui.backend.network.difference import Difference
 from ko_tui.backend.drift.findings import difference_findings
-from ko_tui.backend.drift.policies.by_hand import IS_GENERAL
+from ko_tui.backend.network.policies.written_rows.by_hand import IS_GENERAL
 from ko_tui.backend.finding import Finding, Severity, make_finding
 from ko_tui.backend.model.checks import CheckResult, with_dependencies
 from ko_tui.backend.model.model import Model

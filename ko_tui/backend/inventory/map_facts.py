@@ -14,9 +14,9 @@ from ko_tui.backend.crashes import (
     run_check,
 )
 from ko_tui.backend.drift.compare import drift_of
-from ko_tui.backend.drift.difference import Difference
+from ko_tui.backend.network.difference import Difference
 from ko_tui.backend.drift.findings import difference_findings
-from ko_tui.backend.drift.network.expected import NETWORK_KINDS
+from ko_tui.backend.network.subnets.rows.expected import NETWORK_KINDS
 from ko_tui.backend.finding import Finding, Severity
 from ko_tui.backend.flows.logical import datapaths
 from ko_tui.backend.kinds.base import NatRuleObject, ObjectT

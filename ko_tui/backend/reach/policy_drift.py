@@ -9,8 +9,8 @@ from msgspec.structs import replace
 from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.endpoints import Endpoint
 from ko_tui.backend.cluster.question import THIS_QUESTION
-from ko_tui.backend.drift.difference import Difference
-from ko_tui.backend.drift.policies.connections import (
+from ko_tui.backend.network.difference import Difference
+from ko_tui.backend.network.policies.written_rows.connections import (
     PolicyDifferences,
     connection_finding,
     policy_differences,

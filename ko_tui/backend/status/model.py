@@ -11,7 +11,7 @@ from ko_tui.backend.cluster.databases import DatabaseName
 from ko_tui.backend.crashes import (
     Crash,
 )
-from ko_tui.backend.drift.difference import Drift
+from ko_tui.backend.network.difference import Drift
 from ko_tui.backend.finding import RANK, Finding, Severity, is_consequence
 from ko_tui.backend.kinds.containers import image_tag
 from ko_tui.backend.model.checks import CheckResult

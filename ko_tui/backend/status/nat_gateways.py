@@ -19,7 +19,7 @@ from ko_tui.backend.cluster.listing import list_decoded
 from ko_tui.backend.cluster.question import THIS_QUESTION, fresh_facts, question
 from ko_tui.backend.diagnosis import nat_gateway
 from ko_tui.backend.diagnosis.nat_gateway import NAT_GATEWAY
-from ko_tui.backend.drift.difference import Unchecked
+from ko_tui.backend.network.difference import Unchecked
 from ko_tui.backend.finding import Finding
 from ko_tui.backend.kinds.nat_gateways import IptablesEIP
 from ko_tui.backend.model.findings import join_first

@@ -9,7 +9,7 @@ from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.controller import controller_flags, controller_release
 from ko_tui.backend.cluster.row_query import RowQuery
 from ko_tui.backend.cluster.static_routes import POD_GATEWAY_PRIORITY, looping_policies, unused_routes
-from ko_tui.backend.drift.difference import Difference, Drift
+from ko_tui.backend.network.difference import Difference, Drift
 from ko_tui.backend.finding import Finding
 from ko_tui.backend.kinds.nodes import Node
 from ko_tui.backend.kinds.subnets import Subnet

@@ -23,7 +23,7 @@ from ko_tui.backend.network.ports.subject import Port
 from ko_tui.backend.objects import KubeObject
 from ko_tui.backend.session import Session
 from ko_tui.backend.source import NETWORK_POLICIES, PODS, ExecResult
-from ko_tui.backend.status import drift_evidence
+from ko_tui.backend.status import row_evidence as drift_evidence
 from ko_tui.backend.status.drift import add_drift
 from ko_tui.backend.status.model import Health
 from ko_tui.backend.status.node_rules import check_problems

@@ -10,7 +10,7 @@ import pytest
 from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.endpoints import Endpoint
 from ko_tui.backend.drift.compare import cluster_drift, pod_drift
-from ko_tui.backend.drift.difference import Drift
+from ko_tui.backend.network.difference import Drift
 from ko_tui.backend.inventory.port_states import read_facts
 from ko_tui.backend.reach.classes import has_own_port
 from tests.changed_rows import ChangedCluster

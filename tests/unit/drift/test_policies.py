@@ -9,7 +9,7 @@ import pytest
 
 from ko_tui.backend.drift import incremental
 from ko_tui.backend.drift.compare import cluster_drift
-from ko_tui.backend.drift.difference import Drift
+from ko_tui.backend.network.difference import Drift
 from ko_tui.backend.drift.findings import difference_findings
 from ko_tui.backend.finding import Severity
 from ko_tui.backend.inventory.endpoint_faults import differences_by_name

@@ -8,7 +8,9 @@ from typing import Any
 
 import pytest
 
-from ko_tui.backend.drift import compare, ports, unowned_ports
+from ko_tui.backend.drift import compare
+from ko_tui.backend.network.ports import unowned_rows as unowned_ports
+from ko_tui.backend.network.ports import pod_rows as ports
 from ko_tui.backend.drift.compare import cluster_drift, drift_of
 from ko_tui.backend.drift.findings import difference_findings
 from ko_tui.backend.drift.incremental import IncrementalComparison

@@ -9,7 +9,7 @@ import pytest
 from msgspec.structs import replace
 
 from ko_tui.backend.drift.compare import _has_lasted, cluster_drift
-from ko_tui.backend.drift.difference import Difference
+from ko_tui.backend.network.difference import Difference
 from ko_tui.backend.drift.progress import Sightings
 from ko_tui.backend.objects import KubeObject, Metadata
 from ko_tui.backend.source import PODS, ApiUnavailableError, ForbiddenError, Listing, Resource

@@ -11,7 +11,7 @@ from ko_tui.backend.cluster.clock import cluster_now
 from ko_tui.backend.cluster.controller import controller_release
 from ko_tui.backend.cluster.port_bindings import port_bindings
 from ko_tui.backend.drift.compare import cluster_drift
-from ko_tui.backend.drift.difference import Drift, Unchecked
+from ko_tui.backend.network.difference import Drift, Unchecked
 from ko_tui.backend.drift.findings import difference_findings
 from ko_tui.backend.finding import Finding, Severity, caused_by, causes_first, is_consequence
 from ko_tui.backend.health import connections as traced

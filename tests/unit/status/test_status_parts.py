@@ -9,7 +9,7 @@ import pytest
 from rich.cells import cell_len
 
 from ko_tui.backend.cluster.cache import Cached
-from ko_tui.backend.drift.difference import Difference, Drift
+from ko_tui.backend.network.difference import Difference, Drift
 from ko_tui.backend.finding import Finding, Severity
 from ko_tui.backend.health.consequences import Roots, connection_findings
 from ko_tui.backend.health.overview import Overview, RecentChanges

@@ -13,6 +13,7 @@ from ko_tui.util.regex import regex
 
 AclDirection = Literal["to-lport", "from-lport"]
 FIRST_TIERED_RELEASE = (1, 13)  # of Kube-OVN
+DROPS = ("drop", "reject")
 DENY_ALL_GROUP = "ovn.sg.kubeovn_deny_all"  # the port group of all pods that have a security group
 _ADDRESS_SET = regex(r"\$([\w.]+)")
 

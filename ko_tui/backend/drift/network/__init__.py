@@ -1,1 +1,0 @@
-"""Compare Vpcs, Subnets, gateways, NAT rules and Services with their rows."""

@@ -1,0 +1,168 @@
+"""The problem that a northbound row does not match the objects."""
+
+from __future__ import annotations
+from math import inf
+from datetime import datetime
+
+DifferenceType = Literal["missing", "stale", "different", "unowned"]
+"""A row or member is ``missing``, is ``stale`` (its owner no longer needs it), has other values, or has no owner."""
+
+MAX_EVIDENCE = 3  # differences that a finding shows
+
+
+class Difference(Problem, frozen=True, kw_only=True):
+    """One row, column or member of a set. The texts can also use {kind} and {name} of its owner, and {pods}."""
+
+    subject: ObjectRows | TableRow
+    type: DifferenceType
+    table: str
+    row: str = ""  # its name, or that of the parent of a row that has none
+    uuid: str = ""  # "" if it does not exist
+    column: str = ""
+    expected: str = ""  # the value or member, as OVN prints it
+    actual: str = ""
+    seen: str = ""  # replaces the evidence that is made from the fields above
+    case: str = ""  # selects one of the ``effects``; differences of one case are one finding
+    affected: Sequence[str] = ()  # the keys of the pods whose traffic changes
+    changed_at: str = ""  # the last change of the objects for which the controller writes the row
+    belongs_to: ObjectRef | None = None  # if that is not the owner of its subject
+    fix: str = ""  # for the advice: a sentence
+    command: str = ""
+
+    is_central = True
+    delay = 10.0
+    effects: ClassVar[Mapping[str, str]] = {}
+    evidence = "{seen}"
+    effect = "{outcome}"
+    advice = N_("Restart kube-ovn-controller, which writes it: kubectl rollout restart -n {namespace} deployment kube-ovn-controller")
+
+    def __hash__(self) -> int:
+        return hash(self.identity)
+
+    @property
+    def owner(self) -> ObjectRef:
+        return self.belongs_to or self.subject.owner
+
+    @property
+    def label(self) -> str:
+        return self.owner.path
+
+    @property
+    def identity(self) -> Hashable:
+        return self.key, self.subject, self.table, self.row, self.column, self.expected, self.actual
+
+    @property
+    def variant(self) -> Hashable:
+        return type(self), self.case
+
+    @property
+    def is_fault(self) -> bool:
+        """Whether it is more than a note."""
+        return self.severity is not Severity.INFO
+
+    @property
+    def endpoints(self) -> Sequence[str]:
+        """The keys of the endpoints that show it as their problem."""
+        return self.affected
+
+    def facts(self) -> dict[str, object]:
+        fields = {name: value for name, value in asdict(self).items() if value}
+        return fields | self.merged_facts([self]) | {
+            "subject": self.label,
+            "kind": self.owner.kind,
+            "name": self.label,
+            "difference": self.type,
+            "outcome": tr(self.effects.get(self.case, "")),
+        }
+
+    def merged_facts(self, problems: Sequence[Self]) -> dict[str, object]:
+        owners = list(dict.fromkeys(problem.label for problem in problems))
+        affected = sorted({key for problem in problems for key in problem.affected})
+        return {
+            "count": len(owners),
+            "objects": owners,
+            "affected": affected,
+            "pods": tr("1 pod") if len(affected) == 1 else tr("{count:,} pods", count=len(affected)),
+            "rows": list(dict.fromkeys(problem.uuid for problem in problems if problem.uuid)),
+            "seen": _evidence(problems, with_owners=len(owners) > 1),
+        }
+
+    def describe(self) -> str:
+        """Return what differs, as a phrase."""
+        if self.seen:
+            return self.seen
+        row = f"{self.table} {self.row}".strip()
+        if self.type == "different":
+            return describe_values(row, self.column, self.expected, self.actual)
+        if self.type == "missing":
+            text = N_("{row} lacks {value}") if self.expected else N_("{row} does not exist")
+        else:
+            text = N_("{row} still has {value}") if self.actual else N_("{row} still exists")
+        return tr(text, row=row, value=self.expected or self.actual)
+
+    def age(self, model: Model) -> float:
+        try:
+            return cluster_now(model.cluster) - datetime.fromisoformat(self.changed_at).timestamp()
+        except ValueError:  # none, or an annotation that is not a time
+            return inf
+
+    def is_idle(self, before: Model, after: Model) -> bool:
+        return before.database.table(self.table) is after.database.table(self.table)
+
+    def is_being_written(self, model: Model) -> bool:
+        """For a leftover row, a write to any row of its table counts."""
+        rows = _written_rows(model, self.table, self.delay)
+        if self.type in ("stale", "unowned"):
+            return bool(rows)
+        return self.uuid in rows if self.uuid else any(rows.values())
+
+
+def differences_in(problems: Iterable[Problem]) -> list[Difference]:
+    """Return the differences among problems."""
+    return [problem for problem in problems if isinstance(problem, Difference)]
+
+
+def describe_values(row: str, column: str, expected: str, actual: str) -> str:
+    """Return the phrase that a column has the wrong value."""
+    return tr("{row} has {column}={actual}, expected {expected}", row=row, column=column, actual=actual or "[]", expected=expected or "[]")
+
+
+def nbctl_command(*arguments: str) -> str:
+    """Return the shell command that runs ovn-nbctl."""
+    return shlex.join(["kubectl", "ko", "nbctl", *arguments])
+
+
+def last_change(*items: HasMetadata | None) -> str:
+    """Return the last change of some objects, as far as they record it, in RFC 3339; "" if they do not."""
+    times = [""]
+    for item in filter(None, items):
+        times += item.metadata.creation_timestamp, item.annotations.get(TRIGGERED_AT, "")
+        times += (entry.time for entry in item.metadata.managed_fields if not entry.subresource)
+    return max(times)
+
+
+def _evidence(differences: Sequence[Difference], *, with_owners: bool) -> str:
+    texts = dict.fromkeys(join(": ", (item.label, item.describe())) if with_owners else item.describe() for item in differences)
+    shown = join("; ", list(texts)[:MAX_EVIDENCE])
+    more = len(texts) - MAX_EVIDENCE
+    return tr("{shown}; and {more:,} more", shown=shown, more=more) if more > 0 else shown
+
+
+def northbound_history(cluster: Cluster) -> History | None:
+    """Return the log of the northbound database; None in strict mode, if it is large, or if it was not saved."""
+    with suppress(KoError):
+        return read_database_log(cluster, "nb", limit=SMALL_MB).history
+    return None
+
+
+@fact(NORTHBOUND)
+def _written_rows(model: Model, table: str, seconds: float) -> Mapping[str, bool]:
+    """Return the UUIDs of the rows that kube-ovn-controller has just written, each with whether it was deleted."""
+    history = northbound_history(model.cluster)
+    since = cluster_now(model.cluster) - seconds
+    return {
+        uuid: change == NULL
+        for transaction in (history.transactions if history else ())
+        if transaction.time > since and not transaction.comment
+        for _, uuid, change in transaction.rows([table])
+    }

@@ -1,0 +1,1 @@
+"""Gateways and NAT rules."""

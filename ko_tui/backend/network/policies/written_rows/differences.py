@@ -1,0 +1,159 @@
+"""The ways in which the rows of a policy can be wrong, and the connections that they affect."""
+
+from __future__ import annotations
+
+_ADVICE = {
+"NetworkPolicy": N_("Change an annotation, so that kube-ovn-controller rewrites the policy: kubectl annotate -n {owner_namespace} networkpolicy {owner_name} --overwrite ovn.kubernetes.io/resync=$(date +%s)"),
+"SecurityGroup": N_("Reset the group's status and restart kube-ovn-controller, which then rewrites it: kubectl patch security-group {owner_name} --subresource=status --type=merge -p 'status: {{ingressLastSyncSuccess: false, egressLastSyncSuccess: false}}' && kubectl rollout restart -n {namespace} deployment kube-ovn-controller"),
+}
+
+
+class FilterScope(NamedTuple):
+    """The connections that a difference can change: those in these ACL ``directions``.
+
+    Without a ``peer``, they are those of its affected pods. With that address or CIDR, they are those between it and
+    the pods ``members``; None stands for the pods of any security group.
+    """
+
+    directions: frozenset[str]
+    peer: str = ""
+    members: frozenset[str] | None = None
+
+
+class PolicyDifference(Difference, frozen=True, kw_only=True):
+    """A difference in the port group, ACLs or address sets of an object. Its ``case`` is the kind of that object."""
+
+    scope: FilterScope
+
+    may_drop: ClassVar[bool] = True
+    """Whether it can be why a connection is dropped."""
+    may_pass: ClassVar[bool] = True
+    on_connection: ClassVar[str] = N_("OVN is out of sync with {kind} {name}: {seen}.")
+    advice = "{fix}"
+
+    @classmethod
+    def of(cls, model: Model, kind: str, item: HasMetadata, inputs: Iterable[HasMetadata] = (), **fields: Any) -> Self:
+        """Return a difference of an object. The controller also writes the row when one of the ``inputs`` changes."""
+        fix = tr(_ADVICE.get(kind, Difference.advice), owner_name=item.name, owner_namespace=item.namespace, namespace=model.namespace)
+        return cls(row_subject(kind, item.key), case=kind, changed_at=last_change(item, *inputs), fix=fix, **fields)
+
+    def affects(self, path: PacketPath) -> bool:
+        return path.acls is not None and self.may_change(path.acls) and self._has_deciding_acl(path.acls)
+
+    def may_change(self, passage: AclPassage) -> bool:
+        """Return whether it can be why the ACLs of a NIC drop, or pass, a connection."""
+        scope = self.scope
+        nic = passage.nic
+        if passage.direction not in scope.directions or not (self.may_drop if passage.is_dropped else self.may_pass):
+            return False
+        if not scope.peer:
+            return nic.pod_key in self.affected
+        is_member = bool(nic.security_groups) if scope.members is None else nic.pod_key in scope.members
+        return is_member and in_networks(passage.peer, scope.peer)
+
+    def _has_deciding_acl(self, passage: AclPassage) -> bool:
+        """Return whether it concerns an ACL that should have decided, or one that did."""
+        if self.table == "Address_Set":
+            return self.type == "missing" or any(f"${self.row}" in text for text in (*passage.expected, *passage.matches))
+        if self.table != "ACL" or not (self.expected or self.actual):
+            return True
+        match = self.actual.partition(" (")[2].rpartition(") ")[0]
+        has_matched = any(match and match in text for text in passage.matches)
+        return has_matched or self.expected in passage.expected or self.expected.endswith(" pass")
+
+    def connection_finding(self) -> Finding:
+        """Return the note for a connection that it affects."""
+        title = tr(self.on_connection, kind=self.case, name=self.label, seen=self.describe())
+        facts = {SKIPS_POLICY: True, "table": self.table}
+        return Finding(Severity.WARNING, self.key, title, next_step=self.fix, facts=facts, cause=self.owner)
+
+
+class NotInForce(PolicyDifference, frozen=True):
+    key = "drift.policy_not_in_force"
+    severity = Severity.CRITICAL
+    title = N_("{kind} {name} is not in effect for {pods}")
+    many = N_("{count} objects of kind {kind} are not in effect for {pods}")
+    effect = N_("Connections that it should block can pass.")
+    effect_of_many = N_("Connections that they should block can pass.")
+    on_connection = N_("{kind} {name} is not in effect: {seen}.")
+
+
+class TooOpen(PolicyDifference, frozen=True):
+    key = "drift.policy_too_open"
+    severity = Severity.CRITICAL
+    title = N_("{kind} {name} is too permissive for {pods}")
+    many = N_("{count} objects of kind {kind} are too permissive for {pods}")
+    effect = N_("Connections that it should block can pass.")
+    effect_of_many = N_("Connections that they should block can pass.")
+    may_drop = False
+
+
+class TooClosed(PolicyDifference, frozen=True):
+    key = "drift.policy_too_closed"
+    severity = Severity.CRITICAL
+    title = N_("{kind} {name} is too strict for {pods}")
+    many = N_("{count} objects of kind {kind} are too strict for {pods}")
+    effect = N_("Connections that it should allow can be blocked.")
+    effect_of_many = N_("Connections that they should allow can be blocked.")
+    may_pass = False
+
+
+class AlteredRules(PolicyDifference, frozen=True):
+    key = "drift.policy_altered"
+    severity = Severity.CRITICAL
+    title = N_("{kind} {name} has different rules in OVN for {pods}")
+    many = N_("{count} objects of kind {kind} have different rules in OVN for {pods}")
+    effect = N_("Connections can be allowed or blocked contrary to its rules.")
+    effect_of_many = N_("Connections can be allowed or blocked contrary to their rules.")
+
+
+class StaleMember(PolicyDifference, frozen=True):
+    key = "drift.policy_stale_member"
+    severity = Severity.CRITICAL
+    title = N_("{kind} {name} applies to {pods} that it does not select")
+    many = N_("{count} objects of kind {kind} apply to {pods} that they do not select")
+    effect = N_("Its rules block or allow connections that they should not apply to.")
+    effect_of_many = N_("Their rules block or allow connections that they should not apply to.")
+
+
+class NoBasicAcl(PolicyDifference, frozen=True):
+    key = "drift.policy_incomplete"
+    title = N_("{kind} {name} lacks an ACL for basic traffic of {pods}")
+    many = N_("{count} objects of kind {kind} lack an ACL for basic traffic of {pods}")
+    effect = N_("DHCP, neighbour discovery, VRRP or packets to the gateway can be blocked.")
+    may_drop = False
+    may_pass = False
+
+
+class StaleAddress(PolicyDifference, frozen=True):
+    key = "drift.policy_stale_address"
+    title = N_("{kind} {name} has a peer address that no pod has")
+    many = N_("{count} objects of kind {kind} have a peer address that no pod has")
+    effect = N_("The rule will apply to the next pod that gets this address.")
+
+
+class DenyAllMember(PolicyDifference, frozen=True):
+    key = "drift.deny_all_member"
+    severity = Severity.CRITICAL
+    title = N_("Pod {name} has no security group, but OVN treats it as a member of one")
+    many = N_("{count} pods have no security group, but OVN treats them as members of one")
+    effect = N_("All its connections are blocked.")
+    effect_of_many = N_("All their connections are blocked.")
+
+
+class UnusedSubnetAcls(PolicyDifference, frozen=True):
+    key = "drift.subnet_acls_unused"
+    title = N_("The ACLs of Subnet {name} in OVN differ from its spec")
+    many = N_("The ACLs of {count} subnets in OVN differ from their spec")
+    effect = N_("It has no pods yet. New pods would get the wrong rules.")
+    effect_of_many = N_("They have no pods yet. New pods would get the wrong rules.")
+
+
+class NodeAcls(PolicyDifference, frozen=True):
+    key = "drift.node_acls"
+    title = N_("Node {name} lacks an ACL that lets it reach its pods")
+    many = N_("{count} nodes lack an ACL that lets them reach their pods")
+    effect = N_("NetworkPolicies also block traffic between pods and their own node, so the kubelet's probes can fail.")
+    delay = 90.0  # the controller writes them once a minute
+
+

@@ -1,0 +1,132 @@
+"""The ways in which the northbound rows of a pod's port can be wrong."""
+
+from __future__ import annotations
+from ko_tui.backend.network.ports.rows import Missing, SharedAddress, WrongMac
+
+class PortDifference(Difference, frozen=True, kw_only=True):
+    """A difference in the port of a pod or node, or in the groups that should have it."""
+
+    nic: Endpoint
+
+    @property
+    def related(self) -> Iterable[str]:
+        return self.nic.key, *self.actual.split()
+
+    def facts(self) -> dict[str, object]:
+        nic = self.nic
+        facts = {"node": nic.node, "subnet": nic.switch, "port": nic.lsp, "delete": nbctl_command("lsp-del", nic.lsp)}
+        if nic.kind != "node":
+            annotate = ["kubectl", "annotate", "pod", "-n", nic.namespace, self.subject.owner.name]
+            facts["rewrite"] = shlex.join([*annotate, f"{nic.provider}.kubernetes.io/allocated-"])
+            facts["reroute"] = shlex.join([*annotate, f"{nic.provider}.kubernetes.io/routed-"])
+        return super().facts() | facts
+
+    def explains(self, other: Problem) -> bool:
+        if self.column == "addresses":
+            return isinstance(other, (WrongMac, SharedAddress))
+        return isinstance(other, Missing) and self.table == "Logical_Switch_Port" and not self.uuid
+
+
+class NoPort(PortDifference, frozen=True):
+    key = "drift.port_missing"
+    title = N_("{kind} {name} has no logical port in OVN")
+    many = N_("{count} pods have no logical port in OVN")
+    effect = N_("It has no network.")
+    effect_of_many = N_("They have no network.")
+    advice = N_("kube-ovn-controller recreates a missing port within 20 s. If it does not, recreate the pod.")
+
+
+class WrongAddresses(PortDifference, frozen=True):
+    key = "drift.port_addresses"
+    title = N_("The port of {kind} {name} has the wrong MAC or IP address")
+    many = N_("The ports of {count} pods have the wrong MAC or IP address")
+    effect = N_("Packets for the pod are not delivered.")
+    effect_of_many = N_("Packets for these pods are not delivered.")
+    advice = N_("Make kube-ovn-controller rewrite the port: {rewrite}")
+
+
+class EditedAnnotation(PortDifference, frozen=True):
+    key = "drift.port_annotation"
+    title = N_("{kind} {name} does not have the address in its annotation")
+    many = N_("{count} pods do not have the address in their annotation")
+    effect = N_("The pod keeps its address, but policies and routes may use the one in the annotation.")
+    advice = N_("Undo the edit of the annotation ip_address, or recreate the pod.")
+    is_central = False
+
+
+class WrongPortSecurity(PortDifference, frozen=True):
+    key = "drift.port_security"
+    title = N_("Port security of {kind} {name} has the wrong addresses")
+    many = N_("Port security of {count} pods has the wrong addresses")
+    effect = N_("OVN drops the packets with an address that is not listed.")
+    advice = N_("Make kube-ovn-controller rewrite the port: {rewrite}")
+
+
+class NoPortSecurity(PortDifference, frozen=True):
+    key = "drift.port_unsecured"
+    title = N_("Port security is not in effect for {kind} {name}")
+    many = N_("Port security is not in effect for {count} pods")
+    effect = N_("OVN does not limit the port to the addresses of its pod.")
+    advice = N_("Make kube-ovn-controller rewrite the port: {rewrite}")
+
+
+class WrongSwitch(PortDifference, frozen=True):
+    key = "drift.port_switch"
+    title = N_("The port of {kind} {name} is on the wrong switch")
+    many = N_("The ports of {count} pods are on the wrong switch")
+    effect = N_("It has no network.")
+    effect_of_many = N_("They have no network.")
+    advice = N_("Delete the port; kube-ovn-controller recreates it within 20 s: {delete}")
+
+
+class WrongPortType(PortDifference, frozen=True):
+    key = "drift.port_type"
+    title = N_("The port of {kind} {name} is not a regular port")
+    many = N_("The ports of {count} pods are not regular ports")
+    effect = N_("Its node does not bind it to the interface.")
+    advice = N_("Delete the port; kube-ovn-controller recreates it within 20 s: {delete}")
+
+
+class NoDhcpOptions(PortDifference, frozen=True):
+    key = "drift.port_dhcp"
+    title = N_("The port of {kind} {name} has no DHCP options")
+    many = N_("The ports of {count} pods have no DHCP options")
+    effect = N_("OVN does not respond to the DHCP requests of its VM.")
+    advice = N_("Make kube-ovn-controller rewrite the port: {rewrite}")
+
+
+class NotInGatewayGroup(PortDifference, frozen=True):
+    key = "drift.gateway_member"
+    title = N_("{kind} {name} is not in the gateway group of its node")
+    many = N_("{count} pods are not in the gateway group of their node")
+    effect = N_("It cannot reach addresses outside the cluster.")
+    effect_of_many = N_("They cannot reach addresses outside the cluster.")
+    advice = N_("Make kube-ovn-controller route it again: {reroute}")
+
+
+class InOtherGatewayGroup(PortDifference, frozen=True):
+    key = "drift.gateway_stale"
+    title = N_("{kind} {name} is in the gateway group of another node")
+    many = N_("{count} pods are in the gateway group of another node")
+    effect = N_("Its external traffic may leave through that node.")
+    effect_of_many = N_("Their external traffic may leave through that node.")
+    advice = N_("Make kube-ovn-controller route it again: {reroute}")
+
+
+class NoGatewayGroup(PortDifference, frozen=True):
+    key = "drift.gateway_group"
+    title = N_("Subnet {name} lacks the gateway group for {pods}")
+    many = N_("{count} subnets lack the gateway group for {pods}")
+    effect = N_("Affected pods cannot reach addresses outside the cluster.")
+
+
+class NotInNodeGroup(PortDifference, frozen=True):
+    key = "drift.node_member"
+    title = N_("{kind} {name} is not in the port group of its node")
+    many = N_("{count} pods are not in the port group of their node")
+    effect = N_("A NetworkPolicy can block traffic from its node, such as the kubelet's probes.")
+    effect_of_many = N_("A NetworkPolicy can block traffic from their node, such as the kubelet's probes.")
+    advice = N_("kube-ovn-controller corrects this every minute. If it does not, read its log: kubectl logs -n {namespace} -l app=kube-ovn-controller --tail=200")
+    delay = 70.0  # a pass that runs every minute can undo, and then redo, the addition of a new pod
+
+

@@ -1,0 +1,80 @@
+"""Register all checks of northbound rows, and choose their subjects. This loads all writers."""
+
+from __future__ import annotations
+from ko_tui.backend.network.gateways import rows as gateway_rows
+from ko_tui.backend.network.services import rows as service_rows
+from ko_tui.backend.network.ports import node_rows, pod_rows, unowned_rows
+from ko_tui.backend.network.policies.written_rows import security_groups, unowned as unowned_groups
+from ko_tui.backend.network.subnets.rows import objects, unowned
+from ko_tui.backend.network.policies.written_rows.groups import GROUPS, SETS, SET_USERS
+from ko_tui.backend.network.ports.pod_rows import PORTS
+
+__all__ = ["gateway_rows", "node_rows", "objects", "pod_rows", "security_groups", "service_rows", "unowned", "unowned_groups", "unowned_rows"]
+
+_SELECTING_KINDS = ("NetworkPolicy", "SecurityGroup")
+_KINDS_FOR_ANY_POD = ("Vpc", "VpcEgressGateway", *CLUSTER_POLICY_KINDS, "ACL")
+
+
+def check_rows_of(model: Model, objects: Iterable[ObjectRef]) -> CheckResult:
+    """Check the rows of some objects, and rows with a UUID, without waiting. Raises UnreadError for the database."""
+    result = check_subjects(model, map(_subject_of, objects), waits=False)
+    for error in result.errors:
+        if error.source == NORTHBOUND and not error.is_not_saved:
+            raise error
+    return result
+
+
+def _subject_of(item: ObjectRef) -> Subject:
+    return row_subject(item.kind, item.path if item.kind in KINDS else item.uuid)
+
+
+def filter_subjects(model: Model) -> Iterator[Subject]:
+    """Yield the subjects that can have a PolicyDifference."""
+    return RowBatch.of(model, (*_SELECTING_KINDS, *CLUSTER_POLICY_KINDS, "Subnet", "Node", GROUPS))
+
+
+def pod_subjects(model: Model, nics: Sequence[Endpoint], blamed: Iterable[ObjectRef] = ()) -> Iterator[Subject]:
+    """Yield the subjects whose rows can affect the NICs of a pod, and the objects ``blamed`` for its traffic."""
+    for nic in nics:
+        yield from map(row_subject, ("Pod", "Node", "Subnet"), (nic.pod_key, nic.node, nic.switch))
+    yield from map(_subject_of, blamed)
+    yield from RowBatch.of(model, _KINDS_FOR_ANY_POD)
+    for kind in _SELECTING_KINDS:
+        try:
+            yield from _policy_subjects(model, kind, nics)
+        except UnreadError:  # their checks report it
+            yield from RowBatch.of(model, [kind])
+
+
+def _policy_subjects(model: Model, kind: str, nics: Sequence[Endpoint]) -> Iterator[Subject]:
+    """Yield the port groups that have a pod, and the policies whose rows have it or should have it."""
+    ports = filter(None, (model.uuid_of(PORTS, nic.lsp) for nic in nics))
+    own = [group["_uuid"] for port in ports for group in model.database.table(GROUPS).containing(port)]
+    yield from (TableRow.of(GROUPS, uuid) for uuid in own)
+    groups = {*own, *_groups_with_peer(model, [address for nic in nics for address in nic.ips])}
+    for item in model.objects(KINDS[kind]):
+        if _may_select(model, item, nics) or model.uuid_of(GROUPS, port_group_of(kind, item.namespace, item.name)) in groups:
+            yield ObjectRows.of(item)
+
+
+def _groups_with_peer(model: Model, addresses: Sequence[str]) -> Iterator[str]:
+    """Yield the UUIDs of the port groups with an ACL whose address set has one of these addresses."""
+    for address in addresses:
+        for row in model.database.table(SETS).containing(f'"{address}"'):
+            for acl in model.lookup(SET_USERS, row["name"]):
+                yield from model.lookup(ACL_PARENTS[GROUPS], acl)
+
+
+def _may_select(model: Model, policy: TypedObject, nics: Sequence[Endpoint]) -> bool:
+    """Return whether a pod is in a SecurityGroup, or is in the namespace or among the peers of a NetworkPolicy."""
+    if policy.kind == "SecurityGroup":
+        return any(policy.name in nic.security_groups for nic in nics)
+    pod, namespace = model.shared(_pod_and_namespace, nics[0])
+    if pod is None or namespace is None:
+        return False
+    peers = decode_policy(policy.kind, policy.raw).pod_peers
+    return policy.namespace == pod.namespace or any(pods.selects(pod.raw, lambda _: namespace.labels) for pods in peers)
+
+
+def _pod_and_namespace(model: Model, nic: Endpoint) -> tuple[Pod | None, Namespace | None]:
+    return model.object(Pod, nic.pod_key), model.object(Namespace, nic.namespace)

@@ -1,0 +1,1 @@
+"""Compare switches and routers with the Vpcs, Subnets, Nodes, gateways and NAT rules that own their rows."""

@@ -1,0 +1,130 @@
+"""The ways in which the rows of an object on a switch or router can be wrong, and the packets that they affect."""
+
+from __future__ import annotations
+from ko_tui.backend.network.ports.rows import Disabled
+from ko_tui.backend.writers.topology_rows import SWITCH
+from ko_tui.backend.writers.load_balancers import BALANCER
+
+_LINK_CASES = ("switch", "router_port", "external", "peering")
+_PATH_CASES = (*_LINK_CASES, "router", "localnet")
+
+
+class RoutingDifference(Difference, frozen=True, kw_only=True):
+    """A row in the VPC ``router``. It applies to the packets of ``match``, unless one of higher ``rank`` does."""
+
+    router: str
+    match: str = ""
+    sets: Mapping[str, Sequence[str]] = {}  # the address sets of the match, as they should be
+    rank: int = 0
+    networks: str = ""  # to which a switch or a port connects the router
+    protocol: str = ""  # of a load balancer
+
+    advice = "{fix}"
+
+    @property
+    def related(self) -> Iterable[str]:
+        return self.row, self.router
+
+    def explains(self, other: Problem) -> bool:
+        return isinstance(other, Disabled) and self.column == "enabled"
+
+    def cuts_off(self, hop: str) -> bool:
+        """Return whether it is in the link to a next hop. The network of a missing external port may not be known."""
+        if self.networks:
+            return self.case in _LINK_CASES and in_networks(hop, self.networks)
+        return self.case == "external" and not self.uuid
+
+    def affects(self, path: PacketPath) -> bool:
+        routing = path.routing
+        if routing is None:
+            return False
+        if self.case == "balancer":
+            is_passed = self.table == BALANCER or (self.table, self.row) == (SWITCH, routing.source.switch)
+            return is_passed and routing.misses_balancer and self.protocol == routing.packet.protocol
+        if self.case in _PATH_CASES:
+            return routing.is_lost or routing.leaves
+        if self.router not in routing.routers:
+            return False
+        if not self.match:
+            return self.table == PORT_GROUP and routing.source.key in self.affected
+        return self.rank >= routing.rank(self.router, self.table) and routing.matches(path.model, self.match, self.sets)
+
+
+class VpcRows(RoutingDifference, frozen=True):
+    key = "drift.vpc"
+    title = N_("OVN is out of sync with Vpc {name}")
+    many = N_("OVN is out of sync with {count} Vpcs")
+    effects: ClassVar[Mapping[str, str]] = {
+        "route": N_("Packets for this route take another one, or are dropped."),
+        "policy": N_("Packets that match the policy are not allowed, dropped or rerouted as specified."),
+        "balancer": N_("OVN does not balance the Services that belong in this load balancer. Connections to them fail unless kube-proxy takes over."),
+        "peering": N_("The two VPCs cannot reach each other."),
+        "external": N_("The VPC cannot reach its external network, and its EIPs do not work."),
+        "bfd": N_("BFD sessions stay down, so egress gateways that use BFD get no traffic."),
+    }
+
+
+class VpcRouter(VpcRows, frozen=True):
+    severity = Severity.CRITICAL
+    effect = N_("No traffic is routed between the subnets of the VPC, or out of it.")
+
+
+class SubnetRows(RoutingDifference, frozen=True):
+    key = "drift.subnet"
+    title = N_("OVN is out of sync with Subnet {name}")
+    many = N_("OVN is out of sync with {count} Subnets")
+    effects: ClassVar[Mapping[str, str]] = {
+        "switch": N_("Pods in the subnet have no network."),
+        "router_port": N_("Pods in the subnet cannot reach their gateway or other subnets."),
+        "localnet": N_("Pods in the subnet cannot reach the physical network."),
+        "gateway": N_("The pods that match the policy cannot reach addresses outside the cluster."),
+        "policy": N_("Packets to the subnet from other subnets can be rerouted to a gateway, or dropped by a policy of lower priority."),
+        "u2o": N_("Traffic between this underlay subnet and other networks takes the wrong gateway, or is dropped."),
+        "route": N_("Packets from the subnet take another route, or are dropped."),
+        "balancer": N_("OVN does not balance these Services for pods in the subnet. Their connections fail unless kube-proxy takes over."),
+        "dhcp": N_("VMs in the subnet get no address, or wrong settings, by DHCP or router advertisement."),
+        "address": N_("OVN does not deliver packets to the address of this port."),
+    }
+
+
+class SubnetLink(SubnetRows, frozen=True):
+    severity = Severity.CRITICAL
+
+
+class GatewayPolicy(SubnetRows, frozen=True):
+    title = N_("The gateway policy of Subnet {name} is missing or wrong")
+
+
+class SubnetPolicy(SubnetRows, frozen=True):
+    title = N_("A router policy of Subnet {name} is missing or wrong")
+
+
+class SubnetBalancers(SubnetRows, frozen=True):
+    title = N_("The switch of Subnet {name} has the wrong load balancers")
+
+
+class NodePolicy(RoutingDifference, frozen=True):
+    key = "drift.node_policy"
+    title = N_("OVN is out of sync with Node {name}")
+    many = N_("OVN is out of sync with {count} Nodes")
+    effect = N_("Packets from pods to the node take another path, where they can be translated or dropped.")
+
+
+class NatRows(RoutingDifference, frozen=True):
+    key = "drift.nat"
+    title = N_("{kind} {name} is not in effect")
+    many = N_("{count} objects of kind {kind} are not in effect")
+    effects: ClassVar[Mapping[str, str]] = {
+        "OvnFip": N_("Connections to and from the external address fail."),
+        "OvnSnatRule": N_("Outgoing packets do not get the external address, so replies can be lost."),
+        "OvnDnatRule": N_("Connections to the external address and port fail."),
+    }
+
+
+class EgressRows(RoutingDifference, frozen=True):
+    key = "drift.egress_gateway"
+    title = N_("OVN is out of sync with VpcEgressGateway {name}")
+    many = N_("OVN is out of sync with {count} VpcEgressGateways")
+    effect = N_("Packets that should leave through the gateway leave with another source address, or are dropped.")
+
+

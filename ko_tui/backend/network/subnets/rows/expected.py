@@ -1,0 +1,276 @@
+"""Find the rows that an object should have, by running its writer on an empty database."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterator, Mapping, Sequence
+from functools import partial
+from typing import Any, NamedTuple
+
+import msgspec
+
+from ko_tui.backend.cluster.endpoints import Endpoint
+from ko_tui.backend.network.subnets.rows.keys import (
+    COMPARED_TABLES,
+    ROUTER_COLUMNS,
+    NetworkRowKey,
+    row_name,
+)
+from ko_tui.backend.kinds.base import ObjectT, TypedObject
+from ko_tui.backend.kinds.nodes import Node
+from ko_tui.backend.kinds.ovn_nat import OvnNatRule
+from ko_tui.backend.kinds.pods import Pod
+from ko_tui.backend.kinds.registry import KINDS, OVN_NAT_KINDS
+from ko_tui.backend.kinds.subnets import Subnet, Vlan
+from ko_tui.backend.kinds.vpcs import Vpc, VpcEgressGateway
+from ko_tui.backend.model.model import Index, Model
+from ko_tui.backend.model.releases import NEWEST_RELEASE, OLDEST_RECORDED
+from ko_tui.backend.objects import KubeObject, Metadata
+from ko_tui.backend.writers.egress_gateways import put_egress_gateway
+from ko_tui.backend.writers.load_balancers import BALANCER, balancer_name, create_vpc_balancers
+from ko_tui.backend.writers.logical_switches import put_switch, route_table, source_routes
+from ko_tui.backend.writers.manifest_fields import InvalidFieldError
+from ko_tui.backend.writers.manifests import ObjectManifest
+from ko_tui.backend.writers.nat_rules import put_recorded_rule
+from ko_tui.backend.writers.node_policies import put_node_policies
+from ko_tui.backend.writers.northbound_draft import NorthboundDraft
+from ko_tui.backend.writers.reconciliation import Reconciliation
+from ko_tui.backend.writers.topology_rows import (
+    ROUTER,
+    SWITCH,
+    add_route,
+    is_ovn_subnet,
+    remove_route,
+    routes_of,
+)
+from ko_tui.backend.writers.vpc_external import put_bfd_port, put_wanted_ports
+from ko_tui.backend.writers.vpcs import own_routes, put_router
+from ko_tui.ovn.ovsdb.database import Database, Table
+from ko_tui.ovn.ovsdb.rows import Row
+from ko_tui.util.decoders import json_decoder
+
+_EXTERNAL_VPC_LABEL = (
+    "ovn.kubernetes.io/vpc_external"  # its router belongs to another system, such as OpenStack
+)
+_COUNTERS = (
+    "v4availableIP",
+    "v6availableIP",
+    "v4usingIP",
+    "v6usingIP",
+)  # prefixes of fields in a Subnet's status
+_NODE_STATUS = ("addresses",)
+
+
+def _essentials(item: TypedObject, *, is_node: bool) -> Iterator[tuple[str, bytes]]:
+    """Yield a Subnet or Node as JSON, without what changes with each pod or heartbeat, under "" and its name."""
+    status = {
+        name: value
+        for name, value in item.raw.status.items()
+        if (name in _NODE_STATUS if is_node else not name.startswith(_COUNTERS))
+    }
+    status["conditions"] = [
+        {"type": condition.type, "status": condition.status}
+        for condition in item.conditions
+        if condition.type in ("Ready", "Validated")
+    ]
+    annotations = {key: value for key, value in item.annotations.items() if key.startswith("ovn.")}
+    metadata = Metadata(
+        item.name,
+        deletion_timestamp=item.metadata.deletion_timestamp,
+        labels=item.labels,
+        annotations=annotations,
+    )
+    text = msgspec.json.encode(KubeObject(metadata, spec={} if is_node else item.raw.spec, status=status))
+    yield from (("", text), (item.name, text))
+
+
+_ESSENTIALS: Mapping[str, Index[bytes]] = {
+    kind: Index(kind, partial(_essentials, is_node=kind == "Node")) for kind in ("Node", "Subnet")
+}
+
+
+def _decode_essentials(model: Model, kind: type[ObjectT], name: str) -> list[ObjectT]:
+    items = (
+        kind(json_decoder(KubeObject).decode(text)) for text in model.lookup(_ESSENTIALS[kind.kind], name)
+    )
+    return sorted(items, key=lambda item: item.name)
+
+
+def stable_objects(model: Model, kind: type[ObjectT]) -> Sequence[ObjectT]:
+    """Return the objects of a kind. The counters of a Subnet and the heartbeats of a Node do not repeat the caller."""
+    return (
+        model.shared(_decode_essentials, kind, "") if kind.kind in _ESSENTIALS else list(model.objects(kind))
+    )
+
+
+def stable_object(model: Model, kind: type[ObjectT], key: str) -> ObjectT | None:
+    """Return one of :func:`stable_objects`, or None."""
+    if kind.kind not in _ESSENTIALS or not key:
+        return model.object(kind, key)
+    return next(iter(model.shared(_decode_essentials, kind, key)), None)
+
+
+def _empty_database(model: Model) -> Database:
+    database = model.database
+    tables = {name: Table(name, table.columns) for name, table in database.tables.items()}
+    return Database(database.name, database.version, tables)
+
+
+class Expectation(Reconciliation):
+    """A reconciliation that starts without rows, and reads the objects of a comparison. Port groups stay empty."""
+
+    def __init__(self, model: Model, item: TypedObject) -> None:
+        self.model = model
+        self.cluster = model.cluster
+        self.manifest = ObjectManifest(item.kind, item.name, item.namespace, item.raw.spec, old=item.raw)
+        self.release = max(model.image_release or NEWEST_RELEASE, OLDEST_RECORDED)
+        self.flags = model.flags
+        self.draft = NorthboundDraft(model.shared(_empty_database))
+        self.notes = []
+        self.findings = []
+        if self.flags.enable_lb is None:
+            name = balancer_name(self, self.flags.cluster_router, "tcp", affinity=False)
+            self.flags = msgspec.structs.replace(self.flags, enable_lb=bool(model.uuid_of(BALANCER, name)))
+
+    def objects(self, kind: type[ObjectT]) -> Sequence[ObjectT]:
+        return stable_objects(self.model, kind)
+
+    def object(self, kind: type[ObjectT], name: str) -> ObjectT | None:
+        return stable_object(self.model, kind, name)
+
+    def pods(self, namespace: str) -> list[Pod]:
+        return list(self.model.objects(Pod, namespace))
+
+    @property
+    def endpoints(self) -> Sequence[Endpoint]:
+        return ()
+
+
+class ExpectedRows(NamedTuple):
+    """The rows of an object on ``router``. A key has several rows if the controller may write any of them.
+
+    ``balancers`` are the names of the load balancers that its switch, or the router, has for it. Without
+    ``is_complete``, the controller stops before its last step, and may leave older rows.
+    """
+
+    router: str
+    rows: Mapping[NetworkRowKey, Sequence[Row]]
+    balancers: Sequence[str] = ()
+    is_complete: bool = True
+
+
+def expected_rows(model: Model, kind: str, key: str) -> ExpectedRows | None:
+    """Return the rows that an object should have; None if it is absent, in deletion or not ready."""
+    return model.shared(_expected_rows, kind, key)
+
+
+def _expected_rows(model: Model, kind: str, key: str) -> ExpectedRows | None:
+    item = stable_object(model, KINDS[kind], key)
+    if item is None or item.metadata.deletion_timestamp:
+        return None
+    work = Expectation(model, item)
+    name = _router_name(work, item)
+    if not is_managed_vpc(model, name):
+        return None
+    router = work.draft.ensure(ROUTER, name)
+    if kind == "Subnet" and work.flags.enable_lb:
+        create_vpc_balancers(work, name)
+    given = set() if kind == "Vpc" else set(_drafted_rows(work.draft))
+    is_complete = True
+    try:
+        _WRITERS[kind](work, item, router)
+    except InvalidFieldError:
+        is_complete = False
+    rows = {key: rows for key, rows in _drafted_rows(work.draft).items() if key not in given}
+    if kind == "Vpc":  # the switches of its external networks belong to their Subnets
+        rows = {key: rows for key, rows in rows.items() if key.table != SWITCH}
+    holder = work.draft.named(SWITCH, item.name) if kind == "Subnet" else router
+    balancers = (
+        [row["name"] for row in work.draft.children(holder, "load_balancer", BALANCER)] if holder else []
+    )
+    return ExpectedRows(name, rows, balancers, is_complete)
+
+
+def is_managed_vpc(model: Model, name: str) -> bool:
+    """Return whether a Vpc exists and Kube-OVN writes its router."""
+    vpc = model.object(Vpc, name)
+    return vpc is not None and vpc.labels.get(_EXTERNAL_VPC_LABEL) != "true"
+
+
+def _router_name(work: Expectation, item: TypedObject) -> str:
+    """Return the Vpc in which an object should have rows; "" if the controller has not accepted the object."""
+    default = work.flags.cluster_router
+    if isinstance(item, OvnNatRule):
+        return item.status.vpc if item.is_ready else ""
+    if isinstance(item, Subnet):
+        return (item.spec.vpc or default) if _is_accepted(work, item) else ""
+    if isinstance(item, VpcEgressGateway) and not item.is_ready:
+        return ""
+    return item.name if isinstance(item, Vpc) else item.vpc or default
+
+
+def _is_accepted(work: Expectation, subnet: Subnet) -> bool:
+    has_failed = any(condition.status == "False" for condition in subnet.conditions)
+    has_vlan = not subnet.vlan or work.object(Vlan, subnet.vlan) is not None
+    return is_ovn_subnet(subnet) and has_vlan and not has_failed
+
+
+def _put_vpc(work: Expectation, vpc: Vpc, router: Row) -> None:
+    put_router(work, Vpc(KubeObject()), vpc)
+    for subnet in work.subnets_of(vpc.name):
+        _remove_source_routes(work, subnet, router)
+    for route in set(own_routes(vpc)) - {route for route, _ in routes_of(work.draft, router)}:
+        add_route(work.draft, router, route, {})  # of several next hops, the controller keeps any
+    put_wanted_ports(work, vpc, router)
+    put_bfd_port(work, vpc, router)
+
+
+def _put_subnet(work: Expectation, item: Subnet, router: Row) -> None:
+    subnet = Subnet(msgspec.structs.replace(item.raw, spec={**item.raw.spec, "vpc": router["name"]}))
+    if not subnet.gateway:
+        work.draft.ensure(SWITCH, subnet.name)
+        raise InvalidFieldError("the controller has not completed the spec")
+    put_switch(work, subnet)
+    if route_table(subnet):  # the Subnet and its Vpc move these routes between two tables
+        _remove_source_routes(work, subnet, router)
+
+
+def _remove_source_routes(work: Expectation, subnet: Subnet, router: Row) -> None:
+    for route in (*source_routes(subnet, ""), *source_routes(subnet, route_table(subnet))):
+        remove_route(work.draft, router, route)
+
+
+def has_several_addresses(node: Node) -> bool:
+    """Return whether a Node has several internal addresses of one IP family, so that its policies are not known."""
+    addresses = node.internal_ips
+    return len({":" in address for address in addresses}) < len(addresses)
+
+
+def _put_node(work: Expectation, node: Node, router: Row) -> None:
+    if has_several_addresses(node):
+        raise InvalidFieldError("several addresses of one family")
+    put_node_policies(work, node, router)
+
+
+_WRITERS: Mapping[str, Callable[[Expectation, Any, Row], None]] = {
+    "Vpc": _put_vpc,
+    "Subnet": _put_subnet,
+    "Node": _put_node,
+    "VpcEgressGateway": put_egress_gateway,
+    **dict.fromkeys(OVN_NAT_KINDS, put_recorded_rule),
+}
+NETWORK_KINDS = tuple(_WRITERS)
+
+
+def _drafted_rows(draft: NorthboundDraft) -> dict[NetworkRowKey, list[Row]]:
+    parents = {uuid: switch["name"] for switch in draft.added(SWITCH) for uuid in switch["ports"]}
+    for router in draft.added(ROUTER):
+        parents.update(
+            (uuid, router["name"]) for column in ROUTER_COLUMNS.values() for uuid in router[column]
+        )
+    rows: dict[NetworkRowKey, list[Row]] = {}
+    for table in COMPARED_TABLES:
+        for row in draft.added(table):
+            rows.setdefault(
+                NetworkRowKey(table, row_name(table, row), parents.get(row["_uuid"], "")), []
+            ).append(row)
+    return rows
