@@ -19,10 +19,7 @@ import msgspec
 
 from bench._figures import at_most
 from ko_tui.backend.cluster.connection import Cluster
-from ko_tui.backend.cluster.question import question
-from ko_tui.backend.network.difference import Difference
-from ko_tui.backend.drift.incremental import IncrementalComparison
-from ko_tui.backend.drift.registry import COMPARISONS
+from ko_tui.backend.cluster.databases import DatabaseName
 from ko_tui.backend.kinds.registry import KINDS
 from ko_tui.backend.kinds.subnets import Subnet
 from ko_tui.backend.kube.decoding import read_object
@@ -36,6 +33,7 @@ from tests.lab.big import objects
 from tests.lab.big.rows import NorthboundRows
 from tests.lab.big.shape import Shape
 from tests.replay.memory_copy import commit
+from tests.support.differences import all_differences, check_all_rows
 
 PODS = int(os.environ.get("PODS", "20000"))
 REPEATS = 3
@@ -65,6 +63,9 @@ class BigSource:
 
     def __getattr__(self, name: str) -> Any:
         return getattr(self._saved, name)
+
+    def database(self, name: DatabaseName) -> Database:
+        return self.northbound if name == "nb" else self._saved.database(name)
 
     def of_kind(self, resource: Resource) -> dict[str, KubeObject]:
         if resource not in self._objects:
@@ -157,20 +158,21 @@ def main() -> None:
     shape = Shape(PODS)
     source = BigSource(shape)
     cluster = Cluster(source)  # type: ignore[arg-type]
-    comparison = IncrementalComparison(COMPARISONS)
 
     def compare() -> tuple[float, Counter[str]]:
         began = time.process_time()
-        with question():
-            outcomes = comparison.update(cluster, source.northbound)
-        keys = Counter(item.key if isinstance(item, Difference) else item.reason for item in outcomes)
+        cluster.cache.forget(("replica", "nb"))
+        result = check_all_rows(cluster)
+        keys = Counter(
+            [*(item.key for item in all_differences(result)), *(error.reason for error in result.errors)]
+        )
         return time.process_time() - began, keys
 
     gc.collect()
     gc.set_threshold(50_000)  # as cli/entry.py does
     seconds, keys = compare()
     at_most(f"drift.first_seconds.{PODS}", seconds, 5)
-    print(f"# {comparison.compared:,} objects and rows; differences: {dict(keys)}")
+    print(f"# differences: {dict(keys)}")
     times: dict[str, list[float]] = {}
     for number in range(REPEATS):
         for name in changes(source, shape, number):

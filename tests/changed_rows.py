@@ -13,8 +13,6 @@ import msgspec
 from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.copied_source import CopiedSource
 from ko_tui.backend.cluster.options import SessionOptions
-from ko_tui.backend.drift.incremental import IncrementalComparison
-from ko_tui.backend.drift.registry import COMPARISONS
 from ko_tui.backend.kinds.pods import Pod
 from ko_tui.backend.kinds.registry import KINDS
 from ko_tui.backend.objects import KubeObject
@@ -27,6 +25,7 @@ from tests.replay.memory_copy import commit
 from tests.saved import uncached
 
 REAL_FILE = str(FOLDER / "real-v1.16.2.kosnap")
+ROWS_MODEL = "model of the rows"  # in the cache
 
 
 class ChangedCluster:
@@ -215,7 +214,8 @@ class _SavedObjects:
 
 
 def _forget_reads(cluster: Cluster) -> None:
-    """Empty the cache, but keep the last comparison, so that the next one is incremental."""
-    comparison = cluster.cache.peek("comparison")
+    """Empty the cache, but keep the model of ``check_all_rows``, so that its next check is incremental."""
+    model = cluster.cache.peek(ROWS_MODEL)
     cluster.cache.forget()
-    cluster.cache.put("comparison", comparison.value if comparison else IncrementalComparison(COMPARISONS))
+    if model:
+        cluster.cache.put(ROWS_MODEL, model.value)

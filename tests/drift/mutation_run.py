@@ -21,10 +21,9 @@ from msgspec.structs import replace
 
 from ko_tui.backend.cluster.databases import DatabaseName
 from ko_tui.backend.cluster.options import SessionOptions
-from ko_tui.backend.drift.compare import cluster_drift
-from ko_tui.backend.drift.findings import difference_findings
 from ko_tui.backend.finding import Finding, Severity
 from ko_tui.backend.health.query import Status
+from ko_tui.backend.model.findings import cluster_findings
 from ko_tui.backend.session import Session, open_session
 from ko_tui.backend.what_if.database_copy import DATABASES
 from ko_tui.ovn.ovsdb.database import Database
@@ -40,6 +39,7 @@ from tests.drift.owners import Owners
 from tests.drift.probes import Network, Outcome, Probe, candidates, covering, read_hosts
 from tests.recordings import FOLDER
 from tests.saved import uncached
+from tests.support.differences import check_all_rows
 
 SAMPLE = FOLDER / "mutations.jsonl.xz"
 SAMPLE_SNAPSHOT = FOLDER / "mutations.kosnap"
@@ -181,7 +181,7 @@ def status_after(snapshot: Path, mutations: Iterable[Judged]) -> Iterator[tuple[
             for name, rows in mutation.rows.items():
                 uncached(cluster)._databases[name] = healthy[name].changed(rows)
             saved.transact()
-            findings = problems(difference_findings(cluster_drift(cluster).differences, cluster.namespace))
+            findings = problems(cluster_findings(check_all_rows(cluster).problems, {}, cluster.namespace))
             if number % WHOLE_EVERY == 0 or not names_any(findings, mutation.owners):
                 findings = problems(Status(shallow=True).run(cluster).findings)
             yield mutation, findings

@@ -9,7 +9,6 @@ from contextlib import closing
 
 import pytest
 
-from ko_tui.backend.drift.findings import is_fault
 from ko_tui.backend.finding import Finding
 from ko_tui.backend.kinds.registry import OVN_NAT_KINDS
 from ko_tui.backend.status.collect import collect_health
@@ -21,6 +20,7 @@ from tests.lab.kube_ovn.lab import ControllerLab
 from tests.lab.kube_ovn.programs import has_controller
 from tests.lab.places import until
 from tests.support.controller_drift import drift, session_of
+from tests.support.differences import all_differences
 
 pytestmark = [
     pytest.mark.lab,
@@ -78,8 +78,7 @@ def follow(lab: ControllerLab, advice: str) -> None:
 
 
 def is_repaired(lab: ControllerLab) -> bool:
-    result = drift(lab)
-    return not any(map(is_fault, (*result.differences, *result.in_progress)))
+    return not any(item.is_fault for item in all_differences(drift(lab)))
 
 
 def has_ready_rules(lab: ControllerLab) -> bool:

@@ -9,15 +9,16 @@ from contextlib import closing
 
 import pytest
 
-from ko_tui.backend.drift.compare import cluster_drift
-from ko_tui.backend.network.difference import Drift
 from ko_tui.backend.finding import Finding
+from ko_tui.backend.model.checks import CheckResult
+from ko_tui.backend.network.difference import differences_in
 from ko_tui.backend.status.collect import collect_health
 from tests.lab.kube_ovn.lab import ControllerLab
 from tests.lab.kube_ovn.programs import has_controller
 from tests.lab.places import until
-from tests.support.controller_drift import drift, session_of
+from tests.support.controller_drift import confirmed_rows, drift, session_of
 from tests.support.controller_objects import WEB_FROM_PAY, address_of, new_pod
+from tests.support.differences import all_differences
 
 pytestmark = [
     pytest.mark.lab,
@@ -33,13 +34,14 @@ MAC = "02:00:00:00:00:99"
 @pytest.fixture(scope="module")
 def lab() -> Iterator[ControllerLab]:
     with ControllerLab() as running:
-        until(lambda: not drift(running).in_progress, "the new objects to age", 90, 1)
+        until(lambda: not drift(running).passing, "the new objects to age", 90, 1)
         yield running
 
 
 def only_finding(lab: ControllerLab) -> Finding:
     with closing(session_of(lab)) as session:
-        (finding,) = collect_health(session, deep=False).drift_findings
+        findings = collect_health(session, deep=False).findings
+    (finding,) = (finding for finding in findings if finding.key.startswith("drift."))
     return finding
 
 
@@ -53,7 +55,7 @@ def follow(lab: ControllerLab, command: str) -> None:
 
 def is_repaired(lab: ControllerLab) -> bool:
     result = drift(lab)
-    return not (result.differences or result.in_progress)
+    return not all_differences(result)
 
 
 @pytest.mark.parametrize(
@@ -89,13 +91,13 @@ def test_the_advice_repairs_a_port(lab: ControllerLab, key: str, fault: str, adv
 def test_the_advice_repairs_the_port_of_a_node(lab: ControllerLab) -> None:
     lab.cluster.nbctl("lsp-set-addresses", "node-kube-ovn-worker", f"{MAC} 100.64.9.9")
     lab.cluster.nbctl("pg-del", "node.kube.ovn.worker2", "--", "pg-del", "ovn.default.kube.ovn.worker2")
-    differences = drift(lab).differences
+    differences = drift(lab).problems
     assert {item.key for item in differences} >= {
         "drift.node_port",
         "drift.node_group",
         "drift.gateway_group",
     }
-    follow(lab, next(str(item.facts["delete"]) for item in differences if item.key == "drift.node_port"))
+    follow(lab, next(str(item.facts()["delete"]) for item in differences if item.key == "drift.node_port"))
     lab.restart_controller()
     until(lambda: is_repaired(lab), "the controller to repair the node", 80, 1)
 
@@ -113,18 +115,18 @@ def test_no_difference_while_200_pods_come_and_go(lab: ControllerLab) -> None:
             assert lab.send("delete", pods[start : start + 50]).returncode == 0
         lab.settle(limit=30)
 
-    results: list[Drift] = []
+    results: list[CheckResult] = []
     with closing(session_of(lab, is_long_lived=True)) as screen, ThreadPoolExecutor(1) as pool:
         churning = pool.submit(churn)
         while not churning.done():
             screen.cache.forget(("replica", "nb"))
-            results += [cluster_drift(screen), drift(lab)]
+            results += [confirmed_rows(screen), drift(lab)]
             wait([churning], timeout=3)
         churning.result()
-    print(len(results), "comparisons; in progress:", [len(result.in_progress) for result in results])
+    print(len(results), "comparisons; in progress:", [len(result.passing) for result in results])
     assert [
         (item.key, item.owner.path, item.expected, item.actual)
         for result in results
-        for item in result.differences
+        for item in differences_in(result.problems)
     ] == []
-    assert any(result.in_progress for result in results)
+    assert any(result.passing for result in results)

@@ -16,14 +16,16 @@ from typing import Any
 
 from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.question import question
-from ko_tui.backend.drift.comparison import ComparisonResult
+from ko_tui.backend.model.checks import check_subjects
+from ko_tui.backend.model.model import Model
+from ko_tui.backend.model.row_subjects import RowBatch, UncomparedKind, uncompared
 from ko_tui.backend.network.difference import Difference
-from ko_tui.backend.drift.findings import describe
-from ko_tui.backend.drift.incremental import IncrementalComparison
-from ko_tui.backend.drift.registry import COMPARISONS
 from tests.recordings import RELEASES, Recording, load_recordings
 from tests.replay.replay import Step, StepSource
 from tests.replay.steps import settled_states
+from tests.support.differences import all_differences
+
+ComparisonResult = Difference | UncomparedKind
 
 _MAX_EXAMPLES = 12
 
@@ -34,23 +36,27 @@ def recorded_cluster(step: Step) -> Cluster:
     return Cluster(source)
 
 
-def compare(step: Step, comparison: IncrementalComparison | None = None) -> list[ComparisonResult]:
-    """Return the outcomes of a state: from the start, or from the last state of ``comparison``."""
-    with closing(recorded_cluster(step)) as cluster, question():
-        return (comparison or IncrementalComparison(COMPARISONS)).update(cluster, step.before)
+def compare(step: Step, model: Model | None = None) -> list[ComparisonResult]:
+    """Return the outcomes of a state: from the start, or from the last state of a ``model``."""
+    model = model or Model(None)
+    with closing(recorded_cluster(step)) as model.cluster, question():
+        model.update()
+        result = check_subjects(model, RowBatch.all(model), waits=False)
+    assert not result.crashes, result.crashes
+    return [*all_differences(result), *uncompared(result)]
 
 
 def recorded_outcomes(recordings: list[Recording]) -> Iterator[tuple[Step, list[ComparisonResult]]]:
     """Yield the states before and after each step, with their outcomes."""
-    comparison = IncrementalComparison(COMPARISONS)
+    model = Model(None)
     for recording in recordings:
         for step in settled_states(recording):
-            yield step, compare(step, comparison)
+            yield step, compare(step, model)
 
 
 def _line(outcome: ComparisonResult) -> tuple[str, str]:
     if isinstance(outcome, Difference):
-        return f"{outcome.key} {outcome.case}".strip(), f"{outcome.owner.path}: {describe(outcome)}"
+        return f"{outcome.key} {outcome.case}".strip(), f"{outcome.owner.path}: {outcome.describe()}"
     return f"unchecked {outcome.kind}", outcome.reason
 
 

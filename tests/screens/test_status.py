@@ -10,16 +10,17 @@ from typing import Any
 import pytest
 from msgspec.structs import replace
 
-from ko_tui.backend.network.difference import Difference, Drift
 from ko_tui.backend.finding import Finding, Severity
 from ko_tui.backend.health.overview import Overview
+from ko_tui.backend.model.checks import CheckResult
+from ko_tui.backend.model.row_subjects import row_subject
+from ko_tui.backend.network.subnets.rows.differences import VpcRows
 from ko_tui.backend.operations.members import RaftMember
 from ko_tui.backend.source import ApiUnavailableError
 from ko_tui.backend.status.collect import collect_health
 from ko_tui.backend.status.model import ChassisHealth, ComponentHealth, Health, NorthdHealth
 from ko_tui.config import Settings
 from ko_tui.errors import KoError
-from ko_tui.ovn.object_ref import ObjectRef
 from ko_tui.ovn.output.cluster_status import RaftStatus
 from ko_tui.render.lines import plain
 from ko_tui.render.sparkline import sparkline
@@ -346,8 +347,8 @@ async def test_the_changes_are_read_again_when_a_difference_appears(
         screen = await at_status(driven)
         await driven.until(lambda: reads and "changes" not in screen.tasks)
         count = len(reads)
-        missing = Difference(key="drift.vpc", type="missing", owner=ObjectRef("Vpc", "a"), table="")
-        changed = replace(health(), drift=Drift([missing]))
+        missing = VpcRows(subject=row_subject("Vpc", "a"), type="missing", router="a", table="")
+        changed = replace(health(), checked=CheckResult([missing]))
         screen.show_result(Overview(time.time(), changed))
         await driven.until(lambda: len(reads) > count)
 

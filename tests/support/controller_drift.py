@@ -5,9 +5,11 @@ from __future__ import annotations
 from contextlib import closing
 
 from ko_tui.backend.cluster.options import SessionOptions
-from ko_tui.backend.drift.compare import cluster_drift
-from ko_tui.backend.network.difference import Drift
+from ko_tui.backend.cluster.question import question
+from ko_tui.backend.model.checks import CheckResult, check_all
+from ko_tui.backend.model.row_subjects import RowBatch
 from ko_tui.backend.session import Session, open_session
+from ko_tui.backend.status.subjects import status_model
 from tests.lab.kube_ovn.lab import ControllerLab
 
 
@@ -15,6 +17,12 @@ def session_of(lab: ControllerLab, *, is_long_lived: bool = False) -> Session:
     return open_session(SessionOptions(kubeconfig=str(lab.kubeconfig), is_long_lived=is_long_lived))
 
 
-def drift(lab: ControllerLab) -> Drift:
+def drift(lab: ControllerLab) -> CheckResult:
     with closing(session_of(lab)) as session:
-        return cluster_drift(session)
+        return confirmed_rows(session)
+
+
+def confirmed_rows(session: Session) -> CheckResult:
+    """Check the northbound rows as ``status`` does, or as the dashboard does in a long-lived session."""
+    with question(), status_model(session, is_repeated=session.options.is_long_lived) as model:
+        return check_all(model, RowBatch)

@@ -63,10 +63,10 @@ def keys(findings: list[Finding]) -> set[str]:
         ("pods dhcp-pod", "status.routing._route_faults"),
         ("pods dhcp-pod", "inventory.port_states._trace_targets"),
         ("why default/client", "status.routing._route_faults"),
-        ("why default/client", "inventory.port_states.pod_drift"),
+        ("why default/client", "inventory.port_states.pod_subjects"),
         ("why default/client", "network.ports.inside.may_enter"),
         ("why default/client", "reach.tracer.plan_between"),
-        (PING, "diagnosis.details.find_policy_drift"),
+        (PING, "diagnosis.details.policy_difference"),
         (PING, "trace.whole.trace_return_path"),
         (TO_SERVICE, "trace.service._check_endpoints"),
         ("reach default/server icmp", "reach.tracer.plan_between"),
@@ -134,7 +134,6 @@ def test_no_pod_has_a_tick(demo: EditableDemo, monkeypatch: pytest.MonkeyPatch) 
         "read_leases",
         "add_checked",
         "check_scope",
-        "add_drift",
     ],
 )
 def test_a_missing_part_is_not_taken_for_a_fault(

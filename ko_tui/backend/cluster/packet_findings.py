@@ -6,7 +6,7 @@ from ko_tui.backend.finding import Finding, Severity
 from ko_tui.catalog import has_text, text_for
 from ko_tui.ovn.verdict import Verdict
 
-POLICY_DRIFT = "policy_drift"  # the key of the finding that a connection meets a policy whose rows differ
+SKIPS_POLICY = "skips_policy"  # the fact that a connection meets a policy that is not enforced as specified
 SEVERITY_OF = {
     Verdict.DELIVERED: Severity.OK,
     Verdict.REPLIED: Severity.OK,

@@ -10,11 +10,11 @@ from msgspec.structs import replace
 from ko_tui.backend.cluster.lookup import endpoint_of_port, known_names
 from ko_tui.backend.cluster.packet_findings import warning_note
 from ko_tui.backend.cluster.static_routes import ignored_routes
+from ko_tui.backend.diagnosis.acl_passages import policy_difference
 from ko_tui.backend.diagnosis.cause import find_cause
 from ko_tui.backend.diagnosis.model import Diagnosis, NextStep
-from ko_tui.backend.diagnosis.network_drift import find_network_drift
 from ko_tui.backend.diagnosis.next_steps import next_step, steps_by_flows
-from ko_tui.backend.diagnosis.policy_drift import find_policy_drift
+from ko_tui.backend.diagnosis.routing_subjects import routing_difference
 from ko_tui.backend.diagnosis.rules import decide
 from ko_tui.backend.diagnosis.traced_packet import TracedPacket
 from ko_tui.backend.finding import Finding
@@ -40,9 +40,9 @@ def diagnose_in_detail(trace: TracedPacket, model: Model, fix_args: Sequence[str
     with noting_unread(unread, "Logical_Router_Static_Route"):
         route_notes = _unused_route_notes(trace, model, cause)
     with noting_unread(unread, N_("The policies of the pods")):
-        drift = find_policy_drift(trace, model)
+        drift = policy_difference(trace, model)
     with noting_unread(unread, N_("Kube-OVN objects")):
-        difference = find_network_drift(trace, model, decision)
+        difference = routing_difference(trace, model, decision)
     steps = _next_steps(trace, model, decision)
     if drift is not None:
         steps = [NextStep(drift.key, drift.next_step), *steps]

@@ -15,14 +15,12 @@ from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.controller import controller_flags, controller_release
 from ko_tui.backend.cluster.endpoints import Endpoint
 from ko_tui.backend.cluster.policies import namespace_labels
-from ko_tui.backend.network.difference import owner_ref
-from ko_tui.backend.network.policies.written_rows.acls import DROPS
 from ko_tui.backend.kinds.nodes import Node
 from ko_tui.backend.kinds.registry import KINDS
 from ko_tui.backend.kinds.subnets import Subnet
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.releases import NEWEST_RELEASE
-from ko_tui.backend.network.policies.acls import DENY_ALL_GROUP, AclSpec, TrafficDirection
+from ko_tui.backend.network.policies.acls import DENY_ALL_GROUP, DROPS, AclSpec, TrafficDirection
 from ko_tui.backend.network.policies.admin_policies import admin_policy_rows, is_predictable
 from ko_tui.backend.network.policies.decoding import decode_policy
 from ko_tui.backend.network.policies.network_policies import PolicySettings, network_policy_rows
@@ -131,7 +129,7 @@ class PortFilter:
         for kind, item in self.objects:
             for rows in self._rows_of(kind, item, workloads, peer):
                 if any(member.lsp == self._nic.lsp for member in rows.members):
-                    yield owner_ref(kind, item), rows
+                    yield ObjectRef(kind, item.name, namespace=item.namespace), rows
 
     def _rows_of(
         self, kind: str, item: KubeObject, workloads: Workloads, peer: Endpoint | None
@@ -161,7 +159,7 @@ class PortFilter:
                 for family in FAMILIES
             ]
             yield (
-                owner_ref("Node", item),
+                ObjectRef("Node", item.name),
                 PolicyRows(group, {}, [self._nic], list(node_acls(Node(item))), sets),
             )
 

@@ -7,7 +7,7 @@ from collections.abc import Collection, Sequence
 from msgspec import Struct
 from msgspec.structs import replace
 
-from ko_tui.backend.cluster.packet_findings import POLICY_DRIFT, info_note, warning_note
+from ko_tui.backend.cluster.packet_findings import SKIPS_POLICY, info_note, warning_note
 from ko_tui.backend.finding import Finding, Severity
 from ko_tui.i18n import Phrase, join
 from ko_tui.ovn.explain.model import EndpointRemark, ExplainedTrace, Hop, Remark
@@ -92,7 +92,7 @@ class Diagnosis(Struct, frozen=True):
     @property
     def has_difference(self) -> bool:
         """Whether the packet's way depends on a row that does not match its Kubernetes object."""
-        return any(finding.key.startswith("drift.") for finding in self.findings)
+        return any("difference" in finding.facts for finding in self.findings)
 
     @property
     def cause_object(self) -> ObjectRef | None:
@@ -146,7 +146,7 @@ class Diagnosis(Struct, frozen=True):
             decided=flows.decided if is_by_flows else "",
             cause=_lines([cause.title for cause in self.causes]),
             cause_object=self.cause_object,
-            skips_policy=any(note.key == POLICY_DRIFT for note in self.notes),
+            skips_policy=any(SKIPS_POLICY in note.facts for note in self.notes),
             notes=[note_text(note) for note in self.notes],
             next_steps=[step.text for step in self.next_steps],
         )

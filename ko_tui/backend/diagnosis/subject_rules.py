@@ -62,7 +62,7 @@ def _worst(trace: TracedPacket, model: Model, *, is_in_flows: bool) -> Finding |
     if not problems:
         return None
     problems.sort(key=lambda problem: (problem in result.causes, problem.subject.node != trace.source.node))
-    return deciding_finding(problems, _path(trace, model))
+    return deciding_finding(problems, packet_path(trace, model))
 
 
 def deciding_finding(problems: Iterable[Problem], path: PacketPath) -> Finding | None:
@@ -132,7 +132,8 @@ def _router_port(trace: TracedPacket) -> str:
     return stage.block.outport if stage.block.pipeline == "egress" else stage.block.inport
 
 
-def _path(trace: TracedPacket, model: Model) -> PacketPath:
+def packet_path(trace: TracedPacket, model: Model) -> PacketPath:
+    """Return where the flows take a packet."""
     nodes = nodes_passed(trace, model)
     receiver = next(iter(trace.outputs), "")
     is_overlay = receiver in known_bindings(model).ports and not known_bindings(model).localnet_of(receiver)

@@ -11,11 +11,12 @@ from msgspec import Struct
 from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.databases import DatabaseName
 from ko_tui.backend.cluster.options import SessionOptions
-from ko_tui.backend.network.difference import Unchecked
 from ko_tui.backend.finding import Finding, Severity
 from ko_tui.backend.health.connections import check_connections
 from ko_tui.backend.health.consequences import with_connections
 from ko_tui.backend.model.findings import finding_of
+from ko_tui.backend.model.row_subjects import UncomparedKind, uncompared
+from ko_tui.backend.network.difference import Difference
 from ko_tui.backend.query import Frontend, Query, Result, option, to_json
 from ko_tui.backend.reach.reachability import any_endpoint
 from ko_tui.backend.source import Cancel, RequestCancelledError
@@ -66,7 +67,7 @@ class StatusResult(Result, frozen=True, kw_only=True):
     severity: Severity
     headline: str
     partial: Sequence[str]
-    not_checked: Sequence[Unchecked]
+    not_checked: Sequence[UncomparedKind]
     in_progress: Sequence[str]
     taken_at: str
     namespace: str
@@ -174,7 +175,7 @@ def status_result(health: Health, *, saved_at: str = "", cluster_label: str = ""
         severity=Severity.UNKNOWN if health.is_unknown else health.severity or Severity.OK,
         headline=health.headline,
         partial=health.partial,
-        not_checked=health.drift.unchecked,
+        not_checked=uncompared(health.checked),
         in_progress=health.in_progress,
         taken_at=utc_time(health.taken_at),
         namespace=health.namespace,
@@ -192,7 +193,11 @@ def status_result(health: Health, *, saved_at: str = "", cluster_label: str = ""
         connections=health.connections,
         faults=[
             *health.faults,
-            *(finding_of(problem, health.namespace) for problem in health.checked.problems),
+            *(
+                finding_of(problem, health.namespace)
+                for problem in health.checked.problems
+                if not isinstance(problem, Difference)
+            ),
         ],
         endpoints=health.endpoints,
         waiting=health.waiting,

@@ -8,13 +8,12 @@ from __future__ import annotations
 from collections.abc import Hashable, Mapping, Sequence
 
 from ko_tui.backend.cluster.endpoints import Endpoint
-from ko_tui.backend.network.difference import Difference
-from ko_tui.backend.drift.findings import difference_findings
-from ko_tui.backend.network.policies.written_rows.by_hand import IS_GENERAL
-from ko_tui.backend.finding import Finding, Severity, make_finding
+from ko_tui.backend.finding import Finding, make_finding
 from ko_tui.backend.model.checks import CheckResult, with_dependencies
+from ko_tui.backend.model.findings import cluster_findings
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.problem import Problem
+from ko_tui.backend.network.difference import Difference
 from ko_tui.backend.network.ports.subject import Nic
 from ko_tui.backend.status.faults import fault_name
 from ko_tui.backend.status.model import Health
@@ -59,18 +58,12 @@ def problems_by_endpoint(
 def differences_by_name(health: Health) -> dict[str, list[Finding]]:
     """Return the findings of the differences that are problems, by the key of each endpoint or port they affect."""
     groups: dict[Hashable, list[Difference]] = {}
-    for difference in health.drift.differences:
-        owner = difference.owner
-        groups.setdefault((difference.key, difference.case, owner.kind, owner.path), []).append(difference)
+    for difference in health.differences:
+        if difference.is_fault and difference.endpoints:
+            groups.setdefault((difference.group, difference.label), []).append(difference)
     by_name: dict[str, list[Finding]] = {}
     for group in groups.values():
-        owner = group[0].owner
-        affected = {name for difference in group for name in difference.affected}
-        names = [f"svc/{owner.path}"] if owner.kind == "Service" else affected
-        if not names or group[0].facts.get(IS_GENERAL):
-            continue
-        (finding,) = difference_findings(group, health.namespace)
-        if finding.severity in (Severity.CRITICAL, Severity.WARNING):
-            for name in names:
-                by_name.setdefault(name, []).append(finding)
+        findings = cluster_findings(group, {}, health.namespace)
+        for name in {name for difference in group for name in difference.endpoints}:
+            by_name.setdefault(name, []).extend(findings)
     return by_name

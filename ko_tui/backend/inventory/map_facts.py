@@ -13,14 +13,15 @@ from ko_tui.backend.cluster.port_bindings import port_bindings
 from ko_tui.backend.crashes import (
     run_check,
 )
-from ko_tui.backend.drift.compare import drift_of
-from ko_tui.backend.network.difference import Difference
-from ko_tui.backend.drift.findings import difference_findings
-from ko_tui.backend.network.subnets.rows.expected import NETWORK_KINDS
 from ko_tui.backend.finding import Finding, Severity
 from ko_tui.backend.flows.logical import datapaths
 from ko_tui.backend.kinds.base import NatRuleObject, ObjectT
 from ko_tui.backend.kinds.registry import KINDS, kinds_of
+from ko_tui.backend.model.current import current_model
+from ko_tui.backend.model.findings import cluster_findings
+from ko_tui.backend.network.difference import Difference, differences_in
+from ko_tui.backend.network.row_checks import check_rows_of
+from ko_tui.backend.network.subnets.rows.expected import NETWORK_KINDS
 from ko_tui.backend.objects import KubeObject
 from ko_tui.backend.source import Cancel, NotFoundError, NotInSnapshotError
 from ko_tui.backend.status.bfd import bfd_faults
@@ -119,10 +120,10 @@ class MapFacts:
         kinds = self._objects.keys() & NETWORK_KINDS
         subjects = [ObjectRef(kind, name) for kind in sorted(kinds) for name in self._objects[kind]]
         by_owner: dict[tuple[str, str], list[Difference]] = defaultdict(list)
-        for difference in drift_of(cluster, subjects).differences:
+        for difference in differences_in(check_rows_of(current_model(cluster), subjects).problems):
             by_owner[difference.owner.kind, difference.owner.path].append(difference)
         for (kind, name), differences in by_owner.items():
-            for finding in difference_findings(differences, cluster.namespace):
+            for finding in cluster_findings(differences, {}, cluster.namespace):
                 self.problems[kind, name].append(
                     map_problem(finding.key, name, finding.evidence, finding.severity)
                 )

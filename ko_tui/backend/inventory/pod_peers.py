@@ -9,9 +9,10 @@ from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.endpoints import Endpoint, pod_endpoints
 from ko_tui.backend.cluster.inventory import object_id
 from ko_tui.backend.cluster.lookup import nics_by_port_binding
-from ko_tui.backend.network.policies.written_rows.acls import DROPS, is_by_hand
 from ko_tui.backend.health.tracing import target_services
+from ko_tui.backend.network.policies.acls import DROPS
 from ko_tui.backend.network.policies.workloads import MAX_NAMESPACES
+from ko_tui.backend.network.policies.written_rows.acls import is_by_hand
 from ko_tui.backend.network.services.endpoints import backend_addresses
 from ko_tui.backend.source import PODS, Cancel
 from ko_tui.ovn.explain.objects import pod_of_port

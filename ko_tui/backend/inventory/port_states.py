@@ -9,6 +9,7 @@ from __future__ import annotations
 import time
 from collections import defaultdict, deque
 from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
+from contextlib import closing
 from functools import partial
 from itertools import count
 from operator import is_
@@ -25,12 +26,12 @@ from ko_tui.backend.cluster.endpoints import ENDED_PHASES, Endpoint
 from ko_tui.backend.cluster.lookup import endpoints_on
 from ko_tui.backend.cluster.pods import DEFAULT_NAMESPACE
 from ko_tui.backend.cluster.port_bindings import MAX_AGE, port_bindings
+from ko_tui.backend.cluster.question import question
 from ko_tui.backend.crashes import (
     Crash,
     collecting_crashes,
     run_check,
 )
-from ko_tui.backend.drift.compare import pod_drift
 from ko_tui.backend.finding import PASSED, RANK, Finding, Severity, make_finding
 from ko_tui.backend.guard.modes import STRICT
 from ko_tui.backend.health.connections import PAUSE_FACTOR, limit_to_faulty_nodes
@@ -47,26 +48,29 @@ from ko_tui.backend.inventory.pod_peers import with_filtered_senders, with_targe
 from ko_tui.backend.inventory.policy_check import PolicyCheck
 from ko_tui.backend.kinds.pods import Pod
 from ko_tui.backend.model.budget import Budget, has_own_netns
-from ko_tui.backend.model.checks import check_subjects
+from ko_tui.backend.model.checks import CheckResult, check_subjects
 from ko_tui.backend.model.current import current_model
-from ko_tui.backend.model.findings import brief_finding, is_of_problem, pod_finding
+from ko_tui.backend.model.findings import brief_finding, cluster_findings, is_of_problem, pod_finding
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.pods import INSIDE_PODS
 from ko_tui.backend.model.problem import Problem
+from ko_tui.backend.model.row_subjects import uncompared
 from ko_tui.backend.network.ports.rows import Missing
 from ko_tui.backend.network.ports.subject import Nic, needs_port
+from ko_tui.backend.network.row_checks import pod_subjects
 from ko_tui.backend.reach.classes import has_own_port
 from ko_tui.backend.reach.reachability import Reachability
 from ko_tui.backend.source import PODS, Cancel, ExecCancelledError, RequestCancelledError
 from ko_tui.backend.stale_copies import stale_findings
 from ko_tui.backend.status.collect import collect_health
-from ko_tui.backend.status.drift import with_pod_drift
 from ko_tui.backend.status.model import CHASSIS, DRIFT, NODE_CONDITIONS, PORTS, Health
 from ko_tui.backend.status.pod_network import pod_network
+from ko_tui.backend.status.subjects import unread_rows
 from ko_tui.backend.trace.simulator_cache import is_followed, load_simulator
 from ko_tui.catalog import has_text
 from ko_tui.errors import KoError
 from ko_tui.i18n import N_
+from ko_tui.ovn.object_ref import ObjectRef
 from ko_tui.util.clock import now
 
 HEALTH_MAX_AGE = 9.0  # seconds for which the findings of the status are cached
@@ -235,7 +239,7 @@ def _state_without_faults(facts: NetworkFacts) -> Finding | None:
         facts.bindings is not None
         and facts.health is not None
         and facts.health.unread.keys().isdisjoint((PORTS, DRIFT, CHASSIS, NODE_CONDITIONS))
-        and not any(item.is_error for item in facts.health.drift.unchecked)
+        and not any(item.is_error for item in uncompared(facts.health.checked))
     )
     if not is_read or facts.trace_failed:
         return make_finding("network.unread") if facts.complete else None
@@ -414,15 +418,34 @@ def _read_health(cluster: Cluster, facts: NetworkFacts, cancel: Cancel | None) -
     inside_pods = (lambda nic: facts.needs(nic.key)) if facts.enters_pods else None
     if not nics:
         return collect_health(cluster, inside_pods=inside_pods, cancel=cancel)
-    drift = cluster.pool.submit(lambda: run_check(pod_drift, cluster, nics, cancel=cancel))
+    rows = cluster.pool.submit(lambda: run_check(_check_rows, cluster, nics))
     health = collect_health(
         cluster, nodes=[nics[0].node], packets=True, inside_pods=inside_pods, cancel=cancel
     )
-    outcome = drift.result()
+    outcome = rows.result()
     if isinstance(outcome, Crash):
         health.crashes.append(outcome)
         return health
-    return with_pod_drift(cluster, health, outcome)
+    return _with_rows(health, outcome)
+
+
+@question()
+def _check_rows(cluster: Cluster, nics: Sequence[Endpoint], blamed: Sequence[ObjectRef] = ()) -> CheckResult:
+    with closing(Model(cluster, is_narrow=True)) as model:
+        return check_subjects(model, pod_subjects(model, nics, blamed))
+
+
+def _with_rows(health: Health, rows: CheckResult) -> Health:
+    checked = health.checked
+    return replace(
+        health,
+        checked=replace(
+            checked, problems=checked.problems + rows.problems, unread=checked.unread | rows.unread
+        ),
+        findings=cluster_findings(rows.problems, {}, health.namespace) + health.findings,
+        unread=health.unread | unread_rows(rows),
+        crashes=health.crashes + rows.crashes,
+    )
 
 
 def read_connections(
@@ -517,7 +540,7 @@ def _trace_targets(
     health = facts.health
     blamed = [failure.cause for failure in connections.failures() if failure.cause and failure.is_intended]
     if health is not None and facts.nics and blamed:  # such as a policy of the DNS pods that lacks a row
-        health = with_pod_drift(cluster, health, pod_drift(cluster, facts.nics, blamed, cancel))
+        health = _with_rows(health, _check_rows(cluster, facts.nics, blamed))
     facts.connections = without_false_intent(connections, Roots(health.findings if health else ()))
     states: dict[str, list[Finding]] = {}
     for failure in facts.connections.failures():

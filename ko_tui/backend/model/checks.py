@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections import defaultdict
 from collections.abc import Hashable, Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from functools import cached_property
@@ -10,14 +11,16 @@ from math import inf
 from msgspec import Struct
 
 from ko_tui.backend.crashes import Crash, report_crashes, run_check
+from ko_tui.backend.finding import Severity
 from ko_tui.backend.model.budget import Budget
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.problem import Check, Problem, Subject
-from ko_tui.backend.model.settling import lasting
+from ko_tui.backend.model.settling import OVERDUE_DELAYS, WAITS, lasting
 from ko_tui.backend.model.unread import SkippedError, UnreadError
 from ko_tui.backend.progress import check_cancelled, current_cancel
 from ko_tui.errors import KoError
 from ko_tui.util.clock import now
+from ko_tui.util.garbage import gc_paused
 
 CONFIRMED_SECONDS = 30.0  # for which a difference that has lasted needs no second reading
 SNAPSHOT_SECONDS = 10.0  # a subject that is younger may be missing in a part of a snapshot
@@ -34,7 +37,7 @@ class CheckResult(Struct, dict=True):
 
     problems: list[Problem] = []
     expected: list[Problem] = []
-    passing: list[Problem] = []  # differences that the model has, but that did not last
+    passing: list[Problem] = []  # differences that the model has, but that are in progress or did not last
     causes: dict[Problem, Problem] = {}
     unread: dict[Subject | None, list[UnreadError]] = {}
     crashes: list[Crash] = []
@@ -58,19 +61,23 @@ class CheckResult(Struct, dict=True):
         return list(distinct.values())
 
 
-def check_subjects(model: Model, subjects: Iterable[Subject]) -> CheckResult:
+def check_subjects(model: Model, subjects: Iterable[Subject], *, waits: bool = True) -> CheckResult:
     """Check subjects and all that they depend on. Raises only when cancelled.
 
-    On a live cluster, this waits to confirm new differences between two sources.
+    On a live cluster, it ``waits`` to confirm new differences between two sources. Otherwise a difference counts
+    unless one of its objects has just changed.
     """
-    return _judge(model, _find(model, with_dependencies(model, subjects)))
+    return _judge(model, _find(model, with_dependencies(model, subjects)), waits=waits)
 
 
 def check_all(model: Model, *types: type[Subject]) -> CheckResult:
     """Return :func:`check_subjects` for every subject of some types. It repeats only what an update affects."""
     result = model.shared(_find_all, types)
     model.discard_unused(_check_group)
-    return _judge(model, result)
+    if model.reading.time < model.updated_at:
+        slow = (problem for problem in result.problems if _is_slow(problem))
+        model.reading = model.reading.followed_by(slow, model.updated_at)
+    return _judge(model, result, waits=True)
 
 
 def prefetch(model: Model, subjects: Iterable[Subject]) -> None:
@@ -116,8 +123,9 @@ def _find(model: Model, subjects: Iterable[Subject]) -> CheckResult:
         model, (subject for group in groups if not model.has_shared(_check_group, group) for subject in group)
     )
     result = CheckResult()
-    for group in groups:
-        part = model.shared(_check_group, group)
+    with gc_paused():
+        parts = [model.shared(_check_group, group) for group in groups]
+    for part in parts:
         result.problems += part.problems
         result.unread |= part.unread
         result.crashes += part.crashes
@@ -127,8 +135,12 @@ def _find(model: Model, subjects: Iterable[Subject]) -> CheckResult:
 def _check_group(model: Model, subjects: Sequence[Subject]) -> CheckResult:
     check_cancelled()
     result = CheckResult()
-    for function in subjects[0].checks():
-        remaining = iter(subjects)
+    try:
+        members = [member for subject in subjects for member in subject.members(model)]
+    except KoError as error:
+        return CheckResult(unread={subjects[0]: [UnreadError.of(error, "").with_traceback(None)]})
+    for function in members[0].checks():
+        remaining = iter(members)
         while crash := run_check(_apply, model, function, remaining, result):
             result.crashes.append(crash)
     return result
@@ -146,7 +158,7 @@ def _apply(model: Model, function: Check[Subject], subjects: Iterator[Subject], 
             result.unread.setdefault(subject, []).append(UnreadError.of(error, subject.name))
 
 
-def _judge(model: Model, first: CheckResult) -> CheckResult:
+def _judge(model: Model, first: CheckResult, *, waits: bool) -> CheckResult:
     """Return a first reading with only the differences that last, and with the causes."""
     report_crashes(first.crashes)
     if not first.problems:
@@ -157,16 +169,42 @@ def _judge(model: Model, first: CheckResult) -> CheckResult:
         try:
             if problem.subject.is_in_transition(model):
                 result.expected.append(problem)
-            elif problem.delay:
+            elif _is_in_progress(model, problem, waits=waits):
+                result.passing.append(problem)
+            elif problem.delay and waits:
                 suspects.append(problem)
             else:
                 result.problems.append(problem)
         except UnreadError as error:
             _add_unread(result, problem.subject, error)
     _add_lasting(model, suspects, result)
-    result.problems.sort(key=lambda problem: (problem.key, problem.subject.name))
+    result.problems.sort(key=lambda problem: (problem.key, problem.about, problem.subject.name))
     result.causes = _first_causes(model, result)
     return result
+
+
+def _is_slow(problem: Problem) -> bool:
+    """Return whether a difference can take its daemon so long that an open screen must not wait for it."""
+    return problem.delay > WAITS[0]
+
+
+def _is_in_progress(model: Model, problem: Problem, *, waits: bool) -> bool:
+    """Return whether the daemon has just got, or is just doing, the work that would end a difference."""
+    is_live = model.cluster.live
+    overdue = OVERDUE_DELAYS * problem.delay
+    if not problem.delay or (is_live and model.reading.has_lasted(problem, overdue)):
+        return False
+    # A snapshot has objects that were read after its time. On a live cluster, the future comes from a wrong clock.
+    earliest = -overdue if is_live else -inf
+    if earliest < problem.age(model) < problem.delay:
+        return True
+    can_outlast = is_live and (model.reading.is_repeated or problem.delay <= sum(WAITS))
+    return (
+        waits
+        and not can_outlast
+        and problem.severity is not Severity.INFO
+        and problem.is_being_written(model)
+    )
 
 
 def _add_unread(result: CheckResult, subject: Subject, error: UnreadError) -> None:
@@ -215,25 +253,42 @@ def _confirm(model: Model, suspects: Sequence[Problem]) -> None:
         problem.identity: problem.identity in confirmed for problem in suspects
     }
 
+    models = [model]
+
+    def is_idle(problems: Sequence[Problem]) -> bool:
+        return all(problem.is_idle(*models[-2:]) for problem in filter(_is_slow, problems))
+
     def read_again(problems: Sequence[Problem]) -> list[Problem]:
-        again = _read_again(model, problems)
+        models.append(
+            Model(model.cluster, is_narrow=True, budget=_budget_for(model, problems), is_fresh=True)
+        )
+        again = _read_again(models[-1], problems)
         errors = {subject.identity: errors[0] for subject, errors in again.unread.items() if subject}
         outcomes.update(
             (problem.identity, errors.get(problem.subject.identity, False)) for problem in problems
         )
         return again.problems
 
-    if new := [problem for problem in suspects if problem.identity not in confirmed]:
-        outcomes.update((problem.identity, True) for problem in lasting(new, read_again, current_cancel()))
+    new = []
+    for problem in (problem for problem in suspects if problem.identity not in confirmed):
+        if _is_slow(problem) and model.reading.is_repeated:
+            outcomes[problem.identity] = model.reading.has_lasted(problem, problem.delay + model.rows_age)
+        elif _is_slow(problem) and problem.severity is Severity.INFO:  # a note is not worth the wait
+            outcomes[problem.identity] = True
+        else:
+            new.append(problem)
+    if new:
+        outcomes.update(
+            (problem.identity, True) for problem in lasting(new, read_again, current_cancel(), is_idle)
+        )
     model.settled.update(outcomes)
     cache.put(
         _confirm, confirmed | {identity: now() for identity, lasts in outcomes.items() if lasts is True}
     )
 
 
-def _read_again(model: Model, problems: Sequence[Problem]) -> CheckResult:
+def _read_again(fresh: Model, problems: Sequence[Problem]) -> CheckResult:
     """Check the subjects of problems on a new model, unless they are gone or have begun to change."""
-    fresh = Model(model.cluster, is_narrow=True, budget=_budget_for(model, problems), is_fresh=True)
     subjects = []
     unread: dict[Subject | None, list[UnreadError]] = {}
     for earlier in dict.fromkeys(problem.subject for problem in problems):
@@ -260,15 +315,19 @@ def _first_causes(model: Model, result: CheckResult) -> dict[Problem, Problem]:
     """Return the first cause of each problem that one of its subject, or of a dependency, explains."""
     direct: dict[Problem, Problem] = {}
     shared = [subject for subject in result.by_subject if subject.is_shared]
+    related: dict[str, list[Problem]] = defaultdict(list)
+    for cause in result.problems:
+        for name in cause.related:
+            related[name].append(cause)
     for subject, problems in result.by_subject.items():
         candidates = [
             cause
             for dependency in (*reversed(with_dependencies(model, [subject])), *shared)
             for cause in result.by_subject.get(dependency, ())
-            if type(cause).explains is not Problem.explains
+            if type(cause).explains is not Problem.explains and not cause.related
         ]
         for problem in problems:
-            for cause in candidates:
+            for cause in (*candidates, *related[subject.name], *related[problem.label]):
                 if cause.explains(problem) and _root(direct, cause) != problem:
                     direct[problem] = cause
                     break

@@ -51,7 +51,7 @@ def _merged(problems: Sequence[Problem], namespace: str) -> Finding:
     texts = (
         first.many if is_many and first.many else first.title,
         first.evidence,
-        first.effect,
+        first.effect_of_many if is_many and first.effect_of_many else first.effect,
         first.advice,
     )
     title, evidence, effect, advice = (_fill(text, facts, namespace) for text in texts)

@@ -13,27 +13,35 @@ from typing import Any, Generic, TypeVar, cast
 
 from ko_tui.backend.cluster.connection import ROWS_AGE, Cluster
 from ko_tui.backend.cluster.controller import controller_flags, controller_release
+from ko_tui.backend.cluster.listing import list_in_parallel
 from ko_tui.backend.cluster.pods import DEFAULT_NAMESPACE
 from ko_tui.backend.cluster.question import THIS_QUESTION
 from ko_tui.backend.controller_flags import ControllerFlags
+from ko_tui.backend.guard.modes import STRICT
 from ko_tui.backend.kinds.base import ObjectT
 from ko_tui.backend.kinds.registry import KINDS
 from ko_tui.backend.model.budget import Budget
 from ko_tui.backend.model.changes import Change, ObjectStore, changed_keys, decode_all, list_kind, row_changes
 from ko_tui.backend.model.readers import Readers, Reads
 from ko_tui.backend.model.releases import NEWEST_RELEASE, OLDEST_RELEASE
+from ko_tui.backend.model.settling import Reading
 from ko_tui.backend.model.slow_reads import SlowRead, read_in_parallel
 from ko_tui.backend.model.unread import SkippedError, UnreadError
+from ko_tui.backend.progress import current_cancel
 from ko_tui.backend.source import NotFoundError
 from ko_tui.errors import KoError
 from ko_tui.i18n import tr
 from ko_tui.ovn.ovsdb.database import Database, Table
 from ko_tui.ovn.ovsdb.rows import Row
+from ko_tui.util.clock import now
 
 T = TypeVar("T")
 V = TypeVar("V", bound=Hashable)
 
 MAX_GETS = 40  # single objects of a kind that a narrow model requests, before it lists the kind
+NORTHBOUND = "OVN_Northbound"
+STRICT_AGE = 120.0  # seconds between the updates of that database in strict mode, where each is a download
+
 _Call = tuple[Any, ...]  # a function, followed by its arguments after the model
 
 
@@ -133,7 +141,10 @@ class Model:
         self.settled: dict[
             Hashable, bool | UnreadError
         ] = {}  # whether a difference has lasted, by its identity
-        self._northbound = database
+        self.updated_at = now()
+        self.reading = Reading()  # of the last check of all subjects
+        self.rows_age = 0.0  # seconds by which the northbound rows are older than the update
+        self._northbound: Database | UnreadError | None = database
         self._is_fresh = is_fresh
         self._facts: dict[_Call, Any] = {}
         self._requested: dict[str, set[str]] = defaultdict(set)  # the keys of single objects, by kind
@@ -176,11 +187,19 @@ class Model:
     @property
     def _database(self) -> Database:
         if self._northbound is None:
-            try:
-                self._northbound = self.cluster.database("nb", max_age=self.max_age(ROWS_AGE))
-            except KoError as error:
-                raise UnreadError.of(error, "OVN_Northbound") from None
+            self._northbound = self._read_northbound(self.max_age(ROWS_AGE))
+        if isinstance(self._northbound, UnreadError):
+            raise self._northbound.with_traceback(None)
         return self._northbound
+
+    def _read_northbound(self, max_age: float) -> Database | UnreadError:
+        try:
+            replica = self.cluster.replica("nb", cancel=current_cancel(), max_age=max_age)
+        except KoError as error:
+            return UnreadError.of(error, NORTHBOUND)
+        if max_age > ROWS_AGE:
+            self.rows_age = now() - replica.taken_at
+        return replica.value.database
 
     def max_age(self, usual: float) -> float:
         """Return how many seconds old a cached value may be that a fact is made from."""
@@ -400,14 +419,19 @@ class Model:
                 outdated.add(hash((call, None)))
         return outdated
 
-    def update(self, database: Database | None = None) -> tuple[Reads, dict[str, set[str]]]:
-        """Take the current objects and facts, and a newer northbound database. Raises ClusterError.
-
-        The results of nodes are kept until :meth:`set_budget`. Return the outdated reads, and the keys that changed.
-        """
-        self.settled = {}
+    def update(self) -> None:
+        """Take the current objects, rows and facts. The results of nodes are kept until :meth:`set_budget`."""
         if self.budget is not None:
             self.budget = Budget(kept=self.budget.nodes | self.budget.kept, pods=self.budget.pods)
+        self.update_objects()
+        self._forget_shared(self._update_facts())
+
+    def update_objects(self) -> None:
+        """Take the current objects and northbound rows. Raises ClusterError."""
+        self.settled = {}
+        self.updated_at = now()
+        rows = self._update_northbound()
+        list_in_parallel(self.cluster, self._stores)
         outdated: Reads = set()
         changed: dict[str, set[str]] = {}
         for kind, store in self._stores.items():
@@ -418,7 +442,7 @@ class Model:
             changed[kind] = {change.key for change in changes}
             outdated.update(hash((kind, key.rpartition("/")[0], None)) for key in changed[kind])
             outdated.update(self._update_indexes(kind, changes))
-        for table, changes in self._update_northbound(database).items():
+        for table, changes in rows.items():
             changed[table] = {change.key for change in changes}
             outdated.update(self._update_indexes(table, changes))
             outdated.update(self._outdated_rows(table, changes))
@@ -426,18 +450,30 @@ class Model:
             outdated.update(hash((source, key)) for key in keys)
             outdated.update([hash((source, "", None))] if keys else ())
         self._forget_shared(outdated)
-        self._forget_shared(self._update_facts())
-        return outdated, changed
 
-    def _update_northbound(self, database: Database | None) -> dict[str, list[Change]]:
+    def _update_northbound(self) -> dict[str, list[Change]]:
+        """Return the changes by table. Start again if they are not known, or the controller has other settings."""
         old = self._northbound
         if old is None:
             return {}
-        new = self._northbound = database or self.cluster.database("nb")
-        return {table: row_changes(old.table(table), new.table(table)) for table in new.tables}
+        new = self._northbound = self._read_northbound(
+            STRICT_AGE if self.cluster.options.mode == STRICT else ROWS_AGE
+        )
+        settings = self.flags, self.image_release
+        del self.flags, self.image_release
+        is_same_controller = settings == (self.flags, self.image_release)
+        if (
+            is_same_controller
+            and isinstance(old, Database)
+            and isinstance(new, Database)
+            and old.version == new.version
+        ):
+            return {table: row_changes(old.table(table), new.table(table)) for table in new.tables}
+        self.close()
+        return {}
 
     def close(self) -> None:
-        """Free the memory at once: shared values and failures refer back to the model. Do not use it afterwards."""
+        """Forget the objects and all results. That frees their memory at once: they refer back to the model."""
         self._shared.clear()
         self._facts.clear()
         self._stores.clear()

@@ -2,11 +2,70 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection, Sequence
+import re
+from collections.abc import Collection, Mapping, Sequence
+from typing import NamedTuple
 
 from msgspec import Struct
 
+from ko_tui.backend.cluster.endpoints import Endpoint
 from ko_tui.backend.model.model import Model
+from ko_tui.backend.model.rows import address_set
+from ko_tui.ovn.language.match_parser import ExpressionError, parse
+from ko_tui.ovn.output.trace_model import Stage
+from ko_tui.ovn.packet import Packet
+from ko_tui.ovn.simulate.clauses import state_of
+from ko_tui.ovn.simulate.matching import Scope, UnknownName, compile_match
+from ko_tui.ovn.versions import DEFAULT
+
+_DECIDING_STAGES = {
+    "Logical_Router_Policy": "lr_in_policy",
+    "Logical_Router_Static_Route": "lr_in_ip_routing",
+}
+
+
+class AclPassage(NamedTuple):
+    """A connection with the address ``peer`` at the ACLs of a NIC that have a ``direction``."""
+
+    nic: Endpoint
+    direction: str
+    peer: str
+    is_dropped: bool
+    expected: Sequence[str] = ()  # the ACLs that should have decided, as ovn-nbctl prints them
+    matches: Sequence[str] = ()  # of the flows that did
+
+
+class Routing(Struct, frozen=True, kw_only=True):
+    """What the switches and routers do with a packet."""
+
+    source: Endpoint
+    packet: Packet
+    routers: Mapping[str, Sequence[Stage]]  # its stages in each
+    is_lost: bool
+    leaves: bool  # to a node or a physical network
+    misses_balancer: bool
+
+    def rank(self, router: str, table: str) -> int:
+        """Return the priority of the policy, or the prefix length of the route, that the packet took; -1 for none."""
+        stage = next(
+            (stage for stage in self.routers[router] if stage.name == _DECIDING_STAGES.get(table)), None
+        )
+        if stage is not None and stage.name == "lr_in_policy":
+            return stage.priority or -1
+        length = re.search(r"dst == \S+/(\d+)", stage.match) if stage else None
+        return int(length[1]) if length else -1
+
+    def matches(self, model: Model, match: str, sets: Mapping[str, Sequence[str]]) -> bool:
+        """Return whether the packet matches. ``sets`` replace those of OVN with their names. Raises UnreadError."""
+
+        def members(name: str) -> tuple[str, ...]:
+            return tuple(sets[name] if name in sets else address_set(model, name) or ())
+
+        scope = Scope(DEFAULT, members, lambda _: (), lambda _: None, bool)
+        try:
+            return bool(compile_match(parse(match), scope)(state_of(self.packet)))
+        except (ExpressionError, UnknownName):
+            return False
 
 
 class PacketPath(Struct, frozen=True, kw_only=True):
@@ -22,6 +81,8 @@ class PacketPath(Struct, frozen=True, kw_only=True):
     exit: tuple[str, str] | None = None  # the node and the physical network by which it leaves OVN
     unbound_port: str = ""  # where it ends because that port is on no node
     is_filtered: bool = False  # an ACL drops it
+    acls: AclPassage | None = None  # this and the next are set only for the checks of northbound rows
+    routing: Routing | None = None
 
     def passes(self, port: str) -> bool:
         """Return whether the packet enters or leaves OVN by a port."""

@@ -64,6 +64,10 @@ class Subject(Struct, frozen=True):
         """Its Kubernetes object."""
         return None
 
+    def members(self, model: Model) -> Sequence[Subject]:
+        """Return the subjects of one group that are checked in its place."""
+        return (self,)
+
     def depends_on(self, model: Model) -> Iterable[Subject]:
         """Return the subjects whose problems can be the cause of its own. This never raises."""
         return ()
@@ -112,6 +116,7 @@ class Problem(Struct, frozen=True):
     """A few words for the row of a pod that has it, or depends on its subject. Without them, pods do not show it."""
     evidence: ClassVar[str] = ""
     effect: ClassVar[str] = ""
+    effect_of_many: ClassVar[str] = ""
     advice: ClassVar[str] = ""
 
     @property
@@ -149,6 +154,11 @@ class Problem(Struct, frozen=True):
         """The nodes that it concerns."""
         return (self.subject.node,) if self.subject.node else ()
 
+    @property
+    def related(self) -> Iterable[str]:
+        """Names of subjects, or labels of problems, that it may explain although they do not depend on its subject."""
+        return ()
+
     def facts(self) -> dict[str, object]:
         """Return the values for its texts and for JSON."""
         subject = self.subject
@@ -157,6 +167,18 @@ class Problem(Struct, frozen=True):
     def merged_facts(self, group: Sequence[Self]) -> dict[str, object]:
         """Return the values that describe its whole group. Without any, the evidence lists each problem."""
         return {}
+
+    def age(self, model: Model) -> float:
+        """Return the seconds since its daemon last got a reason to write what differs; infinity if unknown."""
+        return inf
+
+    def is_idle(self, before: Model, after: Model) -> bool:
+        """Return whether its daemon has certainly done no such work between two readings."""
+        return False
+
+    def is_being_written(self, model: Model) -> bool:
+        """Return whether a log shows its daemon at this work within the delay. Used where no wait can outlast that."""
+        return False
 
     def affects(self, path: PacketPath) -> bool:
         """Return whether it affects a packet that has the subject on its path. Raises UnreadError."""

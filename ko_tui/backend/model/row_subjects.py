@@ -4,8 +4,24 @@ Their checks need a copy of that database, so no other subject depends on them. 
 """
 
 from __future__ import annotations
-from zlib import crc32
+
+from collections import defaultdict
+from collections.abc import Callable, Collection, Hashable, Iterable, Iterator, Sequence
 from functools import cache
+from typing import Any, Self
+from zlib import crc32
+
+from msgspec import Struct
+
+from ko_tui.backend.cluster.listing import list_in_parallel
+from ko_tui.backend.kinds.registry import KINDS
+from ko_tui.backend.model.checks import CheckResult
+from ko_tui.backend.model.model import NORTHBOUND, Index, Model
+from ko_tui.backend.model.object_subject import ObjectSubject
+from ko_tui.backend.model.problem import Check, Problem, Subject
+from ko_tui.errors import KoError
+from ko_tui.ovn.object_ref import ObjectRef
+from ko_tui.ovn.ovsdb.rows import Row
 
 RowCheck = Callable[[Model, "TableRow", Row], Iterable[Problem]]
 
@@ -73,7 +89,7 @@ class RowBatch(Subject, frozen=True):
         for kind in kinds:
             try:
                 numbers = sorted(model.lookup(_batches(kind), None))
-            except UnreadError:
+            except KoError:  # its check reports that
                 numbers = [0]
             yield from (cls("", "", kind, number) for number in numbers)
 
@@ -86,6 +102,28 @@ class RowBatch(Subject, frozen=True):
 
 
 RowSubject = ObjectRows | TableRow | RowBatch
+
+
+class UncomparedKind(Struct, frozen=True):
+    """The output form of an UnreadError that has kept rows of a ``kind`` from being compared."""
+
+    kind: str
+    reason: str
+    is_error: bool = False
+
+
+def uncompared(result: CheckResult) -> list[UncomparedKind]:
+    """Return what the checks of rows have left out. If the database could not be read, that is all."""
+    kinds = {}
+    for subject, errors in result.unread.items():
+        if not isinstance(subject, RowSubject):
+            continue
+        for error in errors:
+            if error.source == NORTHBOUND:
+                return [UncomparedKind(NORTHBOUND, error.reason, not error.is_not_saved)]
+            kind = error.source if error.source and error.cause is None else subject.kind
+            kinds[kind, error.reason] = UncomparedKind(kind, error.reason, error.is_error)
+    return list(kinds.values())
 
 
 def row_subject(kind: str, key: str) -> ObjectRows | TableRow:
@@ -107,4 +145,4 @@ def _batches(kind: str) -> Index[Any]:
         number = crc32(key.encode()) % BATCHES
         return (number, key), (None, number)
 
-    return Index(kind, entries, () if kind in KINDS else ("_uuid",))
+    return Index(kind, entries, () if kind in KINDS else ("external_ids",))

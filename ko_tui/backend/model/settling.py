@@ -6,8 +6,9 @@ counts only if it is still there after that time, and after both were read again
 
 from __future__ import annotations
 
-from collections.abc import Callable, Hashable, Iterable, Sequence
-from typing import Protocol, TypeVar
+from collections.abc import Callable, Hashable, Iterable, Mapping, Sequence
+from math import inf
+from typing import NamedTuple, Protocol, TypeVar
 
 from ko_tui.backend.cluster.question import fresh_facts, question
 from ko_tui.backend.progress import step
@@ -15,6 +16,10 @@ from ko_tui.backend.source import Cancel, RequestCancelledError
 from ko_tui.i18n import N_, tr
 
 WAITS = (2.0, 3.0, 5.0)  # seconds before each further reading
+OVERDUE_DELAYS = 3  # a difference that lasts this many times its delay is not explained by a recent change
+MAX_PAUSE = (
+    90.0  # seconds between two checks of an open screen, after which it waits as a single question does
+)
 
 
 class Suspect(Protocol):
@@ -59,3 +64,33 @@ def lasting(
             if len(stalled) == len(suspects) and (number or is_overdue or is_idle(suspects)):
                 break
     return stalled
+
+
+class Reading(NamedTuple):
+    """The suspects of a repeated check at a ``time``: the key of each, and when it was first seen, by identity.
+
+    ``resolved`` has, for each key, when the oldest suspect was first seen that the ``previous`` reading had last.
+    """
+
+    time: float = -inf
+    previous: float = -inf
+    first_seen: Mapping[Hashable, tuple[str, float]] = {}
+    resolved: Mapping[str, float] = {}
+
+    def followed_by(self, suspects: Iterable[Suspect], time: float) -> Reading:
+        """Return the next reading."""
+        first_seen = {
+            item.identity: self.first_seen.get(item.identity, (item.key, time)) for item in suspects
+        }
+        gone = (entry for identity, entry in self.first_seen.items() if identity not in first_seen)
+        return Reading(time, self.time, first_seen, dict(sorted(gone, reverse=True)))
+
+    @property
+    def is_repeated(self) -> bool:
+        """Whether the next reading can take the place of a wait."""
+        return self.time - self.previous < MAX_PAUSE
+
+    def has_lasted(self, suspect: Suspect, seconds: float) -> bool:
+        """Return whether a suspect was seen for so long, and is not the rest of a backlog that is being worked off."""
+        _, since = self.first_seen.get(suspect.identity, ("", inf))
+        return self.time - since >= seconds and since < self.resolved.get(suspect.key, inf)

@@ -1,8 +1,32 @@
 """The problem that a northbound row does not match the objects."""
 
 from __future__ import annotations
-from math import inf
+
+import shlex
+from collections.abc import Hashable, Iterable, Mapping, Sequence
+from contextlib import suppress
 from datetime import datetime
+from math import inf
+from typing import ClassVar, Literal, Self
+
+from msgspec.structs import asdict
+
+from ko_tui.backend.cluster.clock import cluster_now
+from ko_tui.backend.cluster.connection import Cluster
+from ko_tui.backend.cluster.database_size import SMALL_MB
+from ko_tui.backend.database_log.log import read_database_log
+from ko_tui.backend.finding import Severity
+from ko_tui.backend.model.facts import fact
+from ko_tui.backend.model.model import NORTHBOUND, Model
+from ko_tui.backend.model.problem import Problem
+from ko_tui.backend.model.row_subjects import ObjectRows, TableRow
+from ko_tui.backend.network.services.backends import TRIGGERED_AT
+from ko_tui.backend.objects import HasMetadata
+from ko_tui.errors import KoError
+from ko_tui.i18n import N_, join, tr
+from ko_tui.ovn.object_ref import ObjectRef
+from ko_tui.ovn.ovsdb.database import NULL
+from ko_tui.ovn.ovsdb.history import History
 
 DifferenceType = Literal["missing", "stale", "different", "unowned"]
 """A row or member is ``missing``, is ``stale`` (its owner no longer needs it), has other values, or has no owner."""
@@ -34,7 +58,10 @@ class Difference(Problem, frozen=True, kw_only=True):
     effects: ClassVar[Mapping[str, str]] = {}
     evidence = "{seen}"
     effect = "{outcome}"
-    advice = N_("Restart kube-ovn-controller, which writes it: kubectl rollout restart -n {namespace} deployment kube-ovn-controller")
+    advice = N_(
+        "Restart kube-ovn-controller, which writes it: kubectl rollout restart -n {namespace} deployment "
+        "kube-ovn-controller"
+    )
 
     def __hash__(self) -> int:
         return hash(self.identity)
@@ -48,11 +75,15 @@ class Difference(Problem, frozen=True, kw_only=True):
         return self.owner.path
 
     @property
+    def about(self) -> str:
+        return self.label
+
+    @property
     def identity(self) -> Hashable:
         return self.key, self.subject, self.table, self.row, self.column, self.expected, self.actual
 
     @property
-    def variant(self) -> Hashable:
+    def group(self) -> Hashable:
         return type(self), self.case
 
     @property
@@ -67,24 +98,26 @@ class Difference(Problem, frozen=True, kw_only=True):
 
     def facts(self) -> dict[str, object]:
         fields = {name: value for name, value in asdict(self).items() if value}
-        return fields | self.merged_facts([self]) | {
-            "subject": self.label,
-            "kind": self.owner.kind,
-            "name": self.label,
-            "difference": self.type,
-            "outcome": tr(self.effects.get(self.case, "")),
-        }
+        return (
+            fields
+            | self.merged_facts([self])
+            | {
+                "subject": self.label,
+                "kind": self.owner.kind,
+                "name": self.label,
+                "difference": self.type,
+                "outcome": tr(self.effects.get(self.case, "")),
+            }
+        )
 
-    def merged_facts(self, problems: Sequence[Self]) -> dict[str, object]:
-        owners = list(dict.fromkeys(problem.label for problem in problems))
-        affected = sorted({key for problem in problems for key in problem.affected})
+    def merged_facts(self, group: Sequence[Self]) -> dict[str, object]:
+        owners = {problem.label for problem in group}
+        affected = sorted({key for problem in group for key in problem.affected})
         return {
-            "count": len(owners),
-            "objects": owners,
             "affected": affected,
             "pods": tr("1 pod") if len(affected) == 1 else tr("{count:,} pods", count=len(affected)),
-            "rows": list(dict.fromkeys(problem.uuid for problem in problems if problem.uuid)),
-            "seen": _evidence(problems, with_owners=len(owners) > 1),
+            "rows": list(dict.fromkeys(problem.uuid for problem in group if problem.uuid)),
+            "seen": _evidence(group, with_owners=len(owners) > 1),
         }
 
     def describe(self) -> str:
@@ -99,6 +132,9 @@ class Difference(Problem, frozen=True, kw_only=True):
         else:
             text = N_("{row} still has {value}") if self.actual else N_("{row} still exists")
         return tr(text, row=row, value=self.expected or self.actual)
+
+    def resolves(self, other: Problem) -> bool:
+        return True
 
     def age(self, model: Model) -> float:
         try:
@@ -124,7 +160,13 @@ def differences_in(problems: Iterable[Problem]) -> list[Difference]:
 
 def describe_values(row: str, column: str, expected: str, actual: str) -> str:
     """Return the phrase that a column has the wrong value."""
-    return tr("{row} has {column}={actual}, expected {expected}", row=row, column=column, actual=actual or "[]", expected=expected or "[]")
+    return tr(
+        "{row} has {column}={actual}, expected {expected}",
+        row=row,
+        column=column,
+        actual=actual or "[]",
+        expected=expected or "[]",
+    )
 
 
 def nbctl_command(*arguments: str) -> str:
@@ -142,7 +184,9 @@ def last_change(*items: HasMetadata | None) -> str:
 
 
 def _evidence(differences: Sequence[Difference], *, with_owners: bool) -> str:
-    texts = dict.fromkeys(join(": ", (item.label, item.describe())) if with_owners else item.describe() for item in differences)
+    texts = dict.fromkeys(
+        join(": ", (item.label, item.describe())) if with_owners else item.describe() for item in differences
+    )
     shown = join("; ", list(texts)[:MAX_EVIDENCE])
     more = len(texts) - MAX_EVIDENCE
     return tr("{shown}; and {more:,} more", shown=shown, more=more) if more > 0 else shown

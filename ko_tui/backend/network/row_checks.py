@@ -1,15 +1,42 @@
 """Register all checks of northbound rows, and choose their subjects. This loads all writers."""
 
 from __future__ import annotations
-from ko_tui.backend.network.gateways import rows as gateway_rows
-from ko_tui.backend.network.services import rows as service_rows
-from ko_tui.backend.network.ports import node_rows, pod_rows, unowned_rows
-from ko_tui.backend.network.policies.written_rows import security_groups, unowned as unowned_groups
-from ko_tui.backend.network.subnets.rows import objects, unowned
-from ko_tui.backend.network.policies.written_rows.groups import GROUPS, SETS, SET_USERS
-from ko_tui.backend.network.ports.pod_rows import PORTS
 
-__all__ = ["gateway_rows", "node_rows", "objects", "pod_rows", "security_groups", "service_rows", "unowned", "unowned_groups", "unowned_rows"]
+from collections.abc import Iterable, Iterator, Sequence
+
+from ko_tui.backend.cluster.endpoints import Endpoint
+from ko_tui.backend.kinds.base import TypedObject
+from ko_tui.backend.kinds.pods import Namespace, Pod
+from ko_tui.backend.kinds.registry import CLUSTER_POLICY_KINDS, KINDS
+from ko_tui.backend.model.checks import CheckResult, check_subjects
+from ko_tui.backend.model.model import NORTHBOUND, Model
+from ko_tui.backend.model.problem import Subject
+from ko_tui.backend.model.row_subjects import ObjectRows, RowBatch, TableRow, row_subject
+from ko_tui.backend.model.unread import UnreadError
+from ko_tui.backend.network.gateways import rows as gateway_rows
+from ko_tui.backend.network.policies.decoding import decode_policy
+from ko_tui.backend.network.policies.written_rows import security_groups
+from ko_tui.backend.network.policies.written_rows import unowned as unowned_groups
+from ko_tui.backend.network.policies.written_rows.by_hand import ACL_PARENTS
+from ko_tui.backend.network.policies.written_rows.groups import GROUPS, SET_USERS, SETS
+from ko_tui.backend.network.ports import node_rows, pod_rows, unowned_rows
+from ko_tui.backend.network.ports.pod_rows import PORTS
+from ko_tui.backend.network.services import rows as service_rows
+from ko_tui.backend.network.subnets.rows import objects, unowned
+from ko_tui.ovn.object_ref import ObjectRef
+from ko_tui.ovn.row_names import port_group_of
+
+__all__ = [
+    "gateway_rows",
+    "node_rows",
+    "objects",
+    "pod_rows",
+    "security_groups",
+    "service_rows",
+    "unowned",
+    "unowned_groups",
+    "unowned_rows",
+]
 
 _SELECTING_KINDS = ("NetworkPolicy", "SecurityGroup")
 _KINDS_FOR_ANY_POD = ("Vpc", "VpcEgressGateway", *CLUSTER_POLICY_KINDS, "ACL")
@@ -33,7 +60,9 @@ def filter_subjects(model: Model) -> Iterator[Subject]:
     return RowBatch.of(model, (*_SELECTING_KINDS, *CLUSTER_POLICY_KINDS, "Subnet", "Node", GROUPS))
 
 
-def pod_subjects(model: Model, nics: Sequence[Endpoint], blamed: Iterable[ObjectRef] = ()) -> Iterator[Subject]:
+def pod_subjects(
+    model: Model, nics: Sequence[Endpoint], blamed: Iterable[ObjectRef] = ()
+) -> Iterator[Subject]:
     """Yield the subjects whose rows can affect the NICs of a pod, and the objects ``blamed`` for its traffic."""
     for nic in nics:
         yield from map(row_subject, ("Pod", "Node", "Subnet"), (nic.pod_key, nic.node, nic.switch))
@@ -53,7 +82,10 @@ def _policy_subjects(model: Model, kind: str, nics: Sequence[Endpoint]) -> Itera
     yield from (TableRow.of(GROUPS, uuid) for uuid in own)
     groups = {*own, *_groups_with_peer(model, [address for nic in nics for address in nic.ips])}
     for item in model.objects(KINDS[kind]):
-        if _may_select(model, item, nics) or model.uuid_of(GROUPS, port_group_of(kind, item.namespace, item.name)) in groups:
+        if (
+            _may_select(model, item, nics)
+            or model.uuid_of(GROUPS, port_group_of(kind, item.namespace, item.name)) in groups
+        ):
             yield ObjectRows.of(item)
 
 
@@ -73,7 +105,9 @@ def _may_select(model: Model, policy: TypedObject, nics: Sequence[Endpoint]) -> 
     if pod is None or namespace is None:
         return False
     peers = decode_policy(policy.kind, policy.raw).pod_peers
-    return policy.namespace == pod.namespace or any(pods.selects(pod.raw, lambda _: namespace.labels) for pods in peers)
+    return policy.namespace == pod.namespace or any(
+        pods.selects(pod.raw, lambda _: namespace.labels) for pods in peers
+    )
 
 
 def _pod_and_namespace(model: Model, nic: Endpoint) -> tuple[Pod | None, Namespace | None]:

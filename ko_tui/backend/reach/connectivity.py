@@ -18,7 +18,7 @@ from ko_tui.backend.cluster.background import background_work
 from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.endpoints import Endpoint
 from ko_tui.backend.cluster.lookup import find_destination, service_ports
-from ko_tui.backend.cluster.packet_findings import POLICY_DRIFT
+from ko_tui.backend.cluster.packet_findings import SKIPS_POLICY
 from ko_tui.backend.cluster.services import host_of
 from ko_tui.backend.diagnosis.cause import allowing_rule
 from ko_tui.backend.model.node_limit import NodeLimit
@@ -237,7 +237,11 @@ class _Checker:
             backend = reach.missed[0] if reach.missed and allowed else ""
             path_request = replace(request, source=reach.source.key, backend=backend)
             why = reach.why
-            if not allowed and reach.reached is not None and reach.key != POLICY_DRIFT:
+            if (
+                not allowed
+                and reach.reached is not None
+                and not (reach.finding and SKIPS_POLICY in reach.finding.facts)
+            ):
                 explained += 1
                 why = self._allowing_rule(path_request, reach.source) if explained <= _MAX_EXPLAINED else ""
             yield CheckedPath(path_request, allowed, reach, why)

@@ -25,7 +25,7 @@ from ko_tui.backend.reach.grid import (
     reach_grid,
     summarize_grid,
 )
-from ko_tui.backend.reach.policy_drift import failed_comparison
+from ko_tui.backend.reach.policy_rows import failed_comparison
 from ko_tui.backend.reach.reachability import reach
 from ko_tui.backend.reach.result import Reach, ReachState
 from ko_tui.backend.source import Cancel

@@ -27,7 +27,7 @@ from ko_tui.backend.network.services.proxy import proxy_class, service_proxy
 from ko_tui.backend.reach.backend_traces import ServiceClasses
 from ko_tui.backend.reach.blockers import Blockers, ProtocolPort
 from ko_tui.backend.reach.classes import EndpointClasses, has_own_port
-from ko_tui.backend.reach.policy_drift import read_policy_drift, with_policy_drift
+from ko_tui.backend.reach.policy_rows import read_policy_differences, with_policy_differences
 from ko_tui.backend.reach.result import Reach, for_sources
 from ko_tui.backend.reach.tracer import DestinationTracer
 from ko_tui.backend.source import Cancel, RequestCancelledError
@@ -163,7 +163,7 @@ class Reachability:
         ]
         sources = [source for source in sources if source.kind != "node" or self.nodes.allows(source.node)]
         # Before the traces, which then reuse the memory of the comparison.
-        drift = read_policy_drift(self._cluster) if self._names_rules else None
+        drift = read_policy_differences(self._cluster) if self._names_rules else None
         ends = [*sources, destination, *self._backends(destination)] if len(sources) <= MAX_POD_EXECS else []
         if self._names_rules:
             self.nodes.enter([destination])
@@ -174,7 +174,9 @@ class Reachability:
         why = tr("Not checked: the routes of these nodes were not read.")
         results += [Reach.undecided(source, "node_not_checked", why) for source in unchecked]
         if drift:
-            results = with_policy_drift(self._cluster, drift, results, request, destination, self.endpoints)
+            results = with_policy_differences(
+                self._cluster, drift, results, request, destination, self.endpoints
+            )
         return sorted(
             results,
             key=lambda result: (

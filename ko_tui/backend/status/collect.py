@@ -35,7 +35,6 @@ from ko_tui.backend.status.command_recorder import CommandRecorder
 from ko_tui.backend.status.components import read_components, read_leases
 from ko_tui.backend.status.custom_resources import add_objects
 from ko_tui.backend.status.database_updates import raft_version, update_databases
-from ko_tui.backend.status.drift import add_drift
 from ko_tui.backend.status.failed_pods import read_failed_pods
 from ko_tui.backend.status.health_check_sources import health_check_faults
 from ko_tui.backend.status.held_back import read_held_back
@@ -57,6 +56,7 @@ from ko_tui.backend.status.placement import read_omitted_nodes
 from ko_tui.backend.status.raft_rules import check_raft
 from ko_tui.backend.status.raft_state import is_unknown
 from ko_tui.backend.status.routing import routing_faults
+from ko_tui.backend.status.row_evidence import with_evidence
 from ko_tui.backend.status.rules import evaluate_health
 from ko_tui.backend.status.schedule import CENTRAL_COMMANDS, MAX_NODES, NodeChoice, Schedule, session_schedule
 from ko_tui.backend.status.services import add_empty_services
@@ -123,10 +123,6 @@ def collect_health(
         *_logical_network_parts(cluster, health, cancel),
         *(() if packets else _control_plane_parts(cluster, health, nodes, cancel)),
     ]
-    if not packets:
-        parts.append(
-            _Part(DRIFT, partial(add_drift, cluster, health, nodes, is_repeated, cancel, subnet=subnet))
-        )
     others_read = threading.Event()
 
     def choose(model: Model) -> NodeChoice:
@@ -157,7 +153,9 @@ def collect_health(
             except KoError as error:  # the ports can still be checked
                 health.unread[CHASSIS] = error.what
                 choice = NodeChoice()
-            subjects = _Part(PORTS, partial(_add_subjects, model, health, nodes, subnet, choice, inside_pods))
+            subjects = _Part(
+                PORTS, partial(_add_subjects, model, health, nodes, subnet, choice, inside_pods, packets)
+            )
             _read_parts(
                 [subjects, *_node_parts(cluster, health, choice, cancel, logs=logs, packets=packets)],
                 health,
@@ -209,13 +207,14 @@ def _add_subjects(
     subnet: str,
     choice: NodeChoice,
     inside_pods: Callable[[Endpoint], bool] | None,
+    packets: bool,
 ) -> None:
     """Check the ports and nodes, with what commands show on the chosen nodes."""
     pods: list[Endpoint] = []
     if inside_pods:
         pods = list(filter(inside_pods, endpoints_in_scope(model.cluster, nodes)))
     model.set_budget(Budget(frozenset(choice.due), frozenset(choice.kept), choose_pods(pods)))
-    add_checked(model, health, check_scope(model, nodes, subnet), nodes)
+    add_checked(model, health, check_scope(model, nodes, subnet, packets=packets), nodes)
     if inside_pods:
         add_entered_pods(model, health, pods)
 
@@ -327,7 +326,7 @@ def _add_findings(cluster: Cluster, health: Health, nodes: Collection[str], subn
     counts = trends.add(health)
     health.findings = [
         replace(finding, next_step=cluster.options.add_cluster_flags_to_advice(finding.next_step))
-        for finding in evaluate_health(health, trends)
+        for finding in with_evidence(cluster, evaluate_health(health, trends), health.differences)
     ]
     health.crashes = [finding for finding in health.findings if isinstance(finding, Crash)]
     counts["findings"] = len(health.findings)

@@ -7,8 +7,8 @@ from collections.abc import Iterator
 from msgspec.structs import replace
 
 from ko_tui.backend.cluster.connection import Cluster
-from ko_tui.backend.drift.compare import STRICT_AGE
 from ko_tui.backend.finding import Finding
+from ko_tui.backend.model.model import STRICT_AGE
 from ko_tui.backend.source import NotInSnapshotError
 from ko_tui.backend.status.faults import make_fault
 from ko_tui.i18n import tr

@@ -19,13 +19,12 @@ from ko_tui.backend.cluster.database_size import SMALL_MB
 from ko_tui.backend.cluster.services import host_of
 from ko_tui.backend.database_log.files import LargeLog, NoHistory
 from ko_tui.backend.database_log.log import read_database_log
-from ko_tui.backend.drift.findings import is_fault
-from ko_tui.backend.drift.progress import last_change
 from ko_tui.backend.finding import Finding, Severity
 from ko_tui.backend.guard.modes import STRICT
 from ko_tui.backend.kinds.pods import Pod
 from ko_tui.backend.kinds.services import Service
 from ko_tui.backend.model.findings import join_first
+from ko_tui.backend.network.difference import last_change
 from ko_tui.backend.network.services.backends import SERVICE_NAME_LABEL, TRIGGERED_AT, backends_in
 from ko_tui.backend.objects import KubeObject
 from ko_tui.backend.source import ENDPOINT_SLICES, PODS, SERVICES, Cancel, NotInSnapshotError
@@ -60,7 +59,7 @@ def add_lost_endpoints(cluster: Cluster, health: Health, cancel: Cancel | None =
 def _troubled_pods(health: Health) -> set[str]:
     """Return the names in the faults and differences, and the pods that wait for an address."""
     faults = (fault for fault in health.faults if fault.severity in (Severity.CRITICAL, Severity.WARNING))
-    affected = (difference.affected for difference in health.drift.differences if is_fault(difference))
+    affected = (difference.affected for difference in health.differences if difference.is_fault)
     subjects = {
         problem.subject.name for problem in health.checked.problems if problem.severity is not Severity.INFO
     }

@@ -11,12 +11,14 @@ from ko_tui.backend.cluster.databases import DatabaseName
 from ko_tui.backend.crashes import (
     Crash,
 )
-from ko_tui.backend.network.difference import Drift
-from ko_tui.backend.finding import RANK, Finding, Severity, is_consequence
+from ko_tui.backend.finding import RANK, Finding, Severity, is_consequence, make_finding
 from ko_tui.backend.kinds.containers import image_tag
 from ko_tui.backend.model.checks import CheckResult
+from ko_tui.backend.model.findings import join_first
 from ko_tui.backend.model.nodes import CONNECTED
 from ko_tui.backend.model.problem import Problem
+from ko_tui.backend.model.row_subjects import uncompared
+from ko_tui.backend.network.difference import Difference, differences_in
 from ko_tui.backend.network.nodes.conditions import NotReady
 from ko_tui.backend.network.nodes.subject import NodeSubject
 from ko_tui.backend.operations.members import RaftMember, describe_unreached
@@ -267,8 +269,6 @@ class Health(Struct):
     leases: list[LeaseHealth] = field(default_factory=list)
     chassis: list[ChassisHealth] = field(default_factory=list)
     faults: list[Finding] = field(default_factory=list)
-    drift: Drift = Drift()
-    drift_findings: list[Finding] = field(default_factory=list)
     being_translated: list[str] = field(default_factory=list)  # northbound rows, each with its table
     southbound_unchecked: str = ""  # why the southbound rows were not compared
     endpoints: list[LeaderEndpoint] = field(default_factory=list)
@@ -309,6 +309,10 @@ class Health(Struct):
         }
 
     @property
+    def differences(self) -> list[Difference]:
+        return differences_in(self.checked.problems)
+
+    @property
     def node_problems(self) -> list[Problem]:
         return [problem for problem in self.checked.problems if isinstance(problem.subject, NodeSubject)]
 
@@ -341,7 +345,7 @@ class Health(Struct):
     def not_checked(self) -> list[tuple[str, str]]:
         """The kinds that were not compared with their rows, joined for each distinct reason, with that reason."""
         kinds_by_reason: dict[str, list[str]] = {}
-        for item in self.drift.unchecked:
+        for item in uncompared(self.checked):
             if not item.is_error:  # those are in ``unread``
                 kinds_by_reason.setdefault(item.reason, []).append(item.kind)
         if self.southbound_unchecked:
@@ -351,8 +355,28 @@ class Health(Struct):
     @property
     def in_progress(self) -> list[str]:
         """The objects whose rows kube-ovn-controller or ovn-northd may still be writing, each with its kind."""
-        owners = (difference.owner for difference in self.drift.in_progress)
+        owners = (
+            difference.owner for difference in differences_in((*self.checked.passing, *self.checked.expected))
+        )
         return [*dict.fromkeys(f"{owner.kind} {owner.path}" for owner in owners), *self.being_translated]
+
+    @property
+    def comparison_notes(self) -> list[Finding]:
+        """What was not compared, and what is in progress. Neither changes the verdict."""
+        notes = [
+            make_finding("comparison.unchecked", kinds=kinds, reason=reason)
+            for kinds, reason in self.not_checked
+        ]
+        if objects := self.in_progress:
+            notes.append(
+                make_finding(
+                    "comparison.in_progress",
+                    count=len(objects),
+                    objects=objects,
+                    seen=join_first(objects, ", "),
+                )
+            )
+        return notes
 
     @property
     def empty_services(self) -> list[str]:

@@ -19,10 +19,11 @@ from ko_tui.backend.cluster.listing import list_decoded
 from ko_tui.backend.cluster.question import THIS_QUESTION, fresh_facts, question
 from ko_tui.backend.diagnosis import nat_gateway
 from ko_tui.backend.diagnosis.nat_gateway import NAT_GATEWAY
-from ko_tui.backend.network.difference import Unchecked
 from ko_tui.backend.finding import Finding
 from ko_tui.backend.kinds.nat_gateways import IptablesEIP
 from ko_tui.backend.model.findings import join_first
+from ko_tui.backend.model.row_subjects import ObjectRows
+from ko_tui.backend.model.unread import UnreadError
 from ko_tui.backend.objects import KubeObject
 from ko_tui.backend.source import Cancel, ForbiddenError, NotInSnapshotError
 from ko_tui.backend.status.faults import make_fault
@@ -78,8 +79,9 @@ def add_gateway_faults(
             unchecked.append(outcome.what if isinstance(outcome, KoError) else outcome)
         elif outcome:
             health.faults.append(_fault(pod, outcome))
-    notes = (Unchecked(NAT_GATEWAY, reason) for reason in dict.fromkeys(unchecked))
-    health.drift = replace(health.drift, unchecked=[*health.drift.unchecked, *notes])
+    if unchecked:
+        errors = {ObjectRows("", "", NAT_GATEWAY): list(map(UnreadError, unchecked))}
+        health.checked = replace(health.checked, unread=health.checked.unread | errors)
 
 
 def _check(cluster: Cluster, repeated: bool, pod: KubeObject) -> list[str] | str | KoError:

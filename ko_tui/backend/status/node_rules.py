@@ -2,29 +2,22 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterator, Mapping
+from collections.abc import Iterator, Mapping
 
 from msgspec.structs import replace
 
-from ko_tui.backend.finding import Finding, caused_by, make_finding
+from ko_tui.backend.finding import Finding, make_finding
 from ko_tui.backend.model.findings import cluster_findings, summarize
 from ko_tui.backend.model.problem import Problem
+from ko_tui.backend.network.difference import Difference
 from ko_tui.backend.network.nodes.conditions import NotReady
 from ko_tui.backend.network.nodes.daemons import ControllerStopped, Disconnected, NotSaved, OvsPodNotReady
-from ko_tui.backend.network.ports.rows import Disabled, Missing, SharedAddress, WrongMac
-from ko_tui.backend.network.ports.subject import PortProblem
 from ko_tui.backend.status.model import Health
 from ko_tui.backend.status.raft_rules import redundancy_effect
 from ko_tui.backend.status.raft_state import lost_servers
 from ko_tui.i18n import join
 from ko_tui.util.regex import regex
 
-_DIFFERENCES = {
-    Missing.key: ("drift.port_missing", "drift.node_port"),
-    WrongMac.key: ("drift.port_addresses",),
-    Disabled.key: ("enabled",),
-}
-"""The keys or columns of the differences that name the same fault, by the key of a problem."""
 _POD_IN_ERROR = regex(r" in \S+/\S+(?= (?:within|was) )")
 
 
@@ -71,21 +64,16 @@ def _first_advice(health: Health, nodes: Mapping[str, str]) -> str:
 def check_problems(health: Health) -> Iterator[Finding]:
     """Yield the findings of the problems of ports and nodes, without those that another finding covers."""
     result = health.checked
-    differing = {(item.key, item.row) for item in health.drift.differences}
-    differing |= {(item.column, item.row) for item in health.drift.differences}
-    problems = [problem for problem in result.problems if not _is_covered(health, problem, differing)]
+    problems = [problem for problem in result.problems if not _is_covered(health, problem)]
+    problems.sort(key=lambda problem: isinstance(problem, Difference))
     for finding in cluster_findings(problems, result.causes, health.namespace):
         if finding.key == NotReady.key and (effect := _effect_on_databases(health)):
             yield replace(finding, effect=join(" ", (finding.effect, effect)))
-        elif finding.key == SharedAddress.key and (root := _wrong_port(health)):
-            yield caused_by(replace(finding, next_step=""), root)
         else:
             yield finding
 
 
-def _is_covered(health: Health, problem: Problem, differing: Collection[tuple[str, str]]) -> bool:
-    if isinstance(problem, PortProblem):
-        return any((name, problem.subject.port) in differing for name in _DIFFERENCES.get(problem.key, ()))
+def _is_covered(health: Health, problem: Problem) -> bool:
     if isinstance(problem, OvsPodNotReady):
         return any(
             component.name.startswith("ovs-ovn") and component.lacks_pods for component in health.components
@@ -96,18 +84,6 @@ def _is_covered(health: Health, problem: Problem, differing: Collection[tuple[st
         and not isinstance(problem, ControllerStopped)
         and not health.has_leader("sb")
     )
-
-
-def _wrong_port(health: Health) -> Finding | None:
-    """Return the finding of wrong or leftover ports, if one of them has each of the shared addresses."""
-    shared = [problem for problem in health.checked.problems if isinstance(problem, SharedAddress)]
-    for finding in health.drift_findings:
-        if finding.key in ("drift.port_addresses", "drift.former_router"):
-            differences = (item for item in health.drift.differences if item.key == finding.key)
-            owners = {owner for item in differences for owner in (item.row, *item.affected)}
-            if all(owners.intersection(problem.owners) for problem in shared):
-                return finding
-    return None
 
 
 def _effect_on_databases(health: Health) -> str:

@@ -21,7 +21,7 @@ def check_faults(health: Health) -> Iterator[Finding]:
     unready = health.not_ready.keys() | {item.name for item in health.unready}
     groups: dict[tuple[str, str], list[Finding]] = {}
     for fault in health.faults:
-        if is_named_by_difference(fault, health.drift):
+        if is_named_by_difference(fault, health.differences):
             continue
         if fault.key != EMPTY_SERVICE and not _is_explained(health, fault, unready):
             groups.setdefault((fault.key, fault.facts["case"]), []).append(fault)

@@ -2,19 +2,20 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterator, Sequence
+from collections.abc import Collection, Iterable, Iterator, Sequence
 
 from ko_tui.backend.cluster.clock import is_recent
 from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.controller import controller_flags, controller_release
 from ko_tui.backend.cluster.row_query import RowQuery
 from ko_tui.backend.cluster.static_routes import POD_GATEWAY_PRIORITY, looping_policies, unused_routes
-from ko_tui.backend.network.difference import Difference, Drift
 from ko_tui.backend.finding import Finding
 from ko_tui.backend.kinds.nodes import Node
 from ko_tui.backend.kinds.subnets import Subnet
 from ko_tui.backend.model.ports import ROWS_MAX_AGE
 from ko_tui.backend.model.releases import is_recorded
+from ko_tui.backend.network.difference import Difference
+from ko_tui.backend.network.subnets.rows.differences import RoutingDifference
 from ko_tui.backend.source import NODES, SUBNETS, Cancel
 from ko_tui.backend.status.faults import make_fault
 from ko_tui.catalog import text_for
@@ -29,7 +30,6 @@ _UNUSED_ROUTE_TEXTS = {
     "transit": N_("{prefix} → {hop}: learned by ovn-ic, and its transit switch is gone"),
 }
 
-_LINK_CASES = ("switch", "router_port", "external", "peering")  # of differences that cut off a next hop
 _QUERIES = (
     RowQuery("nb", "Logical_Switch_Port", ("addresses", "port_security"), ("port_security!=[]",)),
     RowQuery("nb", "Logical_Router", ("name", "policies", "static_routes")),
@@ -114,17 +114,11 @@ def _vip_faults(subnet: Subnet, vips: Sequence[str], default_vpc: str) -> list[F
     return [make_fault("subnet.vip", subnet.name, vip) for vip in vips if in_networks(vip, subnet.cidr_block)]
 
 
-def is_named_by_difference(fault: Finding, drift: Drift) -> bool:
+def is_named_by_difference(fault: Finding, differences: Iterable[Difference]) -> bool:
     """Return whether the comparison has a finding for why a router cannot use a route."""
     return fault.key == "route.unused" and any(
-        item.facts.get("router") == fault.object
-        and item.case in _LINK_CASES
-        and _may_lead_to(item, fault.facts["hop"])
-        for item in drift.differences
+        isinstance(item, RoutingDifference)
+        and item.router == fault.object
+        and item.cuts_off(fault.facts["hop"])
+        for item in differences
     )
-
-
-def _may_lead_to(link: Difference, hop: str) -> bool:
-    """Return whether a link has the network of a next hop. That of a missing external port may not be known."""
-    networks = str(link.facts.get("networks", ""))
-    return in_networks(hop, networks) if networks else link.case == "external" and not link.uuid

@@ -3,21 +3,17 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Iterable, Iterator
-from functools import cached_property, partial
+from collections.abc import Iterable, Iterator, Sequence
+from functools import partial
 from typing import NamedTuple
 
 from msgspec.structs import replace
 
-from ko_tui.backend.cluster.clock import cluster_now
 from ko_tui.backend.cluster.connection import Cluster
-from ko_tui.backend.cluster.database_size import SMALL_MB
 from ko_tui.backend.cluster.pod_events import last_network_event
-from ko_tui.backend.database_log.log import read_database_log
-from ko_tui.backend.network.difference import Difference
-from ko_tui.backend.drift.progress import last_change
 from ko_tui.backend.finding import Finding
 from ko_tui.backend.kinds.registry import KINDS
+from ko_tui.backend.network.difference import Difference, northbound_history
 from ko_tui.backend.source import EVENTS
 from ko_tui.backend.status.object_states.lists import kubectl_command
 from ko_tui.backend.status.pod_messages import controller_errors, is_failed_attempt
@@ -45,11 +41,13 @@ class _Evidence(NamedTuple):
     has_history: bool = False
 
 
-def with_evidence(cluster: Cluster, findings: Sequence[Finding], differences: Sequence[Difference]) -> list[Finding]:
+def with_evidence(
+    cluster: Cluster, findings: Sequence[Finding], differences: Sequence[Difference]
+) -> list[Finding]:
     """Return the findings. The first few about differences get the evidence of their first difference."""
     _forget_ended(cluster, differences)
     faults = {(item.key, item.label, item.case): item for item in reversed(differences) if item.is_fault}
-    explained = {}
+    explained: dict[Finding, Finding] = {}
     for finding in findings:
         first = faults.get((finding.key, finding.object, finding.facts.get("case", "")))
         if first is not None and len(explained) < MAX_EXPLAINED:
@@ -76,7 +74,12 @@ def _add_evidence(cluster: Cluster, finding: Finding, difference: Difference) ->
         sentences.append(evidence.complaint)
     facts = {**finding.facts, "since": written_at and max(written_at, edited_at), "command": evidence.command}
     next_step = finding.next_step
-    if next_step and evidence.is_retried and difference.type in ("missing", "different") and written_at <= edited_at:
+    if (
+        next_step
+        and evidence.is_retried
+        and difference.type in ("missing", "different")
+        and written_at <= edited_at
+    ):
         next_step = _retry_advice(finding, difference.owner, is_certain=evidence.has_history)
     return replace(finding, evidence=join(". ", sentences), next_step=next_step, facts=facts)
 
@@ -118,9 +121,6 @@ def _read_evidence(cluster: Cluster, difference: Difference) -> _Evidence:
     return evidence._replace(
         written_at=write.time, command="" if command in _OWN_WRITERS else _shortened(command)
     )
-
-
-
 
 
 def _writes(history: History, difference: Difference) -> Iterator[Transaction]:
@@ -174,9 +174,7 @@ def _event(cluster: Cluster, difference: Difference) -> str:
     """Return the last warning event about the network of the owner, or "". Those of nodes are the kubelet's."""
     owner = difference.owner
     if owner.kind == "Pod":
-        message = last_network_event(
-            cluster, owner.path, since=difference.changed_at
-        )
+        message = last_network_event(cluster, owner.path, since=difference.changed_at)
     else:
         message = _last_warning(cluster, owner) if owner.kind in KINDS and owner.kind != "Node" else ""
     return tr("Event: {message}", message=_shortened(message)) if message else ""
@@ -206,6 +204,3 @@ def _log_line(cluster: Cluster, difference: Difference) -> str:
 
 def _shortened(text: str) -> str:
     return text if len(text) <= MAX_QUOTE else f"{text[:MAX_QUOTE]} ..."
-
-
-

@@ -14,10 +14,10 @@ from ko_tui.backend.crashes import (
     without_repeated_crashes,
 )
 from ko_tui.backend.finding import Finding, Severity, causes_first, make_finding
+from ko_tui.backend.model.row_subjects import uncompared
 from ko_tui.backend.status import (
     central_rules,
     component_rules,
-    drift,
     growth_rules,
     node_rules,
     object_rules,
@@ -29,7 +29,7 @@ from ko_tui.backend.status import (
     stopped_controller,
 )
 from ko_tui.backend.status.connections import TARGET_PHRASES, TargetCheck, describe_counts
-from ko_tui.backend.status.model import PORTS, Health
+from ko_tui.backend.status.model import CHASSIS, PORTS, Health
 from ko_tui.backend.status.trends import HealthTrends
 from ko_tui.i18n import tr
 
@@ -48,7 +48,6 @@ RULES: tuple[Callable[[Health], Iterator[Finding]], ...] = (
     component_rules.check_waiting_pods,
     component_rules.check_components,
     node_rules.check_problems,
-    drift.check_drift,
     object_rules.check_faults,
     central_rules.check_leader_services,
     component_rules.check_versions,
@@ -91,7 +90,7 @@ def passed_checks(health: Health) -> Iterator[Finding]:
                 f"component.{name}", "ok", name=name, available=component.available, wanted=component.wanted
             )
     yield from _passed_database_checks(health)
-    yield from drift.drift_checks(health)
+    yield from health.comparison_notes or _passed_comparison(health)
     for chassis in health.chassis:
         if chassis.node in working and chassis.node not in health.not_ready:
             yield make_finding(
@@ -103,6 +102,12 @@ def passed_checks(health: Health) -> Iterator[Finding]:
                 yield _passed_connections(check)
     if PORTS not in health.unread and not any(finding.key.startswith("port.") for finding in health.findings):
         yield make_finding("port.unbound")
+
+
+def _passed_comparison(health: Health) -> Iterator[Finding]:
+    is_read = health.unread.keys().isdisjoint((CHASSIS, PORTS)) and not uncompared(health.checked)
+    if is_read and not any(item.is_fault for item in health.differences):
+        yield make_finding("comparison.equal")
 
 
 def _passed_connections(check: TargetCheck) -> Finding:

@@ -3,8 +3,8 @@
 from __future__ import annotations
 
 import threading
-from collections.abc import Collection, Iterable, Iterator, Sequence
-from contextlib import contextmanager, suppress
+from collections.abc import Callable, Collection, Iterable, Iterator, Sequence
+from contextlib import closing, contextmanager, suppress
 from math import inf
 
 from msgspec.structs import replace
@@ -14,7 +14,7 @@ from ko_tui.backend.cluster.endpoints import Endpoint
 from ko_tui.backend.cluster.lookup import endpoints_on
 from ko_tui.backend.model.budget import Budget, has_own_netns
 from ko_tui.backend.model.checks import CheckResult, check_all, check_subjects
-from ko_tui.backend.model.model import Model
+from ko_tui.backend.model.model import NORTHBOUND, Model
 from ko_tui.backend.model.nodes import (
     OPEN_VSWITCH,
     NoResponse,
@@ -28,37 +28,47 @@ from ko_tui.backend.model.nodes import (
 from ko_tui.backend.model.object_subject import ObjectAudit, ObjectSubject
 from ko_tui.backend.model.pods import INSIDE_PODS, pod_links
 from ko_tui.backend.model.ports import all_bindings
-from ko_tui.backend.model.problem import Subject
+from ko_tui.backend.model.problem import Problem, Subject
+from ko_tui.backend.model.row_subjects import RowBatch, RowSubject, uncompared
 from ko_tui.backend.model.unread import UnreadError
+from ko_tui.backend.network import row_checks  # noqa: F401 (registers the checks)
+from ko_tui.backend.network.difference import Difference
 from ko_tui.backend.network.nodes.registration import ChassisHost
 from ko_tui.backend.network.nodes.subject import NodeSubject
+from ko_tui.backend.network.ports.row_differences import PortDifference
 from ko_tui.backend.network.ports.subject import Nic, Port, needs_port
 from ko_tui.backend.source import ForbiddenError, NotInSnapshotError, advice_for_inconclusive
-from ko_tui.backend.status.model import CHASSIS, NODE_CONDITIONS, PORTS, TUNNELS, ChassisHealth, Health
+from ko_tui.backend.status.model import CHASSIS, DRIFT, NODE_CONDITIONS, PORTS, TUNNELS, ChassisHealth, Health
 from ko_tui.i18n import tr
 
-_ALL_SUBJECTS = (NodeSubject, ChassisHost, Nic, Port, ObjectSubject, ObjectAudit)
+_ALL_SUBJECTS = (NodeSubject, ChassisHost, Nic, Port, ObjectSubject, ObjectAudit, RowBatch)
 _PARTS = {"Chassis": CHASSIS, "Node": NODE_CONDITIONS, OPEN_VSWITCH: TUNNELS, INSIDE_PODS: INSIDE_PODS}
 """The name in ``Health.unread`` by the source of a fact. Any other is PORTS."""
 
 
 @contextmanager
-def status_model(cluster: Cluster, *, is_repeated: bool) -> Iterator[Model]:
+def status_model(
+    cluster: Cluster, *, is_repeated: bool, update: Callable[[Model], None] = Model.update
+) -> Iterator[Model]:
     """Provide a current model of the whole cluster. A repeated status updates its last one, one thread at a time."""
     if not is_repeated:
-        yield Model(cluster, budget=Budget())
+        with closing(Model(cluster, budget=Budget())) as model:  # the traces that follow need the memory
+            yield model
         return
     with cluster.cache.get("status lock", threading.Lock, max_age=inf).value:
         model = cluster.cache.get("status model", lambda: Model(cluster, budget=Budget()), max_age=inf).value
         cluster.cache.forget("status model")  # an update that fails leaves none
         model.cluster = cluster
-        model.update()
+        update(model)
         yield model
         cluster.cache.put("status model", model)
 
 
-def check_scope(model: Model, nodes: Collection[str], subnet: str) -> CheckResult:
-    """Check some ``nodes`` with their NICs, or only those in a ``subnet``; without nodes, everything."""
+def check_scope(model: Model, nodes: Collection[str], subnet: str, *, packets: bool = False) -> CheckResult:
+    """Check some ``nodes`` with their NICs, or only those in a ``subnet``; without nodes, everything.
+
+    ``packets`` leaves out the northbound rows of some nodes.
+    """
     if not nodes:
         return check_all(model, *_ALL_SUBJECTS)
     endpoints = endpoints_in_scope(model.cluster, nodes)
@@ -67,7 +77,22 @@ def check_scope(model: Model, nodes: Collection[str], subnet: str) -> CheckResul
     with suppress(UnreadError):  # the checks of the nodes report it
         subjects += ChassisHost.all(model)
         subjects += (Port.named(port.name) for port in all_bindings(model).ports.values() if port.type)
-    return check_subjects(model, subjects)
+    result = check_subjects(model, subjects if packets else [*subjects, *RowBatch.all(model)])
+    return replace(
+        result, problems=[item for item in result.problems if not _is_elsewhere(item, nodes, subnet)]
+    )
+
+
+def _is_elsewhere(problem: Problem, nodes: Collection[str], subnet: str) -> bool:
+    """Return whether a problem is a difference on another node, or in another subnet."""
+    if isinstance(problem, PortDifference):
+        nic = problem.nic
+        return nic.node not in nodes or (nic.kind != "node" and subnet not in ("", nic.switch))
+    return (
+        isinstance(problem, Difference)
+        and problem.owner.kind == "Subnet"
+        and subnet not in ("", problem.label)
+    )
 
 
 def endpoints_in_scope(cluster: Cluster, nodes: Collection[str]) -> Sequence[Endpoint]:
@@ -84,11 +109,24 @@ def add_checked(model: Model, health: Health, result: CheckResult, nodes: Collec
     with suppress(UnreadError):  # it is among the errors of the result
         health.chassis = [_chassis_row(model, node) for node in nodes or all_node_names(model)]
     silent = {chassis.node for chassis in health.chassis if chassis.problem}
-    for error in result.errors:
+    health.unread |= unread_rows(result)
+    others = {
+        subject: errors for subject, errors in result.unread.items() if not isinstance(subject, RowSubject)
+    }
+    for error in CheckResult(unread=others).errors:
         # The comparison reports the pods that may not be listed, and ``pods_not_read`` those that may not be entered.
         is_reported = not error.is_error and error.source in ("Pod", INSIDE_PODS)
         if not is_reported and error.node not in silent:
             health.unread[_PARTS.get(error.source, PORTS)] = error.reason
+
+
+def unread_rows(result: CheckResult) -> dict[str, str]:
+    """Return the entries of ``Health.unread`` for the checks of northbound rows."""
+    return {
+        DRIFT if item.kind == NORTHBOUND else item.kind: item.reason
+        for item in uncompared(result)
+        if item.is_error
+    }
 
 
 def add_entered_pods(model: Model, health: Health, endpoints: Iterable[Endpoint]) -> None:

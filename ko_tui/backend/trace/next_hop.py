@@ -24,9 +24,9 @@ from ko_tui.backend.cluster.runner import CommandRun
 from ko_tui.backend.cluster.switch_ports import switch_ports
 from ko_tui.backend.cluster.tool_errors import require_success
 from ko_tui.backend.diagnosis.node_rules import check_physical_network
-from ko_tui.backend.drift.findings import difference_findings
 from ko_tui.backend.kinds.subnets import Subnet
 from ko_tui.backend.model.current import current_model
+from ko_tui.backend.model.findings import cluster_findings
 from ko_tui.backend.model.ports import known_bindings
 from ko_tui.backend.model.unread import UnreadError
 from ko_tui.backend.source import SUBNETS, NotInSnapshotError
@@ -259,11 +259,16 @@ def _check_gateway(cluster: Cluster, pod: Endpoint, gateway: str, router_port: s
 
 def _check_router_port(cluster: Cluster, subnet: str, router_port: str) -> None:
     """Raise WrongGatewayError if a router port has other addresses than its Subnet."""
-    from ko_tui.backend.drift.compare import drift_of  # loads all comparisons
+    from ko_tui.backend.network.difference import differences_in
+    from ko_tui.backend.network.row_checks import check_rows_of  # loads all writers
 
-    differences = () if cluster.is_past else drift_of(cluster, [ObjectRef("Subnet", subnet)]).differences
-    wrong = (item for item in differences if (item.row, item.column) == (router_port, "networks"))
-    for finding in difference_findings(wrong, cluster.namespace):
+    result = check_rows_of(current_model(cluster), () if cluster.is_past else [ObjectRef("Subnet", subnet)])
+    wrong = (
+        item
+        for item in differences_in(result.problems)
+        if (item.row, item.column) == (router_port, "networks")
+    )
+    for finding in cluster_findings(wrong, {}, cluster.namespace):
         raise WrongGatewayError(
             tr("{name}: {text}.", name=finding.title, text=finding.evidence), finding.next_step
         )

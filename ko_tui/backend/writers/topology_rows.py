@@ -189,3 +189,11 @@ def is_ovn_subnet(subnet: Subnet) -> bool:
 def family_of(address: str) -> str:
     """Return "IPv4" or "IPv6"."""
     return "IPv6" if ":" in address else "IPv4"
+
+
+def route_match(prefix: str, policy: str | None) -> tuple[int, str]:
+    """Return the rank of a route, and the match for its packets. Kube-OVN's OVN ranks source routes lowest."""
+    if policy == "src-ip":
+        return -1, f"{ip_field(prefix)}.src == {prefix}"
+    length = prefix.partition("/")[2]
+    return int(length) if length.isdecimal() else 128, f"{ip_field(prefix)}.dst == {prefix}"

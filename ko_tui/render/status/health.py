@@ -9,7 +9,6 @@ from typing import TYPE_CHECKING, NamedTuple
 from rich.cells import cell_len
 
 from ko_tui.backend.finding import Severity
-from ko_tui.backend.status.drift import drift_notes
 from ko_tui.backend.status.model import TUNNELS
 from ko_tui.i18n import N_, join, plural, tr
 from ko_tui.render.finding import finding_lines, not_checked_lines, note_lines
@@ -59,7 +58,7 @@ def render_status(result: StatusResult, query: Status, page: Page) -> list[Line]
 
 def _brief_lines(health: Health, width: int, *, cluster: str) -> list[Line]:
     sections = health_sections(health, width, cluster=cluster)
-    in_progress = (note for note in drift_notes(health) if note.severity is Severity.INFO)
+    in_progress = (note for note in health.comparison_notes if note.severity is Severity.INFO)
     return [
         *sections["summary"],
         *connection_summary(health.connections),
@@ -126,7 +125,7 @@ def _unread_lines(text: str, width: int) -> list[Line]:
 
 
 def _notes(health: Health) -> Iterator[str]:
-    for note in drift_notes(health):
+    for note in health.comparison_notes:
         title = (
             tr("Not checked: {names}", names=note.title) if note.severity is Severity.SKIPPED else note.title
         )

@@ -10,7 +10,6 @@ from msgspec.structs import replace
 from ko_tui.backend.finding import Finding, Severity, is_consequence
 from ko_tui.backend.health.consequences import UNREACHABLE, Roots, connection_findings
 from ko_tui.backend.reach.failures import MAX_NAMED
-from ko_tui.backend.status.drift import drift_notes
 from ko_tui.backend.status.services import EMPTY_SERVICE
 from ko_tui.i18n import plural, tr
 from ko_tui.render.connectivity import failure_sentences, paths_summary
@@ -138,7 +137,7 @@ def _status_problems(health: Health) -> Iterator[ListedProblem]:
         )
     if health.doubt and health.severity is None:
         yield ListedProblem(Finding(Severity.INFO, "database.stale", health.doubt))
-    for note in drift_notes(health):
+    for note in health.comparison_notes:
         yield ListedProblem(replace(note, severity=Severity.INFO))
     if health.skipped:
         title = tr("Some nodes were not queried")

@@ -12,10 +12,10 @@ from typing import TYPE_CHECKING, NamedTuple
 
 from rich.cells import cell_len
 
-from ko_tui.backend.drift.findings import is_fault
 from ko_tui.backend.finding import Severity, is_consequence
 from ko_tui.backend.health.consequences import UNREACHABLE
 from ko_tui.backend.network.nodes.daemons import MAX_NB_CFG_LAG
+from ko_tui.backend.network.ports.row_differences import PortDifference
 from ko_tui.backend.network.ports.subject import PortProblem
 from ko_tui.backend.status.faults import fault_name
 from ko_tui.backend.status.lost_endpoints import LOST_ENDPOINTS
@@ -338,18 +338,22 @@ def _faulty_ports(health: Health) -> list[str]:
         for problem in health.checked.problems
         if isinstance(problem, PortProblem) and problem.severity is not Severity.INFO
     )
-    differences = (item for item in health.drift.differences if item.owner.kind == "Pod" and is_fault(item))
-    return list(dict.fromkeys([*faults, *(item.owner.path for item in differences if "port" in item.facts)]))
+    differences = (item for item in health.differences if item.owner.kind == "Pod" and item.is_fault)
+    return list(
+        dict.fromkeys(
+            [*faults, *(item.owner.path for item in differences if isinstance(item, PortDifference))]
+        )
+    )
 
 
 def _stale_services(health: Health) -> list[str]:
-    differences = health.drift.differences
+    differences = health.differences
     return list(dict.fromkeys(item.owner.path for item in differences if item.key == "drift.service"))
 
 
 def _lacking_balancers(health: Health) -> list[str]:
     """Return the Subnets and Vpcs that lack a load balancer."""
-    differences = health.drift.differences
+    differences = health.differences
     return list(dict.fromkeys(item.owner.path for item in differences if item.case == "balancer"))
 
 

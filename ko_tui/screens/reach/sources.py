@@ -11,7 +11,7 @@ from textual.widget import Widget
 from ko_tui.backend.cluster.selection import pod_filter
 from ko_tui.backend.model.node_limit import NodeLimit
 from ko_tui.backend.progress import step
-from ko_tui.backend.reach.policy_drift import failed_comparison
+from ko_tui.backend.reach.policy_rows import failed_comparison
 from ko_tui.backend.reach.reachability import reach
 from ko_tui.backend.reach.result import Reach
 from ko_tui.i18n import N_, tr

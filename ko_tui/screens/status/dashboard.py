@@ -209,7 +209,7 @@ class StatusScreen(OverviewScreen):
 
 def _differences(overview: Overview) -> set[Hashable]:
     health = overview.health
-    return {difference.identity for difference in health.drift.differences} if health else set()
+    return {difference.identity for difference in health.differences} if health else set()
 
 
 def _read_changes(session: Session, cancel: Cancel) -> RecentChanges | None:

@@ -12,22 +12,18 @@ from msgspec.structs import replace
 from ko_tui.backend.cluster.controller import controller_flags
 from ko_tui.backend.controller_flags import ControllerFlags
 from ko_tui.backend.diagnosis.model import Diagnosis
-from ko_tui.backend.drift.compare import cluster_drift
 from ko_tui.backend.finding import Finding
 from ko_tui.backend.flows.openflow import DUMP_GROUPS
-from ko_tui.backend.model.checks import CheckResult
 from ko_tui.backend.network.policies.explanations import overriding_exceptions
 from ko_tui.backend.network.policies.peers import Peer
 from ko_tui.backend.network.ports.rows import SharedAddress
-from ko_tui.backend.network.ports.subject import Port
 from ko_tui.backend.objects import KubeObject
 from ko_tui.backend.session import Session
 from ko_tui.backend.source import NETWORK_POLICIES, PODS, ExecResult
-from ko_tui.backend.status import row_evidence as drift_evidence
-from ko_tui.backend.status.drift import add_drift
-from ko_tui.backend.status.model import Health
-from ko_tui.backend.status.node_rules import check_problems
+from ko_tui.backend.status import row_evidence
+from ko_tui.backend.status.collect import collect_health
 from ko_tui.backend.status.routing import routing_faults
+from ko_tui.backend.status.row_evidence import with_evidence
 from ko_tui.backend.trace.endpoint_selection import hashed_fields
 from ko_tui.backend.trace.request import parse_line
 from ko_tui.backend.trace.whole import trace_request
@@ -35,6 +31,7 @@ from ko_tui.ovn.output.listings import parse_groups
 from tests.changed_model import changed_model
 from tests.changed_rows import ChangedCluster
 from tests.saved import uncached
+from tests.support.differences import row_differences, row_findings
 from tests.support.policies import network_policy
 
 GROUPS = (Path(__file__).parents[2] / "fixtures" / "gateways" / "groups.txt").read_text()
@@ -135,13 +132,11 @@ def test_an_exception_is_the_cause_only_if_ovn_applies_it_to_all_peers(is_in_ovn
 
 def test_a_subnet_on_its_former_router_explains_its_shared_address(real: ChangedCluster) -> None:
     real.edit_object("Subnet", "ten-b-net", lambda subnet: subnet["spec"].update(vpc="ten-a"))
-    health = Health(0.0)
-    add_drift(real.session, health)
-    (finding,) = (item for item in health.drift_findings if item.key == "drift.former_router")
+    real.set_south("Port_Binding", 'logical_port="b1.tenant-b"', mac="02:00:00:00:00:77 10.60.0.1")
+    findings = collect_health(real.session, deep=False).findings
+    (finding,) = (item for item in findings if item.key == "drift.former_router")
     assert (finding.object, finding.facts["router"], finding.facts["vpc"]) == ("ten-b-net", "ten-b", "ten-a")
-    ports = ("ten-a-ten-b-net", "ten-b-ten-b-net")
-    health.checked = CheckResult([SharedAddress(Port.named(port), "10.60.0.1", ports) for port in ports])
-    assert [item.facts["caused_by"] for item in check_problems(health)] == [finding.key]
+    assert [item.facts["caused_by"] for item in findings if item.key == SharedAddress.key] == [finding.key]
 
 
 @pytest.mark.parametrize(
@@ -151,21 +146,17 @@ def test_the_external_port_of_the_default_vpc(
     real: ChangedCluster, flag: bool | None, missing: set[str]
 ) -> None:
     real.edit_object("Vpc", "ovn-cluster", lambda vpc: vpc["spec"].update(enableExternal=True))
-    real.session.cache.forget("comparison")
+
     real.session.cache.get("controller flags", lambda: ControllerFlags(enable_eip_snat=flag))
     assert controller_flags(real.session).enable_eip_snat is flag
-    assert {
-        item.row for item in cluster_drift(real.session).differences if item.case == "external"
-    } == missing
-    real.session.cache.forget("comparison")
+    assert {item.row for item in row_differences(real.session) if item.case == "external"} == missing
 
 
 def missing_switch(real: ChangedCluster, monkeypatch: pytest.MonkeyPatch, error: str) -> Finding:
-    monkeypatch.setattr(drift_evidence, "controller_errors", lambda _: [error])
+    monkeypatch.setattr(row_evidence, "controller_errors", lambda _: [error])
     real.edit_object("Subnet", "ten-b-net", lambda subnet: subnet["metadata"].update(name="net2"))
-    health = Health(0.0)
-    add_drift(real.session, health)
-    return next(item for item in health.drift_findings if item.object == "net2")
+    findings = with_evidence(real.session, row_findings(real.session), row_differences(real.session))
+    return next(item for item in findings if item.object == "net2")
 
 
 @pytest.mark.parametrize(

@@ -18,6 +18,8 @@ from ko_tui.backend.model.checks import CheckResult, check_all, check_subjects
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.object_subject import ObjectAudit, ObjectSubject
 from ko_tui.backend.model.problem import Problem, Subject
+from ko_tui.backend.model.row_subjects import RowBatch
+from ko_tui.backend.network.difference import Difference
 from ko_tui.backend.reach.reachability import reach
 from ko_tui.backend.source import ExecTimeoutError
 from ko_tui.backend.trace.query import TraceQuery
@@ -30,8 +32,10 @@ EXAMPLES = all_examples()
 each_example = pytest.mark.parametrize("example", EXAMPLES, ids=str)
 
 
-def check_everything(model: Model) -> CheckResult:
+def check_everything(model: Model, example: Example) -> CheckResult:
     with question():
+        if issubclass(example.problem, Difference):
+            return check_all(model, RowBatch)
         return check_all(model, ObjectSubject, ObjectAudit, *subclasses_in_network(Subject))
 
 
@@ -39,7 +43,7 @@ def problem_of(example: Example, result: CheckResult) -> Problem:
     (problem, *_) = (
         problem
         for problem in result.problems
-        if isinstance(problem, example.problem) and problem.subject.name == example.subject
+        if isinstance(problem, example.problem) and example.subject in (problem.subject.name, problem.about)
     )
     return problem
 
@@ -90,7 +94,7 @@ def test_failed_read_keeps_the_problem_or_is_unknown(
 ) -> None:
     example.change(cluster)
     session = cluster.session
-    problem = problem_of(example, check_everything(Model(session)))
+    problem = problem_of(example, check_everything(Model(session), example))
     failures = ReadFailures(session, monkeypatch)
 
     def check() -> CheckResult:
@@ -130,12 +134,12 @@ class ReadFailures:
 def test_same_answer_for_one_or_all_and_after_an_update(cluster: ChangedCluster, example: Example) -> None:
     session = cluster.session
     updated = Model(session)
-    before = check_everything(updated).problems
+    before = check_everything(updated, example).problems
     example.change(cluster)
-    cold = check_everything(Model(session))
-    assert check_everything(Model(session)).problems == cold.problems
+    cold = check_everything(Model(session), example)
+    assert check_everything(Model(session), example).problems == cold.problems
     updated.update()
-    assert check_everything(updated).problems == cold.problems
+    assert check_everything(updated, example).problems == cold.problems
     subject = problem_of(example, cold).subject
     session.cache.forget()
     assert (
@@ -144,4 +148,4 @@ def test_same_answer_for_one_or_all_and_after_an_update(cluster: ChangedCluster,
     )
     cluster.undo()
     updated.update()
-    assert check_everything(updated).problems == before
+    assert check_everything(updated, example).problems == before

@@ -10,9 +10,6 @@ from msgspec.structs import replace
 from ko_tui.backend.cluster.clock import cluster_now
 from ko_tui.backend.cluster.controller import controller_release
 from ko_tui.backend.cluster.port_bindings import port_bindings
-from ko_tui.backend.drift.compare import cluster_drift
-from ko_tui.backend.network.difference import Drift, Unchecked
-from ko_tui.backend.drift.findings import difference_findings
 from ko_tui.backend.finding import Finding, Severity, caused_by, causes_first, is_consequence
 from ko_tui.backend.health import connections as traced
 from ko_tui.backend.health.consequences import Roots, connection_findings, without_false_intent
@@ -20,6 +17,10 @@ from ko_tui.backend.health.query import Status
 from ko_tui.backend.inventory.network_facts import NetworkFacts
 from ko_tui.backend.inventory.port_states import _state_without_faults, read_states
 from ko_tui.backend.inventory.why import Why
+from ko_tui.backend.model.checks import CheckResult
+from ko_tui.backend.model.findings import cluster_findings
+from ko_tui.backend.model.row_subjects import row_subject
+from ko_tui.backend.model.unread import UnreadError
 from ko_tui.backend.source import ENDPOINT_SLICES
 from ko_tui.backend.status.connections import FailedPodConnection, PodConnections, TargetCheck
 from ko_tui.backend.status.lost_endpoints import add_lost_endpoints
@@ -30,6 +31,7 @@ from ko_tui.util.escaping import utc_time
 from tests.changed_model import NO_NODE, changed_model
 from tests.changed_rows import ChangedCluster
 from tests.recordings import FOLDER
+from tests.support.differences import row_differences
 
 DNS_PODS = ("coredns-7d9c4-abcde.kube-system", "coredns-7d9c4-fghij.kube-system")
 DNS_POD = "kube-system/coredns-1"
@@ -127,9 +129,9 @@ def test_a_service_with_none_of_its_endpoints_is_critical() -> None:
     cluster = ChangedCluster()
     vips = ["map", [["10.96.0.10:53", "10.16.0.99:53"]]]
     cluster.set("Load_Balancer", "cluster-udp-loadbalancer", vips=vips)
-    drift = cluster_drift(cluster.session)
-    of_dns = [item for item in (*drift.differences, *drift.in_progress) if item.owner.name == "kube-dns"]
-    assert [finding.severity for finding in difference_findings(of_dns, "")] == [Severity.CRITICAL]
+
+    of_dns = [item for item in row_differences(cluster.session) if item.owner.name == "kube-dns"]
+    assert [finding.severity for finding in cluster_findings(of_dns, {}, "")] == [Severity.CRITICAL]
 
 
 def test_a_pod_with_an_unknown_connection_is_named() -> None:
@@ -232,6 +234,7 @@ def test_a_selector_that_no_longer_matches_is_not_a_service_scaled_to_zero() -> 
 
 @pytest.mark.parametrize(("is_error", "key"), [(True, "network.unread"), (False, "network.well")])
 def test_a_kind_that_could_not_be_read_leaves_pods_unknown(is_error: bool, key: str) -> None:
-    health = Health(0.0, drift=Drift(unchecked=[Unchecked("NetworkPolicy", "timed out", is_error)]))
+    error = UnreadError("timed out", is_error=is_error)
+    health = Health(0.0, checked=CheckResult(unread={row_subject("NetworkPolicy", "a/b"): [error]}))
     state = _state_without_faults(NetworkFacts(port_bindings(changed_model()), health, complete=True))
     assert state is not None and state.key == key

@@ -10,6 +10,7 @@ from ko_tui.backend.finding import Finding, Severity
 from ko_tui.backend.health.diagnose import diagnose
 from ko_tui.backend.inventory.map_entry import is_serious
 from ko_tui.backend.inventory.network_map import network_map
+from ko_tui.backend.model.row_subjects import uncompared
 from ko_tui.backend.objects import KubeObject, Metadata
 from ko_tui.backend.snapshot.source import SnapshotSource
 from ko_tui.backend.source import Listing, Resource
@@ -259,4 +260,4 @@ def test_policies_that_kube_ovn_ignores_are_not_missing() -> None:
         cluster.set("Port_Group", f"node.kube.ovn.{node}", acls=["set", []])
     health = collect_health(cluster.session)
     assert health.findings == before
-    assert "NetworkPolicy" in {item.kind for item in health.drift.unchecked}
+    assert "NetworkPolicy" in {item.kind for item in uncompared(health.checked)}

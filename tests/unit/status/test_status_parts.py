@@ -9,10 +9,16 @@ import pytest
 from rich.cells import cell_len
 
 from ko_tui.backend.cluster.cache import Cached
-from ko_tui.backend.network.difference import Difference, Drift
+from ko_tui.backend.cluster.endpoints import Endpoint
 from ko_tui.backend.finding import Finding, Severity
 from ko_tui.backend.health.consequences import Roots, connection_findings
 from ko_tui.backend.health.overview import Overview, RecentChanges
+from ko_tui.backend.model.checks import CheckResult
+from ko_tui.backend.model.row_subjects import row_subject
+from ko_tui.backend.network.difference import Difference
+from ko_tui.backend.network.ports.row_differences import WrongPortSecurity
+from ko_tui.backend.network.services.rows import ServiceRows
+from ko_tui.backend.network.subnets.rows.differences import SubnetBalancers
 from ko_tui.backend.operations.members import RaftMember
 from ko_tui.backend.status.connections import FailedPodConnection, PodConnections, TargetCheck
 from ko_tui.backend.status.faults import make_fault
@@ -205,18 +211,18 @@ def test_the_banner_of_the_past_keeps_the_way_back(width: int) -> None:
 
 
 @pytest.mark.parametrize(
-    ("key", "case", "kind", "expected"),
+    ("problem", "kind", "fields", "expected"),
     [
-        ("drift.service", "old", "Service", "✔▲"),
-        ("drift.subnet", "balancer", "Subnet", "✔▲"),
-        ("drift.port_security", "", "Pod", "▲✔"),
+        (ServiceRows, "Service", {"service": "web"}, "✔▲"),
+        (SubnetBalancers, "Subnet", {"case": "balancer", "router": ""}, "✔▲"),
+        (WrongPortSecurity, "Pod", {"nic": Endpoint("pod", "web")}, "▲✔"),
     ],
 )
-def test_a_difference_counts_in_its_own_row(key: str, case: str, kind: str, expected: str) -> None:
-    difference = Difference(
-        key=key, case=case, type="missing", owner=ObjectRef(kind, "web"), table="", facts={"port": 80}
-    )
-    assert signs(model_of(overview(drift=Drift([difference]))), "pods")[1:] == expected
+def test_a_difference_counts_in_its_own_row(
+    problem: type[Difference], kind: str, fields: dict[str, Any], expected: str
+) -> None:
+    difference = problem(subject=row_subject(kind, "web"), type="missing", table="", **fields)
+    assert signs(model_of(overview(checked=CheckResult([difference]))), "pods")[1:] == expected
 
 
 def test_a_critical_problem_that_no_row_counts_marks_its_tile() -> None:

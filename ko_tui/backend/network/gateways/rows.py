@@ -3,34 +3,37 @@
 from __future__ import annotations
 
 import shlex
-from collections.abc import Iterator
+from collections.abc import Iterator, Mapping
+from typing import ClassVar
 
 from ko_tui.backend.cluster.endpoints import Endpoint, pod_endpoints
 from ko_tui.backend.cluster.label_selectors import selector_matches
-from ko_tui.backend.network.difference import Difference, owner_ref
-from ko_tui.backend.network.subnets.rows.effects import rewrite_advice
-from ko_tui.backend.network.subnets.rows.expected import (
-    expected_rows,
-    is_managed_vpc,
-    stable_objects,
-)
-from ko_tui.backend.network.subnets.rows.unowned import LEARNED_ROUTE_ID, TRANSIT_SWITCH_KEY
-from ko_tui.backend.network.subnets.rows.keys import PORT_GROUP, router_of
+from ko_tui.backend.finding import Severity
 from ko_tui.backend.kinds.base import TypedObject
 from ko_tui.backend.kinds.nat_gateways import VpcNatGateway
 from ko_tui.backend.kinds.nodes import Node
 from ko_tui.backend.kinds.pods import Namespace, Pod
 from ko_tui.backend.kinds.vpcs import VpcEgressGateway
 from ko_tui.backend.model.model import Index, Model
+from ko_tui.backend.model.problem import Subject
 from ko_tui.backend.model.releases import is_recorded
+from ko_tui.backend.model.row_subjects import ObjectRows, TableRow
+from ko_tui.backend.network.difference import Difference, last_change
+from ko_tui.backend.network.subnets.rows.differences import EgressRows
+from ko_tui.backend.network.subnets.rows.effects import rewrite_advice
+from ko_tui.backend.network.subnets.rows.expected import (
+    expected_rows,
+    is_managed_vpc,
+    stable_objects,
+)
+from ko_tui.backend.network.subnets.rows.keys import PORT_GROUP, router_of
+from ko_tui.backend.network.subnets.rows.unowned import LEARNED_ROUTE_ID, TRANSIT_SWITCH_KEY
 from ko_tui.backend.writers.egress_gateways import egress_group_name
 from ko_tui.backend.writers.topology_rows import ROUTE, ROUTER_PORT, SWITCH, SWITCH_PORT
-from ko_tui.i18n import tr
+from ko_tui.i18n import N_, tr
 from ko_tui.ovn.addresses import split_addresses
 from ko_tui.ovn.object_ref import ObjectRef
 from ko_tui.ovn.ovsdb.rows import Row
-
-
 
 
 class NoGatewayAddress(Difference, frozen=True):
@@ -46,7 +49,10 @@ class GatewayGone(Difference, frozen=True):
     key = "drift.gateway_gone"
     title = N_("A gateway node of Vpc {name} is gone")
     many = N_("Gateway nodes of {count} Vpcs are gone")
-    advice = N_("Replace the chassis with that of a node: kubectl ko nbctl lrp-del-gateway-chassis {row} {actual} -- lrp-set-gateway-chassis {row} CHASSIS")
+    advice = N_(
+        "Replace the chassis with that of a node: kubectl ko nbctl lrp-del-gateway-chassis {row} {actual} "
+        "-- lrp-set-gateway-chassis {row} CHASSIS"
+    )
     effects: ClassVar[Mapping[str, str]] = {
         "": N_("No traffic passes this port."),
         "transit": N_("The interconnection has no gateway here, so pods cannot reach the other clusters."),
@@ -64,10 +70,11 @@ class RemoteGatewayGone(Difference, frozen=True):
     title = N_("Vpc {name} has routes to an interconnection gateway that is gone")
     many = N_("{count} Vpcs have routes to an interconnection gateway that is gone")
     effect = N_("Packets that take these routes to the other cluster are dropped.")
-    advice = N_("Check that ovn-ic is running in both clusters. If the other cluster was removed, delete its routes. To list them: kubectl ko nbctl lr-route-list {name}")
+    advice = N_(
+        "Check that ovn-ic is running in both clusters. If the other cluster was removed, delete its "
+        "routes. To list them: kubectl ko nbctl lr-route-list {name}"
+    )
     is_central = False
-
-
 
 
 def _nat_gateway_entries(item: Pod) -> Iterator[tuple[str, str]]:
@@ -104,15 +111,14 @@ def _recreate_advice(pod: Pod) -> str:
 
 
 def _lost_address(gateway: TypedObject, address: str, seen: str, pods: list[Pod], fix: str) -> Difference:
-    return NoGatewayAddress(ObjectRows.of(gateway),
+    return NoGatewayAddress(
+        subject=ObjectRows.of(gateway),
         type="missing",
-        
         table=SWITCH_PORT,
         expected=address,
         seen=seen,
         fix=fix,
         changed_at=last_change(gateway, *pods),
-        
     )
 
 
@@ -139,15 +145,16 @@ def _missing_members(model: Model, gateway: VpcEgressGateway, vpc: str, fix: str
     members = set((model.named(PORT_GROUP, name, ("ports",)) or {}).get("ports", ()))
     for pod, nic in _selected_pods(model, gateway, vpc):
         if (uuid := model.uuid_of(SWITCH_PORT, nic.lsp)) and uuid not in members:
-            yield EgressRows(ObjectRows.of(gateway),
+            yield EgressRows(
+                subject=ObjectRows.of(gateway),
                 type="missing",
-                
                 table=PORT_GROUP,
                 row=name,
                 column="ports",
                 expected=nic.lsp,
                 affected=[pod.key],
-                fix=fix, router=vpc,
+                fix=fix,
+                router=vpc,
                 changed_at=last_change(gateway, pod),
             )
 
@@ -179,7 +186,9 @@ def check_gateway_nodes(model: Model, subject: TableRow, port: Row) -> Iterator[
     is_transit = any(port["name"].endswith(f"-{switch}") for switch in model.lookup(_TRANSIT_SWITCHES, ""))
     problem = SpareGatewayGone if gone < names else GatewayGone
     for chassis in sorted(gone):
-        yield problem(subject, case="transit" if is_transit else "",
+        yield problem(
+            subject=subject,
+            case="transit" if is_transit else "",
             type="stale",
             belongs_to=ObjectRef("Vpc", router),
             table=ROUTER_PORT,
@@ -190,7 +199,6 @@ def check_gateway_nodes(model: Model, subject: TableRow, port: Row) -> Iterator[
             seen=tr(
                 "no node has chassis {chassis}, a gateway of port {port}", chassis=chassis, port=port["name"]
             ),
-            
         )
 
 
@@ -218,7 +226,8 @@ def check_learned_route(model: Model, subject: TableRow, route: Row) -> Iterator
     hops = {network.partition("/")[0] for network in model.shared(_remote_networks)}
     is_link_local = route["nexthop"].startswith("fe80:")  # derived from a MAC address
     if router and route["nexthop"] not in hops and not is_link_local:
-        yield RemoteGatewayGone(subject,
+        yield RemoteGatewayGone(
+            subject=subject,
             type="stale",
             belongs_to=ObjectRef("Vpc", router),
             table=ROUTE,

@@ -5,23 +5,38 @@ Source: Kube-OVN 1.14 to 1.16, pkg/controller/pod.go and inspection.go.
 
 from __future__ import annotations
 
-import shlex
 from collections.abc import Iterable, Iterator, Sequence
 from typing import Any
 
 from ko_tui.backend.cluster.endpoints import Endpoint, logical_ports
-from ko_tui.backend.network.difference import Difference, DifferenceType, owner_ref
-from ko_tui.backend.kinds.nodes import Node
 from ko_tui.backend.kinds.pods import Pod
 from ko_tui.backend.kinds.subnets import Subnet
 from ko_tui.backend.model.model import Index, Model
+from ko_tui.backend.model.problem import Subject
 from ko_tui.backend.model.releases import is_recorded
+from ko_tui.backend.model.row_subjects import ObjectRows
+from ko_tui.backend.network.difference import Difference, DifferenceType, last_change
 from ko_tui.backend.network.policies.node_acls import node_port_group
 from ko_tui.backend.network.policies.workloads import pod_nics
+from ko_tui.backend.network.ports.row_differences import (
+    EditedAnnotation,
+    InOtherGatewayGroup,
+    NoDhcpOptions,
+    NoGatewayGroup,
+    NoPort,
+    NoPortSecurity,
+    NotInGatewayGroup,
+    NotInNodeGroup,
+    PortDifference,
+    WrongAddresses,
+    WrongPortSecurity,
+    WrongPortType,
+    WrongSwitch,
+)
 from ko_tui.backend.objects import DEFAULT_PROVIDER
 from ko_tui.backend.writers.ports import ANY_MAC, SubnetPorts, port_addresses, port_security, subnet_ports
 from ko_tui.i18n import tr
-from ko_tui.ovn.addresses import parse_networks, split_addresses
+from ko_tui.ovn.addresses import parse_networks
 from ko_tui.ovn.object_ref import ObjectRef
 from ko_tui.ovn.ovsdb.rows import Row
 from ko_tui.ovn.packet import MAC
@@ -196,21 +211,19 @@ class _PodPort:
         uuid = self._model.uuid_of(GROUPS, group)
         return self._difference(problem, how, table=GROUPS, row=group, uuid=uuid, column="ports", **member)
 
-    def _difference(self, problem: type[PortDifference], how: DifferenceType = "different", **fields: Any) -> Difference:
+    def _difference(
+        self, problem: type[PortDifference], how: DifferenceType = "different", **fields: Any
+    ) -> Difference:
         pod = self._pod
         fields = {"table": PORTS, "row": self._nic.lsp, "uuid": self._uuid, **fields}
-        return problem(ObjectRows.of(pod), type=how, nic=self._nic, affected=[pod.key], changed_at=last_change(pod), **fields)
-
-
-
-
-
-
-
-
-
-
-
+        return problem(
+            subject=ObjectRows.of(pod),
+            type=how,
+            nic=self._nic,
+            affected=[pod.key],
+            changed_at=last_change(pod),
+            **fields,
+        )
 
 
 def has_addresses(actual: Sequence[str], expected: str) -> bool:
@@ -220,12 +233,6 @@ def has_addresses(actual: Sequence[str], expected: str) -> bool:
 
 def _words(entries: Iterable[str]) -> set[str]:
     return set(" ".join(entries).lower().split())
-
-
-
-
-
-
 
 
 def wrong_values(column: str, expected: Iterable[str], actual: Iterable[str]) -> dict[str, Any]:
@@ -239,9 +246,3 @@ def wrong_switch(model: Model, port: str, switch: str) -> dict[str, Any]:
     seen = tr("{port} is on {actual}, expected {expected}", port=port, actual=actual, expected=switch)
     uuid = model.uuid_of(SWITCHES, switch)
     return {"table": SWITCHES, "row": switch, "uuid": uuid, "column": "ports", "expected": port, "seen": seen}
-
-
-
-
-
-

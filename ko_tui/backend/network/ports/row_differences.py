@@ -1,7 +1,16 @@
 """The ways in which the northbound rows of a pod's port can be wrong."""
 
 from __future__ import annotations
+
+import shlex
+from collections.abc import Iterable
+
+from ko_tui.backend.cluster.endpoints import Endpoint
+from ko_tui.backend.model.problem import Problem
+from ko_tui.backend.network.difference import Difference, nbctl_command
 from ko_tui.backend.network.ports.rows import Missing, SharedAddress, WrongMac
+from ko_tui.i18n import N_
+
 
 class PortDifference(Difference, frozen=True, kw_only=True):
     """A difference in the port of a pod or node, or in the groups that should have it."""
@@ -14,7 +23,12 @@ class PortDifference(Difference, frozen=True, kw_only=True):
 
     def facts(self) -> dict[str, object]:
         nic = self.nic
-        facts = {"node": nic.node, "subnet": nic.switch, "port": nic.lsp, "delete": nbctl_command("lsp-del", nic.lsp)}
+        facts = {
+            "node": nic.node,
+            "subnet": nic.switch,
+            "port": nic.lsp,
+            "delete": nbctl_command("lsp-del", nic.lsp),
+        }
         if nic.kind != "node":
             annotate = ["kubectl", "annotate", "pod", "-n", nic.namespace, self.subject.owner.name]
             facts["rewrite"] = shlex.join([*annotate, f"{nic.provider}.kubernetes.io/allocated-"])
@@ -126,7 +140,8 @@ class NotInNodeGroup(PortDifference, frozen=True):
     many = N_("{count} pods are not in the port group of their node")
     effect = N_("A NetworkPolicy can block traffic from its node, such as the kubelet's probes.")
     effect_of_many = N_("A NetworkPolicy can block traffic from their node, such as the kubelet's probes.")
-    advice = N_("kube-ovn-controller corrects this every minute. If it does not, read its log: kubectl logs -n {namespace} -l app=kube-ovn-controller --tail=200")
+    advice = N_(
+        "kube-ovn-controller corrects this every minute. If it does not, read its log: kubectl logs -n "
+        "{namespace} -l app=kube-ovn-controller --tail=200"
+    )
     delay = 70.0  # a pass that runs every minute can undo, and then redo, the addition of a new pod
-
-

@@ -9,18 +9,20 @@ from collections.abc import Iterator
 from itertools import accumulate
 
 from ko_tui.backend.cluster.endpoints import NODE_PORT
-from ko_tui.backend.network.difference import Difference
-from ko_tui.backend.network.ports.pod_rows import PODS_OF_PORT, PORTS, SWITCH_OF_PORT
+from ko_tui.backend.finding import Severity
 from ko_tui.backend.kinds.ips import IP
 from ko_tui.backend.kinds.ovn_nat import OvnEip
 from ko_tui.backend.kinds.pods import Pod
 from ko_tui.backend.kinds.subnets import Subnet
 from ko_tui.backend.model.model import Index, Model
+from ko_tui.backend.model.problem import Subject
+from ko_tui.backend.model.row_subjects import TableRow
+from ko_tui.backend.network.difference import Difference
+from ko_tui.backend.network.ports.pod_rows import PODS_OF_PORT, PORTS, SWITCH_OF_PORT
 from ko_tui.backend.writers.northbound import VENDOR_IDS
-from ko_tui.i18n import tr
+from ko_tui.i18n import N_, tr
 from ko_tui.ovn.object_ref import ObjectRef
 from ko_tui.ovn.ovsdb.rows import Row
-
 
 _QUERIER = "mcast-querier."  # followed by the name of its Subnet
 _KEPT_FOR = ("VirtualMachine", "StatefulSet")  # a stopped VM and a pod that is recreated keep their port
@@ -35,7 +37,11 @@ class UnownedPort(Difference, frozen=True):
     many = N_("{count} logical ports have no pod or node")
     effect = N_("A pod that gets its address will share it with this port.")
     effect_of_many = N_("A pod that gets one of their addresses will share it with such a port.")
-    advice = N_("kube-ovn-controller deletes such ports within two runs of its garbage collection (12 min by default). If it does not, read its log: kubectl logs -n {namespace} -l app=kube-ovn-controller --tail=200")
+    advice = N_(
+        "kube-ovn-controller deletes such ports within two runs of its garbage collection (12 min by "
+        "default). If it does not, read its log: kubectl logs -n {namespace} -l app=kube-ovn-controller "
+        "--tail=200"
+    )
 
 
 class ReservedPort(UnownedPort, frozen=True):
@@ -48,10 +54,10 @@ class ManualPort(Difference, frozen=True):
     severity = Severity.INFO
     title = N_("Logical port {name} was not created by Kube-OVN")
     many = N_("{count} logical ports were not created by Kube-OVN")
-    advice = N_("The garbage collection of kube-ovn-controller deletes such ports, unless it runs with --enable-external-vpc.")
+    advice = N_(
+        "The garbage collection of kube-ovn-controller deletes such ports, unless it runs with --enable-external-vpc."
+    )
     is_central = False
-
-
 
 
 @TableRow.check_table(PORTS, "name", "type")
@@ -92,7 +98,8 @@ def _has_other_owner(model: Model, name: str, pod: str) -> bool:
 
 def _difference(problem: type[Difference], port: Row, switch: str) -> Difference:
     addresses = ", ".join(port["addresses"]) or tr("no address")
-    return problem(TableRow.of(PORTS, port["_uuid"]),
+    return problem(
+        subject=TableRow.of(PORTS, port["_uuid"]),
         type="unowned",
         belongs_to=ObjectRef(PORTS, port["name"], port["_uuid"]),
         table=PORTS,

@@ -3,24 +3,28 @@
 from __future__ import annotations
 
 from collections.abc import Iterator, Mapping, Sequence
-from typing import NamedTuple
+from typing import ClassVar, NamedTuple
 
 from msgspec.structs import replace
 
 from ko_tui.backend.cluster.services import host_of
-from ko_tui.backend.network.difference import Difference, DifferenceType, owner_ref
-from ko_tui.backend.network.subnets.rows.effects import restart_advice, resync_advice
-from ko_tui.backend.network.subnets.rows.expected import Expectation, is_managed_vpc
+from ko_tui.backend.finding import Severity
 from ko_tui.backend.kinds.services import EndpointSlice, Service, SwitchLBRule
 from ko_tui.backend.kinds.vpcs import Vpc
 from ko_tui.backend.model.model import Index, Model
+from ko_tui.backend.model.path import PacketPath
+from ko_tui.backend.model.problem import Subject
 from ko_tui.backend.model.releases import is_recorded
+from ko_tui.backend.model.row_subjects import ObjectRows, TableRow
+from ko_tui.backend.network.difference import Difference, DifferenceType, last_change
 from ko_tui.backend.network.services.backends import SERVICE_NAME_LABEL, backends_in
+from ko_tui.backend.network.subnets.rows.effects import restart_advice, resync_advice
+from ko_tui.backend.network.subnets.rows.expected import Expectation, is_managed_vpc
 from ko_tui.backend.objects import KubeObject
 from ko_tui.backend.writers.load_balancers import BALANCER, PROTOCOLS, balancer_name
 from ko_tui.backend.writers.service_backends import listed_backends
 from ko_tui.backend.writers.services import ServiceVip, owned_addresses, service_vips
-from ko_tui.i18n import tr
+from ko_tui.i18n import N_, tr
 from ko_tui.ovn.object_ref import ObjectRef
 from ko_tui.ovn.ovsdb.rows import Row
 from ko_tui.ovn.packet import split_port, with_port
@@ -71,9 +75,10 @@ class OldVip(Difference, frozen=True):
     title = N_("OVN balances an address and port that no Service has")
     many = N_("OVN balances addresses and ports that no Service has")
     effect = N_("Connections to it still go to its old backends.")
-    advice = N_("Restart kube-ovn-controller, which removes it: kubectl rollout restart -n {namespace} deployment kube-ovn-controller")
-
-
+    advice = N_(
+        "Restart kube-ovn-controller, which removes it: kubectl rollout restart -n {namespace} deployment "
+        "kube-ovn-controller"
+    )
 
 
 class _BalancerUse(NamedTuple):
@@ -229,7 +234,8 @@ def _difference(
     service: Service, entry: ServiceVip, balancer: str, case: str, how: DifferenceType, seen: str
 ) -> Difference:
     problem = NoBackendWritten if case == "none" else ServiceRows
-    return problem(ObjectRows.of(service),
+    return problem(
+        subject=ObjectRows.of(service),
         case=case,
         type=how,
         belongs_to=_owner(service),
@@ -237,7 +243,10 @@ def _difference(
         row=balancer,
         column=f"vips:{entry.vip}",
         seen=seen,
-        service=service.key, vip=entry.vip, protocol=entry.protocol, port=int(split_port(entry.vip)[1]),
+        service=service.key,
+        vip=entry.vip,
+        protocol=entry.protocol,
+        port=int(split_port(entry.vip)[1]),
     )
 
 
@@ -252,7 +261,8 @@ def check_balancer(model: Model, subject: TableRow, row: Row) -> Iterator[Differ
             keys = sorted(model.lookup(_SERVICES, host_of(vip)))
             item = model.object(Service, keys[0]) if keys else None
             title = _title(vip, use.protocol)
-            yield OldVip(subject,
+            yield OldVip(
+                subject=subject,
                 type="stale" if item else "unowned",
                 belongs_to=_owner(item) if item else ObjectRef(BALANCER, row["name"], row["_uuid"]),
                 table=BALANCER,
@@ -275,11 +285,13 @@ def check_switch_lb_rule(model: Model, _: Subject, rule: SwitchLBRule) -> Iterat
         and model.shared(_vpc_balancers)
         and not model.object(Service, key)
     ):
-        yield ServiceRows(ObjectRows.of(rule),
+        yield ServiceRows(
+            subject=ObjectRows.of(rule),
             case="vip",
             type="missing",
-            
             table=BALANCER,
             seen=tr("{kind} {name} does not exist", kind="Service", name=key),
-            service=key, fix=restart_advice(model), changed_at=last_change(rule),
+            service=key,
+            fix=restart_advice(model),
+            changed_at=last_change(rule),
         )

@@ -1,16 +1,23 @@
 """Compare the ACLs of a port group or switch with those that its owner needs, by all that decides about a packet."""
 
 from __future__ import annotations
-from ko_tui.backend.network.policies.acls import DROPS
 
 from collections.abc import Collection, Iterable, Iterator, Sequence
-from typing import NamedTuple
+from typing import Any, NamedTuple
 
 from ko_tui.backend.model.model import Model
-from ko_tui.backend.network.policies.acls import FIRST_TIERED_RELEASE, AclSpec
+from ko_tui.backend.network.policies.acls import DROPS, FIRST_TIERED_RELEASE, AclSpec
+from ko_tui.backend.network.policies.written_rows.differences import (
+    AlteredRules,
+    FilterScope,
+    NoBasicAcl,
+    NotInForce,
+    PolicyDifference,
+    TooClosed,
+    TooOpen,
+)
 from ko_tui.i18n import tr
 from ko_tui.ovn.ovsdb.rows import Row
-
 
 _MAX_ALTERED_COLUMNS = 1
 

@@ -5,21 +5,22 @@ Source: ovn-nb(5), table ACL. Lower tiers come first, then higher priorities.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterator, Sequence
 from zlib import crc32
 
 from ko_tui.backend.cluster.endpoints import Endpoint
+from ko_tui.backend.finding import Severity
+from ko_tui.backend.model.model import Index, Model
+from ko_tui.backend.model.row_subjects import TableRow
 from ko_tui.backend.network.difference import Difference
+from ko_tui.backend.network.policies.acls import DIRECTIONS
 from ko_tui.backend.network.policies.written_rows.acls import AclRule, acl_rows, is_by_hand
 from ko_tui.backend.network.policies.written_rows.groups import GROUPS
 from ko_tui.backend.network.policies.written_rows.infrastructure import FILTERING_GROUPS, SWITCHES
 from ko_tui.backend.network.policies.written_rows.targets import running_nic
-from ko_tui.backend.model.model import Index, Model
-from ko_tui.backend.network.policies.acls import DIRECTIONS
-from ko_tui.i18n import tr
+from ko_tui.i18n import N_, tr
 from ko_tui.ovn.addresses import ip_field, parse_address
 from ko_tui.ovn.language.match_parser import ExpressionError, parse
-from ko_tui.ovn.object_ref import ObjectRef
 from ko_tui.ovn.ovsdb.rows import Row
 from ko_tui.ovn.simulate.matching import Scope, compile_match
 from ko_tui.ovn.simulate.packet_state import EMPTY
@@ -53,7 +54,9 @@ class DroppingAcl(ManualPolicyRow, frozen=True):
     title = N_("An ACL that Kube-OVN did not write can drop traffic")
     many = N_("{count} ACLs that Kube-OVN did not write can drop traffic")
     effect = N_("It blocks the matching connections of up to {pods}, and no Kubernetes object shows it.")
-    effect_of_many = N_("They block the matching connections of up to {pods}, and no Kubernetes object shows them.")
+    effect_of_many = N_(
+        "They block the matching connections of up to {pods}, and no Kubernetes object shows them."
+    )
     advice = N_("Find out whether it is intended: ko-tui nbctl list ACL {uuid}")
     severity = Severity.WARNING
 
@@ -68,8 +71,6 @@ class AllowingAcl(ManualPolicyRow, frozen=True):
     severity = Severity.WARNING
 
 
-
-
 @TableRow.check_table("ACL", "external_ids")
 def check_acl(model: Model, subject: TableRow, row: Row) -> Iterator[Difference]:
     """Yield an ACL that was made by hand, once for each port group or switch that has it."""
@@ -81,7 +82,10 @@ def check_acl(model: Model, subject: TableRow, row: Row) -> Iterator[Difference]
         for parent in filter(None, (model.row(table, uuid) for uuid in model.lookup(index, acl["_uuid"]))):
             pods = _affected_pods(model, rule, table, parent)
             fault = DroppingAcl if rule.drops else AllowingAcl
-            yield (fault if pods else ManualPolicyRow)(subject, type="unowned",table="ACL",
+            yield (fault if pods else ManualPolicyRow)(
+                subject=subject,
+                type="unowned",
+                table="ACL",
                 row=parent["name"],
                 uuid=acl["_uuid"],
                 actual=str(rule),

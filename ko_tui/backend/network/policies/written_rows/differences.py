@@ -2,9 +2,30 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterable
+from typing import Any, ClassVar, NamedTuple, Self
+
+from ko_tui.backend.cluster.packet_findings import SKIPS_POLICY
+from ko_tui.backend.finding import Finding, Severity
+from ko_tui.backend.model.model import Model
+from ko_tui.backend.model.path import AclPassage, PacketPath
+from ko_tui.backend.model.row_subjects import row_subject
+from ko_tui.backend.network.difference import Difference, last_change
+from ko_tui.backend.objects import HasMetadata
+from ko_tui.i18n import N_, tr
+from ko_tui.ovn.addresses import in_networks
+
 _ADVICE = {
-"NetworkPolicy": N_("Change an annotation, so that kube-ovn-controller rewrites the policy: kubectl annotate -n {owner_namespace} networkpolicy {owner_name} --overwrite ovn.kubernetes.io/resync=$(date +%s)"),
-"SecurityGroup": N_("Reset the group's status and restart kube-ovn-controller, which then rewrites it: kubectl patch security-group {owner_name} --subresource=status --type=merge -p 'status: {{ingressLastSyncSuccess: false, egressLastSyncSuccess: false}}' && kubectl rollout restart -n {namespace} deployment kube-ovn-controller"),
+    "NetworkPolicy": N_(
+        "Change an annotation, so that kube-ovn-controller rewrites the policy: kubectl annotate -n "
+        "{owner_namespace} networkpolicy {owner_name} --overwrite ovn.kubernetes.io/resync=$(date +%s)"
+    ),
+    "SecurityGroup": N_(
+        "Reset the group's status and restart kube-ovn-controller, which then rewrites it: kubectl patch "
+        "security-group {owner_name} --subresource=status --type=merge -p 'status: "
+        "{{ingressLastSyncSuccess: false, egressLastSyncSuccess: false}}' && kubectl rollout restart -n "
+        "{namespace} deployment kube-ovn-controller"
+    ),
 }
 
 
@@ -32,10 +53,23 @@ class PolicyDifference(Difference, frozen=True, kw_only=True):
     advice = "{fix}"
 
     @classmethod
-    def of(cls, model: Model, kind: str, item: HasMetadata, inputs: Iterable[HasMetadata] = (), **fields: Any) -> Self:
+    def of(
+        cls, model: Model, kind: str, item: HasMetadata, inputs: Iterable[HasMetadata] = (), **fields: Any
+    ) -> Self:
         """Return a difference of an object. The controller also writes the row when one of the ``inputs`` changes."""
-        fix = tr(_ADVICE.get(kind, Difference.advice), owner_name=item.name, owner_namespace=item.namespace, namespace=model.namespace)
-        return cls(row_subject(kind, item.key), case=kind, changed_at=last_change(item, *inputs), fix=fix, **fields)
+        fix = tr(
+            _ADVICE.get(kind, Difference.advice),
+            owner_name=item.name,
+            owner_namespace=item.namespace,
+            namespace=model.namespace,
+        )
+        return cls(
+            subject=row_subject(kind, item.key),
+            case=kind,
+            changed_at=last_change(item, *inputs),
+            fix=fix,
+            **fields,
+        )
 
     def affects(self, path: PacketPath) -> bool:
         return path.acls is not None and self.may_change(path.acls) and self._has_deciding_acl(path.acls)
@@ -44,7 +78,9 @@ class PolicyDifference(Difference, frozen=True, kw_only=True):
         """Return whether it can be why the ACLs of a NIC drop, or pass, a connection."""
         scope = self.scope
         nic = passage.nic
-        if passage.direction not in scope.directions or not (self.may_drop if passage.is_dropped else self.may_pass):
+        if passage.direction not in scope.directions or not (
+            self.may_drop if passage.is_dropped else self.may_pass
+        ):
             return False
         if not scope.peer:
             return nic.pod_key in self.affected
@@ -54,7 +90,9 @@ class PolicyDifference(Difference, frozen=True, kw_only=True):
     def _has_deciding_acl(self, passage: AclPassage) -> bool:
         """Return whether it concerns an ACL that should have decided, or one that did."""
         if self.table == "Address_Set":
-            return self.type == "missing" or any(f"${self.row}" in text for text in (*passage.expected, *passage.matches))
+            return self.type == "missing" or any(
+                f"${self.row}" in text for text in (*passage.expected, *passage.matches)
+            )
         if self.table != "ACL" or not (self.expected or self.actual):
             return True
         match = self.actual.partition(" (")[2].rpartition(") ")[0]
@@ -153,7 +191,7 @@ class NodeAcls(PolicyDifference, frozen=True):
     key = "drift.node_acls"
     title = N_("Node {name} lacks an ACL that lets it reach its pods")
     many = N_("{count} nodes lack an ACL that lets them reach their pods")
-    effect = N_("NetworkPolicies also block traffic between pods and their own node, so the kubelet's probes can fail.")
+    effect = N_(
+        "NetworkPolicies also block traffic between pods and their own node, so the kubelet's probes can fail."
+    )
     delay = 90.0  # the controller writes them once a minute
-
-

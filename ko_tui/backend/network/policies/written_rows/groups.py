@@ -4,27 +4,33 @@ from __future__ import annotations
 
 from collections.abc import Callable, Collection, Iterable, Iterator, Mapping
 from functools import cached_property
-from typing import Any, NamedTuple
+from typing import Any
 
 from ko_tui.backend.cluster.endpoints import Endpoint
-from ko_tui.backend.network.difference import Difference, DifferenceType, owner_ref
-from ko_tui.backend.network.policies.written_rows.acls import (
-    AlteredRules,
-    DROPS,
-    NotInForce,
-    TooClosed,
-    TooOpen,
-    AclChange,
-    acl_changes,
-    acl_rows,
-)
-from ko_tui.backend.network.policies.written_rows.targets import PORTS, is_cluster_ip, pods_with_address, running_nic
 from ko_tui.backend.kinds.pods import Pod
 from ko_tui.backend.kinds.subnets import Subnet
 from ko_tui.backend.model.model import Index, Model
 from ko_tui.backend.model.releases import is_recorded
-from ko_tui.backend.network.policies.acls import address_sets_in
+from ko_tui.backend.network.difference import Difference, DifferenceType
+from ko_tui.backend.network.policies.acls import DROPS, address_sets_in
 from ko_tui.backend.network.policies.rows import AddressSetSpec, PolicyRows
+from ko_tui.backend.network.policies.written_rows.acls import AclChange, acl_changes, acl_rows
+from ko_tui.backend.network.policies.written_rows.differences import (
+    AlteredRules,
+    FilterScope,
+    NotInForce,
+    PolicyDifference,
+    StaleAddress,
+    StaleMember,
+    TooClosed,
+    TooOpen,
+)
+from ko_tui.backend.network.policies.written_rows.targets import (
+    PORTS,
+    is_cluster_ip,
+    pods_with_address,
+    running_nic,
+)
 from ko_tui.backend.objects import HasMetadata
 from ko_tui.backend.writers.northbound import without_host_bits
 from ko_tui.i18n import tr
@@ -39,15 +45,6 @@ SET_USERS = Index(
     "ACL", lambda acl: ((name, acl["_uuid"]) for name in address_sets_in(acl["match"])), ("match",)
 )
 """The UUIDs of the ACLs that refer to an address set."""
-
-
-
-
-
-
-
-
-
 
 
 class GroupComparison:
@@ -108,9 +105,15 @@ class GroupComparison:
         return sorted(pods, key=lambda pod: pod.metadata.creation_timestamp)[:1]
 
     def _difference(
-        self, problem: type[PolicyDifference], difference: DifferenceType, scope: FilterScope | None = None, **fields: Any
+        self,
+        problem: type[PolicyDifference],
+        difference: DifferenceType,
+        scope: FilterScope | None = None,
+        **fields: Any,
     ) -> Difference:
-        return problem.of(self._model, self._kind, self._item, type=difference, scope=scope or self._scope, **fields)
+        return problem.of(
+            self._model, self._kind, self._item, type=difference, scope=scope or self._scope, **fields
+        )
 
     @cached_property
     def _scope(self) -> FilterScope:
@@ -183,7 +186,14 @@ class GroupComparison:
             yield self._of_all_members(tr("port group {name} has no ACLs", name=name), "ACL")
         elif is_recorded(self._model.release):
             for change in self.acl_changes:
-                yield change.problem.of(self._model, self._kind, self._item, **change.fields(), row=name, affected=self._pods, inputs=self._oldest_pod
+                yield change.problem.of(
+                    self._model,
+                    self._kind,
+                    self._item,
+                    **change.fields(),
+                    row=name,
+                    affected=self._pods,
+                    inputs=self._oldest_pod,
                 )
 
     def _set_differences(self, wanted: AddressSetSpec) -> Iterator[Difference]:
@@ -258,7 +268,12 @@ class GroupComparison:
         return in_networks(address, ranges) or is_cluster_ip(self._model, address)
 
     def _address_difference(
-        self, problem: type[PolicyDifference], difference: DifferenceType, address: str, scope: FilterScope, **fields: Any
+        self,
+        problem: type[PolicyDifference],
+        difference: DifferenceType,
+        address: str,
+        scope: FilterScope,
+        **fields: Any,
     ) -> Difference:
         pods = [pod for pod in pods_with_address(self._model, address) if pod.is_running]
         peer = tr("{address} ({pod})", address=address, pod=pods[0].key) if pods else address
@@ -269,7 +284,13 @@ class GroupComparison:
         )
         affected = [pod.key for pod in pods] or self._pods
         return self._difference(
-            problem, difference, scope._replace(peer=address), seen=seen, affected=affected, inputs=pods, **fields
+            problem,
+            difference,
+            scope._replace(peer=address),
+            seen=seen,
+            affected=affected,
+            inputs=pods,
+            **fields,
         )
 
 

@@ -6,18 +6,22 @@ from collections.abc import Iterator
 
 from msgspec.structs import replace
 
-from ko_tui.backend.network.difference import Difference
-from ko_tui.backend.network.policies.written_rows.acls import DROPS, acl_changes, acl_rows
-from ko_tui.backend.network.policies.written_rows.groups import GROUPS, acl_difference
-from ko_tui.backend.network.policies.written_rows.network_policies import is_enforced, is_node_group
-from ko_tui.backend.network.policies.written_rows.targets import pod_keys
 from ko_tui.backend.kinds.nodes import Node
 from ko_tui.backend.kinds.policies import NetworkPolicy
 from ko_tui.backend.kinds.subnets import Subnet
 from ko_tui.backend.model.model import Index, Model
+from ko_tui.backend.model.problem import Subject
 from ko_tui.backend.model.releases import is_recorded
+from ko_tui.backend.model.row_subjects import ObjectRows
+from ko_tui.backend.network.difference import Difference
+from ko_tui.backend.network.policies.acls import DROPS
 from ko_tui.backend.network.policies.node_acls import node_acls, node_port_group
 from ko_tui.backend.network.policies.subnets import custom_acls, private_acls
+from ko_tui.backend.network.policies.written_rows.acls import acl_changes, acl_rows
+from ko_tui.backend.network.policies.written_rows.differences import NodeAcls, UnusedSubnetAcls
+from ko_tui.backend.network.policies.written_rows.groups import GROUPS
+from ko_tui.backend.network.policies.written_rows.network_policies import is_enforced, is_node_group
+from ko_tui.backend.network.policies.written_rows.targets import pod_keys
 from ko_tui.ovn.ovsdb.rows import Row
 
 SWITCHES = "Logical_Switch"
@@ -87,7 +91,15 @@ def check_node_acls(model: Model, _: Subject, node: Node) -> Iterator[Difference
         if not pods:
             return
         for change in changes:
-            yield NodeAcls.of(model, "Node", node, [] if group["acls"] else [policy], **change.fields(), row=group["name"], affected=pods)
+            yield NodeAcls.of(
+                model,
+                "Node",
+                node,
+                [] if group["acls"] else [policy],
+                **change.fields(),
+                row=group["name"],
+                affected=pods,
+            )
 
 
 def _oldest_policy(model: Model) -> NetworkPolicy | None:

@@ -2,18 +2,21 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from functools import partial
 
 from msgspec.structs import replace
 
-from ko_tui.backend.network.difference import Difference, Unchecked
-from ko_tui.backend.network.policies.written_rows.acls import acl_rows
-from ko_tui.backend.network.policies.written_rows.groups import GROUPS, SETS, GroupComparison
-from ko_tui.backend.kinds.policies import ClusterPolicy, NetworkPolicy
+from ko_tui.backend.kinds.base import TypedObject
+from ko_tui.backend.kinds.policies import NetworkPolicy
+from ko_tui.backend.kinds.registry import CLUSTER_POLICY_KINDS, KINDS
+from ko_tui.backend.kinds.vpcs import Vpc
 from ko_tui.backend.model.model import Index, Model
+from ko_tui.backend.model.problem import Subject
 from ko_tui.backend.model.releases import OLDEST_RECORDED, RECORDED_RELEASES
+from ko_tui.backend.model.row_subjects import ObjectRows
 from ko_tui.backend.model.unread import UnreadError
+from ko_tui.backend.network.difference import Difference
 from ko_tui.backend.network.policies.admin_policies import admin_policy_rows, is_predictable
 from ko_tui.backend.network.policies.decoding import decode_policy
 from ko_tui.backend.network.policies.network_policies import (
@@ -24,6 +27,8 @@ from ko_tui.backend.network.policies.network_policies import (
 from ko_tui.backend.network.policies.policy import Policy
 from ko_tui.backend.network.policies.rows import why_ignored
 from ko_tui.backend.network.policies.workloads import Workloads
+from ko_tui.backend.network.policies.written_rows.acls import acl_rows
+from ko_tui.backend.network.policies.written_rows.groups import GROUPS, SETS, GroupComparison
 from ko_tui.i18n import tr
 from ko_tui.ovn.ovsdb.rows import Row
 from ko_tui.ovn.row_names import POLICY_ID_KEYS, gateway_group, port_group_of
@@ -68,7 +73,9 @@ def is_enforced(model: Model, kind: str) -> bool:
 def check_release(model: Model, *_: object) -> Iterable[Difference]:
     """Raise UnreadError for a release that was not recorded: there, the ACLs of a VPC only have to exist."""
     if model.image_release is not None and model.image_release < OLDEST_RECORDED:
-        raise UnreadError(tr("The rules and peers of policies are compared only for Kube-OVN 1.14 to 1.16."), source="ACL")
+        raise UnreadError(
+            tr("The rules and peers of policies are compared only for Kube-OVN 1.14 to 1.16."), source="ACL"
+        )
     return ()
 
 

@@ -4,17 +4,16 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
 
-from msgspec.structs import replace
+from msgspec.structs import asdict, replace
 
 from ko_tui.backend.cluster.endpoints import Endpoint
-from ko_tui.backend.network.difference import Difference
-from ko_tui.backend.network.policies.written_rows.acls import NotInForce, TooClosed, acl_rows
-from ko_tui.backend.network.policies.written_rows.groups import GROUPS, FilterScope, GroupComparison, policy_difference
-from ko_tui.backend.network.policies.written_rows.targets import PORTS, running_nic
 from ko_tui.backend.kinds.pods import Pod
 from ko_tui.backend.kinds.policies import SecurityGroup
 from ko_tui.backend.model.model import Model
+from ko_tui.backend.model.problem import Subject
 from ko_tui.backend.model.releases import RECORDED_RELEASES
+from ko_tui.backend.model.row_subjects import ObjectRows, TableRow
+from ko_tui.backend.network.difference import Difference
 from ko_tui.backend.network.policies.acls import DENY_ALL_GROUP, DIRECTIONS
 from ko_tui.backend.network.policies.decoding import decode_policy
 from ko_tui.backend.network.policies.policy import Policy
@@ -26,6 +25,15 @@ from ko_tui.backend.network.policies.security_groups import (
     security_group_rows,
 )
 from ko_tui.backend.network.policies.workloads import Workloads
+from ko_tui.backend.network.policies.written_rows.acls import acl_rows
+from ko_tui.backend.network.policies.written_rows.differences import (
+    DenyAllMember,
+    FilterScope,
+    NotInForce,
+    TooClosed,
+)
+from ko_tui.backend.network.policies.written_rows.groups import GROUPS, GroupComparison
+from ko_tui.backend.network.policies.written_rows.targets import PORTS, running_nic
 from ko_tui.backend.objects import KubeObject
 from ko_tui.i18n import tr
 from ko_tui.ovn.ovsdb.rows import Row
@@ -73,13 +81,19 @@ def check_deny_all(model: Model, subject: TableRow, row: Row) -> Iterator[Differ
         nic = running_nic(model, uuid)
         pod = model.object(Pod, nic.pod_key) if nic and not nic.security_groups else None
         if nic is not None and pod is not None:
-            member = DenyAllMember.of(model, "Pod", pod, type="stale", scope=FilterScope(frozenset(direction.acl_direction for direction in DIRECTIONS)),
+            member = DenyAllMember.of(
+                model,
+                "Pod",
+                pod,
+                type="stale",
+                scope=FilterScope(frozenset(direction.acl_direction for direction in DIRECTIONS)),
                 table=GROUPS,
                 row=DENY_ALL_GROUP,
                 column="ports",
                 actual=nic.lsp,
                 seen=tr("port group {name} still has {port}", name=DENY_ALL_GROUP, port=nic.lsp),
-                affected=[pod.key],)
+                affected=[pod.key],
+            )
             yield replace(member, subject=subject, belongs_to=member.owner)
 
 

@@ -2,19 +2,20 @@
 
 from __future__ import annotations
 
-import shlex
 from collections.abc import Iterator
 from functools import cache
 
-from ko_tui.backend.network.difference import Difference
-from ko_tui.backend.network.policies.written_rows.by_hand import BY_HAND
+from ko_tui.backend.finding import Severity
+from ko_tui.backend.model.model import Index, Model
+from ko_tui.backend.model.row_subjects import TableRow
+from ko_tui.backend.network.difference import Difference, nbctl_command
+from ko_tui.backend.network.policies.acls import DENY_ALL_GROUP
+from ko_tui.backend.network.policies.security_groups import DEFAULT_GROUP
+from ko_tui.backend.network.policies.written_rows.by_hand import ManualPolicyRow
 from ko_tui.backend.network.policies.written_rows.groups import GROUPS, SETS
 from ko_tui.backend.network.policies.written_rows.network_policies import policy_kind
 from ko_tui.backend.network.policies.written_rows.targets import pod_keys
-from ko_tui.backend.model.model import Index, Model
-from ko_tui.backend.network.policies.acls import DENY_ALL_GROUP
-from ko_tui.backend.network.policies.security_groups import DEFAULT_GROUP
-from ko_tui.i18n import tr
+from ko_tui.i18n import N_, tr
 from ko_tui.ovn.object_ref import ObjectRef
 from ko_tui.ovn.ovsdb.rows import Row
 from ko_tui.ovn.row_names import POLICY_ID_KEYS, port_group_of, security_group_port_group
@@ -30,7 +31,10 @@ class DeletedPolicy(Difference, frozen=True):
     many = N_("{count} policies no longer exist, but still apply to {pods}")
     effect = N_("Its rules still block or allow their connections.")
     effect_of_many = N_("Their rules still block or allow connections.")
-    advice = N_("Restart kube-ovn-controller, which removes the port groups of deleted policies: kubectl rollout restart -n {namespace} deployment kube-ovn-controller")
+    advice = N_(
+        "Restart kube-ovn-controller, which removes the port groups of deleted policies: kubectl rollout "
+        "restart -n {namespace} deployment kube-ovn-controller"
+    )
 
 
 class KeptPolicy(DeletedPolicy, frozen=True):
@@ -44,8 +48,6 @@ class DeletedPolicyRows(Difference, frozen=True):
     many = N_("OVN still has rows of {count} policies that no longer exist")
     effect = N_("They do not apply to any pod.")
     advice = ""
-
-
 
 
 @cache
@@ -64,7 +66,9 @@ def check_port_group(model: Model, subject: TableRow, row: Row) -> Iterator[Diff
         return
     pods = pod_keys(model, group["ports"]) if group["acls"] else []
     fault = DeletedPolicy if owner.kind in _COLLECTED_KINDS else KeptPolicy
-    yield (fault if pods else DeletedPolicyRows)(subject,type="unowned",
+    yield (fault if pods else DeletedPolicyRows)(
+        subject=subject,
+        type="unowned",
         belongs_to=owner,
         table=GROUPS,
         row=row["name"],
@@ -84,7 +88,8 @@ def check_address_set(model: Model, subject: TableRow, row: Row) -> Iterator[Dif
     if owner is not None and not model.uuid_of(
         GROUPS, port_group_of(owner.kind, owner.namespace, owner.name)
     ):
-        yield DeletedPolicyRows(subject,
+        yield DeletedPolicyRows(
+            subject=subject,
             type="unowned",
             belongs_to=owner,
             table=SETS,
@@ -95,7 +100,8 @@ def check_address_set(model: Model, subject: TableRow, row: Row) -> Iterator[Dif
 
 
 def _made_by_hand(table: str, row: Row) -> Difference:
-    return ManualPolicyRow(TableRow.of(table, row["_uuid"]),
+    return ManualPolicyRow(
+        subject=TableRow.of(table, row["_uuid"]),
         type="unowned",
         belongs_to=ObjectRef(table, row["name"], row["_uuid"]),
         table=table,

@@ -1,9 +1,20 @@
 """The ways in which the rows of an object on a switch or router can be wrong, and the packets that they affect."""
 
 from __future__ import annotations
+
+from collections.abc import Iterable, Mapping, Sequence
+from typing import ClassVar
+
+from ko_tui.backend.finding import Severity
+from ko_tui.backend.model.path import PacketPath
+from ko_tui.backend.model.problem import Problem
+from ko_tui.backend.network.difference import Difference
 from ko_tui.backend.network.ports.rows import Disabled
-from ko_tui.backend.writers.topology_rows import SWITCH
+from ko_tui.backend.network.subnets.rows.keys import PORT_GROUP
 from ko_tui.backend.writers.load_balancers import BALANCER
+from ko_tui.backend.writers.topology_rows import SWITCH
+from ko_tui.i18n import N_
+from ko_tui.ovn.addresses import in_networks
 
 _LINK_CASES = ("switch", "router_port", "external", "peering")
 _PATH_CASES = (*_LINK_CASES, "router", "localnet")
@@ -47,7 +58,9 @@ class RoutingDifference(Difference, frozen=True, kw_only=True):
             return False
         if not self.match:
             return self.table == PORT_GROUP and routing.source.key in self.affected
-        return self.rank >= routing.rank(self.router, self.table) and routing.matches(path.model, self.match, self.sets)
+        return self.rank >= routing.rank(self.router, self.table) and routing.matches(
+            path.model, self.match, self.sets
+        )
 
 
 class VpcRows(RoutingDifference, frozen=True):
@@ -57,7 +70,10 @@ class VpcRows(RoutingDifference, frozen=True):
     effects: ClassVar[Mapping[str, str]] = {
         "route": N_("Packets for this route take another one, or are dropped."),
         "policy": N_("Packets that match the policy are not allowed, dropped or rerouted as specified."),
-        "balancer": N_("OVN does not balance the Services that belong in this load balancer. Connections to them fail unless kube-proxy takes over."),
+        "balancer": N_(
+            "OVN does not balance the Services that belong in this load balancer. Connections to them fail "
+            "unless kube-proxy takes over."
+        ),
         "peering": N_("The two VPCs cannot reach each other."),
         "external": N_("The VPC cannot reach its external network, and its EIPs do not work."),
         "bfd": N_("BFD sessions stay down, so egress gateways that use BFD get no traffic."),
@@ -78,10 +94,18 @@ class SubnetRows(RoutingDifference, frozen=True):
         "router_port": N_("Pods in the subnet cannot reach their gateway or other subnets."),
         "localnet": N_("Pods in the subnet cannot reach the physical network."),
         "gateway": N_("The pods that match the policy cannot reach addresses outside the cluster."),
-        "policy": N_("Packets to the subnet from other subnets can be rerouted to a gateway, or dropped by a policy of lower priority."),
-        "u2o": N_("Traffic between this underlay subnet and other networks takes the wrong gateway, or is dropped."),
+        "policy": N_(
+            "Packets to the subnet from other subnets can be rerouted to a gateway, or dropped by a policy "
+            "of lower priority."
+        ),
+        "u2o": N_(
+            "Traffic between this underlay subnet and other networks takes the wrong gateway, or is dropped."
+        ),
         "route": N_("Packets from the subnet take another route, or are dropped."),
-        "balancer": N_("OVN does not balance these Services for pods in the subnet. Their connections fail unless kube-proxy takes over."),
+        "balancer": N_(
+            "OVN does not balance these Services for pods in the subnet. Their connections fail unless "
+            "kube-proxy takes over."
+        ),
         "dhcp": N_("VMs in the subnet get no address, or wrong settings, by DHCP or router advertisement."),
         "address": N_("OVN does not deliver packets to the address of this port."),
     }
@@ -125,6 +149,6 @@ class EgressRows(RoutingDifference, frozen=True):
     key = "drift.egress_gateway"
     title = N_("OVN is out of sync with VpcEgressGateway {name}")
     many = N_("OVN is out of sync with {count} VpcEgressGateways")
-    effect = N_("Packets that should leave through the gateway leave with another source address, or are dropped.")
-
-
+    effect = N_(
+        "Packets that should leave through the gateway leave with another source address, or are dropped."
+    )

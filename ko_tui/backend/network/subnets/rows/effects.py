@@ -4,10 +4,9 @@ from __future__ import annotations
 
 import shlex
 from collections.abc import Mapping, Sequence
+from typing import Any
 
 from ko_tui.backend.cluster.services import host_of
-from ko_tui.backend.network.subnets.rows.expected import stable_objects
-from ko_tui.backend.network.subnets.rows.keys import ADDRESS_SET, NAT, PORT_GROUP, NetworkRowKey, pods_in
 from ko_tui.backend.kinds.base import TypedObject
 from ko_tui.backend.kinds.nodes import Node
 from ko_tui.backend.kinds.ovn_nat import OvnNatRule
@@ -15,11 +14,35 @@ from ko_tui.backend.kinds.registry import OVN_NAT_KINDS
 from ko_tui.backend.kinds.subnets import Subnet
 from ko_tui.backend.kinds.vpcs import Vpc, VpcEgressGateway
 from ko_tui.backend.model.model import Model
+from ko_tui.backend.network.difference import nbctl_command
+from ko_tui.backend.network.subnets.rows.differences import (
+    EgressRows,
+    GatewayPolicy,
+    NatRows,
+    NodePolicy,
+    RoutingDifference,
+    SubnetBalancers,
+    SubnetLink,
+    SubnetPolicy,
+    SubnetRows,
+    VpcRouter,
+    VpcRows,
+)
+from ko_tui.backend.network.subnets.rows.expected import stable_objects
+from ko_tui.backend.network.subnets.rows.keys import ADDRESS_SET, NAT, PORT_GROUP, NetworkRowKey, pods_in
 from ko_tui.backend.objects import KubeObject, Metadata
 from ko_tui.backend.writers.load_balancers import BALANCER
 from ko_tui.backend.writers.subnet_gateways import GATEWAY_PRIORITY, node_group_name
 from ko_tui.backend.writers.subnet_options import DHCP
-from ko_tui.backend.writers.topology_rows import POLICY, ROUTE, ROUTER, ROUTER_PORT, SWITCH, SWITCH_PORT
+from ko_tui.backend.writers.topology_rows import (
+    POLICY,
+    ROUTE,
+    ROUTER,
+    ROUTER_PORT,
+    SWITCH,
+    SWITCH_PORT,
+    route_match,
+)
 from ko_tui.backend.writers.underlay import U2O_IDS
 from ko_tui.backend.writers.vpc_external import GATEWAY_LABEL, gateway_nodes
 from ko_tui.i18n import N_, tr
@@ -42,7 +65,11 @@ _TITLES = {
 _VPC_CASES = {ROUTER: "router", ROUTE: "route", POLICY: "policy", BALANCER: "balancer"}
 _SUBNET_CASES = {SWITCH: "switch", DHCP: "dhcp", BALANCER: "balancer", ROUTE: "route", ADDRESS_SET: "u2o"}
 _SUBNET_PROBLEMS: Mapping[str, type[SubnetRows]] = {
-**dict.fromkeys(("switch", "router_port", "localnet"), SubnetLink), "gateway": GatewayPolicy, "policy": SubnetPolicy, "balancer": SubnetBalancers,}
+    **dict.fromkeys(("switch", "router_port", "localnet"), SubnetLink),
+    "gateway": GatewayPolicy,
+    "policy": SubnetPolicy,
+    "balancer": SubnetBalancers,
+}
 _PORT_CASES = {"router": "router_port", "localnet": "localnet"}  # by the type of a switch port
 
 
@@ -51,7 +78,9 @@ def row_title(key: NetworkRowKey) -> str:
     return tr(_TITLES[key.table], name=key.name)
 
 
-def effect_of(kind: str, key: NetworkRowKey, row: Row, column: str = "") -> tuple[type[RoutingDifference], str]:
+def effect_of(
+    kind: str, key: NetworkRowKey, row: Row, column: str = ""
+) -> tuple[type[RoutingDifference], str]:
     """Return the problem and its case for an object's row, or for one of its columns."""
     if kind == "Subnet":
         case = _subnet_case(key, row, column)
@@ -82,14 +111,6 @@ def _vpc_case(key: NetworkRowKey, row: Row) -> str:
     if row.get("peer"):
         return "peering"
     return "bfd" if "bfd-only" in row["options"] else "external"
-
-
-def route_match(prefix: str, policy: str | None) -> tuple[int, str]:
-    """Return the rank of a route, and the match for its packets. Kube-OVN's OVN ranks source routes lowest."""
-    if policy == "src-ip":
-        return -1, f"{ip_field(prefix)}.src == {prefix}"
-    length = prefix.partition("/")[2]
-    return int(length) if length.isdecimal() else 128, f"{ip_field(prefix)}.dst == {prefix}"
 
 
 def packet_facts(key: NetworkRowKey, rows: Mapping[NetworkRowKey, Sequence[Row]]) -> dict[str, Any]:
@@ -179,7 +200,9 @@ def _router_port_advice(model: Model, subnet: TypedObject) -> str:
     """Return the advice for the two ports between a switch and its router, which the controller creates together."""
     switch = subnet.name
     router = subnet.vpc
-    command = nbctl_command("--if-exists", "lsp-del", f"{switch}-{router}", "--", "--if-exists", "lrp-del", f"{router}-{switch}")
+    command = nbctl_command(
+        "--if-exists", "lsp-del", f"{switch}-{router}", "--", "--if-exists", "lrp-del", f"{router}-{switch}"
+    )
     return tr(
         "Remove the other end of the link, and restart kube-ovn-controller, which writes both: {command} && "
         "kubectl rollout restart -n {namespace} deployment kube-ovn-controller",

@@ -9,12 +9,6 @@ from typing import Any, NamedTuple
 import msgspec
 
 from ko_tui.backend.cluster.endpoints import Endpoint
-from ko_tui.backend.network.subnets.rows.keys import (
-    COMPARED_TABLES,
-    ROUTER_COLUMNS,
-    NetworkRowKey,
-    row_name,
-)
 from ko_tui.backend.kinds.base import ObjectT, TypedObject
 from ko_tui.backend.kinds.nodes import Node
 from ko_tui.backend.kinds.ovn_nat import OvnNatRule
@@ -24,6 +18,12 @@ from ko_tui.backend.kinds.subnets import Subnet, Vlan
 from ko_tui.backend.kinds.vpcs import Vpc, VpcEgressGateway
 from ko_tui.backend.model.model import Index, Model
 from ko_tui.backend.model.releases import NEWEST_RELEASE, OLDEST_RECORDED
+from ko_tui.backend.network.subnets.rows.keys import (
+    COMPARED_TABLES,
+    ROUTER_COLUMNS,
+    NetworkRowKey,
+    row_name,
+)
 from ko_tui.backend.objects import KubeObject, Metadata
 from ko_tui.backend.writers.egress_gateways import put_egress_gateway
 from ko_tui.backend.writers.load_balancers import BALANCER, balancer_name, create_vpc_balancers

@@ -3,13 +3,22 @@
 from __future__ import annotations
 
 import shlex
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 
 from msgspec.structs import replace
 
 from ko_tui.backend.cluster.northd import vlan_setting
-from ko_tui.backend.drift.comparison import ComparisonResult
-from ko_tui.backend.network.difference import Difference, Unchecked, owner_ref
+from ko_tui.backend.kinds.base import TypedObject
+from ko_tui.backend.kinds.nodes import Node
+from ko_tui.backend.kinds.registry import KINDS
+from ko_tui.backend.kinds.subnets import Subnet
+from ko_tui.backend.kinds.vpcs import Vpc
+from ko_tui.backend.model.model import Index, Model
+from ko_tui.backend.model.problem import Subject
+from ko_tui.backend.model.releases import is_recorded
+from ko_tui.backend.model.row_subjects import ObjectRows
+from ko_tui.backend.model.unread import UnreadError
+from ko_tui.backend.network.difference import Difference, describe_values, last_change, nbctl_command
 from ko_tui.backend.network.subnets.rows.effects import (
     affected_pods,
     effect_of,
@@ -17,7 +26,12 @@ from ko_tui.backend.network.subnets.rows.effects import (
     rewrite_advice,
     row_title,
 )
-from ko_tui.backend.network.subnets.rows.expected import ExpectedRows, expected_rows, has_several_addresses
+from ko_tui.backend.network.subnets.rows.expected import (
+    NETWORK_KINDS,
+    ExpectedRows,
+    expected_rows,
+    has_several_addresses,
+)
 from ko_tui.backend.network.subnets.rows.keys import (
     ADDRESS_SET,
     NAT,
@@ -26,11 +40,6 @@ from ko_tui.backend.network.subnets.rows.keys import (
     compared_values,
     find_rows,
 )
-from ko_tui.backend.kinds.base import TypedObject
-from ko_tui.backend.kinds.nodes import Node
-from ko_tui.backend.kinds.subnets import Subnet
-from ko_tui.backend.model.model import Index, Model
-from ko_tui.backend.model.releases import is_recorded
 from ko_tui.backend.writers.egress_gateways import EGRESS_GATEWAY_ID
 from ko_tui.backend.writers.load_balancers import BALANCER
 from ko_tui.backend.writers.reconciliation import STAND_IN_PREFIX
@@ -57,9 +66,13 @@ _EGRESS_POLICIES: Index[str] = Index(
 def check_predictable(model: Model, _: Subject, item: TypedObject) -> Iterable[Difference]:
     """Raise UnreadError for the rows that :func:`check_rows` leaves out."""
     if isinstance(item, Vpc) and not is_recorded(model.image_release):
-        raise UnreadError(tr("Routes, router policies and DHCP options are compared only for Kube-OVN 1.14 to 1.16."))
+        raise UnreadError(
+            tr("Routes, router policies and DHCP options are compared only for Kube-OVN 1.14 to 1.16.")
+        )
     if isinstance(item, Node) and has_several_addresses(item):
-        raise UnreadError(tr("The router policies of a node with several InternalIPs of one IP family are not known."))
+        raise UnreadError(
+            tr("The router policies of a node with several InternalIPs of one IP family are not known.")
+        )
     return ()
 
 
@@ -102,7 +115,7 @@ class _RowOwner:
 
     def __init__(self, model: Model, item: TypedObject, expected: ExpectedRows) -> None:
         self._model = model
-        
+
         self._item = item
         self._expected = expected
 
@@ -138,7 +151,9 @@ class _RowOwner:
 
     def _without_gateway(self, key: NetworkRowKey, row: Row) -> Difference:
         difference = self._difference(key, tr("{row} has no gateway node", row=row_title(key)))
-        fix = tr("Set it in OVN: {command}", command=nbctl_command("lrp-set-gateway-chassis", key.name, "CHASSIS"))
+        fix = tr(
+            "Set it in OVN: {command}", command=nbctl_command("lrp-set-gateway-chassis", key.name, "CHASSIS")
+        )
         return replace(difference, uuid=row["_uuid"], column="gateway_chassis", fix=fix)
 
     def _rival(self, key: NetworkRowKey, row: Row) -> str:
@@ -159,9 +174,7 @@ class _RowOwner:
         )
         fix = tr("Only one of the two rules can apply. Change or remove the other.")
         difference = self._difference(key, seen)
-        return replace(
-            difference, type="different", uuid=row["_uuid"], fix=fix
-        )
+        return replace(difference, type="different", uuid=row["_uuid"], fix=fix)
 
     def _compare_vips(self, key: NetworkRowKey, uuid: str, wanted: Mapping[str, str]) -> Iterator[Difference]:
         row = self._model.row(BALANCER, uuid) or {}
@@ -171,7 +184,9 @@ class _RowOwner:
 
     def compare_balancers(self) -> Iterator[Difference]:
         """Yield the load balancers that exist, but are not on the object's switch or router."""
-        table, name = (SWITCH, self._item.name) if self._item.kind == "Subnet" else (ROUTER, self._expected.router)
+        table, name = (
+            (SWITCH, self._item.name) if self._item.kind == "Subnet" else (ROUTER, self._expected.router)
+        )
         if not self._expected.balancers or not self._model.uuid_of(table, name):
             return
         attached = attached_balancers(self._model, table, name)
@@ -234,15 +249,18 @@ class _RowOwner:
         if key.table == BALANCER:
             balancer = wanted or self._model.named(BALANCER, key.name, ("protocol",)) or {}
             facts["protocol"] = balancer.get("protocol") or "tcp"
-        return Difference(
-            key=problem, case =case,
+        return problem(
+            subject=ObjectRows.of(self._item),
+            case=case,
             type="missing",
             router=self._expected.router,
             table=key.table,
             row=key.name,
             seen=seen,
             affected=affected_pods(self._model, self._item, wanted),
-            fix=rewrite_advice(self._model, self._item, "" if column else case), changed_at=last_change(self._item), **facts,
+            fix=rewrite_advice(self._model, self._item, "" if column else case),
+            changed_at=last_change(self._item),
+            **facts,
         )
 
 

@@ -4,15 +4,23 @@ Rows that nothing refers to are ignored, since they cannot change a packet. The 
 """
 
 from __future__ import annotations
-from ko_tui.backend.network.ports.rows import SharedAddress
 
-import shlex
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterable, Iterator, Sequence
 
-from msgspec.structs import replace
+from msgspec.structs import asdict, replace
 
 from ko_tui.backend.cluster.static_routes import POD_GATEWAY_PRIORITY
-from ko_tui.backend.network.difference import Difference
+from ko_tui.backend.finding import Severity
+from ko_tui.backend.kinds.ovn_nat import OvnDnatRule, OvnEip, OvnNatRule
+from ko_tui.backend.kinds.pods import Pod
+from ko_tui.backend.kinds.registry import KINDS, OVN_NAT_KINDS
+from ko_tui.backend.kinds.subnets import Subnet
+from ko_tui.backend.model.model import Index, Model
+from ko_tui.backend.model.problem import Problem, Subject
+from ko_tui.backend.model.releases import is_recorded
+from ko_tui.backend.model.row_subjects import TableRow, row_subject
+from ko_tui.backend.network.difference import Difference, last_change, nbctl_command
+from ko_tui.backend.network.ports.rows import SharedAddress
 from ko_tui.backend.network.subnets.rows.effects import row_title
 from ko_tui.backend.network.subnets.rows.expected import (
     expected_rows,
@@ -28,18 +36,12 @@ from ko_tui.backend.network.subnets.rows.keys import (
     router_of,
     row_name,
 )
-from ko_tui.backend.kinds.ovn_nat import OvnDnatRule, OvnEip, OvnNatRule
-from ko_tui.backend.kinds.pods import Pod
-from ko_tui.backend.kinds.registry import KINDS, OVN_NAT_KINDS
-from ko_tui.backend.kinds.subnets import Subnet
-from ko_tui.backend.model.model import Index, Model
-from ko_tui.backend.model.releases import is_recorded
 from ko_tui.backend.writers.egress_gateways import EGRESS_GATEWAY_ID
 from ko_tui.backend.writers.load_balancers import BALANCER
 from ko_tui.backend.writers.northbound import VENDOR_IDS
 from ko_tui.backend.writers.northbound_draft import has_ids
 from ko_tui.backend.writers.topology_rows import POLICY, ROUTE, ROUTER, ROUTER_PORT, SWITCH
-from ko_tui.i18n import tr
+from ko_tui.i18n import N_, tr
 from ko_tui.ovn.addresses import split_addresses
 from ko_tui.ovn.object_ref import ObjectRef
 from ko_tui.ovn.ovsdb.rows import Row
@@ -101,7 +103,9 @@ class ManualRow(Difference, frozen=True):
     severity = Severity.INFO
     title = N_("OVN has a routing or switching row that no object describes")
     many = N_("OVN has {count} routing or switching rows that no object describes")
-    effect = N_("Such rows are created manually or by another program. They apply to the packets that they match.")
+    effect = N_(
+        "Such rows are created manually or by another program. They apply to the packets that they match."
+    )
     advice = N_("Find out whether it is intended: ko-tui nbctl list {table} {uuid}")
     is_central = False
 
@@ -111,8 +115,6 @@ class ManualDrop(ManualRow, frozen=True):
     title = N_("A router policy that no object describes drops traffic")
     effect = N_("The matching connections fail, and no Kubernetes object shows it.")
     many = title
-
-
 
 
 def _translated_addresses(pod: Pod) -> Iterator[tuple[str, str]]:
@@ -145,8 +147,16 @@ def check_policy(model: Model, _: Subject, row: Row) -> Iterator[Difference]:
         yield _by_hand(key, row, effect)
     elif row["priority"] not in (POD_GATEWAY_PRIORITY, _INTERCONNECTION_PRIORITY):
         owners = [(kind, ids[name]) for name, kind in _OWNER_IDS.items() if name in ids]
-        
-        yield from _left_over(model, key, row, owners or [("Vpc", key.parent)], removal, effect, is_unused=not _decides(model, row))
+
+        yield from _left_over(
+            model,
+            key,
+            row,
+            owners or [("Vpc", key.parent)],
+            removal,
+            effect,
+            is_unused=not _decides(model, row),
+        )
 
 
 def _decides(model: Model, policy: Row) -> bool:
@@ -287,7 +297,8 @@ def _left_over(
     owners: Sequence[tuple[str, str]],
     removal: Sequence[str],
     detail: str = "",
-    *, is_unused: bool = False,
+    *,
+    is_unused: bool = False,
 ) -> Iterator[Difference]:
     """Yield a row of the controller, unless its ``owners`` exist and it is unused, or their rows are not known."""
     gone = [(kind, name) for kind, name in owners if stable_object(model, KINDS[kind], name) is None]
@@ -302,13 +313,16 @@ def _left_over(
         problem = OrphanInUse
     elif gone:
         problem = UnusedOrphan if is_unused else OrphanRow
-    yield problem(TableRow.of(key.table, row["_uuid"]),type="unowned" if gone else "stale",
+    yield problem(
+        subject=TableRow.of(key.table, row["_uuid"]),
+        type="unowned" if gone else "stale",
         belongs_to=row_subject(kind, path).owner,
         table=key.table,
         row=key.name,
         uuid=row["_uuid"],
         seen=_describe(key, detail),
-        command=nbctl_command(*removal), changed_at=last_change(model.object(KINDS[kind], path)),
+        command=nbctl_command(*removal),
+        changed_at=last_change(model.object(KINDS[kind], path)),
     )
 
 
@@ -329,19 +343,17 @@ def _by_hand(key: NetworkRowKey, row: Row, detail: str = "") -> Difference:
     if vpc:
         key = key._replace(parent=tr("the router of Vpc {name}", name=vpc.name))
     problem = ManualDrop if key.table == POLICY and row["action"] == "drop" else ManualRow
-    return problem(TableRow.of(key.table, row["_uuid"]),type="unowned",
+    return problem(
+        subject=TableRow.of(key.table, row["_uuid"]),
+        type="unowned",
         belongs_to=ObjectRef(key.table, key.name, row["_uuid"], owner=vpc),
         table=key.table,
         row=key.name,
         uuid=row["_uuid"],
         seen=_describe(key, detail),
-        
     )
 
 
 def _describe(key: NetworkRowKey, detail: str) -> str:
     text = tr("{row} ({detail})", row=row_title(key), detail=detail) if detail else row_title(key)
     return tr("{row} on {parent}", row=text, parent=key.parent) if key.parent else text
-
-
-

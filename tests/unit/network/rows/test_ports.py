@@ -2,54 +2,54 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterator, Sequence
 from contextlib import closing
 from typing import Any
 
 import pytest
 
-from ko_tui.backend.drift import compare
-from ko_tui.backend.network.ports import unowned_rows as unowned_ports
-from ko_tui.backend.network.ports import pod_rows as ports
-from ko_tui.backend.drift.compare import cluster_drift, drift_of
-from ko_tui.backend.drift.findings import difference_findings
-from ko_tui.backend.drift.incremental import IncrementalComparison
-from ko_tui.backend.drift.registry import COMPARISONS
+from ko_tui.backend.cluster.endpoints import Endpoint
 from ko_tui.backend.inventory.whois import whois
 from ko_tui.backend.kinds.ips import Vip
+from ko_tui.backend.model.checks import check_all
+from ko_tui.backend.model.model import Model
+from ko_tui.backend.model.row_subjects import RowBatch
+from ko_tui.backend.network.policies.workloads import pod_nics
+from ko_tui.backend.network.ports.node_rows import JoinPort
+from ko_tui.backend.network.ports.row_differences import PortDifference
+from ko_tui.backend.network.ports.unowned_rows import ManualPort, UnownedPort
+from ko_tui.backend.network.row_checks import check_rows_of
+from ko_tui.backend.status.subjects import status_model
 from ko_tui.ovn.object_ref import ObjectRef
 from tests.changed_rows import ChangedCluster
 from tests.saved import open_model
+from tests.support.differences import all_differences, check_all_rows, row_differences, row_findings
 
 PORTS, GROUPS = "Logical_Switch_Port", "Port_Group"
 PORT, POD, NODE = "client.default", "default/client", "kube-ovn-worker"
 GATEWAY, NODE_GROUP = "ovn.default.kube.ovn.worker", "node.kube.ovn.worker"
 OTHER = "02:00:00:00:00:99 10.16.0.77"
-_OWN = (ports.compare_node, ports.compare_pod, unowned_ports.compare_port)
 
 Fault = Callable[[ChangedCluster], object]
 
 
 @pytest.fixture(scope="module")
 def shared() -> ChangedCluster:
-    changed = ChangedCluster()
-    comparisons = [item for item in COMPARISONS if item.compare in _OWN]
-    changed.session.cache.put("comparison", IncrementalComparison(comparisons))
-    return changed
+    return ChangedCluster()
 
 
 @pytest.fixture
-def cluster(shared: ChangedCluster, monkeypatch: pytest.MonkeyPatch) -> Iterator[ChangedCluster]:
+def cluster(shared: ChangedCluster) -> Iterator[ChangedCluster]:
     """The cluster, compared once, so that each test also checks that its change is noticed."""
-    monkeypatch.setattr(compare, "COMPARISONS", [item for item in COMPARISONS if item.compare in _OWN])
     assert problems(shared) == set()
     yield shared
     shared.undo()
 
 
 def problems(cluster: ChangedCluster) -> set[tuple[str, str]]:
-    findings = difference_findings(cluster_drift(cluster.session).differences, "kube-system")
-    return {(finding.key.removeprefix("drift."), finding.object) for finding in findings}
+    differences = row_differences(cluster.session)
+    of_ports = (item for item in differences if isinstance(item, (PortDifference, UnownedPort, ManualPort)))
+    return {(item.key.removeprefix("drift."), item.label) for item in of_ports}
 
 
 def member(cluster: ChangedCluster) -> list[str]:
@@ -122,24 +122,34 @@ def test_a_pod_with_its_own_gateway_needs_no_gateway_group(cluster: ChangedClust
     assert problems(cluster) == set()
 
 
-def test_a_change_repeats_only_the_comparisons_that_read_it(cluster: ChangedCluster) -> None:
+def test_a_change_repeats_only_the_pods_that_it_concerns(
+    cluster: ChangedCluster, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    checked = []
+
+    def nics(model: Model, key: str) -> Sequence[Endpoint]:
+        checked.append(key)
+        return pod_nics(model, key)
+
+    monkeypatch.setattr("ko_tui.backend.network.ports.pod_rows.pod_nics", nics)
     cluster.set(PORTS, PORT, addresses=OTHER)
     cluster.edit_object("Subnet", "ovn-default", lambda subnet: subnet["status"].update(v4usingIPs=99))
-    cluster_drift(cluster.session)
-    comparison = cluster.session.cache.peek("comparison")
-    assert comparison is not None and comparison.value.compared == 2  # the pod and its port
+    check_all_rows(cluster.session)
+    assert checked == [POD]
 
 
 @pytest.mark.parametrize("repeated", [False, True])
 def test_only_a_repeated_comparison_stays_in_memory(repeated: bool) -> None:
     with closing(open_model()) as session:
-        cluster_drift(session, repeated=repeated)
-        assert (session.cache.peek("comparison") is not None) is repeated
+        with status_model(session, is_repeated=repeated) as model:
+            check_all(model, RowBatch)
+        assert bool(model.kinds) is repeated
 
 
 def test_only_some_objects_are_compared(cluster: ChangedCluster) -> None:
     cluster.delete(GROUPS, GATEWAY)
-    (difference,) = drift_of(cluster.session, [ObjectRef("Pod", "client", namespace="default")]).differences
+    result = check_rows_of(Model(cluster.session), [ObjectRef("Pod", "client", namespace="default")])
+    (difference,) = all_differences(result)
     assert (difference.key, difference.affected) == ("drift.gateway_group", [POD])
 
 
@@ -164,5 +174,5 @@ def test_a_vip_without_a_namespace_owns_its_port(cluster: ChangedCluster) -> Non
 )
 def test_the_port_of_a_node_is_corrected_in_place(cluster: ChangedCluster, column: str, command: str) -> None:
     cluster.set(PORTS, f"node-{NODE}", **{column: OTHER})
-    (finding,) = difference_findings(cluster_drift(cluster.session).differences, "kube-system")
+    (finding,) = (item for item in row_findings(cluster.session) if item.key == JoinPort.key)
     assert f"{command} node-{NODE}" in finding.next_step and "lsp-del" not in finding.next_step

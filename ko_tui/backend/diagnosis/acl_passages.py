@@ -1,4 +1,4 @@
-"""Find whether a traced packet meets a policy that OVN does not enforce as specified.
+"""Check the rows of the policies whose ACLs a packet passes.
 
 The objects alone show what the ACLs should do. The northbound database is read only if the flows did something else.
 """
@@ -15,16 +15,17 @@ from msgspec.structs import replace
 from ko_tui.backend.cluster.endpoints import Endpoint
 from ko_tui.backend.cluster.kinds import kubernetes_owner
 from ko_tui.backend.cluster.lookup import endpoint_of_port, owner_of_address
-from ko_tui.backend.cluster.packet_findings import POLICY_DRIFT
+from ko_tui.backend.cluster.packet_findings import SKIPS_POLICY
 from ko_tui.backend.diagnosis.cause import with_first_backend
 from ko_tui.backend.diagnosis.expected_acls import ExpectedAcl, PortFilter
+from ko_tui.backend.diagnosis.subject_rules import packet_path
 from ko_tui.backend.diagnosis.traced_packet import WORKLOAD_KINDS, TracedPacket
-from ko_tui.backend.network.difference import Difference, owner_ref
-from ko_tui.backend.network.policies.written_rows.acls import AclRule
 from ko_tui.backend.finding import Finding, Severity
 from ko_tui.backend.flows.owners import flow_objects
 from ko_tui.backend.model.model import Model
+from ko_tui.backend.model.path import AclPassage
 from ko_tui.backend.model.ports import known_receiver
+from ko_tui.backend.model.problem import Problem
 from ko_tui.backend.network.policies.acls import EGRESS, INGRESS, TrafficDirection
 from ko_tui.i18n import join, tr
 from ko_tui.ovn.explain.priorities import ACL_OFFSET, port_group
@@ -54,17 +55,21 @@ class _Passage(NamedTuple):
     def peer_address(self) -> str:
         return self.packet.ip_src if self.direction is INGRESS else self.packet.ip_dst
 
+    def with_expected(self, expected: Sequence[ExpectedAcl]) -> AclPassage:
+        acls = [f"{acl.direction} {acl.priority} ({acl.match}) {acl.action}" for _, acl, _ in expected]
+        matches = [flow.match for flow in self.flows]
+        return AclPassage(
+            self.nic, self.direction.acl_direction, self.peer_address, self.is_dropped, acls, matches
+        )
 
-def find_policy_drift(trace: TracedPacket, model: Model) -> Finding | None:
+
+def policy_difference(trace: TracedPacket, model: Model) -> Finding | None:
     """Return the difference that makes the ACLs give a new connection the wrong verdict, or None."""
     is_request = trace.packet.protocol in IP_PROTOCOLS and trace.is_new_connection
     if not is_request or model.cluster.is_past or trace.outcome is None:
         return None
 
-    def find() -> Finding | None:
-        return next(filter(None, map(partial(_check, trace, model), _passages(trace, model))), None)
-
-    return find()
+    return next(filter(None, map(partial(_check, trace, model), _passages(trace, model))), None)
 
 
 def _passages(trace: TracedPacket, model: Model) -> Iterator[_Passage]:
@@ -140,24 +145,24 @@ def _check(trace: TracedPacket, model: Model, passage: _Passage) -> Finding | No
     )
     if should_drop == passage.is_dropped and (should_drop or is_applied):
         return None
-    from ko_tui.backend.drift.compare import drift_of  # loads all comparisons
-    from ko_tui.backend.network.policies.written_rows.connections import PolicyDifferences, connection_finding
+    from ko_tui.backend.network.policies.written_rows.differences import PolicyDifference
+    from ko_tui.backend.network.row_checks import check_rows_of  # loads all writers
 
-    drift = drift_of(model.cluster, _suspects(model, passage, port_filter, expected))
-    differences = [*drift.differences, *drift.in_progress]
-    candidates = PolicyDifferences(differences).at(
-        passage.nic, passage.direction, passage.peer_address, is_dropped=passage.is_dropped
+    result = check_rows_of(model, _suspects(model, passage, port_filter, expected))
+    problems = [*result.problems, *result.passing]
+    path = replace(packet_path(trace, model), acls=passage.with_expected(expected))
+    difference = next(
+        (item for item in problems if isinstance(item, PolicyDifference) and item.affects(path)), None
     )
-    difference = next((item for item in candidates if _explains(item, expected, passage)), None)
     may_be_dropped_later = passage.is_dropped and passage.direction is EGRESS  # by the receiver's rules
     is_wrong = port_filter.is_certain and should_drop != passage.is_dropped and not may_be_dropped_later
     if difference is not None:
-        finding = connection_finding(model.cluster, difference)
+        finding = difference.connection_finding()
         return (
             replace(finding, title=join(" ", (finding.title, _consequence(passage)))) if is_wrong else finding
         )
-    if is_wrong and should_drop and not drift.unchecked:
-        return _without_difference(expected[0].owner, passage, differences)
+    if is_wrong and should_drop and not result.unread:
+        return _without_difference(expected[0].owner, passage, problems)
     return None
 
 
@@ -171,7 +176,7 @@ def _suspects(
     for _, name in filter(None, (port_group(flow.match) for flow in passage.flows)):
         groups = model.cluster.rows("nb", "Port_Group", ("_uuid",), where=(f'name="{name}"',)).value
         yield from (ObjectRef("Port_Group", name, group["_uuid"]) for group in groups)
-    yield from (owner_ref(kind, item) for kind, item in port_filter.objects)
+    yield from (ObjectRef(kind, item.name, namespace=item.namespace) for kind, item in port_filter.objects)
 
 
 def _peer(trace: TracedPacket, model: Model, passage: _Passage) -> Endpoint | None:
@@ -184,44 +189,25 @@ def _peer(trace: TracedPacket, model: Model, passage: _Passage) -> Endpoint | No
     return owner_of_address(model.cluster, address)
 
 
-def _explains(difference: Difference, expected: Sequence[ExpectedAcl], passage: _Passage) -> bool:
-    """Return whether a difference concerns an ACL that should have decided, or one that did."""
-    matches = [*(entry.acl.match for entry in expected), *(flow.match for flow in passage.flows)]
-    if difference.table == "Address_Set":
-        return any(f"${difference.row}" in match for match in matches) or difference.type == "missing"
-    if (
-        difference.expected
-        and difference.table == "ACL"
-        and difference.expected in {str(AclRule.of_spec(entry.acl)) for entry in expected}
-    ):
-        return True
-    if difference.table == "ACL" and (difference.expected or difference.actual):
-        match = difference.actual.partition(" (")[2].rpartition(") ")[0]
-        return any(match and match in flow.match for flow in passage.flows) or difference.expected.endswith(
-            " pass"
-        )
-    return True
-
-
 def _consequence(passage: _Passage) -> str:
     if passage.is_dropped:
         return tr("This connection should be allowed.")
     return tr("This connection should be blocked.")
 
 
-def _without_difference(
-    owner: ObjectRef, passage: _Passage, differences: Sequence[Difference]
-) -> Finding | None:
+def _without_difference(owner: ObjectRef, passage: _Passage, problems: Sequence[Problem]) -> Finding | None:
     """Return why a policy whose rows are right does not drop a packet: another ACL wins, or the flows lack its own."""
-    by_hand = next((difference for difference in differences if difference.owner.kind == "ACL"), None)
+    by_hand = next((problem for problem in problems if problem.owner and problem.owner.kind == "ACL"), None)
     values = {"kind": owner.kind, "name": owner.path}
     if by_hand is not None:
         title = tr(
             "{kind} {name} should block this connection, but an ACL that Kube-OVN did not write allows it: {seen}.",
-            seen=by_hand.seen,
+            seen=by_hand.facts()["seen"],
             **values,
         )
-        advice = tr("Find out whether it is intended: ko-tui nbctl list ACL {uuid}", uuid=by_hand.uuid)
+        advice = tr(
+            "Find out whether it is intended: ko-tui nbctl list ACL {uuid}", uuid=by_hand.subject.name
+        )
     elif not passage.flows:
         title = tr(
             "{kind} {name} should block this connection, but the logical flows do not apply its ACLs.",
@@ -230,4 +216,5 @@ def _without_difference(
         advice = tr("See ko-tui status.")
     else:
         return None
-    return Finding(Severity.WARNING, POLICY_DRIFT, title, next_step=advice, cause=owner)
+    key = by_hand.key if by_hand else "policy_drift"
+    return Finding(Severity.WARNING, key, title, facts={SKIPS_POLICY: True}, next_step=advice, cause=owner)

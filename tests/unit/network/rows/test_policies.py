@@ -7,13 +7,12 @@ from typing import Any
 
 import pytest
 
-from ko_tui.backend.drift import incremental
-from ko_tui.backend.drift.compare import cluster_drift
-from ko_tui.backend.network.difference import Drift
-from ko_tui.backend.drift.findings import difference_findings
 from ko_tui.backend.finding import Severity
 from ko_tui.backend.inventory.endpoint_faults import differences_by_name
 from ko_tui.backend.model import model as state
+from ko_tui.backend.model.checks import CheckResult
+from ko_tui.backend.model.findings import cluster_findings
+from ko_tui.backend.model.row_subjects import uncompared
 from ko_tui.backend.reach.reachability import reach
 from ko_tui.backend.reach.result import ReachState
 from ko_tui.backend.status.model import Health
@@ -26,6 +25,7 @@ from ko_tui.ovn.verdict import Verdict
 from ko_tui.render.trace.verdict import verdict_line
 from tests.changed_rows import ChangedCluster
 from tests.saved import uncached
+from tests.support.differences import check_all_rows, row_differences, row_findings
 
 WEB = "web.from.pay.shop"
 PEERS = f"{WEB}.ingress.allow.IPv4.0"
@@ -67,8 +67,8 @@ def by_hand(cluster: ChangedCluster, action: str, match: str) -> str:
 
 
 def faults(cluster: ChangedCluster) -> list[tuple[str, str, list[str]]]:
-    drift = cluster_drift(cluster.session)  # the snapshot was saved soon after its policies were created
-    findings = difference_findings([*drift.differences, *drift.in_progress], "kube-system")
+    drift = row_differences(cluster.session)  # the snapshot was saved soon after its policies were created
+    findings = cluster_findings(drift, {}, "kube-system")
     return [
         (finding.key.removeprefix("drift."), finding.object, finding.facts["affected"])
         for finding in findings
@@ -222,7 +222,7 @@ def test_an_acl_made_by_hand_is_a_fault_by_its_effect(
     cluster: ChangedCluster, action: str, match: str, key: str, pods: list[str]
 ) -> None:
     uuid = by_hand(cluster, action, match)
-    (difference,) = (item for item in cluster_drift(cluster.session).differences if item.table == "ACL")
+    (difference,) = (item for item in row_differences(cluster.session) if item.table == "ACL")
     assert (difference.key, difference.owner.uuid, difference.affected) == (f"drift.{key}", uuid, pods)
 
 
@@ -233,9 +233,9 @@ def test_a_drop_made_by_hand_marks_only_the_pods_that_it_singles_out(
     cluster: ChangedCluster, match: str, pods: list[str]
 ) -> None:
     by_hand(cluster, "drop", match)
-    differences = [item for item in cluster_drift(cluster.session).differences if item.table == "ACL"]
+    differences = [item for item in row_differences(cluster.session) if item.table == "ACL"]
     assert len(differences) == 1
-    assert list(differences_by_name(Health(0.0, drift=Drift(differences)))) == pods
+    assert list(differences_by_name(Health(0.0, checked=CheckResult([*differences])))) == pods
 
 
 def test_the_rows_of_a_deleted_policy() -> None:
@@ -244,7 +244,7 @@ def test_the_rows_of_a_deleted_policy() -> None:
     assert faults(cluster) == [("deleted_policy", POLICY, WEB_PODS)]
     cluster.delete("Port_Group", WEB)
     assert faults(cluster) == []
-    assert "drift.deleted_policy_rows" in {item.key for item in cluster_drift(cluster.session).differences}
+    assert "drift.deleted_policy_rows" in {item.key for item in row_differences(cluster.session)}
 
 
 def set_in_both(cluster: ChangedCluster, name: str, addresses: list[str]) -> None:
@@ -268,17 +268,20 @@ def test_traces_name_a_stale_peer_and_a_missing_one(cluster: ChangedCluster) -> 
         run_trace(session, make_plan(session, request)).diagnosis for request in requests.values()
     )
     assert (stale.verdict, missing.verdict) == (Verdict.DELIVERED, Verdict.DROPPED)
-    assert [note.facts["difference"] for note in stale.notes] == ["drift.policy_too_open"]
+    assert [note.key for note in stale.notes] == ["drift.policy_too_open"]
     flows = ExplainedTrace(Trace(""), Verdict.DELIVERED, "")
     assert [verdict_line(result.applied_to(flows))[0][1] for result in (stale, allowed)] == ["warn", "good"]
-    assert [cause.facts["difference"] for cause in missing.causes] == ["drift.policy_too_closed"]
+    assert [cause.key for cause in missing.causes] == ["drift.policy_too_closed"]
     assert (allowed.notes, [cause.key for cause in blocked.causes]) == ([], ["network_policy"])
     to_dns = check_request(parse_words(["9lives/cat", "svc/kube-system/kube-dns", "udp", "53"]))
     (cause,) = run_trace(session, make_plan(session, to_dns)).diagnosis.causes
-    assert cause.facts["difference"] == "drift.policy_too_closed"
+    assert cause.key == "drift.policy_too_closed"
 
     results = {result.source.key: result for result in reach(session, requests["shop/multi"])}
-    assert (results["default/client"].reached, results["default/client"].key) == (True, "policy_drift")
+    assert (results["default/client"].reached, results["default/client"].key) == (
+        True,
+        "drift.policy_too_open",
+    )
     assert results["pay-ments/api"].state is ReachState.FAILS
     assert [key for key, result in results.items() if PEERS in result.why] == [
         "pay-ments/api",
@@ -289,7 +292,7 @@ def test_traces_name_a_stale_peer_and_a_missing_one(cluster: ChangedCluster) -> 
 def test_a_trace_that_follows_the_policies_compares_no_rows(
     cluster: ChangedCluster, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr("ko_tui.backend.drift.compare.drift_of", pytest.fail)
+    monkeypatch.setattr("ko_tui.backend.network.row_checks.check_rows_of", pytest.fail)
     for line in (
         "pay-ments/api svc/shop/web tcp 80",
         "9lives/cat svc/kube-system/kube-dns udp 53",
@@ -302,19 +305,18 @@ def test_a_trace_that_follows_the_policies_compares_no_rows(
 def test_an_old_release_marks_the_groups_of_nodes_as_policies(
     cluster: ChangedCluster, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    for module in (incremental, state):
-        monkeypatch.setattr(module, "controller_release", lambda _: (1, 13))
+    monkeypatch.setattr(state, "controller_release", lambda _: (1, 13))
     for name in ("node.kube.ovn.worker", "ovn.default.kube.ovn.worker"):
         mark = cluster.row("Port_Group", name)["external_ids"]["np"]
         cluster.set("Port_Group", name, external_ids=["map", [["np", mark]]])
-    drift = cluster_drift(cluster.session)
-    assert not [item for item in drift.differences if item.key.startswith("drift.deleted_policy")]
-    assert "ACL" in {item.kind for item in drift.unchecked}
+    drift = row_differences(cluster.session)
+    assert not [item for item in drift if item.key.startswith("drift.deleted_policy")]
+    assert "ACL" in {item.kind for item in uncompared(check_all_rows(cluster.session))}
 
 
 def test_a_restart_is_not_the_advice_for_a_deleted_admin_policy(cluster: ChangedCluster) -> None:
     cluster.set("Port_Group", WEB, external_ids=["map", [["anp", "gone"]]])
-    findings = difference_findings(cluster_drift(cluster.session).differences, "kube-system")
+    findings = row_findings(cluster.session)
     (finding,) = (finding for finding in findings if finding.key == "drift.deleted_policy")
     assert f"pg-del {cluster.row('Port_Group', WEB)['_uuid']}" in finding.next_step
 
@@ -326,7 +328,7 @@ def test_policy_that_does_not_decode_is_unknown(
     cluster.edit_object("NetworkPolicy", POLICY, lambda item: item["spec"].update(ingress=7))
     session = cluster.session
     assert not faults(cluster)
-    assert any(POLICY in item.reason and item.is_error for item in cluster_drift(session).unchecked)
+    assert any(POLICY in item.reason and item.is_error for item in uncompared(check_all_rows(session)))
     plan = make_plan(session, check_request(parse_words(["pay-ments/api", WEB_PODS[0], "tcp", "80"])))
     findings = run_trace(session, plan).diagnosis.findings
     assert Severity.UNKNOWN in {finding.severity for finding in findings}

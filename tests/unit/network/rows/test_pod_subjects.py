@@ -9,12 +9,14 @@ import pytest
 
 from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.endpoints import Endpoint
-from ko_tui.backend.drift.compare import cluster_drift, pod_drift
-from ko_tui.backend.network.difference import Drift
 from ko_tui.backend.inventory.port_states import read_facts
+from ko_tui.backend.model.checks import CheckResult, check_subjects
+from ko_tui.backend.model.model import Model
+from ko_tui.backend.network.row_checks import pod_subjects
 from ko_tui.backend.reach.classes import has_own_port
 from tests.changed_rows import ChangedCluster
 from tests.drift.mutations import Mutation, all_mutations
+from tests.support.differences import all_differences, check_all_rows
 
 QUICK_KINDS = ("Port_Group.ports member added", "Address_Set.addresses member added")
 
@@ -31,9 +33,9 @@ def _pods(cluster: Cluster) -> list[tuple[Endpoint, ...]]:
     return [(pod, *pod.attached) for pod in pods]
 
 
-def _affecting(drift: Drift, nics: Iterable[Endpoint]) -> set[Hashable]:
+def _affecting(result: CheckResult, nics: Iterable[Endpoint]) -> set[Hashable]:
     names = {name for nic in nics for name in (nic.key, nic.lsp)}
-    differences = (*drift.differences, *drift.in_progress)
+    differences = all_differences(result)
     return {difference.identity for difference in differences if names.intersection(difference.affected)}
 
 
@@ -44,11 +46,12 @@ def _compare_affected(changed: ChangedCluster, mutations: Iterable[Mutation]) ->
     for mutation in mutations:
         changed.undo()
         changed.transact(*mutation.operations)
-        whole = cluster_drift(changed.session)
+        whole = check_all_rows(changed.session)
         affected = [nics for nics in pods if _affecting(whole, nics)]
         count += bool(affected)
         for nics in {*affected[:1], *affected[-1:]}:
-            narrow = pod_drift(changed.session, nics)
+            model = Model(changed.session, is_narrow=True)
+            narrow = check_subjects(model, pod_subjects(model, nics), waits=False)
             assert _affecting(narrow, nics) == _affecting(whole, nics), (mutation.kind, nics[0].key)
     return count
 

@@ -8,31 +8,33 @@ from typing import Any
 import pytest
 from msgspec.structs import replace
 
-from ko_tui.backend.drift.compare import _has_lasted, cluster_drift
+from ko_tui.backend.model.checks import _is_in_progress
+from ko_tui.backend.model.model import Model
+from ko_tui.backend.model.row_subjects import TableRow
+from ko_tui.backend.model.settling import Reading
 from ko_tui.backend.network.difference import Difference
-from ko_tui.backend.drift.progress import Sightings
-from ko_tui.backend.objects import KubeObject, Metadata
+from ko_tui.backend.network.ports.row_differences import NoPort
+from ko_tui.backend.network.ports.unowned_rows import UnownedPort
 from ko_tui.backend.source import PODS, ApiUnavailableError, ForbiddenError, Listing, Resource
-from ko_tui.backend.status.drift import add_drift, drift_checks
-from ko_tui.backend.status.model import Health
+from ko_tui.backend.status.model import DRIFT, Health
+from ko_tui.backend.status.rules import passed_checks
+from ko_tui.backend.status.subjects import unread_rows
 from ko_tui.errors import KoError
-from ko_tui.ovn.object_ref import ObjectRef
 from tests.changed_rows import ChangedCluster
 from tests.saved import uncached
+from tests.support.differences import check_all_rows, row_differences
 
 
 def leftover(name: str) -> Difference:
-    return Difference(
-        key="drift.port_unowned", type="unowned", owner=ObjectRef("Port", name), table="Port", row=name
-    )
+    return UnownedPort(subject=TableRow.of("Port", name), type="unowned", table="Port")
 
 
 def confirmed_after(*comparisons: tuple[float, str]) -> str:
     """Return the ports that are confirmed after comparisons, each with its time and one letter for each port."""
-    sightings = Sightings()
+    reading = Reading()
     for time, names in comparisons:
-        sightings.add([leftover(name) for name in names], time)
-    return "".join(name for name in "abc" if sightings.is_confirmed(leftover(name)))
+        reading = reading.followed_by([leftover(name) for name in names], time)
+    return "".join(name for name in "abc" if reading.has_lasted(leftover(name), UnownedPort.delay))
 
 
 def test_a_difference_is_confirmed_once_it_has_outlasted_its_delay() -> None:
@@ -57,10 +59,9 @@ def test_the_port_of_a_pod_that_is_as_new_as_its_snapshot_is_in_progress() -> No
     cluster.edit_object(
         "Pod", "default/client", lambda pod: pod["metadata"].update(creationTimestamp=saved_at)
     )
-    drift = cluster_drift(cluster.session)
-    assert "drift.port_missing" in {item.key for item in drift.in_progress} - {
-        item.key for item in drift.differences
-    }
+    result = check_all_rows(cluster.session)
+    assert NoPort in map(type, result.passing)
+    assert NoPort not in map(type, result.problems)
 
 
 @pytest.mark.parametrize(
@@ -78,14 +79,14 @@ def test_pods_that_cannot_be_listed_give_no_finding_and_no_tick(error: KoError, 
         return listing
 
     source.list = list_without_pods
-    health = Health(0.0)
-    add_drift(session, health, (), False, None)
-    assert (health.drift_findings, health.is_unknown, bool(health.not_checked)) == (
+    result = check_all_rows(session)
+    health = Health(0.0, checked=result, unread=unread_rows(result))
+    assert (health.differences, health.is_unknown, bool(health.not_checked)) == (
         [],
         is_unknown,
         not is_unknown,
     )
-    assert "comparison.equal" not in [check.key for check in drift_checks(health)]
+    assert "comparison.equal" not in [check.key for check in passed_checks(health)]
 
 
 @pytest.mark.parametrize(("age", "seconds", "has_lasted"), [(1, 20, False), (1, 30, True), (-3600, 10, True)])
@@ -94,9 +95,26 @@ def test_an_object_that_is_always_new_does_not_hide_a_difference(
 ) -> None:
     monkeypatch.setattr("ko_tui.backend.cluster.clock.now", lambda: age)  # seconds after 1970
     cluster: Any = SimpleNamespace(live=True, source=SimpleNamespace(clock_ahead=0.0))
-    item = KubeObject(Metadata("web", creation_timestamp="1970-01-01T00:00:00Z"))
-    difference = replace(leftover("a"), inputs=[item])
-    sightings = Sightings()
-    for time in (0, seconds):
-        sightings.add([difference], time)
-    assert _has_lasted(cluster, difference, sightings) == has_lasted
+    difference = replace(leftover("a"), changed_at="1970-01-01T00:00:00Z")
+    model = Model(cluster)
+    model.reading = Reading().followed_by([difference], 0).followed_by([difference], seconds)
+    assert _is_in_progress(model, difference, waits=True) != has_lasted
+
+
+def test_a_database_that_cannot_be_read_is_requested_once_for_each_update(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
+    cluster = ChangedCluster()
+    requests = []
+
+    def fail(name: str) -> None:
+        requests.append(name)
+        raise ApiUnavailableError("no")
+
+    check_all_rows(cluster.session)
+    cluster.delete("Logical_Switch_Port", "client.default")
+    with monkeypatch.context() as patch:
+        patch.setattr(uncached(cluster.session), "database", fail)
+        assert list(unread_rows(check_all_rows(cluster.session))) == [DRIFT]
+    assert requests == ["nb"]
+    assert NoPort in map(type, row_differences(cluster.session))

@@ -4,27 +4,32 @@ from __future__ import annotations
 
 import re
 import shlex
-from collections.abc import Callable
-from typing import Any
 
 import pytest
 from msgspec.structs import replace
 
-from ko_tui.backend.drift.compare import cluster_drift
-from ko_tui.backend.drift.findings import difference_findings
+from ko_tui.backend.model.findings import cluster_findings
+from ko_tui.backend.model.row_subjects import uncompared
 from ko_tui.backend.trace.plan import prepare_trace
 from ko_tui.backend.trace.request import parse_line
 from ko_tui.backend.trace.whole import check_return_path, trace_request, trace_whole_path
 from tests.changed_rows import ChangedCluster
 from tests.recordings import FOLDER, read_records
 from tests.saved import uncached
-
-POLICY = "Logical_Router_Policy"
-ROUTE = "Logical_Router_Static_Route"
-ROUTER_PORT = "Logical_Router_Port"
-SWITCH_PORT = "Logical_Switch_Port"
-VENDOR = ["map", [["vendor", "kube-ovn"]]]
-Change = Callable[[ChangedCluster], object]
+from tests.support.differences import check_all_rows, row_differences
+from tests.support.row_changes import (
+    POLICY,
+    ROUTE,
+    ROUTER_PORT,
+    SWITCH_PORT,
+    VENDOR,
+    Change,
+    altered,
+    detached,
+    on_router,
+    with_vip,
+    without,
+)
 
 
 @pytest.fixture(scope="module")
@@ -32,48 +37,14 @@ def shared() -> ChangedCluster:
     return ChangedCluster()
 
 
-def uuid_of(cluster: ChangedCluster, table: str, text: str) -> str:
-    (row,) = cluster.database.table(table).containing(text)
-    return str(row["_uuid"])
-
-
-def without(table: str, text: str) -> Change:
-    return lambda cluster: cluster.delete(table, uuid_of(cluster, table, text))
-
-
-def altered(table: str, text: str, **columns: Any) -> Change:
-    return lambda cluster: cluster.set(table, uuid_of(cluster, table, text), **columns)
-
-
-def on_router(router: str, table: str, **row: Any) -> Change:
-    column = {POLICY: "policies", ROUTE: "static_routes", "NAT": "nat"}[table]
-    return lambda cluster: cluster.insert(table, row, ("Logical_Router", router, column))
-
-
-def detached(table: str, name: str, balancer: str) -> Change:
-    return lambda cluster: cluster.remove(
-        table, name, "load_balancer", ["uuid", cluster.row("Load_Balancer", balancer)["_uuid"]]
-    )
-
-
-def with_vip(balancer: str, vip: str, edit: Callable[[list[str]], list[str] | None]) -> Change:
-    def change(cluster: ChangedCluster) -> None:
-        vips = dict(cluster.row("Load_Balancer", balancer)["vips"])
-        if (backends := edit(sorted(vips.pop(vip, "").split(",")))) is not None:
-            vips[vip] = ",".join(backends)
-        cluster.set("Load_Balancer", balancer, vips=["map", [list(pair) for pair in vips.items()]])
-
-    return change
-
-
 def differences(cluster: ChangedCluster) -> set[str]:
-    drift = cluster_drift(cluster.session)
-    for finding in difference_findings(drift.differences, "kube-system"):
+    drift = row_differences(cluster.session)
+    for finding in cluster_findings(drift, {}, "kube-system"):
         assert finding.effect and finding.next_step
         assert not re.search(r"{\w+}", finding.title + finding.next_step)
     return {
         " ".join(filter(None, (item.key.removeprefix("drift."), item.case, item.owner.kind, item.owner.path)))
-        for item in (*drift.differences, *drift.in_progress)
+        for item in drift
     }
 
 
@@ -127,9 +98,7 @@ CHANGES: dict[str, Change] = {
         nexthops="100.64.0.9",
         external_ids=["map", [["node", "gone"], ["vendor", "kube-ovn"]]],
     ),
-    f"network_by_hand drops {POLICY} 9 ip4": on_router(
-        "ten-b", POLICY, priority=9, match="ip4", action="drop"
-    ),
+    f"network_by_hand {POLICY} 9 ip4": on_router("ten-b", POLICY, priority=9, match="ip4", action="drop"),
     "network_by_hand NAT snat 10.60.0.0/24": on_router(
         "ten-b", "NAT", type="snat", logical_ip="10.60.0.0/24", external_ip="203.0.113.9"
     ),
@@ -149,9 +118,9 @@ def test_the_fix_for_a_vlan_has_an_argument_for_each_column(
     shared: ChangedCluster, columns: dict[str, int], settings: list[str]
 ) -> None:
     shared.set(SWITCH_PORT, "localnet.under-net", **columns)
-    drift = cluster_drift(shared.session)
+    drift = row_differences(shared.session)
     shared.undo()
-    (fix,) = (item.facts["fix"] for item in (*drift.differences, *drift.in_progress) if item.column == "tag")
+    (fix,) = (item.fix for item in drift if item.column == "tag")
     assert shlex.split(str(fix).partition("localnet.under-net")[2]) == settings
 
 
@@ -167,7 +136,7 @@ def test_a_missing_router_hides_the_rows_on_it(shared: ChangedCluster) -> None:
 def test_a_gateway_policy_affects_only_the_pods_on_its_node(shared: ChangedCluster) -> None:
     database = shared.database
     CHANGES["subnet gateway Subnet ovn-default"](shared)
-    (difference,) = (item for item in cluster_drift(shared.session).differences if item.case == "gateway")
+    (difference,) = (item for item in row_differences(shared.session) if item.case == "gateway")
     shared.restore(database)
     assert "shop/web-1" in difference.affected and "shop/web-2" not in difference.affected
 
@@ -255,8 +224,8 @@ def test_objects_that_the_controller_has_not_applied() -> None:
 def test_the_rows_of_a_missing_subnet_are_not_to_be_removed_while_they_have_ports() -> None:
     cluster = ChangedCluster()
     cluster.delete_object("Subnet", "join")
-    drift = cluster_drift(cluster.session)
-    findings = difference_findings([*drift.differences, *drift.in_progress], "kube-system")
+    drift = row_differences(cluster.session)
+    findings = cluster_findings(drift, {}, "kube-system")
     assert "drift.deleted_owner" in {finding.key for finding in findings}
     assert not [finding.next_step for finding in findings if "kubectl ko nbctl" in finding.next_step]
 
@@ -275,16 +244,16 @@ def test_a_backend_with_a_health_check_needs_its_port_mapping(shared: ChangedClu
 
 def test_the_switch_of_another_system_is_not_to_be_removed(shared: ChangedCluster) -> None:
     uuid = shared.insert("Logical_Switch", {"name": "neutron-1"})
-    unowned = [item for item in cluster_drift(shared.session).differences if item.uuid == uuid]
+    unowned = [item for item in row_differences(shared.session) if item.uuid == uuid]
     shared.undo()
-    (finding,) = difference_findings(unowned, "kube-system")
+    (finding,) = cluster_findings(unowned, {}, "kube-system")
     assert finding.next_step.endswith(f"list Logical_Switch {uuid}")
 
 
 def test_a_node_with_two_addresses_of_one_family_is_not_checked(shared: ChangedCluster) -> None:
     second = {"type": "InternalIP", "address": "172.19.0.3"}
     shared.edit_object("Node", "kube-ovn-worker", lambda node: node["status"]["addresses"].append(second))
-    unchecked = cluster_drift(shared.session).unchecked
+    unchecked = uncompared(check_all_rows(shared.session))
     shared.undo()
     assert "Node" in {item.kind for item in unchecked}
 
