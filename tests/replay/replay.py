@@ -58,6 +58,8 @@ class StepSource:
 
     info = SourceInfo("snapshot", "recording", namespace="default")
 
+    clock_ahead = 0.0
+
     def __init__(self, step: Step) -> None:
         self._step = step
 

@@ -137,8 +137,8 @@ def _check_group(model: Model, subjects: Sequence[Subject]) -> CheckResult:
     result = CheckResult()
     try:
         members = [member for subject in subjects for member in subject.members(model)]
-    except KoError as error:
-        return CheckResult(unread={subjects[0]: [UnreadError.of(error, "").with_traceback(None)]})
+    except UnreadError as error:
+        return CheckResult(unread={subjects[0]: [error.with_traceback(None)]})
     for function in members[0].checks():
         remaining = iter(members)
         while crash := run_check(_apply, model, function, remaining, result):

@@ -364,7 +364,8 @@ class Model:
         """Return the objects of a kind or the rows of a table, without recording the read."""
         if source in KINDS:
             return self._store(source).by_key.values()
-        return self._database.table(source).rows(columns)
+        table = self._database.table(source)
+        return ({"_uuid": uuid} for uuid in table) if columns == ("_uuid",) else table.rows(columns)
 
     @contextmanager
     def recording(self) -> Iterator[Reads]:

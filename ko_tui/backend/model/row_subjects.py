@@ -19,7 +19,7 @@ from ko_tui.backend.model.checks import CheckResult
 from ko_tui.backend.model.model import NORTHBOUND, Index, Model
 from ko_tui.backend.model.object_subject import ObjectSubject
 from ko_tui.backend.model.problem import Check, Problem, Subject
-from ko_tui.errors import KoError
+from ko_tui.backend.model.unread import UnreadError
 from ko_tui.ovn.object_ref import ObjectRef
 from ko_tui.ovn.ovsdb.rows import Row
 
@@ -72,7 +72,7 @@ class TableRow(Subject, frozen=True):
         return ObjectRef(self.kind, self.name[:8], self.name)
 
 
-class RowBatch(Subject, frozen=True):
+class RowBatch(Subject, frozen=True, cache_hash=True):
     """A share of the ObjectRows of a ``kind``, or of the rows of that table. An unread one has the ``number`` 0."""
 
     kind: str
@@ -89,7 +89,7 @@ class RowBatch(Subject, frozen=True):
         for kind in kinds:
             try:
                 numbers = sorted(model.lookup(_batches(kind), None))
-            except KoError:  # its check reports that
+            except UnreadError:  # its check reports that
                 numbers = [0]
             yield from (cls("", "", kind, number) for number in numbers)
 
@@ -145,4 +145,4 @@ def _batches(kind: str) -> Index[Any]:
         number = crc32(key.encode()) % BATCHES
         return (number, key), (None, number)
 
-    return Index(kind, entries, () if kind in KINDS else ("external_ids",))
+    return Index(kind, entries, () if kind in KINDS else ("_uuid",))

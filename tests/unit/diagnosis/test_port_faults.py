@@ -151,10 +151,11 @@ def test_the_status_names_a_disabled_port() -> None:
 
 def test_the_status_names_the_subnet_of_a_disabled_router_port() -> None:
     port = "ovn-cluster-dhcp-net"
-    (finding,) = collect_health(
+    finding, disabled = collect_health(
         changed_model(("nb", "Logical_Router_Port", port, {"enabled": False}))
     ).findings
     assert (finding.key, finding.object) == ("drift.subnet", "dhcp-net")
+    assert (disabled.key, disabled.facts["caused_by"]) == ("port.disabled", finding.key)
     assert finding.next_step.endswith(f"set Logical_Router_Port {port} enabled=true")
 
 
