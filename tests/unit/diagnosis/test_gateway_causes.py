@@ -132,7 +132,12 @@ def test_an_exception_is_the_cause_only_if_ovn_applies_it_to_all_peers(is_in_ovn
 
 def test_a_subnet_on_its_former_router_explains_its_shared_address(real: ChangedCluster) -> None:
     real.edit_object("Subnet", "ten-b-net", lambda subnet: subnet["spec"].update(vpc="ten-a"))
-    real.set_south("Port_Binding", 'logical_port="b1.tenant-b"', mac="02:00:00:00:00:77 10.60.0.1")
+    real.set_south(
+        "Port_Binding",
+        'logical_port="b1.tenant-b"',
+        mac="02:00:00:00:00:77 10.60.0.1",
+        port_security=["set", []],
+    )
     findings = collect_health(real.session, deep=False).findings
     (finding,) = (item for item in findings if item.key == "drift.former_router")
     assert (finding.object, finding.facts["router"], finding.facts["vpc"]) == ("ten-b-net", "ten-b", "ten-a")
