@@ -9,15 +9,17 @@ from typing import Any
 from uuid import uuid4
 
 import msgspec
+import pytest
 
 from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.copied_source import CopiedSource
 from ko_tui.backend.cluster.options import SessionOptions
+from ko_tui.backend.cluster.trends import Trends
 from ko_tui.backend.kinds.pods import Pod
 from ko_tui.backend.kinds.registry import KINDS
 from ko_tui.backend.objects import KubeObject
 from ko_tui.backend.session import Session, open_session
-from ko_tui.backend.source import EVENTS, PODS, ExecResult, NotInSnapshotError, PodRef, Resource
+from ko_tui.backend.source import EVENTS, LEASES, PODS, ExecResult, NotInSnapshotError, PodRef, Resource
 from ko_tui.ovn.ovsdb.database import Database
 from ko_tui.ovn.ovsdb.rows import Row
 from tests.recordings import FOLDER
@@ -39,6 +41,7 @@ class ChangedCluster:
         self._source = uncached(self.session)
         self._objects: dict[tuple[Resource, str], KubeObject | None] = {}
         self._original = self.database
+        self.patches = pytest.MonkeyPatch()  # for limits that are too high to reach
         saved = _SavedObjects(self._source)
         changed: Any = CopiedSource(saved, {}, self._objects)  # type: ignore[arg-type]
         self._source.list = lambda resource, on_page=None, **options: changed.list(resource, **options)
@@ -63,6 +66,8 @@ class ChangedCluster:
         self._objects.clear()
         self._outputs.clear()
         self._logs.clear()
+        self.patches.undo()
+        self.session.trends = Trends()
         if self._original_south is not None:
             self._source._databases["sb"] = self._original_south
         _forget_reads(self.session)
@@ -129,9 +134,9 @@ class ChangedCluster:
         _forget_reads(self.session)
 
     def add_object(self, kind: str, fields: Mapping[str, Any]) -> None:
-        """Add an object or an Event in its JSON form."""
+        """Add an object, an Event or a Lease in its JSON form."""
         item = msgspec.convert(fields, KubeObject)
-        self._objects[EVENTS if kind == "Event" else KINDS[kind].resource, item.key] = item
+        self._objects[{"Event": EVENTS, "Lease": LEASES}.get(kind) or KINDS[kind].resource, item.key] = item
         _forget_reads(self.session)
 
     def set_log(self, pod: str, text: str) -> None:

@@ -18,7 +18,9 @@ from ko_tui.backend.flows.logical import datapaths
 from ko_tui.backend.kinds.base import NatRuleObject, ObjectT
 from ko_tui.backend.kinds.registry import KINDS, kinds_of
 from ko_tui.backend.model.current import current_model
-from ko_tui.backend.model.findings import cluster_findings
+from ko_tui.backend.model.findings import cluster_findings, finding_of
+from ko_tui.backend.network.control_plane.invalid_rows import check_row_addresses
+from ko_tui.backend.network.control_plane.subject import NorthboundRows
 from ko_tui.backend.network.difference import Difference, differences_in
 from ko_tui.backend.network.row_checks import check_rows_of
 from ko_tui.backend.network.subnets.rows.expected import NETWORK_KINDS
@@ -26,7 +28,6 @@ from ko_tui.backend.objects import KubeObject
 from ko_tui.backend.source import Cancel, NotFoundError, NotInSnapshotError
 from ko_tui.backend.status.bfd import bfd_faults
 from ko_tui.backend.status.custom_resources import add_objects
-from ko_tui.backend.status.invalid_rows import invalid_row_faults
 from ko_tui.backend.status.model import Health, UnreadyObject
 from ko_tui.backend.status.routing import routing_faults
 from ko_tui.errors import KoError
@@ -129,8 +130,9 @@ class MapFacts:
                 )
 
     def _add_invalid_rows(self, cluster: Cluster) -> None:
-        for fault in invalid_row_faults(cluster):
-            if fault.cause is not None and (owner := fault.cause.owner) is not None:
+        for problem in check_row_addresses(current_model(cluster), NorthboundRows("", "")):
+            if problem.owner and (owner := problem.owner.owner):
+                fault = finding_of(problem, cluster.namespace)
                 text = tr("{name}: {text}", name=fault.title, text=fault.evidence)
                 self.problems[owner.kind, owner.path].append(map_problem(fault.key, owner.path, text))
 

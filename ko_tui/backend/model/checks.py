@@ -256,7 +256,9 @@ def _confirm(model: Model, suspects: Sequence[Problem]) -> None:
     models = [model]
 
     def is_idle(problems: Sequence[Problem]) -> bool:
-        return all(problem.is_idle(*models[-2:]) for problem in filter(_is_slow, problems))
+        with suppress(UnreadError):
+            return all(problem.is_idle(*models[-2:]) for problem in filter(_is_slow, problems))
+        return False
 
     def read_again(problems: Sequence[Problem]) -> list[Problem]:
         models.append(
@@ -319,6 +321,10 @@ def _first_causes(model: Model, result: CheckResult) -> dict[Problem, Problem]:
     for cause in result.problems:
         for name in cause.related:
             related[name].append(cause)
+    of_node: dict[str, list[Problem]] = {}  # a shared subject runs on nodes, but does not have them checked
+    for problem in result.problems:
+        if problem.subject.name == problem.subject.node:
+            of_node.setdefault(problem.subject.node, []).append(problem)
     for subject, problems in result.by_subject.items():
         candidates = [
             cause
@@ -327,7 +333,10 @@ def _first_causes(model: Model, result: CheckResult) -> dict[Problem, Problem]:
             if type(cause).explains is not Problem.explains and not cause.related
         ]
         for problem in problems:
-            for cause in (*candidates, *related[subject.name], *related[problem.label]):
+            on_nodes = [
+                cause for node in problem.nodes for cause in of_node.get(node, ()) if subject.is_shared
+            ]
+            for cause in (*on_nodes, *candidates, *related[subject.name], *related[problem.label]):
                 if cause.explains(problem) and _root(direct, cause) != problem:
                     direct[problem] = cause
                     break

@@ -12,6 +12,7 @@ from msgspec.structs import replace
 from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.endpoints import Endpoint
 from ko_tui.backend.cluster.lookup import endpoints_on
+from ko_tui.backend.cluster.pods import CENTRAL
 from ko_tui.backend.model.budget import Budget, has_own_netns
 from ko_tui.backend.model.checks import CheckResult, check_all, check_subjects
 from ko_tui.backend.model.model import NORTHBOUND, Model
@@ -31,8 +32,19 @@ from ko_tui.backend.model.ports import all_bindings
 from ko_tui.backend.model.problem import Problem, Subject
 from ko_tui.backend.model.row_subjects import RowBatch, RowSubject, uncompared
 from ko_tui.backend.model.unread import UnreadError
-from ko_tui.backend.network import row_checks  # noqa: F401 (registers the checks)
+from ko_tui.backend.network.control_plane.placement import OmitsNode
+from ko_tui.backend.network.control_plane.subject import (
+    Central,
+    Components,
+    NorthboundRows,
+    Northd,
+    RaftCluster,
+    Tables,
+)
+from ko_tui.backend.network.control_plane.summary import PLANE_SOURCES
+from ko_tui.backend.network.control_plane.unreached import Kubelets
 from ko_tui.backend.network.difference import Difference
+from ko_tui.backend.network.nodes.logs import NodeLogs
 from ko_tui.backend.network.nodes.registration import ChassisHost
 from ko_tui.backend.network.nodes.subject import NodeSubject
 from ko_tui.backend.network.ports.row_differences import PortDifference
@@ -41,8 +53,15 @@ from ko_tui.backend.source import ForbiddenError, NotInSnapshotError, advice_for
 from ko_tui.backend.status.model import CHASSIS, DRIFT, NODE_CONDITIONS, PORTS, TUNNELS, ChassisHealth, Health
 from ko_tui.i18n import tr
 
-_ALL_SUBJECTS = (NodeSubject, ChassisHost, Nic, Port, ObjectSubject, ObjectAudit, RowBatch)
-_PARTS = {"Chassis": CHASSIS, "Node": NODE_CONDITIONS, OPEN_VSWITCH: TUNNELS, INSIDE_PODS: INSIDE_PODS}
+_CONTROL_PLANE = (RaftCluster, Northd, Central, Components, NorthboundRows, Tables, Kubelets, RowBatch)
+_ALL_SUBJECTS = (*_CONTROL_PLANE, NodeLogs, NodeSubject, ChassisHost, Nic, Port, ObjectSubject, ObjectAudit)
+_PARTS = {
+    "Chassis": CHASSIS,
+    "Node": NODE_CONDITIONS,
+    OPEN_VSWITCH: TUNNELS,
+    INSIDE_PODS: INSIDE_PODS,
+    **{source: source for source in (*PLANE_SOURCES, "logs")},
+}
 """The name in ``Health.unread`` by the source of a fact. Any other is PORTS."""
 
 
@@ -77,14 +96,20 @@ def check_scope(model: Model, nodes: Collection[str], subnet: str, *, packets: b
     with suppress(UnreadError):  # the checks of the nodes report it
         subjects += ChassisHost.all(model)
         subjects += (Port.named(port.name) for port in all_bindings(model).ports.values() if port.type)
-    result = check_subjects(model, subjects if packets else [*subjects, *RowBatch.all(model)])
+    parts = (Northd, Kubelets) if packets else _CONTROL_PLANE
+    for part in parts:
+        subjects += part.all(model)
+    subjects += (NodeLogs(node, node) for node in nodes if not packets)
+    result = check_subjects(model, subjects)
     return replace(
         result, problems=[item for item in result.problems if not _is_elsewhere(item, nodes, subnet)]
     )
 
 
 def _is_elsewhere(problem: Problem, nodes: Collection[str], subnet: str) -> bool:
-    """Return whether a problem is a difference on another node, or in another subnet."""
+    """Return whether a problem concerns only another node, or another subnet."""
+    if isinstance(problem, OmitsNode):
+        return problem.node not in nodes
     if isinstance(problem, PortDifference):
         nic = problem.nic
         return nic.node not in nodes or (nic.kind != "node" and subnet not in ("", nic.switch))
@@ -116,7 +141,7 @@ def add_checked(model: Model, health: Health, result: CheckResult, nodes: Collec
     for error in CheckResult(unread=others).errors:
         # The comparison reports the pods that may not be listed, and ``pods_not_read`` those that may not be entered.
         is_reported = not error.is_error and error.source in ("Pod", INSIDE_PODS)
-        if not is_reported and error.node not in silent:
+        if not is_reported and error.node not in silent and error.source != CENTRAL:  # see ``Unreached``
             health.unread[_PARTS.get(error.source, PORTS)] = error.reason
 
 
