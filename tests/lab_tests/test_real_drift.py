@@ -11,7 +11,6 @@ import pytest
 
 from ko_tui.backend.finding import Finding
 from ko_tui.backend.model.checks import CheckResult
-from ko_tui.backend.network.difference import differences_in
 from ko_tui.backend.status.collect import collect_health
 from tests.lab.kube_ovn.lab import ControllerLab
 from tests.lab.kube_ovn.programs import has_controller
@@ -102,7 +101,7 @@ def test_the_advice_repairs_the_port_of_a_node(lab: ControllerLab) -> None:
     until(lambda: is_repaired(lab), "the controller to repair the node", 80, 1)
 
 
-def test_no_difference_while_200_pods_come_and_go(lab: ControllerLab) -> None:
+def test_only_a_real_fault_is_reported_while_200_pods_come_and_go(lab: ControllerLab) -> None:
     pods = [new_pod(f"churn-{number}", {}) for number in range(200)]
     for pod in pods:
         pod["metadata"] |= {"namespace": "shop", "labels": {"app": "web"}}
@@ -117,6 +116,8 @@ def test_no_difference_while_200_pods_come_and_go(lab: ControllerLab) -> None:
 
     results: list[CheckResult] = []
     with closing(session_of(lab, is_long_lived=True)) as screen, ThreadPoolExecutor(1) as pool:
+        confirmed_rows(screen)
+        lab.cluster.nbctl("lsp-set-port-security", PORT, MAC)
         churning = pool.submit(churn)
         while not churning.done():
             screen.cache.forget(("replica", "nb"))
@@ -124,9 +125,9 @@ def test_no_difference_while_200_pods_come_and_go(lab: ControllerLab) -> None:
             wait([churning], timeout=3)
         churning.result()
     print(len(results), "comparisons; in progress:", [len(result.passing) for result in results])
-    assert [
-        (item.key, item.owner.path, item.expected, item.actual)
-        for result in results
-        for item in differences_in(result.problems)
-    ] == []
+    reported = [[(item.key, item.label) for item in result.problems] for result in results]
+    fault = [("drift.port_security", "default/client")]
+    assert reported[:2] == [[], fault]  # a screen does not wait, and a command does
+    assert reported[-2:] == [fault, fault]
+    assert [found for found in reported if found not in ([], fault)] == []
     assert any(result.passing for result in results)

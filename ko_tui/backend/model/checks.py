@@ -196,7 +196,7 @@ def _is_in_progress(model: Model, problem: Problem, *, waits: bool) -> bool:
         return False
     # A snapshot has objects that were read after its time. On a live cluster, the future comes from a wrong clock.
     earliest = -overdue if is_live else -inf
-    if earliest < problem.age(model) < problem.delay:
+    if earliest < problem.input_age(model) < problem.delay:
         return True
     can_outlast = is_live and (model.reading.is_repeated or problem.delay <= sum(WAITS))
     return (

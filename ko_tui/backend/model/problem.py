@@ -168,7 +168,7 @@ class Problem(Struct, frozen=True):
         """Return the values that describe its whole group. Without any, the evidence lists each problem."""
         return {}
 
-    def age(self, model: Model) -> float:
+    def input_age(self, model: Model) -> float:
         """Return the seconds since its daemon last got a reason to write what differs; infinity if unknown."""
         return inf
 

@@ -136,7 +136,7 @@ class Difference(Problem, frozen=True, kw_only=True):
     def resolves(self, other: Problem) -> bool:
         return True
 
-    def age(self, model: Model) -> float:
+    def input_age(self, model: Model) -> float:
         try:
             return cluster_now(model.cluster) - datetime.fromisoformat(self.changed_at).timestamp()
         except ValueError:  # none, or an annotation that is not a time
