@@ -77,7 +77,7 @@ def check_all(model: Model, *types: type[Subject]) -> CheckResult:
     if model.reading.time < model.updated_at:
         slow = (problem for problem in result.problems if _is_slow(problem))
         model.reading = model.reading.followed_by(slow, model.updated_at)
-    return _judge(model, result, waits=True)
+    return _judge(model, result)
 
 
 def prefetch(model: Model, subjects: Iterable[Subject]) -> None:
@@ -158,7 +158,7 @@ def _apply(model: Model, function: Check[Subject], subjects: Iterator[Subject], 
             result.unread.setdefault(subject, []).append(UnreadError.of(error, subject.name))
 
 
-def _judge(model: Model, first: CheckResult, *, waits: bool) -> CheckResult:
+def _judge(model: Model, first: CheckResult, *, waits: bool = True) -> CheckResult:
     """Return a first reading with only the differences that last, and with the causes."""
     report_crashes(first.crashes)
     if not first.problems:
