@@ -106,7 +106,7 @@ def test_a_snapshot_is_saved_although_checks_crash(
 ) -> None:
     with recording_crashes(), monkeypatch.context() as patch:
         patch.setenv("XDG_STATE_HOME", str(tmp_path))
-        patch.setattr("ko_tui.backend.status.collect.routing_faults", None)
+        patch.setattr("ko_tui.backend.network.gateways.routes.router_rows", None)
         patch.setattr("ko_tui.backend.status.collect.evaluate_health", None)
         manifest = save_snapshot(sessions[0], tmp_path / "lab.kosnap")
     assert [failure.what for failure in manifest.failed] == ["health", "health"]

@@ -27,7 +27,7 @@ from ko_tui.backend.reach.reachability import any_endpoint
 from ko_tui.backend.source import Cancel, RequestCancelledError
 from ko_tui.backend.status.collect import collect_health
 from ko_tui.backend.status.connections import PodConnections
-from ko_tui.backend.status.model import ChassisHealth, Health, Timeline, UnreadyObject
+from ko_tui.backend.status.model import ChassisHealth, Health, Timeline
 from ko_tui.errors import KoError, UsageError
 from ko_tui.i18n import tr
 from ko_tui.util.escaping import utc_time
@@ -78,7 +78,6 @@ class StatusResult(Result, frozen=True, kw_only=True):
     faults: Sequence[Finding]
     endpoints: Sequence[LeaderEndpoint]
     waiting: Sequence[WaitingPod]
-    unready: Sequence[UnreadyObject]
     not_ready: Mapping[str, str]
     restore: RestoreHealth | None
     mac_bindings: int | None
@@ -196,7 +195,6 @@ def status_result(health: Health, *, saved_at: str = "", cluster_label: str = ""
         ],
         endpoints=health.plane.endpoints,
         waiting=health.plane.waiting,
-        unready=health.unready,
         not_ready=health.not_ready,
         restore=health.plane.restore,
         mac_bindings=health.plane.mac_bindings,

@@ -71,6 +71,7 @@ class VipStatus(Part, frozen=True):
 
 class Vip(AddressHolder, frozen=True):
     resource = kube_ovn("vips")
+    unready_effect = N_("It has no address.")
     role = "vip"
     references = (ReferenceField("subnet", "Subnet", holds=True),)
 
@@ -116,7 +117,9 @@ class IPPoolStatus(Part, frozen=True):
 
 class IPPool(TypedObject, frozen=True):
     resource = kube_ovn("ippools")
-    references = (ReferenceField("subnet", "Subnet", N_("Pods that use it get no address.")),)
+    unready_effect = N_("Pods that use it get no address.")
+    fails_at_once = True
+    references = (ReferenceField("subnet", "Subnet", unready_effect),)
 
     spec: IPPoolSpec = IPPoolSpec()
     status: IPPoolStatus = IPPoolStatus()

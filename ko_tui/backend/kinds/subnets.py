@@ -14,7 +14,7 @@ from ko_tui.backend.kinds.base import (
 )
 from ko_tui.backend.objects import DEFAULT_PROVIDER
 from ko_tui.backend.source import SUBNETS, JsonObject, kube_ovn
-from ko_tui.i18n import N_
+from ko_tui.i18n import N_, tr
 from ko_tui.ovn.addresses import split_list
 
 Count = int | float | str | None
@@ -98,6 +98,8 @@ class SubnetStatus(Part, frozen=True):
 
 class Subnet(AddressOwner, frozen=True):
     resource = SUBNETS
+    unready_effect = N_("Its recent changes are not in effect. New pods may get no network.")
+    fails_at_once = True
     role = "gateway"
     references = (
         ReferenceField("vpc", "Vpc", NO_NEW_PODS, holds=True),
@@ -222,6 +224,17 @@ class Subnet(AddressOwner, frozen=True):
     def acls(self) -> list[SubnetAcl]:
         return self.spec.acls
 
+    @property
+    def is_rejected(self) -> bool:
+        """Whether its spec is not in effect, because it has failed the controller's validation."""
+        validated = self.condition("Validated")
+        return validated is not None and validated.status == "False"
+
+    @property
+    def used_addresses(self) -> int:
+        """How many addresses its status counts as used. A pair of a dual-stack subnet is one."""
+        return int(max(self.used_ips(version) or 0 for version in (4, 6)))
+
     def available_ips(self, family: int) -> float | None:
         """Return the number of free addresses of a family (4 or 6), or None if it is not reported."""
         return parse_count(self.status.v4_available_ips if family == 4 else self.status.v6_available_ips)
@@ -253,9 +266,9 @@ class VlanStatus(Part, frozen=True):
 
 class Vlan(TypedObject, frozen=True):
     resource = kube_ovn("vlans")
-    references = (
-        ReferenceField("provider", "ProviderNetwork", N_("Pods in its subnets may have no network.")),
-    )
+    unready_effect = N_("Pods in its subnets may have no network.")
+    fails_at_once = True
+    references = (ReferenceField("provider", "ProviderNetwork", unready_effect),)
 
     spec: VlanSpec = VlanSpec()
     status: VlanStatus = VlanStatus()
@@ -264,6 +277,14 @@ class Vlan(TypedObject, frozen=True):
     def tag(self) -> int | None:
         """The tag of its localnet ports; None for an untagged network."""
         return self.spec.id or None
+
+    @property
+    def is_ready(self) -> bool:
+        return not self.status.conflict
+
+    @property
+    def unready_reason(self) -> str:
+        return super().unready_reason or tr("another Vlan of its provider network has the same ID")
 
 
 class ProviderNetworkSpec(Part, frozen=True):
@@ -278,6 +299,7 @@ class ProviderNetworkStatus(Part, frozen=True):
 
 class ProviderNetwork(TypedObject, frozen=True):
     resource = kube_ovn("provider-networks")
+    unready_effect = N_("Underlay pods on those nodes have no network.")
 
     spec: ProviderNetworkSpec = ProviderNetworkSpec()
     status: ProviderNetworkStatus = ProviderNetworkStatus()
@@ -285,3 +307,8 @@ class ProviderNetwork(TypedObject, frozen=True):
     @property
     def is_ready(self) -> bool:
         return self.status.ready
+
+    @property
+    def unready_reason(self) -> str:
+        nodes = ", ".join(self.status.not_ready_nodes)
+        return super().unready_reason or (nodes and tr("not ready on {nodes}", nodes=nodes))

@@ -61,13 +61,15 @@ class CheckResult(Struct, dict=True):
         return list(distinct.values())
 
 
-def check_subjects(model: Model, subjects: Iterable[Subject], *, waits: bool = True) -> CheckResult:
-    """Check subjects and all that they depend on. Raises only when cancelled.
+def check_subjects(
+    model: Model, subjects: Iterable[Subject], *, types: Sequence[type[Subject]] = (), waits: bool = True
+) -> CheckResult:
+    """Check subjects, every subject of some ``types``, and all that they depend on. Raises only when cancelled.
 
     On a live cluster, it ``waits`` to confirm new differences between two sources. Otherwise a difference counts
     unless one of its objects has just changed.
     """
-    return _judge(model, _find(model, with_dependencies(model, subjects)), waits=waits)
+    return _judge(model, _find_all(model, types, subjects), waits=waits)
 
 
 def check_all(model: Model, *types: type[Subject]) -> CheckResult:
@@ -99,15 +101,17 @@ def with_dependencies(model: Model, subjects: Iterable[Subject]) -> list[Subject
     return ordered
 
 
-def _find_all(model: Model, types: Sequence[type[Subject]]) -> CheckResult:
-    subjects: list[Subject] = []
+def _find_all(model: Model, types: Sequence[type[Subject]], named: Iterable[Subject] = ()) -> CheckResult:
+    subjects = list(named)
     errors = []
+    crashes = []
     for subject_type in types:
         try:
-            subjects += subject_type.all(model)
-        except UnreadError as error:
-            errors.append(error)
+            crashes.append(run_check(lambda each: subjects.extend(each.all(model)), subject_type))
+        except KoError as error:
+            errors.append(UnreadError.of(error, subject_type.__name__))
     result = _find(model, with_dependencies(model, subjects))
+    result.crashes += filter(None, crashes)
     if errors:
         result.unread[None] = errors
     return result
@@ -321,6 +325,7 @@ def _first_causes(model: Model, result: CheckResult) -> dict[Problem, Problem]:
     for cause in result.problems:
         for name in cause.related:
             related[name].append(cause)
+    shared_problems = [problem for problem in result.problems if problem.is_shared]
     of_node: dict[str, list[Problem]] = {}  # a shared subject runs on nodes, but does not have them checked
     for problem in result.problems:
         if problem.subject.name == problem.subject.node:
@@ -336,7 +341,13 @@ def _first_causes(model: Model, result: CheckResult) -> dict[Problem, Problem]:
             on_nodes = [
                 cause for node in problem.nodes for cause in of_node.get(node, ()) if subject.is_shared
             ]
-            for cause in (*on_nodes, *candidates, *related[subject.name], *related[problem.label]):
+            for cause in (
+                *on_nodes,
+                *candidates,
+                *shared_problems,
+                *related[subject.name],
+                *related[problem.label],
+            ):
                 if cause.explains(problem) and _root(direct, cause) != problem:
                     direct[problem] = cause
                     break

@@ -11,6 +11,8 @@ from math import inf
 from sys import intern
 from typing import Any, Generic, TypeVar, cast
 
+from msgspec.structs import replace
+
 from ko_tui.backend.cluster.connection import ROWS_AGE, Cluster
 from ko_tui.backend.cluster.controller import controller_flags, controller_release
 from ko_tui.backend.cluster.listing import list_in_parallel
@@ -142,6 +144,7 @@ class Model:
             Hashable, bool | UnreadError
         ] = {}  # whether a difference has lasted, by its identity
         self.updated_at = now()
+        self.is_updated = False
         self.reading = Reading()  # of the last check of all subjects
         self.rows_age = 0.0  # seconds by which the northbound rows are older than the update
         self._northbound: Database | UnreadError | None = database
@@ -427,7 +430,10 @@ class Model:
     def update(self) -> None:
         """Take the current objects, rows and facts. The results of nodes are kept until :meth:`set_budget`."""
         if self.budget is not None:
-            self.budget = Budget(kept=self.budget.nodes | self.budget.kept, pods=self.budget.pods, due=())
+            self.budget = replace(
+                self.budget, nodes=frozenset(), kept=self.budget.nodes | self.budget.kept, due=()
+            )
+        self.is_updated = True
         self.update_objects()
         self._forget_shared(self._update_facts())
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import threading
 import time
-from collections.abc import Callable, Collection, Iterator, Sequence
+from collections.abc import Callable, Collection, Sequence
 from functools import partial
 from typing import NamedTuple, cast
 
@@ -21,19 +21,15 @@ from ko_tui.backend.crashes import (
     run_check,
 )
 from ko_tui.backend.kinds.pods import Pod
-from ko_tui.backend.model.budget import Budget, choose_pods
+from ko_tui.backend.model.budget import MAX_GATEWAYS, Budget, choose_pods
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.network.control_plane.raft_state import are_unknown
 from ko_tui.backend.network.control_plane.subject import RaftProblem
 from ko_tui.backend.network.control_plane.summary import ControlPlane, summarize_plane
 from ko_tui.backend.source import Cancel
-from ko_tui.backend.status.bfd import bfd_faults, stale_sessions
-from ko_tui.backend.status.bgp_speakers import add_speaker_faults
 from ko_tui.backend.status.command_recorder import CommandRecorder
-from ko_tui.backend.status.custom_resources import add_objects
 from ko_tui.backend.status.database_updates import raft_version, update_databases
 from ko_tui.backend.status.health_check_sources import health_check_faults
-from ko_tui.backend.status.held_back import read_held_back
 from ko_tui.backend.status.load_balancer_pods import pending_load_balancers
 from ko_tui.backend.status.lost_endpoints import add_lost_endpoints
 from ko_tui.backend.status.model import (
@@ -42,10 +38,7 @@ from ko_tui.backend.status.model import (
     PORTS,
     Health,
 )
-from ko_tui.backend.status.nat_gateways import GATEWAYS, add_gateway_faults
 from ko_tui.backend.status.nodes import list_nodes
-from ko_tui.backend.status.object_states.collect import add_object_states
-from ko_tui.backend.status.routing import routing_faults
 from ko_tui.backend.status.row_evidence import with_evidence
 from ko_tui.backend.status.rules import evaluate_health
 from ko_tui.backend.status.schedule import CENTRAL_COMMANDS, MAX_NODES, NodeChoice, Schedule, session_schedule
@@ -60,7 +53,6 @@ from ko_tui.backend.status.subjects import (
 from ko_tui.backend.status.suspects import faulty_nodes, node_versions, pod_versions, suspect_nodes
 from ko_tui.backend.status.timeline import record_timeline
 from ko_tui.errors import KoError
-from ko_tui.i18n import N_
 
 
 class _Part(NamedTuple):
@@ -103,6 +95,8 @@ def collect_health(
     recorder = CommandRecorder(cluster, schedule.commands)
     cluster = cast("Cluster", recorder)
     budget = _central_budget(cluster, schedule, packets=packets)
+    if deep and not nodes:
+        budget = replace(budget, gateways=MAX_GATEWAYS if is_scheduled else None)
     parts = [
         *_logical_network_parts(cluster, health, cancel),
         *(() if packets else _control_plane_parts(cluster, health, cancel)),
@@ -148,22 +142,13 @@ def collect_health(
                     packets=packets,
                 ),
             )
-            _read_parts(
-                [subjects, *_node_parts(cluster, health, choice, cancel, packets=packets)],
-                health,
-                None,
-            )
+            _read_parts([subjects], health, None)
 
     _read_parts([_Part("", read_others), _Part(CHASSIS, read_nodes)], health, None)
     if not packets:  # last, since they depend on the faults of pods and on the comparison
         last = [
             _Part("EndpointSlices", partial(add_lost_endpoints, cluster, health, cancel)),
         ]
-        if deep and not nodes:
-            gateways = partial(
-                add_gateway_faults, cluster, health, cancel, every=all_nodes, repeated=is_repeated
-            )
-            last.append(_Part(GATEWAYS, gateways))
         _read_parts(last, health, cancel)
     health.databases_unknown = CHASSIS in health.unread or are_unknown(health.plane.members)
     health.not_queried = sum(not chassis.was_queried for chassis in health.chassis) if deep else 0
@@ -171,7 +156,7 @@ def collect_health(
     health.commands = recorder.commands()
     health.sort()
     schedule.record_trouble(_troubled_nodes(health), central=_central_is_troubled(health))
-    _add_findings(cluster, health, nodes, subnet)
+    _add_findings(cluster, health, nodes)
     return health
 
 
@@ -207,17 +192,6 @@ def _add_subjects(
         add_entered_pods(model, health, pods)
 
 
-def _node_parts(
-    cluster: Cluster, health: Health, choice: NodeChoice, cancel: Cancel | None, *, packets: bool
-) -> Iterator[_Part]:
-    if not choice.nodes:
-        return
-    yield _Part(N_("BFD sessions"), lambda: health.faults.extend(stale_sessions(cluster, choice, cancel)))
-    if packets:
-        return
-    yield _Part(N_("BGP speakers"), partial(add_speaker_faults, cluster, health, choice, cancel))
-
-
 def _central_budget(cluster: Cluster, schedule: Schedule, *, packets: bool) -> Budget:
     """Return the reads in ovn-central whose turn has come. Raises KoError."""
     pods = cluster.app_pods(CENTRAL, max_age=2.0)
@@ -229,9 +203,6 @@ def _central_budget(cluster: Cluster, schedule: Schedule, *, packets: bool) -> B
 
 def _logical_network_parts(cluster: Cluster, health: Health, cancel: Cancel | None) -> list[_Part]:
     return [
-        _Part(N_("Kube-OVN objects"), partial(add_objects, cluster, health, cancel)),
-        _Part(N_("Kube-OVN objects"), lambda: health.faults.extend(routing_faults(cluster, cancel))),
-        _Part(N_("BFD sessions"), lambda: health.faults.extend(bfd_faults(cluster))),
         _Part(LOAD_BALANCERS, lambda: health.faults.extend(health_check_faults(cluster))),
     ]
 
@@ -239,8 +210,6 @@ def _logical_network_parts(cluster: Cluster, health: Health, cancel: Cancel | No
 def _control_plane_parts(cluster: Cluster, health: Health, cancel: Cancel | None) -> list[_Part]:
 
     return [
-        _Part(N_("object states"), partial(add_object_states, cluster, health, cancel)),
-        _Part(N_("Kube-OVN objects"), lambda: health.held_back.update(read_held_back(cluster))),
         _Part(LOAD_BALANCERS, partial(add_empty_services, cluster, health)),
         _Part(LOAD_BALANCERS, lambda: health.faults.extend(pending_load_balancers(cluster))),
     ]
@@ -265,12 +234,10 @@ def _central_is_troubled(health: Health) -> bool:
     )
 
 
-def _add_findings(cluster: Cluster, health: Health, nodes: Collection[str], subnet: str) -> None:
+def _add_findings(cluster: Cluster, health: Health, nodes: Collection[str]) -> None:
     """Apply the rules. Only a state of the whole cluster is added to its trends and its timeline."""
     if nodes:
         health.keep_nodes(nodes)
-        if subnet:
-            health.keep_subnet(subnet)
     else:
         health.timeline = record_timeline(cluster, health) if cluster.live else None
     health.findings = [

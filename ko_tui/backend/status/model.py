@@ -20,6 +20,8 @@ from ko_tui.backend.model.row_subjects import uncompared
 from ko_tui.backend.network.control_plane.summary import ControlPlane
 from ko_tui.backend.network.control_plane.translation import Untranslated
 from ko_tui.backend.network.difference import Difference, differences_in
+from ko_tui.backend.network.gateways.nat import GATEWAYS
+from ko_tui.backend.network.gateways.pods import NAT_GATEWAY
 from ko_tui.backend.network.nodes.conditions import NotReady
 from ko_tui.backend.network.nodes.logs import KeepsLogging
 from ko_tui.backend.network.nodes.subject import NodeSubject
@@ -67,20 +69,6 @@ class ChassisHealth(Struct, frozen=True):
         return self.registered and not self.problem and not self.is_disconnected
 
 
-class UnreadyObject(Struct, frozen=True):
-    """An object of Kube-OVN that is not ready, or whose last change failed. ``reason`` is "" if none is known."""
-
-    kind: str
-    name: str
-    reason: str = ""
-    refers_to: str = ""  # the EIP or gateway that it uses, or the object that is missing
-    nodes: tuple[str, ...] = ()  # where it is not ready
-    missing: bool = False  # the object that it refers to does not exist
-    serves: str = ""  # what a NAT rule translates: an address, a network or a subnet's name
-    target: str = ""  # the kind of refers_to
-    field: str = ""  # of its spec, which names refers_to
-
-
 class LeaderTerm(Struct, frozen=True, array_like=True):
     """The leader of a database from ``since`` (Unix time) on. ``pod`` is "" for a time without a leader."""
 
@@ -116,12 +104,8 @@ class Health(Struct):
     taken_at: float
     namespace: str = "kube-system"  # of Kube-OVN
     plane: ControlPlane = ControlPlane()
-    held_back: dict[str, set[str]] = field(
-        default_factory=dict
-    )  # a rejected Subnet -> waiting nodes and pods
     chassis: list[ChassisHealth] = field(default_factory=list)
     faults: list[Finding] = field(default_factory=list)
-    unready: list[UnreadyObject] = field(default_factory=list)
     checked: CheckResult = field(default_factory=CheckResult)
     entered_pods: set[str] = field(default_factory=set)  # those that the checks have looked into
     findings: list[Finding] = field(default_factory=list)
@@ -193,6 +177,9 @@ class Health(Struct):
         for item in uncompared(self.checked):
             if not item.is_error:  # those are in ``unread``
                 kinds_by_reason.setdefault(item.reason, []).append(item.kind)
+        for error in self.checked.errors:
+            if error.source == GATEWAYS and not error.is_error:
+                kinds_by_reason.setdefault(error.reason, []).append(NAT_GATEWAY)
         if reason := self.plane.translation.unchecked:
             kinds_by_reason.setdefault(reason, []).append("OVN_Southbound")
         return [(join(", ", dict.fromkeys(kinds)), reason) for reason, kinds in kinds_by_reason.items()]
@@ -290,12 +277,6 @@ class Health(Struct):
     def keep_nodes(self, nodes: Collection[str]) -> None:
         """Remove what concerns only other nodes."""
         self.faults = [fault for fault in self.faults if fault.facts.get("node", "") in ("", *nodes)]
-
-    def keep_subnet(self, subnet: str) -> None:
-        """Remove what concerns only other subnets."""
-        self.faults = [fault for fault in self.faults if fault.key != "subnet.full" or fault.object == subnet]
-        self.faults = [fault for fault in self.faults if fault.facts.get("subnet", subnet) == subnet]
-        self.unready = [item for item in self.unready if item.kind != "Subnet" or item.name == subnet]
 
     def sort(self) -> None:
         """Sort what parallel reads have added, so that the same state is always shown the same way."""

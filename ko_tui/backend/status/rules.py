@@ -18,7 +18,7 @@ from ko_tui.backend.network.control_plane.components import Unavailable
 from ko_tui.backend.network.control_plane.placement import OmitsNode
 from ko_tui.backend.network.control_plane.startup import PodFails
 from ko_tui.backend.network.difference import Difference
-from ko_tui.backend.status import object_rules, root_causes
+from ko_tui.backend.status import object_rules
 from ko_tui.backend.status.connections import TARGET_PHRASES, TargetCheck, describe_counts
 from ko_tui.backend.status.model import CHASSIS, PORTS, Health
 from ko_tui.i18n import tr
@@ -32,8 +32,6 @@ def _problem_findings(health: Health) -> Iterator[Finding]:
 RULES: tuple[Callable[[Health], Iterator[Finding]], ...] = (
     _problem_findings,
     object_rules.check_faults,
-    object_rules.check_unready_nat,
-    object_rules.check_unready_objects,
 )
 """Findings of the same severity keep this order, so causes come before their effects."""
 
@@ -60,7 +58,6 @@ _LAST = ("log.", "row.", "endpoint.", "version.", "growth.")
 def evaluate_health(health: Health) -> list[Finding]:
     """Return the findings of all rules, the most serious first."""
     findings = [finding for rule in RULES for finding in findings_of(rule, health)]
-    findings = findings_of(root_causes.with_root_causes, health, findings)
     return causes_first(without_repeated_crashes([*findings, *health.crashes]), _position)
 
 

@@ -26,7 +26,7 @@ from ko_tui.backend.model.nodes import (
     flow_count,
     ovs_pod_name,
 )
-from ko_tui.backend.model.object_subject import ObjectAudit, ObjectSubject
+from ko_tui.backend.model.object_subject import ObjectSubject
 from ko_tui.backend.model.pods import INSIDE_PODS, pod_links
 from ko_tui.backend.model.ports import all_bindings
 from ko_tui.backend.model.problem import Problem, Subject
@@ -44,9 +44,11 @@ from ko_tui.backend.network.control_plane.subject import (
 from ko_tui.backend.network.control_plane.summary import PLANE_SOURCES
 from ko_tui.backend.network.control_plane.unreached import Kubelets
 from ko_tui.backend.network.difference import Difference
+from ko_tui.backend.network.gateways.nat import GATEWAYS
 from ko_tui.backend.network.nodes.logs import NodeLogs
 from ko_tui.backend.network.nodes.registration import ChassisHost
 from ko_tui.backend.network.nodes.subject import NodeSubject
+from ko_tui.backend.network.object_checks import AUDITS, OBJECT_SOURCES, TOPOLOGY
 from ko_tui.backend.network.ports.row_differences import PortDifference
 from ko_tui.backend.network.ports.subject import Nic, Port, needs_port
 from ko_tui.backend.source import ForbiddenError, NotInSnapshotError, advice_for_inconclusive
@@ -54,13 +56,24 @@ from ko_tui.backend.status.model import CHASSIS, DRIFT, NODE_CONDITIONS, PORTS, 
 from ko_tui.i18n import tr
 
 _CONTROL_PLANE = (RaftCluster, Northd, Central, Components, NorthboundRows, Tables, Kubelets, RowBatch)
-_ALL_SUBJECTS = (*_CONTROL_PLANE, NodeLogs, NodeSubject, ChassisHost, Nic, Port, ObjectSubject, ObjectAudit)
+_ALL_SUBJECTS: tuple[type[Subject], ...] = (
+    *_CONTROL_PLANE,
+    NodeLogs,
+    NodeSubject,
+    ChassisHost,
+    Nic,
+    Port,
+    ObjectSubject,
+    *TOPOLOGY,
+    *AUDITS,
+)
 _PARTS = {
     "Chassis": CHASSIS,
     "Node": NODE_CONDITIONS,
     OPEN_VSWITCH: TUNNELS,
     INSIDE_PODS: INSIDE_PODS,
     **{source: source for source in (*PLANE_SOURCES, "logs")},
+    **OBJECT_SOURCES,
 }
 """The name in ``Health.unread`` by the source of a fact. Any other is PORTS."""
 
@@ -96,28 +109,32 @@ def check_scope(model: Model, nodes: Collection[str], subnet: str, *, packets: b
     with suppress(UnreadError):  # the checks of the nodes report it
         subjects += ChassisHost.all(model)
         subjects += (Port.named(port.name) for port in all_bindings(model).ports.values() if port.type)
-    parts = (Northd, Kubelets) if packets else _CONTROL_PLANE
-    for part in parts:
-        subjects += part.all(model)
     subjects += (NodeLogs(node, node) for node in nodes if not packets)
-    result = check_subjects(model, subjects)
+    types: Sequence[type[Subject]] = (
+        (Northd, Kubelets, *TOPOLOGY) if packets else (*_CONTROL_PLANE, *TOPOLOGY, *AUDITS)
+    )
+    result = check_subjects(model, subjects, types=types)
     return replace(
-        result, problems=[item for item in result.problems if not _is_elsewhere(item, nodes, subnet)]
+        result, problems=[item for item in result.problems if not _is_out_of_scope(item, nodes, subnet)]
     )
 
 
-def _is_elsewhere(problem: Problem, nodes: Collection[str], subnet: str) -> bool:
+def _is_out_of_scope(problem: Problem, nodes: Collection[str], subnet: str) -> bool:
     """Return whether a problem concerns only another node, or another subnet."""
+    subject = problem.subject
     if isinstance(problem, OmitsNode):
         return problem.node not in nodes
     if isinstance(problem, PortDifference):
         nic = problem.nic
         return nic.node not in nodes or (nic.kind != "node" and subnet not in ("", nic.switch))
-    return (
-        isinstance(problem, Difference)
-        and problem.owner.kind == "Subnet"
-        and subnet not in ("", problem.label)
-    )
+    if isinstance(problem, Difference):
+        return problem.owner.kind == "Subnet" and subnet not in ("", problem.label)
+    if not isinstance(subject, TOPOLOGY + AUDITS):
+        return False
+    kind = subject.owner.kind if subject.owner else ""
+    node = subject.name if kind == "Node" else subject.node
+    own = subject.name if kind == "Subnet" else problem.facts().get("subnet", subnet)
+    return node not in ("", *nodes) or subnet not in ("", own)
 
 
 def endpoints_in_scope(cluster: Cluster, nodes: Collection[str]) -> Sequence[Endpoint]:
@@ -140,7 +157,7 @@ def add_checked(model: Model, health: Health, result: CheckResult, nodes: Collec
     }
     for error in CheckResult(unread=others).errors:
         # The comparison reports the pods that may not be listed, and ``pods_not_read`` those that may not be entered.
-        is_reported = not error.is_error and error.source in ("Pod", INSIDE_PODS)
+        is_reported = not error.is_error and error.source in ("Pod", INSIDE_PODS, GATEWAYS)
         if not is_reported and error.node not in silent and error.source != CENTRAL:  # see ``Unreached``
             health.unread[_PARTS.get(error.source, PORTS)] = error.reason
 

@@ -136,7 +136,7 @@ def test_what_a_snapshot_lacks_is_unknown(monkeypatch: pytest.MonkeyPatch) -> No
     monkeypatch.setattr(SnapshotSource, "list", without_subnets)
     health = collect_health(changed_model())
     assert not health.findings and health.exit_code == 3 and status_result(health).severity == "unknown"
-    assert health.headline == "unknown: Kube-OVN objects, object states: It does not hold subnets."
+    assert health.headline == "unknown: Kube-OVN objects: It does not hold subnets."
     assert plain(health_lines(health, 80)[0]).startswith(" ? Unknown: Kube-OVN objects")
 
 

@@ -111,6 +111,10 @@ class PodWaits(Problem, frozen=True):
     def label(self) -> str:
         return self.pod
 
+    @property
+    def awaits_address(self) -> str:
+        return self.pod
+
     def merged_facts(self, group: Sequence[Self]) -> dict[str, object]:
         pods = join_first([problem.pod for problem in group], ", ")
         advice = N_("Find where their network setup stopped: ko-tui why {namespace}/{pod}")

@@ -63,6 +63,10 @@ class PodFails(ComponentProblem, frozen=True):
         return self.pod
 
     @property
+    def awaits_address(self) -> str:
+        return self.node if self.message == "no_node_address" else f"{self.namespace}/{self.pod}"
+
+    @property
     def group(self) -> Hashable:
         return type(self), self.name, self.failure, self.message
 

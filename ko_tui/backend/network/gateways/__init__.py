@@ -1,1 +1,1 @@
-"""Gateways and NAT rules."""
+"""The ways out of a subnet: routers, gateway nodes and pods, BFD and BGP."""

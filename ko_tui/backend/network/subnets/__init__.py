@@ -1,1 +1,1 @@
-"""Subnets and Vpcs."""
+"""Subnets and their addresses."""

@@ -23,16 +23,15 @@ from ko_tui.backend.network.control_plane.leaders import LabelOnDeadPod
 from ko_tui.backend.network.control_plane.placement import OmitsNode
 from ko_tui.backend.network.control_plane.subject import Central, Components
 from ko_tui.backend.network.control_plane.workloads import component_pods
-from ko_tui.backend.network.nodes.conditions import NoJoinPort, NoNetworkPlugin
+from ko_tui.backend.network.nodes.conditions import NoNetworkPlugin
 from ko_tui.backend.network.nodes.daemons import check_release
 from ko_tui.backend.network.nodes.registration import NoChassis
 from ko_tui.backend.network.nodes.subject import NodeSubject
 from ko_tui.backend.objects import KubeObject, Metadata
 from ko_tui.backend.snapshot.redaction.text import TextRedactor
 from ko_tui.backend.source import EVENTS, ApiUnavailableError, ForbiddenError, Listing, PodRef, Resource
-from ko_tui.backend.status.held_back import read_held_back
 from ko_tui.backend.status.installation import check_controller_log
-from ko_tui.backend.status.model import ChassisHealth, Health, UnreadyObject
+from ko_tui.backend.status.model import ChassisHealth, Health
 from ko_tui.ovn.explain.log_ending import log_ending
 from ko_tui.util.escaping import utc_time
 from tests.changed_rows import ChangedCluster
@@ -387,26 +386,6 @@ def test_taints_count_for_the_pinger_only_if_it_has_no_pod(broken: Broken, count
     for node in omit(broken, "kube-ovn-pinger", count, tolerations=[]):
         broken.changed.edit_object("Node", node, lambda item: item["spec"].update(taints=taints))
     assert len(omitted(broken)) == expected
-
-
-@pytest.mark.parametrize(("cidr", "cause"), [("172.18.0.0/16", "object.not_ready"), ("10.16.0.0/16", None)])
-def test_a_rejected_subnet_is_the_cause_for_nodes_inside_it(
-    broken: Broken, cidr: str, cause: str | None
-) -> None:
-    node = "kube-ovn-worker"
-
-    def reject(item: dict[str, Any]) -> None:
-        item["spec"]["cidrBlock"] = cidr
-        item["status"]["conditions"] = [{"type": "Validated", "status": "False"}]
-
-    broken.changed.edit_object("Subnet", "ovn-default", reject)
-    broken.changed.edit_object("Node", node, lambda item: item["metadata"].update(annotations={}))
-    findings = broken.findings(
-        NoJoinPort(NodeSubject.named(node)),
-        held_back=read_held_back(broken.session),
-        unready=[UnreadyObject("Subnet", "ovn-default")],
-    )
-    assert {finding.key: finding.facts.get("caused_by") for finding in findings}["node.no_port"] == cause
 
 
 UNKNOWN_FIELD = 'match "flags.tunnel_rx == 1": Syntax error at `flags.tunnel_rx\' expecting field name.'

@@ -9,6 +9,7 @@ from ko_tui.backend.finding import Severity
 from ko_tui.backend.model.path import PacketPath
 from ko_tui.backend.model.problem import Problem
 from ko_tui.backend.network.difference import Difference
+from ko_tui.backend.network.gateways.routes import DeadRoute
 from ko_tui.backend.network.ports.rows import Disabled
 from ko_tui.backend.network.subnets.rows.keys import PORT_GROUP
 from ko_tui.backend.writers.load_balancers import BALANCER
@@ -37,9 +38,11 @@ class RoutingDifference(Difference, frozen=True, kw_only=True):
         return self.row, self.router
 
     def explains(self, other: Problem) -> bool:
+        if isinstance(other, DeadRoute):
+            return self._cuts_off(other.hop)
         return isinstance(other, Disabled) and self.column == "enabled"
 
-    def cuts_off(self, hop: str) -> bool:
+    def _cuts_off(self, hop: str) -> bool:
         """Return whether it is in the link to a next hop. The network of a missing external port may not be known."""
         if self.networks:
             return self.case in _LINK_CASES and in_networks(hop, self.networks)

@@ -1,0 +1,151 @@
+"""Find routes and router policies that cannot work, although OVN matches the objects."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Iterator, Mapping, Sequence
+from typing import Self
+
+from ko_tui.backend.cluster.controller import controller_release
+from ko_tui.backend.cluster.static_routes import (
+    POD_GATEWAY_PRIORITY,
+    LoopingPolicy,
+    UnusedRoute,
+    looping_policies,
+    router_rows,
+    unused_routes,
+)
+from ko_tui.backend.model.facts import fact
+from ko_tui.backend.model.model import Model
+from ko_tui.backend.model.path import PacketPath
+from ko_tui.backend.model.problem import Problem, Subject
+from ko_tui.backend.model.releases import is_recorded
+from ko_tui.i18n import N_, tr
+from ko_tui.ovn.object_ref import ObjectRef
+from ko_tui.ovn.ovsdb.rows import many
+from ko_tui.ovn.verdict import Verdict
+
+ROUTES = N_("routes")
+_UNUSED_ROUTE_TEXTS = {
+    "network": N_("{prefix} → {hop}: no network of the router contains the next hop"),
+    "policy": N_("policy {prefix} → {hop}: no network of the router contains the next hop"),
+    "switch": N_("{prefix} → {hop}: the router's port to the next hop is not attached to a switch"),
+    "transit": N_("{prefix} → {hop}: learned by ovn-ic, and its transit switch is gone"),
+}
+
+
+class LogicalRouter(Subject, frozen=True):
+    """The router of the Vpc with the same name."""
+
+    @classmethod
+    def all(cls, model: Model) -> Iterable[Self]:
+        return [cls(name, "") for name in _row_counts(model)]
+
+    @property
+    def owner(self) -> ObjectRef:
+        return ObjectRef("Vpc", self.name)
+
+
+class DeadRoute(Problem, frozen=True):
+    key = "route.unused"
+    title = N_("Router {name} does not use a route")
+    many = N_("{count} routes are not used")
+    evidence = "{seen}"
+    effect = N_("Packets take another route, or are dropped.")
+    advice = N_("Correct its next hop: kubectl edit vpc {name}")
+    prefix: str
+    hop: str
+    seen: str
+
+    @property
+    def label(self) -> str:
+        return f"{self.subject.name} {self.prefix}"
+
+
+class DeadTransitRoute(DeadRoute, frozen=True):
+    advice = N_(
+        "Check that ovn-ic is running. If the interconnection was removed, delete its routes. To list them: kubectl "
+        "ko nbctl lr-route-list {name}"
+    )
+
+
+class OwnHop(Problem, frozen=True):
+    key = "route.own_hop"
+    verdict = Verdict.DROPPED
+    title = N_("A policy of router {name} has the router's own address as its next hop")
+    many = N_("{count} router policies have their router's own address as the next hop")
+    evidence = N_("policy {match} → {hop}")
+    effect = N_("The packets that match it are lost.")
+    advice = DeadRoute.advice
+    match: str
+    hop: str
+    priority: int
+
+    @property
+    def label(self) -> str:
+        return f"{self.subject.name} {self.match}"
+
+    def affects(self, path: PacketPath) -> bool:
+        return path.reroute == (self.priority, self.match)
+
+
+class OwnHopOfPod(OwnHop, frozen=True):
+    advice = N_(
+        "Set external-gw-addr in ConfigMap ovn-external-gw-config, or the pod's annotation north_gateway, to the "
+        "physical gateway. Then recreate the pod."
+    )
+
+
+class EmptyRouter(Problem, frozen=True):
+    key = "router.policies"
+    title = N_("Router {name} lacks policies or routes")
+    evidence = N_("{policies} policies, {routes} routes")
+    effect = N_("Pods cannot reach nodes or external addresses.")
+    advice = N_(
+        "Restart kube-ovn-controller, which writes them: kubectl rollout restart -n {namespace} deployment "
+        "kube-ovn-controller"
+    )
+    policies: int
+    routes: int
+
+
+@fact(ROUTES)
+def _row_counts(model: Model) -> Mapping[str, tuple[int, int]]:
+    """Return the numbers of policies and of routes, by router."""
+    rows = router_rows(model.cluster)
+    return {row["name"]: (len(many(row["policies"])), len(many(row["static_routes"]))) for row in rows}
+
+
+@fact(ROUTES)
+def _faulty_routes(model: Model) -> Sequence[UnusedRoute | LoopingPolicy]:
+    return [*unused_routes(model.cluster), *looping_policies(model.cluster)]
+
+
+@fact(ROUTES)
+def _release(model: Model) -> tuple[int, int] | None:
+    return controller_release(model.cluster)
+
+
+@LogicalRouter.check
+def check_next_hops(model: Model, router: LogicalRouter) -> Iterator[Problem]:
+    """Check that the router can reach the next hop of each route and policy."""
+    for route in (route for route in _faulty_routes(model) if route.router == router.name):
+        if isinstance(route, LoopingPolicy):
+            loop = OwnHopOfPod if route.priority == POD_GATEWAY_PRIORITY else OwnHop
+            yield loop(router, route.match, route.hop, route.priority)
+        elif route.key == DeadRoute.key:
+            seen = tr(_UNUSED_ROUTE_TEXTS[route.why], prefix=route.prefix, hop=route.hop)
+            variant = DeadTransitRoute if route.why == "transit" else DeadRoute
+            yield variant(router, route.prefix, route.hop, seen)
+
+
+@LogicalRouter.check
+def check_default_router(model: Model, router: LogicalRouter) -> Iterator[Problem]:
+    """Check that the default router has policies and routes. For a recorded release, each row is compared."""
+    counts = _row_counts(model).get(router.name)
+    if (
+        counts
+        and 0 in counts
+        and router.name == model.flags.cluster_router
+        and not is_recorded(_release(model))
+    ):
+        yield EmptyRouter(router, *counts)

@@ -1,0 +1,73 @@
+"""Find references to objects that do not exist."""
+
+from __future__ import annotations
+
+from collections.abc import Hashable, Iterator
+
+from ko_tui.backend.kinds.base import TypedObject
+from ko_tui.backend.kinds.pods import Pod
+from ko_tui.backend.kinds.registry import KINDS
+from ko_tui.backend.model.ages import is_established
+from ko_tui.backend.model.model import Model
+from ko_tui.backend.model.object_subject import ObjectSubject
+from ko_tui.backend.model.problem import Problem
+from ko_tui.backend.model.unread import UnreadError
+from ko_tui.backend.network.objects.links import all_targets, broken_link, is_missing, referrers
+from ko_tui.backend.network.objects.readiness import is_unready
+from ko_tui.backend.network.objects.subject import OBJECT_DELAY, ObjectProblem, Outlier, needs_network
+from ko_tui.i18n import N_, tr
+
+_ADVICE = {
+    ("Namespace", "Subnet"): N_(
+        "Create Subnet {refers_to}, or remove the annotation, which kube-ovn-controller then writes again: {command}"
+    ),
+    ("Pod", "Subnet"): N_("Create Subnet {refers_to}, or recreate the pod without this annotation."),
+    ("Pod", "NetworkAttachmentDefinition"): N_(
+        "Create NetworkAttachmentDefinition {refers_to}, or remove it from the pod's template."
+    ),
+}
+
+
+class BrokenReference(ObjectProblem, frozen=True):
+    key = "object.reference"
+    delay = OBJECT_DELAY
+    verb = "edit"
+    title = N_("{kind} {name} refers to {target} {refers_to}, which does not exist")
+    many = N_("{count} objects of kind {kind} refer to a missing {target}")
+    evidence = N_("{field} refers to {refers_to}")
+    effect = "{loss}"
+    advice = "{fix}"
+    field: str
+    target: str
+    refers_to: str
+    loss: str
+
+    @property
+    def group(self) -> Hashable:
+        return self.key, self.subject.kind, self.target
+
+    def facts(self) -> dict[str, object]:
+        facts = super().facts()
+        usual = N_("Create {target} {refers_to}, or correct the reference: {command}")
+        return facts | {"fix": tr(_ADVICE.get((self.subject.kind, self.target), usual), **facts)}
+
+
+@Outlier.search
+def _with_missing_targets(model: Model) -> Iterator[Outlier]:
+    for kind in (kind for kind in KINDS.values() if kind.references):
+        try:
+            for target in all_targets(model, kind):
+                if is_missing(model, *target):
+                    yield from (Outlier.named(kind, key) for key in referrers(model, kind, *target))
+        except UnreadError as error:
+            yield Outlier("", "", error.source)
+
+
+@Outlier.check_kinds(*KINDS.values())
+def check_references(model: Model, subject: ObjectSubject, item: TypedObject) -> Iterator[Problem]:
+    """Check that the objects exist that an object refers to. For one that is not ready, that problem names them."""
+    if not is_established(model, item) or is_unready(model, item):
+        return
+    if (not isinstance(item, Pod) or needs_network(item)) and (link := broken_link(model, item)):
+        field = link.field if link.reference.is_annotation else f"spec.{link.field}"
+        yield BrokenReference(subject, field, link.kind, link.name, tr(link.reference.effect))
