@@ -80,10 +80,9 @@ def test_status_and_the_map_name_each(cluster: Session) -> None:
         assert any(cause in one.title for entry in entries if entry.name == place for one in entry.problems)
 
 
-def test_a_route_behind_a_missing_port_is_no_second_finding(tmp_path: Path) -> None:
+def test_a_route_behind_a_missing_port_is_its_consequence(tmp_path: Path) -> None:
     commands = "lr-route-add ovn-cluster 198.51.100.0/28 10.17.0.9 -- lsp-del dhcp-net-ovn-cluster"
     with model_with(Fault(commands=commands), tmp_path) as session:
         health = collect_health(session)
-    assert "route.unused" in {problem.key for problem in health.checked.problems}
-    keys = {finding.key for finding in health.findings}
-    assert "drift.subnet" in keys and "route.unused" not in keys
+    (route,) = (finding for finding in health.findings if finding.key == "route.unused")
+    assert route.facts["caused_by"] == "drift.subnet"

@@ -75,7 +75,7 @@ def gateway_finding(
     """
     result = check_subjects(model, subjects)
     finding = (
-        deciding_finding(result.problems, replace(_path(trace, model), **details))
+        deciding_finding(result.problems, replace(packet_path(trace, model), **details))
         if result.problems
         else None
     )

@@ -321,10 +321,7 @@ def _first_causes(model: Model, result: CheckResult) -> dict[Problem, Problem]:
     """Return the first cause of each problem that one of its subject, or of a dependency, explains."""
     direct: dict[Problem, Problem] = {}
     shared = [subject for subject in result.by_subject if subject.is_shared]
-    related: dict[str, list[Problem]] = defaultdict(list)
-    for cause in result.problems:
-        for name in cause.related:
-            related[name].append(cause)
+    related = _by_related_name(result.problems)
     shared_problems = [problem for problem in result.problems if problem.is_shared]
     of_node: dict[str, list[Problem]] = {}  # a shared subject runs on nodes, but does not have them checked
     for problem in result.problems:
@@ -352,6 +349,14 @@ def _first_causes(model: Model, result: CheckResult) -> dict[Problem, Problem]:
                     direct[problem] = cause
                     break
     return {problem: _root(direct, problem) for problem in direct}
+
+
+def _by_related_name(problems: Iterable[Problem]) -> defaultdict[str, list[Problem]]:
+    related = defaultdict(list)
+    for problem in problems:
+        for name in problem.related:
+            related[name].append(problem)
+    return related
 
 
 def _root(causes: Mapping[Problem, Problem], problem: Problem) -> Problem:

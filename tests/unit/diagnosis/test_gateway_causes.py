@@ -135,7 +135,7 @@ def test_a_subnet_on_its_former_router_explains_its_shared_address(real: Changed
         "Port_Binding",
         'logical_port="b1.tenant-b"',
         mac="02:00:00:00:00:77 10.60.0.1",
-        port_security=["set", []],
+        logical_port="other",
     )
     findings = collect_health(real.session, deep=False).findings
     (finding,) = (item for item in findings if item.key == "drift.former_router")
