@@ -15,6 +15,7 @@ BROKEN = """
     subnet-new-egress-gateway-and-nat subnet-new-gateway-outside subnet-new-missing-vpc subnet-new-node-network
     subnet-new-overlap subnet-to-central-no-node underlay-new-missing-vlan vip-address-taken vlan-id-taken
     vpc-delete-in-use vpc-external-missing vpc-new-for-waiting-subnet new-physical-network
+    attachment-delete provider-network-delete
 """
 
 

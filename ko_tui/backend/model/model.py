@@ -64,8 +64,9 @@ class _IndexContents:
         self.index = index
         self.values: dict[Hashable, tuple[Any] | dict[Any, int]] = {}
         for item in items:
-            for key, value in dict.fromkeys(index.entries(item)):
-                self._count(key, value, 1)
+            if entries := index.entries(item):
+                for key, value in dict.fromkeys(entries):
+                    self._count(key, value, 1)
 
     def _count(self, key: Hashable, value: Any, change: int) -> None:
         if type(value) is str:
@@ -76,9 +77,10 @@ class _IndexContents:
             return
         if isinstance(counts, tuple):
             counts = self.values[key] = dict.fromkeys(counts, 1)
-        counts[value] = counts.get(value, 0) + change
-        if not counts[value]:
-            del counts[value]
+        if count := counts.get(value, 0) + change:
+            counts[value] = count
+            return
+        del counts[value]
         if not counts:
             del self.values[key]
 

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from collections import defaultdict
 from collections.abc import Callable, Hashable, Iterable, Iterator, Sequence
-from contextlib import suppress
 from functools import partial
 from math import inf
 from typing import Any, Self
@@ -19,10 +18,8 @@ from ko_tui.backend.model.unread import UnreadError
 from ko_tui.ovn.object_ref import ObjectRef
 
 ObjectCheck = Callable[[Model, "ObjectSubject", ObjectT], Iterable[Problem]]
-Dependencies = Callable[[Model, ObjectT], Iterable[Subject]]
 
 _CHECKS: dict[tuple[type, str], list[Check[Any]]] = defaultdict(list)
-_DEPENDENCIES: dict[str, list[Dependencies[Any]]] = defaultdict(list)
 
 
 class ObjectSubject(Subject, frozen=True):
@@ -87,12 +84,6 @@ class ObjectSubject(Subject, frozen=True):
         """Return the object; None if it does not exist."""
         return model.object(KINDS[self.kind], self.name)
 
-    def depends_on(self, model: Model) -> Iterator[Subject]:
-        for function in _DEPENDENCIES.get(self.kind, ()):
-            with suppress(UnreadError):  # its checks report that
-                if item := self.read(model):
-                    yield from function(model, item)
-
     def age(self, model: Model) -> float:
         item = self.read(model)
         created_at = item.metadata.creation_timestamp if item else ""
@@ -103,16 +94,5 @@ class ObjectAudit(ObjectSubject, frozen=True):
     """An object, for the checks that read whole kinds, logs or events. No trace runs them."""
 
     def depends_on(self, model: Model) -> Iterator[Subject]:
-        if (ObjectSubject, self.kind) in _CHECKS or self.kind in _DEPENDENCIES:
+        if (ObjectSubject, self.kind) in _CHECKS:
             yield ObjectSubject(self.name, self.node, self.kind)
-
-
-def dependencies_of(*kinds: type[ObjectT]) -> Callable[[Dependencies[ObjectT]], Dependencies[ObjectT]]:
-    """Register a function that returns subjects that an object depends on."""
-
-    def register(function: Dependencies[ObjectT]) -> Dependencies[ObjectT]:
-        for kind in kinds:
-            _DEPENDENCIES[kind.kind].append(function)
-        return function
-
-    return register

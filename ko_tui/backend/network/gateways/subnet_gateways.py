@@ -10,7 +10,7 @@ from ko_tui.backend.model.ages import is_being_applied
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.object_subject import ObjectSubject
 from ko_tui.backend.model.path import PacketPath
-from ko_tui.backend.model.problem import Problem, Subject
+from ko_tui.backend.model.problem import Problem
 from ko_tui.backend.network.objects.subject import ObjectProblem
 from ko_tui.i18n import N_, tr
 from ko_tui.ovn.verdict import Verdict
@@ -18,9 +18,6 @@ from ko_tui.ovn.verdict import Verdict
 
 class SubnetGateway(ObjectSubject, frozen=True):
     """A Subnet, for the packets that leave the cluster from it."""
-
-    def depends_on(self, model: Model) -> Iterator[Subject]:
-        yield from ()
 
 
 class NoGatewayNode(ObjectProblem, frozen=True):

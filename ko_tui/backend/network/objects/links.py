@@ -6,7 +6,7 @@ nodes that a ProviderNetwork excludes, and the attachment in a Subnet's provider
 
 from __future__ import annotations
 
-from collections.abc import Collection, Hashable, Iterator, Sequence
+from collections.abc import Collection, Hashable, Iterable, Iterator, Sequence
 from functools import lru_cache
 from typing import Any, NamedTuple
 
@@ -29,29 +29,31 @@ class ObjectLink(NamedTuple):
     reference: ReferenceField
 
 
-def links_of(item: TypedObject) -> Iterator[ObjectLink]:
-    """Yield the objects that an object refers to, whether or not they exist."""
-    for reference in item.references:
-        for field, name in _targets(reference, item):
-            yield ObjectLink(reference.target, name, field, reference)
-
-
-def _targets(reference: ReferenceField, item: TypedObject) -> list[tuple[str, str]]:
-    field = reference.field
-    if not reference.is_annotation:
-        return [(field, name) for name in _spec_values(item.raw.spec, field, reference.when)]
-    annotations = item.metadata.annotations
-    if field in NETWORK_ANNOTATIONS:
-        networks = parse_attachments(Pod(item.raw), field) if field in annotations else None
-        return [(field, f"{namespace}/{name}") for namespace, name in networks or ()]
-    keys = keys_with_suffix(tuple(annotations), field)
-    return [(key, name) for key in keys for name in map(str.strip, annotations[key].split(",")) if name]
+def links_of(item: TypedObject) -> list[ObjectLink]:
+    """Return the objects that an object refers to, whether or not they exist."""
+    return [
+        ObjectLink(reference.target, name, field, reference)
+        for reference, field in _fields(item.kind, tuple(item.annotations))
+        for name in _names(item, reference, field)
+    ]
 
 
 @lru_cache(maxsize=1024)
-def keys_with_suffix(keys: tuple[str, ...], suffix: str) -> Sequence[str]:
-    """Return the annotations with a suffix. Most pods have the same keys."""
-    return [key for key in keys if key.endswith(suffix)]
+def _fields(kind: str, annotations: tuple[str, ...]) -> Sequence[tuple[ReferenceField, str]]:
+    """Return the fields and annotations that have references. Most pods have the same annotations."""
+    fields = []
+    for reference in KINDS[kind].references:
+        names = annotations if reference.is_annotation else (reference.field,)
+        fields += [(reference, name) for name in names if name.endswith(reference.field)]
+    return fields
+
+
+def _names(item: TypedObject, reference: ReferenceField, field: str) -> Iterable[str]:
+    if not reference.is_annotation:
+        return _spec_values(item.raw.spec, field, reference.when)
+    if reference.field in NETWORK_ANNOTATIONS:
+        return map("/".join, parse_attachments(Pod(item.raw), reference.field) or ())
+    return filter(None, map(str.strip, item.annotations[field].split(",")))
 
 
 def _spec_values(fields: Any, path: str, when: Sequence[str]) -> list[str]:
@@ -69,10 +71,11 @@ def _spec_values(fields: Any, path: str, when: Sequence[str]) -> list[str]:
 
 def _entries(item: TypedObject) -> Iterator[tuple[Hashable, Any]]:
     """Yield an object under each of its targets, and these under None."""
-    for link in links_of(item):
-        target = link.kind, link.name
-        yield target, item.key
-        yield None, target
+    for reference, field in _fields(item.kind, tuple(item.metadata.annotations)):
+        for name in _names(item, reference, field):
+            target = reference.target, name
+            yield target, item.key
+            yield None, target
 
 
 _INDEXES = {kind: Index(name, _entries) for name, kind in KINDS.items() if kind.references}

@@ -54,9 +54,6 @@ class Outlier(ObjectSubject, frozen=True):
             except UnreadError as error:
                 yield cls("", "", error.source)
 
-    def depends_on(self, model: Model) -> Iterator[Subject]:
-        yield from ()
-
 
 class ObjectProblem(Problem, frozen=True):
     """A problem of an object. Its texts also have {kind}, and with a ``verb`` that kubectl {command}."""

@@ -105,6 +105,7 @@ def layout_of(model: Model, subnet: str) -> SubnetLayout | None:
     return next(iter(model.lookup(_LAYOUTS, subnet)), None)
 
 
+@derived
 def claims_in(model: Model, shard: int) -> list[Claim]:
     """Return the Vips, EIPs and IP objects with an address in a shard, in a fixed order."""
     return [claim for index in _CLAIMS for claim in sorted(model.lookup(index, shard), key=attrgetter("key"))]

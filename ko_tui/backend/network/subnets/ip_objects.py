@@ -2,7 +2,8 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterable, Iterator
+from collections.abc import Collection, Iterable, Iterator, Sequence
+from functools import lru_cache
 from itertools import chain
 from sys import intern
 
@@ -15,7 +16,7 @@ from ko_tui.backend.model.facts import derived
 from ko_tui.backend.model.model import Index, Model
 from ko_tui.backend.model.object_subject import ObjectSubject
 from ko_tui.backend.model.problem import Problem
-from ko_tui.backend.network.objects.links import is_missing, keys_with_suffix
+from ko_tui.backend.network.objects.links import is_missing
 from ko_tui.backend.network.objects.subject import OBJECT_DELAY, ObjectProblem, Outlier, needs_network
 from ko_tui.backend.network.subnets.claims import RESERVED_LABEL, SHARDS, Claim, claims_in, shards_of
 from ko_tui.i18n import N_, tr
@@ -55,10 +56,15 @@ def _allocations(pod: Pod) -> Iterator[Claim]:
     annotations = pod.annotations
     key = intern(pod.key)
     user = (_vm_of(pod) or key) if needs_network(pod) else ""
-    for allocated in keys_with_suffix(tuple(annotations), ".kubernetes.io/allocated"):
-        prefix = allocated.removesuffix("allocated")
-        if annotations[allocated] == "true" and (addresses := annotations.get(f"{prefix}ip_address")):
-            yield Claim("Pod", key, annotations.get(f"{prefix}logical_switch", ""), addresses, user)
+    for allocated, subnet, address in _nic_annotations(tuple(annotations)):
+        if annotations[allocated] == "true" and (addresses := annotations.get(address)):
+            yield Claim("Pod", key, annotations.get(subnet, ""), addresses, user)
+
+
+@lru_cache(maxsize=1024)
+def _nic_annotations(keys: tuple[str, ...]) -> Sequence[tuple[str, str, str]]:
+    prefixes = (key.removesuffix("allocated") for key in keys if key.endswith(".kubernetes.io/allocated"))
+    return [(f"{prefix}allocated", f"{prefix}logical_switch", f"{prefix}ip_address") for prefix in prefixes]
 
 
 def _vm_of(pod: Pod) -> str:
