@@ -63,7 +63,7 @@ def _worst(trace: TracedPacket, model: Model, *, is_in_flows: bool) -> Finding |
     if not problems:
         return None
     problems.sort(key=lambda problem: (problem in result.causes, problem.subject.node != trace.source.node))
-    return deciding_finding(problems, _path(trace, model))
+    return deciding_finding(problems, packet_path(trace, model))
 
 
 def gateway_finding(
@@ -75,7 +75,7 @@ def gateway_finding(
     """
     result = check_subjects(model, subjects)
     finding = (
-        deciding_finding(result.problems, replace(_path(trace, model), **details))
+        deciding_finding(result.problems, replace(packet_path(trace, model), **details))
         if result.problems
         else None
     )
@@ -151,7 +151,8 @@ def _router_port(trace: TracedPacket) -> str:
     return stage.block.outport if stage.block.pipeline == "egress" else stage.block.inport
 
 
-def _path(trace: TracedPacket, model: Model) -> PacketPath:
+def packet_path(trace: TracedPacket, model: Model) -> PacketPath:
+    """Return where the flows take a packet."""
     nodes = nodes_passed(trace, model)
     receiver = next(iter(trace.outputs), "")
     is_overlay = receiver in known_bindings(model).ports and not known_bindings(model).localnet_of(receiver)

@@ -11,13 +11,15 @@ from ko_tui.backend.cluster.members import describe_unreached
 from ko_tui.backend.crashes import (
     Crash,
 )
-from ko_tui.backend.drift.difference import Drift
-from ko_tui.backend.finding import RANK, Finding, Severity, is_consequence
+from ko_tui.backend.finding import RANK, Finding, Severity, is_consequence, make_finding
 from ko_tui.backend.model.checks import CheckResult
+from ko_tui.backend.model.findings import join_first
 from ko_tui.backend.model.nodes import CONNECTED
 from ko_tui.backend.model.problem import Problem
+from ko_tui.backend.model.row_subjects import uncompared
 from ko_tui.backend.network.control_plane.summary import ControlPlane
 from ko_tui.backend.network.control_plane.translation import Untranslated
+from ko_tui.backend.network.difference import Difference, differences_in
 from ko_tui.backend.network.gateways.nat import GATEWAYS
 from ko_tui.backend.network.gateways.pods import NAT_GATEWAY
 from ko_tui.backend.network.nodes.conditions import NotReady
@@ -104,8 +106,6 @@ class Health(Struct):
     plane: ControlPlane = ControlPlane()
     chassis: list[ChassisHealth] = field(default_factory=list)
     faults: list[Finding] = field(default_factory=list)
-    drift: Drift = Drift()
-    drift_findings: list[Finding] = field(default_factory=list)
     checked: CheckResult = field(default_factory=CheckResult)
     entered_pods: set[str] = field(default_factory=set)  # those that the checks have looked into
     findings: list[Finding] = field(default_factory=list)
@@ -131,6 +131,10 @@ class Health(Struct):
             for problem in self.checked.problems
             if isinstance(problem, NotReady)
         }
+
+    @property
+    def differences(self) -> list[Difference]:
+        return differences_in(self.checked.problems)
 
     @property
     def node_problems(self) -> list[Problem]:
@@ -169,7 +173,7 @@ class Health(Struct):
     def not_checked(self) -> list[tuple[str, str]]:
         """The kinds that were not compared with their rows, joined for each distinct reason, with that reason."""
         kinds_by_reason: dict[str, list[str]] = {}
-        for item in self.drift.unchecked:
+        for item in uncompared(self.checked):
             if not item.is_error:  # those are in ``unread``
                 kinds_by_reason.setdefault(item.reason, []).append(item.kind)
         for error in self.checked.errors:
@@ -182,11 +186,39 @@ class Health(Struct):
     @property
     def in_progress(self) -> list[str]:
         """The objects whose rows kube-ovn-controller or ovn-northd may still be writing, each with its kind."""
-        owners = (difference.owner for difference in self.drift.in_progress)
+        owners = (
+            difference.owner for difference in differences_in((*self.checked.passing, *self.checked.expected))
+        )
         overdue = {problem.label for problem in self.checked.problems if isinstance(problem, Untranslated)}
         return [
             *dict.fromkeys(f"{owner.kind} {owner.path}" for owner in owners),
             *sorted(set(self.plane.translation.differing) - overdue),
+        ]
+
+    @property
+    def comparison_notes(self) -> list[Finding]:
+        """What was not compared, and what is in progress. Neither changes the verdict."""
+        notes = [
+            make_finding("comparison.unchecked", kinds=kinds, reason=reason)
+            for kinds, reason in self.not_checked
+        ]
+        if objects := self.in_progress:
+            notes.append(
+                make_finding(
+                    "comparison.in_progress",
+                    count=len(objects),
+                    objects=objects,
+                    seen=join_first(objects, ", "),
+                )
+            )
+        return notes
+
+    @property
+    def empty_services(self) -> list[str]:
+        """The names of the Services without endpoints that have no finding of their own."""
+        lost = {fault.object for fault in self.faults if fault.key == "service.lost_endpoints"}
+        return [
+            fault.object for fault in self.faults if fault.key == "service.empty" and fault.object not in lost
         ]
 
     @property

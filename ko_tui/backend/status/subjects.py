@@ -3,8 +3,8 @@
 from __future__ import annotations
 
 import threading
-from collections.abc import Collection, Iterable, Iterator, Sequence
-from contextlib import contextmanager, suppress
+from collections.abc import Callable, Collection, Iterable, Iterator, Sequence
+from contextlib import closing, contextmanager, suppress
 from math import inf
 
 from msgspec.structs import replace
@@ -15,7 +15,7 @@ from ko_tui.backend.cluster.lookup import endpoints_on
 from ko_tui.backend.cluster.pods import CENTRAL
 from ko_tui.backend.model.budget import Budget, has_own_netns
 from ko_tui.backend.model.checks import CheckResult, check_all, check_subjects
-from ko_tui.backend.model.model import Model
+from ko_tui.backend.model.model import NORTHBOUND, Model
 from ko_tui.backend.model.nodes import (
     OPEN_VSWITCH,
     NoResponse,
@@ -30,6 +30,7 @@ from ko_tui.backend.model.object_subject import ObjectSubject
 from ko_tui.backend.model.pods import INSIDE_PODS, pod_links
 from ko_tui.backend.model.ports import all_bindings
 from ko_tui.backend.model.problem import Problem, Subject
+from ko_tui.backend.model.row_subjects import RowBatch, RowSubject, uncompared
 from ko_tui.backend.model.unread import UnreadError
 from ko_tui.backend.network.control_plane.placement import OmitsNode
 from ko_tui.backend.network.control_plane.subject import (
@@ -42,18 +43,20 @@ from ko_tui.backend.network.control_plane.subject import (
 )
 from ko_tui.backend.network.control_plane.summary import PLANE_SOURCES
 from ko_tui.backend.network.control_plane.unreached import Kubelets
+from ko_tui.backend.network.difference import Difference
 from ko_tui.backend.network.gateways.nat import GATEWAYS
 from ko_tui.backend.network.nodes.logs import NodeLogs
 from ko_tui.backend.network.nodes.registration import ChassisHost
 from ko_tui.backend.network.nodes.subject import NodeSubject
 from ko_tui.backend.network.object_checks import AUDITS, OBJECT_SOURCES, TOPOLOGY
+from ko_tui.backend.network.ports.row_differences import PortDifference
 from ko_tui.backend.network.ports.subject import Nic, Port, needs_port
 from ko_tui.backend.network.services import health_check_sources, load_balancer_pods, lost_endpoints  # noqa: F401
 from ko_tui.backend.source import ForbiddenError, NotInSnapshotError, advice_for_inconclusive
-from ko_tui.backend.status.model import CHASSIS, NODE_CONDITIONS, PORTS, TUNNELS, ChassisHealth, Health
+from ko_tui.backend.status.model import CHASSIS, DRIFT, NODE_CONDITIONS, PORTS, TUNNELS, ChassisHealth, Health
 from ko_tui.i18n import tr
 
-_CONTROL_PLANE = (RaftCluster, Northd, Central, Components, NorthboundRows, Tables, Kubelets)
+_CONTROL_PLANE = (RaftCluster, Northd, Central, Components, NorthboundRows, Tables, Kubelets, RowBatch)
 _ALL_SUBJECTS: tuple[type[Subject], ...] = (
     *_CONTROL_PLANE,
     NodeLogs,
@@ -77,22 +80,28 @@ _PARTS = {
 
 
 @contextmanager
-def status_model(cluster: Cluster, *, is_repeated: bool) -> Iterator[Model]:
+def status_model(
+    cluster: Cluster, *, is_repeated: bool, update: Callable[[Model], None] = Model.update
+) -> Iterator[Model]:
     """Provide a current model of the whole cluster. A repeated status updates its last one, one thread at a time."""
     if not is_repeated:
-        yield Model(cluster, budget=Budget())
+        with closing(Model(cluster, budget=Budget())) as model:  # the traces that follow need the memory
+            yield model
         return
     with cluster.cache.get("status lock", threading.Lock, max_age=inf).value:
         model = cluster.cache.get("status model", lambda: Model(cluster, budget=Budget()), max_age=inf).value
         cluster.cache.forget("status model")  # an update that fails leaves none
         model.cluster = cluster
-        model.update()
+        update(model)
         yield model
         cluster.cache.put("status model", model)
 
 
 def check_scope(model: Model, nodes: Collection[str], subnet: str, *, packets: bool = False) -> CheckResult:
-    """Check some ``nodes`` with their NICs, or only those in a ``subnet``; without nodes, everything."""
+    """Check some ``nodes`` with their NICs, or only those in a ``subnet``; without nodes, everything.
+
+    ``packets`` leaves out the northbound rows of some nodes.
+    """
     if not nodes:
         return check_all(model, *_ALL_SUBJECTS)
     endpoints = endpoints_in_scope(model.cluster, nodes)
@@ -116,6 +125,11 @@ def _is_out_of_scope(problem: Problem, nodes: Collection[str], subnet: str) -> b
     subject = problem.subject
     if isinstance(problem, OmitsNode):
         return problem.node not in nodes
+    if isinstance(problem, PortDifference):
+        nic = problem.nic
+        return nic.node not in nodes or (nic.kind != "node" and subnet not in ("", nic.switch))
+    if isinstance(problem, Difference):
+        return problem.owner.kind == "Subnet" and subnet not in ("", problem.label)
     if not isinstance(subject, TOPOLOGY + AUDITS):
         return False
     kind = subject.owner.kind if subject.owner else ""
@@ -138,11 +152,24 @@ def add_checked(model: Model, health: Health, result: CheckResult, nodes: Collec
     with suppress(UnreadError):  # it is among the errors of the result
         health.chassis = [_chassis_row(model, node) for node in nodes or all_node_names(model)]
     silent = {chassis.node for chassis in health.chassis if chassis.problem}
-    for error in result.errors:
+    health.unread |= unread_rows(result)
+    others = {
+        subject: errors for subject, errors in result.unread.items() if not isinstance(subject, RowSubject)
+    }
+    for error in CheckResult(unread=others).errors:
         # The comparison reports the pods that may not be listed, and ``pods_not_read`` those that may not be entered.
         is_reported = not error.is_error and error.source in ("Pod", INSIDE_PODS, GATEWAYS)
         if not is_reported and error.node not in silent and error.source != CENTRAL:  # see ``Unreached``
             health.unread[_PARTS.get(error.source, PORTS)] = error.reason
+
+
+def unread_rows(result: CheckResult) -> dict[str, str]:
+    """Return the entries of ``Health.unread`` for the checks of northbound rows."""
+    return {
+        DRIFT if item.kind == NORTHBOUND else item.kind: item.reason
+        for item in uncompared(result)
+        if item.is_error
+    }
 
 
 def add_entered_pods(model: Model, health: Health, endpoints: Iterable[Endpoint]) -> None:

@@ -18,7 +18,6 @@ from ko_tui.backend.cluster.pod_events import needs_address
 from ko_tui.backend.cluster.services import host_of
 from ko_tui.backend.database_log.files import LargeLog, NoHistory
 from ko_tui.backend.database_log.log import read_database_log
-from ko_tui.backend.drift.progress import last_change
 from ko_tui.backend.guard.modes import STRICT
 from ko_tui.backend.kinds.pods import Pod
 from ko_tui.backend.kinds.services import EndpointSlice, Service
@@ -28,6 +27,7 @@ from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.object_subject import ObjectAudit, ObjectSubject
 from ko_tui.backend.model.ports import binding
 from ko_tui.backend.model.problem import Problem
+from ko_tui.backend.network.difference import last_change
 from ko_tui.backend.network.ports.subject import needs_port
 from ko_tui.backend.network.services.backends import TRIGGERED_AT, backends_in, slices_of
 from ko_tui.backend.network.services.endpoints import NoEndpoints
