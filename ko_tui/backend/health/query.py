@@ -186,7 +186,6 @@ def status_result(health: Health, *, saved_at: str = "", cluster_label: str = ""
         pods_not_read=health.pods_not_read,
         connections=health.connections,
         faults=[
-            *health.faults,
             *(
                 finding_of(problem, health.namespace)
                 for problem in health.checked.problems

@@ -1,36 +1,22 @@
-"""Assign what the checks, the status and the comparison show to endpoints.
-
-A fault of a Service applies to each endpoint there if texts/checks.toml has the key ``network.KEY``.
-"""
+"""Assign what the checks, the status and the comparison show to endpoints."""
 
 from __future__ import annotations
 
-from collections.abc import Hashable, Mapping, Sequence
+from collections.abc import Hashable, Sequence
 
 from ko_tui.backend.cluster.endpoints import Endpoint
-from ko_tui.backend.finding import Finding, make_finding
+from ko_tui.backend.finding import Finding
+from ko_tui.backend.kinds.services import Service
 from ko_tui.backend.kinds.subnets import Subnet
 from ko_tui.backend.model.checks import CheckResult, with_dependencies
 from ko_tui.backend.model.findings import cluster_findings
 from ko_tui.backend.model.model import Model
+from ko_tui.backend.model.object_subject import ObjectAudit
 from ko_tui.backend.model.problem import Problem
 from ko_tui.backend.network.difference import Difference
 from ko_tui.backend.network.gateways.subnet_gateways import SubnetGateway
 from ko_tui.backend.network.ports.subject import Nic
 from ko_tui.backend.status.model import Health
-from ko_tui.catalog import has_text
-
-FaultsByObject = Mapping[tuple[str, str], Finding]
-"""By the family of the fault, such as ``subnet``, and the name of the object."""
-
-
-def faults_by_object(health: Health | None) -> FaultsByObject:
-    """Return the faults of Services."""
-    return {
-        (fault.key.partition(".")[0], fault_name(fault)): make_finding(f"network.{fault.key}")
-        for fault in (health.faults if health else ())
-        if has_text(f"checks.network.{fault.key}.title")
-    }
 
 
 def problems_by_endpoint(
@@ -48,6 +34,8 @@ def problems_by_endpoint(
     for endpoint in endpoints:
         nic = nodes.get(endpoint.node, endpoint) if endpoint.host_network else endpoint
         subjects = with_dependencies(model, [Nic.of(nic), SubnetGateway.named(Subnet, endpoint.switch)])
+        if endpoint.kind == "service":
+            subjects = [ObjectAudit.named(Service, endpoint.title)]
         problems = [
             problem for subject in subjects for problem in by_name.get((type(subject), subject.name), ())
         ]

@@ -37,11 +37,7 @@ from ko_tui.backend.guard.modes import STRICT
 from ko_tui.backend.health.connections import PAUSE_FACTOR, limit_to_faulty_nodes
 from ko_tui.backend.health.consequences import Roots, pod_state, unverified_states, without_false_intent
 from ko_tui.backend.health.tracing import deciding_tables, trace_connections
-from ko_tui.backend.inventory.endpoint_faults import (
-    differences_by_name,
-    faults_by_object,
-    problems_by_endpoint,
-)
+from ko_tui.backend.inventory.endpoint_faults import differences_by_name, problems_by_endpoint
 from ko_tui.backend.inventory.network_facts import NetworkFacts
 from ko_tui.backend.inventory.pod_peers import with_filtered_senders, with_target_backends
 from ko_tui.backend.inventory.policy_check import PolicyCheck
@@ -138,7 +134,8 @@ def port_states(endpoints: Iterable[Endpoint], facts: NetworkFacts) -> NetworkSt
         endpoints = [endpoint for endpoint in endpoints if endpoint.key in facts.only]
     for endpoint in endpoints:
         if endpoint.kind == "service":
-            state = _worst(facts.differences.get(endpoint.key, ())) or faults.get(("service", endpoint.title))
+            own = (brief_finding(problem, "") for problem in facts.problems.get(endpoint.key, ()))
+            state = _worst([*facts.differences.get(endpoint.key, ()), *own])
         elif endpoint.kind == "address" or endpoint.phase in ENDED_PHASES:
             continue
         else:

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import threading
 import time
 from collections.abc import Callable, Collection, Sequence
 from functools import partial
@@ -92,11 +91,6 @@ def collect_health(
     budget = _central_budget(cluster, schedule, packets=packets)
     if deep and not nodes:
         budget = replace(budget, gateways=MAX_GATEWAYS if is_scheduled else None)
-    parts = [
-        *_logical_network_parts(cluster, health, cancel),
-        *(() if packets else _control_plane_parts(cluster, health, cancel)),
-    ]
-    others_read = threading.Event()
 
     def choose(model: Model) -> NodeChoice:
         if not deep:
@@ -104,18 +98,10 @@ def collect_health(
         names = list(nodes) or [node.name for node in list_nodes(cluster)]
         # The other parts show which nodes look wrong, and must not queue behind the commands of many nodes.
         must_choose = len(names) > MAX_NODES or schedule.node_count > 0
-        if must_choose:
-            others_read.wait()
         if not is_scheduled:
             return NodeChoice(names)
         suspects = suspect_nodes(cluster, check_scope(model, nodes, subnet).problems) if must_choose else ()
         return schedule.choose_nodes(node_versions(cluster), suspects)
-
-    def read_others() -> None:
-        try:
-            _read_parts(parts, health, cancel)
-        finally:
-            others_read.set()
 
     def read_nodes() -> None:
         with status_model(cluster, is_repeated=is_repeated) as model:
@@ -139,10 +125,7 @@ def collect_health(
             )
             _read_parts([subjects], health, None)
 
-    _read_parts([_Part("", read_others), _Part(CHASSIS, read_nodes)], health, None)
-    if not packets:  # last, since they depend on the faults of pods and on the comparison
-        last = []
-        _read_parts(last, health, cancel)
+    _read_parts([_Part(CHASSIS, read_nodes)], health, None)
     health.databases_unknown = CHASSIS in health.unread or are_unknown(health.plane.members)
     health.not_queried = sum(not chassis.was_queried for chassis in health.chassis) if deep else 0
     health.oldest_seconds = schedule.oldest_seconds
@@ -194,15 +177,6 @@ def _central_budget(cluster: Cluster, schedule: Schedule, *, packets: bool) -> B
     return Budget(due=schedule.central_parts({"daemons": CENTRAL_COMMANDS * len(pods), "size": 1}, version))
 
 
-def _logical_network_parts(cluster: Cluster, health: Health, cancel: Cancel | None) -> list[_Part]:
-    return []
-
-
-def _control_plane_parts(cluster: Cluster, health: Health, cancel: Cancel | None) -> list[_Part]:
-
-    return []
-
-
 def _troubled_nodes(health: Health) -> set[str]:
     faulty = faulty_nodes(health)
     return {
@@ -224,9 +198,7 @@ def _central_is_troubled(health: Health) -> bool:
 
 def _add_findings(cluster: Cluster, health: Health, nodes: Collection[str]) -> None:
     """Apply the rules. Only a state of the whole cluster is added to its trends and its timeline."""
-    if nodes:
-        health.keep_nodes(nodes)
-    else:
+    if not nodes:
         health.timeline = record_timeline(cluster, health) if cluster.live else None
     health.findings = [
         replace(finding, next_step=cluster.options.add_cluster_flags_to_advice(finding.next_step))

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection, Mapping, Sequence
+from collections.abc import Mapping, Sequence
 
 from msgspec import Struct, field
 
@@ -105,7 +105,6 @@ class Health(Struct):
     namespace: str = "kube-system"  # of Kube-OVN
     plane: ControlPlane = ControlPlane()
     chassis: list[ChassisHealth] = field(default_factory=list)
-    faults: list[Finding] = field(default_factory=list)
     checked: CheckResult = field(default_factory=CheckResult)
     entered_pods: set[str] = field(default_factory=set)  # those that the checks have looked into
     findings: list[Finding] = field(default_factory=list)
@@ -214,14 +213,6 @@ class Health(Struct):
         return notes
 
     @property
-    def empty_services(self) -> list[str]:
-        """The names of the Services without endpoints that have no finding of their own."""
-        lost = {fault.object for fault in self.faults if fault.key == "service.lost_endpoints"}
-        return [
-            fault.object for fault in self.faults if fault.key == "service.empty" and fault.object not in lost
-        ]
-
-    @property
     def skipped(self) -> str:
         """What was left out because the cluster is large, or ""."""
         if not self.not_queried:
@@ -273,11 +264,6 @@ class Health(Struct):
         impaired = {problem.subject.name for problem in self.node_problems if problem.verdict}
         return {chassis.node for chassis in self.chassis if chassis.is_healthy} - impaired
 
-    def keep_nodes(self, nodes: Collection[str]) -> None:
-        """Remove what concerns only other nodes."""
-        self.faults = [fault for fault in self.faults if fault.facts.get("node", "") in ("", *nodes)]
-
     def sort(self) -> None:
         """Sort what parallel reads have added, so that the same state is always shown the same way."""
         self.unread = dict(sorted(self.unread.items()))
-        self.faults.sort(key=lambda fault: (fault.key, fault.facts["name"]))

@@ -233,9 +233,7 @@ def _host(name: str) -> str:
 
 def _faulty_nodes(health: Health) -> set[str]:
     """Return the nodes with a fault of their own, or under pressure."""
-    faults = [fault for fault in health.faults if fault.key.startswith(_KEY_PREFIXES["nodes"])]
-    names = {fault.facts.get("node", fault_name(fault)) for fault in faults}
-    return names.union(problem.subject.name for problem in health.node_problems)
+    return {problem.subject.name for problem in health.node_problems}
 
 
 def _node_state(node: ChassisHealth, health: Health, *, faulty: bool) -> tuple[str, str]:
@@ -331,7 +329,7 @@ def _dns_line(assessment: Assessment) -> Line:
 
 def _faulty_objects(health: Health, test: Callable[[str], bool]) -> list[str]:
     """Return the names of the objects with a fault whose key passes ``test``."""
-    return list(dict.fromkeys(fault_name(fault) for fault in health.faults if test(fault.key)))
+    return list(dict.fromkeys(problem.label for problem in health.checked.problems if test(problem.key)))
 
 
 def _faulty_ports(health: Health) -> list[str]:
