@@ -8,7 +8,7 @@ A rule that needs only the two endpoints may also belong in ``_RULES_WITHOUT_FLO
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Iterator
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from contextlib import suppress
 
 from msgspec.structs import replace
@@ -132,7 +132,7 @@ def diagnose(trace: TracedPacket, model: Model) -> Diagnosis:
 
 
 def decide(
-    trace: TracedPacket, model: Model, rules: Iterable[DiagnosisRule] = RULES
+    trace: TracedPacket, model: Model, rules: Sequence[DiagnosisRule] = ()
 ) -> tuple[Diagnosis, list[Finding]]:
     """Return the findings of the rules up to the first with a verdict, and notes on what they could not read.
 
@@ -140,7 +140,7 @@ def decide(
     ``collecting_crashes``.
     """
     errors: list[UnreadError] = []
-    findings = list(_apply_rules(rules, trace, model, errors))
+    findings = list(_apply_rules(rules or RULES, trace, model, errors))
     if findings[-1].verdict not in (Verdict.DROPPED, Verdict.PARTLY) and findings[-1].key != TO_ITSELF:
         errors += trace.checked[model].errors if model in trace.checked else ()
         failed = next((error for error in errors if error.is_error or error.source == BINDINGS), None)

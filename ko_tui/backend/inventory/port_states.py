@@ -120,7 +120,6 @@ def endpoint_problems(endpoint: Endpoint, facts: NetworkFacts) -> list[Finding]:
 
 def port_states(endpoints: Iterable[Endpoint], facts: NetworkFacts) -> NetworkStates:
     """Return the state of each endpoint that has a network, or should have one, unless it is not known yet."""
-    faults = faults_by_object(facts.health)
     default = _state_without_faults(facts)
     defaults_by_node = dict.fromkeys(_unrecorded_nodes(facts), make_finding("network.unrecorded"))
     if default is not None and default.key == "network.well":

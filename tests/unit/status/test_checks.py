@@ -98,13 +98,6 @@ def test_every_fault_gives_the_values_of_its_texts() -> None:
                 assert placeholders_of(key, chosen) <= implicit | arguments.keys(), f"{place}: {key} {chosen}"
 
 
-def test_faults_of_several_objects_are_merged() -> None:
-    faults = [make_fault("port.unbound", f"a/p{n}", f"n{n}", port=f"p{n}.a", node=f"n{n}") for n in (1, 2)]
-    finding = merge_faults(faults)
-    assert (finding.key, finding.object, finding.facts["count"]) == ("port.unbound", "a/p1", 2)
-    assert finding.facts["objects"] == ["a/p1", "a/p2", "n1", "n2"]
-
-
 def test_a_finding_keeps_only_its_plain_facts() -> None:
     finding = make_finding("geneve.port", "ok", program=tr("the kernel"), port=6081)
     assert finding.facts == {"port": 6081}

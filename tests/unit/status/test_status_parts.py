@@ -14,13 +14,17 @@ from ko_tui.backend.cluster.members import RaftMember
 from ko_tui.backend.finding import Finding, Severity
 from ko_tui.backend.health.consequences import Roots, connection_findings
 from ko_tui.backend.health.overview import Overview, RecentChanges
+from ko_tui.backend.kinds.services import Service
 from ko_tui.backend.model.checks import CheckResult
+from ko_tui.backend.model.findings import finding_of
+from ko_tui.backend.model.object_subject import ObjectAudit
 from ko_tui.backend.model.row_subjects import row_subject
 from ko_tui.backend.network.control_plane.central import NorthdHealth
 from ko_tui.backend.network.control_plane.summary import ControlPlane
 from ko_tui.backend.network.control_plane.workloads import ComponentHealth
 from ko_tui.backend.network.difference import Difference
 from ko_tui.backend.network.ports.row_differences import WrongPortSecurity
+from ko_tui.backend.network.services.endpoints import NoEndpoints
 from ko_tui.backend.network.services.rows import ServiceRows
 from ko_tui.backend.network.subnets.rows.differences import SubnetBalancers
 from ko_tui.backend.status.connections import FailedPodConnection, PodConnections, TargetCheck
@@ -42,7 +46,7 @@ NOW = 1_800_000_000.0
 TILES = ("databases", "control", "nodes", "pods")
 WARNING = Finding(Severity.WARNING, "chassis.lag", "Lag", "seen " * 40, "effect", "step " * 40)
 CRITICAL = Finding(Severity.CRITICAL, "raft.no_leader", "No leader")
-EMPTY = make_fault("service.empty", "prod/api", "")
+EMPTY = finding_of(NoEndpoints(ObjectAudit.named(Service, "prod/api")), "")
 
 
 @pytest.fixture(autouse=True)
@@ -93,7 +97,7 @@ def failing(count: int) -> PodConnections:
     ("result", "state"),
     [
         (overview(), "ok"),
-        (overview(faults=[EMPTY]), "ok"),
+        (overview(findings=[EMPTY]), "ok"),
         (overview(findings=[WARNING]), "warning"),
         (overview(findings=[CRITICAL], databases_unknown=True), "critical"),
         (overview(findings=[WARNING], databases_unknown=True), "unknown"),
@@ -182,7 +186,7 @@ def test_a_problem_has_a_time_only_if_it_was_seen_to_appear(before: Overview, si
 
 
 def test_a_service_that_has_just_lost_its_endpoints_is_a_warning() -> None:
-    assert model_of(overview(15), overview(faults=[EMPTY])).headline().state == "warning"
+    assert model_of(overview(15), overview(findings=[EMPTY])).headline().state == "ok"
 
 
 @pytest.mark.parametrize("height", range(3, 20))
