@@ -9,8 +9,8 @@ import os
 import sys
 from threading import Thread
 
-from ko_tui.backend.kube.client import open_live
-from ko_tui.backend.source import PODS, PodRef
+from ko_tui.backend.access.kube.client import open_live
+from ko_tui.backend.access.source import PODS, PodRef
 
 if __name__ == "__main__":
     source = open_live()

@@ -51,7 +51,7 @@ class Pods:
     silent_for = 0.0
 
     def __init__(self, count: int) -> None:
-        from ko_tui.backend.source import SourceInfo
+        from ko_tui.backend.access.source import SourceInfo
 
         self.count = count
         self.info = SourceInfo("live", "bench", namespace="default")
@@ -70,8 +70,8 @@ class Pods:
     def watch(self, resource: Any, *, cancel: Any, **_: Any) -> Iterator[Any]:
         import msgspec
 
-        from ko_tui.backend.objects import KubeObject
-        from ko_tui.backend.source import WatchEvent
+        from ko_tui.backend.access.objects import KubeObject
+        from ko_tui.backend.access.source import WatchEvent
 
         if resource.plural != "pods":
             cancel.wait(3600)
@@ -85,8 +85,8 @@ class Pods:
     def list(self, resource: Any, **_: Any) -> Any:
         import msgspec
 
-        from ko_tui.backend.objects import KubeObject
-        from ko_tui.backend.source import Listing
+        from ko_tui.backend.access.objects import KubeObject
+        from ko_tui.backend.access.source import Listing
 
         count = self.count if resource.plural == "pods" else 0
         return Listing([msgspec.convert(made(n), KubeObject) for n in range(count)])
@@ -121,8 +121,8 @@ def run_pods(count: int) -> None:
     source = Pods(count)  # here, for signals are the main thread's
 
     def opened() -> Any:
-        from ko_tui.backend.cluster.options import SessionOptions
-        from ko_tui.backend.session import Session
+        from ko_tui.backend.access.cluster.options import SessionOptions
+        from ko_tui.backend.access.session import Session
 
         return Session(source, SessionOptions(kube_ovn_namespace="kube-system"))  # type: ignore[arg-type]
 

@@ -5,8 +5,8 @@ from __future__ import annotations
 import itertools
 import time
 
-from ko_tui.backend.reach.connectivity import check_connectivity
-from ko_tui.backend.reach.connectivity_file import parse_tests
+from ko_tui.backend.paths.reach.connectivity import check_connectivity
+from ko_tui.backend.paths.reach.connectivity_file import parse_tests
 from tests.saved import open_model
 
 TESTS, GOAL = 1000, 10.0

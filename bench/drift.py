@@ -18,14 +18,14 @@ from typing import Any
 import msgspec
 
 from bench._figures import at_most
-from ko_tui.backend.cluster.connection import Cluster
-from ko_tui.backend.cluster.databases import DatabaseName
-from ko_tui.backend.kinds.registry import KINDS
-from ko_tui.backend.kinds.subnets import Subnet
-from ko_tui.backend.kube.decoding import read_object
-from ko_tui.backend.objects import KubeObject
-from ko_tui.backend.snapshot.source import open_snapshot
-from ko_tui.backend.source import NODES, SUBNETS, Listing, Resource
+from ko_tui.backend.access.cluster.connection import Cluster
+from ko_tui.backend.access.kinds.registry import KINDS
+from ko_tui.backend.access.kinds.subnets import Subnet
+from ko_tui.backend.access.kube.decoding import read_object
+from ko_tui.backend.access.objects import KubeObject
+from ko_tui.backend.access.replicas.databases import DatabaseName
+from ko_tui.backend.access.snapshot.source import open_snapshot
+from ko_tui.backend.access.source import NODES, SUBNETS, Listing, Resource
 from ko_tui.ovn.ovsdb.database import Database
 from tests.changed_rows import REAL_FILE
 from tests.lab import topology

@@ -12,13 +12,13 @@ from threading import Thread
 from typing import Any
 
 from bench._terminal import Pty
-from ko_tui.backend.cluster.options import SessionOptions
-from ko_tui.backend.drops.counters import DropReport, read_drop_counters
-from ko_tui.backend.drops.node_counters import read_node
-from ko_tui.backend.kube.client import LiveSource
-from ko_tui.backend.kube.kubeconfig import load_kubeconfig
-from ko_tui.backend.session import Session, open_session
-from ko_tui.backend.source import Cancel
+from ko_tui.backend.access.cluster.options import SessionOptions
+from ko_tui.backend.access.kube.client import LiveSource
+from ko_tui.backend.access.kube.kubeconfig import load_kubeconfig
+from ko_tui.backend.access.session import Session, open_session
+from ko_tui.backend.access.source import Cancel
+from ko_tui.backend.commands.drops.counters import DropReport, read_drop_counters
+from ko_tui.backend.commands.drops.node_counters import read_node
 from tests.lab.places import LabFailed, until
 from tests.lab.running import RunningLab
 from tests.lab.scale import ScaleLab
@@ -202,7 +202,7 @@ def many_nodes(recorded: str) -> None:
 
 
 def main() -> None:
-    from ko_tui.backend.guard.tables import ALL_FLOWS, DROPPING
+    from ko_tui.backend.access.guard.tables import ALL_FLOWS, DROPPING
 
     with RunningLab() as lab:
         session = open_session(SessionOptions(kubeconfig=str(lab.kubeconfig), context="admin"))

@@ -7,12 +7,12 @@ from __future__ import annotations
 
 import shlex
 
-from ko_tui.backend.reach.baseline import make_baseline
-from ko_tui.backend.reach.check_files import format_baseline
-from ko_tui.backend.reach.connectivity import check_connectivity
-from ko_tui.backend.reach.connectivity_file import parse_tests
-from ko_tui.backend.reach.network_state import NetworkState
-from ko_tui.backend.what_if.ovn_copy import OvnCopy
+from ko_tui.backend.commands.reach.check_files import format_baseline
+from ko_tui.backend.commands.what_if.ovn_copy import OvnCopy
+from ko_tui.backend.paths.reach.baseline import make_baseline
+from ko_tui.backend.paths.reach.connectivity import check_connectivity
+from ko_tui.backend.paths.reach.connectivity_file import parse_tests
+from ko_tui.backend.paths.reach.network_state import NetworkState
 from tests.saved import open_model
 
 VIP = "set Load_Balancer cluster-{0}-loadbalancer vips:'\"{1}\"'='\"{2}\"'"

@@ -4,13 +4,13 @@ from __future__ import annotations
 
 import time
 
-from ko_tui.backend.cluster.all_nodes import SECONDS
-from ko_tui.backend.cluster.options import SessionOptions
-from ko_tui.backend.finding import Finding, Severity
-from ko_tui.backend.kube.client import LiveSource
-from ko_tui.backend.kube.kubeconfig import load_kubeconfig
-from ko_tui.backend.operations.env_check import env_check
-from ko_tui.backend.session import Session
+from ko_tui.backend.access.cluster.all_nodes import SECONDS
+from ko_tui.backend.access.cluster.options import SessionOptions
+from ko_tui.backend.access.kube.client import LiveSource
+from ko_tui.backend.access.kube.kubeconfig import load_kubeconfig
+from ko_tui.backend.access.session import Session
+from ko_tui.backend.commands.operations.env_check import env_check
+from ko_tui.backend.model.finding import Finding, Severity
 from tests.lab.scale import ScaleLab, node_name
 
 NODES = 1000

@@ -15,9 +15,9 @@ from pathlib import Path
 
 import urllib3
 
-from ko_tui.backend.kube.client import open_live
-from ko_tui.backend.kube.kubeconfig import load_kubeconfig
-from ko_tui.backend.source import PODS, PodRef
+from ko_tui.backend.access.kube.client import open_live
+from ko_tui.backend.access.kube.kubeconfig import load_kubeconfig
+from ko_tui.backend.access.source import PODS, PodRef
 from tests.lab.handle import ApiOnlyLab
 
 POD = PodRef("default", "client", "client")

@@ -1,4 +1,4 @@
-"""Derive the JSON Schema of a command's result from its types, by the rules of ``ko_tui.backend.query.to_json``."""
+"""Derive the JSON Schema of a command's result from its types, by the rules of ``to_json``."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ import msgspec
 
 import ko_tui
 from ko_tui import JSON_SCHEMA
-from ko_tui.backend.query import Query, Result, json_keys
+from ko_tui.backend.commands.query import Query, Result, json_keys
 
 Schema = dict[str, Any]
 _PACKAGES = ("ko_tui.backend", "ko_tui.ovn")

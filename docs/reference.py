@@ -11,7 +11,7 @@ from argparse_manpage.manpage import Manpage
 
 from docs.json_schemas import result_schema
 from ko_tui import JSON_SCHEMA, __version__
-from ko_tui.backend.cluster.tool_calls import TOOLS
+from ko_tui.backend.access.cluster.tool_calls import TOOLS
 from ko_tui.cli.builtin_commands import SHELL_SETUP
 from ko_tui.cli.command_parser import CommandParser, help_parser
 from ko_tui.cli.help import (

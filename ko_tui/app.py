@@ -48,7 +48,7 @@ from ko_tui.widgets.scroll_bar import ThinBar
 from ko_tui.widgets.textual_compat import MISSING_WIDGET_ERRORS, CompatApp, Palette, ignore_missing_widgets
 
 if TYPE_CHECKING:
-    from ko_tui.backend.session import Session
+    from ko_tui.backend.access.session import Session
 
 # Animations cost frames, which are slow over SSH.
 os.environ.setdefault("TEXTUAL_ANIMATIONS", "none")

@@ -1,4 +1,4 @@
-"""Every command of ko-tui, for the command line, the ``:`` line and MCP. See ``backend/query.py``."""
+"""Every command of ko-tui, for the command line, the ``:`` line and MCP. See ``backend/commands/query.py``."""
 
 from __future__ import annotations
 
@@ -58,7 +58,7 @@ QUERIES: dict[str, CommandEntry] = {
     "status": CommandEntry(
         Group.CAUSE,
         N_("check the health of the network"),
-        query="ko_tui.backend.health.query:Status",
+        query="ko_tui.backend.commands.status.query:Status",
         renderer="ko_tui.render.status.health:render_status",
         examples={
             "": N_("Check the network, and list the most serious problems first"),
@@ -74,7 +74,7 @@ QUERIES: dict[str, CommandEntry] = {
     "why": CommandEntry(
         Group.CAUSE,
         N_("find out why a pod, an address or a connection fails"),
-        query="ko_tui.backend.inventory.why:Why",
+        query="ko_tui.backend.commands.inventory.why:Why",
         renderer="ko_tui.render.why:render_why",
         examples={
             "tenant-b -n vpc2": N_("Find out why a pod has no network"),
@@ -90,7 +90,7 @@ QUERIES: dict[str, CommandEntry] = {
     "trace": CommandEntry(
         Group.CAUSE,
         N_("trace a packet and explain every stage"),
-        query="ko_tui.backend.trace.query:TraceQuery",
+        query="ko_tui.backend.commands.trace.query:TraceQuery",
         renderer="ko_tui.render.trace.command:render_trace",
         examples={
             "default/server prod/api tcp 80": N_("Trace a packet from one pod to another"),
@@ -115,7 +115,7 @@ QUERIES: dict[str, CommandEntry] = {
     "follow": CommandEntry(
         Group.CAUSE,
         N_("count real packets, and find where they are lost"),
-        query="ko_tui.backend.follow.query:Follow",
+        query="ko_tui.backend.commands.follow.query:Follow",
         renderer="ko_tui.render.follow:render_follow",
         examples={
             "default/client svc/web tcp 80 --for 30": N_("Count the packets of a connection for 30 seconds")
@@ -130,7 +130,7 @@ QUERIES: dict[str, CommandEntry] = {
     "when": CommandEntry(
         Group.CAUSE,
         N_("find the change that broke a connection"),
-        query="ko_tui.backend.history.queries:When",
+        query="ko_tui.backend.commands.history.queries:When",
         renderer="ko_tui.render.history.connection:render_when",
         examples={"default/client svc/empty tcp 80": N_("Find the change that broke a connection")},
         tools=(
@@ -143,7 +143,7 @@ QUERIES: dict[str, CommandEntry] = {
     "fix": CommandEntry(
         Group.CAUSE,
         N_("propose changes that make a connection work"),
-        query="ko_tui.backend.what_if.fix_query:Fix",
+        query="ko_tui.backend.commands.what_if.fix_query:Fix",
         renderer="ko_tui.render.repairs:render_fix",
         examples={
             "default/server prod/api tcp 80": N_("List the repairs for a connection"),
@@ -161,7 +161,7 @@ QUERIES: dict[str, CommandEntry] = {
     "explain": CommandEntry(
         Group.CAUSE,
         N_("explain a term of OVN, or pasted logs and output"),
-        query="ko_tui.backend.explain.query:Explain",
+        query="ko_tui.backend.commands.explain.query:Explain",
         renderer="ko_tui.render.explain.command:render_explain",
         examples={
             "'reg0[2]'": N_("Look up a table, register, field or action"),
@@ -179,7 +179,7 @@ QUERIES: dict[str, CommandEntry] = {
     "pods": CommandEntry(
         Group.LOOK,
         N_("list pods with their network state, problems first"),
-        query="ko_tui.backend.inventory.pods:Pods",
+        query="ko_tui.backend.commands.inventory.pods:Pods",
         renderer="ko_tui.render.pods:render_pods",
         examples={
             "--problems": N_("List the pods with a network problem, in all namespaces"),
@@ -194,7 +194,7 @@ QUERIES: dict[str, CommandEntry] = {
     "reach": CommandEntry(
         Group.LOOK,
         N_("show which pods can connect to a destination"),
-        query="ko_tui.backend.reach.reach_query:ReachQuery",
+        query="ko_tui.backend.commands.reach.reach_query:ReachQuery",
         renderer="ko_tui.render.grid:render_reach",
         examples={
             "prod/api tcp 80": N_("Show which pods can connect to a pod"),
@@ -213,7 +213,7 @@ QUERIES: dict[str, CommandEntry] = {
     "whois": CommandEntry(
         Group.LOOK,
         N_("find the owner of an IP or MAC address"),
-        query="ko_tui.backend.inventory.whois:Whois",
+        query="ko_tui.backend.commands.inventory.whois:Whois",
         renderer="ko_tui.render.whois:render_whois",
         examples={"203.0.113.10": N_("Find the owner of an address")},
         tools=(ToolSpec("Who has an IP or MAC address? Also finds objects by name. Next: trace."),),
@@ -221,7 +221,7 @@ QUERIES: dict[str, CommandEntry] = {
     "drops": CommandEntry(
         Group.LOOK,
         N_("count dropped packets by node and rule"),
-        query="ko_tui.backend.drops.query:Drops",
+        query="ko_tui.backend.commands.drops.query:Drops",
         renderer="ko_tui.render.drops:render_drops",
         examples={
             "": N_("Read the drop counters once"),
@@ -238,7 +238,7 @@ QUERIES: dict[str, CommandEntry] = {
     "changes": CommandEntry(
         Group.LOOK,
         N_("show what changed in the network, and when"),
-        query="ko_tui.backend.history.queries:Changes",
+        query="ko_tui.backend.commands.history.queries:Changes",
         renderer="ko_tui.render.history.changes:render_changes",
         examples={
             "--since 2h": N_("List the changes of the last two hours"),
@@ -250,7 +250,7 @@ QUERIES: dict[str, CommandEntry] = {
     "map": CommandEntry(
         Group.LOOK,
         N_("show VPCs, subnets and gateways as a tree"),
-        query="ko_tui.backend.inventory.network_map:NetworkMap",
+        query="ko_tui.backend.commands.inventory.network_map:NetworkMap",
         renderer="ko_tui.render.network_map:render_map",
         examples={"": N_("Show all VPCs with their subnets and gateways")},
         tools=(ToolSpec("Which VPCs, subnets and gateways exist, and how are they connected? Next: trace."),),
@@ -258,7 +258,7 @@ QUERIES: dict[str, CommandEntry] = {
     "what-if": CommandEntry(
         Group.CHANGE,
         N_("show which connections a change would break or allow"),
-        query="ko_tui.backend.what_if.what_if_query:WhatIf",
+        query="ko_tui.backend.commands.what_if.what_if_query:WhatIf",
         renderer="ko_tui.render.what_if:render_what_if",
         examples={
             "-f policy.yaml": N_("Predict the effect of applying a manifest"),
@@ -276,7 +276,7 @@ QUERIES: dict[str, CommandEntry] = {
     "test": CommandEntry(
         Group.CHANGE,
         N_("run a file of connectivity tests"),
-        query="ko_tui.backend.reach.check_query:Check",
+        query="ko_tui.backend.commands.reach.check_query:Check",
         renderer="ko_tui.render.connectivity:render_check",
         examples={
             "--write network.toml": N_("Generate tests from the current state"),
@@ -287,146 +287,146 @@ QUERIES: dict[str, CommandEntry] = {
     "nb": CommandEntry(
         Group.KUBECTL_KO,
         N_("NB database: status, kick, backup, dbstatus, restore"),
-        query="ko_tui.backend.status.database_query:NorthboundQuery",
+        query="ko_tui.backend.commands.operations.database_query:NorthboundQuery",
         renderer="ko_tui.render.database:render_database",
         examples={"status": "", "backup nb.db": ""},
     ),
     "sb": CommandEntry(
         Group.KUBECTL_KO,
         N_("SB database: status, kick, backup, dbstatus"),
-        query="ko_tui.backend.status.database_query:SouthboundQuery",
+        query="ko_tui.backend.commands.operations.database_query:SouthboundQuery",
         renderer="ko_tui.render.database:render_database",
         examples={"status": "", "backup sb.db": ""},
     ),
     "nbctl": CommandEntry(
         Group.KUBECTL_KO,
         N_("run ovn-nbctl on the NB leader"),
-        query="ko_tui.backend.operations.tool_query:RunTool",
+        query="ko_tui.backend.commands.operations.tool_query:RunTool",
         examples={"show": "", "lr-route-list ovn-cluster": ""},
     ),
     "sbctl": CommandEntry(
         Group.KUBECTL_KO,
         N_("run ovn-sbctl on the SB leader"),
-        query="ko_tui.backend.operations.tool_query:RunTool",
+        query="ko_tui.backend.commands.operations.tool_query:RunTool",
         examples={"show": "", "lflow-list ovn-default": ""},
     ),
     "icnbctl": CommandEntry(
         Group.KUBECTL_KO,
         N_("run ovn-ic-nbctl on the interconnection leader"),
-        query="ko_tui.backend.operations.tool_query:RunTool",
+        query="ko_tui.backend.commands.operations.tool_query:RunTool",
         examples={"show": ""},
     ),
     "icsbctl": CommandEntry(
         Group.KUBECTL_KO,
         N_("run ovn-ic-sbctl on the interconnection leader"),
-        query="ko_tui.backend.operations.tool_query:RunTool",
+        query="ko_tui.backend.commands.operations.tool_query:RunTool",
         examples={"show": ""},
     ),
     "vsctl": CommandEntry(
         Group.KUBECTL_KO,
         N_("run ovs-vsctl on a node"),
-        query="ko_tui.backend.operations.tool_query:RunTool",
+        query="ko_tui.backend.commands.operations.tool_query:RunTool",
         examples={"kube-ovn-worker show": ""},
     ),
     "ofctl": CommandEntry(
         Group.KUBECTL_KO,
         N_("run ovs-ofctl on a node"),
-        query="ko_tui.backend.operations.tool_query:RunTool",
+        query="ko_tui.backend.commands.operations.tool_query:RunTool",
         examples={"kube-ovn-worker dump-flows br-int": ""},
     ),
     "dpctl": CommandEntry(
         Group.KUBECTL_KO,
         N_("run ovs-dpctl on a node"),
-        query="ko_tui.backend.operations.tool_query:RunTool",
+        query="ko_tui.backend.commands.operations.tool_query:RunTool",
         examples={"kube-ovn-worker show": ""},
     ),
     "appctl": CommandEntry(
         Group.KUBECTL_KO,
         N_("run ovs-appctl on a node"),
-        query="ko_tui.backend.operations.tool_query:RunTool",
+        query="ko_tui.backend.commands.operations.tool_query:RunTool",
         examples={"kube-ovn-worker dpif/show": ""},
     ),
     "log": CommandEntry(
         Group.KUBECTL_KO,
         N_("collect logs of every node into one archive"),
-        query="ko_tui.backend.operations.log_query:Log",
+        query="ko_tui.backend.commands.operations.log_query:Log",
         renderer="ko_tui.render.log_archive:render_log",
         examples={"all -o logs.tar.gz": ""},
     ),
     "tcpdump": CommandEntry(
         Group.KUBECTL_KO,
         N_("capture packets of pods, VMs and nodes"),
-        query="ko_tui.backend.capture.query:Tcpdump",
+        query="ko_tui.backend.commands.capture.query:Tcpdump",
         renderer="ko_tui.render.capture:render_tcpdump",
         examples={"default/client -c 10 udp port 53": "", "default/client -w client.pcap": ""},
     ),
     "diagnose": CommandEntry(
         Group.KUBECTL_KO,
         N_("check the health of Kube-OVN"),
-        query="ko_tui.backend.health.diagnose_query:Diagnose",
+        query="ko_tui.backend.commands.diagnose.query:Diagnose",
         renderer="ko_tui.render.report:render_diagnosis",
         examples={"all": "", "node kube-ovn-worker --no-probes": ""},
     ),
     "env-check": CommandEntry(
         Group.KUBECTL_KO,
         N_("check node settings that cause known problems"),
-        query="ko_tui.backend.operations.env_check:EnvCheck",
+        query="ko_tui.backend.commands.operations.env_check:EnvCheck",
         renderer="ko_tui.render.report:render_report",
         examples={"--all": ""},
     ),
     "tuning": CommandEntry(
         Group.KUBECTL_KO,
         N_("check the performance settings of every node"),
-        query="ko_tui.backend.operations.tuning:Tuning",
+        query="ko_tui.backend.commands.operations.tuning:Tuning",
         renderer="ko_tui.render.report:render_tuning",
         examples={"check": ""},
     ),
     "reload": CommandEntry(
         Group.KUBECTL_KO,
         N_("restart the components of Kube-OVN, one at a time"),
-        query="ko_tui.backend.operations.reload_query:Reload",
+        query="ko_tui.backend.commands.operations.reload_query:Reload",
         renderer="ko_tui.render.operations:render_reload",
         examples={"--allow-write": ""},
     ),
     "perf": CommandEntry(
         Group.KUBECTL_KO,
         N_("measure latency and throughput between nodes; creates pods"),
-        query="ko_tui.backend.operations.perf.query:Perf",
+        query="ko_tui.backend.commands.operations.perf.query:Perf",
         renderer="ko_tui.render.perf:render_perf",
         examples={"--allow-write --parts pod,host": ""},
     ),
     "acl-sample": CommandEntry(
         Group.KUBECTL_KO,
         N_("show the NetworkPolicy behind an ACL sample of OVN"),
-        query="ko_tui.backend.drops.acl_samples:AclSample",
+        query="ko_tui.backend.commands.drops.acl_samples:AclSample",
         renderer="ko_tui.render.drops:render_acl_sample",
         examples={"decode 0x640abcde000000c8": "", "listen --node kube-ovn-worker": ""},
     ),
     "snapshot": CommandEntry(
         Group.ADMINISTRATION,
         N_("save the state of a cluster to a file"),
-        query="ko_tui.backend.snapshot.query:SnapshotQuery",
+        query="ko_tui.backend.commands.snapshot.query:SnapshotQuery",
         renderer="ko_tui.render.snapshot:render_snapshot",
         examples={"save incident.kosnap --redact": "", "show incident.kosnap": ""},
     ),
     "cleanup": CommandEntry(
         Group.ADMINISTRATION,
         N_("remove what interrupted runs left in the cluster"),
-        query="ko_tui.backend.operations.temporary.query:Cleanup",
+        query="ko_tui.backend.commands.operations.temporary.query:Cleanup",
         renderer="ko_tui.render.operations:render_cleanup",
         examples={"": "", "--allow-write": ""},
     ),
     "rbac": CommandEntry(
         Group.ADMINISTRATION,
         N_("print the RBAC that ko-tui needs"),
-        query="ko_tui.backend.operations.rbac_query:Rbac",
+        query="ko_tui.backend.commands.operations.rbac_query:Rbac",
         renderer="ko_tui.render.page:render_text",
         examples={"--read-only --group sre": ""},
     ),
     "preflight": CommandEntry(
         Group.ADMINISTRATION,
         N_("check what your user is allowed to do"),
-        query="ko_tui.backend.operations.preflight_query:Preflight",
+        query="ko_tui.backend.commands.operations.preflight_query:Preflight",
         renderer="ko_tui.render.operations:render_preflight",
         examples={"--as jane": ""},
     ),
@@ -446,7 +446,7 @@ QUERIES: dict[str, CommandEntry] = {
     "ovn-trace": CommandEntry(
         None,
         N_("alias of trace"),
-        query="ko_tui.backend.trace.query:TraceQuery",
+        query="ko_tui.backend.commands.trace.query:TraceQuery",
         renderer="ko_tui.render.trace.command:render_trace",
         examples={"default/client 10.16.0.11 icmp --raw": N_("Print the raw output of ovn-trace")},
     ),

@@ -7,7 +7,7 @@ from importlib import import_module
 from typing import TYPE_CHECKING, Any
 
 if TYPE_CHECKING:
-    from ko_tui.backend.query import Query, Result
+    from ko_tui.backend.commands.query import Query, Result
     from ko_tui.queries import CommandEntry
     from ko_tui.render.page import Block, Page
 

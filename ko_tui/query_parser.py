@@ -8,8 +8,8 @@ from collections.abc import Sequence
 from functools import partial
 from typing import Any, NoReturn
 
-from ko_tui.backend.query import Query, Result
-from ko_tui.backend.query_fields import QueryField, query_fields
+from ko_tui.backend.commands.query import Query, Result
+from ko_tui.backend.commands.query_fields import QueryField, query_fields
 from ko_tui.errors import UsageError
 from ko_tui.i18n import N_, join, tr
 from ko_tui.util.arguments import ARGUMENTS, GroupedParser

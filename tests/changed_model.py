@@ -9,11 +9,11 @@ from typing import Any, Literal
 
 import msgspec
 
-from ko_tui.backend.cluster.object_cache import ObjectCache
-from ko_tui.backend.cluster.options import SessionOptions
-from ko_tui.backend.session import Session, open_session
-from ko_tui.backend.snapshot.source import SnapshotSource
-from ko_tui.backend.source import ExecResult, PodRef
+from ko_tui.backend.access.cluster.object_cache import ObjectCache
+from ko_tui.backend.access.cluster.options import SessionOptions
+from ko_tui.backend.access.session import Session, open_session
+from ko_tui.backend.access.snapshot.source import SnapshotSource
+from ko_tui.backend.access.source import ExecResult, PodRef
 from tests.saved import MODEL_FILE
 
 Change = tuple[Literal["nb", "sb"], str, str, dict[str, Any]]

@@ -11,15 +11,23 @@ from uuid import uuid4
 import msgspec
 import pytest
 
-from ko_tui.backend.cluster.connection import Cluster
-from ko_tui.backend.cluster.copied_source import CopiedSource
-from ko_tui.backend.cluster.options import SessionOptions
-from ko_tui.backend.cluster.trends import Trends
-from ko_tui.backend.kinds.pods import Pod
-from ko_tui.backend.kinds.registry import KINDS
-from ko_tui.backend.objects import KubeObject
-from ko_tui.backend.session import Session, open_session
-from ko_tui.backend.source import EVENTS, LEASES, PODS, ExecResult, NotInSnapshotError, PodRef, Resource
+from ko_tui.backend.access.cluster.connection import Cluster
+from ko_tui.backend.access.cluster.options import SessionOptions
+from ko_tui.backend.access.cluster.trends import Trends
+from ko_tui.backend.access.kinds.pods import Pod
+from ko_tui.backend.access.kinds.registry import KINDS
+from ko_tui.backend.access.objects import KubeObject
+from ko_tui.backend.access.session import Session, open_session
+from ko_tui.backend.access.snapshot.copied_source import CopiedSource
+from ko_tui.backend.access.source import (
+    EVENTS,
+    LEASES,
+    PODS,
+    ExecResult,
+    NotInSnapshotError,
+    PodRef,
+    Resource,
+)
 from ko_tui.ovn.ovsdb.database import Database
 from ko_tui.ovn.ovsdb.rows import Row
 from tests.recordings import FOLDER

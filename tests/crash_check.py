@@ -7,7 +7,7 @@ from contextlib import contextmanager
 
 import pytest
 
-from ko_tui.backend import crashes
+from ko_tui.backend.model import crashes
 
 _record = crashes._record
 

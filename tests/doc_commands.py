@@ -11,7 +11,7 @@ from typing import NamedTuple
 
 import pytest
 
-from ko_tui.backend.query import Live
+from ko_tui.backend.commands.query import Live
 from ko_tui.cli.command_parser import parse_command
 from ko_tui.cli.entry import main
 from ko_tui.cli.global_options import find_command

@@ -16,12 +16,12 @@ from typing import Any
 import pytest
 import re2
 
-from ko_tui.backend.cluster.runner import CommandRunner
-from ko_tui.backend.guard.check import check_argv
-from ko_tui.backend.guard.modes import ALLOW_WRITE, READ_ONLY, Mode
-from ko_tui.backend.kube.exec import with_time_limit
-from ko_tui.backend.kube.exec_stream import ExecRequest
-from ko_tui.backend.source import ExecResult, PodRef, Source, program_name
+from ko_tui.backend.access.cluster.runner import CommandRunner
+from ko_tui.backend.access.guard.check import check_argv
+from ko_tui.backend.access.guard.modes import ALLOW_WRITE, READ_ONLY, Mode
+from ko_tui.backend.access.kube.exec import with_time_limit
+from ko_tui.backend.access.kube.exec_stream import ExecRequest
+from ko_tui.backend.access.source import ExecResult, PodRef, Source, program_name
 
 DEPLOY = Path(__file__).parent.parent / "deploy"
 violations: list[str] = []

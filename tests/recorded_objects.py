@@ -8,24 +8,31 @@ from typing import Any, NoReturn, cast
 
 import msgspec
 
-from ko_tui.backend.cluster.connection import Cluster
-from ko_tui.backend.cluster.object_list import ObjectList, ObjectScope
-from ko_tui.backend.cluster.options import SessionOptions
-from ko_tui.backend.cluster.question import question
-from ko_tui.backend.finding import Finding
-from ko_tui.backend.kinds.events import Event
-from ko_tui.backend.kinds.registry import KINDS
-from ko_tui.backend.kube.decoding import read_object
+from ko_tui.backend.access.cluster.connection import Cluster
+from ko_tui.backend.access.cluster.object_list import ObjectList, ObjectScope
+from ko_tui.backend.access.cluster.options import SessionOptions
+from ko_tui.backend.access.cluster.question import question
+from ko_tui.backend.access.kinds.events import Event
+from ko_tui.backend.access.kinds.registry import KINDS
+from ko_tui.backend.access.kube.decoding import read_object
+from ko_tui.backend.access.objects import KubeObject
+from ko_tui.backend.access.source import (
+    Listing,
+    NotFoundError,
+    NotInSnapshotError,
+    Resource,
+    Source,
+    SourceInfo,
+)
 from ko_tui.backend.model.budget import Budget
 from ko_tui.backend.model.checks import CheckResult, check_all
+from ko_tui.backend.model.finding import Finding
 from ko_tui.backend.model.findings import cluster_findings
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.object_subject import ObjectAudit
 from ko_tui.backend.network import object_checks  # noqa: F401 (registers the checks)
 from ko_tui.backend.network.objects.events import WarnedObject
 from ko_tui.backend.network.objects.subject import ObjectStatus, Outlier
-from ko_tui.backend.objects import KubeObject
-from ko_tui.backend.source import Listing, NotFoundError, NotInSnapshotError, Resource, Source, SourceInfo
 from tests.recordings import FOLDER, Object, Recording, load_recordings
 
 LATER = "2099-01-01T00:00:00Z"  # by then, every recorded state has lasted for long

@@ -18,8 +18,8 @@ from pathlib import Path
 from random import Random
 from typing import Any
 
-from ko_tui.backend.snapshot.archive import Archive
-from ko_tui.backend.snapshot.redaction.copy import redact_snapshot
+from ko_tui.backend.access.snapshot.archive import Archive
+from ko_tui.backend.commands.snapshot.redaction.copy import redact_snapshot
 from ko_tui.cli.entry import main
 
 PLANTED = "zqx"

@@ -6,10 +6,10 @@ import shlex
 from pathlib import Path
 from typing import Any
 
-from ko_tui.backend.cluster.connection import Cluster
-from ko_tui.backend.cluster.object_cache import ObjectCache
-from ko_tui.backend.cluster.options import SessionOptions
-from ko_tui.backend.session import Session, open_session
+from ko_tui.backend.access.cluster.connection import Cluster
+from ko_tui.backend.access.cluster.object_cache import ObjectCache
+from ko_tui.backend.access.cluster.options import SessionOptions
+from ko_tui.backend.access.session import Session, open_session
 
 MODEL_FILE = str(Path(__file__).parent / "fixtures" / "saved" / "model-1.12.kosnap")
 """The lab's own model of Kube-OVN 1.12 on OVN 23.03. No real controller wrote its rows."""

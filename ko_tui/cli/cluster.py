@@ -6,11 +6,11 @@ from collections.abc import Iterator
 from contextlib import closing, contextmanager
 from typing import Any
 
-from ko_tui.backend.cluster.connection import Cluster
-from ko_tui.backend.cluster.inventory import describe_incomplete
-from ko_tui.backend.cluster.options import session_options
-from ko_tui.backend.query import Frontend
-from ko_tui.backend.session import open_session
+from ko_tui.backend.access.cluster.connection import Cluster
+from ko_tui.backend.access.cluster.inventory import describe_incomplete
+from ko_tui.backend.access.cluster.options import session_options
+from ko_tui.backend.access.session import open_session
+from ko_tui.backend.commands.query import Frontend
 from ko_tui.cli.messages import confirm_large_read
 from ko_tui.cli.signals import cancel_requests_on_signal
 from ko_tui.util.memory import limit_heap

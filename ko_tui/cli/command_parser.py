@@ -8,11 +8,11 @@ from functools import partial
 from shutil import get_terminal_size
 from typing import Any
 
-from ko_tui.backend.cluster.tool_calls import TOOLS
-from ko_tui.backend.kube.kubeconfig import load_kubeconfig
-from ko_tui.backend.operations.tool_query import RunTool
-from ko_tui.backend.query import Query, Result
-from ko_tui.backend.query_fields import QueryField, query_fields
+from ko_tui.backend.access.cluster.tool_calls import TOOLS
+from ko_tui.backend.access.kube.kubeconfig import load_kubeconfig
+from ko_tui.backend.commands.operations.tool_query import RunTool
+from ko_tui.backend.commands.query import Query, Result
+from ko_tui.backend.commands.query_fields import QueryField, query_fields
 from ko_tui.cli.frontend import MessageFrontend
 from ko_tui.cli.global_options import (
     COMMON_OPTIONS,

@@ -12,8 +12,8 @@ from argcomplete.completers import FilesCompleter
 from argcomplete.finders import CompletionFinder
 from argcomplete.lexers import split_line
 
-from ko_tui.backend.cluster.options import SessionOptions, session_options
-from ko_tui.backend.cluster.tool_calls import TOOLS
+from ko_tui.backend.access.cluster.options import SessionOptions, session_options
+from ko_tui.backend.access.cluster.tool_calls import TOOLS
 from ko_tui.cli import completion_names as names
 from ko_tui.cli.builtin_commands import BUILTINS, SHELL_SETUP
 from ko_tui.cli.command_parser import CommandParser

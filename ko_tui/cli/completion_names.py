@@ -7,10 +7,9 @@ from collections.abc import Callable, Iterable, Iterator
 from contextlib import closing, suppress
 from typing import TYPE_CHECKING
 
-from ko_tui.backend.cluster.names import KINDS_BY_ALIAS
-from ko_tui.backend.cluster.options import SessionOptions
-from ko_tui.backend.kube.kubeconfig import load_kubeconfig
-from ko_tui.backend.source import (
+from ko_tui.backend.access.cluster.options import SessionOptions
+from ko_tui.backend.access.kube.kubeconfig import load_kubeconfig
+from ko_tui.backend.access.source import (
     DAEMONSETS,
     DEPLOYMENTS,
     NAMESPACES,
@@ -20,11 +19,12 @@ from ko_tui.backend.source import (
     STATEFULSETS,
     Resource,
 )
+from ko_tui.backend.model.names.syntax import KINDS_BY_ALIAS
 from ko_tui.errors import KoError
 from ko_tui.util.regex import regex
 
 if TYPE_CHECKING:
-    from ko_tui.backend.session import Session
+    from ko_tui.backend.access.session import Session
 
 NameReader = Callable[[SessionOptions, str], Iterable[str]]
 
@@ -90,7 +90,7 @@ def _next_parts(cluster: Session, path: list[str]) -> Iterator[str]:
 
 
 def _open(options: SessionOptions) -> closing[Session]:
-    from ko_tui.backend.session import open_session  # commands and options are completed without it
+    from ko_tui.backend.access.session import open_session  # commands and options are completed without it
 
     return closing(open_session(options))
 

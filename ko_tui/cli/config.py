@@ -5,9 +5,9 @@ from __future__ import annotations
 from pathlib import Path
 from typing import Annotated, ClassVar
 
-from ko_tui.backend.cluster.options import SessionOptions
-from ko_tui.backend.query import Frontend, Query, TextResult, option
-from ko_tui.backend.source import Cancel
+from ko_tui.backend.access.cluster.options import SessionOptions
+from ko_tui.backend.access.source import Cancel
+from ko_tui.backend.commands.query import Frontend, Query, TextResult, option
 from ko_tui.config import config_path, format_settings, load
 
 

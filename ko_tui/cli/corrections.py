@@ -6,8 +6,8 @@ import shlex
 from collections.abc import Iterable, Sequence
 from itertools import pairwise
 
-from ko_tui.backend.cluster.names import is_name, is_url, kind_of
-from ko_tui.backend.cluster.pods import DEFAULT_NAMESPACE
+from ko_tui.backend.access.cluster.pods import DEFAULT_NAMESPACE
+from ko_tui.backend.model.names.syntax import is_name, is_url, kind_of
 from ko_tui.backend.network.control_plane.workloads import COMPONENT_NAMES, COMPONENT_WORKLOADS
 from ko_tui.cli.global_options import (
     COMMON_OPTIONS,

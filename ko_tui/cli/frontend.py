@@ -9,10 +9,10 @@ from collections.abc import Sequence
 from contextlib import AbstractContextManager, suppress
 from typing import TextIO
 
-from ko_tui.backend.cluster.options import SessionOptions
-from ko_tui.backend.progress import tracking
-from ko_tui.backend.query import Frontend, Query, Result
-from ko_tui.backend.source import Cancel
+from ko_tui.backend.access.cluster.options import SessionOptions
+from ko_tui.backend.access.progress import tracking
+from ko_tui.backend.access.source import Cancel
+from ko_tui.backend.commands.query import Frontend, Query, Result
 from ko_tui.cli import messages, output
 from ko_tui.cli.signals import cancel_on_signal
 from ko_tui.errors import KoError

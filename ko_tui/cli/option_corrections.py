@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from collections.abc import Collection, Sequence
 
-from ko_tui.backend.cluster.names import kind_of
-from ko_tui.backend.query import Frontend
+from ko_tui.backend.commands.query import Frontend
+from ko_tui.backend.model.names.syntax import kind_of
 from ko_tui.cli.global_options import find_command
 from ko_tui.errors import KoError
 from ko_tui.query_parser import QueryParser

@@ -4,11 +4,11 @@ from __future__ import annotations
 
 import time
 
-from ko_tui.backend.cluster.connection import Cluster
-from ko_tui.backend.database_log.log import read_database_logs
-from ko_tui.backend.database_log.times import cluster_time
-from ko_tui.backend.history.past_state import cluster_at
-from ko_tui.backend.query import Frontend
+from ko_tui.backend.access.cluster.connection import Cluster
+from ko_tui.backend.commands.history.past_state import cluster_at
+from ko_tui.backend.commands.query import Frontend
+from ko_tui.backend.model.database_log.log import read_database_logs
+from ko_tui.backend.model.database_log.times import cluster_time
 from ko_tui.i18n import tr
 from ko_tui.render.history.log import clock_notes, moment_text
 

@@ -4,12 +4,12 @@ from __future__ import annotations
 
 from typing import Any
 
-from ko_tui.backend.cluster.audit import AuditLog
-from ko_tui.backend.cluster.options import session_options
-from ko_tui.backend.cluster.runner import CommandRun
-from ko_tui.backend.kube.stall import StallDetector
-from ko_tui.backend.query import Query, Result, check_query
-from ko_tui.backend.source import PodRef, SourceInfo
+from ko_tui.backend.access.cluster.audit import AuditLog
+from ko_tui.backend.access.cluster.options import session_options
+from ko_tui.backend.access.cluster.runner import CommandRun
+from ko_tui.backend.access.kube.stall import StallDetector
+from ko_tui.backend.access.source import PodRef, SourceInfo
+from ko_tui.backend.commands.query import Query, Result, check_query
 from ko_tui.cli.command_parser import parse_command
 from ko_tui.cli.frontend import TerminalFrontend
 from ko_tui.cli.global_options import peek_option

@@ -12,12 +12,12 @@ from collections.abc import Iterator
 from types import FrameType
 from typing import TYPE_CHECKING
 
-from ko_tui.backend.kube.cancel import Abort
-from ko_tui.backend.source import Cancel, ExecCancelledError, RequestCancelledError
+from ko_tui.backend.access.kube.cancel import Abort
+from ko_tui.backend.access.source import Cancel, ExecCancelledError, RequestCancelledError
 from ko_tui.cli.messages import note
 
 if TYPE_CHECKING:
-    from ko_tui.backend.cluster.connection import Cluster
+    from ko_tui.backend.access.cluster.connection import Cluster
 
 
 SIGNALS = (signal.SIGINT, signal.SIGTERM, signal.SIGHUP)

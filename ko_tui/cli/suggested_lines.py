@@ -5,7 +5,7 @@ from __future__ import annotations
 import shlex
 from collections.abc import Sequence
 
-from ko_tui.backend.cluster.names import WORKLOADS, describing_command, kind_of
+from ko_tui.backend.model.names.syntax import WORKLOADS, describing_command, kind_of
 from ko_tui.cli.command_parser import CommandParser
 from ko_tui.cli.global_options import (
     COMMON_OPTIONS,

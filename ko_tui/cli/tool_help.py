@@ -5,8 +5,8 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator
 from textwrap import TextWrapper
 
-from ko_tui.backend.cluster.tool_calls import TOOLS
-from ko_tui.backend.guard.check import read_only_commands
+from ko_tui.backend.access.cluster.tool_calls import TOOLS
+from ko_tui.backend.access.guard.check import read_only_commands
 from ko_tui.i18n import tr
 
 _INDENT = "    "

@@ -5,14 +5,14 @@ from __future__ import annotations
 import time
 from typing import TYPE_CHECKING
 
-from ko_tui.backend.capture.pcap import LINKTYPE_ETHERNET
+from ko_tui.backend.commands.capture.pcap import LINKTYPE_ETHERNET
 from ko_tui.render.page import Block, Page, Verbatim
 from ko_tui.util.escaping import visible
 
 if TYPE_CHECKING:
-    from ko_tui.backend.capture.decode import EndpointPacket
-    from ko_tui.backend.capture.query import ListedPacket, Tcpdump
-    from ko_tui.backend.capture.tcpdump_options import TimeFormat
+    from ko_tui.backend.commands.capture.decode import EndpointPacket
+    from ko_tui.backend.commands.capture.query import ListedPacket, Tcpdump
+    from ko_tui.backend.commands.capture.tcpdump_options import TimeFormat
 
 _BYTES_PER_ROW = 16
 _TRACEABLE = frozenset({"tcp", "udp", "sctp", "icmp", "icmp6"})

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 from typing import TYPE_CHECKING
 
-from ko_tui.backend.reach.failures import describe_failures
+from ko_tui.backend.paths.reach.failures import describe_failures
 from ko_tui.i18n import join, plural, tr
 from ko_tui.render.glyphs import glyphs
 from ko_tui.render.lines import BLANK, Line, Piece, Tone, text_lines, with_unknown
@@ -13,9 +13,9 @@ from ko_tui.render.page import Block, Note, Page
 from ko_tui.util.escaping import visible
 
 if TYPE_CHECKING:
-    from ko_tui.backend.finding import Finding
-    from ko_tui.backend.reach.check_query import Check, CheckResult
-    from ko_tui.backend.reach.connectivity import ConnectivityResult
+    from ko_tui.backend.commands.reach.check_query import Check, CheckResult
+    from ko_tui.backend.model.finding import Finding
+    from ko_tui.backend.paths.reach.connectivity import ConnectivityResult
 
 _WORST_FIRST = (False, None, True)
 

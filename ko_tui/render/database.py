@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Iterator
 
-from ko_tui.backend.cluster.databases import SCHEMA
-from ko_tui.backend.status.database_query import (
+from ko_tui.backend.access.replicas.databases import SCHEMA
+from ko_tui.backend.commands.operations.database_query import (
     BackupResult,
     DatabaseQuery,
     DatabaseResult,

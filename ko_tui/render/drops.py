@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING
 
 from rich.cells import cell_len
 
-from ko_tui.backend.drops.query import DropsResult, PacketRow
+from ko_tui.backend.commands.drops.query import DropsResult, PacketRow
 from ko_tui.catalog import find_text
 from ko_tui.i18n import N_, english, join, plural, tr
 from ko_tui.ovn.explain.objects import owner_label
@@ -34,12 +34,12 @@ from ko_tui.render.page import Block, Page, Verbatim
 from ko_tui.util.escaping import one_line, visible
 
 if TYPE_CHECKING:
-    from ko_tui.backend.cluster.endpoints import Endpoint
-    from ko_tui.backend.drops.acl_samples import AclSample, DecodedSample
-    from ko_tui.backend.drops.counters import DropReport, RuleDrops
-    from ko_tui.backend.drops.details import DropDetails
-    from ko_tui.backend.drops.packets import DroppedPacket
-    from ko_tui.backend.drops.query import Drops
+    from ko_tui.backend.access.cluster.endpoints import Endpoint
+    from ko_tui.backend.commands.drops.acl_samples import AclSample, DecodedSample
+    from ko_tui.backend.commands.drops.counters import DropReport, RuleDrops
+    from ko_tui.backend.commands.drops.details import DropDetails
+    from ko_tui.backend.commands.drops.packets import DroppedPacket
+    from ko_tui.backend.commands.drops.query import Drops
 
 HEADINGS = (N_("RATE"), N_("TOTAL"), N_("NODE"), N_("WHERE"), N_("RULE"), N_("OBJECT"), N_("AGE"))
 _NARROW_HEADINGS = (N_("RATE"), N_("TOTAL"), N_("NODE"), N_("RULE"))

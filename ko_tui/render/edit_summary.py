@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING, Any
 from ko_tui.i18n import join, tr
 
 if TYPE_CHECKING:
-    from ko_tui.backend.what_if.edits import Edit
+    from ko_tui.backend.commands.what_if.edits import Edit
 
 _NAMESPACE_LABEL = "kubernetes.io/metadata.name"
 _MINOR_FIELDS = (

@@ -13,8 +13,8 @@ from ko_tui.render.status.signs import RANKS, sign
 from ko_tui.util.escaping import one_line
 
 if TYPE_CHECKING:
-    from ko_tui.backend.cluster.endpoints import Endpoint
-    from ko_tui.backend.finding import Finding
+    from ko_tui.backend.access.cluster.endpoints import Endpoint
+    from ko_tui.backend.model.finding import Finding
     from ko_tui.backend.network.services.related_objects import RelatedObject
 
 _KIND_TITLES = {

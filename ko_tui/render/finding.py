@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-from ko_tui.backend.finding import Finding, Severity, is_consequence
+from ko_tui.backend.model.finding import Finding, Severity, is_consequence
 from ko_tui.i18n import N_, join, tr
 from ko_tui.render.folding import wrapped
 from ko_tui.render.glyphs import glyphs

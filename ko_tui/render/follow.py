@@ -7,9 +7,9 @@ from typing import TYPE_CHECKING
 
 from rich.cells import cell_len
 
-from ko_tui.backend.follow.arrival import arrived_count, find_doubt
-from ko_tui.backend.follow.model import CapturePoint, Gap, PathCapture
-from ko_tui.backend.follow.unchecked import has_failed_reads
+from ko_tui.backend.commands.follow.arrival import arrived_count, find_doubt
+from ko_tui.backend.commands.follow.model import CapturePoint, Gap, PathCapture
+from ko_tui.backend.commands.follow.unchecked import has_failed_reads
 from ko_tui.i18n import join, tr
 from ko_tui.ovn.addresses import in_networks
 from ko_tui.ovn.packet import Protocol, is_address
@@ -18,8 +18,8 @@ from ko_tui.render.lines import BLANK, Line, padded, spaced, text_lines, warning
 from ko_tui.util.escaping import one_line, visible
 
 if TYPE_CHECKING:
-    from ko_tui.backend.finding import Finding
-    from ko_tui.backend.follow.query import Follow, FollowResult
+    from ko_tui.backend.commands.follow.query import Follow, FollowResult
+    from ko_tui.backend.model.finding import Finding
     from ko_tui.render.page import Page
 
 

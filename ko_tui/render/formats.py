@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from ko_tui.backend.query import Query, Result, to_json
+from ko_tui.backend.commands.query import Query, Result, to_json
 from ko_tui.util.escaping import json_text
 
 

@@ -10,8 +10,8 @@ from typing import TYPE_CHECKING
 
 from rich.cells import cell_len
 
-from ko_tui.backend.reach.grid import GridCell, GridColumn, Grouping, failure_reasons, group_names
-from ko_tui.backend.reach.result import Reach, ReachState
+from ko_tui.backend.paths.reach.grid import GridCell, GridColumn, Grouping, failure_reasons, group_names
+from ko_tui.backend.paths.reach.result import Reach, ReachState
 from ko_tui.i18n import N_, plural, tr
 from ko_tui.render.lines import BLANK, Line, Piece, Tone, cut, named, padded, plain, spaced, warnings
 from ko_tui.render.page import Block, Page, Unfolded, Verbatim
@@ -19,7 +19,7 @@ from ko_tui.render.reach import reach_groups, reach_lines, reach_reason, reach_s
 from ko_tui.util.escaping import visible
 
 if TYPE_CHECKING:
-    from ko_tui.backend.reach.reach_query import ReachQuery, ReachResult
+    from ko_tui.backend.commands.reach.reach_query import ReachQuery, ReachResult
 
 HEADINGS: dict[str, str] = {
     "namespace": N_("NAMESPACE"),

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from ko_tui.backend.explain.log_bundle import explain_log_bundle
-from ko_tui.backend.operations.log_query import Log, LogResult
+from ko_tui.backend.commands.explain.log_bundle import explain_log_bundle
+from ko_tui.backend.commands.operations.log_query import Log, LogResult
 from ko_tui.i18n import tr
 from ko_tui.render.explain.state import archive_lines
 from ko_tui.render.lines import plain

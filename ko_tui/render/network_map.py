@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING, NamedTuple
 
 from rich.cells import cell_len
 
-from ko_tui.backend.inventory.map_entry import MapEntry, distinct_problems, is_serious
+from ko_tui.backend.commands.inventory.map_entry import MapEntry, distinct_problems, is_serious
 from ko_tui.i18n import N_, join, plural, tr
 from ko_tui.render.folding import MIN_TEXT_WIDTH, fold
 from ko_tui.render.glyphs import glyphs
@@ -16,7 +16,7 @@ from ko_tui.render.status.signs import sign
 from ko_tui.util.escaping import visible
 
 if TYPE_CHECKING:
-    from ko_tui.backend.inventory.network_map import MapResult, NetworkMap
+    from ko_tui.backend.commands.inventory.network_map import MapResult, NetworkMap
     from ko_tui.render.page import Page
 
 MAX_NAME_WIDTH = 30

@@ -13,8 +13,8 @@ from ko_tui.render.lines import BLANK, Line, Tone, points, section, spaced, text
 from ko_tui.util.escaping import one_line, visible
 
 if TYPE_CHECKING:
-    from ko_tui.backend.trace.ofproto_counts import FlowCount
-    from ko_tui.backend.trace.ofproto_model import DatapathTrace, NodePass, TableLookup
+    from ko_tui.backend.paths.trace.ofproto_counts import FlowCount
+    from ko_tui.backend.paths.trace.ofproto_model import DatapathTrace, NodePass, TableLookup
 
 _FIT_TEXTS: dict[str, tuple[str, Tone]] = {
     "same": (N_("The logical trace matches the same flow."), "good"),

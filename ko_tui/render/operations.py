@@ -9,9 +9,9 @@ from ko_tui.render.lines import text_lines
 from ko_tui.render.page import Block, Page, text_block
 
 if TYPE_CHECKING:
-    from ko_tui.backend.operations.preflight_query import PermissionRow, Preflight, PreflightResult
-    from ko_tui.backend.operations.reload_query import Reload, ReloadResult
-    from ko_tui.backend.operations.temporary.query import Cleanup, CleanupResult
+    from ko_tui.backend.commands.operations.preflight_query import PermissionRow, Preflight, PreflightResult
+    from ko_tui.backend.commands.operations.reload_query import Reload, ReloadResult
+    from ko_tui.backend.commands.operations.temporary.query import Cleanup, CleanupResult
 
 _ALLOWED = {True: "yes", False: "no ", None: "?  "}
 

@@ -11,8 +11,8 @@ from typing import TYPE_CHECKING
 
 from msgspec import Struct, field
 
-from ko_tui.backend.cluster.options import SessionOptions
-from ko_tui.backend.query import TextResult
+from ko_tui.backend.access.cluster.options import SessionOptions
+from ko_tui.backend.commands.query import TextResult
 from ko_tui.util.escaping import visible
 
 if TYPE_CHECKING:

@@ -2,9 +2,9 @@
 
 from __future__ import annotations
 
-from ko_tui.backend.operations.perf.model import PerfResult
-from ko_tui.backend.operations.perf.query import Perf, PerfOutcome
-from ko_tui.backend.operations.perf.units import row_cells
+from ko_tui.backend.commands.operations.perf.model import PerfResult
+from ko_tui.backend.commands.operations.perf.query import Perf, PerfOutcome
+from ko_tui.backend.commands.operations.perf.units import row_cells
 from ko_tui.i18n import tr
 from ko_tui.render.lines import Line, table_lines, text_lines
 from ko_tui.render.page import Page

@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING
 
 from rich.cells import cell_len
 
-from ko_tui.backend.finding import PASSED, RANK, Finding, Severity
+from ko_tui.backend.model.finding import PASSED, RANK, Finding, Severity
 from ko_tui.i18n import plural, tr
 from ko_tui.render.endpoint import state_piece, unchecked_legend
 from ko_tui.render.lines import Line, padded, plain, table_lines, text_lines
@@ -15,7 +15,7 @@ from ko_tui.render.page import Block, Note, Page
 from ko_tui.util.escaping import one_line, visible
 
 if TYPE_CHECKING:
-    from ko_tui.backend.inventory.pods import EndpointRow, Pods, PodsResult
+    from ko_tui.backend.commands.inventory.pods import EndpointRow, Pods, PodsResult
 
 MAX_ROWS = 20  # of a longer list, a terminal gets only the rows with a remark
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import TYPE_CHECKING
 
-from ko_tui.backend.reach.result import ReachState
+from ko_tui.backend.paths.reach.result import ReachState
 from ko_tui.i18n import N_, join, plural, tr
 from ko_tui.ovn.packet import split_port
 from ko_tui.render.lines import BLANK, Line, Piece, with_unknown
@@ -14,7 +14,7 @@ from ko_tui.util.escaping import visible
 
 if TYPE_CHECKING:
     from ko_tui.backend.model.node_limit import NodeLimit
-    from ko_tui.backend.reach.result import Reach
+    from ko_tui.backend.paths.reach.result import Reach
 
 
 _STATES = {  # the word and the severity

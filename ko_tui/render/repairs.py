@@ -17,9 +17,9 @@ from ko_tui.render.what_if import comparison_lines
 from ko_tui.util.escaping import one_line, visible
 
 if TYPE_CHECKING:
-    from ko_tui.backend.what_if.edits import Edit
-    from ko_tui.backend.what_if.fix_query import Fix
-    from ko_tui.backend.what_if.repairs import FixResult, Repair
+    from ko_tui.backend.commands.what_if.edits import Edit
+    from ko_tui.backend.commands.what_if.fix_query import Fix
+    from ko_tui.backend.commands.what_if.repairs import FixResult, Repair
 
 _DIFF_TONES: dict[str, Tone] = {"+": "good", "-": "bad"}
 

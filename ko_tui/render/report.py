@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING
 
 from msgspec.structs import replace
 
-from ko_tui.backend.finding import NOTES, PASSED, Finding, Severity, causes_first, is_consequence
+from ko_tui.backend.model.finding import NOTES, PASSED, Finding, Severity, causes_first, is_consequence
 from ko_tui.i18n import join, tr
 from ko_tui.render.finding import finding_lines, not_checked_lines
 from ko_tui.render.glyphs import glyphs
@@ -16,11 +16,11 @@ from ko_tui.render.page import Block, Page, Unfolded
 from ko_tui.util.escaping import one_line, visible
 
 if TYPE_CHECKING:
-    from ko_tui.backend.health.diagnose_query import Diagnose
-    from ko_tui.backend.inventory.why import Why
-    from ko_tui.backend.operations.env_check import EnvCheck
-    from ko_tui.backend.operations.tuning import Tuning
-    from ko_tui.backend.report_result import ReportResult
+    from ko_tui.backend.commands.diagnose.query import Diagnose
+    from ko_tui.backend.commands.inventory.why import Why
+    from ko_tui.backend.commands.operations.env_check import EnvCheck
+    from ko_tui.backend.commands.operations.tuning import Tuning
+    from ko_tui.backend.commands.report_result import ReportResult
 
 _ALWAYS_SHOWN = ("subnet.addresses",)
 MAX_LISTED = 5  # if more objects have the same result, it is shown only once

@@ -5,8 +5,8 @@ from __future__ import annotations
 from collections import defaultdict
 from collections.abc import Iterator
 
-from ko_tui.backend.snapshot.archive import SnapshotManifest
-from ko_tui.backend.snapshot.query import (
+from ko_tui.backend.access.snapshot.archive import SnapshotManifest
+from ko_tui.backend.commands.snapshot.query import (
     DatabaseContents,
     SavedSnapshot,
     SnapshotContents,

@@ -12,10 +12,10 @@ from ko_tui.render.lines import BLANK, Line, Piece, Tone, text_lines
 from ko_tui.util.escaping import visible
 
 if TYPE_CHECKING:
-    from ko_tui.backend.cluster.endpoints import Endpoint
-    from ko_tui.backend.reach.comparison import Effect, NetworkComparison
-    from ko_tui.backend.reach.port_partition import PortRange
-    from ko_tui.backend.what_if.what_if_query import WhatIf, WhatIfResult
+    from ko_tui.backend.access.cluster.endpoints import Endpoint
+    from ko_tui.backend.commands.what_if.what_if_query import WhatIf, WhatIfResult
+    from ko_tui.backend.paths.reach.comparison import Effect, NetworkComparison
+    from ko_tui.backend.paths.reach.port_partition import PortRange
     from ko_tui.render.page import Page
 
 _MAX_NAMED = 6  # of more endpoints, only the namespaces are listed

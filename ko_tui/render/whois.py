@@ -5,14 +5,14 @@ from __future__ import annotations
 from collections.abc import Iterator
 from typing import TYPE_CHECKING
 
-from ko_tui.backend.cluster.names import kind_of
+from ko_tui.backend.model.names.syntax import kind_of
 from ko_tui.i18n import N_, join, tr
 from ko_tui.render.lines import Line, text_lines
 from ko_tui.util.escaping import one_line
 
 if TYPE_CHECKING:
-    from ko_tui.backend.inventory.owners import Owner
-    from ko_tui.backend.inventory.whois import ContainingSubnet, VpcExit, Whois, WhoisResult
+    from ko_tui.backend.commands.inventory.owners import Owner
+    from ko_tui.backend.commands.inventory.whois import ContainingSubnet, VpcExit, Whois, WhoisResult
     from ko_tui.render.page import Page
 
 _NO_OWNER = {

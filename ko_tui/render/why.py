@@ -4,12 +4,12 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 
-from ko_tui.backend.inventory.empty_service import SELECTED_PODS
-from ko_tui.backend.inventory.whois import WhoisResult
-from ko_tui.backend.inventory.why import Why, WhyResult
-from ko_tui.backend.reach.reach_query import ReachQuery, ReachResult
-from ko_tui.backend.report_result import ReportResult
-from ko_tui.backend.trace.query import TraceQuery
+from ko_tui.backend.commands.inventory.empty_service import SELECTED_PODS
+from ko_tui.backend.commands.inventory.whois import WhoisResult
+from ko_tui.backend.commands.inventory.why import Why, WhyResult
+from ko_tui.backend.commands.reach.reach_query import ReachQuery, ReachResult
+from ko_tui.backend.commands.report_result import ReportResult
+from ko_tui.backend.commands.trace.query import TraceQuery
 from ko_tui.render.grid import render_reach
 from ko_tui.render.lines import BLANK
 from ko_tui.render.page import Block, Page

@@ -14,7 +14,7 @@ from ko_tui.util.clock import from_recorded, now
 if TYPE_CHECKING:
     from textual.screen import Screen
 
-    from ko_tui.backend.session import Session
+    from ko_tui.backend.access.session import Session
 
 OLD_SECONDS = 120.0  # twice the longest time for which a screen reuses a result
 

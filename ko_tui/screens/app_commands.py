@@ -13,8 +13,8 @@ from ko_tui.screens.navigator import Navigator
 from ko_tui.screens.registry import make_screen
 
 if TYPE_CHECKING:
-    from ko_tui.backend.session import Session
-    from ko_tui.backend.source import Cancel
+    from ko_tui.backend.access.session import Session
+    from ko_tui.backend.access.source import Cancel
 
 
 class AppCommands:
@@ -78,7 +78,7 @@ class AppCommands:
 
         def open_earlier(session: Session, cancel: Cancel) -> Session:
             # The first paint must not wait for the backend.
-            from ko_tui.backend.history.past_state import cluster_at
+            from ko_tui.backend.commands.history.past_state import cluster_at
 
             return cluster_at(ko.session_holder.present or session, time, cancel=cancel)
 

@@ -8,7 +8,7 @@ if TYPE_CHECKING:
     from collections.abc import Callable
     from pathlib import Path
 
-    from ko_tui.backend.session import Session
+    from ko_tui.backend.access.session import Session
     from ko_tui.config import Settings
     from ko_tui.screens.session_holder import SessionHolder
     from ko_tui.screens.timing import Timing

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Any, Protocol
 
-from ko_tui.backend.trace.request import check_request, parse_words
+from ko_tui.backend.paths.trace.request import check_request, parse_words
 from ko_tui.errors import UsageError
 from ko_tui.i18n import tr
 from ko_tui.render.folding import FRAME
@@ -22,8 +22,8 @@ if TYPE_CHECKING:
     from textual.app import App
     from textual.dom import DOMNode
 
-    from ko_tui.backend.session import Session
-    from ko_tui.backend.source import Cancel
+    from ko_tui.backend.access.session import Session
+    from ko_tui.backend.access.source import Cancel
     from ko_tui.screens.navigator import Navigator
 
 

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from ko_tui.backend.cluster.tool_calls import TOOLS
+from ko_tui.backend.access.cluster.tool_calls import TOOLS
 from ko_tui.queries import QUERIES
 from ko_tui.util.regex import regex
 from ko_tui.widgets.commands import EVERYWHERE, by_colon

@@ -6,9 +6,9 @@ import shlex
 from collections.abc import Iterator, Mapping, Sequence
 from typing import NamedTuple
 
-from ko_tui.backend.cluster.names import KINDS_BY_ALIAS
-from ko_tui.backend.query_fields import query_fields
-from ko_tui.backend.trace.request import SETTINGS
+from ko_tui.backend.commands.query_fields import query_fields
+from ko_tui.backend.model.names.syntax import KINDS_BY_ALIAS
+from ko_tui.backend.paths.trace.request import SETTINGS
 from ko_tui.errors import UsageError
 from ko_tui.i18n import N_, tr
 from ko_tui.ovn.packet import is_address

@@ -6,10 +6,10 @@ from collections.abc import Sequence
 from functools import partial
 from typing import TYPE_CHECKING
 
-from ko_tui.backend.cluster.lookup import service_ports
-from ko_tui.backend.query_fields import query_fields
-from ko_tui.backend.trace.default_port import NAMED_PORTS
-from ko_tui.backend.trace.request import SETTINGS
+from ko_tui.backend.commands.query_fields import query_fields
+from ko_tui.backend.model.names.lookup import service_ports
+from ko_tui.backend.paths.trace.default_port import NAMED_PORTS
+from ko_tui.backend.paths.trace.request import SETTINGS
 from ko_tui.catalog import read_texts
 from ko_tui.i18n import tr
 from ko_tui.ovn.explain.glossary import term_names

@@ -5,12 +5,12 @@ from __future__ import annotations
 from functools import partial
 from typing import TYPE_CHECKING
 
-from ko_tui.backend.kube.kubeconfig import load_kubeconfig
+from ko_tui.backend.access.kube.kubeconfig import load_kubeconfig
 from ko_tui.widgets.prompt import PromptLine
 
 if TYPE_CHECKING:
-    from ko_tui.backend.session import Session
-    from ko_tui.backend.source import Cancel
+    from ko_tui.backend.access.session import Session
+    from ko_tui.backend.access.source import Cancel
     from ko_tui.screens.worker import WorkerScreen
 
 _KINDS = ("endpoint", "node", "datapath", "context", "namespace")
@@ -19,7 +19,7 @@ _KINDS = ("endpoint", "node", "datapath", "context", "namespace")
 def read_names(kind: str, session: Session, cancel: Cancel) -> list[str]:
     """Return the names of a kind, as they are typed. Raises KoError."""
     if kind == "datapath":
-        from ko_tui.backend.flows.logical import datapaths  # the : line opens without the backend
+        from ko_tui.backend.model.flows.logical import datapaths  # the : line opens without the backend
 
         return [datapath.name for datapath in datapaths(session).value]
     if kind == "context":

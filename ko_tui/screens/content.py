@@ -16,8 +16,8 @@ from ko_tui.widgets.text_view import TextView
 if TYPE_CHECKING:
     from pathlib import Path
 
-    from ko_tui.backend.session import Session
-    from ko_tui.backend.source import Cancel
+    from ko_tui.backend.access.session import Session
+    from ko_tui.backend.access.source import Cancel
     from ko_tui.screens.links import ObjectLookup
 
 

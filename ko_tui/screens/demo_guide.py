@@ -9,8 +9,8 @@ from typing import TYPE_CHECKING, Protocol
 from ko_tui.i18n import N_
 
 if TYPE_CHECKING:  # the first paint does without the backend
-    from ko_tui.backend.session import Session
-    from ko_tui.backend.trace.model import TracePlan
+    from ko_tui.backend.access.session import Session
+    from ko_tui.backend.paths.trace.model import TracePlan
     from ko_tui.screens.app_state import AppState
     from ko_tui.screens.notices import Notices
 

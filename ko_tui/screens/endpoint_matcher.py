@@ -12,7 +12,7 @@ from ko_tui.ovn.packet import is_address
 from ko_tui.widgets.choice_list import MAX_CHOICES, ChoiceItem
 
 if TYPE_CHECKING:
-    from ko_tui.backend.cluster.endpoints import Endpoint
+    from ko_tui.backend.access.cluster.endpoints import Endpoint
 
 MAX_RANKED = 2000
 MIN_SIMILARITY = 70  # of 100, for an endpoint to be offered although it does not contain the text

@@ -5,17 +5,17 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import TYPE_CHECKING
 
-from ko_tui.backend.follow.packets import follow
+from ko_tui.backend.commands.follow.packets import follow
 from ko_tui.i18n import N_, tr
 from ko_tui.render.follow import count_lines, follow_lines
 from ko_tui.render.lines import Line
 from ko_tui.screens.text import TextScreen
 
 if TYPE_CHECKING:
-    from ko_tui.backend.follow.model import PathCapture
-    from ko_tui.backend.session import Session
-    from ko_tui.backend.source import Cancel
-    from ko_tui.backend.trace.model import TraceResult
+    from ko_tui.backend.access.session import Session
+    from ko_tui.backend.access.source import Cancel
+    from ko_tui.backend.commands.follow.model import PathCapture
+    from ko_tui.backend.paths.trace.model import TraceResult
 
 
 class FollowScreen(TextScreen):

@@ -13,9 +13,9 @@ from ko_tui.widgets.choice_list import ChoiceList
 from ko_tui.widgets.form import Field, FieldInput
 
 if TYPE_CHECKING:
-    from ko_tui.backend.cluster.inventory import Inventory
-    from ko_tui.backend.session import Session
-    from ko_tui.backend.source import Cancel
+    from ko_tui.backend.access.cluster.inventory import Inventory
+    from ko_tui.backend.access.session import Session
+    from ko_tui.backend.access.source import Cancel
 
 
 class FormScreen(BaseScreen):

@@ -6,10 +6,10 @@ from collections.abc import Sequence
 from functools import partial
 from typing import Any
 
-from ko_tui.backend.cluster.connection import Cluster
-from ko_tui.backend.query import Frontend, Live, Query, Result
-from ko_tui.backend.session import read_only_view
-from ko_tui.backend.source import Cancel
+from ko_tui.backend.access.cluster.connection import Cluster
+from ko_tui.backend.access.session import read_only_view
+from ko_tui.backend.access.source import Cancel
+from ko_tui.backend.commands.query import Frontend, Live, Query, Result
 from ko_tui.errors import KoError, UsageError
 from ko_tui.i18n import tr
 from ko_tui.queries import QUERIES

@@ -16,8 +16,8 @@ from ko_tui.screens.file_names import expand_home
 from ko_tui.screens.registry import make_screen
 
 if TYPE_CHECKING:
-    from ko_tui.backend.session import Session
-    from ko_tui.backend.source import Cancel
+    from ko_tui.backend.access.session import Session
+    from ko_tui.backend.access.source import Cancel
     from ko_tui.ovn.object_ref import ObjectRef
     from ko_tui.screens.links import ObjectLookup
 
@@ -64,7 +64,7 @@ class Inspector:
     def take_explain(self, argument: str) -> None:
         """Explain a term of OVN, or the text of a file."""
         # The first paint must not wait for the backend.
-        from ko_tui.backend.explain.terms import is_term, unreadable_error
+        from ko_tui.backend.commands.explain.terms import is_term, unreadable_error
 
         term = argument.strip("'\"")
         if is_term(term):
@@ -101,7 +101,7 @@ class Inspector:
 
 
 def _find_manifest(lookup: ObjectLookup, session: Session, _cancel: Cancel) -> tuple[str, str] | None:
-    from ko_tui.backend.cluster.manifests import (
+    from ko_tui.backend.model.state.manifests import (
         read_manifest,  # the first paint must not wait for the backend
     )
 

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from ko_tui.backend.flows.logical import datapaths
-from ko_tui.backend.flows.pipeline import TracedFlows
+from ko_tui.backend.model.flows.logical import datapaths
+from ko_tui.backend.model.flows.pipeline import TracedFlows
 from ko_tui.i18n import tr
 from ko_tui.ovn.explain.dataflow import omitted_tables
 from ko_tui.ovn.output.dump_flows import logical_keys
@@ -15,11 +15,11 @@ from ko_tui.screens.registry import make_screen
 if TYPE_CHECKING:
     from collections.abc import Sequence
 
-    from ko_tui.backend.flows.logical import DatapathInfo
-    from ko_tui.backend.session import Session
-    from ko_tui.backend.source import Cancel
-    from ko_tui.backend.trace.model import TraceResult
-    from ko_tui.backend.trace.request import TraceRequest
+    from ko_tui.backend.access.session import Session
+    from ko_tui.backend.access.source import Cancel
+    from ko_tui.backend.model.flows.logical import DatapathInfo
+    from ko_tui.backend.paths.trace.model import TraceResult
+    from ko_tui.backend.paths.trace.request import TraceRequest
     from ko_tui.ovn.explain.model import ExplainedStage
 
 
@@ -27,7 +27,7 @@ def open_trace(screen: BaseScreen, request: TraceRequest) -> None:
     """Trace a packet, and open the result."""
 
     def trace(session: Session, cancel: Cancel) -> TraceResult:
-        from ko_tui.backend.trace.whole import trace_request  # loads the simulator
+        from ko_tui.backend.paths.trace.whole import trace_request  # loads the simulator
 
         return trace_request(session, request, cancel=cancel)
 

@@ -7,8 +7,8 @@ from collections.abc import Callable
 from typing import TYPE_CHECKING
 
 if TYPE_CHECKING:
-    from ko_tui.backend.cluster.endpoints import Endpoint
-    from ko_tui.backend.session import Session
+    from ko_tui.backend.access.cluster.endpoints import Endpoint
+    from ko_tui.backend.access.session import Session
     from ko_tui.ovn.object_ref import ObjectRef
 
     # An object, or a function that finds it. The function runs in a thread.
@@ -19,7 +19,7 @@ _OBJECT_KINDS = {"node": "Node", "service": "Service"}  # every other endpoint i
 
 def flow_object(session: Session, uuid: str) -> ObjectRef | None:
     """Return the northbound row behind a logical flow, with its owners; None if the flow has none."""
-    from ko_tui.backend.flows.owners import flow_objects  # the first paint must not wait for it
+    from ko_tui.backend.model.flows.owners import flow_objects  # the first paint must not wait for it
 
     return flow_objects(session, [uuid]).get(uuid)
 

@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING
 from ko_tui.screens.tasks import BackgroundTask, cancel_in_background
 
 if TYPE_CHECKING:
-    from ko_tui.backend.session import Session
+    from ko_tui.backend.access.session import Session
 
 STOP_SECONDS = 4.0  # for running tasks to clean up in the cluster
 

@@ -6,8 +6,8 @@ import argparse
 
 from msgspec.structs import replace
 
-from ko_tui.backend.cluster.options import session_options
-from ko_tui.backend.session import Session, in_context, open_session
+from ko_tui.backend.access.cluster.options import session_options
+from ko_tui.backend.access.session import Session, in_context, open_session
 from ko_tui.util.memory import limit_heap
 
 

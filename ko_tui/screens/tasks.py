@@ -15,7 +15,7 @@ from ko_tui.errors import KoError
 from ko_tui.i18n import N_, tr
 
 if TYPE_CHECKING:
-    from ko_tui.backend.source import Cancel
+    from ko_tui.backend.access.source import Cancel
 
 TYPING_PAUSE = 0.2  # seconds without a key before typed text is looked up in the cluster
 _DEFAULT_SWITCH_INTERVAL = sys.getswitchinterval()
@@ -63,7 +63,7 @@ class CheckCrashed(TaskMessage):
 
 
 class Activity(TaskMessage):
-    """``value`` is the text of the task's lasting steps (see ``backend.progress``), or ""."""
+    """``value`` is the text of the task's lasting steps (see ``backend.access.progress``), or ""."""
 
 
 @dataclass(eq=False)
@@ -101,7 +101,7 @@ class BackgroundTask:
 
 def new_cancel() -> Cancel:
     """Return a new cancellation token."""
-    from ko_tui.backend.source import Cancel  # the first paint must not wait for the backend
+    from ko_tui.backend.access.source import Cancel  # the first paint must not wait for the backend
 
     return Cancel()
 

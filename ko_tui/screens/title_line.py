@@ -13,7 +13,7 @@ from ko_tui.widgets.bars import CrumbBar, age_text
 from ko_tui.widgets.commands import BY_MODE
 
 if TYPE_CHECKING:
-    from ko_tui.backend.session import Session
+    from ko_tui.backend.access.session import Session
 
 TICK_SECONDS = 5.0  # between updates of the age
 MAX_FILTER_CELLS = 24

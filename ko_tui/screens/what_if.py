@@ -7,11 +7,11 @@ from collections.abc import Callable, Sequence
 from functools import partial
 from typing import TYPE_CHECKING
 
-from ko_tui.backend.source import Cancel
-from ko_tui.backend.what_if.ovn_copy import OvnCopy
-from ko_tui.backend.what_if.repairs import FixResult, find_repairs
-from ko_tui.backend.what_if.trial import AppliedChange, prepare_change, try_change
-from ko_tui.backend.writers.manifests import read_manifests, read_text
+from ko_tui.backend.access.source import Cancel
+from ko_tui.backend.commands.what_if.ovn_copy import OvnCopy
+from ko_tui.backend.commands.what_if.repairs import FixResult, find_repairs
+from ko_tui.backend.commands.what_if.trial import AppliedChange, prepare_change, try_change
+from ko_tui.backend.network.writers.manifests import read_manifests, read_text
 from ko_tui.errors import UsageError
 from ko_tui.i18n import N_, tr
 from ko_tui.render.lines import BLANK, Line
@@ -22,8 +22,8 @@ from ko_tui.screens.file_names import expand_home
 from ko_tui.screens.text import TextScreen
 
 if TYPE_CHECKING:
-    from ko_tui.backend.session import Session
-    from ko_tui.backend.trace.request import TraceRequest
+    from ko_tui.backend.access.session import Session
+    from ko_tui.backend.paths.trace.request import TraceRequest
 
 EXAMPLES = {
     ":what-if policy.yaml": N_("NetworkPolicies, Subnets, Vpcs and more"),

@@ -25,8 +25,8 @@ from ko_tui.widgets.prompt import PromptLine
 from ko_tui.widgets.textual_compat import CompatScreen
 
 if TYPE_CHECKING:
-    from ko_tui.backend.session import Session
-    from ko_tui.backend.source import Cancel
+    from ko_tui.backend.access.session import Session
+    from ko_tui.backend.access.source import Cancel
     from ko_tui.errors import KoError
     from ko_tui.render.lines import Line
     from ko_tui.screens.app_state import AppState
@@ -125,8 +125,8 @@ class WorkerScreen(CompatScreen):
         progress_delay: float,
     ) -> None:
         # The first paint must not wait for the backend.
-        from ko_tui.backend.crashes import collecting_crashes
-        from ko_tui.backend.progress import tracking
+        from ko_tui.backend.access.progress import tracking
+        from ko_tui.backend.model.crashes import collecting_crashes
 
         def show(text: str) -> None:
             self.post_message(Activity(task.topic, task.id, text))

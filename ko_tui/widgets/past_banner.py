@@ -14,7 +14,7 @@ from textual.widget import Widget
 from ko_tui.i18n import tr
 
 if TYPE_CHECKING:
-    from ko_tui.backend.session import Session
+    from ko_tui.backend.access.session import Session
 
 
 def past_text(time: datetime, width: int, *, can_return: bool) -> str:

@@ -9,8 +9,8 @@ from typing import Generic, TypeVar
 from textual.app import ComposeResult
 from textual.containers import Horizontal, Vertical
 
-from ko_tui.backend.flows.logical import DatapathInfo
-from ko_tui.backend.flows.pipeline import RuleTable
+from ko_tui.backend.model.flows.logical import DatapathInfo
+from ko_tui.backend.model.flows.pipeline import RuleTable
 from ko_tui.i18n import plural, tr
 from ko_tui.render.flows.rows import TableRows
 from ko_tui.render.flows.tables import RuleRenderer, dotted, table_details

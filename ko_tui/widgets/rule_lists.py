@@ -14,8 +14,8 @@ from textual.message import Message
 from textual.strip import Strip
 from textual.widget import Widget
 
-from ko_tui.backend.flows.logical import DatapathInfo
-from ko_tui.backend.flows.pipeline import RuleTable
+from ko_tui.backend.model.flows.logical import DatapathInfo
+from ko_tui.backend.model.flows.pipeline import RuleTable
 from ko_tui.i18n import N_, tr
 from ko_tui.ovn.explain.rule_groups import RuleGroup
 from ko_tui.render.flows.rows import Position, TableRows

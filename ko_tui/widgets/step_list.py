@@ -18,8 +18,8 @@ from ko_tui.widgets.line_view import MOVES, LineView
 from ko_tui.widgets.shortcuts import Shortcut
 
 if TYPE_CHECKING:
-    from ko_tui.backend.trace.ofproto_counts import FlowCount
-    from ko_tui.backend.trace.ofproto_model import DatapathTrace, NodePass, TableLookup
+    from ko_tui.backend.paths.trace.ofproto_counts import FlowCount
+    from ko_tui.backend.paths.trace.ofproto_model import DatapathTrace, NodePass, TableLookup
 
 
 MIN_WIDTH_FOR_RATES = 78  # the minimum width of a row with a sparkline, in cells

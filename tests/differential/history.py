@@ -14,16 +14,16 @@ from itertools import cycle
 from random import Random
 from typing import NamedTuple
 
-from ko_tui.backend.database_log.log import DatabaseLog
-from ko_tui.backend.history.connection_history import connection_history
-from ko_tui.backend.history.past_state import cluster_with_databases
-from ko_tui.backend.session import Session
-from ko_tui.backend.trace.request import TraceRequest, parse_words
-from ko_tui.backend.trace.whole import check_return_path, trace_request
-from ko_tui.backend.what_if.ovn_copy import OvnCopy
-from ko_tui.backend.what_if.writers import WRITERS
-from ko_tui.backend.writers.manifests import ObjectManifest
-from ko_tui.backend.writers.northbound import NorthboundTransaction
+from ko_tui.backend.access.session import Session
+from ko_tui.backend.commands.history.connection_history import connection_history
+from ko_tui.backend.commands.history.past_state import cluster_with_databases
+from ko_tui.backend.commands.what_if.ovn_copy import OvnCopy
+from ko_tui.backend.commands.what_if.writers import WRITERS
+from ko_tui.backend.model.database_log.log import DatabaseLog
+from ko_tui.backend.network.writers.manifests import ObjectManifest
+from ko_tui.backend.network.writers.northbound import NorthboundTransaction
+from ko_tui.backend.paths.trace.request import TraceRequest, parse_words
+from ko_tui.backend.paths.trace.whole import check_return_path, trace_request
 from ko_tui.errors import KoError
 from ko_tui.ovn.ovsdb.history import read_history
 from tests.differential.what_if import Change, Changes

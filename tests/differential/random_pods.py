@@ -13,7 +13,7 @@ from pathlib import Path
 from random import Random
 from typing import Any, NamedTuple
 
-from ko_tui.backend.snapshot.archive import FORMAT, SavedObjects, SnapshotManifest, write_archive
+from ko_tui.backend.access.snapshot.archive import FORMAT, SavedObjects, SnapshotManifest, write_archive
 from tests.differential.model import mac
 from tests.differential.ovn import ScratchOvn
 from tests.lab.objects.parts import Object, new

@@ -10,9 +10,9 @@ from itertools import islice, repeat
 from random import Random
 from typing import Any
 
-from ko_tui.backend.cluster.port_bindings import PortBindings, _binding
-from ko_tui.backend.diagnosis.bindings import stop_at_unbound_ports
-from ko_tui.backend.trace.local import equal_priority_notes
+from ko_tui.backend.model.state.port_bindings import PortBindings, _binding
+from ko_tui.backend.paths.diagnosis.bindings import stop_at_unbound_ports
+from ko_tui.backend.paths.trace.local import equal_priority_notes
 from ko_tui.ovn.explain.trace import explain_trace
 from ko_tui.ovn.language.actions import ActionCall
 from ko_tui.ovn.ovsdb.file import loads

@@ -24,16 +24,16 @@ from typing import Any
 
 import yaml
 
-from ko_tui.backend.cluster.options import SessionOptions
-from ko_tui.backend.kinds.registry import OVN_NAT_KINDS
-from ko_tui.backend.reach.network_state import LOST
-from ko_tui.backend.session import Session, open_session
-from ko_tui.backend.trace.request import parse_line
-from ko_tui.backend.what_if.database_copy import copy_database
-from ko_tui.backend.what_if.ovn_copy import OvnCopy
-from ko_tui.backend.what_if.repairs import Repair, find_repairs
-from ko_tui.backend.what_if.trial import prepare_change
-from ko_tui.backend.writers.manifests import ObjectManifest, read_manifests
+from ko_tui.backend.access.cluster.options import SessionOptions
+from ko_tui.backend.access.kinds.registry import OVN_NAT_KINDS
+from ko_tui.backend.access.session import Session, open_session
+from ko_tui.backend.commands.what_if.database_copy import copy_database
+from ko_tui.backend.commands.what_if.ovn_copy import OvnCopy
+from ko_tui.backend.commands.what_if.repairs import Repair, find_repairs
+from ko_tui.backend.commands.what_if.trial import prepare_change
+from ko_tui.backend.network.writers.manifests import ObjectManifest, read_manifests
+from ko_tui.backend.paths.reach.network_state import LOST
+from ko_tui.backend.paths.trace.request import parse_line
 from ko_tui.ovn.ovsdb.database import Database
 from ko_tui.ovn.ovsdb.file import loads
 from tests.lab.places import LabFailed

@@ -11,15 +11,15 @@ from typing import Any
 
 import pytest
 
-from ko_tui.backend.cluster.endpoints import Endpoint
-from ko_tui.backend.cluster.options import SessionOptions
-from ko_tui.backend.reach import reachability
-from ko_tui.backend.reach.blockers import blocker_name
-from ko_tui.backend.reach.classes import EndpointClasses, has_own_port
-from ko_tui.backend.reach.reachability import Reachability
-from ko_tui.backend.reach.result import Reach
-from ko_tui.backend.session import Session, open_session
-from ko_tui.backend.trace.request import parse_words
+from ko_tui.backend.access.cluster.endpoints import Endpoint
+from ko_tui.backend.access.cluster.options import SessionOptions
+from ko_tui.backend.access.session import Session, open_session
+from ko_tui.backend.paths.reach import reachability
+from ko_tui.backend.paths.reach.blockers import blocker_name
+from ko_tui.backend.paths.reach.classes import EndpointClasses, has_own_port
+from ko_tui.backend.paths.reach.reachability import Reachability
+from ko_tui.backend.paths.reach.result import Reach
+from ko_tui.backend.paths.trace.request import parse_words
 from ko_tui.ovn.packet import Protocol
 from ko_tui.ovn.simulate import vip_classes
 from ko_tui.ovn.simulate.equivalence import EquivalenceClasses

@@ -14,15 +14,15 @@ from typing import Any
 import pytest
 from msgspec.structs import replace
 
-from ko_tui.backend.cluster.copied_source import CopiedSource
-from ko_tui.backend.database_log.changes import changes_since
-from ko_tui.backend.database_log.log import DatabaseLog, read_database_log
-from ko_tui.backend.history.connection_history import connection_history
-from ko_tui.backend.history.effect import change_effect
-from ko_tui.backend.session import Session
-from ko_tui.backend.source import PODS
-from ko_tui.backend.trace.request import parse_words
-from ko_tui.backend.what_if.ovn_copy import OvnCopy
+from ko_tui.backend.access.session import Session
+from ko_tui.backend.access.snapshot.copied_source import CopiedSource
+from ko_tui.backend.access.source import PODS
+from ko_tui.backend.commands.history.connection_history import connection_history
+from ko_tui.backend.commands.history.effect import change_effect
+from ko_tui.backend.commands.what_if.ovn_copy import OvnCopy
+from ko_tui.backend.model.database_log.changes import changes_since
+from ko_tui.backend.model.database_log.log import DatabaseLog, read_database_log
+from ko_tui.backend.paths.trace.request import parse_words
 from ko_tui.render.history.connection import connection_history_lines
 from ko_tui.render.lines import plain
 from ko_tui.util.escaping import utc_time

@@ -15,11 +15,11 @@ from random import Random
 import pytest
 from msgspec.structs import replace
 
-from ko_tui.backend.cluster.endpoints import Endpoint
-from ko_tui.backend.reach.comparison import NetworkComparison, comparable_endpoints, compare
-from ko_tui.backend.reach.network_state import NetworkState, Traffic
-from ko_tui.backend.reach.outside_addresses import outside_client
-from ko_tui.backend.what_if.ovn_copy import OvnCopy
+from ko_tui.backend.access.cluster.endpoints import Endpoint
+from ko_tui.backend.commands.what_if.ovn_copy import OvnCopy
+from ko_tui.backend.paths.reach.comparison import NetworkComparison, comparable_endpoints, compare
+from ko_tui.backend.paths.reach.network_state import NetworkState, Traffic
+from ko_tui.backend.paths.reach.outside_addresses import outside_client
 from ko_tui.ovn.packet import Protocol
 from tests.saved import open_model
 

@@ -7,11 +7,11 @@ from random import Random
 
 import pytest
 
-from ko_tui.backend.cluster.endpoints import Endpoint
-from ko_tui.backend.reach.comparison import comparable_endpoints, compare
-from ko_tui.backend.reach.network_state import NetworkState, Traffic
-from ko_tui.backend.reach.port_partition import COMPARED_PROTOCOLS, PORT_FIELD, port_boundaries
-from ko_tui.backend.what_if.ovn_copy import OvnCopy
+from ko_tui.backend.access.cluster.endpoints import Endpoint
+from ko_tui.backend.commands.what_if.ovn_copy import OvnCopy
+from ko_tui.backend.paths.reach.comparison import comparable_endpoints, compare
+from ko_tui.backend.paths.reach.network_state import NetworkState, Traffic
+from ko_tui.backend.paths.reach.port_partition import COMPARED_PROTOCOLS, PORT_FIELD, port_boundaries
 from ko_tui.ovn.language.match import comparisons
 from ko_tui.ovn.language.match_parser import parse_or_none
 from ko_tui.ovn.packet import TRANSPORTS, Protocol

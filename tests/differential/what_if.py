@@ -16,19 +16,19 @@ from dataclasses import dataclass, field
 from random import Random
 from typing import Any, NamedTuple
 
-from ko_tui.backend.cluster.options import SessionOptions
-from ko_tui.backend.cluster.replicator import backup_argv
-from ko_tui.backend.reach.changed_flows import changes_between
-from ko_tui.backend.reach.comparison import NetworkComparison, comparable_endpoints, compare
-from ko_tui.backend.reach.network_state import NetworkState
-from ko_tui.backend.session import Session, open_session
-from ko_tui.backend.source import NETWORK_POLICIES, SECURITY_GROUPS, VPCS
-from ko_tui.backend.what_if.ovn_copy import OvnCopy
-from ko_tui.backend.what_if.plan import as_applied
-from ko_tui.backend.what_if.trial import kube_ovn_release
-from ko_tui.backend.what_if.writers import WRITERS
-from ko_tui.backend.writers.manifests import ObjectManifest
-from ko_tui.backend.writers.northbound import NorthboundTransaction
+from ko_tui.backend.access.cluster.options import SessionOptions
+from ko_tui.backend.access.replicas.replicator import backup_argv
+from ko_tui.backend.access.session import Session, open_session
+from ko_tui.backend.access.source import NETWORK_POLICIES, SECURITY_GROUPS, VPCS
+from ko_tui.backend.commands.what_if.ovn_copy import OvnCopy
+from ko_tui.backend.commands.what_if.plan import as_applied
+from ko_tui.backend.commands.what_if.trial import kube_ovn_release
+from ko_tui.backend.commands.what_if.writers import WRITERS
+from ko_tui.backend.network.writers.manifests import ObjectManifest
+from ko_tui.backend.network.writers.northbound import NorthboundTransaction
+from ko_tui.backend.paths.reach.changed_flows import changes_between
+from ko_tui.backend.paths.reach.comparison import NetworkComparison, comparable_endpoints, compare
+from ko_tui.backend.paths.reach.network_state import NetworkState
 from ko_tui.ovn.ovsdb.file import loads
 from tests.lab import sockets
 from tests.lab.cluster import Lab

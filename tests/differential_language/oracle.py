@@ -19,7 +19,7 @@ from contextlib import contextmanager
 from pathlib import Path
 from typing import Any
 
-from ko_tui.backend.what_if.ovn_copy import _listens
+from ko_tui.backend.commands.what_if.ovn_copy import _listens
 from ko_tui.ovn.language import action_forms, arguments
 from ko_tui.ovn.versions import OvnVersion, nearest
 

@@ -10,15 +10,15 @@ from typing import TypeVar
 
 import msgspec
 
-from ko_tui.backend.finding import Finding, Severity
-from ko_tui.backend.health.query import Status
-from ko_tui.backend.history.connection_history import StateChange
-from ko_tui.backend.history.queries import Changes, When
-from ko_tui.backend.inventory.pods import Pods
-from ko_tui.backend.inventory.why import Why
-from ko_tui.backend.query import Query, Result
-from ko_tui.backend.session import Session
-from ko_tui.backend.trace.query import TraceQuery
+from ko_tui.backend.access.session import Session
+from ko_tui.backend.commands.history.connection_history import StateChange
+from ko_tui.backend.commands.history.queries import Changes, When
+from ko_tui.backend.commands.inventory.pods import Pods
+from ko_tui.backend.commands.inventory.why import Why
+from ko_tui.backend.commands.query import Query, Result
+from ko_tui.backend.commands.status.query import Status
+from ko_tui.backend.commands.trace.query import TraceQuery
+from ko_tui.backend.model.finding import Finding, Severity
 from ko_tui.errors import KoError
 from tests.drift.fault_lab import Packets
 from tests.drift.faults import Fault

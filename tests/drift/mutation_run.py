@@ -19,13 +19,13 @@ from typing import Any
 import msgspec
 from msgspec.structs import replace
 
-from ko_tui.backend.cluster.databases import DatabaseName
-from ko_tui.backend.cluster.options import SessionOptions
-from ko_tui.backend.finding import Finding, Severity
-from ko_tui.backend.health.query import Status
+from ko_tui.backend.access.cluster.options import SessionOptions
+from ko_tui.backend.access.replicas.databases import DatabaseName
+from ko_tui.backend.access.session import Session, open_session
+from ko_tui.backend.commands.status.query import Status
+from ko_tui.backend.commands.what_if.database_copy import DATABASES
+from ko_tui.backend.model.finding import Finding, Severity
 from ko_tui.backend.model.findings import cluster_findings
-from ko_tui.backend.session import Session, open_session
-from ko_tui.backend.what_if.database_copy import DATABASES
 from ko_tui.ovn.ovsdb.database import Database
 from ko_tui.ovn.simulate.conntrack import connection_key
 from ko_tui.ovn.simulate.flow_index import Step

@@ -7,9 +7,9 @@ from typing import Any
 
 import msgspec
 
-from ko_tui.backend.cluster.databases import SCHEMA, DatabaseName
-from ko_tui.backend.what_if.database_copy import DATABASES
-from ko_tui.backend.what_if.ovn_copy import OvnCopy, _request
+from ko_tui.backend.access.replicas.databases import SCHEMA, DatabaseName
+from ko_tui.backend.commands.what_if.database_copy import DATABASES
+from ko_tui.backend.commands.what_if.ovn_copy import OvnCopy, _request
 from ko_tui.ovn.ovsdb.database import Database
 from tests.recordings import Object
 

@@ -4,11 +4,11 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from ko_tui.backend.cluster.connection import Cluster
-from ko_tui.backend.kinds.registry import KUBE_OVN_KINDS
-from ko_tui.backend.kinds.services import SwitchLBRule
-from ko_tui.backend.kinds.subnets import Subnet
-from ko_tui.backend.source import SERVICES
+from ko_tui.backend.access.cluster.connection import Cluster
+from ko_tui.backend.access.kinds.registry import KUBE_OVN_KINDS
+from ko_tui.backend.access.kinds.services import SwitchLBRule
+from ko_tui.backend.access.kinds.subnets import Subnet
+from ko_tui.backend.access.source import SERVICES
 from ko_tui.ovn.ovsdb.rows import Row, many
 from tests.drift.mutations import Mutation
 

@@ -12,10 +12,10 @@ from collections.abc import Hashable, Iterable, Iterator, Sequence
 from dataclasses import dataclass, field
 from typing import NamedTuple
 
-from ko_tui.backend.cluster.connection import Cluster
-from ko_tui.backend.kinds.ovn_nat import OvnEip
-from ko_tui.backend.objects import KubeObject
-from ko_tui.backend.source import NODES, PODS, SERVICES
+from ko_tui.backend.access.cluster.connection import Cluster
+from ko_tui.backend.access.kinds.ovn_nat import OvnEip
+from ko_tui.backend.access.objects import KubeObject
+from ko_tui.backend.access.source import NODES, PODS, SERVICES
 from ko_tui.ovn.ovsdb.database import Database
 from ko_tui.ovn.ovsdb.rows import many
 from ko_tui.ovn.simulate.conntrack import Tracker, connection_key

@@ -10,10 +10,10 @@ from pathlib import Path
 
 import msgspec
 
-from ko_tui.backend.cluster.clock import STARTUP_SECONDS
-from ko_tui.backend.cluster.options import SessionOptions
-from ko_tui.backend.session import open_session
-from ko_tui.backend.snapshot.archive import Archive, write_archive
+from ko_tui.backend.access.cluster.options import SessionOptions
+from ko_tui.backend.access.session import open_session
+from ko_tui.backend.access.snapshot.archive import Archive, write_archive
+from ko_tui.backend.model.state.clock import STARTUP_SECONDS
 from tests.drift import cluster
 from tests.drift.fault_lab import made
 from tests.drift.fault_run import Answers, Record, ask, ask_saved, contradictions, unknown

@@ -28,7 +28,7 @@ def start(command: Sequence[str]) -> NoReturn:
 def load_program() -> None:
     """Import what every run of the program needs."""
     import ko_tui.app
-    import ko_tui.backend.session  # noqa: F401
+    import ko_tui.backend.access.session  # noqa: F401
     from ko_tui.screens.registry import every_command
 
     every_command()

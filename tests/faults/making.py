@@ -10,13 +10,13 @@ from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 from typing import Literal
 
-from ko_tui.backend.finding import Finding
-from ko_tui.backend.follow.model import Gap, PathCapture
-from ko_tui.backend.follow.packets import follow
-from ko_tui.backend.follow.query import trace_to_follow
-from ko_tui.backend.session import Session
-from ko_tui.backend.source import Cancel
-from ko_tui.backend.trace.request import parse_line
+from ko_tui.backend.access.session import Session
+from ko_tui.backend.access.source import Cancel
+from ko_tui.backend.commands.follow.model import Gap, PathCapture
+from ko_tui.backend.commands.follow.packets import follow
+from ko_tui.backend.commands.follow.query import trace_to_follow
+from ko_tui.backend.model.finding import Finding
+from ko_tui.backend.paths.trace.request import parse_line
 from ko_tui.render.follow import follow_lines, point_name
 from ko_tui.render.lines import plain
 from tests.lab.kernel.host import KernelLab

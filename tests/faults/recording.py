@@ -16,13 +16,21 @@ from unittest import mock
 import msgspec
 from msgspec import Struct, field
 
-from ko_tui.backend.cluster.options import SessionOptions
-from ko_tui.backend.follow import packets
-from ko_tui.backend.follow.capture_round import CaptureRound
-from ko_tui.backend.kube.client import open_live
-from ko_tui.backend.objects import KubeObject
-from ko_tui.backend.session import Session
-from ko_tui.backend.source import ExecOptions, ExecResult, Listing, ListOptions, PodRef, Resource, Source
+from ko_tui.backend.access.cluster.options import SessionOptions
+from ko_tui.backend.access.kube.client import open_live
+from ko_tui.backend.access.objects import KubeObject
+from ko_tui.backend.access.session import Session
+from ko_tui.backend.access.source import (
+    ExecOptions,
+    ExecResult,
+    Listing,
+    ListOptions,
+    PodRef,
+    Resource,
+    Source,
+)
+from ko_tui.backend.commands.follow import packets
+from ko_tui.backend.commands.follow.capture_round import CaptureRound
 from ko_tui.errors import KoError
 
 RECORDINGS = Path(__file__).parents[1] / "fixtures" / "kernel"
@@ -36,7 +44,7 @@ class Response(Struct, omit_defaults=True):
     stdout: str = ""  # one character for each byte
     stderr: str = ""
     exit_code: int = 0
-    error: str = ""  # the name of a class in ko_tui.backend.source
+    error: str = ""  # the name of a class in ko_tui.backend.access.source
     message: str = ""
 
 

@@ -11,13 +11,11 @@ from contextlib import contextmanager
 from typing import Unpack, cast
 from unittest import mock
 
-from ko_tui.backend import source as errors
-from ko_tui.backend.cluster.options import SessionOptions
-from ko_tui.backend.follow import capture_round, packets, switch
-from ko_tui.backend.follow.capture_round import CaptureRound
-from ko_tui.backend.objects import KubeObject
-from ko_tui.backend.session import Session
-from ko_tui.backend.source import (
+from ko_tui.backend.access import source as errors
+from ko_tui.backend.access.cluster.options import SessionOptions
+from ko_tui.backend.access.objects import KubeObject
+from ko_tui.backend.access.session import Session
+from ko_tui.backend.access.source import (
     NODES,
     ExecOptions,
     ExecResult,
@@ -29,6 +27,8 @@ from ko_tui.backend.source import (
     Source,
     SourceInfo,
 )
+from ko_tui.backend.commands.follow import capture_round, packets, switch
+from ko_tui.backend.commands.follow.capture_round import CaptureRound
 from tests.faults.recording import Recording, Response, exec_key, get_key, list_key
 
 _TIMEOUT = re.compile(r" --timeout=\d+")

@@ -9,11 +9,11 @@ from typing import Any
 import pytest
 import yaml
 
-from ko_tui.backend.kube.client import LiveSource
-from ko_tui.backend.kube.exec_stream import ExecTiming
-from ko_tui.backend.kube.kubeconfig import Impersonation, load_kubeconfig
-from ko_tui.backend.kube.watch import Backoff
-from ko_tui.backend.source import PodRef
+from ko_tui.backend.access.kube.client import LiveSource
+from ko_tui.backend.access.kube.exec_stream import ExecTiming
+from ko_tui.backend.access.kube.kubeconfig import Impersonation, load_kubeconfig
+from ko_tui.backend.access.kube.watch import Backoff
+from ko_tui.backend.access.source import PodRef
 from tests.lab.handle import ApiOnlyLab
 
 CLIENT = PodRef("default", "client", "client")

@@ -7,11 +7,11 @@ from functools import partial
 
 import pytest
 
-from ko_tui.backend.cluster.runner import CommandRun, CommandRunner
-from ko_tui.backend.guard.batch import MAX_COMMANDS, batch_argv
-from ko_tui.backend.guard.modes import READ_ONLY, STRICT, Mode
-from ko_tui.backend.kube.client import LiveSource
-from ko_tui.backend.source import ExecInterruptedError, ExecTimeoutError, ProgramStartError
+from ko_tui.backend.access.cluster.runner import CommandRun, CommandRunner
+from ko_tui.backend.access.guard.batch import MAX_COMMANDS, batch_argv
+from ko_tui.backend.access.guard.modes import READ_ONLY, STRICT, Mode
+from ko_tui.backend.access.kube.client import LiveSource
+from ko_tui.backend.access.source import ExecInterruptedError, ExecTimeoutError, ProgramStartError
 from ko_tui.errors import KoError, PolicyRefusal
 from tests.integration.source_lab import CLIENT, lab, module_lab, source
 from tests.lab.api.runtime import PlainRuntime

@@ -29,8 +29,8 @@ CLUSTER = {
     "urllib3",
     "h11",
     "msgspec",
-    "ko_tui.backend.session",
-    "ko_tui.backend.objects",
+    "ko_tui.backend.access.session",
+    "ko_tui.backend.access.objects",
 }
 PRINTING = {"rich", "pygments"}
 COMMAND = CLUSTER - {"msgspec"} | {"platformdirs"}  # every query is a msgspec struct
@@ -55,7 +55,7 @@ def imported(directory: Path, *words: str) -> tuple[int, set[str]]:
         (["--help"], 0, SCREEN | CLUSTER | PRINTING | LANGUAGE),
         (["--version"], 0, SCREEN | CLUSTER | PRINTING | LANGUAGE),
         # The correction parses the line that it suggests, and knows the kinds of objects.
-        (["nosuchword"], 2, SCREEN | (COMMAND - {"ko_tui.backend.objects"}) | PRINTING | LANGUAGE),
+        (["nosuchword"], 2, SCREEN | (COMMAND - {"ko_tui.backend.access.objects"}) | PRINTING | LANGUAGE),
         (["trace", "--help"], 0, SCREEN | COMMAND | PRINTING | LANGUAGE),
         (["explain", "--help"], 0, SCREEN | COMMAND | PRINTING | LANGUAGE),
         (["config", "--defaults"], 0, SCREEN | COMMAND | PRINTING | LANGUAGE),
@@ -72,7 +72,7 @@ def imported(directory: Path, *words: str) -> tuple[int, set[str]]:
         (
             ["explain", "--match", "ip4", "--check"],
             0,
-            SCREEN | PRINTING | {"kubernetes", "ko_tui.backend.session"},
+            SCREEN | PRINTING | {"kubernetes", "ko_tui.backend.access.session"},
         ),
     ],
     ids=lambda value: " ".join(value) if isinstance(value, list) else "",

@@ -42,14 +42,14 @@ def test_no_backend_module_loads_a_screen_library() -> None:
     assert not loaded & {"textual", "rich"}
 
 
-@pytest.mark.parametrize("module", ["ko_tui.backend.session", "ko_tui.cli", "ko_tui.app"])
+@pytest.mark.parametrize("module", ["ko_tui.backend.access.session", "ko_tui.cli", "ko_tui.app"])
 def test_kubernetes_is_not_loaded_before_it_is_used(module: str) -> None:
     loaded = loaded_by(f"import {module}")
     assert not {m for m in loaded if m.split(".")[0] in ("kubernetes", "websocket", "urllib3", "h11")}
 
 
 def test_the_kubernetes_models_are_never_loaded() -> None:
-    loaded = loaded_by("import ko_tui.backend.kube.client")
+    loaded = loaded_by("import ko_tui.backend.access.kube.client")
     assert not loaded & {"kubernetes.stream", "kubernetes.client.api"}
 
 

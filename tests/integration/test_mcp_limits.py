@@ -37,7 +37,7 @@ main(["--demo", "mcp"])
 # The server, whose whois runs until it is cancelled, and then creates a file.
 HANGING = """
 import pathlib, sys
-from ko_tui.backend.source import RequestCancelledError
+from ko_tui.backend.access.source import RequestCancelledError
 from ko_tui.cli import main
 from ko_tui.cli.mcp import server
 from ko_tui.queries import QUERIES

@@ -5,9 +5,9 @@ from __future__ import annotations
 from contextlib import closing
 from typing import Any
 
-from ko_tui.backend.cluster.clock import cluster_now
-from ko_tui.backend.history.queries import When
-from ko_tui.backend.kinds.services import EndpointSlice
+from ko_tui.backend.access.kinds.services import EndpointSlice
+from ko_tui.backend.commands.history.queries import When
+from ko_tui.backend.model.state.clock import cluster_now
 from ko_tui.ovn.ovsdb.file import DEMO
 from ko_tui.util.escaping import utc_time
 from tests.changed_rows import ChangedCluster

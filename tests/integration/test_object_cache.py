@@ -9,13 +9,13 @@ from typing import Any
 
 import pytest
 
-from ko_tui.backend.cluster.background import background_work
-from ko_tui.backend.cluster.connection import Cluster
-from ko_tui.backend.cluster.object_cache import REFUSAL_SECONDS, whole_object
-from ko_tui.backend.cluster.object_list import ObjectScope
-from ko_tui.backend.cluster.options import SessionOptions
-from ko_tui.backend.kube.watch import Backoff
-from ko_tui.backend.source import NODES, PODS, Cancel, NotFoundError, kube_ovn
+from ko_tui.backend.access.cluster.background import background_work
+from ko_tui.backend.access.cluster.connection import Cluster
+from ko_tui.backend.access.cluster.object_cache import REFUSAL_SECONDS, whole_object
+from ko_tui.backend.access.cluster.object_list import ObjectScope
+from ko_tui.backend.access.cluster.options import SessionOptions
+from ko_tui.backend.access.kube.watch import Backoff
+from ko_tui.backend.access.source import NODES, PODS, Cancel, NotFoundError, kube_ovn
 from ko_tui.cli.mcp.shared_session import SharedSession
 from tests.integration.source_lab import CLIENT, lab, module_lab, opened
 from tests.lab.handle import ApiOnlyLab

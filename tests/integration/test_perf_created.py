@@ -15,22 +15,22 @@ from typing import Any
 
 import pytest
 
-from ko_tui.backend.cluster.options import SessionOptions
-from ko_tui.backend.objects import KubeObject
-from ko_tui.backend.operations.perf.model import PerfResult
-from ko_tui.backend.operations.perf.plan import plan_perf
-from ko_tui.backend.operations.perf.run import perf_pod, perf_service, run_perf
-from ko_tui.backend.operations.temporary.journal import read_journals
-from ko_tui.backend.operations.temporary.leftovers import find_leftovers, remove_leftovers
-from ko_tui.backend.operations.temporary.manifests import (
+from ko_tui.backend.access.cluster.options import SessionOptions
+from ko_tui.backend.access.objects import KubeObject
+from ko_tui.backend.access.session import Session, open_session
+from ko_tui.backend.access.source import PODS, SERVICES, ApiUnavailableError, Cancel
+from ko_tui.backend.commands.operations.perf.model import PerfResult
+from ko_tui.backend.commands.operations.perf.plan import plan_perf
+from ko_tui.backend.commands.operations.perf.run import perf_pod, perf_service, run_perf
+from ko_tui.backend.commands.operations.temporary.journal import read_journals
+from ko_tui.backend.commands.operations.temporary.leftovers import find_leftovers, remove_leftovers
+from ko_tui.backend.commands.operations.temporary.manifests import (
     MANAGED_BY_LABEL,
     MANAGER,
     RUN_LABEL,
     UNTIL_ANNOTATION,
 )
-from ko_tui.backend.operations.temporary.run import TemporaryObjects
-from ko_tui.backend.session import Session, open_session
-from ko_tui.backend.source import PODS, SERVICES, ApiUnavailableError, Cancel
+from ko_tui.backend.commands.operations.temporary.run import TemporaryObjects
 from ko_tui.cli.entry import main
 from ko_tui.errors import PolicyRefusal
 from tests.lab.handle import ApiOnlyLab
@@ -165,11 +165,11 @@ def test_nothing_is_made_read_only(own_api: ApiOnlyLab, state: Path) -> None:
 
 KILLED = """
 import sys, time
-from ko_tui.backend.cluster.options import SessionOptions
-from ko_tui.backend.operations.temporary.run import TemporaryObjects
-from ko_tui.backend.operations.perf.run import perf_pod, perf_service
-from ko_tui.backend.session import open_session
-from ko_tui.backend.source import PODS, SERVICES
+from ko_tui.backend.access.cluster.options import SessionOptions
+from ko_tui.backend.commands.operations.temporary.run import TemporaryObjects
+from ko_tui.backend.commands.operations.perf.run import perf_pod, perf_service
+from ko_tui.backend.access.session import open_session
+from ko_tui.backend.access.source import PODS, SERVICES
 session = open_session(SessionOptions(sys.argv[1], "admin", mode="allow-write"))
 with TemporaryObjects(session, "perf") as made:
     made.create(PODS, perf_pod(made, "client", node=sys.argv[2], image="image"))

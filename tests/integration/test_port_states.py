@@ -8,12 +8,12 @@ from typing import Any
 
 import pytest
 
-from ko_tui.backend.cluster.replica import Replica
-from ko_tui.backend.finding import Finding
-from ko_tui.backend.inventory import port_states
-from ko_tui.backend.inventory.network_facts import NetworkFacts
-from ko_tui.backend.inventory.port_states import read_connections, read_findings, read_ports
-from ko_tui.backend.session import Session
+from ko_tui.backend.access.replicas.replica import Replica
+from ko_tui.backend.access.session import Session
+from ko_tui.backend.commands.inventory import port_states
+from ko_tui.backend.commands.inventory.network_facts import NetworkFacts
+from ko_tui.backend.commands.inventory.port_states import read_connections, read_findings, read_ports
+from ko_tui.backend.model.finding import Finding
 from ko_tui.cli.entry import main
 from tests.changed_model import NO_NODE, changed_model
 from tests.saved import ON_MODEL, open_model

@@ -7,12 +7,12 @@ from collections.abc import Iterator
 
 import pytest
 
-from ko_tui.backend import source as kinds
-from ko_tui.backend.guard.permissions import PERMISSIONS, check_permissions
-from ko_tui.backend.guard.rbac import PROFILES, rbac_objects
-from ko_tui.backend.kinds.registry import KUBE_OVN_KINDS
-from ko_tui.backend.kube.client import LiveSource
-from ko_tui.backend.source import ForbiddenError, PodRef, Resource
+from ko_tui.backend.access import source as kinds
+from ko_tui.backend.access.guard.permissions import PERMISSIONS, check_permissions
+from ko_tui.backend.access.guard.rbac import PROFILES, rbac_objects
+from ko_tui.backend.access.kinds.registry import KUBE_OVN_KINDS
+from ko_tui.backend.access.kube.client import LiveSource
+from ko_tui.backend.access.source import ForbiddenError, PodRef, Resource
 from ko_tui.cli.entry import main
 from tests.integration.source_lab import changed_config, lab, module_lab, opened
 from tests.lab.api.identity import User

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import shlex
 
-from ko_tui.backend.cluster.row_query import RowQuery, query_argv
-from ko_tui.backend.guard.expressions import SEPARATOR
+from ko_tui.backend.access.guard.expressions import SEPARATOR
+from ko_tui.backend.access.replicas.row_query import RowQuery, query_argv
 from tests.lab.api.admission import Admission
 from tests.support.admission import ALLOWED, OTHER, QUERY, READER, REFUSED, policies
 

@@ -19,9 +19,9 @@ for number in range(lines):
     history.add(f"{me} {number}", **({"name": f"{me}"} if number == 0 else {}))
 """
 AUDIT = """
-from ko_tui.backend.cluster.audit import AuditLog
-from ko_tui.backend.cluster.runner import CommandRun
-from ko_tui.backend.source import PodRef, SourceInfo
+from ko_tui.backend.access.cluster.audit import AuditLog
+from ko_tui.backend.access.cluster.runner import CommandRun
+from ko_tui.backend.access.source import PodRef, SourceInfo
 log = AuditLog(SourceInfo("live", "lab"), folder / "audit.jsonl", max_bytes=1000, kept=1000)
 ready()
 for number in range(lines):

@@ -6,8 +6,8 @@ import base64
 
 import pytest
 
-from ko_tui.backend.kube.tls import expired_at
-from ko_tui.backend.source import PODS, ApiUnavailableError
+from ko_tui.backend.access.kube.tls import expired_at
+from ko_tui.backend.access.source import PODS, ApiUnavailableError
 from tests.integration.source_lab import changed_config, lab, module_lab, opened
 from tests.lab.api import certificates
 from tests.lab.api.identity import MASTERS

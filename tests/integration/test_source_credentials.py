@@ -13,11 +13,11 @@ from typing import Any
 import pytest
 import yaml
 
-from ko_tui.backend.kube.client import credentials_for
-from ko_tui.backend.kube.credential_plugin import PluginCredentials
-from ko_tui.backend.kube.credentials import StaticCredentials, bearer
-from ko_tui.backend.kube.kubeconfig import ConfigEntry, ContextConfig
-from ko_tui.backend.source import NODES, UnauthorizedError
+from ko_tui.backend.access.kube.client import credentials_for
+from ko_tui.backend.access.kube.credential_plugin import PluginCredentials
+from ko_tui.backend.access.kube.credentials import StaticCredentials, bearer
+from ko_tui.backend.access.kube.kubeconfig import ConfigEntry, ContextConfig
+from ko_tui.backend.access.source import NODES, UnauthorizedError
 from ko_tui.errors import KoError
 from tests.integration.source_lab import changed_config, lab, module_lab, opened
 from tests.lab.handle import ApiOnlyLab
@@ -209,8 +209,8 @@ def test_a_legacy_auth_provider_is_read_by_the_official_client(tmp_path: Path) -
     code = (
         "import sys, json\n"
         "from pathlib import Path\n"
-        "from ko_tui.backend.kube.client import credentials_for\n"
-        "from ko_tui.backend.kube.kubeconfig import ConfigEntry, ContextConfig\n"
+        "from ko_tui.backend.access.kube.client import credentials_for\n"
+        "from ko_tui.backend.access.kube.kubeconfig import ConfigEntry, ContextConfig\n"
         f"user = ConfigEntry({user!r}, Path({str(tmp_path)!r}))\n"
         "cluster = ConfigEntry({'server': 'https://127.0.0.1:1'}, user.base)\n"
         "target = ContextConfig('c', 'c', 'u', 'https://127.0.0.1:1', 'default', cluster, user)\n"

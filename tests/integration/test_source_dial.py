@@ -9,11 +9,11 @@ import threading
 
 import pytest
 
-from ko_tui.backend.kube.cancel import Abort
-from ko_tui.backend.kube.connect import Dialer
-from ko_tui.backend.kube.limiter import ConcurrencyLimiter
-from ko_tui.backend.kube.proxy import Proxy, bypasses_proxy, proxy_for
-from ko_tui.backend.source import ApiUnavailableError, Cancel
+from ko_tui.backend.access.kube.cancel import Abort
+from ko_tui.backend.access.kube.connect import Dialer
+from ko_tui.backend.access.kube.limiter import ConcurrencyLimiter
+from ko_tui.backend.access.kube.proxy import Proxy, bypasses_proxy, proxy_for
+from ko_tui.backend.access.source import ApiUnavailableError, Cancel
 from tests.support.proxies import exactly, http_proxy, server, socks_proxy
 
 

@@ -13,10 +13,10 @@ from pathlib import Path
 
 import pytest
 
-from ko_tui.backend.kube.client import SHORT_PER_POD, LiveSource
-from ko_tui.backend.kube.exec_stream import ExecTiming
-from ko_tui.backend.kube.kubeconfig import Impersonation
-from ko_tui.backend.source import (
+from ko_tui.backend.access.kube.client import SHORT_PER_POD, LiveSource
+from ko_tui.backend.access.kube.exec_stream import ExecTiming
+from ko_tui.backend.access.kube.kubeconfig import Impersonation
+from ko_tui.backend.access.source import (
     PODS,
     ApiUnavailableError,
     Cancel,
@@ -449,8 +449,8 @@ def test_when_ko_tui_dies_the_remote_process_ends(lab: ApiOnlyLab, how: signal.S
     """A terminal that goes away, or worse: the socket goes with the process, and the stream with the socket."""
     code = (
         "import sys\n"
-        "from ko_tui.backend.kube.client import open_live\n"
-        "from ko_tui.backend.source import PodRef\n"
+        "from ko_tui.backend.access.kube.client import open_live\n"
+        "from ko_tui.backend.access.source import PodRef\n"
         "source = open_live(sys.argv[1], 'admin', environment={})\n"
         "words = ['sh', '-c', 'echo $$ > pid; exec sleep 1000']\n"
         "source.exec(PodRef('default', 'client', 'client'), words, timeout=900)\n"

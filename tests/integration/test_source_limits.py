@@ -13,10 +13,10 @@ from urllib.parse import parse_qs, urlsplit
 
 import pytest
 
-from ko_tui.backend.kube import api_client, lists, watch
-from ko_tui.backend.kube.client import LiveSource
-from ko_tui.backend.kube.kubeconfig import Impersonation, KubeconfigError
-from ko_tui.backend.source import NODES, PODS, ApiUnavailableError, PodRef
+from ko_tui.backend.access.kube import api_client, lists, watch
+from ko_tui.backend.access.kube.client import LiveSource
+from ko_tui.backend.access.kube.kubeconfig import Impersonation, KubeconfigError
+from ko_tui.backend.access.source import NODES, PODS, ApiUnavailableError, PodRef
 from ko_tui.errors import KoError
 from tests.integration.source_lab import changed_config, lab, module_lab, opened
 from tests.lab.handle import ApiOnlyLab

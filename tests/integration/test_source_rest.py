@@ -16,13 +16,13 @@ from urllib.parse import urlsplit
 
 import pytest
 
-from ko_tui.backend.kube.api_errors import BadRequestError, ConflictError, status_error
-from ko_tui.backend.kube.client import LiveSource
-from ko_tui.backend.kube.connect import relay_through
-from ko_tui.backend.kube.http import body_chunks
-from ko_tui.backend.kube.kubeconfig import Impersonation
-from ko_tui.backend.objects import KubeObject
-from ko_tui.backend.source import (
+from ko_tui.backend.access.kube.api_errors import BadRequestError, ConflictError, status_error
+from ko_tui.backend.access.kube.client import LiveSource
+from ko_tui.backend.access.kube.connect import relay_through
+from ko_tui.backend.access.kube.http import body_chunks
+from ko_tui.backend.access.kube.kubeconfig import Impersonation
+from ko_tui.backend.access.objects import KubeObject
+from ko_tui.backend.access.source import (
     CRDS,
     DEPLOYMENTS,
     NODES,

@@ -7,10 +7,10 @@ import time
 
 import pytest
 
-from ko_tui.backend.kube.client import LiveSource
-from ko_tui.backend.kube.kubeconfig import Impersonation
-from ko_tui.backend.kube.watch import Backoff
-from ko_tui.backend.source import (
+from ko_tui.backend.access.kube.client import LiveSource
+from ko_tui.backend.access.kube.kubeconfig import Impersonation
+from ko_tui.backend.access.kube.watch import Backoff
+from ko_tui.backend.access.source import (
     NODES,
     SERVICES,
     ApiUnavailableError,
@@ -197,8 +197,8 @@ def test_impersonation_reaches_the_watch(lab: ApiOnlyLab) -> None:
 
 
 def test_lines_that_are_no_events_do_not_end_in_a_traceback() -> None:
-    from ko_tui.backend.kube.decoding import object_decoder
-    from ko_tui.backend.kube.watch import parse_event
+    from ko_tui.backend.access.kube.decoding import object_decoder
+    from ko_tui.backend.access.kube.watch import parse_event
 
     mark = b'{"type":"BOOKMARK","object":{"metadata":{"resourceVersion":"9","creationTimestamp":null},"spec":null}}'
     assert parse_event(mark, object_decoder(NODES), "w") == WatchEvent("BOOKMARK", None, "9")

@@ -5,7 +5,7 @@ from __future__ import annotations
 import multiprocessing
 from pathlib import Path
 
-from ko_tui.backend.status.timeline import record_timeline
+from ko_tui.backend.commands.status.timeline import record_timeline
 from tests.support.timeline import START, cluster, file, query
 
 __all__ = ["file"]

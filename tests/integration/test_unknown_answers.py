@@ -9,7 +9,7 @@ from typing import Any
 
 import pytest
 
-from ko_tui.backend.kube import client
+from ko_tui.backend.access.kube import client
 from tests.lab.handle import ApiOnlyLab
 from tests.lab_tests.command_line import CommandLine
 from tests.lab_tests.conftest import line

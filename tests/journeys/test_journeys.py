@@ -12,8 +12,8 @@ import pytest
 import time_machine
 from syrupy.assertion import SnapshotAssertion
 
-from ko_tui.backend.cluster.options import SessionOptions
-from ko_tui.backend.session import open_session
+from ko_tui.backend.access.cluster.options import SessionOptions
+from ko_tui.backend.access.session import open_session
 from ko_tui.render.folding import FRAME
 from ko_tui.render.lines import plain
 from ko_tui.screens.help import help_lines

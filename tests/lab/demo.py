@@ -22,7 +22,7 @@ from pathlib import Path
 
 import yaml
 
-from ko_tui.backend.snapshot.archive import Archive, write_archive
+from ko_tui.backend.access.snapshot.archive import Archive, write_archive
 from ko_tui.ovn.ovsdb.records import records
 from tests.lab import central
 from tests.lab.kube_ovn.lab import QUIET_AFTER_RETRY, ControllerLab

@@ -12,8 +12,8 @@ from concurrent.futures import ThreadPoolExecutor, wait
 from pathlib import Path
 from typing import Any, TypeVar
 
-from ko_tui.backend.cluster.options import SessionTiming
-from ko_tui.backend.source import Source
+from ko_tui.backend.access.cluster.options import SessionTiming
+from ko_tui.backend.access.source import Source
 
 T = TypeVar("T")
 

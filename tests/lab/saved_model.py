@@ -17,12 +17,12 @@ from collections.abc import Iterator, Mapping, Sequence
 from datetime import datetime, timedelta
 from pathlib import Path
 
-from ko_tui.backend.cluster.databases import SCHEMA, database_path
-from ko_tui.backend.cluster.options import SessionOptions
-from ko_tui.backend.database_log.files import members_with_longest_log
-from ko_tui.backend.session import open_session
-from ko_tui.backend.snapshot.archive import Archive, SavedRun, write_archive
-from ko_tui.backend.what_if.ovn_copy import OvnCopy
+from ko_tui.backend.access.cluster.options import SessionOptions
+from ko_tui.backend.access.replicas.databases import SCHEMA, database_path
+from ko_tui.backend.access.session import open_session
+from ko_tui.backend.access.snapshot.archive import Archive, SavedRun, write_archive
+from ko_tui.backend.commands.what_if.ovn_copy import OvnCopy
+from ko_tui.backend.model.database_log.files import members_with_longest_log
 from ko_tui.ovn.ovsdb.records import records
 from ko_tui.ovn.ovsdb.rows import Row
 from tests.lab.cluster import Lab

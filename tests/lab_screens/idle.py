@@ -8,7 +8,7 @@ from typing import Any
 
 import pytest
 
-from ko_tui.backend.kube.client import LiveSource
+from ko_tui.backend.access.kube.client import LiveSource
 from ko_tui.screens.worker import WorkerScreen
 from ko_tui.util.clock import now
 from tests.lab.api.server import Audit

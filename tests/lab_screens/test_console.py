@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import pytest
 
-from ko_tui.backend.cluster.options import SessionOptions
-from ko_tui.backend.session import open_session
+from ko_tui.backend.access.cluster.options import SessionOptions
+from ko_tui.backend.access.session import open_session
 from ko_tui.widgets.prompt import PromptLine
 from tests.lab.running import RunningLab
 from tests.screens.conftest import Running

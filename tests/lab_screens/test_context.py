@@ -7,8 +7,8 @@ from collections.abc import Callable
 import pytest
 
 from ko_tui.app import KoTuiApp
-from ko_tui.backend.cluster.options import SessionOptions
-from ko_tui.backend.session import Session, open_session
+from ko_tui.backend.access.cluster.options import SessionOptions
+from ko_tui.backend.access.session import Session, open_session
 from tests.lab.running import RunningLab
 from tests.screens.conftest import TIMING, Driven
 from tests.screens.driving import drives

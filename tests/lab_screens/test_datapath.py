@@ -7,8 +7,8 @@ import re
 
 import pytest
 
-from ko_tui.backend.cluster.options import SessionOptions
-from ko_tui.backend.session import Session, open_session
+from ko_tui.backend.access.cluster.options import SessionOptions
+from ko_tui.backend.access.session import Session, open_session
 from ko_tui.config import Settings
 from ko_tui.render.flows.pipeline import flows_of
 from ko_tui.render.trace.export import FORMATS, export
@@ -258,7 +258,7 @@ async def test_the_engine_is_proposed_and_switched(running: Running, running_lab
 async def test_a_big_cluster_is_traced_here(
     running: Running, running_lab: RunningLab, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr("ko_tui.backend.trace.engine.SECONDS_PER_CELL", 1.0)
+    monkeypatch.setattr("ko_tui.backend.paths.trace.engine.SECONDS_PER_CELL", 1.0)
     async with running((160, 48), open_session=opening(running_lab), settings=START) as driven:
         builder = driven.app.screen
         await driven.until(lambda: builder.engine.proposal is not None)

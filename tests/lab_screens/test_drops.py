@@ -7,9 +7,9 @@ from pathlib import Path
 
 import pytest
 
-from ko_tui.backend.cluster.options import SessionOptions
-from ko_tui.backend.operations.temporary.collectors import COLLECTOR_SET
-from ko_tui.backend.session import Session, open_session
+from ko_tui.backend.access.cluster.options import SessionOptions
+from ko_tui.backend.access.session import Session, open_session
+from ko_tui.backend.commands.operations.temporary.collectors import COLLECTOR_SET
 from ko_tui.config import Settings
 from ko_tui.screens.confirmation import TypedConfirmation
 from ko_tui.screens.drops.counters import DropsScreen

@@ -9,8 +9,8 @@ from urllib.parse import unquote_plus
 
 import pytest
 
-from ko_tui.backend.cluster.options import SessionOptions
-from ko_tui.backend.session import open_session
+from ko_tui.backend.access.cluster.options import SessionOptions
+from ko_tui.backend.access.session import open_session
 from ko_tui.config import Settings
 from tests.lab.round_trips import PATIENT
 from tests.lab.running import RunningLab

@@ -9,8 +9,8 @@ from typing import Any
 
 import pytest
 
-from ko_tui.backend.cluster.options import SessionOptions
-from ko_tui.backend.session import Session, open_session
+from ko_tui.backend.access.cluster.options import SessionOptions
+from ko_tui.backend.access.session import Session, open_session
 from ko_tui.screens.confirmation import TypedConfirmation
 from ko_tui.screens.tasks import Progress, TaskResult
 from tests.lab.running import RunningLab
@@ -97,7 +97,7 @@ async def test_a_member_is_removed_only_after_checking_and_typing(
         await driven.sees("OVN_Southbound has no server 'ffff'", "Its servers:")
         await driven.press("escape")
         session = driven.app.session_holder.session()
-        from ko_tui.backend.cluster.members import probe_members
+        from ko_tui.backend.model.state.members import probe_members
 
         members = probe_members(session, "sb")
         leader = next(m for m in members if m.status.is_leader).status.nick
@@ -131,7 +131,7 @@ async def test_what_was_typed_is_done(running: Running) -> None:
         write = on(lab, "allow-write")
         async with running((120, 40), open_session=write, settings=STARTS, settle=False) as driven:
             await driven.until(lambda: driven.app.session_holder.opened)
-            from ko_tui.backend.cluster.members import probe_members
+            from ko_tui.backend.model.state.members import probe_members
 
             session = driven.app.session_holder.session()
             follower = next(m for m in probe_members(session, "nb") if not m.status.is_leader).status.nick

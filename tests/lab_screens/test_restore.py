@@ -6,9 +6,9 @@ from pathlib import Path
 
 import pytest
 
-from ko_tui.backend.cluster.options import SessionOptions
-from ko_tui.backend.cluster.restore_journal import journal_path, load
-from ko_tui.backend.session import Session, open_session
+from ko_tui.backend.access.cluster.options import SessionOptions
+from ko_tui.backend.access.session import Session, open_session
+from ko_tui.backend.model.state.restore_journal import journal_path, load
 from ko_tui.config import Settings
 from ko_tui.screens.confirmation import TypedConfirmation
 from tests.lab.running import RunningLab

@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING
 
 import pytest
 
-from ko_tui.backend.operations.rollout import Waiter
+from ko_tui.backend.commands.operations.rollout import Waiter
 from tests.lab.cluster import Lab
 from tests.lab_tests.command_line import CommandLine
 

@@ -9,7 +9,7 @@ from dataclasses import dataclass
 from typing import Any
 from urllib.parse import parse_qs
 
-from ko_tui.backend.guard.batch import split_batch
+from ko_tui.backend.access.guard.batch import split_batch
 from tests.lab.image import program_of
 from tests.lab.running import RunningLab
 from tests.lab_tests.command_line import CommandLine

@@ -13,8 +13,8 @@ import pytest
 from textual.message import Message
 
 from ko_tui.app import KoTuiApp
-from ko_tui.backend.cluster.options import SessionOptions
-from ko_tui.backend.session import open_session
+from ko_tui.backend.access.cluster.options import SessionOptions
+from ko_tui.backend.access.session import open_session
 from ko_tui.config import Settings
 from ko_tui.screens.capture.screen import CaptureScreen
 from ko_tui.screens.trace.result import TraceScreen

@@ -7,9 +7,9 @@ from pathlib import Path
 
 import pytest
 
-from ko_tui.backend.cluster.options import SessionOptions
-from ko_tui.backend.session import open_session
-from ko_tui.backend.trace.query import TraceQuery
+from ko_tui.backend.access.cluster.options import SessionOptions
+from ko_tui.backend.access.session import open_session
+from ko_tui.backend.commands.trace.query import TraceQuery
 from tests.lab import central
 from tests.lab.places import until
 from tests.lab.running import RunningLab

@@ -8,9 +8,9 @@ from pathlib import Path
 
 import pytest
 
-from ko_tui.backend.cluster.options import SessionOptions
-from ko_tui.backend.operations.temporary.collectors import COLLECTOR_SET, DOMAIN
-from ko_tui.backend.session import open_session
+from ko_tui.backend.access.cluster.options import SessionOptions
+from ko_tui.backend.access.session import open_session
+from ko_tui.backend.commands.operations.temporary.collectors import COLLECTOR_SET, DOMAIN
 from tests.lab.cluster import Lab
 from tests.lab.places import until
 from tests.lab.running import RunningLab

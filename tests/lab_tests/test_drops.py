@@ -8,10 +8,10 @@ from collections.abc import Iterator
 
 import pytest
 
-from ko_tui.backend.cluster.options import SessionOptions
-from ko_tui.backend.drops.counters import DropReport, read_drop_counters
-from ko_tui.backend.flows.owners import NorthboundRows
-from ko_tui.backend.session import Session, open_session
+from ko_tui.backend.access.cluster.options import SessionOptions
+from ko_tui.backend.access.session import Session, open_session
+from ko_tui.backend.commands.drops.counters import DropReport, read_drop_counters
+from ko_tui.backend.model.flows.owners import NorthboundRows
 from tests.lab.cluster import Lab
 from tests.lab.places import LabFailed, until
 from tests.lab.running import RunningLab

@@ -6,11 +6,11 @@ import shlex
 
 import pytest
 
-from ko_tui.backend.cluster.options import SessionOptions
-from ko_tui.backend.guard.check import guard_for
-from ko_tui.backend.guard.tables import COMPLETE, DROPPING, FIXED, find_fixed
-from ko_tui.backend.session import open_session
-from ko_tui.backend.source import ProgramStartError
+from ko_tui.backend.access.cluster.options import SessionOptions
+from ko_tui.backend.access.guard.check import guard_for
+from ko_tui.backend.access.guard.tables import COMPLETE, DROPPING, FIXED, find_fixed
+from ko_tui.backend.access.session import open_session
+from ko_tui.backend.access.source import ProgramStartError
 from tests.lab.running import RunningLab
 from tests.lab.topology import NODES
 

@@ -14,15 +14,15 @@ import pytest
 from textual.message import Message
 
 from ko_tui.app import KoTuiApp
-from ko_tui.backend.cluster.options import SessionOptions
-from ko_tui.backend.follow import capture_round, packets
-from ko_tui.backend.follow.model import ENOUGH, Gap, PathCapture
-from ko_tui.backend.follow.packets import follow
-from ko_tui.backend.follow.probe import first_probe_port
-from ko_tui.backend.session import Session, open_session
-from ko_tui.backend.source import Cancel
-from ko_tui.backend.trace.request import parse_line
-from ko_tui.backend.trace.whole import trace_request
+from ko_tui.backend.access.cluster.options import SessionOptions
+from ko_tui.backend.access.session import Session, open_session
+from ko_tui.backend.access.source import Cancel
+from ko_tui.backend.commands.follow import capture_round, packets
+from ko_tui.backend.commands.follow.model import ENOUGH, Gap, PathCapture
+from ko_tui.backend.commands.follow.packets import follow
+from ko_tui.backend.commands.follow.probe import first_probe_port
+from ko_tui.backend.paths.trace.request import parse_line
+from ko_tui.backend.paths.trace.whole import trace_request
 from ko_tui.render.follow import follow_lines
 from ko_tui.render.lines import plain
 from tests.lab.cluster import Lab

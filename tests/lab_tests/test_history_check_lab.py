@@ -7,10 +7,10 @@ from contextlib import closing
 
 import pytest
 
-from ko_tui.backend.cluster.options import SessionOptions
-from ko_tui.backend.cluster.replicator import backup_argv
-from ko_tui.backend.database_log.log import read_database_log
-from ko_tui.backend.session import Session, open_session
+from ko_tui.backend.access.cluster.options import SessionOptions
+from ko_tui.backend.access.replicas.replicator import backup_argv
+from ko_tui.backend.access.session import Session, open_session
+from ko_tui.backend.model.database_log.log import read_database_log
 from ko_tui.ovn.ovsdb.file import loads
 from tests.lab.running import RunningLab
 from tests.lab_tests.command_line import CommandLine
@@ -49,7 +49,9 @@ def test_the_history_is_not_older_than_the_copy(changed_lab: RunningLab, admin: 
 
 
 def test_a_copy_in_doubt_gives_an_unverified_history(admin: Session, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("ko_tui.backend.cluster.replicator.Replicator._doubt", lambda *_: "No leader.")
+    monkeypatch.setattr(
+        "ko_tui.backend.access.replicas.replicator.Replicator._doubt", lambda *_: "No leader."
+    )
     assert read_database_log(admin, "nb").unverified
 
 

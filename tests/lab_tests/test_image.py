@@ -6,12 +6,12 @@ from collections.abc import Iterator
 
 import pytest
 
-from ko_tui.backend.cluster.options import SessionOptions
-from ko_tui.backend.cluster.routes import route_to
-from ko_tui.backend.finding import Severity
-from ko_tui.backend.operations.env_check import check_node
-from ko_tui.backend.session import Session, open_session
-from ko_tui.backend.source import ExecError, ProgramStartError
+from ko_tui.backend.access.cluster.options import SessionOptions
+from ko_tui.backend.access.session import Session, open_session
+from ko_tui.backend.access.source import ExecError, ProgramStartError
+from ko_tui.backend.commands.operations.env_check import check_node
+from ko_tui.backend.model.finding import Severity
+from ko_tui.backend.model.state.routes import route_to
 from tests.lab.running import RunningLab
 from tests.lab.topology import WORKER
 

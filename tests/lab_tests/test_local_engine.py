@@ -7,11 +7,11 @@ from collections.abc import Iterator
 import pytest
 from msgspec.structs import replace
 
-from ko_tui.backend.cluster.options import SessionOptions
-from ko_tui.backend.session import Session, open_session
-from ko_tui.backend.trace.request import parse_line
-from ko_tui.backend.trace.simulator_cache import load_simulator, lock_simulator
-from ko_tui.backend.trace.whole import trace_request
+from ko_tui.backend.access.cluster.options import SessionOptions
+from ko_tui.backend.access.session import Session, open_session
+from ko_tui.backend.paths.trace.request import parse_line
+from ko_tui.backend.paths.trace.simulator_cache import load_simulator, lock_simulator
+from ko_tui.backend.paths.trace.whole import trace_request
 from ko_tui.ovn.verdict import Verdict
 from tests.lab.places import until
 from tests.lab.running import RunningLab

@@ -6,10 +6,10 @@ from contextlib import closing
 
 import pytest
 
-from ko_tui.backend.cluster.options import SessionOptions
-from ko_tui.backend.kube.client import open_live
-from ko_tui.backend.session import Session
-from ko_tui.backend.trace.query import TraceQuery
+from ko_tui.backend.access.cluster.options import SessionOptions
+from ko_tui.backend.access.kube.client import open_live
+from ko_tui.backend.access.session import Session
+from ko_tui.backend.commands.trace.query import TraceQuery
 from tests.lab.running import RunningLab
 
 pytestmark = pytest.mark.lab

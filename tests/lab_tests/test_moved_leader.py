@@ -9,19 +9,19 @@ from pathlib import Path
 
 import pytest
 
-from ko_tui.backend.cluster import connection as leading
-from ko_tui.backend.cluster.databases import DatabaseName
-from ko_tui.backend.cluster.options import SessionOptions
-from ko_tui.backend.cluster.runner import CommandRun, CommandRunner
-from ko_tui.backend.cluster.tool_calls import prepare_call
-from ko_tui.backend.cluster.tools import run_tool
-from ko_tui.backend.flows.logical import logical_flows
-from ko_tui.backend.operations.backup import backup
-from ko_tui.backend.session import Session
-from ko_tui.backend.source import Cancel, ExecCancelledError
-from ko_tui.backend.trace.plan import prepare_trace
-from ko_tui.backend.trace.request import parse_line
-from ko_tui.backend.trace.whole import trace_whole_path
+from ko_tui.backend.access.cluster import connection as leading
+from ko_tui.backend.access.cluster.options import SessionOptions
+from ko_tui.backend.access.cluster.runner import CommandRun, CommandRunner
+from ko_tui.backend.access.cluster.tool_calls import prepare_call
+from ko_tui.backend.access.replicas.databases import DatabaseName
+from ko_tui.backend.access.session import Session
+from ko_tui.backend.access.source import Cancel, ExecCancelledError
+from ko_tui.backend.commands.operations.backup import backup
+from ko_tui.backend.commands.operations.tools import run_tool
+from ko_tui.backend.model.flows.logical import logical_flows
+from ko_tui.backend.paths.trace.plan import prepare_trace
+from ko_tui.backend.paths.trace.request import parse_line
+from ko_tui.backend.paths.trace.whole import trace_whole_path
 from ko_tui.ovn.verdict import Verdict
 from tests.integration.source_lab import opened
 from tests.lab.places import until

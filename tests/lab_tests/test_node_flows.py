@@ -7,12 +7,12 @@ from collections.abc import Iterator
 
 import pytest
 
-from ko_tui.backend.cluster.options import SessionOptions
-from ko_tui.backend.flows import openflow as node_flows
-from ko_tui.backend.flows.openflow import southbound_rows
-from ko_tui.backend.flows.openflow_tables import stage_of
-from ko_tui.backend.kinds.pods import Pod
-from ko_tui.backend.session import Session, open_session
+from ko_tui.backend.access.cluster.options import SessionOptions
+from ko_tui.backend.access.kinds.pods import Pod
+from ko_tui.backend.access.session import Session, open_session
+from ko_tui.backend.model.flows import openflow as node_flows
+from ko_tui.backend.model.flows.openflow import southbound_rows
+from ko_tui.backend.model.flows.openflow_tables import stage_of
 from ko_tui.errors import ClusterError
 from ko_tui.ovn.explain.openflow_tables import table_keys
 from tests.lab.places import until

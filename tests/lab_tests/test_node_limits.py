@@ -8,29 +8,29 @@ from typing import Any
 
 import pytest
 
-from ko_tui.backend.cluster.options import SessionOptions
-from ko_tui.backend.cluster.port_bindings import port_bindings
-from ko_tui.backend.cluster.runner import CommandRun
-from ko_tui.backend.drops.counters import read_drop_counters
-from ko_tui.backend.drops.query import DropsResult
-from ko_tui.backend.health.query import Status
-from ko_tui.backend.inventory import why
-from ko_tui.backend.inventory.pods import Pods
-from ko_tui.backend.kinds.pods import Pod
-from ko_tui.backend.kube.client import open_live
+from ko_tui.backend.access.cluster.options import SessionOptions
+from ko_tui.backend.access.cluster.runner import CommandRun
+from ko_tui.backend.access.kinds.pods import Pod
+from ko_tui.backend.access.kube.client import open_live
+from ko_tui.backend.access.session import Session
+from ko_tui.backend.commands.drops.counters import read_drop_counters
+from ko_tui.backend.commands.drops.query import DropsResult
+from ko_tui.backend.commands.inventory import why
+from ko_tui.backend.commands.inventory.pods import Pods
+from ko_tui.backend.commands.reach.reach_query import ReachQuery
+from ko_tui.backend.commands.status import collect, schedule
+from ko_tui.backend.commands.status.query import Status
+from ko_tui.backend.commands.trace.query import TraceQuery
 from ko_tui.backend.model import budget, node_limit
 from ko_tui.backend.model.checks import check_subjects
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.node_limit import NodeLimit
 from ko_tui.backend.model.nodes import bridge
+from ko_tui.backend.model.state.port_bindings import port_bindings
 from ko_tui.backend.network.ports.subject import Nic
-from ko_tui.backend.reach import reachability
-from ko_tui.backend.reach.reach_query import ReachQuery
-from ko_tui.backend.reach.reachability import reach
-from ko_tui.backend.session import Session
-from ko_tui.backend.status import collect, schedule
-from ko_tui.backend.trace.query import TraceQuery
-from ko_tui.backend.trace.request import TraceRequest
+from ko_tui.backend.paths.reach import reachability
+from ko_tui.backend.paths.reach.reachability import reach
+from ko_tui.backend.paths.trace.request import TraceRequest
 from ko_tui.render.endpoint import state_piece
 from ko_tui.render.glyphs import glyphs
 from ko_tui.render.lines import plain

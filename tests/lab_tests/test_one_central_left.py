@@ -12,15 +12,15 @@ from typing import Any
 import pytest
 
 from ko_tui.app import KoTuiApp
-from ko_tui.backend.cluster.options import SessionOptions
-from ko_tui.backend.cluster.runner import CommandRunner
-from ko_tui.backend.flows.logical import logical_flows
-from ko_tui.backend.kube.client import LiveSource
-from ko_tui.backend.kube.exec_stream import ExecTiming
-from ko_tui.backend.session import Session
-from ko_tui.backend.source import ExecResult, PodRef
-from ko_tui.backend.trace.request import parse_line
-from ko_tui.backend.trace.whole import trace_request
+from ko_tui.backend.access.cluster.options import SessionOptions
+from ko_tui.backend.access.cluster.runner import CommandRunner
+from ko_tui.backend.access.kube.client import LiveSource
+from ko_tui.backend.access.kube.exec_stream import ExecTiming
+from ko_tui.backend.access.session import Session
+from ko_tui.backend.access.source import ExecResult, PodRef
+from ko_tui.backend.model.flows.logical import logical_flows
+from ko_tui.backend.paths.trace.request import parse_line
+from ko_tui.backend.paths.trace.whole import trace_request
 from ko_tui.ovn.verdict import Verdict
 from tests.integration.source_lab import opened
 from tests.lab.central_pods import DAEMONS, daemon_pid

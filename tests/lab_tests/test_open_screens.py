@@ -7,12 +7,12 @@ from pathlib import Path
 
 import pytest
 
-from ko_tui.backend.inventory.port_states import read_states
-from ko_tui.backend.reach.connectivity import watched_results
-from ko_tui.backend.session import Session
-from ko_tui.backend.trace.next_hop import ProbeNotAllowedError
-from ko_tui.backend.trace.plan import prepare_trace, preview_plan
-from ko_tui.backend.trace.request import parse_line
+from ko_tui.backend.access.session import Session
+from ko_tui.backend.commands.inventory.port_states import read_states
+from ko_tui.backend.paths.reach.connectivity import watched_results
+from ko_tui.backend.paths.trace.next_hop import ProbeNotAllowedError
+from ko_tui.backend.paths.trace.plan import prepare_trace, preview_plan
+from ko_tui.backend.paths.trace.request import parse_line
 from tests.integration.source_lab import opened
 from tests.lab.running import RunningLab
 

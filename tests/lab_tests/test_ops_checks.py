@@ -11,7 +11,7 @@ from typing import Any
 
 import pytest
 
-from ko_tui.backend.cluster import all_nodes
+from ko_tui.backend.access.cluster import all_nodes
 from ko_tui.cli.entry import main
 from tests.lab.handle import ApiOnlyLab
 from tests.lab.running import RunningLab

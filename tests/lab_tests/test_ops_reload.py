@@ -8,11 +8,11 @@ from collections.abc import Iterator
 
 import pytest
 
-from ko_tui.backend.cluster.options import SessionOptions
-from ko_tui.backend.operations.restart import COMPONENTS
-from ko_tui.backend.operations.rollout import RolloutStuckError, Waiter
-from ko_tui.backend.session import open_session
-from ko_tui.backend.source import DEPLOYMENTS, PODS, Cancel
+from ko_tui.backend.access.cluster.options import SessionOptions
+from ko_tui.backend.access.session import open_session
+from ko_tui.backend.access.source import DEPLOYMENTS, PODS, Cancel
+from ko_tui.backend.commands.operations.restart import COMPONENTS
+from ko_tui.backend.commands.operations.rollout import RolloutStuckError, Waiter
 from ko_tui.cli.entry import main
 from tests.lab.api.runtime import Sandbox
 from tests.lab.places import until
@@ -97,7 +97,8 @@ def test_a_pod_that_was_down_before_is_not_waited_for(
         changed_lab.runtime, "start_pod", lambda box: (failing if box.node == WORKER else start)(box)
     )
     monkeypatch.setattr(
-        "ko_tui.backend.operations.restart.COMPONENTS", [one for one in COMPONENTS if one[0] == stuck]
+        "ko_tui.backend.commands.operations.restart.COMPONENTS",
+        [one for one in COMPONENTS if one[0] == stuck],
     )
     for entry in controllers.store.all(controllers.pods, NAMESPACE)[0]:
         if entry.labels.get("app") == stuck and entry.object["spec"]["nodeName"] == WORKER:

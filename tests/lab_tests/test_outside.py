@@ -10,20 +10,20 @@ from typing import Any
 
 import pytest
 
-from ko_tui.backend.cluster.options import SessionOptions
-from ko_tui.backend.follow.packets import follow
-from ko_tui.backend.objects import KubeObject
-from ko_tui.backend.reach.reachability import reach
-from ko_tui.backend.session import Session, open_session
-from ko_tui.backend.source import PODS, kube_ovn
-from ko_tui.backend.trace.model import TraceResult
-from ko_tui.backend.trace.plan import prepare_trace
-from ko_tui.backend.trace.request import parse_line, parse_words
-from ko_tui.backend.trace.whole import trace_request
-from ko_tui.backend.what_if.ovn_copy import OvnCopy
-from ko_tui.backend.what_if.repairs import Repair, find_repairs
-from ko_tui.backend.what_if.trial import prepare_change, try_change
-from ko_tui.backend.writers.manifests import read_manifests
+from ko_tui.backend.access.cluster.options import SessionOptions
+from ko_tui.backend.access.objects import KubeObject
+from ko_tui.backend.access.session import Session, open_session
+from ko_tui.backend.access.source import PODS, kube_ovn
+from ko_tui.backend.commands.follow.packets import follow
+from ko_tui.backend.commands.what_if.ovn_copy import OvnCopy
+from ko_tui.backend.commands.what_if.repairs import Repair, find_repairs
+from ko_tui.backend.commands.what_if.trial import prepare_change, try_change
+from ko_tui.backend.network.writers.manifests import read_manifests
+from ko_tui.backend.paths.reach.reachability import reach
+from ko_tui.backend.paths.trace.model import TraceResult
+from ko_tui.backend.paths.trace.plan import prepare_trace
+from ko_tui.backend.paths.trace.request import parse_line, parse_words
+from ko_tui.backend.paths.trace.whole import trace_request
 from ko_tui.ovn.verdict import Verdict
 from tests.lab.cluster import Lab
 from tests.lab.places import NETNS, run, script, until

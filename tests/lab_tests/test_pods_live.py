@@ -7,7 +7,7 @@ import threading
 
 import pytest
 
-from ko_tui.backend.source import PODS
+from ko_tui.backend.access.source import PODS
 from ko_tui.screens.inventory.pod_updates import InventoryChanged
 from tests.lab.handle import ApiOnlyLab
 from tests.lab.places import until

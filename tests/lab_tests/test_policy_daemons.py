@@ -21,7 +21,7 @@ import pytest
 from hypothesis import HealthCheck, given, settings
 from hypothesis import strategies as st
 
-from ko_tui.backend.guard.check import check
+from ko_tui.backend.access.guard.check import check
 
 pytestmark = pytest.mark.lab
 

@@ -11,20 +11,20 @@ from urllib.parse import parse_qsl
 import pytest
 import yaml
 
-from ko_tui.backend.cluster.options import SessionOptions
-from ko_tui.backend.guard.expressions import SEPARATOR, read_only_patterns
-from ko_tui.backend.guard.rbac import rbac_objects
-from ko_tui.backend.health.diagnose import diagnose
-from ko_tui.backend.kube.client import open_live
-from ko_tui.backend.operations.env_check import env_check
-from ko_tui.backend.operations.log_archive import collect_logs as collect_logs
-from ko_tui.backend.operations.tuning import tuning_check
-from ko_tui.backend.session import Session, open_session
-from ko_tui.backend.snapshot.save import save_snapshot
-from ko_tui.backend.source import PODS, ForbiddenError, PodRef, Resource, program_name
-from ko_tui.backend.status.collect import collect_health
-from ko_tui.backend.trace.request import parse_line
-from ko_tui.backend.trace.whole import trace_request
+from ko_tui.backend.access.cluster.options import SessionOptions
+from ko_tui.backend.access.guard.expressions import SEPARATOR, read_only_patterns
+from ko_tui.backend.access.guard.rbac import rbac_objects
+from ko_tui.backend.access.kube.client import open_live
+from ko_tui.backend.access.session import Session, open_session
+from ko_tui.backend.access.source import PODS, ForbiddenError, PodRef, Resource, program_name
+from ko_tui.backend.commands.diagnose.checks import diagnose
+from ko_tui.backend.commands.operations.env_check import env_check
+from ko_tui.backend.commands.operations.log_archive import collect_logs as collect_logs
+from ko_tui.backend.commands.operations.tuning import tuning_check
+from ko_tui.backend.commands.snapshot.save import save_snapshot
+from ko_tui.backend.commands.status.collect import collect_health
+from ko_tui.backend.paths.trace.request import parse_line
+from ko_tui.backend.paths.trace.whole import trace_request
 from ko_tui.errors import PolicyRefusal
 from tests.lab.api.identity import User
 from tests.lab.running import RunningLab

@@ -9,9 +9,9 @@ from contextlib import closing
 
 import pytest
 
-from ko_tui.backend.finding import Finding
-from ko_tui.backend.kinds.registry import OVN_NAT_KINDS
-from ko_tui.backend.status.collect import collect_health
+from ko_tui.backend.access.kinds.registry import OVN_NAT_KINDS
+from ko_tui.backend.commands.status.collect import collect_health
+from ko_tui.backend.model.finding import Finding
 from tests.drift import cluster
 from tests.drift.fault_lab import connects, take
 from tests.drift.faults import FAULTS, Fault, Shell, nbctl, uuid

@@ -9,8 +9,8 @@ from contextlib import closing
 
 import pytest
 
-from ko_tui.backend.cluster.options import SessionOptions
-from ko_tui.backend.session import open_session
+from ko_tui.backend.access.cluster.options import SessionOptions
+from ko_tui.backend.access.session import open_session
 from tests.lab.kube_ovn.lab import ControllerLab
 from tests.lab.kube_ovn.programs import has_controller
 from tests.lab.places import until

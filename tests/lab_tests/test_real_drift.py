@@ -9,9 +9,9 @@ from contextlib import closing
 
 import pytest
 
-from ko_tui.backend.finding import Finding
+from ko_tui.backend.commands.status.collect import collect_health
 from ko_tui.backend.model.checks import CheckResult
-from ko_tui.backend.status.collect import collect_health
+from ko_tui.backend.model.finding import Finding
 from tests.lab.kube_ovn.lab import ControllerLab
 from tests.lab.kube_ovn.programs import has_controller
 from tests.lab.places import until

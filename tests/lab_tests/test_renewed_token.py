@@ -12,13 +12,13 @@ from typing import Any, cast
 
 import pytest
 
-from ko_tui.backend.cluster.options import SessionOptions
-from ko_tui.backend.cluster.runner import CommandRun
-from ko_tui.backend.kube.client import open_live
-from ko_tui.backend.session import Session
-from ko_tui.backend.source import NODES, PODS, Cancel, PodRef, UnauthorizedError, WatchEvent
-from ko_tui.backend.trace.request import parse_line
-from ko_tui.backend.trace.whole import trace_request
+from ko_tui.backend.access.cluster.options import SessionOptions
+from ko_tui.backend.access.cluster.runner import CommandRun
+from ko_tui.backend.access.kube.client import open_live
+from ko_tui.backend.access.session import Session
+from ko_tui.backend.access.source import NODES, PODS, Cancel, PodRef, UnauthorizedError, WatchEvent
+from ko_tui.backend.paths.trace.request import parse_line
+from ko_tui.backend.paths.trace.whole import trace_request
 from ko_tui.errors import KoError
 from ko_tui.ovn.verdict import Verdict
 from tests.integration.source_lab import changed_config, opened

@@ -13,18 +13,18 @@ from typing import Any
 import pytest
 from msgspec.structs import replace
 
-from ko_tui.backend.cluster import replicator
-from ko_tui.backend.cluster.background import background_work
-from ko_tui.backend.cluster.cache import Cached
-from ko_tui.backend.cluster.databases import SCHEMA, DatabaseName
-from ko_tui.backend.cluster.followers import find_reader
-from ko_tui.backend.cluster.options import SessionTiming
-from ko_tui.backend.cluster.replica_cache import cache_path, save_replica
-from ko_tui.backend.cluster.row_query import QueryFailedError, RowQuery
-from ko_tui.backend.cluster.runner import CommandRun
-from ko_tui.backend.session import read_only_view
-from ko_tui.backend.source import ForbiddenError, PodRef
-from ko_tui.backend.trace.simulator_cache import load_simulator
+from ko_tui.backend.access.cluster.background import background_work
+from ko_tui.backend.access.cluster.cache import Cached
+from ko_tui.backend.access.cluster.options import SessionTiming
+from ko_tui.backend.access.cluster.runner import CommandRun
+from ko_tui.backend.access.replicas import replicator
+from ko_tui.backend.access.replicas.databases import SCHEMA, DatabaseName
+from ko_tui.backend.access.replicas.followers import find_reader
+from ko_tui.backend.access.replicas.replica_cache import cache_path, save_replica
+from ko_tui.backend.access.replicas.row_query import QueryFailedError, RowQuery
+from ko_tui.backend.access.session import read_only_view
+from ko_tui.backend.access.source import ForbiddenError, PodRef
+from ko_tui.backend.paths.trace.simulator_cache import load_simulator
 from ko_tui.ovn.ovsdb.database import Database
 from ko_tui.ovn.ovsdb.file import loads
 from ko_tui.ovn.ovsdb.rows import parse_table

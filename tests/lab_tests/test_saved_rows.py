@@ -7,11 +7,11 @@ from pathlib import Path
 
 import pytest
 
-from ko_tui.backend.cluster.options import SessionOptions
-from ko_tui.backend.cluster.tool_calls import prepare_call
-from ko_tui.backend.cluster.tools import run_tool
-from ko_tui.backend.operations.backup import backup
-from ko_tui.backend.session import Session, open_session
+from ko_tui.backend.access.cluster.options import SessionOptions
+from ko_tui.backend.access.cluster.tool_calls import prepare_call
+from ko_tui.backend.access.session import Session, open_session
+from ko_tui.backend.commands.operations.backup import backup
+from ko_tui.backend.commands.operations.tools import run_tool
 from ko_tui.errors import KoError
 from tests.lab.running import RunningLab
 

@@ -5,10 +5,10 @@ from __future__ import annotations
 import pytest
 
 from ko_tui.app import KoTuiApp
-from ko_tui.backend.cluster.options import SessionOptions
-from ko_tui.backend.kube import api_client
-from ko_tui.backend.kube.stall import StallDetector
-from ko_tui.backend.session import Session
+from ko_tui.backend.access.cluster.options import SessionOptions
+from ko_tui.backend.access.kube import api_client
+from ko_tui.backend.access.kube.stall import StallDetector
+from ko_tui.backend.access.session import Session
 from ko_tui.screens import error_banner, title_line
 from tests.integration.source_lab import opened
 from tests.lab.handle import ApiOnlyLab

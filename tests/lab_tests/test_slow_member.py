@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import pytest
 
-from ko_tui.backend.session import Session
-from ko_tui.backend.status.collect import collect_health
+from ko_tui.backend.access.session import Session
+from ko_tui.backend.commands.status.collect import collect_health
 from ko_tui.render.status.health import health_lines
 from tests.integration.source_lab import opened
 from tests.lab.running import RunningLab

@@ -8,15 +8,15 @@ from urllib.parse import parse_qs
 
 import pytest
 
-from ko_tui.backend.cluster import runner
-from ko_tui.backend.cluster.options import SessionOptions
-from ko_tui.backend.cluster.runner import CommandRun
-from ko_tui.backend.guard.batch import split_batch
-from ko_tui.backend.guard.check import guard_for
-from ko_tui.backend.operations.backup import backup
-from ko_tui.backend.session import Session
-from ko_tui.backend.snapshot.save import save_snapshot
-from ko_tui.backend.source import ExecOutputLimitError
+from ko_tui.backend.access.cluster import runner
+from ko_tui.backend.access.cluster.options import SessionOptions
+from ko_tui.backend.access.cluster.runner import CommandRun
+from ko_tui.backend.access.guard.batch import split_batch
+from ko_tui.backend.access.guard.check import guard_for
+from ko_tui.backend.access.session import Session
+from ko_tui.backend.access.source import ExecOutputLimitError
+from ko_tui.backend.commands.operations.backup import backup
+from ko_tui.backend.commands.snapshot.save import save_snapshot
 from ko_tui.errors import PolicyRefusal
 from tests.integration.source_lab import opened
 from tests.lab.running import RunningLab

@@ -8,16 +8,16 @@ from pathlib import Path
 
 import pytest
 
-from ko_tui.backend.cluster.daemon_logs import read_daemon_logs
-from ko_tui.backend.cluster.databases import DatabaseName
-from ko_tui.backend.cluster.options import SessionOptions
-from ko_tui.backend.database_log.log import read_database_log
-from ko_tui.backend.session import Session, open_session
-from ko_tui.backend.snapshot.save import save_snapshot
-from ko_tui.backend.snapshot.source import open_snapshot
-from ko_tui.backend.status.collect import collect_health
-from ko_tui.backend.trace.request import parse_line
-from ko_tui.backend.trace.whole import trace_request
+from ko_tui.backend.access.cluster.options import SessionOptions
+from ko_tui.backend.access.replicas.databases import DatabaseName
+from ko_tui.backend.access.session import Session, open_session
+from ko_tui.backend.access.snapshot.source import open_snapshot
+from ko_tui.backend.commands.snapshot.save import save_snapshot
+from ko_tui.backend.commands.status.collect import collect_health
+from ko_tui.backend.model.database_log.log import read_database_log
+from ko_tui.backend.model.state.daemon_logs import read_daemon_logs
+from ko_tui.backend.paths.trace.request import parse_line
+from ko_tui.backend.paths.trace.whole import trace_request
 from ko_tui.ovn.simulate.random_choices import strip_flow_line
 from ko_tui.ovn.verdict import Verdict
 from tests.crash_check import recording_crashes
@@ -86,7 +86,7 @@ def test_the_history_is_saved(sessions: tuple[Session, Session], database: Datab
 def test_nodes_beyond_the_limit_are_not_read_and_are_named(
     running_lab: RunningLab, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr("ko_tui.backend.snapshot.save.MAX_NODES", 1)
+    monkeypatch.setattr("ko_tui.backend.commands.snapshot.save.MAX_NODES", 1)
     *others, chosen = (node.name for node in NODES)
     with closing(
         open_session(SessionOptions(kubeconfig=str(running_lab.kubeconfig), context="admin"))
@@ -107,7 +107,7 @@ def test_a_snapshot_is_saved_although_checks_crash(
     with recording_crashes(), monkeypatch.context() as patch:
         patch.setenv("XDG_STATE_HOME", str(tmp_path))
         patch.setattr("ko_tui.backend.network.gateways.routes.router_rows", None)
-        patch.setattr("ko_tui.backend.status.collect.evaluate_health", None)
+        patch.setattr("ko_tui.backend.commands.status.collect.evaluate_health", None)
         manifest = save_snapshot(sessions[0], tmp_path / "lab.kosnap")
     assert [failure.what for failure in manifest.failed] == ["health", "health"]
     with closing(Session(open_snapshot(tmp_path / "lab.kosnap"))) as saved:

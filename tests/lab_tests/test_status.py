@@ -15,25 +15,25 @@ from typing import Any
 
 import pytest
 
-from ko_tui.backend.cluster import clock as cluster_clock
-from ko_tui.backend.cluster.options import SessionOptions
-from ko_tui.backend.finding import Severity
-from ko_tui.backend.health.diagnose import diagnose
-from ko_tui.backend.kube import api_client
+from ko_tui.backend.access.cluster.options import SessionOptions
+from ko_tui.backend.access.kube import api_client
+from ko_tui.backend.access.session import Session, open_session
+from ko_tui.backend.access.snapshot.source import open_snapshot
+from ko_tui.backend.access.source import PodRef
+from ko_tui.backend.commands.diagnose.checks import diagnose
+from ko_tui.backend.commands.snapshot.query import SnapshotQuery
+from ko_tui.backend.commands.snapshot.save import save_snapshot
+from ko_tui.backend.commands.status.collect import collect_health
+from ko_tui.backend.commands.status.model import Health
 from ko_tui.backend.model.checks import check_all
+from ko_tui.backend.model.finding import Severity
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.problem import Problem
+from ko_tui.backend.model.state import clock as cluster_clock
 from ko_tui.backend.network.control_plane import translation
 from ko_tui.backend.network.control_plane.failed_pods import all_failed_pods
 from ko_tui.backend.network.control_plane.subject import NorthboundRows
 from ko_tui.backend.network.control_plane.translation import translation_state
-from ko_tui.backend.session import Session, open_session
-from ko_tui.backend.snapshot.query import SnapshotQuery
-from ko_tui.backend.snapshot.save import save_snapshot
-from ko_tui.backend.snapshot.source import open_snapshot
-from ko_tui.backend.source import PodRef
-from ko_tui.backend.status.collect import collect_health
-from ko_tui.backend.status.model import Health
 from ko_tui.cli.entry import main
 from ko_tui.util.clock import now
 from tests.lab.api import controllers

@@ -6,10 +6,10 @@ from collections.abc import Iterator
 
 import pytest
 
-from ko_tui.backend.cluster.options import SessionOptions
-from ko_tui.backend.cluster.tool_errors import ToolFailedError, require_success
-from ko_tui.backend.session import Session, open_session
-from ko_tui.backend.status.collect import collect_health
+from ko_tui.backend.access.cluster.options import SessionOptions
+from ko_tui.backend.access.cluster.tool_errors import ToolFailedError, require_success
+from ko_tui.backend.access.session import Session, open_session
+from ko_tui.backend.commands.status.collect import collect_health
 from tests.lab.running import RunningLab
 
 NODE = "kube-ovn-worker"

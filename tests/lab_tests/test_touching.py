@@ -7,14 +7,14 @@ from typing import Any
 
 import pytest
 
-from ko_tui.backend.cluster.endpoints import Endpoint
-from ko_tui.backend.cluster.options import SessionOptions
-from ko_tui.backend.cluster.pod_annotations import describe_annotations
-from ko_tui.backend.cluster.switch_ports import interface_of
-from ko_tui.backend.inventory.policies import policies_of
+from ko_tui.backend.access.cluster.endpoints import Endpoint
+from ko_tui.backend.access.cluster.options import SessionOptions
+from ko_tui.backend.access.session import Session, open_session
+from ko_tui.backend.access.source import PODS
+from ko_tui.backend.commands.inventory.policies import policies_of
+from ko_tui.backend.model.state.pod_annotations import describe_annotations
+from ko_tui.backend.model.state.switch_ports import interface_of
 from ko_tui.backend.network.services.related_objects import backends_of, services_of
-from ko_tui.backend.session import Session, open_session
-from ko_tui.backend.source import PODS
 from tests.lab.handle import ApiOnlyLab
 from tests.lab.running import RunningLab
 

@@ -7,15 +7,15 @@ from contextlib import closing, contextmanager
 
 import pytest
 
-from ko_tui.backend.cluster.options import SessionOptions
-from ko_tui.backend.inventory.why import Why
-from ko_tui.backend.kinds.pods import Pod
-from ko_tui.backend.kube.client import open_live
-from ko_tui.backend.session import Session
-from ko_tui.backend.source import PODS, SERVICES, PodRef
-from ko_tui.backend.trace import engine, service
-from ko_tui.backend.trace.query import TraceQuery
-from ko_tui.backend.trace.reports import TraceReport
+from ko_tui.backend.access.cluster.options import SessionOptions
+from ko_tui.backend.access.kinds.pods import Pod
+from ko_tui.backend.access.kube.client import open_live
+from ko_tui.backend.access.session import Session
+from ko_tui.backend.access.source import PODS, SERVICES, PodRef
+from ko_tui.backend.commands.inventory.why import Why
+from ko_tui.backend.commands.trace.query import TraceQuery
+from ko_tui.backend.commands.trace.reports import TraceReport
+from ko_tui.backend.paths.trace import engine, service
 from ko_tui.ovn.verdict import Verdict
 from tests.lab.round_trips import PATIENT, DelayedSource
 from tests.lab.running import RunningLab

@@ -6,13 +6,13 @@ from collections.abc import Iterator
 
 import pytest
 
-from ko_tui.backend import source as interface
-from ko_tui.backend.cluster.options import SessionOptions
-from ko_tui.backend.session import Session, open_session
-from ko_tui.backend.trace import ovn_trace
-from ko_tui.backend.trace.model import TraceFailedError
-from ko_tui.backend.trace.request import parse_line
-from ko_tui.backend.trace.whole import trace_request
+from ko_tui.backend.access import source as interface
+from ko_tui.backend.access.cluster.options import SessionOptions
+from ko_tui.backend.access.session import Session, open_session
+from ko_tui.backend.paths.trace import ovn_trace
+from ko_tui.backend.paths.trace.model import TraceFailedError
+from ko_tui.backend.paths.trace.request import parse_line
+from ko_tui.backend.paths.trace.whole import trace_request
 from ko_tui.cli.entry import main
 from ko_tui.errors import KoError
 from ko_tui.ovn.verdict import Verdict

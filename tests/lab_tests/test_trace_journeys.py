@@ -7,12 +7,12 @@ from collections.abc import Iterator
 import pytest
 from msgspec.structs import replace
 
-from ko_tui.backend.cluster.options import SessionOptions
-from ko_tui.backend.session import Session, open_session
-from ko_tui.backend.trace.plan import prepare_trace
-from ko_tui.backend.trace.request import parse_line
-from ko_tui.backend.trace.return_path import reply_request
-from ko_tui.backend.trace.whole import check_return_path, trace_request, trace_whole_path
+from ko_tui.backend.access.cluster.options import SessionOptions
+from ko_tui.backend.access.session import Session, open_session
+from ko_tui.backend.paths.trace.plan import prepare_trace
+from ko_tui.backend.paths.trace.request import parse_line
+from ko_tui.backend.paths.trace.return_path import reply_request
+from ko_tui.backend.paths.trace.whole import check_return_path, trace_request, trace_whole_path
 from ko_tui.ovn.output.ovn_trace import parse
 from ko_tui.ovn.verdict import Verdict
 from tests.lab.places import until

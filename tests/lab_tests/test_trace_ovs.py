@@ -10,17 +10,17 @@ from pathlib import Path
 import pytest
 from msgspec.structs import replace
 
-from ko_tui.backend.cluster.options import SessionOptions
-from ko_tui.backend.cluster.switch_ports import switch_ports
-from ko_tui.backend.guard.expressions import SEPARATOR, read_only_patterns
-from ko_tui.backend.session import Session, open_session
-from ko_tui.backend.trace.model import TraceResult
-from ko_tui.backend.trace.ofproto import NoDatapathTrace, trace_datapath
-from ko_tui.backend.trace.ofproto_counts import live_counts
-from ko_tui.backend.trace.ofproto_model import DatapathTrace
-from ko_tui.backend.trace.plan import prepare_trace
-from ko_tui.backend.trace.request import TraceRequest, parse_line
-from ko_tui.backend.trace.whole import trace_request
+from ko_tui.backend.access.cluster.options import SessionOptions
+from ko_tui.backend.access.guard.expressions import SEPARATOR, read_only_patterns
+from ko_tui.backend.access.session import Session, open_session
+from ko_tui.backend.model.state.switch_ports import switch_ports
+from ko_tui.backend.paths.trace.model import TraceResult
+from ko_tui.backend.paths.trace.ofproto import NoDatapathTrace, trace_datapath
+from ko_tui.backend.paths.trace.ofproto_counts import live_counts
+from ko_tui.backend.paths.trace.ofproto_model import DatapathTrace
+from ko_tui.backend.paths.trace.plan import prepare_trace
+from ko_tui.backend.paths.trace.request import TraceRequest, parse_line
+from ko_tui.backend.paths.trace.whole import trace_request
 from ko_tui.cli.entry import main
 from ko_tui.errors import ClusterError
 from ko_tui.ovn.output.ofproto_trace import parse

@@ -4,10 +4,10 @@ from __future__ import annotations
 
 import pytest
 
-from ko_tui.backend.cluster.options import SessionOptions
-from ko_tui.backend.session import Session
-from ko_tui.backend.trace.plan import prepare_trace
-from ko_tui.backend.trace.request import parse_line
+from ko_tui.backend.access.cluster.options import SessionOptions
+from ko_tui.backend.access.session import Session
+from ko_tui.backend.paths.trace.plan import prepare_trace
+from ko_tui.backend.paths.trace.request import parse_line
 from tests.integration.source_lab import opened
 from tests.lab.running import RunningLab
 from tests.lab_tests.command_line import CommandLine

@@ -8,8 +8,8 @@ from random import Random
 
 import pytest
 
-from ko_tui.backend.cluster.options import SessionOptions
-from ko_tui.backend.session import open_session
+from ko_tui.backend.access.cluster.options import SessionOptions
+from ko_tui.backend.access.session import open_session
 from tests.differential.repairs import Trial, judge
 from tests.lab.places import until
 from tests.lab.running import RunningLab

@@ -9,13 +9,13 @@ from contextlib import closing
 import pytest
 import yaml
 
-from ko_tui.backend.cluster.options import SessionOptions
-from ko_tui.backend.session import Session, open_session
-from ko_tui.backend.source import SERVICES
-from ko_tui.backend.what_if.plan import as_applied
-from ko_tui.backend.what_if.validation import ObjectRefusedError, dry_run
-from ko_tui.backend.what_if.writers import WRITERS
-from ko_tui.backend.writers.manifests import read_manifests
+from ko_tui.backend.access.cluster.options import SessionOptions
+from ko_tui.backend.access.session import Session, open_session
+from ko_tui.backend.access.source import SERVICES
+from ko_tui.backend.commands.what_if.plan import as_applied
+from ko_tui.backend.commands.what_if.validation import ObjectRefusedError, dry_run
+from ko_tui.backend.commands.what_if.writers import WRITERS
+from ko_tui.backend.network.writers.manifests import read_manifests
 from tests.lab.kube_ovn.lab import ControllerLab
 from tests.lab.kube_ovn.programs import has_controller
 from tests.recordings import FOLDER, load_cases

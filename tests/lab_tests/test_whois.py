@@ -6,10 +6,10 @@ from contextlib import closing
 
 import pytest
 
-from ko_tui.backend.cluster.options import SessionOptions
-from ko_tui.backend.inventory.owners import read_index
-from ko_tui.backend.inventory.whois import whois
-from ko_tui.backend.session import open_session
+from ko_tui.backend.access.cluster.options import SessionOptions
+from ko_tui.backend.access.session import open_session
+from ko_tui.backend.commands.inventory.owners import read_index
+from ko_tui.backend.commands.inventory.whois import whois
 from tests.lab.running import RunningLab
 
 pytestmark = pytest.mark.lab

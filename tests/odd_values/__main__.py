@@ -8,7 +8,7 @@ import sys
 import traceback
 from collections import Counter
 
-from ko_tui.backend.crashes import place_of
+from ko_tui.backend.model.crashes import place_of
 from tests.odd_values.demo import COMMANDS, EditableDemo
 from tests.odd_values.edits import Edit
 from tests.odd_values.search import crashes, for_states

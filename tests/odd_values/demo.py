@@ -13,10 +13,10 @@ from typing import Any
 import msgspec
 from hypothesis import strategies as st
 
-from ko_tui.backend.cluster.options import SessionOptions
-from ko_tui.backend.query import Query, Result, to_json
-from ko_tui.backend.session import Session
-from ko_tui.backend.snapshot.source import demo_path, open_snapshot
+from ko_tui.backend.access.cluster.options import SessionOptions
+from ko_tui.backend.access.session import Session
+from ko_tui.backend.access.snapshot.source import demo_path, open_snapshot
+from ko_tui.backend.commands.query import Query, Result, to_json
 from ko_tui.cli.command_parser import parse_command
 from ko_tui.queries import QUERIES
 from ko_tui.query_loader import load_renderer

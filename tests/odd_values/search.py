@@ -8,8 +8,8 @@ from functools import partial
 
 import hypothesis
 
-from ko_tui.backend.crashes import run_check
-from ko_tui.backend.status.collect import collect_health
+from ko_tui.backend.commands.status.collect import collect_health
+from ko_tui.backend.model.crashes import run_check
 from ko_tui.errors import KoError
 from tests.crash_check import recording_crashes
 from tests.odd_values.demo import EditableDemo, run

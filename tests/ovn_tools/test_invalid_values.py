@@ -11,11 +11,11 @@ from typing import NamedTuple
 
 import pytest
 
-from ko_tui.backend.cluster.options import SessionOptions
+from ko_tui.backend.access.cluster.options import SessionOptions
+from ko_tui.backend.access.session import open_session
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.network.control_plane.invalid_rows import check_row_addresses
 from ko_tui.backend.network.control_plane.subject import NorthboundRows
-from ko_tui.backend.session import open_session
 from ko_tui.ovn.address_columns import ADDRESS_COLUMNS
 from tests.ovn_tools.northd import Northd, running_northd
 

@@ -68,8 +68,8 @@ def test_a_proposed_policy_is_named_by_the_tests(tmp_path: Path, capsys: pytest.
 def test_an_old_northd_does_not_know_pass(
     tmp_path: Path, capsys: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr("ko_tui.backend.what_if.trial.kube_ovn_release", lambda _cluster: (1, 16))
-    monkeypatch.setattr("ko_tui.backend.what_if.trial.release_of", lambda _database: "23.03.1")
+    monkeypatch.setattr("ko_tui.backend.commands.what_if.trial.kube_ovn_release", lambda _cluster: (1, 16))
+    monkeypatch.setattr("ko_tui.backend.commands.what_if.trial.release_of", lambda _database: "23.03.1")
     file = tmp_path / "a.yaml"
     file.write_text(ANP.format("priority: 5, ingress: [{action: Pass, from: [{namespaces: {}}]}]"))
     assert main([ON_MODEL, "what-if", str(file)]) == 2

@@ -8,11 +8,11 @@ from pathlib import Path
 
 import pytest
 
-from ko_tui.backend.inventory.network_map import network_map
-from ko_tui.backend.session import Session
-from ko_tui.backend.status.collect import collect_health
-from ko_tui.backend.trace.request import parse_line
-from ko_tui.backend.trace.whole import trace_request
+from ko_tui.backend.access.session import Session
+from ko_tui.backend.commands.inventory.network_map import network_map
+from ko_tui.backend.commands.status.collect import collect_health
+from ko_tui.backend.paths.trace.request import parse_line
+from ko_tui.backend.paths.trace.whole import trace_request
 from tests.unit.made_faults import Fault, model_with
 
 pytestmark = pytest.mark.skipif(

@@ -9,7 +9,7 @@ from typing import Any
 
 import pytest
 
-from ko_tui.backend.snapshot.archive import Archive, write_archive
+from ko_tui.backend.access.snapshot.archive import Archive, write_archive
 from ko_tui.cli.entry import main
 from tests.recordings import FOLDER
 from tests.support.ovn_programs import needs_ovn
@@ -57,7 +57,9 @@ def test_source_routes_are_ranked_as_in_the_cluster(
 def test_a_difference_that_is_not_corrected_is_reported(
     patched: Path, capsys: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr("ko_tui.backend.what_if.database_copy.with_kube_ovn_ranking", lambda flows: flows)
+    monkeypatch.setattr(
+        "ko_tui.backend.commands.what_if.database_copy.with_kube_ovn_ranking", lambda flows: flows
+    )
     status, result = what_if(patched, capsys)
     (finding,) = result["findings"]
     assert (status, result["ok"], finding["key"]) == (3, None, "what_if.other_flows")

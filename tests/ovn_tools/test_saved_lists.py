@@ -8,7 +8,7 @@ import subprocess
 
 import pytest
 
-from ko_tui.backend.cluster.saved_tools import tool_output
+from ko_tui.backend.access.snapshot.saved_tools import tool_output
 from ko_tui.errors import KoError
 from ko_tui.ovn.ovsdb.database import Database
 from ko_tui.ovn.ovsdb.file import loads

@@ -9,9 +9,9 @@ from pathlib import Path
 
 import pytest
 
-from ko_tui.backend.cluster.databases import DatabaseName
-from ko_tui.backend.cluster.saved_tools import tool_output
-from ko_tui.backend.snapshot.source import open_snapshot
+from ko_tui.backend.access.replicas.databases import DatabaseName
+from ko_tui.backend.access.snapshot.saved_tools import tool_output
+from ko_tui.backend.access.snapshot.source import open_snapshot
 from ko_tui.cli.entry import main
 from ko_tui.errors import KoError
 from ko_tui.ovn.ovsdb.database import Database

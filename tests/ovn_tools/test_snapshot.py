@@ -12,13 +12,12 @@ from typing import Any
 import pytest
 from msgspec.structs import replace as replace_struct
 
-from ko_tui.backend.objects import KubeObject
-from ko_tui.backend.session import Session
-from ko_tui.backend.snapshot.save import save_snapshot
-from ko_tui.backend.snapshot.source import (
+from ko_tui.backend.access.objects import KubeObject
+from ko_tui.backend.access.session import Session
+from ko_tui.backend.access.snapshot.source import (
     open_snapshot,
 )
-from ko_tui.backend.source import (
+from ko_tui.backend.access.source import (
     PODS,
     VPCS,
     ExecResult,
@@ -29,6 +28,7 @@ from ko_tui.backend.source import (
     Resource,
     SourceInfo,
 )
+from ko_tui.backend.commands.snapshot.save import save_snapshot
 from ko_tui.errors import UsageError
 from ko_tui.ovn.simulate.simulator import Simulator
 from tests.differential.ovn import ScratchOvn

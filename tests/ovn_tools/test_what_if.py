@@ -12,10 +12,10 @@ from pathlib import Path
 
 import pytest
 
-from ko_tui.backend.session import Session
-from ko_tui.backend.snapshot.archive import Archive, write_archive
-from ko_tui.backend.source import Cancel, ExecCancelledError
-from ko_tui.backend.what_if.what_if_query import WhatIf
+from ko_tui.backend.access.session import Session
+from ko_tui.backend.access.snapshot.archive import Archive, write_archive
+from ko_tui.backend.access.source import Cancel, ExecCancelledError
+from ko_tui.backend.commands.what_if.what_if_query import WhatIf
 from ko_tui.cli.entry import main
 from tests.lab.places import until
 from tests.saved import MODEL_FILE, ON_MODEL

@@ -6,8 +6,8 @@ from pathlib import Path
 
 import pytest
 
-from ko_tui.backend.cluster.options import SessionOptions
-from ko_tui.backend.session import open_session
+from ko_tui.backend.access.cluster.options import SessionOptions
+from ko_tui.backend.access.session import open_session
 from tests.faults.making import found, made, problem, sending
 from tests.faults.table import FAULTS, HEALTHY
 from tests.lab.running import RunningLab

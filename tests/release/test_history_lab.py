@@ -8,10 +8,10 @@ from urllib.parse import parse_qsl
 
 import pytest
 
-from ko_tui.backend.cluster.members import control_socket
-from ko_tui.backend.cluster.options import SessionOptions
-from ko_tui.backend.database_log.changes import changes_since
-from ko_tui.backend.session import open_session
+from ko_tui.backend.access.cluster.options import SessionOptions
+from ko_tui.backend.access.session import open_session
+from ko_tui.backend.model.database_log.changes import changes_since
+from ko_tui.backend.model.state.members import control_socket
 from tests.lab.places import until
 from tests.lab.running import RunningLab
 from tests.lab_tests.command_line import CommandLine
@@ -25,7 +25,7 @@ def test_the_history_outlives_a_compaction(
     changed_lab: RunningLab, line: CommandLine, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     lab, file = changed_lab, str(tmp_path / "earlier.kosnap")
-    monkeypatch.setattr("ko_tui.backend.database_log.log.MAX_AGE", 0.0)
+    monkeypatch.setattr("ko_tui.backend.model.database_log.log.MAX_AGE", 0.0)
 
     def look() -> tuple[list[str], list[str]]:
         """Return the commands behind the newest change, and the programs that read the northbound log."""

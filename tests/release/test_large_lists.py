@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from concurrent.futures import ThreadPoolExecutor
 
-from ko_tui.backend.cluster.inventory import list_inventory
-from ko_tui.backend.source import (
+from ko_tui.backend.access.cluster.inventory import list_inventory
+from ko_tui.backend.access.source import (
     PODS,
 )
 from tests.integration.source_lab import opened, source

@@ -14,17 +14,23 @@ from pathlib import Path
 import pytest
 import yaml
 
-from ko_tui.backend.cluster.options import SessionOptions
-from ko_tui.backend.finding import Severity
-from ko_tui.backend.guard.rbac import rbac_objects
-from ko_tui.backend.health.probes import TCP_PORT, UDP_PORT, diagnose_with_probes, plan_probe
-from ko_tui.backend.kube.client import open_live
-from ko_tui.backend.operations.perf.failover import UnsafeFailoverError, check_members_healthy
-from ko_tui.backend.operations.perf.plan import plan_perf
-from ko_tui.backend.operations.temporary.journal import ObjectKey, RunJournal, discard, read_journals, save
-from ko_tui.backend.operations.temporary.manifests import MANAGED_BY_LABEL, MANAGER
-from ko_tui.backend.session import Session, open_session
-from ko_tui.backend.source import Cancel
+from ko_tui.backend.access.cluster.options import SessionOptions
+from ko_tui.backend.access.guard.rbac import rbac_objects
+from ko_tui.backend.access.kube.client import open_live
+from ko_tui.backend.access.session import Session, open_session
+from ko_tui.backend.access.source import Cancel
+from ko_tui.backend.commands.diagnose.probes import TCP_PORT, UDP_PORT, diagnose_with_probes, plan_probe
+from ko_tui.backend.commands.operations.perf.failover import UnsafeFailoverError, check_members_healthy
+from ko_tui.backend.commands.operations.perf.plan import plan_perf
+from ko_tui.backend.commands.operations.temporary.journal import (
+    ObjectKey,
+    RunJournal,
+    discard,
+    read_journals,
+    save,
+)
+from ko_tui.backend.commands.operations.temporary.manifests import MANAGED_BY_LABEL, MANAGER
+from ko_tui.backend.model.finding import Severity
 from ko_tui.cli.entry import main
 from tests.e2e.terminal import PROGRAM, Terminal, why_unavailable
 from tests.lab.api.identity import User

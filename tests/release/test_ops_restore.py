@@ -13,15 +13,15 @@ from pathlib import Path
 
 import pytest
 
-from ko_tui.backend.cluster.options import SessionOptions
-from ko_tui.backend.cluster.restore_journal import STEPS, RestoreJournal, load
-from ko_tui.backend.guard.rbac import rbac_objects
-from ko_tui.backend.kube.client import open_live
-from ko_tui.backend.operations.backup import backup
-from ko_tui.backend.operations.restore.plan import plan_restore
-from ko_tui.backend.operations.temporary.leftovers import find_leftovers
-from ko_tui.backend.session import Session, open_session
-from ko_tui.backend.status.collect import collect_health
+from ko_tui.backend.access.cluster.options import SessionOptions
+from ko_tui.backend.access.guard.rbac import rbac_objects
+from ko_tui.backend.access.kube.client import open_live
+from ko_tui.backend.access.session import Session, open_session
+from ko_tui.backend.commands.operations.backup import backup
+from ko_tui.backend.commands.operations.restore.plan import plan_restore
+from ko_tui.backend.commands.operations.temporary.leftovers import find_leftovers
+from ko_tui.backend.commands.status.collect import collect_health
+from ko_tui.backend.model.state.restore_journal import STEPS, RestoreJournal, load
 from ko_tui.cli.entry import main
 from tests.lab.api import execution
 from tests.lab.api.store import Entry

@@ -9,8 +9,8 @@ from pathlib import Path
 import pytest
 import yaml
 
-from ko_tui.backend.guard.rbac import PROFILES, rbac_objects
-from ko_tui.backend.kube.client import open_live
+from ko_tui.backend.access.guard.rbac import PROFILES, rbac_objects
+from ko_tui.backend.access.kube.client import open_live
 from tests.lab.api.identity import User
 from tests.lab.places import until
 from tests.lab.running import RunningLab

@@ -17,18 +17,18 @@ from typing import Any
 
 import pytest
 
-from ko_tui.backend.cluster import all_nodes
-from ko_tui.backend.cluster.options import SessionOptions
-from ko_tui.backend.finding import Finding, Severity
-from ko_tui.backend.health.diagnose import diagnose
-from ko_tui.backend.kube.exec_stream import ExecTiming
-from ko_tui.backend.operations import env_check
-from ko_tui.backend.operations import log_archive as logs
-from ko_tui.backend.session import Session
-from ko_tui.backend.snapshot import save
-from ko_tui.backend.source import Cancel, ExecTimeoutError, PodRef
-from ko_tui.backend.status import collect
-from ko_tui.backend.status.schedule import MAX_NODES
+from ko_tui.backend.access.cluster import all_nodes
+from ko_tui.backend.access.cluster.options import SessionOptions
+from ko_tui.backend.access.kube.exec_stream import ExecTiming
+from ko_tui.backend.access.session import Session
+from ko_tui.backend.access.source import Cancel, ExecTimeoutError, PodRef
+from ko_tui.backend.commands.diagnose.checks import diagnose
+from ko_tui.backend.commands.operations import env_check
+from ko_tui.backend.commands.operations import log_archive as logs
+from ko_tui.backend.commands.snapshot import save
+from ko_tui.backend.commands.status import collect
+from ko_tui.backend.commands.status.schedule import MAX_NODES
+from ko_tui.backend.model.finding import Finding, Severity
 from tests.integration.source_lab import opened
 from tests.lab.api.runtime import Runtime, Sandbox
 from tests.lab.central_pods import ClusterRuntime

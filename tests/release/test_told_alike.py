@@ -9,12 +9,12 @@ from dataclasses import dataclass
 
 import pytest
 
-from ko_tui.backend.cluster.options import SessionOptions
-from ko_tui.backend.follow.packets import follow
-from ko_tui.backend.reach.reachability import reach
-from ko_tui.backend.session import open_session
-from ko_tui.backend.trace.request import parse_line, parse_words
-from ko_tui.backend.trace.whole import check_return_path, trace_request
+from ko_tui.backend.access.cluster.options import SessionOptions
+from ko_tui.backend.access.session import open_session
+from ko_tui.backend.commands.follow.packets import follow
+from ko_tui.backend.paths.reach.reachability import reach
+from ko_tui.backend.paths.trace.request import parse_line, parse_words
+from ko_tui.backend.paths.trace.whole import check_return_path, trace_request
 from ko_tui.ovn.verdict import Verdict
 from ko_tui.render.follow import follow_lines
 from ko_tui.render.lines import plain

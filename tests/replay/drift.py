@@ -14,8 +14,8 @@ from contextlib import closing
 from fnmatch import fnmatch
 from typing import Any
 
-from ko_tui.backend.cluster.connection import Cluster
-from ko_tui.backend.cluster.question import question
+from ko_tui.backend.access.cluster.connection import Cluster
+from ko_tui.backend.access.cluster.question import question
 from ko_tui.backend.model.checks import check_subjects
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.row_subjects import RowBatch, UncomparedKind, uncompared

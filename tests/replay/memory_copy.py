@@ -8,9 +8,9 @@ from typing import Any
 
 import msgspec
 
-from ko_tui.backend.cluster.connection import Cluster
-from ko_tui.backend.cluster.databases import DatabaseName
-from ko_tui.backend.what_if.database_copy import DatabaseCopy
+from ko_tui.backend.access.cluster.connection import Cluster
+from ko_tui.backend.access.replicas.databases import DatabaseName
+from ko_tui.backend.commands.what_if.database_copy import DatabaseCopy
 from ko_tui.ovn.ovsdb.database import Database
 from ko_tui.ovn.ovsdb.rows import many
 

@@ -7,16 +7,16 @@ from collections.abc import Callable, Mapping, Sequence
 from contextlib import closing
 from typing import Any, Literal, NamedTuple
 
-from ko_tui.backend.cluster.connection import Cluster
-from ko_tui.backend.cluster.label_selectors import parse_field_selector, parse_label_selector
-from ko_tui.backend.kinds.pods import Pod
-from ko_tui.backend.objects import KubeObject
-from ko_tui.backend.source import Listing, NotFoundError, Resource, SourceInfo
-from ko_tui.backend.what_if.new_pods import PodRequest, Precedent
-from ko_tui.backend.what_if.pod_owners import owner_of
-from ko_tui.backend.what_if.trial import AppliedChange, prepare_change
-from ko_tui.backend.what_if.validation import ObjectRefusedError
-from ko_tui.backend.writers.manifests import UnsupportedChangeError, read_manifests
+from ko_tui.backend.access.cluster.connection import Cluster
+from ko_tui.backend.access.cluster.label_selectors import parse_field_selector, parse_label_selector
+from ko_tui.backend.access.kinds.pods import Pod
+from ko_tui.backend.access.objects import KubeObject
+from ko_tui.backend.access.source import Listing, NotFoundError, Resource, SourceInfo
+from ko_tui.backend.commands.what_if.new_pods import PodRequest, Precedent
+from ko_tui.backend.commands.what_if.pod_owners import owner_of
+from ko_tui.backend.commands.what_if.trial import AppliedChange, prepare_change
+from ko_tui.backend.commands.what_if.validation import ObjectRefusedError
+from ko_tui.backend.network.writers.manifests import UnsupportedChangeError, read_manifests
 from ko_tui.ovn.ovsdb.database import Database
 from tests.replay.chosen_values import without_chosen_values
 from tests.replay.memory_copy import MemoryCopy

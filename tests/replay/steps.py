@@ -7,10 +7,10 @@ from typing import Any
 
 import msgspec
 
-from ko_tui.backend.kinds.registry import KINDS
-from ko_tui.backend.kube.decoding import read_object
-from ko_tui.backend.objects import KubeObject
-from ko_tui.backend.source import CRDS
+from ko_tui.backend.access.kinds.registry import KINDS
+from ko_tui.backend.access.kube.decoding import read_object
+from ko_tui.backend.access.objects import KubeObject
+from ko_tui.backend.access.source import CRDS
 from ko_tui.ovn.ovsdb.database import Database
 from tests.recordings import Base, Object, Recording, State, Tables, load_crds
 from tests.replay.replay import Step

@@ -23,8 +23,8 @@ from textual.pilot import Pilot
 from textual.widgets import Input
 
 from ko_tui.app import KoTuiApp
-from ko_tui.backend.cluster.options import SessionOptions
-from ko_tui.backend.session import Session, open_session
+from ko_tui.backend.access.cluster.options import SessionOptions
+from ko_tui.backend.access.session import Session, open_session
 from ko_tui.config import Settings
 from ko_tui.i18n import set_language
 from ko_tui.render.glyphs import use_glyphs

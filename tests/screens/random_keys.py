@@ -20,8 +20,8 @@ from textual.screen import Screen
 from textual.widget import Widget
 
 from ko_tui.app import KoTuiApp
-from ko_tui.backend.cluster.options import SessionOptions
-from ko_tui.backend.session import Session, open_session
+from ko_tui.backend.access.cluster.options import SessionOptions
+from ko_tui.backend.access.session import Session, open_session
 from ko_tui.config import Settings
 from ko_tui.errors import KoError
 from ko_tui.screens.notices import Notices

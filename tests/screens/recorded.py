@@ -14,10 +14,10 @@ from typing import Any, Literal
 
 import msgspec
 
-from ko_tui.backend.cluster.options import SessionOptions, SessionTiming
-from ko_tui.backend.objects import KubeObject
-from ko_tui.backend.session import Session
-from ko_tui.backend.source import (
+from ko_tui.backend.access.cluster.options import SessionOptions, SessionTiming
+from ko_tui.backend.access.objects import KubeObject
+from ko_tui.backend.access.session import Session
+from ko_tui.backend.access.source import (
     Cancel,
     ExecCancelledError,
     ExecResult,

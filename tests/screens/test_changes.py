@@ -6,9 +6,9 @@ from functools import partial
 
 import pytest
 
-from ko_tui.backend.database_log.log import DatabaseLog
-from ko_tui.backend.health.overview import RecentChanges
-from ko_tui.backend.session import Session
+from ko_tui.backend.access.session import Session
+from ko_tui.backend.commands.status.overview import RecentChanges
+from ko_tui.backend.model.database_log.log import DatabaseLog
 from tests.saved import open_model
 from tests.screens.conftest import Running
 from tests.screens.driving import drives
@@ -82,7 +82,7 @@ async def test_the_history_of_a_pod_and_of_a_service(running: Running) -> None:
 async def test_a_large_log_is_read_after_a_question(
     running: Running, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr("ko_tui.backend.database_log.files.ASK_MB", 0.001)
+    monkeypatch.setattr("ko_tui.backend.model.database_log.files.ASK_MB", 0.001)
     async with running((80, 24), open_session=open_model) as driven:
         await driven.command("changes")
         await driven.sees("MB. Read it?")
@@ -97,7 +97,7 @@ async def test_a_large_log_is_read_after_a_question(
 async def test_the_question_about_a_large_log_ends_with_the_program(
     running: Running, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr("ko_tui.backend.database_log.files.ASK_MB", 0.001)
+    monkeypatch.setattr("ko_tui.backend.model.database_log.files.ASK_MB", 0.001)
     async with running((80, 24), open_session=open_model) as driven:
         await driven.command("changes")
         await driven.sees("MB. Read it?")
@@ -117,7 +117,9 @@ async def test_status_reads_the_last_change_again(running: Running, monkeypatch:
     async with running((80, 24), open_session=open_with_history) as driven:
         await driven.press("1")
         await driven.sees("Last hour", "Vpc ovn-cluster: route")
-        monkeypatch.setattr("ko_tui.backend.health.overview.read_changes", lambda *_: RecentChanges())
+        monkeypatch.setattr(
+            "ko_tui.backend.commands.status.overview.read_changes", lambda *_: RecentChanges()
+        )
         monkeypatch.setattr("ko_tui.screens.status.dashboard.CHANGE_SECONDS", 0.0)
         driven.app.screen.load()  # as its timer does
         await driven.sees("No changes in the log.")

@@ -11,8 +11,8 @@ from pathlib import Path
 import pytest
 from textual.events import Hide
 
-from ko_tui.backend.cluster.options import SessionOptions
-from ko_tui.backend.session import Session
+from ko_tui.backend.access.cluster.options import SessionOptions
+from ko_tui.backend.access.session import Session
 from ko_tui.render.lines import plain
 from ko_tui.screens.console.completion import complete_tool_call, typed_node
 from ko_tui.screens.console.differences import differences

@@ -8,9 +8,9 @@ from typing import Any
 import pytest
 from msgspec import structs
 
-from ko_tui.backend.drops.counters import DropReport, read_drop_counters
-from ko_tui.backend.drops.packets import DroppedPacket
-from ko_tui.backend.session import Session
+from ko_tui.backend.access.session import Session
+from ko_tui.backend.commands.drops.counters import DropReport, read_drop_counters
+from ko_tui.backend.commands.drops.packets import DroppedPacket
 from ko_tui.config import Settings
 from ko_tui.screens.drops.counters import DropsScreen
 from ko_tui.screens.drops.packets import PacketsScreen

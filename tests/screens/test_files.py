@@ -9,10 +9,10 @@ import pytest
 import yaml
 
 from ko_tui.app import KoTuiApp, run
-from ko_tui.backend.objects import KubeObject, Metadata
-from ko_tui.backend.reach.comparison import NetworkComparison
-from ko_tui.backend.what_if.edits import edit_spec
-from ko_tui.backend.what_if.repairs import FixResult, Repair
+from ko_tui.backend.access.objects import KubeObject, Metadata
+from ko_tui.backend.commands.what_if.edits import edit_spec
+from ko_tui.backend.commands.what_if.repairs import FixResult, Repair
+from ko_tui.backend.paths.reach.comparison import NetworkComparison
 from ko_tui.cli.parser import parse_screen_args
 from ko_tui.errors import UsageError
 from ko_tui.screens.completion import completer

@@ -52,7 +52,14 @@ def test_nothing_of_the_cluster_is_imported_before_the_first_paint(tmp_path: Pat
     )
     imported = set(json.loads(done.stdout.splitlines()[0]))
     assert "ko_tui.screens.inventory.pods" in imported
-    late = ("kubernetes", "urllib3", "h11", "msgspec", "ko_tui.backend.session", "ko_tui.backend.source")
+    late = (
+        "kubernetes",
+        "urllib3",
+        "h11",
+        "msgspec",
+        "ko_tui.backend.access.session",
+        "ko_tui.backend.access.source",
+    )
     later = {*late, "ko_tui.widgets.form", "ko_tui.screens.trace.builder", "tomllib", "pygments"}
     assert not later & imported
 

@@ -10,9 +10,9 @@ import pytest
 from rich.cells import cell_len
 from textual.events import Paste
 
-from ko_tui.backend.flows.logical import DatapathInfo
-from ko_tui.backend.session import Session
-from ko_tui.backend.source import ApiUnavailableError
+from ko_tui.backend.access.session import Session
+from ko_tui.backend.access.source import ApiUnavailableError
+from ko_tui.backend.model.flows.logical import DatapathInfo
 from ko_tui.config import Settings
 from ko_tui.ovn.output.lflow_list import FlowStore
 from ko_tui.render.lines import plain

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from pathlib import Path
 
-from ko_tui.backend.cluster.options import SessionOptions
-from ko_tui.backend.session import open_session
+from ko_tui.backend.access.cluster.options import SessionOptions
+from ko_tui.backend.access.session import open_session
 from ko_tui.render.lines import plain
 from ko_tui.screens.text import TextScreen
 from tests.screens.conftest import Running

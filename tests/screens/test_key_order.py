@@ -10,7 +10,7 @@ from typing import Any
 import pytest
 from textual.events import Key
 
-from ko_tui.backend.session import Session
+from ko_tui.backend.access.session import Session
 from ko_tui.screens.inventory.pods import PodsScreen
 from ko_tui.screens.trace.builder import BuilderScreen
 from ko_tui.screens.trace.result import TraceScreen

@@ -6,7 +6,7 @@ from datetime import datetime
 
 import pytest
 
-from ko_tui.backend.source import ApiUnavailableError
+from ko_tui.backend.access.source import ApiUnavailableError
 from ko_tui.config import Settings
 from ko_tui.screens.tasks import CheckCrashed
 from ko_tui.screens.trace.result import TraceScreen

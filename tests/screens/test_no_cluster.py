@@ -8,8 +8,8 @@ from pathlib import Path
 import pytest
 
 from ko_tui.app import KoTuiApp
-from ko_tui.backend.cluster.options import SessionOptions
-from ko_tui.backend.session import Session, open_session
+from ko_tui.backend.access.cluster.options import SessionOptions
+from ko_tui.backend.access.session import Session, open_session
 from tests.screens.conftest import TIMING, Driven, open_demo, unfolded
 
 

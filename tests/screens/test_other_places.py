@@ -7,8 +7,8 @@ from pathlib import Path
 
 import pytest
 
-from ko_tui.backend.snapshot.source import SnapshotSource
-from ko_tui.backend.source import PodRef
+from ko_tui.backend.access.snapshot.source import SnapshotSource
+from ko_tui.backend.access.source import PodRef
 from ko_tui.config import Settings
 from ko_tui.screens.flows.openflow import NodeFlowsScreen
 from ko_tui.screens.tasks import TaskResult

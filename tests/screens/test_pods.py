@@ -10,11 +10,11 @@ from typing import Any
 import pytest
 from msgspec.structs import replace
 
-from ko_tui.backend.cluster.endpoints import pod_endpoints
-from ko_tui.backend.cluster.label_selectors import selector_matches
-from ko_tui.backend.objects import KubeObject
-from ko_tui.backend.session import Session
-from ko_tui.backend.source import ApiUnavailableError, Cancel, Listing, Resource, WatchEvent
+from ko_tui.backend.access.cluster.endpoints import pod_endpoints
+from ko_tui.backend.access.cluster.label_selectors import selector_matches
+from ko_tui.backend.access.objects import KubeObject
+from ko_tui.backend.access.session import Session
+from ko_tui.backend.access.source import ApiUnavailableError, Cancel, Listing, Resource, WatchEvent
 from ko_tui.config import Settings
 from ko_tui.screens.inventory.column_dialog import ColumnChoice, ColumnList
 from ko_tui.screens.inventory.pod_updates import InventoryChanged

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from ko_tui.backend.cluster.endpoints import Endpoint
+from ko_tui.backend.access.cluster.endpoints import Endpoint
 from ko_tui.render.endpoint import endpoint_lines
 from ko_tui.render.lines import plain
 from ko_tui.screens.inventory.pod_commands import shell_commands

@@ -10,18 +10,18 @@ from typing import Any
 import pytest
 from msgspec.structs import replace
 
-from ko_tui.backend.cluster.members import RaftMember
-from ko_tui.backend.finding import Finding, Severity
-from ko_tui.backend.health.overview import Overview
+from ko_tui.backend.access.source import ApiUnavailableError
+from ko_tui.backend.commands.status.collect import collect_health
+from ko_tui.backend.commands.status.model import ChassisHealth, Health
+from ko_tui.backend.commands.status.overview import Overview
 from ko_tui.backend.model.checks import CheckResult
+from ko_tui.backend.model.finding import Finding, Severity
 from ko_tui.backend.model.row_subjects import row_subject
+from ko_tui.backend.model.state.members import RaftMember
 from ko_tui.backend.network.control_plane.central import NorthdHealth
 from ko_tui.backend.network.control_plane.summary import ControlPlane
 from ko_tui.backend.network.control_plane.workloads import ComponentHealth
 from ko_tui.backend.network.subnets.rows.differences import VpcRows
-from ko_tui.backend.source import ApiUnavailableError
-from ko_tui.backend.status.collect import collect_health
-from ko_tui.backend.status.model import ChassisHealth, Health
 from ko_tui.config import Settings
 from ko_tui.errors import KoError
 from ko_tui.ovn.output.cluster_status import RaftStatus
@@ -171,7 +171,7 @@ def _looked(monkeypatch: pytest.MonkeyPatch) -> None:
     def ask(session: Any, *, cancel: Any) -> Health:
         return session.told() if hasattr(session, "told") else collect_health(session, cancel=cancel)
 
-    monkeypatch.setattr("ko_tui.backend.health.overview.collect_health", ask)
+    monkeypatch.setattr("ko_tui.backend.commands.status.overview.collect_health", ask)
 
 
 async def at_status(driven: Driven) -> StatusScreen:
@@ -343,7 +343,7 @@ async def test_the_changes_are_read_again_when_a_difference_appears(
     running: Running, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     reads: list[object] = []
-    monkeypatch.setattr("ko_tui.backend.health.overview.read_changes", lambda *_: reads.append(None))
+    monkeypatch.setattr("ko_tui.backend.commands.status.overview.read_changes", lambda *_: reads.append(None))
     async with running((100, 30), open_session=Looked().open) as driven:
         screen = await at_status(driven)
         await driven.until(lambda: reads and "changes" not in screen.tasks)

@@ -11,11 +11,11 @@ from pathlib import Path
 
 import pytest
 
-from ko_tui.backend import progress
-from ko_tui.backend.source import ApiUnavailableError, Cancel
-from ko_tui.backend.trace.plan import prepare_trace
-from ko_tui.backend.trace.request import parse_line
-from ko_tui.backend.trace.whole import trace_request
+from ko_tui.backend.access import progress
+from ko_tui.backend.access.source import ApiUnavailableError, Cancel
+from ko_tui.backend.paths.trace.plan import prepare_trace
+from ko_tui.backend.paths.trace.request import parse_line
+from ko_tui.backend.paths.trace.whole import trace_request
 from ko_tui.config import Settings
 from ko_tui.render.glyphs import glyphs
 from ko_tui.render.trace.commands import shell_commands, trace_command

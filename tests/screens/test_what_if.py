@@ -6,9 +6,9 @@ from pathlib import Path
 
 import pytest
 
-from ko_tui.backend.reach.comparison import NetworkComparison
-from ko_tui.backend.trace.request import TraceRequest
-from ko_tui.backend.what_if.repairs import FixResult
+from ko_tui.backend.commands.what_if.repairs import FixResult
+from ko_tui.backend.paths.reach.comparison import NetworkComparison
+from ko_tui.backend.paths.trace.request import TraceRequest
 from tests.saved import open_model
 from tests.screens.conftest import Running
 from tests.screens.driving import drives

@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 import yaml
 
-from ko_tui.backend.guard.rbac import rbac_yaml
+from ko_tui.backend.access.guard.rbac import rbac_yaml
 from tests.lab.api.admission import Admission
 
 CORPUS = Path(__file__).parents[1] / "fixtures" / "policy"

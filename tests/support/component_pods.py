@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import Any
 
-from ko_tui.backend.objects import KubeObject, Metadata
+from ko_tui.backend.access.objects import KubeObject, Metadata
 
 
 def pod(name: str, app: str, namespace: str = "kube-system", **spec: Any) -> KubeObject:

@@ -4,12 +4,12 @@ from __future__ import annotations
 
 from contextlib import closing
 
-from ko_tui.backend.cluster.options import SessionOptions
-from ko_tui.backend.cluster.question import question
+from ko_tui.backend.access.cluster.options import SessionOptions
+from ko_tui.backend.access.cluster.question import question
+from ko_tui.backend.access.session import Session, open_session
 from ko_tui.backend.model.checks import CheckResult, check_all
+from ko_tui.backend.model.current import whole_model
 from ko_tui.backend.model.row_subjects import RowBatch
-from ko_tui.backend.session import Session, open_session
-from ko_tui.backend.status.subjects import status_model
 from tests.lab.kube_ovn.lab import ControllerLab
 
 
@@ -24,5 +24,5 @@ def drift(lab: ControllerLab) -> CheckResult:
 
 def confirmed_rows(session: Session) -> CheckResult:
     """Check the northbound rows as ``status`` does, or as the dashboard does in a long-lived session."""
-    with question(), status_model(session, is_repeated=session.options.is_long_lived) as model:
+    with question(), whole_model(session, is_repeated=session.options.is_long_lived) as model:
         return check_all(model, RowBatch)

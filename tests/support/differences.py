@@ -4,10 +4,10 @@ from __future__ import annotations
 
 from math import inf
 
-from ko_tui.backend.cluster.connection import Cluster
-from ko_tui.backend.cluster.question import question
-from ko_tui.backend.finding import Finding
+from ko_tui.backend.access.cluster.connection import Cluster
+from ko_tui.backend.access.cluster.question import question
 from ko_tui.backend.model.checks import CheckResult, check_subjects
+from ko_tui.backend.model.finding import Finding
 from ko_tui.backend.model.findings import cluster_findings
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.row_subjects import RowBatch

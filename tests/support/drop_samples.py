@@ -7,12 +7,12 @@ import threading
 from collections.abc import Iterator
 from dataclasses import dataclass, field
 
-from ko_tui.backend.cluster.options import SessionOptions
-from ko_tui.backend.drops.packets import DroppedPacket
-from ko_tui.backend.drops.sampling import SamplingSummary, sample_dropped_packets
-from ko_tui.backend.operations.temporary.drop_sampling import plan_sampling
-from ko_tui.backend.session import open_session
-from ko_tui.backend.source import Cancel
+from ko_tui.backend.access.cluster.options import SessionOptions
+from ko_tui.backend.access.session import open_session
+from ko_tui.backend.access.source import Cancel
+from ko_tui.backend.commands.drops.packets import DroppedPacket
+from ko_tui.backend.commands.drops.sampling import SamplingSummary, sample_dropped_packets
+from ko_tui.backend.commands.operations.temporary.drop_sampling import plan_sampling
 from ko_tui.ovn.explain.objects import owner_label
 from tests.lab.places import until
 from tests.lab.running import RunningLab

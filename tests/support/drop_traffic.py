@@ -6,7 +6,7 @@ import contextlib
 from collections.abc import Iterator
 from dataclasses import dataclass
 
-from ko_tui.backend.drops.counters import DropReport
+from ko_tui.backend.commands.drops.counters import DropReport
 from tests.lab.cluster import Lab
 from tests.lab.release import stage
 from tests.lab.vips import vip_without_backends

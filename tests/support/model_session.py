@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from ko_tui.backend.session import Session
+from ko_tui.backend.access.session import Session
 from tests.saved import open_model
 
 

@@ -8,11 +8,11 @@ from contextlib import asynccontextmanager
 from typing import Any
 
 from ko_tui.app import KoTuiApp
-from ko_tui.backend.cluster.options import SessionOptions
-from ko_tui.backend.kube.client import LiveSource
-from ko_tui.backend.kube.kubeconfig import load_kubeconfig
-from ko_tui.backend.kube.watch import Backoff
-from ko_tui.backend.session import Session
+from ko_tui.backend.access.cluster.options import SessionOptions
+from ko_tui.backend.access.kube.client import LiveSource
+from ko_tui.backend.access.kube.kubeconfig import load_kubeconfig
+from ko_tui.backend.access.kube.watch import Backoff
+from ko_tui.backend.access.session import Session
 from ko_tui.screens.inventory.pods import PodsScreen
 from tests.lab.handle import ApiOnlyLab
 from tests.screens.conftest import Driven

@@ -4,9 +4,9 @@ from __future__ import annotations
 
 from typing import Any
 
+from ko_tui.backend.access.objects import KubeObject, Metadata
 from ko_tui.backend.network.policies.decoding import decode_policy
 from ko_tui.backend.network.policies.policy import Policy
-from ko_tui.backend.objects import KubeObject, Metadata
 
 
 def network_policy(namespace: str, **spec: Any) -> Policy:

@@ -7,8 +7,8 @@ import lzma
 import re
 from pathlib import Path
 
-from ko_tui.backend.cluster.databases import DatabaseName
-from ko_tui.backend.cluster.members import RaftMember
+from ko_tui.backend.access.replicas.databases import DatabaseName
+from ko_tui.backend.model.state.members import RaftMember
 from ko_tui.ovn.output.cluster_status import parse_status
 
 FIXTURE = Path(__file__).parents[1] / "fixtures" / "raft" / "cluster-status.jsonl.xz"

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from ko_tui.backend.source import Resource
+from ko_tui.backend.access.source import Resource
 
 RBAC = {
     kind: Resource("rbac.authorization.k8s.io", "v1", kind.lower() + "s", "Cluster" not in kind)

@@ -7,12 +7,12 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 from typing import Any
 
-from ko_tui.backend.cluster.databases import DatabaseName
-from ko_tui.backend.cluster.options import SessionOptions
-from ko_tui.backend.cluster.runner import CommandRun
-from ko_tui.backend.kube.client import open_live
-from ko_tui.backend.session import Session
-from ko_tui.backend.source import PodRef
+from ko_tui.backend.access.cluster.options import SessionOptions
+from ko_tui.backend.access.cluster.runner import CommandRun
+from ko_tui.backend.access.kube.client import open_live
+from ko_tui.backend.access.replicas.databases import DatabaseName
+from ko_tui.backend.access.session import Session
+from ko_tui.backend.access.source import PodRef
 from tests.lab.places import Place
 from tests.lab.round_trips import PATIENT
 from tests.lab.running import RunningLab

@@ -9,9 +9,9 @@ from pathlib import Path
 
 import pytest
 
-from ko_tui.backend.cluster.restore_journal import STEPS, CentralNode, RestoreJournal, load
-from ko_tui.backend.operations.restore.member_files import DATABASE_FILES
-from ko_tui.backend.operations.restore.steps import Restore
+from ko_tui.backend.commands.operations.restore.member_files import DATABASE_FILES
+from ko_tui.backend.commands.operations.restore.steps import Restore
+from ko_tui.backend.model.state.restore_journal import STEPS, CentralNode, RestoreJournal, load
 from ko_tui.errors import ClusterError
 from ko_tui.ovn.ovsdb.file import loads
 from tests.unit.restore_model import Killed, ModelCentral, member, standalone

@@ -2,9 +2,9 @@
 
 from __future__ import annotations
 
-from ko_tui.backend.session import Session
-from ko_tui.backend.trace.request import parse_line
-from ko_tui.backend.trace.whole import check_return_path, trace_request
+from ko_tui.backend.access.session import Session
+from ko_tui.backend.paths.trace.request import parse_line
+from ko_tui.backend.paths.trace.whole import check_return_path, trace_request
 from ko_tui.errors import KoError
 from ko_tui.ovn.verdict import Verdict
 

@@ -8,10 +8,10 @@ from typing import Any
 
 import pytest
 
-from ko_tui.backend.cluster.cache import TtlCache
-from ko_tui.backend.cluster.members import RaftMember
+from ko_tui.backend.access.cluster.cache import TtlCache
+from ko_tui.backend.commands.status.model import ChassisHealth, Health
+from ko_tui.backend.model.state.members import RaftMember
 from ko_tui.backend.network.control_plane.summary import ControlPlane
-from ko_tui.backend.status.model import ChassisHealth, Health
 from ko_tui.ovn.output.cluster_status import RaftStatus
 
 START = 1_800_000_000.0

@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from ko_tui.backend.session import Session
+from ko_tui.backend.access.session import Session
 from ko_tui.cli.entry import main
 from tests.saved import ON_MODEL, open_model
 

@@ -12,16 +12,16 @@ from typing import IO, Any, NamedTuple
 import msgspec
 import yaml
 
-from ko_tui.backend.cluster.connection import Cluster
-from ko_tui.backend.cluster.copied_source import ChangedObjects, CopiedSource
-from ko_tui.backend.cluster.optional_reads import list_or_empty
-from ko_tui.backend.kinds.registry import KINDS
-from ko_tui.backend.objects import KubeObject
-from ko_tui.backend.session import Session
-from ko_tui.backend.source import Resource
-from ko_tui.backend.what_if.ovn_copy import OvnCopy
-from ko_tui.backend.what_if.trial import prepare_change
-from ko_tui.backend.writers.manifests import read_manifests
+from ko_tui.backend.access.cluster.connection import Cluster
+from ko_tui.backend.access.kinds.registry import KINDS
+from ko_tui.backend.access.objects import KubeObject
+from ko_tui.backend.access.session import Session
+from ko_tui.backend.access.snapshot.copied_source import ChangedObjects, CopiedSource
+from ko_tui.backend.access.source import Resource
+from ko_tui.backend.commands.what_if.ovn_copy import OvnCopy
+from ko_tui.backend.commands.what_if.trial import prepare_change
+from ko_tui.backend.model.names.optional_reads import list_or_empty
+from ko_tui.backend.network.writers.manifests import read_manifests
 from tests.lab.topology import mac
 from tests.saved import open_model
 

@@ -5,10 +5,10 @@ from __future__ import annotations
 from collections.abc import Callable, Sequence
 from typing import Any
 
-from ko_tui.backend.cluster.options import SessionOptions
-from ko_tui.backend.guard.modes import Mode
-from ko_tui.backend.session import Session
-from ko_tui.backend.source import ExecResult, PodRef
+from ko_tui.backend.access.cluster.options import SessionOptions
+from ko_tui.backend.access.guard.modes import Mode
+from ko_tui.backend.access.session import Session
+from ko_tui.backend.access.source import ExecResult, PodRef
 from tests.screens.recorded import Recorded
 
 Script = Callable[[tuple[str, ...]], ExecResult | None]

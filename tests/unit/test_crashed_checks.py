@@ -8,17 +8,17 @@ from typing import NoReturn
 
 import pytest
 
-from ko_tui.backend.crashes import CRASHED, Crash, run_check
-from ko_tui.backend.diagnosis import rules as trace_rules
-from ko_tui.backend.finding import Finding, Severity
-from ko_tui.backend.health.overview import read_overview
-from ko_tui.backend.inventory.port_states import read_states
-from ko_tui.backend.query import Result, to_json
-from ko_tui.backend.reach.reach_query import ReachResult
-from ko_tui.backend.snapshot.source import demo_path, open_snapshot
-from ko_tui.backend.source import RequestCancelledError
-from ko_tui.backend.status import collect
-from ko_tui.backend.status import rules as status_rules
+from ko_tui.backend.access.snapshot.source import demo_path, open_snapshot
+from ko_tui.backend.access.source import RequestCancelledError
+from ko_tui.backend.commands.inventory.port_states import read_states
+from ko_tui.backend.commands.query import Result, to_json
+from ko_tui.backend.commands.reach.reach_query import ReachResult
+from ko_tui.backend.commands.status import collect
+from ko_tui.backend.commands.status import rules as status_rules
+from ko_tui.backend.commands.status.overview import read_overview
+from ko_tui.backend.model.crashes import CRASHED, Crash, run_check
+from ko_tui.backend.model.finding import Finding, Severity
+from ko_tui.backend.paths.diagnosis import rules as trace_rules
 from ko_tui.errors import ClusterError
 from ko_tui.render.status.observations import StatusObservations
 from ko_tui.render.status.problems import assess
@@ -61,15 +61,15 @@ def keys(findings: list[Finding]) -> set[str]:
     [
         ("map", "network.gateways.routes._faulty_routes"),
         ("pods dhcp-pod", "network.gateways.routes._faulty_routes"),
-        ("pods dhcp-pod", "inventory.port_states._trace_targets"),
+        ("pods dhcp-pod", "commands.inventory.port_states._trace_targets"),
         ("why default/client", "network.gateways.routes._faulty_routes"),
-        ("why default/client", "inventory.port_states.pod_subjects"),
+        ("why default/client", "commands.inventory.port_states.pod_subjects"),
         ("why default/client", "network.ports.inside.may_enter"),
-        ("why default/client", "reach.tracer.plan_between"),
-        (PING, "diagnosis.details.policy_difference"),
-        (PING, "trace.whole.trace_return_path"),
-        (TO_SERVICE, "trace.service._check_endpoints"),
-        ("reach default/server icmp", "reach.tracer.plan_between"),
+        ("why default/client", "paths.reach.tracer.plan_between"),
+        (PING, "paths.diagnosis.details.policy_difference"),
+        (PING, "paths.trace.whole.trace_return_path"),
+        (TO_SERVICE, "paths.trace.service._check_endpoints"),
+        ("reach default/server icmp", "paths.reach.tracer.plan_between"),
     ],
 )
 def test_the_answer_is_unknown(
@@ -83,7 +83,9 @@ def test_the_answer_is_unknown(
 
 @pytest.mark.sample(every=3)
 @pytest.mark.parametrize("command", ["status", "diagnose"])
-@pytest.mark.parametrize("function", ["health.connections._current", "reach.tracer.plan_between"])
+@pytest.mark.parametrize(
+    "function", ["commands.status.connection_cache._current", "paths.reach.tracer.plan_between"]
+)
 def test_other_checks_still_answer(
     demo: EditableDemo, monkeypatch: pytest.MonkeyPatch, command: str, function: str
 ) -> None:

@@ -7,11 +7,11 @@ from pathlib import Path
 
 import pytest
 
-from ko_tui.backend.cluster.options import SessionOptions
-from ko_tui.backend.cluster.static_routes import unused_routes
-from ko_tui.backend.session import open_session
-from ko_tui.backend.status.collect import collect_health
-from ko_tui.backend.trace.model import InvalidAddressError
+from ko_tui.backend.access.cluster.options import SessionOptions
+from ko_tui.backend.access.session import open_session
+from ko_tui.backend.commands.status.collect import collect_health
+from ko_tui.backend.model.state.static_routes import unused_routes
+from ko_tui.backend.paths.trace.model import InvalidAddressError
 from ko_tui.ovn.address_columns import ADDRESS_COLUMNS
 from ko_tui.ovn.object_ref import ObjectRef
 from tests.odd_values.demo import COMMANDS, EditableDemo, run

@@ -6,8 +6,8 @@ from collections.abc import Callable
 
 import pytest
 
-from ko_tui.backend.finding import Finding, Severity
-from ko_tui.backend.inventory import pods
+from ko_tui.backend.commands.inventory import pods
+from ko_tui.backend.model.finding import Finding, Severity
 from ko_tui.i18n import LANGUAGES, english, set_language, tr
 from ko_tui.ovn.explain.row_facts import RowFact, summarize
 from tests.changed_model import changed_model

@@ -2,9 +2,9 @@
 
 from __future__ import annotations
 
-from ko_tui.backend.cluster.clock import STARTUP_SECONDS, format_duration, seconds_since
+from ko_tui.backend.access.objects import HasMetadata
 from ko_tui.backend.model.model import Model
-from ko_tui.backend.objects import HasMetadata
+from ko_tui.backend.model.state.clock import STARTUP_SECONDS, format_duration, seconds_since
 
 
 def is_within(model: Model, timestamp: str, seconds: float = STARTUP_SECONDS) -> bool:

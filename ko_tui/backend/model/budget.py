@@ -7,7 +7,7 @@ from typing import Literal
 
 from msgspec import Struct
 
-from ko_tui.backend.cluster.endpoints import Endpoint
+from ko_tui.backend.access.cluster.endpoints import Endpoint
 
 MAX_POD_EXECS = 50  # up to which all pods are read
 MAX_GATEWAYS = 8  # each takes three or four execs

@@ -7,12 +7,12 @@ from itertools import compress, count, filterfalse
 from operator import is_not
 from typing import Any, Generic, NamedTuple
 
-from ko_tui.backend.cluster.connection import Cluster
-from ko_tui.backend.kinds.base import ObjectT, TypedObject, UndecodableError
+from ko_tui.backend.access.cluster.connection import Cluster
+from ko_tui.backend.access.kinds.base import ObjectT, TypedObject, UndecodableError
+from ko_tui.backend.access.objects import KubeObject
+from ko_tui.backend.access.progress import current_cancel
+from ko_tui.backend.access.source import NotFoundError
 from ko_tui.backend.model.unread import UnreadError
-from ko_tui.backend.objects import KubeObject
-from ko_tui.backend.progress import current_cancel
-from ko_tui.backend.source import NotFoundError
 from ko_tui.errors import KoError
 from ko_tui.ovn.ovsdb.database import Table
 

@@ -10,14 +10,14 @@ from math import inf
 
 from msgspec import Struct
 
-from ko_tui.backend.crashes import Crash, report_crashes, run_check
-from ko_tui.backend.finding import Severity
+from ko_tui.backend.access.progress import check_cancelled, current_cancel
 from ko_tui.backend.model.budget import Budget
+from ko_tui.backend.model.crashes import Crash, report_crashes, run_check
+from ko_tui.backend.model.finding import Severity
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.problem import Check, Problem, Subject
 from ko_tui.backend.model.settling import OVERDUE_DELAYS, WAITS, lasting
 from ko_tui.backend.model.unread import SkippedError, UnreadError
-from ko_tui.backend.progress import check_cancelled, current_cancel
 from ko_tui.errors import KoError
 from ko_tui.util.clock import now
 from ko_tui.util.garbage import gc_paused

@@ -2,12 +2,15 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
-from contextlib import contextmanager
+import threading
+from collections.abc import Callable, Iterator
+from contextlib import closing, contextmanager
 from contextvars import ContextVar
+from math import inf
 
-from ko_tui.backend.cluster.connection import Cluster
-from ko_tui.backend.cluster.question import current_question
+from ko_tui.backend.access.cluster.connection import Cluster
+from ko_tui.backend.access.cluster.question import current_question
+from ko_tui.backend.model.budget import Budget
 from ko_tui.backend.model.model import Model
 
 _selected: ContextVar[Model | None] = ContextVar("model", default=None)
@@ -33,3 +36,21 @@ def using_model(model: Model) -> Iterator[None]:
         yield
     finally:
         _selected.reset(token)
+
+
+@contextmanager
+def whole_model(
+    cluster: Cluster, *, is_repeated: bool, update: Callable[[Model], None] = Model.update
+) -> Iterator[Model]:
+    """Provide a current model of the whole cluster. A repeated question updates its last one, one thread at a time."""
+    if not is_repeated:
+        with closing(Model(cluster, budget=Budget())) as model:  # the traces that follow need the memory
+            yield model
+        return
+    with cluster.cache.get("status lock", threading.Lock, max_age=inf).value:
+        model = cluster.cache.get("status model", lambda: Model(cluster, budget=Budget()), max_age=inf).value
+        cluster.cache.forget("status model")  # an update that fails leaves none
+        model.cluster = cluster
+        update(model)
+        yield model
+        cluster.cache.put("status model", model)

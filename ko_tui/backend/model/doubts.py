@@ -6,12 +6,12 @@ from collections.abc import Iterator
 from contextlib import suppress
 from functools import partial
 
-from ko_tui.backend.cluster.connection import ROWS_AGE, Cluster
-from ko_tui.backend.cluster.databases import SCHEMA, DatabaseName
-from ko_tui.backend.cluster.northd import NORTHD_STATUS
-from ko_tui.backend.cluster.pods import CENTRAL, tool_container
-from ko_tui.backend.finding import Finding, Severity
-from ko_tui.backend.kinds.pods import Pod
+from ko_tui.backend.access.cluster.connection import ROWS_AGE, Cluster
+from ko_tui.backend.access.cluster.pods import CENTRAL, tool_container
+from ko_tui.backend.access.kinds.pods import Pod
+from ko_tui.backend.access.replicas.databases import SCHEMA, DatabaseName
+from ko_tui.backend.model.finding import Finding, Severity
+from ko_tui.backend.model.state.northd import NORTHD_STATUS
 from ko_tui.backend.model.unread import UnreadError
 from ko_tui.errors import ClusterError, KoError
 from ko_tui.i18n import tr

@@ -7,11 +7,11 @@ from contextlib import contextmanager
 
 from msgspec.structs import replace
 
-from ko_tui.backend.cluster.packet_findings import SEVERITY_OF
-from ko_tui.backend.finding import Finding, Severity, caused_by, plain_facts
+from ko_tui.backend.access.source import NotFoundError
+from ko_tui.backend.model.finding import Finding, Severity, caused_by, plain_facts
+from ko_tui.backend.model.packet_findings import SEVERITY_OF
 from ko_tui.backend.model.problem import Problem
 from ko_tui.backend.model.unread import SkippedError, UnreadError
-from ko_tui.backend.source import NotFoundError
 from ko_tui.errors import KoError
 from ko_tui.i18n import english, join, tr
 from ko_tui.ovn.verdict import Verdict

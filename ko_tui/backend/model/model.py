@@ -13,24 +13,24 @@ from typing import Any, Generic, TypeVar, cast
 
 from msgspec.structs import replace
 
-from ko_tui.backend.cluster.connection import ROWS_AGE, Cluster
-from ko_tui.backend.cluster.controller import controller_flags, controller_release
-from ko_tui.backend.cluster.listing import list_in_parallel
-from ko_tui.backend.cluster.pods import DEFAULT_NAMESPACE
-from ko_tui.backend.cluster.question import THIS_QUESTION
-from ko_tui.backend.controller_flags import ControllerFlags
-from ko_tui.backend.guard.modes import STRICT
-from ko_tui.backend.kinds.base import ObjectT
-from ko_tui.backend.kinds.registry import KINDS
+from ko_tui.backend.access.cluster.connection import ROWS_AGE, Cluster
+from ko_tui.backend.access.cluster.pods import DEFAULT_NAMESPACE
+from ko_tui.backend.access.cluster.question import THIS_QUESTION
+from ko_tui.backend.access.guard.modes import STRICT
+from ko_tui.backend.access.kinds.base import ObjectT
+from ko_tui.backend.access.kinds.registry import KINDS
+from ko_tui.backend.access.progress import current_cancel
+from ko_tui.backend.access.source import NotFoundError
 from ko_tui.backend.model.budget import Budget
 from ko_tui.backend.model.changes import Change, ObjectStore, changed_keys, decode_all, list_kind, row_changes
+from ko_tui.backend.model.listing import list_in_parallel
 from ko_tui.backend.model.readers import Readers, Reads
 from ko_tui.backend.model.releases import NEWEST_RELEASE, OLDEST_RELEASE
 from ko_tui.backend.model.settling import Reading
 from ko_tui.backend.model.slow_reads import SlowRead, read_in_parallel
+from ko_tui.backend.model.state.controller import controller_flags, controller_release
+from ko_tui.backend.model.state.controller_flags import ControllerFlags
 from ko_tui.backend.model.unread import SkippedError, UnreadError
-from ko_tui.backend.progress import current_cancel
-from ko_tui.backend.source import NotFoundError
 from ko_tui.errors import KoError
 from ko_tui.i18n import tr
 from ko_tui.ovn.ovsdb.database import Database, Table

@@ -5,16 +5,16 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator
 from contextlib import contextmanager, suppress
 
-from ko_tui.backend.cluster.chassis import read_chassis
-from ko_tui.backend.cluster.connection import Cluster
-from ko_tui.backend.cluster.endpoints import Endpoint
-from ko_tui.backend.cluster.pods import OVS_LABELS
-from ko_tui.backend.cluster.question import question
-from ko_tui.backend.finding import Finding, make_finding
-from ko_tui.backend.kinds.pods import Pod
+from ko_tui.backend.access.cluster.connection import Cluster
+from ko_tui.backend.access.cluster.endpoints import Endpoint
+from ko_tui.backend.access.cluster.pods import OVS_LABELS
+from ko_tui.backend.access.cluster.question import question
+from ko_tui.backend.access.kinds.pods import Pod
 from ko_tui.backend.model.budget import MAX_POD_EXECS, Budget, choose_pods
 from ko_tui.backend.model.current import using_model
+from ko_tui.backend.model.finding import Finding, make_finding
 from ko_tui.backend.model.model import Model
+from ko_tui.backend.model.state.chassis import read_chassis
 from ko_tui.errors import KoError
 from ko_tui.i18n import join
 

@@ -15,24 +15,24 @@ from typing import TypeVar, TypeVarTuple
 
 from msgspec import Struct
 
-from ko_tui.backend.cluster.chassis import Chassis, ChassisTable, read_chassis
-from ko_tui.backend.cluster.clock import cluster_now
-from ko_tui.backend.cluster.connection import Cluster
-from ko_tui.backend.cluster.pods import OVS_LABELS, ComponentNotFoundError
-from ko_tui.backend.cluster.rejected_flows import rejected_flow
-from ko_tui.backend.cluster.routes import Link, route_to
-from ko_tui.backend.cluster.runner import CommandRun
-from ko_tui.backend.cluster.switch_ports import Bridge, read_bridge
-from ko_tui.backend.cluster.tool_errors import require_success
-from ko_tui.backend.cluster.tunnel_devices import has_kernel_datapath, peers_without_route, read_links
-from ko_tui.backend.kinds.base import StatusCondition
-from ko_tui.backend.kinds.nodes import Node
+from ko_tui.backend.access.cluster.connection import Cluster
+from ko_tui.backend.access.cluster.pods import OVS_LABELS, ComponentNotFoundError
+from ko_tui.backend.access.cluster.runner import CommandRun
+from ko_tui.backend.access.cluster.tool_errors import require_success
+from ko_tui.backend.access.kinds.base import StatusCondition
+from ko_tui.backend.access.kinds.nodes import Node
+from ko_tui.backend.access.source import NotInSnapshotError
 from ko_tui.backend.model.budget import Budget
 from ko_tui.backend.model.facts import fact
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.slow_reads import SlowRead
+from ko_tui.backend.model.state.chassis import Chassis, ChassisTable, read_chassis
+from ko_tui.backend.model.state.clock import cluster_now
+from ko_tui.backend.model.state.rejected_flows import rejected_flow
+from ko_tui.backend.model.state.routes import Link, route_to
+from ko_tui.backend.model.state.switch_ports import Bridge, read_bridge
+from ko_tui.backend.model.state.tunnel_devices import has_kernel_datapath, peers_without_route, read_links
 from ko_tui.backend.model.unread import SkippedError, UnreadError
-from ko_tui.backend.source import NotInSnapshotError
 from ko_tui.errors import KoError
 from ko_tui.ovn.addresses import in_networks, split_addresses
 from ko_tui.ovn.output.daemon_errors import silence_kind, why_silent

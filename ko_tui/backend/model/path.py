@@ -8,7 +8,7 @@ from typing import NamedTuple
 
 from msgspec import Struct
 
-from ko_tui.backend.cluster.endpoints import Endpoint
+from ko_tui.backend.access.cluster.endpoints import Endpoint
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.rows import address_set
 from ko_tui.ovn.language.match_parser import ExpressionError, parse

@@ -8,20 +8,20 @@ from __future__ import annotations
 from collections.abc import Callable, Sequence
 from typing import TypeVar
 
-from ko_tui.backend.cluster.connection import Cluster
-from ko_tui.backend.cluster.endpoints import Endpoint
-from ko_tui.backend.cluster.object_cache import whole_object
-from ko_tui.backend.cluster.pods import ComponentNotFoundError
-from ko_tui.backend.cluster.routes import Link, in_netns, parse_links, route_to
-from ko_tui.backend.cluster.tool_errors import require_success
-from ko_tui.backend.guard.modes import STRICT
-from ko_tui.backend.kinds.pods import Pod
+from ko_tui.backend.access.cluster.connection import Cluster
+from ko_tui.backend.access.cluster.endpoints import Endpoint
+from ko_tui.backend.access.cluster.object_cache import whole_object
+from ko_tui.backend.access.cluster.pods import ComponentNotFoundError
+from ko_tui.backend.access.cluster.tool_errors import require_success
+from ko_tui.backend.access.guard.modes import STRICT
+from ko_tui.backend.access.kinds.pods import Pod
+from ko_tui.backend.access.source import PODS, NotFoundError
 from ko_tui.backend.model.budget import has_own_netns
 from ko_tui.backend.model.facts import fact
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.nodes import TIMEOUT, bridge, node_fact
+from ko_tui.backend.model.state.routes import Link, in_netns, parse_links, route_to
 from ko_tui.backend.model.unread import SkippedError, UnreadError
-from ko_tui.backend.source import PODS, NotFoundError
 from ko_tui.errors import KoError
 from ko_tui.i18n import N_
 from ko_tui.ovn.addresses import parse_address

@@ -5,19 +5,19 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from functools import partial
 
-from ko_tui.backend.cluster.clock import STARTUP_SECONDS, is_recent, scheduled_seconds
-from ko_tui.backend.cluster.connection import ROWS_AGE
-from ko_tui.backend.cluster.endpoints import NODE_PORT, Endpoint, node_endpoint, pod_endpoints
-from ko_tui.backend.cluster.lookup import endpoint_of_port, owner_of_port, receiver
-from ko_tui.backend.cluster.pod_events import needs_address, pending_pods, waits_for_kubelet
-from ko_tui.backend.cluster.port_bindings import PortBinding, PortBindings, port_bindings
-from ko_tui.backend.kinds.nodes import Node
-from ko_tui.backend.kinds.pods import Pod, VirtualMachine
+from ko_tui.backend.access.cluster.connection import ROWS_AGE
+from ko_tui.backend.access.cluster.endpoints import NODE_PORT, Endpoint, node_endpoint, pod_endpoints
+from ko_tui.backend.access.kinds.nodes import Node
+from ko_tui.backend.access.kinds.pods import Pod, VirtualMachine
+from ko_tui.backend.access.progress import current_cancel
+from ko_tui.backend.access.source import VMIS, ForbiddenError, NotFoundError, NotInSnapshotError
 from ko_tui.backend.model.facts import fact
 from ko_tui.backend.model.model import Model
+from ko_tui.backend.model.names.lookup import endpoint_of_port, owner_of_port, receiver
+from ko_tui.backend.model.state.clock import STARTUP_SECONDS, is_recent, scheduled_seconds
+from ko_tui.backend.model.state.pod_events import needs_address, pending_pods, waits_for_kubelet
+from ko_tui.backend.model.state.port_bindings import PortBinding, PortBindings, port_bindings
 from ko_tui.backend.model.unread import UnreadError
-from ko_tui.backend.progress import current_cancel
-from ko_tui.backend.source import VMIS, ForbiddenError, NotFoundError, NotInSnapshotError
 from ko_tui.errors import ClusterError
 
 BINDINGS = "Port_Binding"

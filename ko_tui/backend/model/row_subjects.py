@@ -13,9 +13,9 @@ from zlib import crc32
 
 from msgspec import Struct
 
-from ko_tui.backend.cluster.listing import list_in_parallel
-from ko_tui.backend.kinds.registry import KINDS
+from ko_tui.backend.access.kinds.registry import KINDS
 from ko_tui.backend.model.checks import CheckResult
+from ko_tui.backend.model.listing import list_in_parallel
 from ko_tui.backend.model.model import NORTHBOUND, Index, Model
 from ko_tui.backend.model.object_subject import ObjectSubject
 from ko_tui.backend.model.problem import Check, Problem, Subject

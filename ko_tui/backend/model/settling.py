@@ -10,9 +10,9 @@ from collections.abc import Callable, Hashable, Iterable, Mapping, Sequence
 from math import inf
 from typing import NamedTuple, Protocol, TypeVar
 
-from ko_tui.backend.cluster.question import fresh_facts, question
-from ko_tui.backend.progress import step
-from ko_tui.backend.source import Cancel, RequestCancelledError
+from ko_tui.backend.access.cluster.question import fresh_facts, question
+from ko_tui.backend.access.progress import step
+from ko_tui.backend.access.source import Cancel, RequestCancelledError
 from ko_tui.i18n import N_, tr
 
 WAITS = (2.0, 3.0, 5.0)  # seconds before each further reading

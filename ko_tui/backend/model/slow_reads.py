@@ -8,9 +8,9 @@ from functools import partial
 from math import inf
 from typing import NamedTuple
 
-from ko_tui.backend.cluster.all_nodes import map_parallel
-from ko_tui.backend.cluster.connection import Cluster
-from ko_tui.backend.crashes import run_check
+from ko_tui.backend.access.cluster.all_nodes import map_parallel
+from ko_tui.backend.access.cluster.connection import Cluster
+from ko_tui.backend.model.crashes import run_check
 
 
 class SlowRead(NamedTuple):

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from ko_tui.backend.source import (
+from ko_tui.backend.access.source import (
     ExecCancelledError,
     ForbiddenError,
     NotInSnapshotError,

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from ko_tui.backend.kinds.registry import KUBE_OVN_KINDS
+from ko_tui.backend.access.kinds.registry import KUBE_OVN_KINDS
 from ko_tui.backend.model.object_subject import ObjectAudit
 from ko_tui.backend.model.problem import Subject
 from ko_tui.backend.network.gateways import bfd, bgp, nat, routes, subnet_gateways, vips

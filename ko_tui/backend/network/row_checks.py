@@ -4,10 +4,10 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Sequence
 
-from ko_tui.backend.cluster.endpoints import Endpoint
-from ko_tui.backend.kinds.base import TypedObject
-from ko_tui.backend.kinds.pods import Namespace, Pod
-from ko_tui.backend.kinds.registry import CLUSTER_POLICY_KINDS, KINDS
+from ko_tui.backend.access.cluster.endpoints import Endpoint
+from ko_tui.backend.access.kinds.base import TypedObject
+from ko_tui.backend.access.kinds.pods import Namespace, Pod
+from ko_tui.backend.access.kinds.registry import CLUSTER_POLICY_KINDS, KINDS
 from ko_tui.backend.model.checks import CheckResult, check_subjects
 from ko_tui.backend.model.model import NORTHBOUND, Model
 from ko_tui.backend.model.problem import Subject

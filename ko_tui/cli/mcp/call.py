@@ -7,8 +7,8 @@ from collections.abc import Mapping
 from pathlib import Path
 from typing import Any, NamedTuple
 
-from ko_tui.backend.query import Frontend, Query, Result, check_query, to_json
-from ko_tui.backend.source import Cancel
+from ko_tui.backend.access.source import Cancel
+from ko_tui.backend.commands.query import Frontend, Query, Result, check_query, to_json
 from ko_tui.cli.cluster import noting_gaps
 from ko_tui.cli.crash import report_crash
 from ko_tui.cli.mcp.option_hints import adapt_hints, option_equivalents

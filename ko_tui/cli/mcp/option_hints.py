@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Any
 
-from ko_tui.backend.query_fields import query_fields
+from ko_tui.backend.commands.query_fields import query_fields
 from ko_tui.cli.global_options import AT, CONTINUE_IN, LARGE
 from ko_tui.cli.mcp.tools import TOOLS, McpTool
 from ko_tui.query_loader import load_query

@@ -4,9 +4,9 @@ from __future__ import annotations
 
 from typing import ClassVar
 
-from ko_tui.backend.cluster.options import SessionOptions
-from ko_tui.backend.query import Frontend, Query, Result
-from ko_tui.backend.source import Cancel
+from ko_tui.backend.access.cluster.options import SessionOptions
+from ko_tui.backend.access.source import Cancel
+from ko_tui.backend.commands.query import Frontend, Query, Result
 from ko_tui.errors import UsageError
 from ko_tui.i18n import ENGLISH, set_language, tr
 

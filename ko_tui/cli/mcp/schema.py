@@ -8,7 +8,7 @@ from typing import Any, Literal, Union, get_args, get_origin, get_type_hints
 
 from msgspec import Struct, UnsetType
 
-from ko_tui.backend.query import Query, Result, json_keys
+from ko_tui.backend.commands.query import Query, Result, json_keys
 
 _JSON_TYPES: tuple[tuple[type | tuple[type, ...], str], ...] = (
     (NoneType, "null"),

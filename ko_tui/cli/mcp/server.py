@@ -14,8 +14,8 @@ from mcp.server.lowlevel import Server
 from mcp.server.stdio import stdio_server
 
 from ko_tui import __version__
-from ko_tui.backend.cluster.options import SessionOptions
-from ko_tui.backend.source import Cancel
+from ko_tui.backend.access.cluster.options import SessionOptions
+from ko_tui.backend.access.source import Cancel
 from ko_tui.cli.mcp.call import ToolAnswer, call_tool
 from ko_tui.cli.mcp.shared_session import SharedSession
 from ko_tui.cli.mcp.tools import TOOLS

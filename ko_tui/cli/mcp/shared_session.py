@@ -8,10 +8,10 @@ from contextlib import closing, contextmanager
 
 from msgspec.structs import replace
 
-from ko_tui.backend.cluster.connection import Cluster
-from ko_tui.backend.cluster.options import SessionOptions
-from ko_tui.backend.session import Session, open_session, read_only_view
-from ko_tui.backend.source import Cancel
+from ko_tui.backend.access.cluster.connection import Cluster
+from ko_tui.backend.access.cluster.options import SessionOptions
+from ko_tui.backend.access.session import Session, open_session, read_only_view
+from ko_tui.backend.access.source import Cancel
 
 GRACE_SECONDS = 5.0  # for a cancelled query to end, before connections to a silent API server are closed
 

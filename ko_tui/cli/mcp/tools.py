@@ -6,8 +6,8 @@ from collections.abc import Mapping
 from pathlib import Path
 from typing import Any, NamedTuple
 
-from ko_tui.backend.query import Query, Result, Write
-from ko_tui.backend.query_fields import QueryField, query_fields
+from ko_tui.backend.commands.query import Query, Result, Write
+from ko_tui.backend.commands.query_fields import QueryField, query_fields
 from ko_tui.cli.mcp.schema import result_properties
 from ko_tui.cli.mcp.shorten import MAX_TEXT
 from ko_tui.errors import UsageError

@@ -6,8 +6,8 @@ from collections.abc import Iterator
 
 from msgspec import UNSET
 
-from ko_tui.backend.explain.query import STDIN, Explain
-from ko_tui.backend.explain.result import ExplainResult
+from ko_tui.backend.commands.explain.query import STDIN, Explain
+from ko_tui.backend.commands.explain.result import ExplainResult
 from ko_tui.i18n import tr
 from ko_tui.render.explain.sections import section_lines, skipped_notes
 from ko_tui.render.explain.state import archive_lines

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from ko_tui.backend.explain.openflow import (
+from ko_tui.backend.commands.explain.openflow import (
     ExplainedDatapathDump,
     ExplainedDump,
     ExplainedSwitchTrace,

@@ -5,10 +5,14 @@ from __future__ import annotations
 from collections import defaultdict
 from collections.abc import Iterable, Iterator, Mapping
 
-from ko_tui.backend.explain.openflow import ExplainedDatapathDump, ExplainedDump, ExplainedSwitchTrace
-from ko_tui.backend.explain.result import ExplainResult
-from ko_tui.backend.explain.sections import ExplainedSection
-from ko_tui.backend.explain.text import DISAGREEMENT, SKIPPED
+from ko_tui.backend.commands.explain.openflow import (
+    ExplainedDatapathDump,
+    ExplainedDump,
+    ExplainedSwitchTrace,
+)
+from ko_tui.backend.commands.explain.result import ExplainResult
+from ko_tui.backend.commands.explain.sections import ExplainedSection
+from ko_tui.backend.commands.explain.text import DISAGREEMENT, SKIPPED
 from ko_tui.i18n import N_, tr
 from ko_tui.ovn.explain.model import ExplainedTrace
 from ko_tui.ovn.explain.objects import object_tokens, owner_label

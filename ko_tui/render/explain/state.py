@@ -6,8 +6,8 @@ from collections.abc import Iterator
 
 from msgspec import UNSET
 
-from ko_tui.backend.explain.log_bundle import FIRST_FAILURE
-from ko_tui.backend.explain.result import ExplainResult
+from ko_tui.backend.commands.explain.log_bundle import FIRST_FAILURE
+from ko_tui.backend.commands.explain.result import ExplainResult
 from ko_tui.i18n import tr
 from ko_tui.ovn.explain.state.model import ExplainedState
 from ko_tui.render.glyphs import glyphs

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
 
-from ko_tui.backend.explain.result import ExplainResult
+from ko_tui.backend.commands.explain.result import ExplainResult
 from ko_tui.i18n import N_, tr
 from ko_tui.ovn.explain.glossary import Term
 from ko_tui.render.glyphs import glyphs

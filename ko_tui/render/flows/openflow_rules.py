@@ -6,10 +6,10 @@ from collections.abc import Iterator, Sequence
 
 from msgspec.structs import replace
 
-from ko_tui.backend.cluster.endpoints import Endpoint
-from ko_tui.backend.flows.openflow import NodeFlows
-from ko_tui.backend.flows.openflow_tables import BUSIEST, stage_of
-from ko_tui.backend.flows.pipeline import RuleTable, names_by_datapath, names_in_flows
+from ko_tui.backend.access.cluster.endpoints import Endpoint
+from ko_tui.backend.model.flows.openflow import NodeFlows
+from ko_tui.backend.model.flows.openflow_tables import BUSIEST, stage_of
+from ko_tui.backend.model.flows.pipeline import RuleTable, names_by_datapath, names_in_flows
 from ko_tui.i18n import N_, plural, tr
 from ko_tui.ovn.explain.labels import address_label, port_label
 from ko_tui.ovn.explain.match import MatchContext

@@ -7,8 +7,8 @@ from collections.abc import Sequence
 from msgspec import Struct, field
 from msgspec.structs import replace
 
-from ko_tui.backend.flows.owners import FlowOwners
-from ko_tui.backend.flows.pipeline import Pipelines, RuleTable
+from ko_tui.backend.model.flows.owners import FlowOwners
+from ko_tui.backend.model.flows.pipeline import Pipelines, RuleTable
 from ko_tui.catalog import has_text, text_for
 from ko_tui.i18n import plural, tr
 from ko_tui.ovn.explain.dataflow import values_first

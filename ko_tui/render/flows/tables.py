@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import Any, Protocol, TypeVar
 
-from ko_tui.backend.flows.pipeline import RuleTable
+from ko_tui.backend.model.flows.pipeline import RuleTable
 from ko_tui.i18n import tr
 from ko_tui.ovn.explain.catalogue import meaning_of, section_text
 from ko_tui.render.flows.logical import purpose_lines

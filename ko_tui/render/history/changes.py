@@ -12,9 +12,9 @@ from ko_tui.render.lines import BLANK, Line, text_lines
 from ko_tui.render.what_if import comparison_lines
 
 if TYPE_CHECKING:
-    from ko_tui.backend.database_log.log import DatabaseLog
-    from ko_tui.backend.history.queries import Changes, ChangesResult
-    from ko_tui.backend.reach.comparison import NetworkComparison
+    from ko_tui.backend.commands.history.queries import Changes, ChangesResult
+    from ko_tui.backend.model.database_log.log import DatabaseLog
+    from ko_tui.backend.paths.reach.comparison import NetworkComparison
     from ko_tui.ovn.explain.changes import ChangeSet, ObjectChange
     from ko_tui.render.page import Page
 

@@ -10,7 +10,7 @@ from ko_tui.render.lines import Line, Tone
 from ko_tui.util.escaping import one_line
 
 if TYPE_CHECKING:
-    from ko_tui.backend.database_log.log import DatabaseLog
+    from ko_tui.backend.model.database_log.log import DatabaseLog
     from ko_tui.ovn.explain.changes import ObjectChange
 
 _MAX_COMMAND_LENGTH = 120

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from ko_tui.backend.status.connections import (
+from ko_tui.backend.commands.status.connections import (
     TARGET_NAMES,
     PodConnections,
     TargetCheck,

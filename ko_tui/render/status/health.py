@@ -8,8 +8,8 @@ from typing import TYPE_CHECKING, NamedTuple
 
 from rich.cells import cell_len
 
-from ko_tui.backend.finding import Severity
-from ko_tui.backend.status.model import TUNNELS
+from ko_tui.backend.commands.status.model import TUNNELS
+from ko_tui.backend.model.finding import Severity
 from ko_tui.i18n import N_, join, plural, tr
 from ko_tui.render.finding import finding_lines, not_checked_lines, note_lines
 from ko_tui.render.folding import wrapped
@@ -24,8 +24,8 @@ from ko_tui.render.status.timeline import timeline_lines
 from ko_tui.util.escaping import one_line
 
 if TYPE_CHECKING:
-    from ko_tui.backend.health.query import Status, StatusResult
-    from ko_tui.backend.status.model import ChassisHealth, Health
+    from ko_tui.backend.commands.status.model import ChassisHealth, Health
+    from ko_tui.backend.commands.status.query import Status, StatusResult
     from ko_tui.render.page import Page
 
 _MAX_NAMED = 6

@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING
 from msgspec.structs import replace
 from rich.cells import cell_len
 
-from ko_tui.backend.status.timeline import extend_timeline
+from ko_tui.backend.commands.status.timeline import extend_timeline
 from ko_tui.i18n import tr
 from ko_tui.render.glyphs import glyphs
 from ko_tui.render.history.log import change_line, moment_text
@@ -20,8 +20,8 @@ from ko_tui.render.status.times import HOUR, clock_time
 from ko_tui.util.escaping import one_line
 
 if TYPE_CHECKING:
-    from ko_tui.backend.health.overview import Overview, Period, RecentChanges
-    from ko_tui.backend.status.model import Timeline
+    from ko_tui.backend.commands.status.model import Timeline
+    from ko_tui.backend.commands.status.overview import Overview, Period, RecentChanges
     from ko_tui.ovn.explain.changes import ObjectChange
 
 LABEL = 10  # cells before a lane

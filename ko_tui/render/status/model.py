@@ -13,8 +13,8 @@ from ko_tui.render.status.observations import StatusObservations
 from ko_tui.render.status.signs import is_problem, signed
 
 if TYPE_CHECKING:
-    from ko_tui.backend.finding import Finding
-    from ko_tui.backend.health.overview import Overview, RecentChanges
+    from ko_tui.backend.commands.status.overview import Overview, RecentChanges
+    from ko_tui.backend.model.finding import Finding
 
 
 class StatusModel:

@@ -6,7 +6,7 @@ from collections.abc import Sequence
 
 from rich.cells import cell_len
 
-from ko_tui.backend.finding import Finding, is_consequence
+from ko_tui.backend.model.finding import Finding, is_consequence
 from ko_tui.render.finding import finding_parts
 from ko_tui.render.folding import wrapped
 from ko_tui.render.glyphs import glyphs

@@ -7,9 +7,9 @@ from typing import TYPE_CHECKING, NamedTuple
 
 from msgspec.structs import replace
 
-from ko_tui.backend.finding import Finding, Severity, is_consequence
-from ko_tui.backend.health.consequences import UNREACHABLE, Roots, connection_findings
-from ko_tui.backend.reach.failures import MAX_NAMED
+from ko_tui.backend.commands.status.consequences import UNREACHABLE, Roots, connection_findings
+from ko_tui.backend.model.finding import Finding, Severity, is_consequence
+from ko_tui.backend.paths.reach.failures import MAX_NAMED
 from ko_tui.i18n import tr
 from ko_tui.render.connectivity import failure_sentences, paths_summary
 from ko_tui.render.status.banner import Headline
@@ -18,9 +18,9 @@ from ko_tui.render.status.signs import RANKS, is_problem, worst
 from ko_tui.render.status.times import age_text, clock_time
 
 if TYPE_CHECKING:
-    from ko_tui.backend.health.overview import Overview
-    from ko_tui.backend.reach.connectivity import ConnectivityResult
-    from ko_tui.backend.status.model import Health
+    from ko_tui.backend.commands.status.model import Health
+    from ko_tui.backend.commands.status.overview import Overview
+    from ko_tui.backend.paths.reach.connectivity import ConnectivityResult
     from ko_tui.errors import KoError
 
 TESTS = "tests"  # the key of a finding that only this screen has

@@ -14,8 +14,8 @@ from ko_tui.render.status.signs import sign
 from ko_tui.util.escaping import visible
 
 if TYPE_CHECKING:
-    from ko_tui.backend.cluster.databases import DatabaseName
-    from ko_tui.backend.status.model import Health
+    from ko_tui.backend.access.replicas.databases import DatabaseName
+    from ko_tui.backend.commands.status.model import Health
 
 OLD_SECONDS = 60.0
 

@@ -12,8 +12,10 @@ from typing import TYPE_CHECKING, NamedTuple
 
 from rich.cells import cell_len
 
-from ko_tui.backend.finding import Severity, is_consequence
-from ko_tui.backend.health.consequences import UNREACHABLE
+from ko_tui.backend.commands.status.consequences import UNREACHABLE
+from ko_tui.backend.commands.status.model import LOAD_BALANCERS, NODE_CONDITIONS, PORTS, TUNNELS
+from ko_tui.backend.commands.status.timeline import extend_timeline
+from ko_tui.backend.model.finding import Severity, is_consequence
 from ko_tui.backend.network.control_plane.central import NorthdHealth
 from ko_tui.backend.network.control_plane.raft_state import is_unknown, leads
 from ko_tui.backend.network.nodes.daemons import MAX_NB_CFG_LAG
@@ -21,8 +23,6 @@ from ko_tui.backend.network.ports.row_differences import PortDifference
 from ko_tui.backend.network.ports.subject import PortProblem
 from ko_tui.backend.network.services.endpoints import NoEndpoints
 from ko_tui.backend.network.services.lost_endpoints import LostEndpoints
-from ko_tui.backend.status.model import LOAD_BALANCERS, NODE_CONDITIONS, PORTS, TUNNELS
-from ko_tui.backend.status.timeline import extend_timeline
 from ko_tui.i18n import plural, tr
 from ko_tui.render.glyphs import glyphs
 from ko_tui.render.lines import BLANK, Line, Piece, cut, padded
@@ -36,9 +36,9 @@ from ko_tui.render.status.times import DAY, age_text, clock_time
 from ko_tui.util.escaping import one_line
 
 if TYPE_CHECKING:
-    from ko_tui.backend.cluster.databases import DatabaseName
-    from ko_tui.backend.cluster.members import RaftMember
-    from ko_tui.backend.status.model import ChassisHealth, Health
+    from ko_tui.backend.access.replicas.databases import DatabaseName
+    from ko_tui.backend.commands.status.model import ChassisHealth, Health
+    from ko_tui.backend.model.state.members import RaftMember
 
 SUMMARY_ROWS = 3
 DATABASES: tuple[DatabaseName, ...] = ("nb", "sb")

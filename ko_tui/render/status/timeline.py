@@ -15,7 +15,7 @@ from ko_tui.render.status.times import time_or_date
 from ko_tui.util.escaping import one_line
 
 if TYPE_CHECKING:
-    from ko_tui.backend.status.model import LagPeriod, LeaderTerm, Timeline
+    from ko_tui.backend.commands.status.model import LagPeriod, LeaderTerm, Timeline
 
 LABEL_WIDTH = 13
 MIN_BAR_WIDTH = 10

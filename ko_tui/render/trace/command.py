@@ -6,10 +6,8 @@ from collections.abc import Iterator
 
 from msgspec import UNSET
 
-from ko_tui.backend.network.ports.rows import Missing
-from ko_tui.backend.trace.model import TraceResult
-from ko_tui.backend.trace.options import TraceOptions
-from ko_tui.backend.trace.reports import (
+from ko_tui.backend.commands.trace.options import TraceOptions
+from ko_tui.backend.commands.trace.reports import (
     AnyTraceReport,
     ComparisonReport,
     FlowsReport,
@@ -18,6 +16,8 @@ from ko_tui.backend.trace.reports import (
     TraceReport,
     UnsentReport,
 )
+from ko_tui.backend.network.ports.rows import Missing
+from ko_tui.backend.paths.trace.model import TraceResult
 from ko_tui.i18n import tr
 from ko_tui.render.glyphs import glyphs
 from ko_tui.render.lines import BLANK

@@ -14,7 +14,7 @@ from ko_tui.render.lines import Line, section
 from ko_tui.util.escaping import visible
 
 if TYPE_CHECKING:
-    from ko_tui.backend.trace.model import TracePlan, TraceResult
+    from ko_tui.backend.paths.trace.model import TracePlan, TraceResult
 
 _KUBECTL_KO_PROTOCOLS = (Protocol.ICMP, Protocol.TCP, Protocol.UDP)
 

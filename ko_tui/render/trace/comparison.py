@@ -11,7 +11,7 @@ from ko_tui.render.trace.verdict import verdict_line
 from ko_tui.util.escaping import one_line
 
 if TYPE_CHECKING:
-    from ko_tui.backend.trace.model import TraceResult
+    from ko_tui.backend.paths.trace.model import TraceResult
 
 BEFORE = "before"
 """The argument of ``:compare`` that stands for the previous trace of the same packet."""

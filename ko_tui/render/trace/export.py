@@ -16,8 +16,8 @@ from ko_tui.render.trace.verdict import return_path_piece, verdict_sentences
 from ko_tui.util.escaping import json_text, visible
 
 if TYPE_CHECKING:
-    from ko_tui.backend.source import SourceInfo
-    from ko_tui.backend.trace.model import TraceResult
+    from ko_tui.backend.access.source import SourceInfo
+    from ko_tui.backend.paths.trace.model import TraceResult
 
 
 FORMATS = {".txt": "text", ".md": "markdown", ".json": "json"}
@@ -30,8 +30,8 @@ def export(result: TraceResult, file_format: str, info: SourceInfo | None, taken
     """
     if file_format == "json":
         # Only JSON needs the report, whose import would delay the trace screen.
-        from ko_tui.backend.query import to_json
-        from ko_tui.backend.trace.reporting import trace_report
+        from ko_tui.backend.commands.query import to_json
+        from ko_tui.backend.commands.trace.reporting import trace_report
 
         return json_text(to_json(trace_report(result, info, taken_at)), indent=2) + "\n"
     origin = describe_origin(result, info.label if info is not None else "", taken_at)

@@ -25,7 +25,7 @@ from ko_tui.render.trace.verdict import (
 from ko_tui.util.escaping import one_line, visible
 
 if TYPE_CHECKING:
-    from ko_tui.backend.trace.model import ServiceEndpoint, TraceResult
+    from ko_tui.backend.paths.trace.model import ServiceEndpoint, TraceResult
 
 MAX_WARNINGS = 3
 INDENT = 3  # cells before the text, after the sign of a line

@@ -13,9 +13,9 @@ from ko_tui.render.lines import BLANK, Line, Piece, padded, text_lines, warnings
 from ko_tui.util.escaping import one_line, visible
 
 if TYPE_CHECKING:
-    from ko_tui.backend.trace.engine import EngineProposal
-    from ko_tui.backend.trace.model import TracePlan
-    from ko_tui.backend.trace.request import Engine
+    from ko_tui.backend.paths.trace.engine import EngineProposal
+    from ko_tui.backend.paths.trace.model import TracePlan
+    from ko_tui.backend.paths.trace.request import Engine
 
 LABEL_CELLS = 12
 _ENGINES = {

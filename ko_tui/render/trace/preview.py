@@ -12,7 +12,7 @@ from ko_tui.render.trace.rail import rail_lines
 from ko_tui.render.trace.verdict import return_path_piece, verdict_line
 
 if TYPE_CHECKING:
-    from ko_tui.backend.trace.model import TraceResult
+    from ko_tui.backend.paths.trace.model import TraceResult
 
 
 def preview_lines(result: TraceResult | None, width: int, *, flows_alone: bool) -> list[Line]:

@@ -17,7 +17,7 @@ from ko_tui.util.escaping import visible
 from ko_tui.util.regex import regex
 
 if TYPE_CHECKING:
-    from ko_tui.backend.trace.model import ReturnPath, TraceResult
+    from ko_tui.backend.paths.trace.model import ReturnPath, TraceResult
 
 _OPTION_SHORTCUTS = {  # the shortcut of the trace screen that does the same as an option
     "--backend": "edit",

@@ -15,7 +15,7 @@ from ko_tui.render.lines import BLANK, Line, Piece, text_lines
 from ko_tui.util.escaping import one_line, visible
 
 if TYPE_CHECKING:
-    from ko_tui.backend.trace.replay import NearestFlow, Replay, WhyNot
+    from ko_tui.backend.paths.trace.replay import NearestFlow, Replay, WhyNot
 
 MAX_NEAR_MISSES = 12  # of a stage that does not drop the packet
 

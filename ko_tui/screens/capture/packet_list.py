@@ -5,8 +5,8 @@ from __future__ import annotations
 from collections import deque
 from collections.abc import Sequence
 
-from ko_tui.backend.capture.decode import EndpointPacket
-from ko_tui.backend.capture.merger import PacketMerger
+from ko_tui.backend.commands.capture.decode import EndpointPacket
+from ko_tui.backend.commands.capture.merger import PacketMerger
 from ko_tui.i18n import tr
 from ko_tui.render.capture import time_of_day
 from ko_tui.render.folding import folded

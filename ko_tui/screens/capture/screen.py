@@ -11,8 +11,8 @@ from textual.containers import Grid
 from textual.widget import Widget
 from textual.widgets import Input
 
-from ko_tui.backend.capture.tcpdump import CaptureRequest, capture, check_filter
-from ko_tui.backend.cluster.lookup import find_endpoint
+from ko_tui.backend.commands.capture.tcpdump import CaptureRequest, capture, check_filter
+from ko_tui.backend.model.names.lookup import find_endpoint
 from ko_tui.errors import KoError, UsageError
 from ko_tui.i18n import N_, plural, tr
 from ko_tui.ovn.packet import split_port
@@ -31,10 +31,10 @@ from ko_tui.widgets.shortcuts import Shortcut
 from ko_tui.widgets.text_view import TextView
 
 if TYPE_CHECKING:
-    from ko_tui.backend.capture.decode import EndpointPacket
-    from ko_tui.backend.cluster.inventory import Inventory
-    from ko_tui.backend.session import Session
-    from ko_tui.backend.source import Cancel
+    from ko_tui.backend.access.cluster.inventory import Inventory
+    from ko_tui.backend.access.session import Session
+    from ko_tui.backend.access.source import Cancel
+    from ko_tui.backend.commands.capture.decode import EndpointPacket
     from ko_tui.screens.endpoint_matcher import EndpointMatcher
     from ko_tui.screens.tasks import BackgroundTask
 

@@ -9,9 +9,9 @@ from typing import TYPE_CHECKING
 
 from textual.timer import Timer
 
-from ko_tui.backend.cluster.runner import CommandRun
-from ko_tui.backend.cluster.tool_calls import ToolCall, prepare_call
-from ko_tui.backend.cluster.tools import run_tool
+from ko_tui.backend.access.cluster.runner import CommandRun
+from ko_tui.backend.access.cluster.tool_calls import ToolCall, prepare_call
+from ko_tui.backend.commands.operations.tools import run_tool
 from ko_tui.errors import KoError, UsageError
 from ko_tui.i18n import tr
 from ko_tui.render.highlight import colour_for
@@ -27,8 +27,8 @@ from ko_tui.screens.text import line_count_text
 from ko_tui.util.escaping import visible
 
 if TYPE_CHECKING:
-    from ko_tui.backend.session import Session
-    from ko_tui.backend.source import Cancel
+    from ko_tui.backend.access.session import Session
+    from ko_tui.backend.access.source import Cancel
 
 WATCH_SECONDS = 5.0
 SHELL_OPERATORS = frozenset({"|", ">", ">>", "<", "&", "&&", "||", ";"})

@@ -10,8 +10,8 @@ from textual import on
 from textual.binding import Binding
 from textual.widget import Widget
 
-from ko_tui.backend.cluster.tool_calls import prepare_call
-from ko_tui.backend.cluster.tools import run_tool
+from ko_tui.backend.access.cluster.tool_calls import prepare_call
+from ko_tui.backend.commands.operations.tools import run_tool
 from ko_tui.i18n import N_, tr
 from ko_tui.render.lines import Piece
 from ko_tui.screens.base import BaseScreen
@@ -26,8 +26,8 @@ from ko_tui.widgets.shortcuts import Shortcut
 from ko_tui.widgets.text_view import TextView
 
 if TYPE_CHECKING:
-    from ko_tui.backend.session import Session
-    from ko_tui.backend.source import Cancel
+    from ko_tui.backend.access.session import Session
+    from ko_tui.backend.access.source import Cancel
 
 SIGN = "> "
 WELCOME = (

@@ -8,12 +8,12 @@ from typing import TYPE_CHECKING, ClassVar
 
 from textual.widget import Widget
 
-from ko_tui.backend.cluster.background import background_work
-from ko_tui.backend.drops.counters import DropReport, RuleDrops, read_drop_counters
-from ko_tui.backend.drops.details import DropDetails, trace_form_line
-from ko_tui.backend.drops.query import DropsResult
-from ko_tui.backend.operations.temporary.drop_sampling import MAX_NODES, SamplingPlan, plan_sampling
-from ko_tui.backend.query import to_json
+from ko_tui.backend.access.cluster.background import background_work
+from ko_tui.backend.commands.drops.counters import DropReport, RuleDrops, read_drop_counters
+from ko_tui.backend.commands.drops.details import DropDetails, trace_form_line
+from ko_tui.backend.commands.drops.query import DropsResult
+from ko_tui.backend.commands.operations.temporary.drop_sampling import MAX_NODES, SamplingPlan, plan_sampling
+from ko_tui.backend.commands.query import to_json
 from ko_tui.i18n import N_, join, plural, tr
 from ko_tui.render.columns import Column, node_column
 from ko_tui.render.drops import age_text, drop_lines, drop_tone, rate_text, top_rule, uncounted_text
@@ -35,8 +35,8 @@ from ko_tui.widgets.shortcuts import Shortcut
 from ko_tui.widgets.side_pane import SidePane
 
 if TYPE_CHECKING:
-    from ko_tui.backend.session import Session
-    from ko_tui.backend.source import Cancel
+    from ko_tui.backend.access.session import Session
+    from ko_tui.backend.access.source import Cancel
     from ko_tui.ovn.object_ref import ObjectRef
     from ko_tui.render.lines import Line
     from ko_tui.screens.links import ObjectLookup

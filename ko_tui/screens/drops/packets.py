@@ -9,9 +9,9 @@ from typing import TYPE_CHECKING, ClassVar
 
 from textual.widget import Widget
 
-from ko_tui.backend.drops.packets import DroppedPacket
-from ko_tui.backend.drops.sampling import SamplingSummary, sample_dropped_packets
-from ko_tui.backend.query import to_json
+from ko_tui.backend.commands.drops.packets import DroppedPacket
+from ko_tui.backend.commands.drops.sampling import SamplingSummary, sample_dropped_packets
+from ko_tui.backend.commands.query import to_json
 from ko_tui.i18n import N_, plural, tr
 from ko_tui.render.columns import Column, node_column
 from ko_tui.render.drops import PACKET_CELLS, PACKET_HEADINGS, packet_lines
@@ -25,10 +25,10 @@ from ko_tui.widgets.shortcuts import Shortcut
 from ko_tui.widgets.side_pane import SidePane
 
 if TYPE_CHECKING:
-    from ko_tui.backend.drops.details import DropDetails
-    from ko_tui.backend.operations.temporary.drop_sampling import SamplingPlan
-    from ko_tui.backend.session import Session
-    from ko_tui.backend.source import Cancel
+    from ko_tui.backend.access.session import Session
+    from ko_tui.backend.access.source import Cancel
+    from ko_tui.backend.commands.drops.details import DropDetails
+    from ko_tui.backend.commands.operations.temporary.drop_sampling import SamplingPlan
     from ko_tui.ovn.object_ref import ObjectRef
     from ko_tui.render.lines import Line
     from ko_tui.screens.links import ObjectLookup

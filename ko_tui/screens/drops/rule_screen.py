@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from ko_tui.backend.drops.details import DropDetails, drop_details
+from ko_tui.backend.commands.drops.details import DropDetails, drop_details
 from ko_tui.i18n import N_
 from ko_tui.ovn.explain.objects import owner_label
 from ko_tui.screens.table import DetailsScreen, R

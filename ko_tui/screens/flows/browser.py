@@ -7,7 +7,7 @@ from typing import Generic, TypeVar
 
 from textual.widget import Widget
 
-from ko_tui.backend.flows.pipeline import RuleTable
+from ko_tui.backend.model.flows.pipeline import RuleTable
 from ko_tui.i18n import N_, plural, tr
 from ko_tui.render.flows.tables import RuleRenderer
 from ko_tui.render.lines import Piece

@@ -5,12 +5,12 @@ from __future__ import annotations
 import shlex
 from typing import TYPE_CHECKING
 
-from ko_tui.backend.cluster.runner import kubectl_line
-from ko_tui.backend.flows.logical import datapaths
+from ko_tui.backend.access.cluster.runner import kubectl_line
+from ko_tui.backend.model.flows.logical import datapaths
 from ko_tui.ovn.object_ref import ObjectRef
 
 if TYPE_CHECKING:
-    from ko_tui.backend.session import Session
+    from ko_tui.backend.access.session import Session
 
 
 def datapath_object(session: Session, name: str) -> ObjectRef | None:

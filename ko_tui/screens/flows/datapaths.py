@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING, ClassVar
 from textual.widget import Widget
 from textual.widgets import Static
 
-from ko_tui.backend.flows.logical import DatapathInfo, datapaths, flow_counts
+from ko_tui.backend.model.flows.logical import DatapathInfo, datapaths, flow_counts
 from ko_tui.i18n import N_, tr
 from ko_tui.render.columns import Column
 from ko_tui.screens.flows.datapath_links import datapath_object, sbctl_command
@@ -24,9 +24,9 @@ from ko_tui.widgets.panel import Panel
 from ko_tui.widgets.shortcuts import Shortcut
 
 if TYPE_CHECKING:
-    from ko_tui.backend.cluster.cache import Cached
-    from ko_tui.backend.session import Session
-    from ko_tui.backend.source import Cancel
+    from ko_tui.backend.access.cluster.cache import Cached
+    from ko_tui.backend.access.session import Session
+    from ko_tui.backend.access.source import Cancel
     from ko_tui.screens.links import ObjectLookup
 
 MAX_CACHE_AGE = 240.0  # seconds for which all flows count as cached; the session keeps them a little longer

@@ -5,19 +5,19 @@ from __future__ import annotations
 from collections.abc import Iterable
 from typing import TYPE_CHECKING, NamedTuple
 
-from ko_tui.backend.cluster.port_group_owners import policy_port_groups
-from ko_tui.backend.flows.logical import DatapathInfo
-from ko_tui.backend.flows.owners import find_owners
-from ko_tui.backend.flows.pipeline import RuleTable, TracedFlows, build_pipelines, cached_endpoints
+from ko_tui.backend.model.flows.logical import DatapathInfo
+from ko_tui.backend.model.flows.owners import find_owners
+from ko_tui.backend.model.flows.pipeline import RuleTable, TracedFlows, build_pipelines, cached_endpoints
+from ko_tui.backend.model.names.port_group_owners import policy_port_groups
 from ko_tui.ovn.explain.rules import Twins
 from ko_tui.render.flows.pipeline import LogicalRules, flows_of
 from ko_tui.render.flows.rows import Position
 from ko_tui.render.trace.rail import table_name
 
 if TYPE_CHECKING:
-    from ko_tui.backend.cluster.cache import Cached
-    from ko_tui.backend.session import Session
-    from ko_tui.backend.source import Cancel
+    from ko_tui.backend.access.cluster.cache import Cached
+    from ko_tui.backend.access.session import Session
+    from ko_tui.backend.access.source import Cancel
     from ko_tui.ovn.output.lflow_list import FlowStore
 
 # Of a datapath. With more, the filter searches only the raw flows, and in a thread.

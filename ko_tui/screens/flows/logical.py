@@ -6,10 +6,10 @@ from collections.abc import Iterable, Sequence
 from functools import partial
 from typing import TYPE_CHECKING, ClassVar
 
-from ko_tui.backend.flows.logical import DatapathInfo, logical_flows
-from ko_tui.backend.flows.owners import FlowOwners, find_owners
-from ko_tui.backend.flows.pipeline import Pipelines, RuleTable, TracedFlows
-from ko_tui.backend.flows.subjects import Subjects, find_subjects, nodes_of_match, set_members
+from ko_tui.backend.model.flows.logical import DatapathInfo, logical_flows
+from ko_tui.backend.model.flows.owners import FlowOwners, find_owners
+from ko_tui.backend.model.flows.pipeline import Pipelines, RuleTable, TracedFlows
+from ko_tui.backend.model.flows.subjects import Subjects, find_subjects, nodes_of_match, set_members
 from ko_tui.i18n import N_, tr
 from ko_tui.ovn.explain.dataflow import OUTPORT, is_register
 from ko_tui.ovn.explain.labels import object_label
@@ -27,8 +27,8 @@ from ko_tui.widgets.commands import Command
 from ko_tui.widgets.shortcuts import Shortcut
 
 if TYPE_CHECKING:
-    from ko_tui.backend.session import Session
-    from ko_tui.backend.source import Cancel
+    from ko_tui.backend.access.session import Session
+    from ko_tui.backend.access.source import Cancel
     from ko_tui.ovn.object_ref import ObjectRef
     from ko_tui.ovn.output.lflow_list import Flow
     from ko_tui.screens.links import ObjectLookup

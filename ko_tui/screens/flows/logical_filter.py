@@ -7,9 +7,9 @@ from collections.abc import Callable, Mapping, Sequence
 from functools import partial
 from typing import TYPE_CHECKING
 
-from ko_tui.backend.flows.logical import logical_flows
-from ko_tui.backend.flows.pipeline import TracedFlows
-from ko_tui.backend.flows.subjects import PLAIN_WORDS, find_subjects
+from ko_tui.backend.model.flows.logical import logical_flows
+from ko_tui.backend.model.flows.pipeline import TracedFlows
+from ko_tui.backend.model.flows.subjects import PLAIN_WORDS, find_subjects
 from ko_tui.ovn.explain.dataflow import is_register, registers_read, registers_written, share_bits
 from ko_tui.ovn.output.lflow_list import parse_flow
 from ko_tui.screens.flows.loaded_flows import LoadedFlows, load_flows
@@ -17,10 +17,10 @@ from ko_tui.util.filters import read_filter
 from ko_tui.util.regex import regex
 
 if TYPE_CHECKING:
-    from ko_tui.backend.cluster.cache import Cached
-    from ko_tui.backend.flows.logical import DatapathInfo
-    from ko_tui.backend.session import Session
-    from ko_tui.backend.source import Cancel
+    from ko_tui.backend.access.cluster.cache import Cached
+    from ko_tui.backend.access.session import Session
+    from ko_tui.backend.access.source import Cancel
+    from ko_tui.backend.model.flows.logical import DatapathInfo
     from ko_tui.ovn.output.lflow_list import FlowStore
 
 MAX_DESCRIBED_TOTAL = 5000  # flows of all datapaths; with more, only the raw flows are searched

@@ -7,9 +7,9 @@ from contextlib import suppress
 from functools import partial
 from typing import TYPE_CHECKING, ClassVar, NamedTuple
 
-from ko_tui.backend.flows.openflow import NodeFlows, dump_flows, southbound_rows
-from ko_tui.backend.flows.openflow_tables import busiest_table, openflow_tables, stage_of
-from ko_tui.backend.flows.pipeline import RuleTable
+from ko_tui.backend.model.flows.openflow import NodeFlows, dump_flows, southbound_rows
+from ko_tui.backend.model.flows.openflow_tables import busiest_table, openflow_tables, stage_of
+from ko_tui.backend.model.flows.pipeline import RuleTable
 from ko_tui.errors import KoError
 from ko_tui.i18n import N_, tr
 from ko_tui.ovn.explain.openflow_tables import openflow_table
@@ -25,9 +25,9 @@ from ko_tui.widgets.commands import Command, logs_command
 from ko_tui.widgets.shortcuts import Shortcut
 
 if TYPE_CHECKING:
-    from ko_tui.backend.cluster.endpoints import Endpoint
-    from ko_tui.backend.session import Session
-    from ko_tui.backend.source import Cancel
+    from ko_tui.backend.access.cluster.endpoints import Endpoint
+    from ko_tui.backend.access.session import Session
+    from ko_tui.backend.access.source import Cancel
     from ko_tui.screens.links import ObjectLookup
 
 MIN_REFRESH_SECONDS = 5

@@ -5,16 +5,16 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import TYPE_CHECKING
 
-from ko_tui.backend.cluster.northd import ovn_version
-from ko_tui.backend.explain.cluster_names import explain_with_names
-from ko_tui.backend.explain.terms import explain_term
+from ko_tui.backend.commands.explain.cluster_names import explain_with_names
+from ko_tui.backend.commands.explain.terms import explain_term
+from ko_tui.backend.model.state.northd import ovn_version
 from ko_tui.ovn.versions import DEFAULT
 from ko_tui.render.explain.sections import explanation_lines
 from ko_tui.render.explain.terms import term_lines
 from ko_tui.render.lines import Line
 
 if TYPE_CHECKING:
-    from ko_tui.backend.session import Session
+    from ko_tui.backend.access.session import Session
     from ko_tui.ovn.object_ref import ObjectRef
 
 

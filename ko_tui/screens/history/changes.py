@@ -8,11 +8,11 @@ from typing import TYPE_CHECKING, ClassVar, NamedTuple
 
 from textual.widget import Widget
 
-from ko_tui.backend.database_log.changes import changes_since, in_namespace
-from ko_tui.backend.database_log.times import cluster_time
-from ko_tui.backend.history.effect import change_effect
-from ko_tui.backend.history.queries import ChangesResult
-from ko_tui.backend.query import to_json
+from ko_tui.backend.commands.history.effect import change_effect
+from ko_tui.backend.commands.history.queries import ChangesResult
+from ko_tui.backend.commands.query import to_json
+from ko_tui.backend.model.database_log.changes import changes_since, in_namespace
+from ko_tui.backend.model.database_log.times import cluster_time
 from ko_tui.i18n import N_, join, plural, tr
 from ko_tui.render.columns import Column
 from ko_tui.render.history.changes import detail_lines, effect_lines
@@ -29,10 +29,10 @@ from ko_tui.widgets.shortcuts import Shortcut
 from ko_tui.widgets.side_pane import SidePane
 
 if TYPE_CHECKING:
-    from ko_tui.backend.database_log.log import DatabaseLog
-    from ko_tui.backend.reach.comparison import NetworkComparison
-    from ko_tui.backend.session import Session
-    from ko_tui.backend.source import Cancel
+    from ko_tui.backend.access.session import Session
+    from ko_tui.backend.access.source import Cancel
+    from ko_tui.backend.model.database_log.log import DatabaseLog
+    from ko_tui.backend.paths.reach.comparison import NetworkComparison
     from ko_tui.ovn.explain.changes import ChangeSet, ObjectChange
     from ko_tui.screens.links import ObjectLookup
 

@@ -7,8 +7,12 @@ from typing import TYPE_CHECKING, ClassVar
 
 from textual.widget import Widget
 
-from ko_tui.backend.database_log.times import cluster_time
-from ko_tui.backend.history.connection_history import ConnectionHistory, StateChange, connection_history
+from ko_tui.backend.commands.history.connection_history import (
+    ConnectionHistory,
+    StateChange,
+    connection_history,
+)
+from ko_tui.backend.model.database_log.times import cluster_time
 from ko_tui.i18n import N_, join, tr
 from ko_tui.ovn.explain.model import Weight
 from ko_tui.ovn.explain.rail import make_rail
@@ -24,9 +28,9 @@ from ko_tui.widgets.shortcuts import Shortcut
 from ko_tui.widgets.side_pane import SidePane
 
 if TYPE_CHECKING:
-    from ko_tui.backend.session import Session
-    from ko_tui.backend.source import Cancel
-    from ko_tui.backend.trace.request import TraceRequest
+    from ko_tui.backend.access.session import Session
+    from ko_tui.backend.access.source import Cancel
+    from ko_tui.backend.paths.trace.request import TraceRequest
 
 
 class HistoryScreen(DetailsScreen[StateChange]):

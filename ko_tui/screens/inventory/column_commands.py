@@ -12,7 +12,7 @@ from ko_tui.widgets.input_history import InputHistory
 from ko_tui.widgets.live_table import LiveTable
 
 if TYPE_CHECKING:
-    from ko_tui.backend.cluster.endpoints import Endpoint
+    from ko_tui.backend.access.cluster.endpoints import Endpoint
 
 
 class ColumnCommands:

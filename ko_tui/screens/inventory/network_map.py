@@ -9,9 +9,9 @@ from typing import TYPE_CHECKING, ClassVar
 from textual import events
 from textual.widget import Widget
 
-from ko_tui.backend.inventory.map_entry import MapEntry, distinct_problems, is_serious
-from ko_tui.backend.inventory.network_map import network_map
-from ko_tui.backend.query import to_json
+from ko_tui.backend.commands.inventory.map_entry import MapEntry, distinct_problems, is_serious
+from ko_tui.backend.commands.inventory.network_map import network_map
+from ko_tui.backend.commands.query import to_json
 from ko_tui.i18n import N_, plural, tr
 from ko_tui.render.lines import Line, plain
 from ko_tui.render.network_map import MapRow, entry_key, map_lines, map_rows, wrapped_rows
@@ -25,8 +25,8 @@ from ko_tui.widgets.panel import ListPanel
 from ko_tui.widgets.shortcuts import Shortcut
 
 if TYPE_CHECKING:
-    from ko_tui.backend.session import Session
-    from ko_tui.backend.source import Cancel
+    from ko_tui.backend.access.session import Session
+    from ko_tui.backend.access.source import Cancel
     from ko_tui.screens.links import ObjectLookup
 
 

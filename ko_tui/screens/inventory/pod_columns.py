@@ -14,8 +14,8 @@ from ko_tui.render.lines import Piece, Tone
 from ko_tui.screens.inventory.pod_filter import SHORT_KINDS
 
 if TYPE_CHECKING:
-    from ko_tui.backend.cluster.endpoints import Endpoint
-    from ko_tui.backend.finding import Finding
+    from ko_tui.backend.access.cluster.endpoints import Endpoint
+    from ko_tui.backend.model.finding import Finding
 
 _HEALTHY_PHASES = frozenset({"Running", "Ready", "Succeeded", "Completed", ""})
 _AFTER_ALL_ADDRESSES = (9, 0)

@@ -12,9 +12,9 @@ from ko_tui.screens.registry import make_screen
 from ko_tui.screens.table import TableScreen
 
 if TYPE_CHECKING:
-    from ko_tui.backend.cluster.endpoints import Endpoint
-    from ko_tui.backend.session import Session
-    from ko_tui.backend.source import Cancel
+    from ko_tui.backend.access.cluster.endpoints import Endpoint
+    from ko_tui.backend.access.session import Session
+    from ko_tui.backend.access.source import Cancel
 
 
 class EndpointCommands:

@@ -17,10 +17,10 @@ from ko_tui.screens.worker import WorkerScreen
 from ko_tui.widgets.side_pane import SidePane
 
 if TYPE_CHECKING:
-    from ko_tui.backend.cluster.endpoints import Endpoint
-    from ko_tui.backend.finding import Finding
-    from ko_tui.backend.session import Session
-    from ko_tui.backend.source import Cancel
+    from ko_tui.backend.access.cluster.endpoints import Endpoint
+    from ko_tui.backend.access.session import Session
+    from ko_tui.backend.access.source import Cancel
+    from ko_tui.backend.model.finding import Finding
 
 REST_SECONDS = 0.2  # that the cursor stays on a row before its details are read
 SECTIONS = {

@@ -15,10 +15,10 @@ from ko_tui.util.filters import REGEX_SIGN, read_filter
 from ko_tui.util.regex import regex
 
 if TYPE_CHECKING:
-    from ko_tui.backend.cluster.endpoints import Endpoint
-    from ko_tui.backend.finding import Finding
-    from ko_tui.backend.session import Session
-    from ko_tui.backend.source import Cancel
+    from ko_tui.backend.access.cluster.endpoints import Endpoint
+    from ko_tui.backend.access.session import Session
+    from ko_tui.backend.access.source import Cancel
+    from ko_tui.backend.model.finding import Finding
     from ko_tui.screens.inventory.pod_queries import ClosestRows
     from ko_tui.screens.table import TableScreen
 

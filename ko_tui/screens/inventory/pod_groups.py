@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING, ClassVar
 
 from textual.widget import Widget
 
-from ko_tui.backend.inventory.pod_groups import PodGroup, group_pods
+from ko_tui.backend.commands.inventory.pod_groups import PodGroup, group_pods
 from ko_tui.i18n import N_, tr
 from ko_tui.render.columns import Column
 from ko_tui.render.endpoint import state_piece
@@ -19,8 +19,8 @@ from ko_tui.widgets.panel import ListPanel
 from ko_tui.widgets.shortcuts import Shortcut
 
 if TYPE_CHECKING:
-    from ko_tui.backend.cluster.endpoints import Endpoint
-    from ko_tui.backend.finding import Finding
+    from ko_tui.backend.access.cluster.endpoints import Endpoint
+    from ko_tui.backend.model.finding import Finding
 
 REFRESH_SECONDS = 1.0
 

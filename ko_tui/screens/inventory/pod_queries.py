@@ -11,17 +11,17 @@ from typing import TYPE_CHECKING, NamedTuple
 
 from rapidfuzz import fuzz, process
 
-from ko_tui.backend.cluster.lookup import allowed_ports, first_port
-from ko_tui.backend.cluster.names import parse_resource
-from ko_tui.backend.cluster.pod_annotations import describe_annotations
-from ko_tui.backend.cluster.selection import pod_filter
-from ko_tui.backend.cluster.switch_ports import interface_of
-from ko_tui.backend.inventory.owners import canonical
-from ko_tui.backend.inventory.policies import policies_of
-from ko_tui.backend.inventory.whois import whois
+from ko_tui.backend.access.source import NODES, PODS, SERVICES, Cancel
+from ko_tui.backend.commands.inventory.owners import canonical
+from ko_tui.backend.commands.inventory.pod_network import pod_network
+from ko_tui.backend.commands.inventory.policies import policies_of
+from ko_tui.backend.commands.inventory.whois import whois
+from ko_tui.backend.model.names.lookup import allowed_ports, first_port
+from ko_tui.backend.model.names.selection import pod_filter
+from ko_tui.backend.model.names.syntax import parse_resource
+from ko_tui.backend.model.state.pod_annotations import describe_annotations
+from ko_tui.backend.model.state.switch_ports import interface_of
 from ko_tui.backend.network.services.related_objects import backends_of, services_of
-from ko_tui.backend.source import NODES, PODS, SERVICES, Cancel
-from ko_tui.backend.status.pod_network import pod_network
 from ko_tui.errors import KoError
 from ko_tui.i18n import tr
 from ko_tui.render.endpoint import annotation_lines, interface_lines, related_lines, row_lines
@@ -33,8 +33,8 @@ from ko_tui.util.regex import regex
 from ko_tui.widgets.bars import age_text
 
 if TYPE_CHECKING:
-    from ko_tui.backend.cluster.endpoints import Endpoint
-    from ko_tui.backend.session import Session
+    from ko_tui.backend.access.cluster.endpoints import Endpoint
+    from ko_tui.backend.access.session import Session
 
 UNFOLDED_WIDTH = 1000  # the pane folds its lines itself
 MIN_SIMILARITY = 62  # of 100, for a row to be offered as the closest match

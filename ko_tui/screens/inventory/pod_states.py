@@ -17,10 +17,10 @@ from ko_tui.util.clock import now
 from ko_tui.widgets.bars import age_text
 
 if TYPE_CHECKING:
-    from ko_tui.backend.finding import Finding
-    from ko_tui.backend.inventory.network_facts import NetworkFacts
-    from ko_tui.backend.session import Session
-    from ko_tui.backend.source import Cancel
+    from ko_tui.backend.access.session import Session
+    from ko_tui.backend.access.source import Cancel
+    from ko_tui.backend.commands.inventory.network_facts import NetworkFacts
+    from ko_tui.backend.model.finding import Finding
 
 # The parts that decide a state, in the order of their first reading, with the seconds between two readings.
 INTERVALS = {"ports": 0.5, "findings": 10.0, "connections": 1.0}
@@ -70,7 +70,7 @@ class StateReader:
             self.network_facts.visible = keys
 
     def _read_in_thread(self, part: str, session: Session, cancel: Cancel) -> None:
-        from ko_tui.backend.inventory import (  # the first paint must not wait for the backend
+        from ko_tui.backend.commands.inventory import (  # the first paint must not wait for the backend
             network_facts,
             port_states,
         )
@@ -121,7 +121,7 @@ class StateReader:
         return now() - facts.read_at.get("connections", inf) > OUTDATED_SECONDS
 
     def _show(self) -> None:
-        from ko_tui.backend.inventory.port_states import with_age  # as above
+        from ko_tui.backend.commands.inventory.port_states import with_age  # as above
 
         self._show_states(with_age(self._states, self._age) if self._age else self._states)
 

@@ -16,10 +16,10 @@ from ko_tui.screens.tasks import cancel_in_background, new_cancel
 from ko_tui.util.clock import now
 
 if TYPE_CHECKING:
-    from ko_tui.backend.cluster.endpoints import Endpoint
-    from ko_tui.backend.cluster.inventory import Inventory
-    from ko_tui.backend.cluster.inventory_updates import InventoryEvent
-    from ko_tui.backend.source import Cancel
+    from ko_tui.backend.access.cluster.endpoints import Endpoint
+    from ko_tui.backend.access.cluster.inventory import Inventory
+    from ko_tui.backend.access.cluster.inventory_updates import InventoryEvent
+    from ko_tui.backend.access.source import Cancel
 
 
 class ConnectionLostError(KoError):
@@ -104,7 +104,9 @@ class InventoryUpdates:
         self._screen.error_banner.show(error, retry_in=max(1, round(event.retry)))
 
     def _watch_refused(self, event: InventoryEvent) -> None:
-        from ko_tui.backend.source import UnauthorizedError  # the first paint must not wait for the backend
+        from ko_tui.backend.access.source import (
+            UnauthorizedError,
+        )  # the first paint must not wait for the backend
 
         kind = event.what
         reason = self.unwatched[kind] = event.error.what if event.error is not None else ""

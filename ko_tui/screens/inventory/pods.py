@@ -31,11 +31,11 @@ from ko_tui.widgets.panel import ListPanel
 from ko_tui.widgets.shortcuts import Shortcut
 
 if TYPE_CHECKING:
-    from ko_tui.backend.cluster.endpoints import Endpoint
-    from ko_tui.backend.cluster.inventory import Inventory
-    from ko_tui.backend.finding import Finding
-    from ko_tui.backend.session import Session
-    from ko_tui.backend.source import Cancel
+    from ko_tui.backend.access.cluster.endpoints import Endpoint
+    from ko_tui.backend.access.cluster.inventory import Inventory
+    from ko_tui.backend.access.session import Session
+    from ko_tui.backend.access.source import Cancel
+    from ko_tui.backend.model.finding import Finding
     from ko_tui.screens.links import ObjectLookup
 
 HEADING = N_("Pods, nodes and Services")
@@ -145,7 +145,7 @@ class PodsScreen(DetailsScreen["Endpoint"]):
         self.updates.stop()
 
     def fetch(self, session: Session, cancel: Cancel, *, fresh: bool) -> PodListing:
-        from ko_tui.backend.cluster.inventory import describe_incomplete  # after the first paint
+        from ko_tui.backend.access.cluster.inventory import describe_incomplete  # after the first paint
 
         is_first = self.inventory is None
         rows_to_show = FIRST_ROWS
@@ -328,7 +328,9 @@ def _api_server_order(endpoint: Endpoint) -> tuple[int, str]:
 
 
 def _object_id(endpoint: Endpoint) -> str:
-    from ko_tui.backend.cluster.inventory import object_id  # the first paint must not wait for the backend
+    from ko_tui.backend.access.cluster.inventory import (
+        object_id,
+    )  # the first paint must not wait for the backend
 
     return object_id(endpoint)
 

@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING, ClassVar
 
 from textual.widget import Widget
 
-from ko_tui.backend.inventory.owners import Owner, read_index
+from ko_tui.backend.commands.inventory.owners import Owner, read_index
 from ko_tui.backend.network.policies.decoding import POLICY_KINDS
 from ko_tui.backend.network.policies.selected_pods import selected_pods
 from ko_tui.i18n import N_, plural, tr
@@ -20,8 +20,8 @@ from ko_tui.widgets.shortcuts import Shortcut
 from ko_tui.widgets.side_pane import SidePane
 
 if TYPE_CHECKING:
-    from ko_tui.backend.session import Session
-    from ko_tui.backend.source import Cancel
+    from ko_tui.backend.access.session import Session
+    from ko_tui.backend.access.source import Cancel
     from ko_tui.screens.links import ObjectLookup
 
 

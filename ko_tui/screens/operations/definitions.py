@@ -9,23 +9,28 @@ from typing import TYPE_CHECKING, Literal
 
 from msgspec import Struct
 
-from ko_tui.backend.finding import Finding, Report
-from ko_tui.backend.health.diagnose import DiagnoseScope, diagnose
-from ko_tui.backend.health.probes import diagnose_with_probes, plan_probe
-from ko_tui.backend.operations.backup import backup, default_path
-from ko_tui.backend.operations.env_check import env_check
-from ko_tui.backend.operations.kick import describe_kick, kick, plan_kick
-from ko_tui.backend.operations.log_archive import collect_logs
-from ko_tui.backend.operations.perf.model import PARTS, PerfRow, PerfSection
-from ko_tui.backend.operations.perf.plan import plan_perf
-from ko_tui.backend.operations.perf.run import run_perf
-from ko_tui.backend.operations.perf.units import row_cells
-from ko_tui.backend.operations.restart import describe_reload, reload
-from ko_tui.backend.operations.restore.plan import is_in_progress, plan_restore, resume_plan, run_restore
-from ko_tui.backend.operations.temporary.journal import describe_settings
-from ko_tui.backend.operations.temporary.leftovers import find_leftovers, remove_leftovers
-from ko_tui.backend.operations.tuning import tuning_check
-from ko_tui.backend.snapshot.save import save_snapshot
+from ko_tui.backend.commands.diagnose.checks import DiagnoseScope, diagnose
+from ko_tui.backend.commands.diagnose.probes import diagnose_with_probes, plan_probe
+from ko_tui.backend.commands.operations.backup import backup, default_path
+from ko_tui.backend.commands.operations.env_check import env_check
+from ko_tui.backend.commands.operations.kick import describe_kick, kick, plan_kick
+from ko_tui.backend.commands.operations.log_archive import collect_logs
+from ko_tui.backend.commands.operations.perf.model import PARTS, PerfRow, PerfSection
+from ko_tui.backend.commands.operations.perf.plan import plan_perf
+from ko_tui.backend.commands.operations.perf.run import run_perf
+from ko_tui.backend.commands.operations.perf.units import row_cells
+from ko_tui.backend.commands.operations.restart import describe_reload, reload
+from ko_tui.backend.commands.operations.restore.plan import (
+    is_in_progress,
+    plan_restore,
+    resume_plan,
+    run_restore,
+)
+from ko_tui.backend.commands.operations.temporary.journal import describe_settings
+from ko_tui.backend.commands.operations.temporary.leftovers import find_leftovers, remove_leftovers
+from ko_tui.backend.commands.operations.tuning import tuning_check
+from ko_tui.backend.commands.snapshot.save import save_snapshot
+from ko_tui.backend.model.finding import Finding, Report
 from ko_tui.errors import UsageError
 from ko_tui.i18n import N_, join, tr
 from ko_tui.render.lines import plain
@@ -34,8 +39,8 @@ from ko_tui.render.snapshot import failure_texts
 from ko_tui.util.files import check_free
 
 if TYPE_CHECKING:
-    from ko_tui.backend.session import Session
-    from ko_tui.backend.source import Cancel
+    from ko_tui.backend.access.session import Session
+    from ko_tui.backend.access.source import Cancel
 
 ArgumentKind = Literal["", "node", "subnet", "targets", "file", "member", "image"]
 

@@ -10,8 +10,8 @@ from typing import TYPE_CHECKING, ClassVar
 
 from textual.widget import Widget
 
-from ko_tui.backend.cluster.background import background_work
-from ko_tui.backend.cluster.daemon_logs import TAIL, LogLine, daemon_pods, new_lines, read_daemon_logs
+from ko_tui.backend.access.cluster.background import background_work
+from ko_tui.backend.model.state.daemon_logs import TAIL, LogLine, daemon_pods, new_lines, read_daemon_logs
 from ko_tui.i18n import N_, tr
 from ko_tui.render.glyphs import glyphs
 from ko_tui.render.lines import Line, Tone, text_lines
@@ -23,8 +23,8 @@ from ko_tui.widgets.shortcuts import Shortcut
 from ko_tui.widgets.side_pane import SidePane
 
 if TYPE_CHECKING:
-    from ko_tui.backend.session import Session
-    from ko_tui.backend.source import Cancel, PodRef
+    from ko_tui.backend.access.session import Session
+    from ko_tui.backend.access.source import Cancel, PodRef
     from ko_tui.ovn.explain.logs import LogMessage
 
 POLL_SECONDS = 2.0

@@ -10,9 +10,9 @@ from textual import events
 from textual.containers import Container
 from textual.widget import Widget
 
-from ko_tui.backend.cluster.members import describe_servers
-from ko_tui.backend.cluster.question import fresh_facts
-from ko_tui.backend.source import ExecCancelledError
+from ko_tui.backend.access.cluster.question import fresh_facts
+from ko_tui.backend.access.source import ExecCancelledError
+from ko_tui.backend.model.state.members import describe_servers
 from ko_tui.errors import KoError
 from ko_tui.i18n import N_, tr
 from ko_tui.render.columns import Column
@@ -39,9 +39,9 @@ from ko_tui.widgets.shortcuts import Shortcut
 from ko_tui.widgets.text_view import TextView
 
 if TYPE_CHECKING:
-    from ko_tui.backend.finding import Finding, Report
-    from ko_tui.backend.session import Session
-    from ko_tui.backend.source import Cancel
+    from ko_tui.backend.access.session import Session
+    from ko_tui.backend.access.source import Cancel
+    from ko_tui.backend.model.finding import Finding, Report
 
 
 class OperationsScreen(TableScreen[Operation]):

@@ -9,10 +9,10 @@ from typing import TYPE_CHECKING, ClassVar, cast
 
 from textual.widget import Widget
 
-from ko_tui.backend.cluster.selection import endpoint_filter, pod_filter
+from ko_tui.backend.commands.query import to_json
+from ko_tui.backend.model.names.selection import endpoint_filter, pod_filter
 from ko_tui.backend.model.node_limit import NodeLimit
-from ko_tui.backend.query import to_json
-from ko_tui.backend.reach.grid import (
+from ko_tui.backend.paths.reach.grid import (
     GROUPINGS,
     GridColumn,
     GridTarget,
@@ -47,9 +47,9 @@ from ko_tui.widgets.shortcuts import Shortcut
 from ko_tui.widgets.text_view import TextView
 
 if TYPE_CHECKING:
-    from ko_tui.backend.reach.result import Reach
-    from ko_tui.backend.session import Session
-    from ko_tui.backend.source import Cancel
+    from ko_tui.backend.access.session import Session
+    from ko_tui.backend.access.source import Cancel
+    from ko_tui.backend.paths.reach.result import Reach
     from ko_tui.screens.links import ObjectLookup
 
 TITLES: dict[str, str] = {

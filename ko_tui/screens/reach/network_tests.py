@@ -10,8 +10,8 @@ from msgspec import Struct
 from msgspec.structs import replace
 from textual.widget import Widget
 
-from ko_tui.backend.reach.connectivity import watched_results
-from ko_tui.backend.reach.failures import path_reason
+from ko_tui.backend.paths.reach.connectivity import watched_results
+from ko_tui.backend.paths.reach.failures import path_reason
 from ko_tui.i18n import N_, tr
 from ko_tui.render.columns import Column
 from ko_tui.render.connectivity import passed_state, paths_summary
@@ -24,9 +24,9 @@ from ko_tui.widgets.line_table import LineTable
 from ko_tui.widgets.panel import ListPanel
 
 if TYPE_CHECKING:
-    from ko_tui.backend.reach.connectivity import CheckedPath, ConnectivityResult
-    from ko_tui.backend.session import Session
-    from ko_tui.backend.source import Cancel
+    from ko_tui.backend.access.session import Session
+    from ko_tui.backend.access.source import Cancel
+    from ko_tui.backend.paths.reach.connectivity import CheckedPath, ConnectivityResult
     from ko_tui.screens.links import ObjectLookup
 
 

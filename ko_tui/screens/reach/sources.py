@@ -8,12 +8,12 @@ from typing import TYPE_CHECKING, ClassVar
 from msgspec.structs import replace
 from textual.widget import Widget
 
-from ko_tui.backend.cluster.selection import pod_filter
+from ko_tui.backend.access.progress import step
+from ko_tui.backend.model.names.selection import pod_filter
 from ko_tui.backend.model.node_limit import NodeLimit
-from ko_tui.backend.progress import step
-from ko_tui.backend.reach.policy_rows import failed_comparison
-from ko_tui.backend.reach.reachability import reach
-from ko_tui.backend.reach.result import Reach
+from ko_tui.backend.paths.reach.policy_rows import failed_comparison
+from ko_tui.backend.paths.reach.reachability import reach
+from ko_tui.backend.paths.reach.result import Reach
 from ko_tui.i18n import N_, tr
 from ko_tui.render.columns import Column, node_column
 from ko_tui.render.reach import reach_groups, reach_reason, reach_state, reach_summary, with_left_out
@@ -27,10 +27,10 @@ from ko_tui.widgets.line_table import LineTable
 from ko_tui.widgets.panel import ListPanel
 
 if TYPE_CHECKING:
-    from ko_tui.backend.reach.result import Reach
-    from ko_tui.backend.session import Session
-    from ko_tui.backend.source import Cancel
-    from ko_tui.backend.trace.request import TraceRequest
+    from ko_tui.backend.access.session import Session
+    from ko_tui.backend.access.source import Cancel
+    from ko_tui.backend.paths.reach.result import Reach
+    from ko_tui.backend.paths.trace.request import TraceRequest
     from ko_tui.screens.links import ObjectLookup
 
 

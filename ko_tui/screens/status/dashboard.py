@@ -26,10 +26,10 @@ from ko_tui.widgets.shortcuts import Shortcut
 from ko_tui.widgets.text_view import TextView
 
 if TYPE_CHECKING:
-    from ko_tui.backend.finding import Finding
-    from ko_tui.backend.health.overview import Overview, RecentChanges
-    from ko_tui.backend.session import Session
-    from ko_tui.backend.source import Cancel
+    from ko_tui.backend.access.session import Session
+    from ko_tui.backend.access.source import Cancel
+    from ko_tui.backend.commands.status.overview import Overview, RecentChanges
+    from ko_tui.backend.model.finding import Finding
     from ko_tui.screens.links import ObjectLookup
 
 CHANGE_SECONDS = 60.0  # between readings of the changes, each of which reads the whole northbound log
@@ -95,7 +95,7 @@ class StatusScreen(OverviewScreen):
 
     def _run_tests(self, session: Session, cancel: Cancel) -> Finding:
         # The first paint must not wait for the backend. The same applies to the other imports in functions.
-        from ko_tui.backend.reach.connectivity import watched_results
+        from ko_tui.backend.paths.reach.connectivity import watched_results
         from ko_tui.render.status.problems import network_tests_error, network_tests_finding
 
         try:
@@ -214,7 +214,7 @@ def _differences(overview: Overview) -> set[Hashable]:
 
 def _read_changes(session: Session, cancel: Cancel) -> RecentChanges | None:
     """Return the recent changes in the northbound log; None if it is large or cannot be read."""
-    from ko_tui.backend.health.overview import read_changes
+    from ko_tui.backend.commands.status.overview import read_changes
 
     with suppress(KoError):  # an optional extra, which does not affect the verdict
         return read_changes(session, cancel)

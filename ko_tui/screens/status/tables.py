@@ -18,10 +18,10 @@ from ko_tui.widgets.shortcuts import Shortcut
 from ko_tui.widgets.text_view import TextView
 
 if TYPE_CHECKING:
-    from ko_tui.backend.health.overview import Overview
-    from ko_tui.backend.session import Session
-    from ko_tui.backend.source import Cancel
-    from ko_tui.backend.status.model import Health
+    from ko_tui.backend.access.session import Session
+    from ko_tui.backend.access.source import Cancel
+    from ko_tui.backend.commands.status.model import Health
+    from ko_tui.backend.commands.status.overview import Overview
 
 MIN_REFRESH_SECONDS = 5
 PAUSE = Command("status.pause", None, N_("Pause or resume automatic refresh"), colon=("pause",))
@@ -42,7 +42,7 @@ class OverviewScreen(BaseScreen):
         return self.overview.health if self.overview is not None else None
 
     def fetch(self, session: Session, cancel: Cancel, *, fresh: bool) -> Overview:
-        from ko_tui.backend.health.overview import read_overview  # after the first paint
+        from ko_tui.backend.commands.status.overview import read_overview  # after the first paint
 
         return read_overview(session, cancel)
 
@@ -53,7 +53,7 @@ class OverviewScreen(BaseScreen):
         """
 
         def trace(session: Session, cancel: Cancel) -> Session:
-            from ko_tui.backend.health.overview import trace_overview
+            from ko_tui.backend.commands.status.overview import trace_overview
 
             with short_switch_interval():
                 if self.overview is not None:
@@ -61,7 +61,7 @@ class OverviewScreen(BaseScreen):
             return session
 
         def show(session: Session) -> None:
-            from ko_tui.backend.health.overview import with_last_connections
+            from ko_tui.backend.commands.status.overview import with_last_connections
 
             if self.overview is not None and session is self.session:
                 on_traced(with_last_connections(session, self.overview))
@@ -88,7 +88,7 @@ class OverviewScreen(BaseScreen):
             for member in members
             if member.output.strip()
         ]
-        from ko_tui.backend.health.query import status_json  # not before the first paint
+        from ko_tui.backend.commands.status.query import status_json  # not before the first paint
 
         collected = json_text(status_json(self.health), indent=2)
         return "\n".join([*servers, "# all collected data", collected]), "plain"

@@ -10,11 +10,11 @@ from textual.containers import Container, Vertical
 from textual.widget import Widget
 from textual.widgets import Input
 
-from ko_tui.backend.cluster.lookup import allowed_ports
-from ko_tui.backend.trace.engine import EngineProposal, propose_engine
-from ko_tui.backend.trace.plan import prepare_trace
-from ko_tui.backend.trace.request import TraceRequest, parse_line
-from ko_tui.backend.trace.whole import trace_whole_path
+from ko_tui.backend.model.names.lookup import allowed_ports
+from ko_tui.backend.paths.trace.engine import EngineProposal, propose_engine
+from ko_tui.backend.paths.trace.plan import prepare_trace
+from ko_tui.backend.paths.trace.request import TraceRequest, parse_line
+from ko_tui.backend.paths.trace.whole import trace_whole_path
 from ko_tui.errors import KoError
 from ko_tui.i18n import N_, tr
 from ko_tui.render.trace.commands import trace_command
@@ -37,10 +37,10 @@ from ko_tui.widgets.shortcuts import Shortcut
 from ko_tui.widgets.side_pane import SidePane
 
 if TYPE_CHECKING:
-    from ko_tui.backend.cluster.inventory import Inventory
-    from ko_tui.backend.session import Session
-    from ko_tui.backend.source import Cancel
-    from ko_tui.backend.trace.model import TraceResult
+    from ko_tui.backend.access.cluster.inventory import Inventory
+    from ko_tui.backend.access.session import Session
+    from ko_tui.backend.access.source import Cancel
+    from ko_tui.backend.paths.trace.model import TraceResult
     from ko_tui.screens.endpoint_matcher import EndpointMatcher
 
 EMPTY_FORM_HINT = N_("Type a name, or press Enter first to type an address. The verdict appears here.")

@@ -5,13 +5,13 @@ from __future__ import annotations
 from collections.abc import Callable
 from typing import TYPE_CHECKING
 
-from ko_tui.backend.trace.ofproto_counts import LiveCounts, live_counts
+from ko_tui.backend.paths.trace.ofproto_counts import LiveCounts, live_counts
 from ko_tui.i18n import tr
 from ko_tui.screens.pacing import busy_seconds, is_shown
 from ko_tui.screens.worker import WorkerScreen
 
 if TYPE_CHECKING:
-    from ko_tui.backend.trace.ofproto_model import DatapathTrace
+    from ko_tui.backend.paths.trace.ofproto_model import DatapathTrace
 
 MIN_REFRESH_SECONDS = 5
 

@@ -10,7 +10,7 @@ from textual.containers import Container
 from textual.widget import Widget
 from textual.widgets import Static
 
-from ko_tui.backend.trace.ofproto import trace_datapath
+from ko_tui.backend.paths.trace.ofproto import trace_datapath
 from ko_tui.i18n import N_, tr
 from ko_tui.render.lines import Line, plain
 from ko_tui.render.openflow import datapath_lines, pass_lines, step_lines, summary_lines
@@ -26,8 +26,8 @@ from ko_tui.widgets.side_pane import SidePane
 from ko_tui.widgets.step_list import StepList
 
 if TYPE_CHECKING:
-    from ko_tui.backend.trace.model import TraceResult
-    from ko_tui.backend.trace.ofproto_model import DatapathTrace, TableLookup
+    from ko_tui.backend.paths.trace.model import TraceResult
+    from ko_tui.backend.paths.trace.ofproto_model import DatapathTrace, TableLookup
     from ko_tui.screens.links import ObjectLookup
 
 NO_TABLE = N_("Select a table first.")

@@ -12,8 +12,8 @@ from ko_tui.screens.form import FormScreen
 from ko_tui.screens.trace.fields import BY_NAME
 
 if TYPE_CHECKING:
-    from ko_tui.backend.trace.engine import EngineProposal
-    from ko_tui.backend.trace.request import Engine, TraceRequest
+    from ko_tui.backend.paths.trace.engine import EngineProposal
+    from ko_tui.backend.paths.trace.request import Engine, TraceRequest
 
 
 class EngineChoice:

@@ -6,7 +6,7 @@ from collections.abc import Mapping, Sequence
 
 from msgspec import Struct
 
-from ko_tui.backend.trace.request import (
+from ko_tui.backend.paths.trace.request import (
     SETTINGS,
     TraceRequest,
     check_request,

@@ -5,9 +5,13 @@ from __future__ import annotations
 from functools import partial
 from typing import TYPE_CHECKING
 
-from ko_tui.backend.follow.packets import CannotFollowError, require_live_cluster, require_sender_in_cluster
-from ko_tui.backend.trace.request import parse_other
-from ko_tui.backend.trace.whole import trace_request, trace_whole_reply
+from ko_tui.backend.commands.follow.packets import (
+    CannotFollowError,
+    require_live_cluster,
+    require_sender_in_cluster,
+)
+from ko_tui.backend.paths.trace.request import parse_other
+from ko_tui.backend.paths.trace.whole import trace_request, trace_whole_reply
 from ko_tui.i18n import tr
 from ko_tui.render.lines import Line
 from ko_tui.render.trace.comparison import BEFORE, two_traces_lines
@@ -18,10 +22,10 @@ from ko_tui.screens.trace.recent import remember_trace
 from ko_tui.screens.trace.verdict import VerdictScreen
 
 if TYPE_CHECKING:
-    from ko_tui.backend.session import Session
-    from ko_tui.backend.source import Cancel
-    from ko_tui.backend.trace.model import TraceResult
-    from ko_tui.backend.what_if.repairs import FixResult
+    from ko_tui.backend.access.session import Session
+    from ko_tui.backend.access.source import Cancel
+    from ko_tui.backend.commands.what_if.repairs import FixResult
+    from ko_tui.backend.paths.trace.model import TraceResult
 
 
 class PacketCommands:

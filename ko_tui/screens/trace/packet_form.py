@@ -6,8 +6,8 @@ from typing import TYPE_CHECKING
 
 from textual.containers import Grid
 
-from ko_tui.backend.cluster.lookup import AllowedPorts, first_port
-from ko_tui.backend.cluster.names import is_indirect_name
+from ko_tui.backend.model.names.lookup import AllowedPorts, first_port
+from ko_tui.backend.model.names.syntax import is_indirect_name
 from ko_tui.i18n import tr
 from ko_tui.ovn.packet import is_address
 from ko_tui.screens.form import FormScreen
@@ -15,8 +15,8 @@ from ko_tui.screens.trace.fields import BY_NAME, ENDPOINT_FIELDS, FIELDS, FieldE
 from ko_tui.widgets.form import Field
 
 if TYPE_CHECKING:
-    from ko_tui.backend.cluster.endpoints import Endpoint
-    from ko_tui.backend.trace.request import TraceRequest
+    from ko_tui.backend.access.cluster.endpoints import Endpoint
+    from ko_tui.backend.paths.trace.request import TraceRequest
 
 
 class PacketForm:

@@ -8,11 +8,11 @@ from typing import TYPE_CHECKING
 
 from msgspec import Struct
 
-from ko_tui.backend.cluster.background import background_work
+from ko_tui.backend.access.cluster.background import background_work
 from ko_tui.backend.network.services.endpoints import backend_pods
-from ko_tui.backend.trace.plan import preview_plan
-from ko_tui.backend.trace.preview import adapt_plan, can_adapt, trace_by_flows
-from ko_tui.backend.trace.whole import trace_whole_path, with_return_path
+from ko_tui.backend.paths.trace.plan import preview_plan
+from ko_tui.backend.paths.trace.preview import adapt_plan, can_adapt, trace_by_flows
+from ko_tui.backend.paths.trace.whole import trace_whole_path, with_return_path
 from ko_tui.i18n import tr
 from ko_tui.render.lines import BLANK, Line
 from ko_tui.render.trace.plan import plan_lines, problem_lines, waiting_lines
@@ -21,10 +21,10 @@ from ko_tui.render.trace.preview import preview_lines
 if TYPE_CHECKING:
     from textual.timer import Timer
 
-    from ko_tui.backend.session import Session
-    from ko_tui.backend.source import Cancel
-    from ko_tui.backend.trace.model import TracePlan, TraceResult
-    from ko_tui.backend.trace.request import TraceRequest
+    from ko_tui.backend.access.session import Session
+    from ko_tui.backend.access.source import Cancel
+    from ko_tui.backend.paths.trace.model import TracePlan, TraceResult
+    from ko_tui.backend.paths.trace.request import TraceRequest
     from ko_tui.errors import KoError
     from ko_tui.screens.form import FormScreen
     from ko_tui.screens.trace.engine_choice import EngineChoice

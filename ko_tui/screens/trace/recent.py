@@ -12,7 +12,7 @@ from ko_tui.widgets.bars import age_text
 from ko_tui.widgets.choice_list import ChoiceItem
 
 if TYPE_CHECKING:
-    from ko_tui.backend.trace.request import TraceRequest
+    from ko_tui.backend.paths.trace.request import TraceRequest
 
 MAX_LISTED = 100
 _VERDICT_LABELS = {

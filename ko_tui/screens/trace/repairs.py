@@ -15,7 +15,7 @@ from ko_tui.util.escaping import one_line
 from ko_tui.util.files import short_path
 
 if TYPE_CHECKING:
-    from ko_tui.backend.what_if.repairs import Repair
+    from ko_tui.backend.commands.what_if.repairs import Repair
 
 
 class RepairsScreen(TextScreen):

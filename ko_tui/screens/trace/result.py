@@ -9,10 +9,10 @@ from msgspec.structs import replace
 from textual.widget import Widget
 from textual.widgets import Static
 
-from ko_tui.backend.flows.owners import flow_objects
-from ko_tui.backend.trace.replay import replay_trace
-from ko_tui.backend.trace.service import with_endpoint
-from ko_tui.backend.trace.whole import cluster_of, trace_request
+from ko_tui.backend.model.flows.owners import flow_objects
+from ko_tui.backend.paths.trace.replay import replay_trace
+from ko_tui.backend.paths.trace.service import with_endpoint
+from ko_tui.backend.paths.trace.whole import cluster_of, trace_request
 from ko_tui.i18n import N_, tr
 from ko_tui.ovn.explain.model import Weight
 from ko_tui.ovn.explain.rail import make_rail
@@ -37,9 +37,9 @@ from ko_tui.widgets.shortcuts import Shortcut
 from ko_tui.widgets.trace_view import TraceView
 
 if TYPE_CHECKING:
-    from ko_tui.backend.session import Session
-    from ko_tui.backend.source import Cancel
-    from ko_tui.backend.trace.model import ServiceEndpoint, TraceResult
+    from ko_tui.backend.access.session import Session
+    from ko_tui.backend.access.source import Cancel
+    from ko_tui.backend.paths.trace.model import ServiceEndpoint, TraceResult
     from ko_tui.ovn.object_ref import ObjectRef
     from ko_tui.screens.links import ObjectLookup
 

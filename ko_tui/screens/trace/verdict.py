@@ -10,12 +10,12 @@ from typing import TYPE_CHECKING
 from msgspec.structs import replace
 from textual.widgets import Static
 
-from ko_tui.backend.query import Frontend
-from ko_tui.backend.trace.name_lookup import with_name_lookup
-from ko_tui.backend.trace.ofproto import trace_datapath
-from ko_tui.backend.trace.replay import replay_trace
-from ko_tui.backend.trace.simulator_cache import MAX_AGE, southbound_is_cached
-from ko_tui.backend.trace.whole import with_return_path
+from ko_tui.backend.commands.query import Frontend
+from ko_tui.backend.commands.trace.name_lookup import with_name_lookup
+from ko_tui.backend.paths.trace.ofproto import trace_datapath
+from ko_tui.backend.paths.trace.replay import replay_trace
+from ko_tui.backend.paths.trace.simulator_cache import MAX_AGE, southbound_is_cached
+from ko_tui.backend.paths.trace.whole import with_return_path
 from ko_tui.i18n import N_, tr
 from ko_tui.ovn.explain.verdict import main_outcome
 from ko_tui.ovn.simulate.drop_reason import dropped_branches
@@ -29,10 +29,10 @@ from ko_tui.util.escaping import visible
 from ko_tui.widgets.content import FoldedText
 
 if TYPE_CHECKING:
-    from ko_tui.backend.session import Session
-    from ko_tui.backend.source import Cancel
-    from ko_tui.backend.trace.model import TraceResult
-    from ko_tui.backend.trace.ofproto_model import DatapathTrace
+    from ko_tui.backend.access.session import Session
+    from ko_tui.backend.access.source import Cancel
+    from ko_tui.backend.paths.trace.model import TraceResult
+    from ko_tui.backend.paths.trace.ofproto_model import DatapathTrace
 
 TALL_TERMINAL_ROWS = 30
 SHORT_VERDICT_ROWS = 3  # that advice and notes may fill, on a terminal with fewer rows

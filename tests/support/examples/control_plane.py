@@ -8,8 +8,9 @@ from collections.abc import Callable
 from functools import partial
 from typing import Any
 
-from ko_tui.backend.cluster.pods import CENTRAL, CNI, CONTROLLER
-from ko_tui.backend.cluster.restore_journal import HELPER_APP
+from ko_tui.backend.access.cluster.pods import CENTRAL, CNI, CONTROLLER
+from ko_tui.backend.access.source import ENDPOINT_SLICES, ExecResult, ExecTimeoutError
+from ko_tui.backend.model.state.restore_journal import HELPER_APP
 from ko_tui.backend.network.control_plane import (
     components,
     controller,
@@ -27,7 +28,6 @@ from ko_tui.backend.network.control_plane import (
     unreached,
 )
 from ko_tui.backend.network.control_plane.raft_state import DISCONNECTED
-from ko_tui.backend.source import ENDPOINT_SLICES, ExecResult, ExecTimeoutError
 from tests.changed_rows import ChangedCluster
 from tests.support.problem_examples import Example
 

@@ -7,9 +7,9 @@ from collections.abc import Callable, Sequence
 from functools import partial
 from typing import Any
 
-from ko_tui.backend.cluster.clock import cluster_now
+from ko_tui.backend.access.source import ExecResult, NotInSnapshotError
+from ko_tui.backend.model.state.clock import cluster_now
 from ko_tui.backend.network.nodes import conditions, daemons, devices, logs, registration, tunnels
-from ko_tui.backend.source import ExecResult, NotInSnapshotError
 from ko_tui.util.escaping import utc_time
 from tests.changed_rows import ChangedCluster
 from tests.support.problem_examples import Example

@@ -6,9 +6,9 @@ from collections.abc import Callable, Sequence
 from functools import partial
 from typing import Any
 
+from ko_tui.backend.access.source import ExecResult
 from ko_tui.backend.model.problem import Problem
 from ko_tui.backend.network.ports import binding, inside, interface, migration, rows
-from ko_tui.backend.source import ExecResult
 from tests.changed_rows import ChangedCluster
 from tests.support.problem_examples import Example
 

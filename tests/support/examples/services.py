@@ -4,12 +4,12 @@ from __future__ import annotations
 
 from typing import Any
 
+from ko_tui.backend.access.source import ENDPOINT_SLICES
 from ko_tui.backend.network.services.backends import slices_of
 from ko_tui.backend.network.services.endpoints import NoEndpoints
 from ko_tui.backend.network.services.health_check_sources import GatewayInHealthCheck
 from ko_tui.backend.network.services.load_balancer_pods import NoExternalAddress
 from ko_tui.backend.network.services.lost_endpoints import SelectorChanged
-from ko_tui.backend.source import ENDPOINT_SLICES
 from tests.changed_rows import ChangedCluster
 from tests.support.problem_examples import Example
 

@@ -7,7 +7,7 @@ import shlex
 
 import pytest
 
-from ko_tui.backend.cluster.names import join_kinds
+from ko_tui.backend.model.names.syntax import join_kinds
 from ko_tui.cli.entry import main
 
 _LOG = "E1201 10:00:00.000000 1 pod.go:50]"

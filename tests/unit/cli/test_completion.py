@@ -9,7 +9,7 @@ from unittest.mock import patch
 
 import pytest
 
-from ko_tui.backend.cluster.options import SessionOptions
+from ko_tui.backend.access.cluster.options import SessionOptions
 from ko_tui.cli import completion_names
 from ko_tui.cli.completion import complete_for_kubectl
 

@@ -8,17 +8,17 @@ from contextlib import closing
 
 import pytest
 
-from ko_tui.backend.cluster.lookup import find_destination, find_subject
-from ko_tui.backend.cluster.options import SessionOptions
-from ko_tui.backend.health.consequences import unverified_states
-from ko_tui.backend.inventory.pods import Pods
-from ko_tui.backend.query import Frontend
-from ko_tui.backend.session import Session, open_session
-from ko_tui.backend.snapshot.query import SnapshotQuery
-from ko_tui.backend.source import UnknownNameError
-from ko_tui.backend.status.connections import PodConnections, TargetCheck
-from ko_tui.backend.trace.request import parse_line
-from ko_tui.backend.trace.workloads import with_chosen_pods
+from ko_tui.backend.access.cluster.options import SessionOptions
+from ko_tui.backend.access.session import Session, open_session
+from ko_tui.backend.access.source import UnknownNameError
+from ko_tui.backend.commands.inventory.pods import Pods
+from ko_tui.backend.commands.query import Frontend
+from ko_tui.backend.commands.snapshot.query import SnapshotQuery
+from ko_tui.backend.commands.status.connections import PodConnections, TargetCheck
+from ko_tui.backend.commands.status.consequences import unverified_states
+from ko_tui.backend.commands.trace.workloads import with_chosen_pods
+from ko_tui.backend.model.names.lookup import find_destination, find_subject
+from ko_tui.backend.paths.trace.request import parse_line
 from ko_tui.cli.entry import main
 from ko_tui.errors import UsageError
 from ko_tui.ovn.explain.symbolic_packet import apply_text, packet_from_flow

@@ -7,9 +7,9 @@ from typing import Any
 
 import pytest
 
-from ko_tui.backend.cluster.options import SessionOptions
-from ko_tui.backend.query import Write
-from ko_tui.backend.source import Cancel
+from ko_tui.backend.access.cluster.options import SessionOptions
+from ko_tui.backend.access.source import Cancel
+from ko_tui.backend.commands.query import Write
 from ko_tui.cli.mcp.call import call_tool
 from ko_tui.cli.mcp.shared_session import SharedSession
 from ko_tui.cli.mcp.shorten import MAX_TEXT, shorten

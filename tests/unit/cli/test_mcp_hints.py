@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import pytest
 
-from ko_tui.backend.cluster.options import SessionOptions
-from ko_tui.backend.source import Cancel
+from ko_tui.backend.access.cluster.options import SessionOptions
+from ko_tui.backend.access.source import Cancel
 from ko_tui.cli.mcp.call import call_tool
 from ko_tui.cli.mcp.option_hints import adapt_hints, option_equivalents
 from ko_tui.cli.mcp.shared_session import SharedSession

@@ -7,19 +7,19 @@ from contextlib import closing
 
 import pytest
 
-from ko_tui.backend.cluster.lookup import find_destination, find_endpoint, find_source
-from ko_tui.backend.cluster.names import is_abbreviation
-from ko_tui.backend.cluster.options import SessionOptions
-from ko_tui.backend.history.queries import Changes
-from ko_tui.backend.inventory.pods import Pods
-from ko_tui.backend.inventory.whois import Whois
-from ko_tui.backend.inventory.why import Why
-from ko_tui.backend.query import Frontend
-from ko_tui.backend.reach.reach_query import ReachQuery
-from ko_tui.backend.session import Session, open_session
-from ko_tui.backend.source import UnknownNameError
-from ko_tui.backend.trace.request import parse_line
-from ko_tui.backend.trace.workloads import choose_pod
+from ko_tui.backend.access.cluster.options import SessionOptions
+from ko_tui.backend.access.session import Session, open_session
+from ko_tui.backend.access.source import UnknownNameError
+from ko_tui.backend.commands.history.queries import Changes
+from ko_tui.backend.commands.inventory.pods import Pods
+from ko_tui.backend.commands.inventory.whois import Whois
+from ko_tui.backend.commands.inventory.why import Why
+from ko_tui.backend.commands.query import Frontend
+from ko_tui.backend.commands.reach.reach_query import ReachQuery
+from ko_tui.backend.commands.trace.workloads import choose_pod
+from ko_tui.backend.model.names.lookup import find_destination, find_endpoint, find_source
+from ko_tui.backend.model.names.syntax import is_abbreviation
+from ko_tui.backend.paths.trace.request import parse_line
 from ko_tui.cli.entry import main
 from ko_tui.errors import KoError
 

@@ -7,15 +7,15 @@ from typing import Any, NoReturn
 
 import pytest
 
-from ko_tui.backend.cluster.lookup import find_endpoint
-from ko_tui.backend.cluster.options import SessionOptions
-from ko_tui.backend.cluster.pods import ComponentNotFoundError, OvsNotReadyError
-from ko_tui.backend.finding import Severity, make_finding
-from ko_tui.backend.flows.owners import flow_objects
-from ko_tui.backend.inventory import network_facts, port_states
-from ko_tui.backend.progress import tracking
-from ko_tui.backend.source import Cancel
-from ko_tui.backend.status.pod_network import pod_network
+from ko_tui.backend.access.cluster.options import SessionOptions
+from ko_tui.backend.access.cluster.pods import ComponentNotFoundError, OvsNotReadyError
+from ko_tui.backend.access.progress import tracking
+from ko_tui.backend.access.source import Cancel
+from ko_tui.backend.commands.inventory import network_facts, port_states
+from ko_tui.backend.commands.inventory.pod_network import pod_network
+from ko_tui.backend.model.finding import Severity, make_finding
+from ko_tui.backend.model.flows.owners import flow_objects
+from ko_tui.backend.model.names.lookup import find_endpoint
 from ko_tui.cli.entry import main
 from ko_tui.errors import ClusterError
 from ko_tui.render.endpoint import state_piece, state_rank

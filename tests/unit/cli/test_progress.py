@@ -6,9 +6,9 @@ from queue import SimpleQueue
 
 import pytest
 
-from ko_tui.backend import progress
-from ko_tui.backend.progress import check_cancelled, counted, step, tracking
-from ko_tui.backend.source import Cancel, RequestCancelledError
+from ko_tui.backend.access import progress
+from ko_tui.backend.access.progress import check_cancelled, counted, step, tracking
+from ko_tui.backend.access.source import Cancel, RequestCancelledError
 
 
 def test_lasting_steps_are_shown_outermost_first_and_removed(monkeypatch: pytest.MonkeyPatch) -> None:

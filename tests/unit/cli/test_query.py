@@ -10,10 +10,12 @@ import pytest
 from msgspec import UNSET, Struct, UnsetType
 
 from ko_tui import JSON_SCHEMA
-from ko_tui.backend.cluster.connection import Cluster
-from ko_tui.backend.cluster.options import SessionOptions
-from ko_tui.backend.history.past_state import cluster_at
-from ko_tui.backend.query import (
+from ko_tui.backend.access.cluster.connection import Cluster
+from ko_tui.backend.access.cluster.options import SessionOptions
+from ko_tui.backend.access.session import open_session, read_only_view
+from ko_tui.backend.access.source import Cancel
+from ko_tui.backend.commands.history.past_state import cluster_at
+from ko_tui.backend.commands.query import (
     Frontend,
     Live,
     Need,
@@ -26,8 +28,6 @@ from ko_tui.backend.query import (
     option,
     to_json,
 )
-from ko_tui.backend.session import open_session, read_only_view
-from ko_tui.backend.source import Cancel
 from ko_tui.errors import NotConfirmed, PolicyRefusal, UsageError
 from ko_tui.i18n import Phrase
 from ko_tui.queries import QUERIES

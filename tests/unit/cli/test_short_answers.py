@@ -10,15 +10,15 @@ from typing import Any
 import pytest
 from msgspec.structs import replace
 
-from ko_tui.backend.finding import Severity
-from ko_tui.backend.health.query import Status
-from ko_tui.backend.inventory.network_map import NetworkMap
-from ko_tui.backend.inventory.pods import Pods
-from ko_tui.backend.inventory.port_states import endpoint_problems, port_states, read_facts
-from ko_tui.backend.reach.reach_query import ReachQuery
-from ko_tui.backend.reach.result import ReachState
-from ko_tui.backend.session import Session
-from ko_tui.backend.source import Resource
+from ko_tui.backend.access.session import Session
+from ko_tui.backend.access.source import Resource
+from ko_tui.backend.commands.inventory.network_map import NetworkMap
+from ko_tui.backend.commands.inventory.pods import Pods
+from ko_tui.backend.commands.inventory.port_states import endpoint_problems, port_states, read_facts
+from ko_tui.backend.commands.reach.reach_query import ReachQuery
+from ko_tui.backend.commands.status.query import Status
+from ko_tui.backend.model.finding import Severity
+from ko_tui.backend.paths.reach.result import ReachState
 from ko_tui.render.folding import folded
 from ko_tui.render.lines import Line, plain
 from ko_tui.render.network_map import render_map

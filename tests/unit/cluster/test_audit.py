@@ -10,11 +10,11 @@ from pathlib import Path
 
 import pytest
 
-from ko_tui.backend.cluster.audit import AuditLog, audit_path
-from ko_tui.backend.cluster.runner import CommandRun
-from ko_tui.backend.kube.client import LiveSource
-from ko_tui.backend.kube.kubeconfig import ConfigEntry, ContextConfig
-from ko_tui.backend.source import PodRef, SourceInfo
+from ko_tui.backend.access.cluster.audit import AuditLog, audit_path
+from ko_tui.backend.access.cluster.runner import CommandRun
+from ko_tui.backend.access.kube.client import LiveSource
+from ko_tui.backend.access.kube.kubeconfig import ConfigEntry, ContextConfig
+from ko_tui.backend.access.source import PodRef, SourceInfo
 from ko_tui.cli.entry import main
 from ko_tui.util.files import replace_file
 

@@ -9,8 +9,8 @@ from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 
-from ko_tui.backend.cluster.cache import TtlCache
-from ko_tui.backend.source import ExecCancelledError
+from ko_tui.backend.access.cluster.cache import TtlCache
+from ko_tui.backend.access.source import ExecCancelledError
 from ko_tui.util.clock import from_recorded
 from ko_tui.widgets.bars import age_text
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from ko_tui.backend.cluster.options import SessionOptions
+from ko_tui.backend.access.cluster.options import SessionOptions
 from ko_tui.i18n import set_language, tr
 from ko_tui.queries import QUERIES
 

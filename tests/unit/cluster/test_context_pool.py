@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from ko_tui.backend.source import RequestCancelledError
+from ko_tui.backend.access.source import RequestCancelledError
 from tests.changed_model import changed_model
 
 

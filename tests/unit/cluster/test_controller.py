@@ -5,11 +5,16 @@ from __future__ import annotations
 import pytest
 from msgspec.structs import replace
 
-from ko_tui.backend.controller_flags import UNKNOWN_FLAGS, ControllerFlags, arguments_to_save, parse_flags
-from ko_tui.backend.kinds.containers import Container, image_release, image_tag
-from ko_tui.backend.kinds.pods import Pod
-from ko_tui.backend.kube.decoding import read_page
-from ko_tui.backend.source import PODS
+from ko_tui.backend.access.kinds.containers import Container, image_release, image_tag
+from ko_tui.backend.access.kinds.pods import Pod
+from ko_tui.backend.access.kube.decoding import read_page
+from ko_tui.backend.access.source import PODS
+from ko_tui.backend.model.state.controller_flags import (
+    UNKNOWN_FLAGS,
+    ControllerFlags,
+    arguments_to_save,
+    parse_flags,
+)
 
 DIGEST = "@sha256:" + "5e" * 32
 

@@ -6,16 +6,16 @@ from contextlib import suppress
 
 import pytest
 
-from ko_tui.backend.cluster import heavy_reads
-from ko_tui.backend.cluster.all_nodes import map_parallel
-from ko_tui.backend.cluster.background import background_work
-from ko_tui.backend.cluster.heavy_reads import ReadPausedError
-from ko_tui.backend.flows.logical import flow_counts
-from ko_tui.backend.flows.openflow import dump_flows
-from ko_tui.backend.inventory import network_facts, port_states
-from ko_tui.backend.session import Session
-from ko_tui.backend.source import ExecInterruptedError, ExecResult, ExecTimeoutError
-from ko_tui.backend.status.collect import collect_health
+from ko_tui.backend.access.cluster.all_nodes import map_parallel
+from ko_tui.backend.access.cluster.background import background_work
+from ko_tui.backend.access.replicas import heavy_reads
+from ko_tui.backend.access.replicas.heavy_reads import ReadPausedError
+from ko_tui.backend.access.session import Session
+from ko_tui.backend.access.source import ExecInterruptedError, ExecResult, ExecTimeoutError
+from ko_tui.backend.commands.inventory import network_facts, port_states
+from ko_tui.backend.commands.status.collect import collect_health
+from ko_tui.backend.model.flows.logical import flow_counts
+from ko_tui.backend.model.flows.openflow import dump_flows
 from ko_tui.errors import KoError
 from tests.screens.recorded import NODES
 from tests.unit.scripted_cluster import Scripted, scripted

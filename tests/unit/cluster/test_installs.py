@@ -8,18 +8,18 @@ from pathlib import Path
 
 import pytest
 
-from ko_tui.backend.cluster.controller import controller_flags, controller_release
-from ko_tui.backend.cluster.options import SessionOptions
-from ko_tui.backend.cluster.pods import CENTRAL, CNI
-from ko_tui.backend.guard.rbac import rbac_objects
-from ko_tui.backend.inventory.port_states import read_states
-from ko_tui.backend.reach import reachability
-from ko_tui.backend.session import Session, open_session
-from ko_tui.backend.status.collect import collect_health
-from ko_tui.backend.trace.model import TraceResult
-from ko_tui.backend.trace.plan import make_plan
-from ko_tui.backend.trace.request import parse_line
-from ko_tui.backend.trace.whole import trace_whole_path
+from ko_tui.backend.access.cluster.options import SessionOptions
+from ko_tui.backend.access.cluster.pods import CENTRAL, CNI
+from ko_tui.backend.access.guard.rbac import rbac_objects
+from ko_tui.backend.access.session import Session, open_session
+from ko_tui.backend.commands.inventory.port_states import read_states
+from ko_tui.backend.commands.status.collect import collect_health
+from ko_tui.backend.model.state.controller import controller_flags, controller_release
+from ko_tui.backend.paths.reach import reachability
+from ko_tui.backend.paths.trace.model import TraceResult
+from ko_tui.backend.paths.trace.plan import make_plan
+from ko_tui.backend.paths.trace.request import parse_line
+from ko_tui.backend.paths.trace.whole import trace_whole_path
 
 FOLDER = Path(__file__).parents[2] / "fixtures" / "real" / "installs"
 Clusters = dict[str, Session]

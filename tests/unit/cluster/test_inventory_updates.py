@@ -4,11 +4,11 @@ from __future__ import annotations
 
 from typing import Any, cast
 
-from ko_tui.backend.cluster.inventory import Inventory
-from ko_tui.backend.cluster.inventory_updates import REPORT_ATTEMPTS, InventoryWatcher
-from ko_tui.backend.cluster.object_list import ObjectList
-from ko_tui.backend.cluster.object_watch import WatchState
-from ko_tui.backend.source import NODES, PODS, Cancel, Listing, Resource
+from ko_tui.backend.access.cluster.inventory import Inventory
+from ko_tui.backend.access.cluster.inventory_updates import REPORT_ATTEMPTS, InventoryWatcher
+from ko_tui.backend.access.cluster.object_list import ObjectList
+from ko_tui.backend.access.cluster.object_watch import WatchState
+from ko_tui.backend.access.source import NODES, PODS, Cancel, Listing, Resource
 
 
 class Watch:

@@ -4,14 +4,14 @@ from __future__ import annotations
 
 import pytest
 
-from ko_tui.backend.kinds.containers import ContainerState
-from ko_tui.backend.kinds.pods import Pod
-from ko_tui.backend.kinds.registry import KINDS
-from ko_tui.backend.kinds.services import Service, ServicePort
-from ko_tui.backend.kinds.subnets import Subnet
+from ko_tui.backend.access.kinds.containers import ContainerState
+from ko_tui.backend.access.kinds.pods import Pod
+from ko_tui.backend.access.kinds.registry import KINDS
+from ko_tui.backend.access.kinds.services import Service, ServicePort
+from ko_tui.backend.access.kinds.subnets import Subnet
+from ko_tui.backend.access.objects import KubeObject, Metadata
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.unread import UnreadError
-from ko_tui.backend.objects import KubeObject, Metadata
 from tests.changed_rows import ChangedCluster
 from tests.recordings import load_crds
 

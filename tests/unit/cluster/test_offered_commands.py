@@ -10,7 +10,7 @@ from pathlib import Path
 
 import pytest
 
-from ko_tui.backend.snapshot.archive import Archive, write_archive
+from ko_tui.backend.access.snapshot.archive import Archive, write_archive
 from ko_tui.cli.entry import main
 from ko_tui.i18n import tr
 from ko_tui.ovn.ovsdb.records import records

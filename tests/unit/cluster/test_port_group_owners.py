@@ -8,17 +8,17 @@ from typing import Any
 
 import pytest
 
-from ko_tui.backend.cluster.endpoints import Endpoint
-from ko_tui.backend.cluster.inventory import Inventory
-from ko_tui.backend.cluster.lookup import owner_of_port
-from ko_tui.backend.cluster.options import SessionOptions
-from ko_tui.backend.cluster.port_group_owners import port_group_owner
-from ko_tui.backend.cluster.trace_names import trace_names, with_lookups
-from ko_tui.backend.flows.owners import NorthboundRows
-from ko_tui.backend.reach.reachability import reach_from
-from ko_tui.backend.session import Session, open_session
-from ko_tui.backend.source import ForbiddenError
-from ko_tui.backend.trace.request import TraceRequest
+from ko_tui.backend.access.cluster.endpoints import Endpoint
+from ko_tui.backend.access.cluster.inventory import Inventory
+from ko_tui.backend.access.cluster.options import SessionOptions
+from ko_tui.backend.access.session import Session, open_session
+from ko_tui.backend.access.source import ForbiddenError
+from ko_tui.backend.model.flows.owners import NorthboundRows
+from ko_tui.backend.model.names.lookup import owner_of_port
+from ko_tui.backend.model.names.port_group_owners import port_group_owner
+from ko_tui.backend.model.names.trace_names import trace_names, with_lookups
+from ko_tui.backend.paths.reach.reachability import reach_from
+from ko_tui.backend.paths.trace.request import TraceRequest
 from ko_tui.ovn.explain.objects import acl_name_object
 from ko_tui.ovn.explain.row_owners import describe_row
 from ko_tui.ovn.object_ref import ObjectRef

@@ -7,9 +7,9 @@ from itertools import count
 
 import pytest
 
-from ko_tui.backend.cluster.cache import TtlCache
-from ko_tui.backend.cluster.context_pool import ContextPool
-from ko_tui.backend.cluster.question import fresh_facts, question
+from ko_tui.backend.access.cluster.cache import TtlCache
+from ko_tui.backend.access.cluster.context_pool import ContextPool
+from ko_tui.backend.access.cluster.question import fresh_facts, question
 from tests.moved_clock import MovedClock
 
 

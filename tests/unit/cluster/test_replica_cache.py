@@ -9,12 +9,12 @@ from pathlib import Path
 import pytest
 from msgspec.structs import replace
 
-from ko_tui.backend.cluster import replica_cache
-from ko_tui.backend.cluster.member_file import CopiedFile
-from ko_tui.backend.cluster.options import SessionOptions
-from ko_tui.backend.cluster.replica import Replica
-from ko_tui.backend.cluster.replica_cache import cache_path, is_cached, load_replica, save_replica
-from ko_tui.backend.source import PodRef, SourceInfo
+from ko_tui.backend.access.cluster.options import SessionOptions
+from ko_tui.backend.access.replicas import replica_cache
+from ko_tui.backend.access.replicas.member_file import CopiedFile
+from ko_tui.backend.access.replicas.replica import Replica
+from ko_tui.backend.access.replicas.replica_cache import cache_path, is_cached, load_replica, save_replica
+from ko_tui.backend.access.source import PodRef, SourceInfo
 from ko_tui.ovn.ovsdb.growing_log import read_start
 from ko_tui.util.files import NewFile
 from tests.support.raft_log import LOG, START, names

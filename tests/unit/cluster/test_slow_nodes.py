@@ -11,11 +11,12 @@ from typing import Any
 
 import pytest
 
-from ko_tui.backend.cluster import all_nodes, leader
-from ko_tui.backend.cluster.all_nodes import map_parallel, run_unless_late
-from ko_tui.backend.cluster.runner import CommandRun
-from ko_tui.backend.objects import KubeObject, Metadata
-from ko_tui.backend.source import Cancel, ExecCancelledError, ExecTimeoutError, PodRef, is_inconclusive
+from ko_tui.backend.access.cluster import all_nodes
+from ko_tui.backend.access.cluster.all_nodes import map_parallel, run_unless_late
+from ko_tui.backend.access.cluster.runner import CommandRun
+from ko_tui.backend.access.objects import KubeObject, Metadata
+from ko_tui.backend.access.replicas import leader
+from ko_tui.backend.access.source import Cancel, ExecCancelledError, ExecTimeoutError, PodRef, is_inconclusive
 
 PODS = [PodRef("kube-system", f"ovn-central-{number}") for number in range(3)]
 

@@ -9,23 +9,23 @@ import msgspec
 import pytest
 from msgspec.structs import replace
 
-from ko_tui.backend.diagnosis.cause import with_first_backend
-from ko_tui.backend.diagnosis.kube_ovn_policies import (
+from ko_tui.backend.access.kinds.subnets import Subnet
+from ko_tui.backend.access.kinds.vpcs import Vpc
+from ko_tui.backend.access.objects import KubeObject, Metadata
+from ko_tui.backend.access.session import Session
+from ko_tui.backend.access.source import NETWORK_POLICIES, NotFoundError
+from ko_tui.backend.network.policies.explanations import denying_rule, explain_security_groups, failed_rule
+from ko_tui.backend.network.policies.peers import NAMESPACE_NAME, Peer
+from ko_tui.backend.paths.diagnosis.cause import with_first_backend
+from ko_tui.backend.paths.diagnosis.kube_ovn_policies import (
     explain_policy_route,
     explain_private_subnet,
     explain_subnet_acl,
 )
-from ko_tui.backend.kinds.subnets import Subnet
-from ko_tui.backend.kinds.vpcs import Vpc
-from ko_tui.backend.network.policies.explanations import denying_rule, explain_security_groups, failed_rule
-from ko_tui.backend.network.policies.peers import NAMESPACE_NAME, Peer
-from ko_tui.backend.objects import KubeObject, Metadata
-from ko_tui.backend.reach.reachability import reach
-from ko_tui.backend.session import Session
-from ko_tui.backend.source import NETWORK_POLICIES, NotFoundError
-from ko_tui.backend.trace.plan import prepare_trace
-from ko_tui.backend.trace.request import parse_line, parse_words
-from ko_tui.backend.trace.whole import trace_request, trace_whole_path
+from ko_tui.backend.paths.reach.reachability import reach
+from ko_tui.backend.paths.trace.plan import prepare_trace
+from ko_tui.backend.paths.trace.request import parse_line, parse_words
+from ko_tui.backend.paths.trace.whole import trace_request, trace_whole_path
 from ko_tui.errors import UsageError
 from ko_tui.ovn.explain.objects import ObjectNames
 from ko_tui.ovn.output.trace_model import Stage

@@ -9,26 +9,26 @@ from typing import Any
 import pytest
 from msgspec.structs import replace
 
-from ko_tui.backend.cluster.controller import controller_flags
-from ko_tui.backend.controller_flags import ControllerFlags
-from ko_tui.backend.diagnosis.model import Diagnosis
-from ko_tui.backend.finding import Finding
-from ko_tui.backend.flows.openflow import DUMP_GROUPS
+from ko_tui.backend.access.objects import KubeObject
+from ko_tui.backend.access.session import Session
+from ko_tui.backend.access.source import NETWORK_POLICIES, PODS, ExecResult
+from ko_tui.backend.commands.status import row_evidence
+from ko_tui.backend.commands.status.collect import collect_health
+from ko_tui.backend.commands.status.row_evidence import with_evidence
 from ko_tui.backend.model.checks import check_all
+from ko_tui.backend.model.finding import Finding
+from ko_tui.backend.model.flows.openflow import DUMP_GROUPS
 from ko_tui.backend.model.model import Model
+from ko_tui.backend.model.state.controller import controller_flags
+from ko_tui.backend.model.state.controller_flags import ControllerFlags
 from ko_tui.backend.network.gateways.routes import LogicalRouter, OwnHop, OwnHopOfPod
 from ko_tui.backend.network.policies.explanations import overriding_exceptions
 from ko_tui.backend.network.policies.peers import Peer
 from ko_tui.backend.network.ports.rows import SharedAddress
-from ko_tui.backend.objects import KubeObject
-from ko_tui.backend.session import Session
-from ko_tui.backend.source import NETWORK_POLICIES, PODS, ExecResult
-from ko_tui.backend.status import row_evidence
-from ko_tui.backend.status.collect import collect_health
-from ko_tui.backend.status.row_evidence import with_evidence
-from ko_tui.backend.trace.endpoint_selection import hashed_fields
-from ko_tui.backend.trace.request import parse_line
-from ko_tui.backend.trace.whole import trace_request
+from ko_tui.backend.paths.diagnosis.model import Diagnosis
+from ko_tui.backend.paths.trace.endpoint_selection import hashed_fields
+from ko_tui.backend.paths.trace.request import parse_line
+from ko_tui.backend.paths.trace.whole import trace_request
 from ko_tui.ovn.output.listings import parse_groups
 from tests.changed_model import changed_model
 from tests.changed_rows import ChangedCluster

@@ -7,28 +7,28 @@ from typing import Any
 
 import pytest
 
-from ko_tui.backend.cluster.options import SessionOptions
-from ko_tui.backend.cluster.port_bindings import PortBinding, PortBindings, port_bindings
-from ko_tui.backend.diagnosis.bindings import (
+from ko_tui.backend.access.cluster.options import SessionOptions
+from ko_tui.backend.access.session import Session
+from ko_tui.backend.access.snapshot.source import SnapshotSource
+from ko_tui.backend.access.source import SUBNETS, Listing, NotInSnapshotError, Resource
+from ko_tui.backend.commands.diagnose.checks import diagnose
+from ko_tui.backend.commands.query import to_json
+from ko_tui.backend.commands.status.collect import collect_health
+from ko_tui.backend.commands.status.query import Status, status_result
+from ko_tui.backend.commands.trace.reporting import trace_report
+from ko_tui.backend.model.finding import Severity
+from ko_tui.backend.model.flows.logical import datapaths
+from ko_tui.backend.model.state.port_bindings import PortBinding, PortBindings, port_bindings
+from ko_tui.backend.paths.diagnosis.bindings import (
     stop_at_unbound_ports,
     stop_where_misrouted,
 )
-from ko_tui.backend.finding import Severity
-from ko_tui.backend.flows.logical import datapaths
-from ko_tui.backend.health.diagnose import diagnose
-from ko_tui.backend.health.query import Status, status_result
-from ko_tui.backend.query import to_json
-from ko_tui.backend.reach.reachability import reach
-from ko_tui.backend.session import Session
-from ko_tui.backend.snapshot.source import SnapshotSource
-from ko_tui.backend.source import SUBNETS, Listing, NotInSnapshotError, Resource
-from ko_tui.backend.status.collect import collect_health
-from ko_tui.backend.trace.model import TraceResult
-from ko_tui.backend.trace.next_hop import NoDestinationMacError, ProbeNotAllowedError
-from ko_tui.backend.trace.plan import prepare_trace
-from ko_tui.backend.trace.reporting import trace_report
-from ko_tui.backend.trace.request import parse_line, parse_words
-from ko_tui.backend.trace.whole import check_return_path, trace_request
+from ko_tui.backend.paths.reach.reachability import reach
+from ko_tui.backend.paths.trace.model import TraceResult
+from ko_tui.backend.paths.trace.next_hop import NoDestinationMacError, ProbeNotAllowedError
+from ko_tui.backend.paths.trace.plan import prepare_trace
+from ko_tui.backend.paths.trace.request import parse_line, parse_words
+from ko_tui.backend.paths.trace.whole import check_return_path, trace_request
 from ko_tui.ovn.explain.trace import explain_trace
 from ko_tui.ovn.output.ovn_trace import parse
 from ko_tui.ovn.output.trace_model import MISROUTED, Outcome, Trace

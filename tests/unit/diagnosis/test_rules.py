@@ -7,19 +7,19 @@ from typing import Any
 import pytest
 from msgspec.structs import replace
 
-from ko_tui.backend.cluster.endpoints import Endpoint
-from ko_tui.backend.cluster.port_bindings import PortBindings
-from ko_tui.backend.diagnosis import endpoint_rules, route_rules, service_rules
-from ko_tui.backend.diagnosis.details import TUNNEL_NOT_SHOWN
-from ko_tui.backend.diagnosis.model import flow_notes
-from ko_tui.backend.diagnosis.rules import RULES, decide, diagnose, logical_flows
-from ko_tui.backend.diagnosis.traced_packet import EcmpSplit, Observations, TracedPacket
+from ko_tui.backend.access.cluster.endpoints import Endpoint
+from ko_tui.backend.access.source import ExecTimeoutError, ForbiddenError, NotFoundError
 from ko_tui.backend.model import ports
 from ko_tui.backend.model.model import Model
-from ko_tui.backend.source import ExecTimeoutError, ForbiddenError, NotFoundError
-from ko_tui.backend.trace.plan import prepare_trace
-from ko_tui.backend.trace.request import parse_line
-from ko_tui.backend.trace.whole import trace_request, trace_whole_path
+from ko_tui.backend.model.state.port_bindings import PortBindings
+from ko_tui.backend.paths.diagnosis import endpoint_rules, route_rules, service_rules
+from ko_tui.backend.paths.diagnosis.details import TUNNEL_NOT_SHOWN
+from ko_tui.backend.paths.diagnosis.model import flow_notes
+from ko_tui.backend.paths.diagnosis.rules import RULES, decide, diagnose, logical_flows
+from ko_tui.backend.paths.diagnosis.traced_packet import EcmpSplit, Observations, TracedPacket
+from ko_tui.backend.paths.trace.plan import prepare_trace
+from ko_tui.backend.paths.trace.request import parse_line
+from ko_tui.backend.paths.trace.whole import trace_request, trace_whole_path
 from ko_tui.ovn.explain.model import ExplainedTrace
 from ko_tui.ovn.explain.trace import explain_trace
 from ko_tui.ovn.output.trace_model import Outcome, Trace

@@ -9,16 +9,16 @@ from typing import Any
 import pytest
 from msgspec.structs import replace
 
-from ko_tui.backend.cluster.cache import Cached
-from ko_tui.backend.cluster.options import SessionOptions
-from ko_tui.backend.drops.acl_samples import decode_acl_sample, listen_to_acls
-from ko_tui.backend.drops.listeners import SampleStream
-from ko_tui.backend.drops.packets import DropSample, SampleResolver
-from ko_tui.backend.flows.logical import datapaths
-from ko_tui.backend.operations.temporary.collectors import COLLECTOR_SET, DOMAIN
-from ko_tui.backend.operations.temporary.drop_sampling import plan_sampling, table_behind_tunnels
-from ko_tui.backend.session import Session
-from ko_tui.backend.source import Cancel
+from ko_tui.backend.access.cluster.cache import Cached
+from ko_tui.backend.access.cluster.options import SessionOptions
+from ko_tui.backend.access.session import Session
+from ko_tui.backend.access.source import Cancel
+from ko_tui.backend.commands.drops.acl_samples import decode_acl_sample, listen_to_acls
+from ko_tui.backend.commands.drops.listeners import SampleStream
+from ko_tui.backend.commands.drops.packets import DropSample, SampleResolver
+from ko_tui.backend.commands.operations.temporary.collectors import COLLECTOR_SET, DOMAIN
+from ko_tui.backend.commands.operations.temporary.drop_sampling import plan_sampling, table_behind_tunnels
+from ko_tui.backend.model.flows.logical import datapaths
 from ko_tui.errors import ClusterError, UsageError
 from ko_tui.ovn.explain.objects import owner_label
 from tests.saved import uncached
@@ -111,7 +111,7 @@ def test_a_packet_from_outside_has_its_acl_too(monkeypatch: pytest.MonkeyPatch) 
     to_api = sample("ls_out_acl_action", "10.16.0.12", "10.16.0.21", proto=6, dst_port=80)
     outside = replace(to_api, fields={**to_api.fields, "src_mac": "", "src_addr": "192.0.2.7"})
     names = SampleResolver(open_recorded(kind="snapshot"))
-    monkeypatch.setattr("ko_tui.backend.drops.packets.TRACE_SECONDS", 0.0)
+    monkeypatch.setattr("ko_tui.backend.commands.drops.packets.TRACE_SECONDS", 0.0)
     (packet,) = names.resolve([outside])
     assert packet.dropped_by == "denied by an ACL (Subnet ovn-default)"  # there was no time for a trace
     monkeypatch.undo()
@@ -149,7 +149,7 @@ def test_an_old_ovn_has_no_drop_sampling(monkeypatch: pytest.MonkeyPatch) -> Non
     options["northd_internal_version"] = "22.12.1-20.27.0-70.6"
     plan = plan_sampling(session)
     assert [setting.name for setting in plan.options] == [COLLECTOR_SET, DOMAIN]
-    monkeypatch.setattr("ko_tui.backend.operations.temporary.drop_sampling.MAX_NODES", 2)
+    monkeypatch.setattr("ko_tui.backend.commands.operations.temporary.drop_sampling.MAX_NODES", 2)
     with pytest.raises(UsageError, match="3 nodes at once"):
         plan_sampling(session)
     assert plan_sampling(session, ["kube-ovn-worker"]).nodes == ("kube-ovn-worker",)

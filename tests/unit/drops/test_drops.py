@@ -8,11 +8,14 @@ from contextlib import closing
 import pytest
 from msgspec.structs import replace
 
-from ko_tui.backend.cluster.endpoints import Endpoint
-from ko_tui.backend.cluster.runner import CommandRun
-from ko_tui.backend.cluster.tool_errors import ToolFailedError
-from ko_tui.backend.drops.counters import DropReport, RuleDrops, new_packets, read_drop_counters
-from ko_tui.backend.drops.node_counters import (
+from ko_tui.backend.access.cluster.endpoints import Endpoint
+from ko_tui.backend.access.cluster.runner import CommandRun
+from ko_tui.backend.access.cluster.tool_errors import ToolFailedError
+from ko_tui.backend.access.guard.tables import ALL_FLOWS
+from ko_tui.backend.access.session import Session
+from ko_tui.backend.access.source import Cancel, PodRef
+from ko_tui.backend.commands.drops.counters import DropReport, RuleDrops, new_packets, read_drop_counters
+from ko_tui.backend.commands.drops.node_counters import (
     FULL_READ_SECONDS,
     NO_COOKIE,
     SMALL_NODE_FLOWS,
@@ -24,16 +27,13 @@ from ko_tui.backend.drops.node_counters import (
     parse_filtered,
     parse_tables,
 )
-from ko_tui.backend.drops.packets import DroppedPacket
-from ko_tui.backend.drops.query import parse_duration
-from ko_tui.backend.drops.rules import CookieRows, RuleResolver
-from ko_tui.backend.flows.logical import datapaths
-from ko_tui.backend.flows.owners import flow_objects
-from ko_tui.backend.guard.tables import ALL_FLOWS
-from ko_tui.backend.session import Session
-from ko_tui.backend.source import Cancel, PodRef
-from ko_tui.backend.trace.request import parse_words
-from ko_tui.backend.trace.whole import trace_request
+from ko_tui.backend.commands.drops.packets import DroppedPacket
+from ko_tui.backend.commands.drops.query import parse_duration
+from ko_tui.backend.commands.drops.rules import CookieRows, RuleResolver
+from ko_tui.backend.model.flows.logical import datapaths
+from ko_tui.backend.model.flows.owners import flow_objects
+from ko_tui.backend.paths.trace.request import parse_words
+from ko_tui.backend.paths.trace.whole import trace_request
 from ko_tui.cli.entry import main
 from ko_tui.errors import UsageError
 from ko_tui.ovn.explain.objects import owner_label
@@ -226,7 +226,7 @@ def test_a_flow_that_was_replaced_counts_from_zero() -> None:
 
 
 def test_a_saved_cluster_without_flows_says_so(monkeypatch: pytest.MonkeyPatch) -> None:
-    from ko_tui.backend.source import NotInSnapshotError
+    from ko_tui.backend.access.source import NotInSnapshotError
 
     def gone(*_: object, **__: object) -> None:
         raise NotInSnapshotError("ovs-ofctl was not run when this cluster was saved.")
@@ -263,11 +263,11 @@ def test_a_span_counts_from_the_first_reading(monkeypatch: pytest.MonkeyPatch) -
     waited: list[float] = []
     monkeypatch.setattr(Cancel, "wait", lambda _cancel, seconds: waited.append(seconds))
     finished_at = float(int(now()))
-    monkeypatch.setattr("ko_tui.backend.drops.query.now", lambda: finished_at)
+    monkeypatch.setattr("ko_tui.backend.commands.drops.query.now", lambda: finished_at)
     monkeypatch.setattr(
-        "ko_tui.backend.drops.query.read_drop_counters", lambda *_, **__: DropReport(finished_at - 2)
+        "ko_tui.backend.commands.drops.query.read_drop_counters", lambda *_, **__: DropReport(finished_at - 2)
     )  # it took two seconds
-    monkeypatch.setattr("ko_tui.backend.query.check_need", lambda *_: None)
+    monkeypatch.setattr("ko_tui.backend.commands.query.check_need", lambda *_: None)
     main([ON_MODEL, "drops", "--for", "6s"])
     assert waited[0] == 4
 

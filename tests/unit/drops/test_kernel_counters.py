@@ -7,14 +7,14 @@ from pathlib import Path
 import pytest
 from msgspec.structs import replace
 
-from ko_tui.backend.cluster.runner import CommandRun
-from ko_tui.backend.drops import counters, node_counters
-from ko_tui.backend.drops.counters import DropReport, read_drop_counters
-from ko_tui.backend.drops.kernel_counters import REASONS, parse_kernel_counters
-from ko_tui.backend.drops.query import DropsResult
-from ko_tui.backend.guard.tables import ALL_FLOWS, COMPLETE
-from ko_tui.backend.session import Session
-from ko_tui.backend.source import PodRef
+from ko_tui.backend.access.cluster.runner import CommandRun
+from ko_tui.backend.access.guard.tables import ALL_FLOWS, COMPLETE
+from ko_tui.backend.access.session import Session
+from ko_tui.backend.access.source import PodRef
+from ko_tui.backend.commands.drops import counters, node_counters
+from ko_tui.backend.commands.drops.counters import DropReport, read_drop_counters
+from ko_tui.backend.commands.drops.kernel_counters import REASONS, parse_kernel_counters
+from ko_tui.backend.commands.drops.query import DropsResult
 from ko_tui.ovn.explain.catalogue import section_text
 from ko_tui.render.drops import drops_lines, summary_line
 from ko_tui.render.lines import plain

@@ -6,7 +6,7 @@ import json
 
 import pytest
 
-from ko_tui.backend.explain.against import evaluate_line
+from ko_tui.backend.commands.explain.against import evaluate_line
 from ko_tui.ovn.language.match_parser import ExpressionError, parse
 from ko_tui.ovn.simulate.clauses import View, clauses, evaluate
 from ko_tui.ovn.simulate.matching import Scope

@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 
-from ko_tui.backend.explain.text import explain_text
+from ko_tui.backend.commands.explain.text import explain_text
 from ko_tui.ovn.explain.logs import parse_messages
 from ko_tui.ovn.explain.state.model import ExplainedState
 

@@ -8,8 +8,8 @@ import sys
 
 import pytest
 
-from ko_tui.backend.explain.query import Explain
-from ko_tui.backend.explain.text import kind_of
+from ko_tui.backend.commands.explain.query import Explain
+from ko_tui.backend.commands.explain.text import kind_of
 from ko_tui.cli.entry import main
 from ko_tui.ovn.output.sections import Section
 from tests.unit.explain_fixtures import flow_lists, lflow_lists, openflow, traces

@@ -8,7 +8,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from ko_tui.backend.explain.text import explain_text
+from ko_tui.backend.commands.explain.text import explain_text
 from ko_tui.i18n import set_language
 from ko_tui.ovn.explain.state.model import ExplainedState
 from ko_tui.ovn.explain.state.outputs import EXPLAINERS, explain_state

@@ -10,7 +10,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from ko_tui.backend.explain.text import kind_of
+from ko_tui.backend.commands.explain.text import kind_of
 from ko_tui.cli.entry import main
 from ko_tui.ovn.explain.flow_records import TruncatedJsonError, holds_records, parse_flow_records, read_flows
 from ko_tui.ovn.output.sections import Section

@@ -9,8 +9,14 @@ from functools import partial
 
 import pytest
 
-from ko_tui.backend.explain.check import SyntaxCheck, check_actions, check_lines, check_match, format_check
-from ko_tui.backend.query import to_json
+from ko_tui.backend.commands.explain.check import (
+    SyntaxCheck,
+    check_actions,
+    check_lines,
+    check_match,
+    format_check,
+)
+from ko_tui.backend.commands.query import to_json
 from ko_tui.cli.entry import main
 from ko_tui.util.escaping import json_text
 

@@ -11,8 +11,8 @@ from pathlib import Path
 
 import pytest
 
-from ko_tui.backend.explain.log_bundle import FIRST_FAILURE, explain_log_bundle
-from ko_tui.backend.explain.log_files import MAX_LINE_BYTES, PART_BYTES, list_files
+from ko_tui.backend.commands.explain.log_bundle import FIRST_FAILURE, explain_log_bundle
+from ko_tui.backend.commands.explain.log_files import MAX_LINE_BYTES, PART_BYTES, list_files
 from ko_tui.cli.entry import main
 from ko_tui.errors import UsageError
 

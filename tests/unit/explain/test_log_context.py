@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from ko_tui.backend.explain.manifest_traffic import describe_traffic
+from ko_tui.backend.commands.explain.manifest_traffic import describe_traffic
 from ko_tui.catalog import text_for
 from ko_tui.ovn.explain.clues import line_clue, sentences, text_clues
 from ko_tui.ovn.explain.log_summary import explain_log

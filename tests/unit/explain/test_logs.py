@@ -8,7 +8,7 @@ from pathlib import Path
 
 import pytest
 
-from ko_tui.backend.explain.text import explain_text
+from ko_tui.backend.commands.explain.text import explain_text
 from ko_tui.catalog import read_texts
 from ko_tui.cli.entry import main
 from ko_tui.i18n import LANGUAGES, set_language
@@ -129,8 +129,8 @@ def test_a_long_log_is_read_in_parts_with_the_same_result(
     file, printed = tmp_path / "long.log", []
     file.write_text("".join(f"{line}\n" for _, line in REPORTS) * 4)
     for part in (1_000_000, 2000):
-        monkeypatch.setattr("ko_tui.backend.explain.query.PART_BYTES", 2 * part)
-        monkeypatch.setattr("ko_tui.backend.explain.text.LONG_LOG", part)
+        monkeypatch.setattr("ko_tui.backend.commands.explain.query.PART_BYTES", 2 * part)
+        monkeypatch.setattr("ko_tui.backend.commands.explain.text.LONG_LOG", part)
         assert main(["explain", "--json", str(file)]) == 0
         printed.append(capsys.readouterr().out)
     assert printed[0] == printed[1] and f"Log lines: {4 * len(REPORTS)}," in printed[0]

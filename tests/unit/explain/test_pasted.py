@@ -11,7 +11,7 @@ from pathlib import Path
 
 import pytest
 
-from ko_tui.backend.explain.text import explain_text
+from ko_tui.backend.commands.explain.text import explain_text
 from ko_tui.ovn.explain.model import ExplainedTrace
 from ko_tui.ovn.explain.state.outputs import explain_state
 from ko_tui.ovn.explain.trace import explain_trace

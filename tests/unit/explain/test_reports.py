@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from ko_tui.backend.explain.text import explain_text
+from ko_tui.backend.commands.explain.text import explain_text
 from ko_tui.render.explain.sections import explanation_lines
 from ko_tui.render.lines import plain
 

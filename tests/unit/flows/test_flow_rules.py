@@ -12,21 +12,21 @@ from typing import Any
 import pytest
 from rich.cells import cell_len
 
-from ko_tui.backend.cluster.options import SessionOptions
-from ko_tui.backend.flows.logical import datapaths, logical_flows
-from ko_tui.backend.flows.openflow import dump_flows
-from ko_tui.backend.flows.openflow_tables import openflow_tables
-from ko_tui.backend.flows.pipeline import (
+from ko_tui.backend.access.cluster.options import SessionOptions
+from ko_tui.backend.access.session import Session, open_session
+from ko_tui.backend.access.snapshot.source import demo_path
+from ko_tui.backend.access.source import Cancel
+from ko_tui.backend.model.flows.logical import datapaths, logical_flows
+from ko_tui.backend.model.flows.openflow import dump_flows
+from ko_tui.backend.model.flows.openflow_tables import openflow_tables
+from ko_tui.backend.model.flows.pipeline import (
     Pipelines,
     RuleTable,
     TracedFlows,
     build_pipelines,
     cached_endpoints,
 )
-from ko_tui.backend.flows.subjects import find_subjects, nodes_of_match
-from ko_tui.backend.session import Session, open_session
-from ko_tui.backend.snapshot.source import demo_path
-from ko_tui.backend.source import Cancel
+from ko_tui.backend.model.flows.subjects import find_subjects, nodes_of_match
 from ko_tui.ovn.explain.flow_effect import flow_as_stage
 from ko_tui.ovn.explain.match import MatchContext
 from ko_tui.ovn.explain.objects import ObjectNames

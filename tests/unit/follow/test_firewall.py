@@ -8,15 +8,15 @@ from typing import Any
 
 import pytest
 
-from ko_tui.backend.cluster.runner import CommandRun
-from ko_tui.backend.finding import Finding
-from ko_tui.backend.follow import kernel_drops
-from ko_tui.backend.follow.firewall import PacketHeaders, find_dnat_rule
-from ko_tui.backend.follow.kernel import Kernel
-from ko_tui.backend.follow.kernel_counters import READ_COUNTERS
-from ko_tui.backend.follow.kernel_drops import KernelDrops
-from ko_tui.backend.follow.unchecked import FAILED_READ, NO_NFT, collecting_unchecked, failed_read
-from ko_tui.backend.source import PodRef, ProgramStartError
+from ko_tui.backend.access.cluster.runner import CommandRun
+from ko_tui.backend.access.source import PodRef, ProgramStartError
+from ko_tui.backend.commands.follow import kernel_drops
+from ko_tui.backend.commands.follow.firewall import PacketHeaders, find_dnat_rule
+from ko_tui.backend.commands.follow.kernel import Kernel
+from ko_tui.backend.commands.follow.kernel_counters import READ_COUNTERS
+from ko_tui.backend.commands.follow.kernel_drops import KernelDrops
+from ko_tui.backend.commands.follow.unchecked import FAILED_READ, NO_NFT, collecting_unchecked, failed_read
+from ko_tui.backend.model.finding import Finding
 from tests.support.followed_paths import Node
 
 FIXTURES = Path(__file__).parents[2] / "fixtures" / "firewall"

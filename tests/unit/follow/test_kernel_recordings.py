@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from ko_tui.backend.follow.query import follow_result
+from ko_tui.backend.commands.follow.query import follow_result
 from tests.faults.kernel_table import FAULTS, HEALTHY
 from tests.faults.making import Fault, found, problem
 from tests.faults.recording import Recording

@@ -8,32 +8,32 @@ from typing import Any
 import pytest
 from msgspec.structs import replace
 
-from ko_tui.backend.capture.decode import ACK, RST, SYN, IcmpHeader, PacketId, decode
-from ko_tui.backend.capture.pcap import LINKTYPE_ETHERNET, CapturedPacket
-from ko_tui.backend.cluster.connection import Cluster
-from ko_tui.backend.cluster.runner import CommandRun
-from ko_tui.backend.cluster.switch_ports import SwitchPort, SwitchPorts
-from ko_tui.backend.drops.counters import DropReport, RuleDrops
-from ko_tui.backend.finding import Finding, Severity
-from ko_tui.backend.follow import health, kernel_drops, leg, switch
-from ko_tui.backend.follow.arrival import find_doubt
-from ko_tui.backend.follow.capture_filter import capture_filter
-from ko_tui.backend.follow.counts import count_packets
-from ko_tui.backend.follow.evidence import LossEvidence
-from ko_tui.backend.follow.kernel import Kernel
-from ko_tui.backend.follow.kernel_counters import READ_COUNTERS, KernelCounter
-from ko_tui.backend.follow.kernel_drops import KernelDrops
-from ko_tui.backend.follow.loss import find_loss
-from ko_tui.backend.follow.model import CapturePoint, Gap, ObservedPacket, PathCapture, cause
-from ko_tui.backend.follow.netns_checks import check_receiver_settings, check_silent_source
-from ko_tui.backend.follow.query import Follow, trace_to_follow
-from ko_tui.backend.follow.sampling import choose_sample_rate
-from ko_tui.backend.follow.stale_mac import compare_macs
-from ko_tui.backend.query import Frontend, to_json
-from ko_tui.backend.session import Session
-from ko_tui.backend.source import Cancel, PodRef
-from ko_tui.backend.status.model import Health
-from ko_tui.backend.trace.request import parse_line
+from ko_tui.backend.access.cluster.connection import Cluster
+from ko_tui.backend.access.cluster.runner import CommandRun
+from ko_tui.backend.access.session import Session
+from ko_tui.backend.access.source import Cancel, PodRef
+from ko_tui.backend.commands.capture.decode import ACK, RST, SYN, IcmpHeader, PacketId, decode
+from ko_tui.backend.commands.capture.pcap import LINKTYPE_ETHERNET, CapturedPacket
+from ko_tui.backend.commands.drops.counters import DropReport, RuleDrops
+from ko_tui.backend.commands.follow import health, kernel_drops, leg, switch
+from ko_tui.backend.commands.follow.arrival import find_doubt
+from ko_tui.backend.commands.follow.capture_filter import capture_filter
+from ko_tui.backend.commands.follow.counts import count_packets
+from ko_tui.backend.commands.follow.evidence import LossEvidence
+from ko_tui.backend.commands.follow.kernel import Kernel
+from ko_tui.backend.commands.follow.kernel_counters import READ_COUNTERS, KernelCounter
+from ko_tui.backend.commands.follow.kernel_drops import KernelDrops
+from ko_tui.backend.commands.follow.loss import find_loss
+from ko_tui.backend.commands.follow.model import CapturePoint, Gap, ObservedPacket, PathCapture, cause
+from ko_tui.backend.commands.follow.netns_checks import check_receiver_settings, check_silent_source
+from ko_tui.backend.commands.follow.query import Follow, trace_to_follow
+from ko_tui.backend.commands.follow.sampling import choose_sample_rate
+from ko_tui.backend.commands.follow.stale_mac import compare_macs
+from ko_tui.backend.commands.query import Frontend, to_json
+from ko_tui.backend.commands.status.model import Health
+from ko_tui.backend.model.finding import Finding, Severity
+from ko_tui.backend.model.state.switch_ports import SwitchPort, SwitchPorts
+from ko_tui.backend.paths.trace.request import parse_line
 from ko_tui.errors import ClusterError
 from ko_tui.ovn.frame import frame
 from ko_tui.ovn.output.dump_flows import OpenFlow
@@ -586,7 +586,7 @@ def test_a_finding_of_status_is_chosen_by_its_objects(
 def test_the_result_has_the_loss_as_a_finding(session: Session, monkeypatch: pytest.MonkeyPatch) -> None:
     path = way(session, "default/client default/web-0", CLIENT, SERVER)
     path.loss = found(path, (3, 3))
-    monkeypatch.setattr("ko_tui.backend.follow.query.follow", lambda *_, **__: (path,))
+    monkeypatch.setattr("ko_tui.backend.commands.follow.query.follow", lambda *_, **__: (path,))
     result = to_json(Follow(("default/client", "default/web-0")).execute(session, Cancel(), Frontend()))
     assert result["ok"] is False
     assert result["findings"][0]["key"] == "follow.no_answer"

@@ -8,15 +8,15 @@ from contextlib import closing
 
 import pytest
 
-from ko_tui.backend.capture.decode import decode
-from ko_tui.backend.capture.pcap import CapturedPacket
-from ko_tui.backend.follow import health
-from ko_tui.backend.follow.counts import count_packets
-from ko_tui.backend.follow.model import Gap, ObservedPacket, PathCapture
-from ko_tui.backend.follow.query import follow_result
-from ko_tui.backend.follow.segments import is_full_speed
-from ko_tui.backend.session import Session
-from ko_tui.backend.status.model import Health
+from ko_tui.backend.access.session import Session
+from ko_tui.backend.commands.capture.decode import decode
+from ko_tui.backend.commands.capture.pcap import CapturedPacket
+from ko_tui.backend.commands.follow import health
+from ko_tui.backend.commands.follow.counts import count_packets
+from ko_tui.backend.commands.follow.model import Gap, ObservedPacket, PathCapture
+from ko_tui.backend.commands.follow.query import follow_result
+from ko_tui.backend.commands.follow.segments import is_full_speed
+from ko_tui.backend.commands.status.model import Health
 from ko_tui.render.follow import verdict_lines
 from ko_tui.render.lines import plain
 from tests.saved import open_model

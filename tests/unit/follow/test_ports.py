@@ -9,20 +9,20 @@ from pathlib import Path
 
 import pytest
 
-from ko_tui.backend.cluster.routes import Link, parse_links
-from ko_tui.backend.drops.counters import DropReport
-from ko_tui.backend.follow.evidence import LossEvidence
-from ko_tui.backend.follow.kernel import Kernel
-from ko_tui.backend.follow.kernel_counters import read_kernel_counters
-from ko_tui.backend.follow.kernel_drops import KernelDrops
-from ko_tui.backend.follow.model import CapturePoint, Leg
-from ko_tui.backend.follow.ports import (
+from ko_tui.backend.access.session import Session
+from ko_tui.backend.commands.drops.counters import DropReport
+from ko_tui.backend.commands.follow.evidence import LossEvidence
+from ko_tui.backend.commands.follow.kernel import Kernel
+from ko_tui.backend.commands.follow.kernel_counters import read_kernel_counters
+from ko_tui.backend.commands.follow.kernel_drops import KernelDrops
+from ko_tui.backend.commands.follow.model import CapturePoint, Leg
+from ko_tui.backend.commands.follow.ports import (
     check_diverting_filters,
     check_link,
     check_ports,
     check_skipped_filters,
 )
-from ko_tui.backend.session import Session
+from ko_tui.backend.model.state.routes import Link, parse_links
 from tests.saved import open_model
 from tests.support.followed_paths import Node, way
 

@@ -18,25 +18,25 @@ from typing import Any
 
 import pytest
 
-from ko_tui.backend.capture.pcap import PcapStream
-from ko_tui.backend.cluster.cache import Cached
-from ko_tui.backend.cluster.routes import parse_links
-from ko_tui.backend.cluster.row_query import RowQuery
-from ko_tui.backend.cluster.runner import CommandRun
-from ko_tui.backend.drops.counters import DropReport
-from ko_tui.backend.follow import health, recorder
-from ko_tui.backend.follow.counts import count_packets
-from ko_tui.backend.follow.evidence import LossEvidence
-from ko_tui.backend.follow.kernel_drops import KernelDrops
-from ko_tui.backend.follow.loss import find_loss
-from ko_tui.backend.follow.model import CapturePoint, Gap, ObservedPacket, PathCapture
-from ko_tui.backend.follow.nodes import NodeInterfaces, Tap, WatchedNodes
-from ko_tui.backend.follow.tunnel.xfrm import find_policy
-from ko_tui.backend.source import PodRef
-from ko_tui.backend.status.model import Health
-from ko_tui.backend.trace.model import TraceResult
-from ko_tui.backend.trace.request import parse_line
-from ko_tui.backend.trace.whole import trace_request
+from ko_tui.backend.access.cluster.cache import Cached
+from ko_tui.backend.access.cluster.runner import CommandRun
+from ko_tui.backend.access.replicas.row_query import RowQuery
+from ko_tui.backend.access.source import PodRef
+from ko_tui.backend.commands.capture.pcap import PcapStream
+from ko_tui.backend.commands.drops.counters import DropReport
+from ko_tui.backend.commands.follow import health, recorder
+from ko_tui.backend.commands.follow.counts import count_packets
+from ko_tui.backend.commands.follow.evidence import LossEvidence
+from ko_tui.backend.commands.follow.kernel_drops import KernelDrops
+from ko_tui.backend.commands.follow.loss import find_loss
+from ko_tui.backend.commands.follow.model import CapturePoint, Gap, ObservedPacket, PathCapture
+from ko_tui.backend.commands.follow.nodes import NodeInterfaces, Tap, WatchedNodes
+from ko_tui.backend.commands.follow.tunnel.xfrm import find_policy
+from ko_tui.backend.commands.status.model import Health
+from ko_tui.backend.model.state.routes import parse_links
+from ko_tui.backend.paths.trace.model import TraceResult
+from ko_tui.backend.paths.trace.request import parse_line
+from ko_tui.backend.paths.trace.whole import trace_request
 from ko_tui.errors import ClusterError
 from ko_tui.render.follow import point_lines
 from ko_tui.render.lines import plain

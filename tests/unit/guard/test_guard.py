@@ -10,13 +10,13 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from ko_tui.backend.capture.tcpdump import CaptureRequest
-from ko_tui.backend.follow.kernel_counters import READ_COUNTERS
-from ko_tui.backend.guard import tables
-from ko_tui.backend.guard.check import check, check_argv, guard_for
-from ko_tui.backend.guard.checkers import CHECKERS
-from ko_tui.backend.guard.modes import ALLOW_WRITE, READ_ONLY, STRICT
-from ko_tui.backend.guard.tables import DROPPING, FIXED, find_fixed
+from ko_tui.backend.access.guard import tables
+from ko_tui.backend.access.guard.check import check, check_argv, guard_for
+from ko_tui.backend.access.guard.checkers import CHECKERS
+from ko_tui.backend.access.guard.modes import ALLOW_WRITE, READ_ONLY, STRICT
+from ko_tui.backend.access.guard.tables import DROPPING, FIXED, find_fixed
+from ko_tui.backend.commands.capture.tcpdump import CaptureRequest
+from ko_tui.backend.commands.follow.kernel_counters import READ_COUNTERS
 from ko_tui.errors import PolicyRefusal
 
 CORPUS = Path(__file__).parents[2] / "fixtures" / "policy"
@@ -260,13 +260,13 @@ def test_the_guard_refuses_everything_else(argv: tuple[str, ...]) -> None:
 
 def test_what_the_operations_run_by_themselves_passes_the_guard() -> None:
     """Each way of building an argv in the backend: a change there must not meet the guard only on a cluster."""
-    from ko_tui.backend.capture.tcpdump import tcpdump_argv
-    from ko_tui.backend.cluster.leader import role_command
-    from ko_tui.backend.cluster.long_running import long_command
-    from ko_tui.backend.cluster.replicator import backup_argv
-    from ko_tui.backend.cluster.row_query import RowQuery, query_argv
-    from ko_tui.backend.operations import backup
-    from ko_tui.backend.operations import log_archive as logs
+    from ko_tui.backend.access.cluster.long_running import long_command
+    from ko_tui.backend.access.replicas.leader import role_command
+    from ko_tui.backend.access.replicas.replicator import backup_argv
+    from ko_tui.backend.access.replicas.row_query import RowQuery, query_argv
+    from ko_tui.backend.commands.capture.tcpdump import tcpdump_argv
+    from ko_tui.backend.commands.operations import backup
+    from ko_tui.backend.commands.operations import log_archive as logs
 
     where = ("name=ovn-default",)
     capture = long_command(("nsenter", "--net=/run/netns/a", *tcpdump_argv("eth0", CAPTURE)), 60)

@@ -7,9 +7,9 @@ from pathlib import Path
 import pytest
 
 import ko_tui
-from ko_tui.backend.cluster.runner import CommandRunner
-from ko_tui.backend.guard.modes import Mode
-from ko_tui.backend.source import PodRef
+from ko_tui.backend.access.cluster.runner import CommandRunner
+from ko_tui.backend.access.guard.modes import Mode
+from ko_tui.backend.access.source import PodRef
 from ko_tui.errors import PolicyRefusal
 from tests import exec_check
 from tests.unit.scripted_cluster import scripted

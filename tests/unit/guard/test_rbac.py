@@ -16,12 +16,12 @@ import yaml
 from hypothesis import given
 from hypothesis import strategies as st
 
-from ko_tui.backend.cluster.row_query import RowQuery, query_argv
-from ko_tui.backend.guard.batch import MAX_COMMANDS, NEXT, SCRIPT, batch_argv
-from ko_tui.backend.guard.check import check_argv
-from ko_tui.backend.guard.expressions import SEPARATOR, capture_pattern, read_only_patterns
-from ko_tui.backend.guard.rbac import PROFILES, Profile, cel_string, rbac_objects, rbac_yaml
-from ko_tui.backend.guard.tables import SMALL_READS
+from ko_tui.backend.access.guard.batch import MAX_COMMANDS, NEXT, SCRIPT, batch_argv
+from ko_tui.backend.access.guard.check import check_argv
+from ko_tui.backend.access.guard.expressions import SEPARATOR, capture_pattern, read_only_patterns
+from ko_tui.backend.access.guard.rbac import PROFILES, Profile, cel_string, rbac_objects, rbac_yaml
+from ko_tui.backend.access.guard.tables import SMALL_READS
+from ko_tui.backend.access.replicas.row_query import RowQuery, query_argv
 from ko_tui.cli.entry import main
 from tests.lab.api.admission import Admission
 from tests.support.admission import ALLOWED, CAPTURER, QUERY, READER, REFUSED, policies

@@ -8,12 +8,12 @@ from typing import Any
 import pytest
 from msgspec.structs import replace
 
-from ko_tui.backend.cluster.connection import Cluster
-from ko_tui.backend.cluster.copied_source import CopiedSource
-from ko_tui.backend.history.replay import trace_on_state
-from ko_tui.backend.kinds.subnets import Vlan
-from ko_tui.backend.trace.plan import make_plan
-from ko_tui.backend.trace.request import parse_line
+from ko_tui.backend.access.cluster.connection import Cluster
+from ko_tui.backend.access.kinds.subnets import Vlan
+from ko_tui.backend.access.snapshot.copied_source import CopiedSource
+from ko_tui.backend.commands.history.replay import trace_on_state
+from ko_tui.backend.paths.trace.plan import make_plan
+from ko_tui.backend.paths.trace.request import parse_line
 from ko_tui.ovn.simulate.simulator import Simulator
 from tests.changed_model import changed_model
 

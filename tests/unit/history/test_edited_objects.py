@@ -8,10 +8,10 @@ from unittest.mock import Mock
 
 import pytest
 
-from ko_tui.backend.history.edited_objects import EditedObjects
-from ko_tui.backend.kube.decoding import read_object
-from ko_tui.backend.objects import KubeObject
-from ko_tui.backend.source import NotFoundError, Resource
+from ko_tui.backend.access.kube.decoding import read_object
+from ko_tui.backend.access.objects import KubeObject
+from ko_tui.backend.access.source import NotFoundError, Resource
+from ko_tui.backend.commands.history.edited_objects import EditedObjects
 from ko_tui.ovn.explain.changes import ObjectChange, PossibleCause
 from ko_tui.ovn.explain.pod_selection import PodSelection
 from ko_tui.ovn.object_ref import ObjectRef

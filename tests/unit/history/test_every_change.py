@@ -11,8 +11,8 @@ import msgspec
 import pytest
 from msgspec.structs import replace
 
-from ko_tui.backend.cluster.options import SessionOptions
-from ko_tui.backend.session import open_session
+from ko_tui.backend.access.cluster.options import SessionOptions
+from ko_tui.backend.access.session import open_session
 from ko_tui.ovn.explain.changes import find_changes
 from ko_tui.ovn.explain.row_facts import STATUS_COLUMNS
 from ko_tui.ovn.explain.southbound_changes import (

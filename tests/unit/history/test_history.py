@@ -13,14 +13,14 @@ import msgspec
 import pytest
 from msgspec.structs import replace
 
-from ko_tui.backend.database_log.changes import changes_since
-from ko_tui.backend.database_log.log import DatabaseLog
-from ko_tui.backend.database_log.times import parse_time
-from ko_tui.backend.history.connection_history import connection_history
-from ko_tui.backend.history.queries import When
-from ko_tui.backend.kube.decoding import read_object
-from ko_tui.backend.source import Cancel, RequestCancelledError
-from ko_tui.backend.trace.request import parse_words
+from ko_tui.backend.access.kube.decoding import read_object
+from ko_tui.backend.access.source import Cancel, RequestCancelledError
+from ko_tui.backend.commands.history.connection_history import connection_history
+from ko_tui.backend.commands.history.queries import When
+from ko_tui.backend.model.database_log.changes import changes_since
+from ko_tui.backend.model.database_log.log import DatabaseLog
+from ko_tui.backend.model.database_log.times import parse_time
+from ko_tui.backend.paths.trace.request import parse_words
 from ko_tui.cli.entry import main
 from ko_tui.errors import UsageError
 from ko_tui.ovn.explain.changes import find_changes
@@ -207,7 +207,7 @@ def test_who_changed_an_object_is_known_of_its_latest_change(monkeypatch: pytest
     with closing(open_model()) as session:
         monkeypatch.setattr(session.source, "get", lambda *_: item)
         monkeypatch.setattr(
-            "ko_tui.backend.database_log.changes.read_database_log", lambda *_, **__: DatabaseLog(known)
+            "ko_tui.backend.model.database_log.changes.read_database_log", lambda *_, **__: DatabaseLog(known)
         )
         found, _ = changes_since(session, about="NetworkPolicy/prod/np1")
     first, *others = (change.writer for change in found.listed)

@@ -15,11 +15,11 @@ from typing import Any
 import pytest
 from msgspec.structs import replace
 
-from ko_tui.backend.database_log.consistency import differing_rows
-from ko_tui.backend.database_log.files import LogFile, NoHistory
-from ko_tui.backend.database_log.log import read_database_log
-from ko_tui.backend.session import Session
-from ko_tui.backend.source import PodRef
+from ko_tui.backend.access.session import Session
+from ko_tui.backend.access.source import PodRef
+from ko_tui.backend.model.database_log.consistency import differing_rows
+from ko_tui.backend.model.database_log.files import LogFile, NoHistory
+from ko_tui.backend.model.database_log.log import read_database_log
 from ko_tui.errors import ClusterError
 from ko_tui.ovn.explain.changes import find_changes
 from ko_tui.ovn.ovsdb.database import Database
@@ -102,7 +102,8 @@ def test_a_history_that_ends_with_the_saved_database_is_verified(session: Sessio
 def test_the_log_of_another_database_is_refused(session: Session, monkeypatch: pytest.MonkeyPatch) -> None:
     log = gzip.compress(recorded("converted"))
     monkeypatch.setattr(
-        "ko_tui.backend.database_log.log.fetch_log", lambda *_, **__: LogFile(PodRef("a", "b", "c"), 0, log)
+        "ko_tui.backend.model.database_log.log.fetch_log",
+        lambda *_, **__: LogFile(PodRef("a", "b", "c"), 0, log),
     )
     with pytest.raises(NoHistory, match="does not match"):
         read_database_log(session, "nb")

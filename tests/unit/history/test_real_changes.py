@@ -7,9 +7,9 @@ from contextlib import closing
 
 import pytest
 
-from ko_tui.backend.cluster.options import SessionOptions
-from ko_tui.backend.database_log.changes import changes_since
-from ko_tui.backend.session import open_session
+from ko_tui.backend.access.cluster.options import SessionOptions
+from ko_tui.backend.access.session import open_session
+from ko_tui.backend.model.database_log.changes import changes_since
 from ko_tui.ovn.explain.changes import ObjectChange
 from ko_tui.ovn.explain.traffic import describe_traffic
 from ko_tui.render.history.log import change_line

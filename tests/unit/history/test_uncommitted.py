@@ -9,9 +9,9 @@ from pathlib import Path
 
 import pytest
 
-from ko_tui.backend.database_log.files import LogFile, fetch_log
-from ko_tui.backend.database_log.log import read_database_log
-from ko_tui.backend.operations.restore.member_files import NB_SCHEMA, examine, restorable_data
+from ko_tui.backend.commands.operations.restore.member_files import NB_SCHEMA, examine, restorable_data
+from ko_tui.backend.model.database_log.files import LogFile, fetch_log
+from ko_tui.backend.model.database_log.log import read_database_log
 from ko_tui.cli.entry import main
 from ko_tui.ovn.ovsdb.growing_log import read_start
 from tests.saved import open_model
@@ -56,5 +56,5 @@ def test_history_of_cluster_omits_pending_entry(monkeypatch: pytest.MonkeyPatch)
         _, position = read_start(content, "nb")
         content += record("CLUSTER", {"index": position.index + 1, "data": [None, rows_of(1)]})
         longer = LogFile(saved.pod, len(content), gzip.compress(content))
-        monkeypatch.setattr("ko_tui.backend.database_log.log.fetch_log", lambda *_, **__: longer)
+        monkeypatch.setattr("ko_tui.backend.model.database_log.log.fetch_log", lambda *_, **__: longer)
         assert uuid(0) not in read_database_log(session, "nb").history.at().table("Logical_Switch")

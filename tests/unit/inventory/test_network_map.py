@@ -9,11 +9,11 @@ from typing import Any
 import pytest
 from msgspec.structs import replace
 
-from ko_tui.backend.inventory.map_entry import MapEntry, all_problems
-from ko_tui.backend.inventory.network_map import NetworkMap, network_map
+from ko_tui.backend.access.objects import KubeObject, Metadata
+from ko_tui.backend.access.source import ForbiddenError, Resource
+from ko_tui.backend.commands.inventory.map_entry import MapEntry, all_problems
+from ko_tui.backend.commands.inventory.network_map import NetworkMap, network_map
 from ko_tui.backend.network.ports.binding import GatewayUnbound
-from ko_tui.backend.objects import KubeObject, Metadata
-from ko_tui.backend.source import ForbiddenError, Resource
 from ko_tui.cli.entry import main
 from ko_tui.i18n import set_language
 from ko_tui.render.lines import plain

@@ -4,13 +4,13 @@ from __future__ import annotations
 
 import pytest
 
-from ko_tui.backend.cluster.port_bindings import port_bindings
-from ko_tui.backend.health.connections import check_connections
-from ko_tui.backend.history.past_state import cluster_at
-from ko_tui.backend.inventory.network_facts import NetworkFacts
-from ko_tui.backend.inventory.port_states import port_states, read_states, with_age
-from ko_tui.backend.session import Session
-from ko_tui.backend.status.model import ChassisHealth, Health
+from ko_tui.backend.access.session import Session
+from ko_tui.backend.commands.history.past_state import cluster_at
+from ko_tui.backend.commands.inventory.network_facts import NetworkFacts
+from ko_tui.backend.commands.inventory.port_states import port_states, read_states, with_age
+from ko_tui.backend.commands.status.connection_cache import check_connections
+from ko_tui.backend.commands.status.model import ChassisHealth, Health
+from ko_tui.backend.model.state.port_bindings import port_bindings
 from ko_tui.render.endpoint import state_piece
 from tests.support.model_session import model
 

@@ -9,11 +9,11 @@ import pytest
 from msgspec.structs import replace
 
 from ko_tui import JSON_SCHEMA
-from ko_tui.backend.inventory.owners import read_index
-from ko_tui.backend.inventory.whois import whois
-from ko_tui.backend.objects import KubeObject, Metadata
-from ko_tui.backend.session import Session
-from ko_tui.backend.source import ForbiddenError, Resource
+from ko_tui.backend.access.objects import KubeObject, Metadata
+from ko_tui.backend.access.session import Session
+from ko_tui.backend.access.source import ForbiddenError, Resource
+from ko_tui.backend.commands.inventory.owners import read_index
+from ko_tui.backend.commands.inventory.whois import whois
 from ko_tui.cli.entry import main
 from ko_tui.render.lines import plain
 from ko_tui.render.whois import whois_lines

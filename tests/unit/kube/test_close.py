@@ -10,9 +10,9 @@ from pathlib import Path
 
 import pytest
 
-from ko_tui.backend.kube.api_client import ApiClient
-from ko_tui.backend.kube.credentials import Credentials
-from ko_tui.backend.kube.kubeconfig import ConfigEntry, ContextConfig
+from ko_tui.backend.access.kube.api_client import ApiClient
+from ko_tui.backend.access.kube.credentials import Credentials
+from ko_tui.backend.access.kube.kubeconfig import ConfigEntry, ContextConfig
 
 
 @pytest.fixture

@@ -9,10 +9,10 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from ko_tui.backend.kube import websocket
-from ko_tui.backend.kube.exec_errors import exit_code, handshake_error
-from ko_tui.backend.kube.websocket import BadFrameError, FrameEvent, FrameReader
-from ko_tui.backend.source import (
+from ko_tui.backend.access.kube import websocket
+from ko_tui.backend.access.kube.exec_errors import exit_code, handshake_error
+from ko_tui.backend.access.kube.websocket import BadFrameError, FrameEvent, FrameReader
+from ko_tui.backend.access.source import (
     ContainerNotFoundError,
     ExecError,
     PodUnreachableError,

@@ -9,9 +9,9 @@ from typing import Any
 import pytest
 import yaml
 
-from ko_tui.backend.kube.client import open_live
-from ko_tui.backend.kube.kubeconfig import Impersonation, KubeconfigError, in_cluster, load_kubeconfig
-from ko_tui.backend.source import ApiUnavailableError
+from ko_tui.backend.access.kube.client import open_live
+from ko_tui.backend.access.kube.kubeconfig import Impersonation, KubeconfigError, in_cluster, load_kubeconfig
+from ko_tui.backend.access.source import ApiUnavailableError
 
 
 def config(name: str, *, server: str = "https://127.0.0.1:6443", **user: Any) -> dict[str, Any]:
@@ -167,7 +167,7 @@ def test_a_proxy_of_an_unknown_kind_is_a_clear_error(tmp_path: Path) -> None:
     content = config("a")
     content["clusters"][0]["cluster"]["proxy-url"] = "ftp://user:secret@127.0.0.1:1"
     source = open_live(str(write(tmp_path / "c", content)), environment={})
-    from ko_tui.backend.source import PODS
+    from ko_tui.backend.access.source import PODS
 
     with pytest.raises(ApiUnavailableError, match="Unsupported proxy type") as caught:
         source.list(PODS)

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import pytest
 
-from ko_tui.backend.kube.decoding import decode, object_decoder
-from ko_tui.backend.source import PODS, VPCS, ApiUnavailableError
+from ko_tui.backend.access.kube.decoding import decode, object_decoder
+from ko_tui.backend.access.source import PODS, VPCS, ApiUnavailableError
 
 
 @pytest.mark.parametrize("kind", [PODS, VPCS])

@@ -7,7 +7,7 @@ from typing import Any
 
 import pytest
 
-from ko_tui.backend.kube.throttle import Throttle, retry_delay
+from ko_tui.backend.access.kube.throttle import Throttle, retry_delay
 
 
 def response(status: int = 429, retry_after: str = "1") -> Any:
@@ -18,7 +18,7 @@ def response(status: int = 429, retry_after: str = "1") -> Any:
 def clock(monkeypatch: pytest.MonkeyPatch) -> list[float]:
     """The time of the throttle, which passes only when a test changes it."""
     seconds = [0.0]
-    monkeypatch.setattr("ko_tui.backend.kube.throttle.now", lambda: seconds[0])
+    monkeypatch.setattr("ko_tui.backend.access.kube.throttle.now", lambda: seconds[0])
     return seconds
 
 

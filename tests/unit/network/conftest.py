@@ -6,7 +6,7 @@ from collections.abc import Iterator
 
 import pytest
 
-from ko_tui.backend.snapshot.source import demo_path
+from ko_tui.backend.access.snapshot.source import demo_path
 from tests.changed_rows import ChangedCluster
 
 

@@ -2,13 +2,13 @@
 
 from __future__ import annotations
 
-from ko_tui.backend.cluster.question import question
+from ko_tui.backend.access.cluster.question import question
 from ko_tui.backend.model.checks import CheckResult, check_subjects
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.problem import Problem
 from ko_tui.backend.network.ports.subject import Nic
-from ko_tui.backend.trace.request import parse_line
-from ko_tui.backend.trace.whole import trace_request
+from ko_tui.backend.paths.trace.request import parse_line
+from ko_tui.backend.paths.trace.whole import trace_request
 from ko_tui.ovn.verdict import Verdict
 from tests.changed_rows import ChangedCluster
 from tests.support.examples.nodes import NODE

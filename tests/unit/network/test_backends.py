@@ -6,9 +6,9 @@ from typing import Any
 
 import pytest
 
+from ko_tui.backend.access.objects import KubeObject, Metadata
 from ko_tui.backend.model.unread import UnreadError
 from ko_tui.backend.network.services.backends import Backend, backends_in, proxy_backends
-from ko_tui.backend.objects import KubeObject, Metadata
 
 DRAINING = {"addresses": ["10.0.0.3"], "conditions": {"ready": False, "serving": True, "terminating": True}}
 

@@ -7,11 +7,11 @@ from typing import Any
 import pytest
 from msgspec.structs import replace
 
-from ko_tui.backend.inventory.port_states import port_states, read_facts
+from ko_tui.backend.access.source import ForbiddenError
+from ko_tui.backend.commands.inventory.port_states import port_states, read_facts
 from ko_tui.backend.model.budget import MAX_POD_EXECS, MAX_UNREADY, choose_pods
 from ko_tui.backend.network.ports import inside
 from ko_tui.backend.network.ports.subject import Nic
-from ko_tui.backend.source import ForbiddenError
 from ko_tui.errors import ClusterError
 from tests.changed_rows import ChangedCluster
 from tests.support.examples.nodes import NODE

@@ -7,10 +7,12 @@ from collections.abc import Sequence
 
 import pytest
 
-from ko_tui.backend.finding import Severity
-from ko_tui.backend.follow.prediction import predict_drop
-from ko_tui.backend.inventory.port_states import read_states
+from ko_tui.backend.access.source import Cancel, ExecResult, ExecTimeoutError, ForbiddenError
+from ko_tui.backend.commands.follow.prediction import predict_drop
+from ko_tui.backend.commands.inventory.port_states import read_states
+from ko_tui.backend.commands.status.collect import collect_health
 from ko_tui.backend.model.checks import check_all
+from ko_tui.backend.model.finding import Severity
 from ko_tui.backend.model.findings import finding_of
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.nodes import all_node_names
@@ -18,11 +20,9 @@ from ko_tui.backend.model.problem import Problem, Subject
 from ko_tui.backend.network.nodes import conditions, daemons, devices, registration, tunnels
 from ko_tui.backend.network.nodes.logs import NodeLogs, check_logs
 from ko_tui.backend.network.ports import binding, rows
-from ko_tui.backend.reach.reachability import reach
-from ko_tui.backend.source import Cancel, ExecResult, ExecTimeoutError, ForbiddenError
-from ko_tui.backend.status.collect import collect_health
-from ko_tui.backend.trace.request import parse_line, parse_words
-from ko_tui.backend.trace.whole import trace_request
+from ko_tui.backend.paths.reach.reachability import reach
+from ko_tui.backend.paths.trace.request import parse_line, parse_words
+from ko_tui.backend.paths.trace.whole import trace_request
 from ko_tui.ovn.verdict import Verdict
 from tests.changed_rows import ChangedCluster
 from tests.support.examples.nodes import NODE, log_errors

@@ -6,13 +6,13 @@ from typing import Any
 
 import pytest
 
+from ko_tui.backend.access.objects import KubeObject, Metadata
 from ko_tui.backend.model.unread import UnreadError
 from ko_tui.backend.network.policies.admin_policies import is_predictable
 from ko_tui.backend.network.policies.explanations import denying_rule
 from ko_tui.backend.network.policies.peers import Peer
 from ko_tui.backend.network.policies.policy import Action
 from ko_tui.backend.network.policies.summary import summarize_rules
-from ko_tui.backend.objects import KubeObject, Metadata
 from tests.support.policies import cluster_policy, network_policy, security_group
 
 EDGE = {"nodes": {"matchLabels": {"role": "edge"}}}

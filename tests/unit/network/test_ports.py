@@ -4,18 +4,18 @@ from __future__ import annotations
 
 import pytest
 
-from ko_tui.backend.finding import Severity
+from ko_tui.backend.commands.status.collect import collect_health
 from ko_tui.backend.model.budget import Budget
 from ko_tui.backend.model.checks import check_subjects
+from ko_tui.backend.model.finding import Severity
 from ko_tui.backend.model.findings import brief_finding, finding_of
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.problem import Problem
 from ko_tui.backend.network.nodes import daemons
 from ko_tui.backend.network.ports import binding, interface, migration, rows
-from ko_tui.backend.reach.reachability import reach
-from ko_tui.backend.status.collect import collect_health
-from ko_tui.backend.trace.request import parse_line, parse_words
-from ko_tui.backend.trace.whole import trace_request
+from ko_tui.backend.paths.reach.reachability import reach
+from ko_tui.backend.paths.trace.request import parse_line, parse_words
+from ko_tui.backend.paths.trace.whole import trace_request
 from ko_tui.ovn.verdict import Verdict
 from tests.changed_rows import ChangedCluster
 from tests.support.examples.nodes import NODE

@@ -8,22 +8,22 @@ from typing import Any
 
 import pytest
 
-from ko_tui.backend.cluster.connection import Cluster
-from ko_tui.backend.cluster.question import question
-from ko_tui.backend.finding import Finding
-from ko_tui.backend.health.query import Status
-from ko_tui.backend.inventory.pods import Pods
-from ko_tui.backend.inventory.why import Why
+from ko_tui.backend.access.cluster.connection import Cluster
+from ko_tui.backend.access.cluster.question import question
+from ko_tui.backend.access.source import ExecTimeoutError
+from ko_tui.backend.commands.inventory.pods import Pods
+from ko_tui.backend.commands.inventory.why import Why
+from ko_tui.backend.commands.status.query import Status
+from ko_tui.backend.commands.trace.query import TraceQuery
 from ko_tui.backend.model.checks import CheckResult, check_all, check_subjects
+from ko_tui.backend.model.finding import Finding
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.object_subject import ObjectAudit, ObjectSubject
 from ko_tui.backend.model.problem import Problem, Subject
 from ko_tui.backend.model.row_subjects import RowBatch
 from ko_tui.backend.network.difference import Difference
-from ko_tui.backend.reach.reachability import reach
-from ko_tui.backend.source import ExecTimeoutError
-from ko_tui.backend.trace.query import TraceQuery
-from ko_tui.backend.trace.request import parse_words
+from ko_tui.backend.paths.reach.reachability import reach
+from ko_tui.backend.paths.trace.request import parse_words
 from tests.changed_rows import ChangedCluster
 from tests.saved import uncached
 from tests.support.problem_examples import Example, all_examples, subclasses_in_network

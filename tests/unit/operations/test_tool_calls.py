@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from ko_tui.backend.cluster.tool_calls import prepare_call
+from ko_tui.backend.access.cluster.tool_calls import prepare_call
 from ko_tui.cli.entry import main
 from ko_tui.errors import PolicyRefusal, UsageError
 

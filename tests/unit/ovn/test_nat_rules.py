@@ -8,11 +8,11 @@ from typing import Any
 
 import pytest
 
-from ko_tui.backend.cluster.cache import TtlCache
-from ko_tui.backend.cluster.runner import CommandRun
+from ko_tui.backend.access.cluster.cache import TtlCache
+from ko_tui.backend.access.cluster.runner import CommandRun
+from ko_tui.backend.access.objects import KubeObject, Metadata
+from ko_tui.backend.access.source import PodRef, ProgramStartError
 from ko_tui.backend.network.gateways.pods import read_nat_rules
-from ko_tui.backend.objects import KubeObject, Metadata
-from ko_tui.backend.source import PodRef, ProgramStartError
 from ko_tui.ovn.output.nat_rules import NatPacket, read_rules, read_shared_rules, translating_rule
 from ko_tui.ovn.packet import split_port
 

@@ -7,11 +7,11 @@ from pathlib import Path
 
 import pytest
 
-from ko_tui.backend.cluster.lookup import find_destination
-from ko_tui.backend.cluster.northd import vlan_setting
-from ko_tui.backend.drops.node_counters import has_dropped
+from ko_tui.backend.access.session import Session
+from ko_tui.backend.commands.drops.node_counters import has_dropped
+from ko_tui.backend.model.names.lookup import find_destination
+from ko_tui.backend.model.state.northd import vlan_setting
 from ko_tui.backend.network.services import health_checks
-from ko_tui.backend.session import Session
 from ko_tui.ovn.output.dump_flows import parse_line
 from ko_tui.ovn.ovsdb.file import loads
 from ko_tui.ovn.simulate.options import SimulationOptions

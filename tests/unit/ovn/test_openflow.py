@@ -12,8 +12,8 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from ko_tui.backend.flows.openflow import NodeFlows
-from ko_tui.backend.flows.openflow_tables import stage_of
+from ko_tui.backend.model.flows.openflow import NodeFlows
+from ko_tui.backend.model.flows.openflow_tables import stage_of
 from ko_tui.ovn.explain.openflow import explain_openflow
 from ko_tui.ovn.explain.openflow_release import (
     guess_release,

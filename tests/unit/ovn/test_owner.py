@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import pytest
 
-from ko_tui.backend.cluster.endpoints import Endpoint
-from ko_tui.backend.cluster.trace_names import trace_names
+from ko_tui.backend.access.cluster.endpoints import Endpoint
+from ko_tui.backend.model.names.trace_names import trace_names
 from ko_tui.ovn.explain.northbound import HINT_TABLES
 from ko_tui.ovn.explain.objects import (
     acl_name_object,

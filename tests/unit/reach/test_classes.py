@@ -4,10 +4,10 @@ from __future__ import annotations
 
 from contextlib import closing
 
-from ko_tui.backend.cluster.options import SessionOptions
-from ko_tui.backend.reach.classes import port_addresses
-from ko_tui.backend.session import open_session
-from ko_tui.backend.trace.simulator_cache import load_simulator
+from ko_tui.backend.access.cluster.options import SessionOptions
+from ko_tui.backend.access.session import open_session
+from ko_tui.backend.paths.reach.classes import port_addresses
+from ko_tui.backend.paths.trace.simulator_cache import load_simulator
 from ko_tui.ovn.simulate.equivalence import EquivalenceClasses
 
 

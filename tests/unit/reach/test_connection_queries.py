@@ -7,14 +7,14 @@ from typing import Any
 
 import pytest
 
-from ko_tui.backend.finding import Severity
-from ko_tui.backend.query import to_json
-from ko_tui.backend.reach.baseline import make_baseline
-from ko_tui.backend.reach.check_query import Check
-from ko_tui.backend.reach.reach_query import ReachQuery
-from ko_tui.backend.session import Session
-from ko_tui.backend.source import NETWORK_POLICIES, Cancel, ForbiddenError, Resource
-from ko_tui.backend.what_if.what_if_query import WhatIf
+from ko_tui.backend.access.session import Session
+from ko_tui.backend.access.source import NETWORK_POLICIES, Cancel, ForbiddenError, Resource
+from ko_tui.backend.commands.query import to_json
+from ko_tui.backend.commands.reach.check_query import Check
+from ko_tui.backend.commands.reach.reach_query import ReachQuery
+from ko_tui.backend.commands.what_if.what_if_query import WhatIf
+from ko_tui.backend.model.finding import Severity
+from ko_tui.backend.paths.reach.baseline import make_baseline
 from ko_tui.errors import UsageError
 from tests.saved import open_model
 

@@ -11,15 +11,15 @@ from pathlib import Path
 
 import pytest
 
-from ko_tui.backend.cluster.endpoints import Endpoint
-from ko_tui.backend.reach import connectivity
-from ko_tui.backend.reach.baseline import Baseline, summarize
-from ko_tui.backend.reach.connectivity import ConnectivityResult, WatchedTests, check_connectivity
-from ko_tui.backend.reach.connectivity_file import InvalidTestsError, parse_destination, parse_tests
-from ko_tui.backend.reach.reachability import reach
-from ko_tui.backend.reach.selection import EndpointSelector
-from ko_tui.backend.session import Session
-from ko_tui.backend.trace.request import parse_words
+from ko_tui.backend.access.cluster.endpoints import Endpoint
+from ko_tui.backend.access.session import Session
+from ko_tui.backend.paths.reach import connectivity
+from ko_tui.backend.paths.reach.baseline import Baseline, summarize
+from ko_tui.backend.paths.reach.connectivity import ConnectivityResult, WatchedTests, check_connectivity
+from ko_tui.backend.paths.reach.connectivity_file import InvalidTestsError, parse_destination, parse_tests
+from ko_tui.backend.paths.reach.reachability import reach
+from ko_tui.backend.paths.reach.selection import EndpointSelector
+from ko_tui.backend.paths.trace.request import parse_words
 from ko_tui.cli.entry import main
 from ko_tui.errors import KoError
 from ko_tui.render.connectivity import failure_sentences
@@ -255,7 +255,7 @@ def test_a_file_that_cannot_be_written_whole_stays_as_it_was(
     file.chmod(0o640)
     words = [ON_MODEL, "test", str(file), "--write", "--force"]
     monkeypatch.setattr(
-        "ko_tui.backend.reach.check_query.make_baseline", lambda *_, **__: Baseline((), (), {}, {})
+        "ko_tui.backend.commands.reach.check_query.make_baseline", lambda *_, **__: Baseline((), (), {}, {})
     )
     limits = resource.getrlimit(resource.RLIMIT_FSIZE)
     resource.setrlimit(resource.RLIMIT_FSIZE, (10, limits[1]))  # as a disk that has room for 10 bytes

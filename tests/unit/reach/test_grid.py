@@ -7,9 +7,9 @@ from contextlib import closing
 
 import pytest
 
-from ko_tui.backend.query import to_json
-from ko_tui.backend.reach.grid import GridColumn, grid_targets, group_names, reach_grid, summarize_grid
-from ko_tui.backend.source import Cancel
+from ko_tui.backend.access.source import Cancel
+from ko_tui.backend.commands.query import to_json
+from ko_tui.backend.paths.reach.grid import GridColumn, grid_targets, group_names, reach_grid, summarize_grid
 from ko_tui.cli.entry import main
 from ko_tui.render.grid import cell_piece, grid_csv, grid_lines
 from ko_tui.render.lines import plain

@@ -9,28 +9,28 @@ from typing import Any
 
 import pytest
 
-from ko_tui.backend.cluster.lookup import NotTraceableError
-from ko_tui.backend.cluster.options import SessionOptions
-from ko_tui.backend.cluster.port_bindings import port_bindings
-from ko_tui.backend.cluster.replica import Replica
-from ko_tui.backend.finding import Severity
-from ko_tui.backend.inventory import port_states
-from ko_tui.backend.inventory.pods import Pods
-from ko_tui.backend.inventory.whois import Whois
-from ko_tui.backend.inventory.why import Why
+from ko_tui.backend.access.cluster.options import SessionOptions
+from ko_tui.backend.access.replicas.replica import Replica
+from ko_tui.backend.access.session import Session, open_session
+from ko_tui.backend.access.snapshot.archive import FORMAT, SnapshotManifest, write_archive
+from ko_tui.backend.access.source import Cancel, RequestCancelledError
+from ko_tui.backend.commands.inventory import port_states
+from ko_tui.backend.commands.inventory.pods import Pods
+from ko_tui.backend.commands.inventory.whois import Whois
+from ko_tui.backend.commands.inventory.why import Why
+from ko_tui.backend.commands.query import Query, Result
+from ko_tui.backend.commands.reach.check_query import Check
+from ko_tui.backend.commands.reach.reach_query import ReachQuery
+from ko_tui.backend.commands.snapshot.save import _Saver
+from ko_tui.backend.commands.trace.query import TraceQuery
 from ko_tui.backend.model import checks
 from ko_tui.backend.model.doubts import doubts
+from ko_tui.backend.model.finding import Severity
+from ko_tui.backend.model.names.lookup import NotTraceableError
 from ko_tui.backend.model.node_limit import NodeLimit
-from ko_tui.backend.query import Query, Result
-from ko_tui.backend.reach import baseline, reachability
-from ko_tui.backend.reach.check_query import Check
-from ko_tui.backend.reach.connectivity import watched_results
-from ko_tui.backend.reach.reach_query import ReachQuery
-from ko_tui.backend.session import Session, open_session
-from ko_tui.backend.snapshot.archive import FORMAT, SnapshotManifest, write_archive
-from ko_tui.backend.snapshot.save import _Saver
-from ko_tui.backend.source import Cancel, RequestCancelledError
-from ko_tui.backend.trace.query import TraceQuery
+from ko_tui.backend.model.state.port_bindings import port_bindings
+from ko_tui.backend.paths.reach import baseline, reachability
+from ko_tui.backend.paths.reach.connectivity import watched_results
 from ko_tui.errors import ClusterError
 from ko_tui.render.grid import cell_piece
 from ko_tui.render.status.problems import network_tests_finding

@@ -7,16 +7,16 @@ from collections.abc import Iterator
 
 import pytest
 
-from ko_tui.backend.cluster.endpoints import Endpoint
+from ko_tui.backend.access.cluster.endpoints import Endpoint
+from ko_tui.backend.access.session import Session
+from ko_tui.backend.access.source import PODS, Cancel
 from ko_tui.backend.network.gateways import pods as nat_gateway
-from ko_tui.backend.reach import reachability as tracing
-from ko_tui.backend.reach.reachability import reach
-from ko_tui.backend.reach.result import Reach, as_seen_from
-from ko_tui.backend.session import Session
-from ko_tui.backend.source import PODS, Cancel
-from ko_tui.backend.trace import gateway
-from ko_tui.backend.trace.request import parse_words
-from ko_tui.backend.trace.whole import trace_request
+from ko_tui.backend.paths.reach import reachability as tracing
+from ko_tui.backend.paths.reach.reachability import reach
+from ko_tui.backend.paths.reach.result import Reach, as_seen_from
+from ko_tui.backend.paths.trace import gateway
+from ko_tui.backend.paths.trace.request import parse_words
+from ko_tui.backend.paths.trace.whole import trace_request
 from ko_tui.cli.entry import main
 from ko_tui.errors import UsageError
 from ko_tui.i18n import tr

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from ko_tui.backend.trace.request import parse_line
+from ko_tui.backend.paths.trace.request import parse_line
 from ko_tui.cli.command_parser import CommandParser
 from ko_tui.errors import UsageError
 from ko_tui.queries import QUERIES

@@ -11,8 +11,8 @@ from random import Random
 
 import pytest
 
-from ko_tui.backend.snapshot.redaction.databases import redact_database, without_comments
-from ko_tui.backend.snapshot.redaction.text import TextRedactor
+from ko_tui.backend.commands.snapshot.redaction.databases import redact_database, without_comments
+from ko_tui.backend.commands.snapshot.redaction.text import TextRedactor
 from ko_tui.ovn.explain.changes import find_changes
 from tests.support.history import history, recorded, rewritten
 

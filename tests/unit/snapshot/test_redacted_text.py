@@ -12,12 +12,12 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 import ko_tui.backend
-from ko_tui.backend.kinds.base import Part
+from ko_tui.backend.access.kinds.base import Part
+from ko_tui.backend.commands.snapshot.redaction.objects import redact_object
+from ko_tui.backend.commands.snapshot.redaction.outputs import line_redactor
+from ko_tui.backend.commands.snapshot.redaction.text import TextRedactor
+from ko_tui.backend.commands.snapshot.redaction.vocabulary import public_list
 from ko_tui.backend.network.control_plane.failed_pods import POD_EVENT_REASONS
-from ko_tui.backend.snapshot.redaction.objects import redact_object
-from ko_tui.backend.snapshot.redaction.outputs import line_redactor
-from ko_tui.backend.snapshot.redaction.text import TextRedactor
-from ko_tui.backend.snapshot.redaction.vocabulary import public_list
 from ko_tui.ovn.row_names import PolicyNames, gateway_group
 
 LIVE_ONLY = ("kube", "restore")  # packages that never read a snapshot

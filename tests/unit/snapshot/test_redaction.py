@@ -15,7 +15,7 @@ import msgspec
 import pytest
 from msgspec.structs import replace
 
-from ko_tui.backend.snapshot.archive import (
+from ko_tui.backend.access.snapshot.archive import (
     FORMAT,
     Archive,
     SavedObjects,
@@ -23,8 +23,8 @@ from ko_tui.backend.snapshot.archive import (
     SnapshotManifest,
     write_archive,
 )
-from ko_tui.backend.snapshot.save import SAVED_KINDS
-from ko_tui.backend.snapshot.source import open_snapshot
+from ko_tui.backend.access.snapshot.source import open_snapshot
+from ko_tui.backend.commands.snapshot.save import SAVED_KINDS
 from ko_tui.cli.entry import main
 from ko_tui.ovn.ovsdb.file import DEMO
 from ko_tui.ovn.ovsdb.records import records

@@ -5,13 +5,13 @@ from __future__ import annotations
 import msgspec
 import pytest
 
-from ko_tui.backend.cluster.kinds import LAST_APPLIED
-from ko_tui.backend.kinds.nat_gateways import VpcNatGateway
-from ko_tui.backend.kinds.pods import Pod
+from ko_tui.backend.access.kinds.nat_gateways import VpcNatGateway
+from ko_tui.backend.access.kinds.pods import Pod
+from ko_tui.backend.access.objects import KubeObject, Metadata
+from ko_tui.backend.commands.snapshot.save import _Saver, _to_save
+from ko_tui.backend.model.names.kinds import LAST_APPLIED
 from ko_tui.backend.network.control_plane.failed_pods import POD_EVENT_REASONS
 from ko_tui.backend.network.subnets.manifests import applied_subnets
-from ko_tui.backend.objects import KubeObject, Metadata
-from ko_tui.backend.snapshot.save import _Saver, _to_save
 from tests.changed_model import changed_model
 
 MESSAGE = "failed hunter2"

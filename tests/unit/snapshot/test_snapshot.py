@@ -12,12 +12,12 @@ from typing import Any
 import msgspec
 import pytest
 
-from ko_tui.backend.cluster.daemon_logs import read_daemon_logs
-from ko_tui.backend.operations.backup import backup
-from ko_tui.backend.session import Session
-from ko_tui.backend.snapshot.archive import FORMAT, Archive, SnapshotError, write_archive
-from ko_tui.backend.snapshot.source import SnapshotSource, open_snapshot
-from ko_tui.backend.source import PODS, SERVICES, NotInSnapshotError
+from ko_tui.backend.access.session import Session
+from ko_tui.backend.access.snapshot.archive import FORMAT, Archive, SnapshotError, write_archive
+from ko_tui.backend.access.snapshot.source import SnapshotSource, open_snapshot
+from ko_tui.backend.access.source import PODS, SERVICES, NotInSnapshotError
+from ko_tui.backend.commands.operations.backup import backup
+from ko_tui.backend.model.state.daemon_logs import read_daemon_logs
 from ko_tui.cli.entry import main
 from ko_tui.errors import KoError, UsageError
 from tests.saved import MODEL_FILE, ON_MODEL

@@ -8,14 +8,14 @@ from uuid import uuid4
 
 import pytest
 
-from ko_tui.backend.cluster.options import SessionOptions
-from ko_tui.backend.cluster.port_bindings import port_bindings
-from ko_tui.backend.kinds.subnets import Subnet
+from ko_tui.backend.access.cluster.options import SessionOptions
+from ko_tui.backend.access.kinds.subnets import Subnet
+from ko_tui.backend.access.session import Session, open_session
 from ko_tui.backend.model.checks import check_subjects
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.object_subject import ObjectAudit
+from ko_tui.backend.model.state.port_bindings import port_bindings
 from ko_tui.backend.network.services.health_check_sources import GatewayInHealthCheck
-from ko_tui.backend.session import Session, open_session
 from tests.changed_rows import REAL_FILE
 from tests.saved import uncached
 

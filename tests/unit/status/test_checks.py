@@ -10,8 +10,8 @@ from string import Formatter
 
 import pytest
 
-from ko_tui.backend.finding import Finding, Report, Severity, definition_of, make_finding
-from ko_tui.backend.report_result import report_result
+from ko_tui.backend.commands.report_result import report_result
+from ko_tui.backend.model.finding import Finding, Report, Severity, definition_of, make_finding
 from ko_tui.catalog import read_texts, texts_by_key
 from ko_tui.i18n import tr
 from ko_tui.render.lines import plain

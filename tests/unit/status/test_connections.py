@@ -7,28 +7,28 @@ from typing import Any
 import pytest
 from msgspec.structs import replace
 
-from ko_tui.backend.cluster.clock import cluster_now
-from ko_tui.backend.cluster.controller import controller_release
-from ko_tui.backend.cluster.port_bindings import port_bindings
-from ko_tui.backend.finding import Finding, Severity, caused_by, causes_first, is_consequence
-from ko_tui.backend.health import connections as traced
-from ko_tui.backend.health.consequences import Roots, connection_findings, without_false_intent
-from ko_tui.backend.health.query import Status
-from ko_tui.backend.inventory.network_facts import NetworkFacts
-from ko_tui.backend.inventory.port_states import _state_without_faults, read_states
-from ko_tui.backend.inventory.why import Why
-from ko_tui.backend.kinds.services import Service
+from ko_tui.backend.access.kinds.services import Service
+from ko_tui.backend.access.source import ENDPOINT_SLICES
+from ko_tui.backend.commands.inventory.network_facts import NetworkFacts
+from ko_tui.backend.commands.inventory.port_states import _state_without_faults, read_states
+from ko_tui.backend.commands.inventory.why import Why
+from ko_tui.backend.commands.status import connection_cache as traced
+from ko_tui.backend.commands.status.connections import FailedPodConnection, PodConnections, TargetCheck
+from ko_tui.backend.commands.status.consequences import Roots, connection_findings, without_false_intent
+from ko_tui.backend.commands.status.model import Health
+from ko_tui.backend.commands.status.query import Status
 from ko_tui.backend.model.checks import CheckResult, check_subjects
+from ko_tui.backend.model.finding import Finding, Severity, caused_by, causes_first, is_consequence
 from ko_tui.backend.model.findings import cluster_findings
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.object_subject import ObjectAudit
 from ko_tui.backend.model.row_subjects import row_subject
+from ko_tui.backend.model.state.clock import cluster_now
+from ko_tui.backend.model.state.controller import controller_release
+from ko_tui.backend.model.state.port_bindings import port_bindings
 from ko_tui.backend.model.unread import UnreadError
 from ko_tui.backend.network.control_plane.summary import ControlPlane
 from ko_tui.backend.network.services.lost_endpoints import LostEndpoints
-from ko_tui.backend.source import ENDPOINT_SLICES
-from ko_tui.backend.status.connections import FailedPodConnection, PodConnections, TargetCheck
-from ko_tui.backend.status.model import Health
 from ko_tui.ovn.object_ref import ObjectRef
 from ko_tui.util.escaping import utc_time
 from tests.changed_model import NO_NODE, changed_model

@@ -6,8 +6,8 @@ import json
 
 import pytest
 
+from ko_tui.backend.commands.operations import database_query
 from ko_tui.backend.network.control_plane import central
-from ko_tui.backend.status import database_query
 from ko_tui.cli.entry import main
 from tests.saved import ON_MODEL
 from tests.support.raft_states import recorded_members

@@ -7,10 +7,10 @@ from typing import Any
 
 import pytest
 
-from ko_tui.backend.finding import Severity
-from ko_tui.backend.health import probes
-from ko_tui.backend.objects import KubeObject, Metadata
-from ko_tui.backend.source import Cancel
+from ko_tui.backend.access.objects import KubeObject, Metadata
+from ko_tui.backend.access.source import Cancel
+from ko_tui.backend.commands.diagnose import probes
+from ko_tui.backend.model.finding import Severity
 
 
 def test_a_daemonset_without_pods_is_a_failed_check(monkeypatch: pytest.MonkeyPatch) -> None:

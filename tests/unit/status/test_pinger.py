@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from ko_tui.backend.status.pinger import parse_pinger_output
+from ko_tui.backend.commands.diagnose.pinger import parse_pinger_output
 
 PRINTED = """\
 I1223 00:51:02.104520      12 ping.go:66] start to check apiserver connectivity

@@ -7,15 +7,15 @@ import json
 import pytest
 from msgspec.structs import replace
 
-from ko_tui.backend.cluster.lookup import find_endpoint
-from ko_tui.backend.finding import PASSED
-from ko_tui.backend.inventory.why import explain_network
-from ko_tui.backend.kinds.events import Event
+from ko_tui.backend.access.kinds.events import Event
+from ko_tui.backend.access.objects import KubeObject
+from ko_tui.backend.commands.inventory.pod_network import _with_advice_of_error, pod_network
+from ko_tui.backend.commands.inventory.why import explain_network
+from ko_tui.backend.model.finding import PASSED
 from ko_tui.backend.model.findings import finding_of
+from ko_tui.backend.model.names.lookup import find_endpoint
 from ko_tui.backend.network.ports.binding import NeverPlugged
 from ko_tui.backend.network.ports.subject import Port
-from ko_tui.backend.objects import KubeObject
-from ko_tui.backend.status.pod_network import _with_advice_of_error, pod_network
 from ko_tui.cli.entry import main
 from ko_tui.ovn.explain.state.outputs import explain_state
 from tests.changed_model import NO_NODE, Change, changed_model

@@ -8,18 +8,18 @@ from functools import partial
 
 import pytest
 
-from ko_tui.backend.cluster.lookup import find_destination
-from ko_tui.backend.cluster.options import SessionOptions
-from ko_tui.backend.finding import PASSED, Severity
-from ko_tui.backend.health.connections import check_connections
-from ko_tui.backend.inventory.network_facts import NetworkFacts
-from ko_tui.backend.inventory.port_states import read_ports
-from ko_tui.backend.kinds.pods import Pod
-from ko_tui.backend.session import Session, open_session
-from ko_tui.backend.source import PODS as POD_RESOURCE
-from ko_tui.backend.status.pod_messages import failed_attempt
-from ko_tui.backend.status.pod_network import pod_network
-from ko_tui.backend.status.pod_requests import find_refusal
+from ko_tui.backend.access.cluster.options import SessionOptions
+from ko_tui.backend.access.kinds.pods import Pod
+from ko_tui.backend.access.session import Session, open_session
+from ko_tui.backend.access.source import PODS as POD_RESOURCE
+from ko_tui.backend.commands.inventory.network_facts import NetworkFacts
+from ko_tui.backend.commands.inventory.pod_network import pod_network
+from ko_tui.backend.commands.inventory.pod_requests import find_refusal
+from ko_tui.backend.commands.inventory.port_states import read_ports
+from ko_tui.backend.commands.status.connection_cache import check_connections
+from ko_tui.backend.model.finding import PASSED, Severity
+from ko_tui.backend.model.names.lookup import find_destination
+from ko_tui.backend.model.state.pod_messages import failed_attempt
 from tests.causes.files import RECORD, SNAPSHOT
 from tests.causes.pods import PODS, RefusedPod
 from tests.recordings import read_records
@@ -59,7 +59,7 @@ def test_a_requested_address_is_not_shown_as_assigned(session: Session) -> None:
 def test_pods_beyond_the_limit_are_marked_as_not_looked_up(
     session: Session, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr("ko_tui.backend.inventory.port_states.MAX_EXPLAINED", 1)
+    monkeypatch.setattr("ko_tui.backend.commands.inventory.port_states.MAX_EXPLAINED", 1)
     *_, states = read_ports(session, NetworkFacts())
     keys = [states[case.path].key for case in PODS]
     assert keys.count("network.unexplained") >= len(PODS) - 1

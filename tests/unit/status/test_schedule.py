@@ -6,8 +6,8 @@ from collections.abc import Hashable
 
 import pytest
 
-from ko_tui.backend.status import schedule
-from ko_tui.backend.status.schedule import MAX_NODES, MAX_SUSPECTS, NODE_COMMANDS, Schedule
+from ko_tui.backend.commands.status import schedule
+from ko_tui.backend.commands.status.schedule import MAX_NODES, MAX_SUSPECTS, NODE_COMMANDS, Schedule
 
 CENTRAL = {"nb": 6, "sb": 6, "northd": 3, "size": 1}
 TICK = 10.0

@@ -8,17 +8,20 @@ from typing import Any
 import pytest
 from rich.cells import cell_len
 
-from ko_tui.backend.cluster.cache import Cached
-from ko_tui.backend.cluster.endpoints import Endpoint
-from ko_tui.backend.cluster.members import RaftMember
-from ko_tui.backend.finding import Finding, Severity
-from ko_tui.backend.health.consequences import Roots, connection_findings
-from ko_tui.backend.health.overview import Overview, RecentChanges
-from ko_tui.backend.kinds.services import Service
+from ko_tui.backend.access.cluster.cache import Cached
+from ko_tui.backend.access.cluster.endpoints import Endpoint
+from ko_tui.backend.access.kinds.services import Service
+from ko_tui.backend.commands.status.connections import FailedPodConnection, PodConnections, TargetCheck
+from ko_tui.backend.commands.status.consequences import Roots, connection_findings
+from ko_tui.backend.commands.status.model import ChassisHealth, Health
+from ko_tui.backend.commands.status.overview import Overview, RecentChanges
+from ko_tui.backend.commands.status.timeline import extend_timeline
 from ko_tui.backend.model.checks import CheckResult
+from ko_tui.backend.model.finding import Finding, Severity
 from ko_tui.backend.model.findings import finding_of
 from ko_tui.backend.model.object_subject import ObjectAudit
 from ko_tui.backend.model.row_subjects import row_subject
+from ko_tui.backend.model.state.members import RaftMember
 from ko_tui.backend.network.control_plane.central import NorthdHealth
 from ko_tui.backend.network.control_plane.summary import ControlPlane
 from ko_tui.backend.network.control_plane.workloads import ComponentHealth
@@ -27,9 +30,6 @@ from ko_tui.backend.network.ports.row_differences import WrongPortSecurity
 from ko_tui.backend.network.services.endpoints import NoEndpoints
 from ko_tui.backend.network.services.rows import ServiceRows
 from ko_tui.backend.network.subnets.rows.differences import SubnetBalancers
-from ko_tui.backend.status.connections import FailedPodConnection, PodConnections, TargetCheck
-from ko_tui.backend.status.model import ChassisHealth, Health
-from ko_tui.backend.status.timeline import extend_timeline
 from ko_tui.ovn.explain.changes import ObjectChange
 from ko_tui.ovn.object_ref import ObjectRef
 from ko_tui.ovn.output.cluster_status import RaftStatus

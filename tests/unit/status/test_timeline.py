@@ -7,8 +7,8 @@ from typing import Any, cast
 
 import pytest
 
-from ko_tui.backend.status.model import Health, LagPeriod, LeaderTerm, Timeline
-from ko_tui.backend.status.timeline import DAY, MAX_ENTRIES, extend_timeline, record_timeline
+from ko_tui.backend.commands.status.model import Health, LagPeriod, LeaderTerm, Timeline
+from ko_tui.backend.commands.status.timeline import DAY, MAX_ENTRIES, extend_timeline, record_timeline
 from ko_tui.render.lines import plain
 from ko_tui.render.status.timeline import timeline_lines
 from tests.support.timeline import POD, START, cluster, file, query

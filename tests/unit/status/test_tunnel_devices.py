@@ -8,24 +8,24 @@ from typing import Any
 
 import pytest
 
-from ko_tui.backend.cluster import tunnel_devices
-from ko_tui.backend.cluster.routes import Link, parse_links
-from ko_tui.backend.cluster.runner import CommandRun
-from ko_tui.backend.cluster.switch_ports import SwitchPort
-from ko_tui.backend.cluster.tunnel_devices import broken_device, peers_without_route
-from ko_tui.backend.drops.counters import read_drop_counters
-from ko_tui.backend.drops.query import DropsResult
-from ko_tui.backend.finding import Severity
-from ko_tui.backend.follow.model import PathCapture
-from ko_tui.backend.follow.prediction import predict_reply_loss
+from ko_tui.backend.access.cluster.runner import CommandRun
+from ko_tui.backend.access.session import Session
+from ko_tui.backend.access.source import Cancel, PodRef
+from ko_tui.backend.commands.drops.counters import read_drop_counters
+from ko_tui.backend.commands.drops.query import DropsResult
+from ko_tui.backend.commands.follow.model import PathCapture
+from ko_tui.backend.commands.follow.prediction import predict_reply_loss
 from ko_tui.backend.model.checks import check_subjects
+from ko_tui.backend.model.finding import Severity
 from ko_tui.backend.model.model import Model
+from ko_tui.backend.model.state import tunnel_devices
+from ko_tui.backend.model.state.routes import Link, parse_links
+from ko_tui.backend.model.state.switch_ports import SwitchPort
+from ko_tui.backend.model.state.tunnel_devices import broken_device, peers_without_route
 from ko_tui.backend.network.nodes.subject import NodeSubject
-from ko_tui.backend.reach.reachability import reach
-from ko_tui.backend.session import Session
-from ko_tui.backend.source import Cancel, PodRef
-from ko_tui.backend.trace.request import parse_words
-from ko_tui.backend.trace.whole import trace_request, with_return_path
+from ko_tui.backend.paths.reach.reachability import reach
+from ko_tui.backend.paths.trace.request import parse_words
+from ko_tui.backend.paths.trace.whole import trace_request, with_return_path
 from ko_tui.ovn.verdict import Verdict
 from tests.changed_model import model_in_kernel
 

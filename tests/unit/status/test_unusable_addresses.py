@@ -9,16 +9,16 @@ from typing import Any
 import pytest
 from msgspec.structs import replace
 
-from ko_tui.backend.cluster.lookup import find_destination
-from ko_tui.backend.cluster.options import SessionOptions
-from ko_tui.backend.finding import PASSED, Finding
-from ko_tui.backend.kinds.pods import Pod
-from ko_tui.backend.objects import KubeObject
-from ko_tui.backend.session import Session, open_session
-from ko_tui.backend.snapshot.source import SnapshotSource
-from ko_tui.backend.source import PODS, Resource
-from ko_tui.backend.status.pod_network import pod_network
-from ko_tui.backend.status.pod_requests import find_refusal
+from ko_tui.backend.access.cluster.options import SessionOptions
+from ko_tui.backend.access.kinds.pods import Pod
+from ko_tui.backend.access.objects import KubeObject
+from ko_tui.backend.access.session import Session, open_session
+from ko_tui.backend.access.snapshot.source import SnapshotSource
+from ko_tui.backend.access.source import PODS, Resource
+from ko_tui.backend.commands.inventory.pod_network import pod_network
+from ko_tui.backend.commands.inventory.pod_requests import find_refusal
+from ko_tui.backend.model.finding import PASSED, Finding
+from ko_tui.backend.model.names.lookup import find_destination
 from tests.causes.files import SNAPSHOT
 
 

@@ -7,15 +7,15 @@ from collections.abc import Iterator
 import pytest
 from msgspec.structs import replace
 
-from ko_tui.backend.diagnosis.model import ENDPOINT_NOTES
-from ko_tui.backend.diagnosis.next_steps import steps_by_flows
-from ko_tui.backend.diagnosis.route_rules import leaves_ovn
+from ko_tui.backend.access.session import Session
 from ko_tui.backend.model.model import Model
-from ko_tui.backend.session import Session
-from ko_tui.backend.trace.model import TracePlan, TraceResult
-from ko_tui.backend.trace.plan import prepare_trace
-from ko_tui.backend.trace.request import parse_line
-from ko_tui.backend.trace.whole import check_return_path, trace_request
+from ko_tui.backend.paths.diagnosis.model import ENDPOINT_NOTES
+from ko_tui.backend.paths.diagnosis.next_steps import steps_by_flows
+from ko_tui.backend.paths.diagnosis.route_rules import leaves_ovn
+from ko_tui.backend.paths.trace.model import TracePlan, TraceResult
+from ko_tui.backend.paths.trace.plan import prepare_trace
+from ko_tui.backend.paths.trace.request import parse_line
+from ko_tui.backend.paths.trace.whole import check_return_path, trace_request
 from ko_tui.ovn.explain.model import ExplainedTrace
 from ko_tui.ovn.explain.objects import ObjectNames
 from ko_tui.ovn.explain.trace import explain_trace

@@ -7,16 +7,16 @@ from pathlib import Path
 
 import pytest
 
-from ko_tui.backend.cluster.endpoints import service_endpoint
-from ko_tui.backend.cluster.lookup import find_endpoint
-from ko_tui.backend.cluster.options import SessionOptions
-from ko_tui.backend.objects import KubeObject, Metadata
-from ko_tui.backend.session import Session, open_session
-from ko_tui.backend.snapshot.source import open_snapshot
-from ko_tui.backend.source import NotInSnapshotError
-from ko_tui.backend.trace.plan import prepare_trace
-from ko_tui.backend.trace.request import parse_line
-from ko_tui.backend.trace.whole import trace_request
+from ko_tui.backend.access.cluster.endpoints import service_endpoint
+from ko_tui.backend.access.cluster.options import SessionOptions
+from ko_tui.backend.access.objects import KubeObject, Metadata
+from ko_tui.backend.access.session import Session, open_session
+from ko_tui.backend.access.snapshot.source import open_snapshot
+from ko_tui.backend.access.source import NotInSnapshotError
+from ko_tui.backend.model.names.lookup import find_endpoint
+from ko_tui.backend.paths.trace.plan import prepare_trace
+from ko_tui.backend.paths.trace.request import parse_line
+from ko_tui.backend.paths.trace.whole import trace_request
 from ko_tui.errors import KoError
 from tests.saved import MODEL_FILE, open_model
 

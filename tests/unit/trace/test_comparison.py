@@ -9,9 +9,9 @@ from pathlib import Path
 
 import pytest
 
-from ko_tui.backend.session import Session
-from ko_tui.backend.trace.request import parse_line
-from ko_tui.backend.trace.whole import trace_request
+from ko_tui.backend.access.session import Session
+from ko_tui.backend.paths.trace.request import parse_line
+from ko_tui.backend.paths.trace.whole import trace_request
 from ko_tui.cli.entry import main
 from ko_tui.ovn.explain.comparison import TraceComparison, compare, comparison_rows
 from tests.saved import ON_MODEL, open_model

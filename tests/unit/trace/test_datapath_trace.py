@@ -10,9 +10,9 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from ko_tui.backend.trace.ofproto_comparison import compare_with_logical
-from ko_tui.backend.trace.ofproto_model import DatapathTrace, NodePass
-from ko_tui.backend.trace.ofproto_passes import name_lookups, read_lookups
+from ko_tui.backend.paths.trace.ofproto_comparison import compare_with_logical
+from ko_tui.backend.paths.trace.ofproto_model import DatapathTrace, NodePass
+from ko_tui.backend.paths.trace.ofproto_passes import name_lookups, read_lookups
 from ko_tui.i18n import set_language
 from ko_tui.ovn.explain.datapath_actions import describe_datapath_actions
 from ko_tui.ovn.explain.trace import explain_trace

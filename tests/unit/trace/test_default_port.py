@@ -6,9 +6,9 @@ from collections.abc import Iterator
 
 import pytest
 
-from ko_tui.backend.session import Session
-from ko_tui.backend.trace.plan import prepare_trace
-from ko_tui.backend.trace.request import parse_line, parse_words
+from ko_tui.backend.access.session import Session
+from ko_tui.backend.paths.trace.plan import prepare_trace
+from ko_tui.backend.paths.trace.request import parse_line, parse_words
 from ko_tui.errors import UsageError
 from ko_tui.screens.trace.fields import request_of, values_of
 from tests.saved import open_model

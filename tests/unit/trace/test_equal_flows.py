@@ -6,11 +6,11 @@ from typing import Any
 
 import pytest
 
+from ko_tui.backend.access.snapshot.source import SnapshotSource
 from ko_tui.backend.model.model import Model
-from ko_tui.backend.snapshot.source import SnapshotSource
-from ko_tui.backend.trace.local import simulate_like_ovn_trace
-from ko_tui.backend.trace.request import parse_line
-from ko_tui.backend.trace.whole import trace_request
+from ko_tui.backend.paths.trace.local import simulate_like_ovn_trace
+from ko_tui.backend.paths.trace.request import parse_line
+from ko_tui.backend.paths.trace.whole import trace_request
 from tests.changed_model import changed_model
 from tests.saved import uncached
 

@@ -7,11 +7,11 @@ from pathlib import Path
 
 import pytest
 
-from ko_tui.backend.cluster.options import SessionOptions
-from ko_tui.backend.session import Session, in_context, open_session
-from ko_tui.backend.trace.model import TraceResult
-from ko_tui.backend.trace.request import parse_line
-from ko_tui.backend.trace.whole import trace_request
+from ko_tui.backend.access.cluster.options import SessionOptions
+from ko_tui.backend.access.session import Session, in_context, open_session
+from ko_tui.backend.paths.trace.model import TraceResult
+from ko_tui.backend.paths.trace.request import parse_line
+from ko_tui.backend.paths.trace.whole import trace_request
 from ko_tui.cli.entry import main
 from ko_tui.render.trace.export import export
 from tests.support.interconnection import CONFIG, FIXTURES, zones

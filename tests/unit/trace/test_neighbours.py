@@ -8,13 +8,13 @@ from typing import Any
 
 import pytest
 
-from ko_tui.backend.cluster.options import SessionOptions
-from ko_tui.backend.reach.reachability import reach
-from ko_tui.backend.session import Session, open_session
-from ko_tui.backend.trace.next_hop import NoDestinationMacError
-from ko_tui.backend.trace.plan import prepare_trace
-from ko_tui.backend.trace.request import parse_line, parse_words
-from ko_tui.backend.trace.whole import check_return_path, trace_request
+from ko_tui.backend.access.cluster.options import SessionOptions
+from ko_tui.backend.access.session import Session, open_session
+from ko_tui.backend.paths.reach.reachability import reach
+from ko_tui.backend.paths.trace.next_hop import NoDestinationMacError
+from ko_tui.backend.paths.trace.plan import prepare_trace
+from ko_tui.backend.paths.trace.request import parse_line, parse_words
+from ko_tui.backend.paths.trace.whole import check_return_path, trace_request
 from ko_tui.cli.entry import main
 from tests.changed_model import changed_model
 from tests.saved import MODEL_FILE, open_model
@@ -139,7 +139,7 @@ def test_a_wrong_gateway_is_a_verdict_and_not_an_error(
         ("sb", "Port_Binding", "ovn-cluster-dhcp-net", {"mac": "00:00:00:63:d8:e3 10.17.0.254/16"})
     )
     monkeypatch.setattr(
-        "ko_tui.backend.trace.command.prepare_trace",
+        "ko_tui.backend.commands.trace.command.prepare_trace",
         lambda _, request, cancel: prepare_trace(session, request),
     )
     assert main(["--demo", "trace", "default/dhcp-pod", "default/client", "tcp", "80"]) == 1

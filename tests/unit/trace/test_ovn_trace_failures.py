@@ -4,10 +4,10 @@ from __future__ import annotations
 
 import pytest
 
-from ko_tui.backend.cluster.runner import CommandRun
-from ko_tui.backend.source import PodRef, program_name
-from ko_tui.backend.trace.model import TraceFailedError
-from ko_tui.backend.trace.ovn_trace import TRACE_SECONDS, check_trace
+from ko_tui.backend.access.cluster.runner import CommandRun
+from ko_tui.backend.access.source import PodRef, program_name
+from ko_tui.backend.paths.trace.model import TraceFailedError
+from ko_tui.backend.paths.trace.ovn_trace import TRACE_SECONDS, check_trace
 from ko_tui.ovn.output.ovn_trace import parse
 
 POD = PodRef("kube-system", "ovn-central-0")

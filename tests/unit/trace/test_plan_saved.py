@@ -8,12 +8,12 @@ from collections.abc import Iterator
 import pytest
 from msgspec import structs
 
-from ko_tui.backend.session import Session
-from ko_tui.backend.source import PODS
-from ko_tui.backend.trace.plan import prepare_trace
-from ko_tui.backend.trace.request import parse_line
-from ko_tui.backend.trace.return_path import reply_request
-from ko_tui.backend.trace.whole import trace_request, trace_whole_path
+from ko_tui.backend.access.session import Session
+from ko_tui.backend.access.source import PODS
+from ko_tui.backend.paths.trace.plan import prepare_trace
+from ko_tui.backend.paths.trace.request import parse_line
+from ko_tui.backend.paths.trace.return_path import reply_request
+from ko_tui.backend.paths.trace.whole import trace_request, trace_whole_path
 from ko_tui.cli.entry import main
 from ko_tui.errors import UsageError
 from ko_tui.ovn.verdict import Verdict

@@ -6,11 +6,11 @@ from typing import Any
 
 import pytest
 
-from ko_tui.backend.session import Session
-from ko_tui.backend.trace.plan import prepare_trace
-from ko_tui.backend.trace.preview import adapt_plan, can_adapt, trace_by_flows
-from ko_tui.backend.trace.request import parse_line
-from ko_tui.backend.trace.whole import trace_whole_path
+from ko_tui.backend.access.session import Session
+from ko_tui.backend.paths.trace.plan import prepare_trace
+from ko_tui.backend.paths.trace.preview import adapt_plan, can_adapt, trace_by_flows
+from ko_tui.backend.paths.trace.request import parse_line
+from ko_tui.backend.paths.trace.whole import trace_whole_path
 from tests.saved import open_model, uncached
 
 

@@ -7,11 +7,11 @@ from functools import cache
 import pytest
 from rich.cells import cell_len
 
-from ko_tui.backend.session import Session
-from ko_tui.backend.trace.model import TraceResult
-from ko_tui.backend.trace.request import parse_line
-from ko_tui.backend.trace.service import with_endpoint
-from ko_tui.backend.trace.whole import trace_request
+from ko_tui.backend.access.session import Session
+from ko_tui.backend.paths.trace.model import TraceResult
+from ko_tui.backend.paths.trace.request import parse_line
+from ko_tui.backend.paths.trace.service import with_endpoint
+from ko_tui.backend.paths.trace.whole import trace_request
 from ko_tui.ovn.explain.catalogue import meaning_of
 from ko_tui.ovn.explain.dataflow import find_next_reader, find_setter, registers_read
 from ko_tui.ovn.explain.model import Remark, Weight

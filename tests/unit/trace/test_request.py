@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from ko_tui.backend.trace.request import TraceRequest, check_request, parse_line
+from ko_tui.backend.paths.trace.request import TraceRequest, check_request, parse_line
 from ko_tui.errors import UsageError
 from ko_tui.ovn.packet import Protocol
 from ko_tui.screens.trace.fields import request_of, values_of

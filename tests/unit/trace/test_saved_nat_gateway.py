@@ -8,13 +8,13 @@ from typing import Any
 import msgspec
 import pytest
 
-from ko_tui.backend.cluster.lookup import NotTraceableError
-from ko_tui.backend.objects import KubeObject, Metadata
-from ko_tui.backend.session import Session
-from ko_tui.backend.source import Resource
-from ko_tui.backend.trace.plan import prepare_trace
-from ko_tui.backend.trace.request import parse_line
-from ko_tui.backend.trace.whole import trace_request
+from ko_tui.backend.access.objects import KubeObject, Metadata
+from ko_tui.backend.access.session import Session
+from ko_tui.backend.access.source import Resource
+from ko_tui.backend.model.names.lookup import NotTraceableError
+from ko_tui.backend.paths.trace.plan import prepare_trace
+from ko_tui.backend.paths.trace.request import parse_line
+from ko_tui.backend.paths.trace.whole import trace_request
 from ko_tui.ovn.verdict import Verdict
 from tests.changed_model import changed_model
 from tests.saved import uncached

@@ -7,15 +7,15 @@ from collections.abc import Iterator
 import pytest
 from msgspec.structs import replace
 
-from ko_tui.backend.diagnosis import node_rules
-from ko_tui.backend.reach.reachability import reach
-from ko_tui.backend.session import Session
-from ko_tui.backend.trace.model import TraceResult
-from ko_tui.backend.trace.plan import prepare_trace
-from ko_tui.backend.trace.request import parse_line, parse_words
-from ko_tui.backend.trace.return_path import reply_request
-from ko_tui.backend.trace.run import run_trace
-from ko_tui.backend.trace.whole import check_return_path, trace_request, trace_whole_path
+from ko_tui.backend.access.session import Session
+from ko_tui.backend.paths.diagnosis import node_rules
+from ko_tui.backend.paths.reach.reachability import reach
+from ko_tui.backend.paths.trace.model import TraceResult
+from ko_tui.backend.paths.trace.plan import prepare_trace
+from ko_tui.backend.paths.trace.request import parse_line, parse_words
+from ko_tui.backend.paths.trace.return_path import reply_request
+from ko_tui.backend.paths.trace.run import run_trace
+from ko_tui.backend.paths.trace.whole import check_return_path, trace_request, trace_whole_path
 from ko_tui.cli.entry import main
 from ko_tui.ovn.verdict import Verdict
 from tests.changed_model import changed_model, model_in_kernel

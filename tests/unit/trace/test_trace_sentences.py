@@ -6,9 +6,9 @@ from collections.abc import Iterator
 
 import pytest
 
-from ko_tui.backend.session import Session
-from ko_tui.backend.trace.request import parse_line
-from ko_tui.backend.trace.whole import trace_request
+from ko_tui.backend.access.session import Session
+from ko_tui.backend.paths.trace.request import parse_line
+from ko_tui.backend.paths.trace.whole import trace_request
 from ko_tui.ovn.explain.model import ExplainedStage, ExplainedTrace
 from ko_tui.ovn.explain.trace import explain_trace
 from ko_tui.ovn.output.ovn_trace import parse

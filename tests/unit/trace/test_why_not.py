@@ -8,16 +8,16 @@ import msgspec
 import pytest
 from msgspec.structs import replace
 
-from ko_tui.backend.diagnosis.model import Diagnosis
-from ko_tui.backend.diagnosis.rules import logical_flows
+from ko_tui.backend.access.session import Session
 from ko_tui.backend.model.model import Model
-from ko_tui.backend.session import Session
-from ko_tui.backend.trace.model import TraceResult
-from ko_tui.backend.trace.plan import prepare_trace
-from ko_tui.backend.trace.replay import replay_trace
-from ko_tui.backend.trace.request import parse_line
-from ko_tui.backend.trace.simulator_cache import lock_simulator
-from ko_tui.backend.trace.whole import trace_request
+from ko_tui.backend.paths.diagnosis.model import Diagnosis
+from ko_tui.backend.paths.diagnosis.rules import logical_flows
+from ko_tui.backend.paths.trace.model import TraceResult
+from ko_tui.backend.paths.trace.plan import prepare_trace
+from ko_tui.backend.paths.trace.replay import replay_trace
+from ko_tui.backend.paths.trace.request import parse_line
+from ko_tui.backend.paths.trace.simulator_cache import lock_simulator
+from ko_tui.backend.paths.trace.whole import trace_request
 from ko_tui.ovn.explain.trace import explain_trace
 from ko_tui.ovn.simulate.options import SimulationOptions
 from ko_tui.ovn.verdict import Verdict

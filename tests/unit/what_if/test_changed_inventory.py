@@ -7,9 +7,9 @@ from typing import Any
 
 from msgspec.structs import replace
 
-from ko_tui.backend.cluster.connection import Cluster
-from ko_tui.backend.cluster.copied_source import CopiedSource
-from ko_tui.backend.source import PODS
+from ko_tui.backend.access.cluster.connection import Cluster
+from ko_tui.backend.access.snapshot.copied_source import CopiedSource
+from ko_tui.backend.access.source import PODS
 from tests.changed_model import changed_model
 
 

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import pytest
 
-from ko_tui.backend.query import Frontend
-from ko_tui.backend.what_if.what_if_query import WhatIf
+from ko_tui.backend.commands.query import Frontend
+from ko_tui.backend.commands.what_if.what_if_query import WhatIf
 from ko_tui.query_parser import ArgumentsError, QueryParser
 
 

@@ -10,12 +10,12 @@ from pathlib import Path
 
 import pytest
 
-from ko_tui.backend.session import Session
-from ko_tui.backend.what_if import trial
-from ko_tui.backend.what_if.ovn_copy import OvnCopy
-from ko_tui.backend.what_if.plan import plan_change
-from ko_tui.backend.what_if.validation import ObjectRefusedError
-from ko_tui.backend.writers.manifests import ObjectManifest, UnsupportedChangeError, read_manifests
+from ko_tui.backend.access.session import Session
+from ko_tui.backend.commands.what_if import trial
+from ko_tui.backend.commands.what_if.ovn_copy import OvnCopy
+from ko_tui.backend.commands.what_if.plan import plan_change
+from ko_tui.backend.commands.what_if.validation import ObjectRefusedError
+from ko_tui.backend.network.writers.manifests import ObjectManifest, UnsupportedChangeError, read_manifests
 from tests.saved import open_model
 from tests.support.manifests import ANP, SUBNET
 

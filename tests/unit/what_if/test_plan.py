@@ -11,16 +11,16 @@ import pytest
 import yaml
 from msgspec.structs import replace
 
-from ko_tui.backend.cluster.options import SessionOptions
-from ko_tui.backend.controller_flags import ControllerFlags
-from ko_tui.backend.finding import Severity
-from ko_tui.backend.objects import KubeObject
-from ko_tui.backend.session import Session, open_session
-from ko_tui.backend.snapshot.save import _to_save
-from ko_tui.backend.source import CRDS, VPCS
-from ko_tui.backend.what_if.plan import plan_change
-from ko_tui.backend.what_if.trial import AppliedChange
-from ko_tui.backend.writers.manifests import LEFT_OUT, read_manifests
+from ko_tui.backend.access.cluster.options import SessionOptions
+from ko_tui.backend.access.objects import KubeObject
+from ko_tui.backend.access.session import Session, open_session
+from ko_tui.backend.access.source import CRDS, VPCS
+from ko_tui.backend.commands.snapshot.save import _to_save
+from ko_tui.backend.commands.what_if.plan import plan_change
+from ko_tui.backend.commands.what_if.trial import AppliedChange
+from ko_tui.backend.model.finding import Severity
+from ko_tui.backend.model.state.controller_flags import ControllerFlags
+from ko_tui.backend.network.writers.manifests import LEFT_OUT, read_manifests
 from tests.recordings import FOLDER, load_recordings
 from tests.replay.replay import Step, predict
 from tests.replay.row_facts import differences
@@ -114,7 +114,7 @@ def test_a_field_of_the_nodes_is_not_a_green_verdict(base: Step) -> None:
 
 def test_without_load_balancers_a_service_has_no_rows(base: Step, monkeypatch: pytest.MonkeyPatch) -> None:
     flags = ControllerFlags(enable_lb=False)
-    monkeypatch.setattr("ko_tui.backend.writers.reconciliation.controller_flags", lambda _: flags)
+    monkeypatch.setattr("ko_tui.backend.network.writers.reconciliation.controller_flags", lambda _: flags)
     facts, applied = applied_to(base, SERVICE)
     assert (facts, [finding.key for finding in applied.findings]) == ([], ["what_if.outside_ovn"])
 

@@ -8,8 +8,8 @@ from typing import Any
 import pytest
 from msgspec.structs import replace
 
-from ko_tui.backend.finding import Severity
-from ko_tui.backend.what_if.trial import AppliedChange
+from ko_tui.backend.commands.what_if.trial import AppliedChange
+from ko_tui.backend.model.finding import Severity
 from ko_tui.i18n import Phrase
 from tests.recordings import load_recordings
 from tests.replay.replay import Step, predict, replay

@@ -6,15 +6,15 @@ from typing import Any
 
 import pytest
 
-from ko_tui.backend.diagnosis.cause import Blocker
-from ko_tui.backend.objects import KubeObject, Metadata
-from ko_tui.backend.reach.comparison import NetworkComparison
-from ko_tui.backend.trace.request import parse_line
-from ko_tui.backend.what_if.edits import Edit, edit_spec, merge_patch
-from ko_tui.backend.what_if.fix_query import Fix
-from ko_tui.backend.what_if.repairs import FixResult, Repair
-from ko_tui.backend.what_if.selections import wide_selections
-from ko_tui.backend.what_if.spec_repairs import SPEC_REPAIRS
+from ko_tui.backend.access.objects import KubeObject, Metadata
+from ko_tui.backend.commands.what_if.edits import Edit, edit_spec, merge_patch
+from ko_tui.backend.commands.what_if.fix_query import Fix
+from ko_tui.backend.commands.what_if.repairs import FixResult, Repair
+from ko_tui.backend.commands.what_if.selections import wide_selections
+from ko_tui.backend.commands.what_if.spec_repairs import SPEC_REPAIRS
+from ko_tui.backend.paths.diagnosis.cause import Blocker
+from ko_tui.backend.paths.reach.comparison import NetworkComparison
+from ko_tui.backend.paths.trace.request import parse_line
 from ko_tui.cli.mcp.shorten import MAX_TEXT, PRIVATE, shorten
 from ko_tui.render.page import Note, Page
 from ko_tui.render.repairs import render_fix

@@ -6,11 +6,11 @@ from typing import Any
 
 import pytest
 
-from ko_tui.backend.finding import unread
-from ko_tui.backend.objects import KubeObject, Metadata
-from ko_tui.backend.reach.comparison import NetworkComparison
-from ko_tui.backend.what_if.edits import edit_spec
-from ko_tui.backend.what_if.repairs import Repair
+from ko_tui.backend.access.objects import KubeObject, Metadata
+from ko_tui.backend.commands.what_if.edits import edit_spec
+from ko_tui.backend.commands.what_if.repairs import Repair
+from ko_tui.backend.model.finding import unread
+from ko_tui.backend.paths.reach.comparison import NetworkComparison
 from ko_tui.render.edit_summary import edit_summary
 from ko_tui.render.lines import plain
 from ko_tui.render.repairs import summary_line

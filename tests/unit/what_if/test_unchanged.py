@@ -10,17 +10,17 @@ from pathlib import Path
 import pytest
 from msgspec.structs import replace
 
-from ko_tui.backend.cluster.connection import Cluster
-from ko_tui.backend.cluster.listing import list_objects
-from ko_tui.backend.cluster.manifests import manifest_of
-from ko_tui.backend.cluster.options import SessionOptions
-from ko_tui.backend.kinds.registry import KINDS
-from ko_tui.backend.objects import KubeObject
-from ko_tui.backend.session import open_session
-from ko_tui.backend.what_if.trial import kube_ovn_release, prepare_change
-from ko_tui.backend.what_if.writers import WRITERS
-from ko_tui.backend.writers.manifests import ObjectManifest, read_manifests
-from ko_tui.backend.writers.northbound import NorthboundTransaction
+from ko_tui.backend.access.cluster.connection import Cluster
+from ko_tui.backend.access.cluster.options import SessionOptions
+from ko_tui.backend.access.kinds.registry import KINDS
+from ko_tui.backend.access.objects import KubeObject
+from ko_tui.backend.access.session import open_session
+from ko_tui.backend.commands.what_if.trial import kube_ovn_release, prepare_change
+from ko_tui.backend.commands.what_if.writers import WRITERS
+from ko_tui.backend.model.listing import list_objects
+from ko_tui.backend.model.state.manifests import manifest_of
+from ko_tui.backend.network.writers.manifests import ObjectManifest, read_manifests
+from ko_tui.backend.network.writers.northbound import NorthboundTransaction
 from tests.recordings import FOLDER
 from tests.replay.memory_copy import MemoryCopy
 

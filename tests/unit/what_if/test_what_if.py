@@ -9,20 +9,20 @@ from pathlib import Path
 
 import pytest
 
-from ko_tui.backend.cluster.endpoints import Endpoint
-from ko_tui.backend.finding import Finding, Severity
-from ko_tui.backend.reach.comparison import Effect, NetworkComparison, comparable_endpoints, compare
-from ko_tui.backend.reach.network_state import NetworkState
-from ko_tui.backend.reach.port_partition import PortRange
-from ko_tui.backend.session import Session
-from ko_tui.backend.source import NETWORK_POLICIES, SECURITY_GROUPS, SERVICES, ForbiddenError, Resource
-from ko_tui.backend.what_if.ovn_copy import OvnCopy
-from ko_tui.backend.what_if.plan import as_applied
-from ko_tui.backend.what_if.trial import kube_ovn_release, prepare_change
-from ko_tui.backend.what_if.writers import WRITERS
-from ko_tui.backend.writers.manifests import ObjectManifest, UnsupportedChangeError, read_manifests
-from ko_tui.backend.writers.northbound import NorthboundTransaction
-from ko_tui.backend.writers.notes import missing_object_notes
+from ko_tui.backend.access.cluster.endpoints import Endpoint
+from ko_tui.backend.access.session import Session
+from ko_tui.backend.access.source import NETWORK_POLICIES, SECURITY_GROUPS, SERVICES, ForbiddenError, Resource
+from ko_tui.backend.commands.what_if.ovn_copy import OvnCopy
+from ko_tui.backend.commands.what_if.plan import as_applied
+from ko_tui.backend.commands.what_if.trial import kube_ovn_release, prepare_change
+from ko_tui.backend.commands.what_if.writers import WRITERS
+from ko_tui.backend.model.finding import Finding, Severity
+from ko_tui.backend.network.writers.manifests import ObjectManifest, UnsupportedChangeError, read_manifests
+from ko_tui.backend.network.writers.northbound import NorthboundTransaction
+from ko_tui.backend.network.writers.notes import missing_object_notes
+from ko_tui.backend.paths.reach.comparison import Effect, NetworkComparison, comparable_endpoints, compare
+from ko_tui.backend.paths.reach.network_state import NetworkState
+from ko_tui.backend.paths.reach.port_partition import PortRange
 from ko_tui.cli.entry import main
 from ko_tui.ovn.ovsdb.database import Database
 from ko_tui.ovn.packet import Protocol

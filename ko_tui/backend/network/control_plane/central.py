@@ -9,23 +9,23 @@ from typing import ClassVar
 
 from msgspec import Struct
 
-from ko_tui.backend.cluster.databases import DatabaseName
-from ko_tui.backend.cluster.members import PodRuns, RaftMember, member_commands, members_in, query_pods
-from ko_tui.backend.cluster.pods import CENTRAL, why_not_running
-from ko_tui.backend.cluster.question import THIS_QUESTION
-from ko_tui.backend.cluster.runner import CommandRun
-from ko_tui.backend.kinds.pods import Pod
-from ko_tui.backend.model.budget import Budget
-from ko_tui.backend.model.facts import fact
-from ko_tui.backend.model.model import Model
-from ko_tui.backend.model.unread import SkippedError, UnreadError
-from ko_tui.backend.network.control_plane.raft_state import accepts_writes
-from ko_tui.backend.source import (
+from ko_tui.backend.access.cluster.pods import CENTRAL, why_not_running
+from ko_tui.backend.access.cluster.question import THIS_QUESTION
+from ko_tui.backend.access.cluster.runner import CommandRun
+from ko_tui.backend.access.kinds.pods import Pod
+from ko_tui.backend.access.replicas.databases import DatabaseName
+from ko_tui.backend.access.source import (
     ContainerNotFoundError,
     ForbiddenError,
     advice_for_inconclusive,
     is_inconclusive,
 )
+from ko_tui.backend.model.budget import Budget
+from ko_tui.backend.model.facts import fact
+from ko_tui.backend.model.model import Model
+from ko_tui.backend.model.state.members import PodRuns, RaftMember, member_commands, members_in, query_pods
+from ko_tui.backend.model.unread import SkippedError, UnreadError
+from ko_tui.backend.network.control_plane.raft_state import accepts_writes
 from ko_tui.errors import KoError
 from ko_tui.i18n import N_, tr
 from ko_tui.ovn.output.northd_status import parse_northd

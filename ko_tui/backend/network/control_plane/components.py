@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Hashable, Iterator
 
-from ko_tui.backend.cluster.pods import CENTRAL
+from ko_tui.backend.access.cluster.pods import CENTRAL
 from ko_tui.backend.model.facts import read_or
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.nodes import unready_nodes

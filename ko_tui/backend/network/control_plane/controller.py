@@ -11,23 +11,28 @@ from typing import Self
 from msgspec import Struct
 from msgspec.structs import replace
 
-from ko_tui.backend.cluster.clock import STARTUP_SECONDS, format_duration, scheduled_seconds, seconds_since
-from ko_tui.backend.cluster.connection import Cluster
-from ko_tui.backend.cluster.object_cache import whole_object
-from ko_tui.backend.cluster.pod_events import last_network_event, needs_address, pending_pods
-from ko_tui.backend.cluster.pods import CONTROLLER
-from ko_tui.backend.finding import Severity
-from ko_tui.backend.kinds.workloads import Lease
+from ko_tui.backend.access.cluster.connection import Cluster
+from ko_tui.backend.access.cluster.object_cache import whole_object
+from ko_tui.backend.access.cluster.pods import CONTROLLER
+from ko_tui.backend.access.kinds.workloads import Lease
+from ko_tui.backend.access.progress import check_cancelled
+from ko_tui.backend.access.source import LEASES, NotFoundError
 from ko_tui.backend.model.facts import fact, read_or
+from ko_tui.backend.model.finding import Severity
 from ko_tui.backend.model.findings import join_first
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.problem import Problem
+from ko_tui.backend.model.state.clock import (
+    STARTUP_SECONDS,
+    format_duration,
+    scheduled_seconds,
+    seconds_since,
+)
+from ko_tui.backend.model.state.pod_events import last_network_event, needs_address, pending_pods
 from ko_tui.backend.network.control_plane.central import known_members
 from ko_tui.backend.network.control_plane.raft_state import are_unknown
 from ko_tui.backend.network.control_plane.subject import Components, RaftCluster
 from ko_tui.backend.network.control_plane.workloads import component_named
-from ko_tui.backend.progress import check_cancelled
-from ko_tui.backend.source import LEASES, NotFoundError
 from ko_tui.i18n import N_, tr
 
 SUSPECT_AGE = 30.0  # seconds; an older lease may still be renewed, by a pod whose clock is behind

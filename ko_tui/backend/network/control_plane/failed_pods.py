@@ -13,21 +13,21 @@ from typing import Literal, NamedTuple
 from msgspec import Struct
 from msgspec.structs import replace
 
-from ko_tui.backend.cluster.all_nodes import map_parallel
-from ko_tui.backend.cluster.clock import STARTUP_SECONDS, scheduled_seconds, seconds_since
-from ko_tui.backend.cluster.connection import Cluster
-from ko_tui.backend.cluster.daemon_logs import TAIL
-from ko_tui.backend.cluster.pod_events import pending_pods
-from ko_tui.backend.cluster.pods import describe_container
-from ko_tui.backend.kinds.containers import ContainerStatus
-from ko_tui.backend.kinds.events import Event
-from ko_tui.backend.kinds.pods import Pod
+from ko_tui.backend.access.cluster.all_nodes import map_parallel
+from ko_tui.backend.access.cluster.connection import Cluster
+from ko_tui.backend.access.cluster.pods import describe_container
+from ko_tui.backend.access.kinds.containers import ContainerStatus
+from ko_tui.backend.access.kinds.events import Event
+from ko_tui.backend.access.kinds.pods import Pod
+from ko_tui.backend.access.progress import current_cancel
+from ko_tui.backend.access.source import EVENTS, ForbiddenError, PodRef
 from ko_tui.backend.model.facts import fact
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.nodes import unready_nodes
+from ko_tui.backend.model.state.clock import STARTUP_SECONDS, scheduled_seconds, seconds_since
+from ko_tui.backend.model.state.daemon_logs import TAIL
+from ko_tui.backend.model.state.pod_events import pending_pods
 from ko_tui.backend.network.control_plane.workloads import all_components, component_pods
-from ko_tui.backend.progress import current_cancel
-from ko_tui.backend.source import EVENTS, ForbiddenError, PodRef
 from ko_tui.errors import KoError
 from ko_tui.i18n import tr
 from ko_tui.ovn.explain.log_ending import LogEnding, log_ending

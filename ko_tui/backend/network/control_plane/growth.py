@@ -8,14 +8,14 @@ from __future__ import annotations
 from collections.abc import Hashable, Iterable, Sequence
 from typing import Self
 
-from ko_tui.backend.cluster.clock import format_duration
-from ko_tui.backend.cluster.database_size import SIZE_AGE, max_flows
-from ko_tui.backend.cluster.members import RaftMember
-from ko_tui.backend.cluster.trends import Trend
-from ko_tui.backend.finding import Severity
+from ko_tui.backend.access.cluster.trends import Trend
+from ko_tui.backend.access.replicas.database_size import SIZE_AGE, max_flows
 from ko_tui.backend.model.facts import fact
+from ko_tui.backend.model.finding import Severity
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.problem import Problem, Subject
+from ko_tui.backend.model.state.clock import format_duration
+from ko_tui.backend.model.state.members import RaftMember
 from ko_tui.backend.network.control_plane.central import known_members
 from ko_tui.backend.network.control_plane.raft_state import leads
 from ko_tui.backend.network.control_plane.subject import Central, Tables
@@ -113,7 +113,9 @@ def logical_flow_count(model: Model) -> int | None:
     """Return the number of logical flows. On a live cluster it is an upper bound: counting can block the SB leader."""
     if model.cluster.live:
         return max_flows(model.cluster, model.central_max_age("size", SIZE_AGE))
-    from ko_tui.backend.flows.logical import flow_counts  # slow to import, and only needed for a snapshot
+    from ko_tui.backend.model.flows.logical import (
+        flow_counts,
+    )  # slow to import, and only needed for a snapshot
 
     return sum(flow_counts(model.cluster).value.values())
 

@@ -5,14 +5,14 @@ from __future__ import annotations
 from collections.abc import Hashable, Sequence
 from typing import Self
 
-from ko_tui.backend.cluster.connection import ROWS_AGE, Cluster
-from ko_tui.backend.guard.modes import STRICT
+from ko_tui.backend.access.cluster.connection import ROWS_AGE, Cluster
+from ko_tui.backend.access.guard.modes import STRICT
+from ko_tui.backend.access.source import NotInSnapshotError
 from ko_tui.backend.model.facts import fact
 from ko_tui.backend.model.findings import summarize
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.problem import Problem
 from ko_tui.backend.network.control_plane.subject import NorthboundRows
-from ko_tui.backend.source import NotInSnapshotError
 from ko_tui.i18n import N_, tr
 from ko_tui.ovn.address_columns import ADDRESS_COLUMNS, AddressColumn
 from ko_tui.ovn.explain.northbound import NbRow, NbRows

@@ -7,13 +7,14 @@ from typing import Self
 
 from msgspec import Struct
 
-from ko_tui.backend.cluster.databases import DatabaseName
-from ko_tui.backend.cluster.members import RaftMember
-from ko_tui.backend.cluster.pods import LEADER_SERVICES
-from ko_tui.backend.finding import Severity
+from ko_tui.backend.access.cluster.pods import LEADER_SERVICES
+from ko_tui.backend.access.replicas.databases import DatabaseName
+from ko_tui.backend.access.source import ENDPOINT_SLICES
 from ko_tui.backend.model.facts import fact, read_or
+from ko_tui.backend.model.finding import Severity
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.problem import Problem
+from ko_tui.backend.model.state.members import RaftMember
 from ko_tui.backend.network.control_plane.central import (
     central_namespace,
     central_pods,
@@ -25,7 +26,6 @@ from ko_tui.backend.network.control_plane.raft_state import are_all_down, cluste
 from ko_tui.backend.network.control_plane.subject import Central
 from ko_tui.backend.network.control_plane.workloads import is_central_stopped
 from ko_tui.backend.network.services.backends import backends_in, slices_of
-from ko_tui.backend.source import ENDPOINT_SLICES
 from ko_tui.i18n import N_, join, plural
 
 _DATABASE_SERVICES: dict[str, DatabaseName] = {"ovn-nb": "nb", "ovn-sb": "sb"}

@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
-from ko_tui.backend.cluster.pods import CENTRAL, CNI, CONTROLLER
-from ko_tui.backend.finding import Severity
+from ko_tui.backend.access.cluster.pods import CENTRAL, CNI, CONTROLLER
+from ko_tui.backend.model.finding import Severity
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.problem import Problem
 from ko_tui.backend.network.control_plane.central import have_leaders

@@ -5,23 +5,23 @@ from __future__ import annotations
 from collections.abc import Hashable, Iterator, Mapping, Sequence
 from typing import Self
 
-from ko_tui.backend.cluster.clock import STARTUP_SECONDS, seconds_since
-from ko_tui.backend.cluster.connection import Cluster
-from ko_tui.backend.cluster.daemon_placement import placement_obstacles
-from ko_tui.backend.cluster.pods import CNI, OVS_LABELS
-from ko_tui.backend.finding import Severity
-from ko_tui.backend.kinds.nodes import Node
-from ko_tui.backend.kinds.pods import Pod
-from ko_tui.backend.kinds.workloads import DaemonSet
+from ko_tui.backend.access.cluster.connection import Cluster
+from ko_tui.backend.access.cluster.pods import CNI, OVS_LABELS
+from ko_tui.backend.access.kinds.nodes import Node
+from ko_tui.backend.access.kinds.pods import Pod
+from ko_tui.backend.access.kinds.workloads import DaemonSet
+from ko_tui.backend.access.source import DAEMONSETS, NODES
 from ko_tui.backend.model.facts import fact
+from ko_tui.backend.model.finding import Severity
 from ko_tui.backend.model.findings import join_first, summarize
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.problem import Problem
+from ko_tui.backend.model.state.clock import STARTUP_SECONDS, seconds_since
+from ko_tui.backend.model.state.daemon_placement import placement_obstacles
 from ko_tui.backend.network.control_plane.outage import follows_from_daemon
 from ko_tui.backend.network.control_plane.startup import PodFails
 from ko_tui.backend.network.control_plane.subject import Components
 from ko_tui.backend.network.control_plane.workloads import OVS, OVS_DPDK, all_components, component_pods
-from ko_tui.backend.source import DAEMONSETS, NODES
 from ko_tui.i18n import N_, join
 
 _ON_EACH_NODE = {OVS: OVS_LABELS, CNI: (CNI,)}  # with the labels of the pods that do this work

@@ -9,8 +9,8 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from typing import NamedTuple
 
-from ko_tui.backend.cluster.connection import ROWS_AGE, Cluster
-from ko_tui.backend.cluster.row_query import RowQuery
+from ko_tui.backend.access.cluster.connection import ROWS_AGE, Cluster
+from ko_tui.backend.access.replicas.row_query import RowQuery
 from ko_tui.ovn.ovsdb.database import Database
 from ko_tui.ovn.ovsdb.rows import Row, many
 

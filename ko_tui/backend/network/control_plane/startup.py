@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Hashable, Iterator, Sequence
 from typing import Self
 
-from ko_tui.backend.cluster.pods import CENTRAL, CNI
+from ko_tui.backend.access.cluster.pods import CENTRAL, CNI
 from ko_tui.backend.model.findings import join_first
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.problem import Problem

@@ -6,8 +6,8 @@ from collections.abc import Hashable, Iterable, Sequence
 from functools import partial
 from typing import Any, ClassVar, Self
 
-from ko_tui.backend.cluster.databases import SCHEMA, DatabaseName
-from ko_tui.backend.cluster.pods import CENTRAL
+from ko_tui.backend.access.cluster.pods import CENTRAL
+from ko_tui.backend.access.replicas.databases import SCHEMA, DatabaseName
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.problem import Check, Problem, Subject
 from ko_tui.backend.model.slow_reads import SlowRead

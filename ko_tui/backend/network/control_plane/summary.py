@@ -6,11 +6,11 @@ from collections.abc import Mapping, Sequence
 
 from msgspec import Struct
 
-from ko_tui.backend.cluster.databases import DatabaseName
-from ko_tui.backend.cluster.members import RaftMember
-from ko_tui.backend.cluster.pods import DEFAULT_NAMESPACE
+from ko_tui.backend.access.cluster.pods import DEFAULT_NAMESPACE
+from ko_tui.backend.access.replicas.databases import DatabaseName
 from ko_tui.backend.model.facts import read_or
 from ko_tui.backend.model.model import Model
+from ko_tui.backend.model.state.members import RaftMember
 from ko_tui.backend.network.control_plane import (  # noqa: F401 (registers the checks)
     components,
     invalid_rows,

@@ -6,15 +6,17 @@ from collections.abc import Collection, Iterator, Mapping, Sequence
 from operator import is_
 from typing import NamedTuple
 
-from ko_tui.backend.cluster.clock import cluster_now
-from ko_tui.backend.cluster.connection import ROWS_AGE, Cluster
-from ko_tui.backend.database_log.files import LargeLog, NoHistory
-from ko_tui.backend.database_log.log import read_database_log
-from ko_tui.backend.finding import Severity
-from ko_tui.backend.guard.modes import STRICT
+from ko_tui.backend.access.cluster.connection import ROWS_AGE, Cluster
+from ko_tui.backend.access.guard.modes import STRICT
+from ko_tui.backend.access.progress import current_cancel
+from ko_tui.backend.access.source import NotInSnapshotError
+from ko_tui.backend.model.database_log.files import LargeLog, NoHistory
+from ko_tui.backend.model.database_log.log import read_database_log
 from ko_tui.backend.model.facts import fact
+from ko_tui.backend.model.finding import Severity
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.problem import Problem
+from ko_tui.backend.model.state.clock import cluster_now
 from ko_tui.backend.network.control_plane.southbound import (
     Mismatch,
     SouthboundRows,
@@ -23,8 +25,6 @@ from ko_tui.backend.network.control_plane.southbound import (
     read_southbound,
 )
 from ko_tui.backend.network.control_plane.subject import NorthboundRows
-from ko_tui.backend.progress import current_cancel
-from ko_tui.backend.source import NotInSnapshotError
 from ko_tui.i18n import N_, tr
 
 NORTHD_DELAY = 30.0  # seconds; a full run of ovn-northd takes about 10 in a large cluster

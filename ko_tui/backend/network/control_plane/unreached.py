@@ -4,9 +4,10 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Sequence
 
-from ko_tui.backend.finding import Severity
+from ko_tui.backend.access.source import NotInSnapshotError, advice_for_inconclusive
 from ko_tui.backend.model.budget import Budget
 from ko_tui.backend.model.facts import fact, read_or
+from ko_tui.backend.model.finding import Severity
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.nodes import NoResponse, bridge, controller_status, flow_count, unready_nodes
 from ko_tui.backend.model.problem import Problem
@@ -20,7 +21,6 @@ from ko_tui.backend.network.control_plane.raft_state import (
     silent_members,
 )
 from ko_tui.backend.network.control_plane.subject import CentralPart
-from ko_tui.backend.source import NotInSnapshotError, advice_for_inconclusive
 from ko_tui.errors import KoError
 from ko_tui.i18n import N_
 from ko_tui.util.regex import regex

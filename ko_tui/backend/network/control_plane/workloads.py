@@ -8,17 +8,14 @@ from typing import ClassVar, NamedTuple
 
 from msgspec import Struct
 
-from ko_tui.backend.cluster.all_nodes import map_parallel
-from ko_tui.backend.cluster.connection import Cluster
-from ko_tui.backend.cluster.pods import CENTRAL, OVS_LABELS, node_ips, why_not_running
-from ko_tui.backend.cluster.rollout_state import rollout_of
-from ko_tui.backend.kinds.containers import image_tag
-from ko_tui.backend.kinds.pods import Pod
-from ko_tui.backend.kinds.registry import WORKLOAD_KINDS
-from ko_tui.backend.model.facts import fact, read_or
-from ko_tui.backend.model.model import Model
-from ko_tui.backend.objects import KubeObject
-from ko_tui.backend.source import (
+from ko_tui.backend.access.cluster.all_nodes import map_parallel
+from ko_tui.backend.access.cluster.connection import Cluster
+from ko_tui.backend.access.cluster.pods import CENTRAL, OVS_LABELS, node_ips, why_not_running
+from ko_tui.backend.access.kinds.containers import image_tag
+from ko_tui.backend.access.kinds.pods import Pod
+from ko_tui.backend.access.kinds.registry import WORKLOAD_KINDS
+from ko_tui.backend.access.objects import KubeObject
+from ko_tui.backend.access.source import (
     DAEMONSETS,
     DEPLOYMENTS,
     PODS,
@@ -26,6 +23,9 @@ from ko_tui.backend.source import (
     NotFoundError,
     Resource,
 )
+from ko_tui.backend.model.facts import fact, read_or
+from ko_tui.backend.model.model import Model
+from ko_tui.backend.model.state.rollout_state import rollout_of
 from ko_tui.i18n import join, tr
 
 OVS = "ovs-ovn"

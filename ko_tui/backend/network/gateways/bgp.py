@@ -10,9 +10,10 @@ from collections.abc import Iterable, Iterator, Sequence
 from functools import partial
 from typing import NamedTuple, Self
 
-from ko_tui.backend.cluster.connection import Cluster
-from ko_tui.backend.cluster.runner import kubectl_line
-from ko_tui.backend.kinds.pods import Pod
+from ko_tui.backend.access.cluster.connection import Cluster
+from ko_tui.backend.access.cluster.runner import kubectl_line
+from ko_tui.backend.access.kinds.pods import Pod
+from ko_tui.backend.access.source import PODS, PodRef
 from ko_tui.backend.model.ages import is_being_applied
 from ko_tui.backend.model.facts import fact
 from ko_tui.backend.model.model import Model
@@ -21,7 +22,6 @@ from ko_tui.backend.model.problem import Problem, Subject
 from ko_tui.backend.model.slow_reads import SlowRead
 from ko_tui.backend.model.unread import UnreadError
 from ko_tui.backend.network.nodes.subject import NodeSubject
-from ko_tui.backend.source import PODS, PodRef
 from ko_tui.errors import KoError
 from ko_tui.i18n import N_, join, tr
 from ko_tui.util.regex import regex

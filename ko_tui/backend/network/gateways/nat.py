@@ -10,11 +10,12 @@ from collections.abc import Iterable, Iterator, Sequence
 from functools import partial
 from typing import NamedTuple, Self
 
-from ko_tui.backend.cluster.question import THIS_QUESTION
-from ko_tui.backend.finding import Severity
-from ko_tui.backend.kinds.nat_gateways import IptablesEIP
+from ko_tui.backend.access.cluster.question import THIS_QUESTION
+from ko_tui.backend.access.kinds.nat_gateways import IptablesEIP
+from ko_tui.backend.access.objects import KubeObject
 from ko_tui.backend.model.ages import is_within
 from ko_tui.backend.model.facts import fact
+from ko_tui.backend.model.finding import Severity
 from ko_tui.backend.model.findings import join_first
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.path import PacketPath
@@ -34,7 +35,6 @@ from ko_tui.backend.network.gateways.pods import (
 )
 from ko_tui.backend.network.objects import readiness  # noqa: F401 (registers the check)
 from ko_tui.backend.network.objects.subject import ObjectStatus, kubectl_command
-from ko_tui.backend.objects import KubeObject
 from ko_tui.errors import KoError
 from ko_tui.i18n import N_, tr
 from ko_tui.ovn.object_ref import ObjectRef

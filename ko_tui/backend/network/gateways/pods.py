@@ -14,24 +14,24 @@ from math import inf
 from msgspec import Struct
 from msgspec.structs import replace
 
-from ko_tui.backend.cluster.all_nodes import map_parallel
-from ko_tui.backend.cluster.connection import Cluster
-from ko_tui.backend.cluster.pods import tool_container
-from ko_tui.backend.cluster.routes import interface_by_routes, parse_links, route_to
-from ko_tui.backend.cluster.runner import CommandRun
-from ko_tui.backend.cluster.tool_errors import ToolFailedError, require_success
-from ko_tui.backend.kinds.base import ObjectT
-from ko_tui.backend.kinds.nat_gateways import (
+from ko_tui.backend.access.cluster.all_nodes import map_parallel
+from ko_tui.backend.access.cluster.connection import Cluster
+from ko_tui.backend.access.cluster.pods import tool_container
+from ko_tui.backend.access.cluster.runner import CommandRun
+from ko_tui.backend.access.cluster.tool_errors import ToolFailedError, require_success
+from ko_tui.backend.access.kinds.base import ObjectT
+from ko_tui.backend.access.kinds.nat_gateways import (
     IptablesDnatRule,
     IptablesEIP,
     IptablesFIPRule,
     IptablesRule,
     IptablesSnatRule,
 )
-from ko_tui.backend.kinds.pods import Pod
+from ko_tui.backend.access.kinds.pods import Pod
+from ko_tui.backend.access.objects import KubeObject
+from ko_tui.backend.access.source import PODS, Cancel, NotInSnapshotError, ProgramStartError
 from ko_tui.backend.model.model import Model
-from ko_tui.backend.objects import KubeObject
-from ko_tui.backend.source import PODS, Cancel, NotInSnapshotError, ProgramStartError
+from ko_tui.backend.model.state.routes import interface_by_routes, parse_links, route_to
 from ko_tui.errors import ClusterError, KoError
 from ko_tui.i18n import tr
 from ko_tui.ovn.addresses import in_networks, parse_networks

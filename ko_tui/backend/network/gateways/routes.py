@@ -5,8 +5,13 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from typing import Self
 
-from ko_tui.backend.cluster.controller import controller_release
-from ko_tui.backend.cluster.static_routes import (
+from ko_tui.backend.model.facts import fact
+from ko_tui.backend.model.model import Model
+from ko_tui.backend.model.path import PacketPath
+from ko_tui.backend.model.problem import Problem, Subject
+from ko_tui.backend.model.releases import is_recorded
+from ko_tui.backend.model.state.controller import controller_release
+from ko_tui.backend.model.state.static_routes import (
     POD_GATEWAY_PRIORITY,
     LoopingPolicy,
     UnusedRoute,
@@ -14,11 +19,6 @@ from ko_tui.backend.cluster.static_routes import (
     router_rows,
     unused_routes,
 )
-from ko_tui.backend.model.facts import fact
-from ko_tui.backend.model.model import Model
-from ko_tui.backend.model.path import PacketPath
-from ko_tui.backend.model.problem import Problem, Subject
-from ko_tui.backend.model.releases import is_recorded
 from ko_tui.i18n import N_, tr
 from ko_tui.ovn.object_ref import ObjectRef
 from ko_tui.ovn.ovsdb.rows import many

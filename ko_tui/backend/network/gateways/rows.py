@@ -6,14 +6,14 @@ import shlex
 from collections.abc import Iterator, Mapping
 from typing import ClassVar
 
-from ko_tui.backend.cluster.endpoints import Endpoint, pod_endpoints
-from ko_tui.backend.cluster.label_selectors import selector_matches
-from ko_tui.backend.finding import Severity
-from ko_tui.backend.kinds.base import TypedObject
-from ko_tui.backend.kinds.nat_gateways import VpcNatGateway
-from ko_tui.backend.kinds.nodes import Node
-from ko_tui.backend.kinds.pods import Namespace, Pod
-from ko_tui.backend.kinds.vpcs import VpcEgressGateway
+from ko_tui.backend.access.cluster.endpoints import Endpoint, pod_endpoints
+from ko_tui.backend.access.cluster.label_selectors import selector_matches
+from ko_tui.backend.access.kinds.base import TypedObject
+from ko_tui.backend.access.kinds.nat_gateways import VpcNatGateway
+from ko_tui.backend.access.kinds.nodes import Node
+from ko_tui.backend.access.kinds.pods import Namespace, Pod
+from ko_tui.backend.access.kinds.vpcs import VpcEgressGateway
+from ko_tui.backend.model.finding import Severity
 from ko_tui.backend.model.model import Index, Model
 from ko_tui.backend.model.problem import Subject
 from ko_tui.backend.model.releases import is_recorded
@@ -28,8 +28,8 @@ from ko_tui.backend.network.subnets.rows.expected import (
 )
 from ko_tui.backend.network.subnets.rows.keys import PORT_GROUP, router_of
 from ko_tui.backend.network.subnets.rows.unowned import LEARNED_ROUTE_ID, TRANSIT_SWITCH_KEY
-from ko_tui.backend.writers.egress_gateways import egress_group_name
-from ko_tui.backend.writers.topology_rows import ROUTE, ROUTER_PORT, SWITCH, SWITCH_PORT
+from ko_tui.backend.network.writers.egress_gateways import egress_group_name
+from ko_tui.backend.network.writers.topology_rows import ROUTE, ROUTER_PORT, SWITCH, SWITCH_PORT
 from ko_tui.i18n import N_, tr
 from ko_tui.ovn.addresses import split_addresses
 from ko_tui.ovn.object_ref import ObjectRef

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from ko_tui.backend.kinds.nodes import Node
-from ko_tui.backend.kinds.subnets import Subnet
+from ko_tui.backend.access.kinds.nodes import Node
+from ko_tui.backend.access.kinds.subnets import Subnet
 from ko_tui.backend.model.ages import is_being_applied
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.object_subject import ObjectSubject

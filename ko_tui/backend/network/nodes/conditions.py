@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from ko_tui.backend.kinds.base import StatusCondition
+from ko_tui.backend.access.kinds.base import StatusCondition
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.nodes import node_state
 from ko_tui.backend.model.path import PacketPath

@@ -4,8 +4,9 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from ko_tui.backend.cluster.pods import OvsNotReadyError
-from ko_tui.backend.finding import Severity
+from ko_tui.backend.access.cluster.pods import OvsNotReadyError
+from ko_tui.backend.access.source import is_inconclusive
+from ko_tui.backend.model.finding import Severity
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.nodes import (
     CONNECTED,
@@ -23,7 +24,6 @@ from ko_tui.backend.model.path import PacketPath
 from ko_tui.backend.model.problem import Problem
 from ko_tui.backend.model.unread import UnreadError
 from ko_tui.backend.network.nodes.subject import NodeSubject
-from ko_tui.backend.source import is_inconclusive
 from ko_tui.i18n import N_
 from ko_tui.ovn.verdict import Verdict
 

@@ -4,12 +4,12 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Iterator
 
-from ko_tui.backend.cluster.routes import devices_by_address
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.nodes import bridge, bridge_nics, chassis_of, links, node_state
 from ko_tui.backend.model.path import PacketPath
 from ko_tui.backend.model.ports import networks_needed
 from ko_tui.backend.model.problem import Problem
+from ko_tui.backend.model.state.routes import devices_by_address
 from ko_tui.backend.network.nodes.subject import CONTROLLER_DELAY, NodeSubject
 from ko_tui.i18n import N_
 from ko_tui.ovn.addresses import parse_address

@@ -7,20 +7,20 @@ from contextlib import suppress
 from functools import partial
 from typing import Self
 
-from ko_tui.backend.cluster.clock import cluster_now
-from ko_tui.backend.cluster.connection import Cluster
-from ko_tui.backend.cluster.daemon_logs import TAIL, LogLine, read_daemon_logs
-from ko_tui.backend.cluster.pods import CNI, OVS_LABELS, ComponentNotFoundError, ovs_pod
-from ko_tui.backend.cluster.tool_errors import lacks_file, require_success
-from ko_tui.backend.finding import Severity
-from ko_tui.backend.kinds.pods import Pod
+from ko_tui.backend.access.cluster.connection import Cluster
+from ko_tui.backend.access.cluster.pods import CNI, OVS_LABELS, ComponentNotFoundError, ovs_pod
+from ko_tui.backend.access.cluster.tool_errors import lacks_file, require_success
+from ko_tui.backend.access.kinds.pods import Pod
+from ko_tui.backend.access.source import ForbiddenError, NotInSnapshotError
 from ko_tui.backend.model.facts import fact
+from ko_tui.backend.model.finding import Severity
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.nodes import TIMEOUT, all_node_names, controller_status
 from ko_tui.backend.model.problem import Problem, Subject
 from ko_tui.backend.model.slow_reads import SlowRead
+from ko_tui.backend.model.state.clock import cluster_now
+from ko_tui.backend.model.state.daemon_logs import TAIL, LogLine, read_daemon_logs
 from ko_tui.backend.network.nodes.subject import NodeSubject
-from ko_tui.backend.source import ForbiddenError, NotInSnapshotError
 from ko_tui.errors import PolicyRefusal
 from ko_tui.i18n import N_, tr
 from ko_tui.ovn.explain.logs import MAX_QUOTED, LogMessage, group_messages

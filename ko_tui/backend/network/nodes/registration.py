@@ -6,7 +6,7 @@ from collections import Counter
 from collections.abc import Iterable, Iterator
 from typing import Self
 
-from ko_tui.backend.finding import Severity
+from ko_tui.backend.model.finding import Severity
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.nodes import all_node_names, chassis_table
 from ko_tui.backend.model.path import PacketPath

@@ -8,9 +8,9 @@ from __future__ import annotations
 from collections.abc import Hashable, Iterator
 from contextlib import suppress
 
-from ko_tui.backend.kinds.base import TypedObject
-from ko_tui.backend.kinds.registry import KINDS, KUBE_OVN_KINDS
-from ko_tui.backend.kinds.subnets import Subnet
+from ko_tui.backend.access.kinds.base import TypedObject
+from ko_tui.backend.access.kinds.registry import KINDS, KUBE_OVN_KINDS
+from ko_tui.backend.access.kinds.subnets import Subnet
 from ko_tui.backend.model.ages import duration_since, is_within
 from ko_tui.backend.model.findings import join_first
 from ko_tui.backend.model.model import Index, Model

@@ -8,9 +8,11 @@ from functools import partial
 from math import inf
 from typing import Self
 
-from ko_tui.backend.kinds.base import TypedObject
-from ko_tui.backend.kinds.events import Event
-from ko_tui.backend.kinds.registry import KINDS, KUBE_OVN_KINDS
+from ko_tui.backend.access.kinds.base import TypedObject
+from ko_tui.backend.access.kinds.events import Event
+from ko_tui.backend.access.kinds.registry import KINDS, KUBE_OVN_KINDS
+from ko_tui.backend.access.progress import current_cancel
+from ko_tui.backend.access.source import EVENTS
 from ko_tui.backend.model.ages import is_within
 from ko_tui.backend.model.facts import fact
 from ko_tui.backend.model.model import Index, Model
@@ -19,8 +21,6 @@ from ko_tui.backend.model.unread import UnreadError
 from ko_tui.backend.network.nodes.subject import NodeSubject
 from ko_tui.backend.network.objects.readiness import is_unready
 from ko_tui.backend.network.objects.subject import CHECKED_KINDS, kubectl_command
-from ko_tui.backend.progress import current_cancel
-from ko_tui.backend.source import EVENTS
 from ko_tui.i18n import N_, join, tr
 
 MIN_REPEATS = 3  # the first attempts of the controller often fail only because another object is late

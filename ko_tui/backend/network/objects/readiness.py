@@ -7,12 +7,12 @@ from contextlib import suppress
 
 from msgspec.structs import replace
 
-from ko_tui.backend.kinds.base import NatRuleObject, TypedObject
-from ko_tui.backend.kinds.nat_gateways import IptablesEIP, VpcNatGateway
-from ko_tui.backend.kinds.nodes import Node
-from ko_tui.backend.kinds.ovn_nat import OvnEip
-from ko_tui.backend.kinds.registry import KINDS
-from ko_tui.backend.kinds.subnets import ProviderNetwork, Subnet
+from ko_tui.backend.access.kinds.base import NatRuleObject, TypedObject
+from ko_tui.backend.access.kinds.nat_gateways import IptablesEIP, VpcNatGateway
+from ko_tui.backend.access.kinds.nodes import Node
+from ko_tui.backend.access.kinds.ovn_nat import OvnEip
+from ko_tui.backend.access.kinds.registry import KINDS
+from ko_tui.backend.access.kinds.subnets import ProviderNetwork, Subnet
 from ko_tui.backend.model.ages import is_being_applied
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.object_subject import ObjectSubject

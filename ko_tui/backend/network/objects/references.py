@@ -4,9 +4,9 @@ from __future__ import annotations
 
 from collections.abc import Hashable, Iterator
 
-from ko_tui.backend.kinds.base import TypedObject
-from ko_tui.backend.kinds.pods import Pod
-from ko_tui.backend.kinds.registry import KINDS
+from ko_tui.backend.access.kinds.base import TypedObject
+from ko_tui.backend.access.kinds.pods import Pod
+from ko_tui.backend.access.kinds.registry import KINDS
 from ko_tui.backend.model.ages import is_established
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.object_subject import ObjectSubject

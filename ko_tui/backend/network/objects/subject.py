@@ -7,10 +7,10 @@ from collections.abc import Callable, Iterable, Iterator
 from contextlib import suppress
 from typing import ClassVar
 
-from ko_tui.backend.kinds.base import TypedObject
-from ko_tui.backend.kinds.ips import IP
-from ko_tui.backend.kinds.pods import Pod
-from ko_tui.backend.kinds.registry import KINDS, KUBE_OVN_KINDS
+from ko_tui.backend.access.kinds.base import TypedObject
+from ko_tui.backend.access.kinds.ips import IP
+from ko_tui.backend.access.kinds.pods import Pod
+from ko_tui.backend.access.kinds.registry import KINDS, KUBE_OVN_KINDS
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.object_subject import ObjectSubject
 from ko_tui.backend.model.problem import Problem, Subject

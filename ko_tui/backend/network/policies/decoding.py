@@ -12,7 +12,8 @@ from typing import Literal
 
 from msgspec import Struct, ValidationError, field
 
-from ko_tui.backend.cluster.label_selectors import LabelSelector
+from ko_tui.backend.access.cluster.label_selectors import LabelSelector
+from ko_tui.backend.access.objects import KubeObject
 from ko_tui.backend.model.unread import UnreadError
 from ko_tui.backend.network.policies.peers import (
     Domains,
@@ -23,7 +24,6 @@ from ko_tui.backend.network.policies.peers import (
     PolicyPeer,
 )
 from ko_tui.backend.network.policies.policy import Action, Policy, PolicyPort, Rule
-from ko_tui.backend.objects import KubeObject
 from ko_tui.i18n import tr
 from ko_tui.util.decoders import convert_without_nulls
 

@@ -10,7 +10,8 @@ from collections.abc import Callable, Iterable, Iterator, Sequence
 from msgspec import Struct
 from msgspec.structs import replace
 
-from ko_tui.backend.cluster.endpoints import Endpoint
+from ko_tui.backend.access.cluster.endpoints import Endpoint
+from ko_tui.backend.access.objects import DEFAULT_PROVIDER
 from ko_tui.backend.network.policies.acls import DIRECTIONS, EGRESS, AclSpec, TrafficDirection, dhcp_matches
 from ko_tui.backend.network.policies.peers import (
     Network,
@@ -27,7 +28,6 @@ from ko_tui.backend.network.policies.rows import (
     port_match,
 )
 from ko_tui.backend.network.policies.workloads import Workloads
-from ko_tui.backend.objects import DEFAULT_PROVIDER
 from ko_tui.ovn.addresses import ip_field, split_addresses
 from ko_tui.ovn.ovsdb.rows import Row
 

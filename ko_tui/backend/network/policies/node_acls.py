@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from ko_tui.backend.kinds.nodes import Node
+from ko_tui.backend.access.kinds.nodes import Node
 from ko_tui.backend.network.policies.acls import AclSpec
 from ko_tui.backend.network.policies.rows import FAMILIES
 from ko_tui.ovn.addresses import split_addresses

@@ -14,9 +14,9 @@ from typing import assert_never
 
 from msgspec import Struct, field
 
-from ko_tui.backend.cluster.label_selectors import LabelSelector, format_selector, selector_matches
-from ko_tui.backend.kinds.nodes import Node
-from ko_tui.backend.objects import KubeObject
+from ko_tui.backend.access.cluster.label_selectors import LabelSelector, format_selector, selector_matches
+from ko_tui.backend.access.kinds.nodes import Node
+from ko_tui.backend.access.objects import KubeObject
 from ko_tui.i18n import tr
 from ko_tui.ovn.addresses import in_networks, parse_networks
 

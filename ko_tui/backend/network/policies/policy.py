@@ -9,7 +9,8 @@ from enum import StrEnum
 
 from msgspec import Struct
 
-from ko_tui.backend.cluster.endpoints import pod_endpoints
+from ko_tui.backend.access.cluster.endpoints import pod_endpoints
+from ko_tui.backend.access.objects import KubeObject
 from ko_tui.backend.network.policies.peers import (
     GroupMembers,
     ListNodes,
@@ -22,7 +23,6 @@ from ko_tui.backend.network.policies.peers import (
     matches_peer,
     pods_behind,
 )
-from ko_tui.backend.objects import KubeObject
 from ko_tui.i18n import tr
 from ko_tui.ovn.row_names import PolicyNames
 

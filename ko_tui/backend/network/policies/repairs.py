@@ -11,7 +11,9 @@ from typing import Any
 
 from msgspec.structs import replace
 
-from ko_tui.backend.cluster.connection import Cluster
+from ko_tui.backend.access.cluster.connection import Cluster
+from ko_tui.backend.access.objects import Spec
+from ko_tui.backend.access.source import PODS
 from ko_tui.backend.network.policies.peers import (
     NAMESPACE_NAME,
     GroupMembers,
@@ -23,8 +25,6 @@ from ko_tui.backend.network.policies.peers import (
 )
 from ko_tui.backend.network.policies.policy import SIDES, Policy, Rule
 from ko_tui.backend.network.policies.summary import describe_subject, describe_traffic
-from ko_tui.backend.objects import Spec
-from ko_tui.backend.source import PODS
 from ko_tui.i18n import tr
 from ko_tui.ovn.addresses import host_cidr
 from ko_tui.util.decoders import without_nulls

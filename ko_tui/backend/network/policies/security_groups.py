@@ -7,7 +7,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Sequence
 
-from ko_tui.backend.cluster.endpoints import Endpoint
+from ko_tui.backend.access.cluster.endpoints import Endpoint
 from ko_tui.backend.network.policies.acls import (
     DENY_ALL_GROUP,
     DIRECTIONS,

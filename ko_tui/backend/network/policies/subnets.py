@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Sequence
 
-from ko_tui.backend.kinds.subnets import Subnet
+from ko_tui.backend.access.kinds.subnets import Subnet
 from ko_tui.backend.network.policies.acls import DIRECTIONS, AclSpec
 from ko_tui.ovn.addresses import ip_field
 

@@ -9,14 +9,14 @@ from collections.abc import Mapping, Sequence
 from functools import partial
 from typing import NamedTuple
 
-from ko_tui.backend.cluster.connection import Cluster
-from ko_tui.backend.cluster.controller import controller_flags
-from ko_tui.backend.cluster.endpoints import Endpoint
-from ko_tui.backend.cluster.policies import namespace_labels
+from ko_tui.backend.access.cluster.connection import Cluster
+from ko_tui.backend.access.cluster.endpoints import Endpoint
+from ko_tui.backend.access.objects import KubeObject
+from ko_tui.backend.access.source import NETWORK_POLICIES, PODS
+from ko_tui.backend.model.state.controller import controller_flags
+from ko_tui.backend.model.state.policies import namespace_labels
 from ko_tui.backend.network.policies.decoding import decode_policy
 from ko_tui.backend.network.policies.policy import Policy
-from ko_tui.backend.objects import KubeObject
-from ko_tui.backend.source import NETWORK_POLICIES, PODS
 
 POLICIES_AGE = 15.0  # seconds
 

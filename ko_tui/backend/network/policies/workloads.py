@@ -9,14 +9,15 @@ from typing import NamedTuple, assert_never
 import msgspec
 from msgspec import Struct
 
-from ko_tui.backend.cluster.endpoints import Endpoint, pod_endpoints
-from ko_tui.backend.cluster.label_selectors import selector_matches
-from ko_tui.backend.cluster.policies import namespace_labels
-from ko_tui.backend.kinds.nodes import Node
-from ko_tui.backend.kinds.pods import Namespace, Pod
-from ko_tui.backend.kinds.services import Service
-from ko_tui.backend.kinds.subnets import Subnet
+from ko_tui.backend.access.cluster.endpoints import Endpoint, pod_endpoints
+from ko_tui.backend.access.cluster.label_selectors import selector_matches
+from ko_tui.backend.access.kinds.nodes import Node
+from ko_tui.backend.access.kinds.pods import Namespace, Pod
+from ko_tui.backend.access.kinds.services import Service
+from ko_tui.backend.access.kinds.subnets import Subnet
+from ko_tui.backend.access.objects import KubeObject
 from ko_tui.backend.model.model import Index, Model
+from ko_tui.backend.model.state.policies import namespace_labels
 from ko_tui.backend.model.unread import UnreadError
 from ko_tui.backend.network.policies.peers import (
     Domains,
@@ -26,7 +27,6 @@ from ko_tui.backend.network.policies.peers import (
     Pods,
     PolicyPeer,
 )
-from ko_tui.backend.objects import KubeObject
 from ko_tui.i18n import tr
 from ko_tui.ovn.addresses import split_addresses
 

@@ -5,13 +5,13 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 from contextlib import suppress
 
-from ko_tui.backend.cluster.port_bindings import PortBinding
-from ko_tui.backend.finding import Severity
+from ko_tui.backend.model.finding import Severity
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.nodes import bridge, chassis_table, ports_on_several_nodes
 from ko_tui.backend.model.path import PacketPath
 from ko_tui.backend.model.ports import binding, kubelet_failures, unbound_port
 from ko_tui.backend.model.problem import Problem
+from ko_tui.backend.model.state.port_bindings import PortBinding
 from ko_tui.backend.model.unread import UnreadError
 from ko_tui.backend.network.nodes.subject import CONTROLLER_DELAY
 from ko_tui.backend.network.ports.subject import Nic, Port, PortProblem

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
 
-from ko_tui.backend.cluster.routes import Link, devices_by_address
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.path import PacketPath
 from ko_tui.backend.model.pods import (
@@ -16,6 +15,7 @@ from ko_tui.backend.model.pods import (
     uses_host_kernel,
 )
 from ko_tui.backend.model.problem import Problem
+from ko_tui.backend.model.state.routes import Link, devices_by_address
 from ko_tui.backend.network.ports.subject import Nic, PortProblem
 from ko_tui.i18n import N_
 from ko_tui.ovn.addresses import in_networks, parse_address

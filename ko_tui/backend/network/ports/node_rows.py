@@ -8,9 +8,9 @@ from __future__ import annotations
 from collections.abc import Iterator
 from typing import Any
 
-from ko_tui.backend.cluster.endpoints import node_endpoint
-from ko_tui.backend.finding import Severity
-from ko_tui.backend.kinds.nodes import Node
+from ko_tui.backend.access.cluster.endpoints import node_endpoint
+from ko_tui.backend.access.kinds.nodes import Node
+from ko_tui.backend.model.finding import Severity
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.problem import Subject
 from ko_tui.backend.model.row_subjects import ObjectRows

@@ -8,9 +8,10 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator, Sequence
 from typing import Any
 
-from ko_tui.backend.cluster.endpoints import Endpoint, logical_ports
-from ko_tui.backend.kinds.pods import Pod
-from ko_tui.backend.kinds.subnets import Subnet
+from ko_tui.backend.access.cluster.endpoints import Endpoint, logical_ports
+from ko_tui.backend.access.kinds.pods import Pod
+from ko_tui.backend.access.kinds.subnets import Subnet
+from ko_tui.backend.access.objects import DEFAULT_PROVIDER
 from ko_tui.backend.model.model import Index, Model
 from ko_tui.backend.model.problem import Subject
 from ko_tui.backend.model.releases import is_recorded
@@ -33,8 +34,13 @@ from ko_tui.backend.network.ports.row_differences import (
     WrongPortType,
     WrongSwitch,
 )
-from ko_tui.backend.objects import DEFAULT_PROVIDER
-from ko_tui.backend.writers.ports import ANY_MAC, SubnetPorts, port_addresses, port_security, subnet_ports
+from ko_tui.backend.network.writers.ports import (
+    ANY_MAC,
+    SubnetPorts,
+    port_addresses,
+    port_security,
+    subnet_ports,
+)
 from ko_tui.i18n import tr
 from ko_tui.ovn.addresses import parse_networks
 from ko_tui.ovn.object_ref import ObjectRef

@@ -5,7 +5,7 @@ from __future__ import annotations
 import shlex
 from collections.abc import Iterable
 
-from ko_tui.backend.cluster.endpoints import Endpoint
+from ko_tui.backend.access.cluster.endpoints import Endpoint
 from ko_tui.backend.model.problem import Problem
 from ko_tui.backend.network.difference import Difference, nbctl_command
 from ko_tui.backend.network.ports.rows import Missing, SharedAddress, WrongMac

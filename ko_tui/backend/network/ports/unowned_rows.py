@@ -8,18 +8,18 @@ from __future__ import annotations
 from collections.abc import Iterator
 from itertools import accumulate
 
-from ko_tui.backend.cluster.endpoints import NODE_PORT
-from ko_tui.backend.finding import Severity
-from ko_tui.backend.kinds.ips import IP
-from ko_tui.backend.kinds.ovn_nat import OvnEip
-from ko_tui.backend.kinds.pods import Pod
-from ko_tui.backend.kinds.subnets import Subnet
+from ko_tui.backend.access.cluster.endpoints import NODE_PORT
+from ko_tui.backend.access.kinds.ips import IP
+from ko_tui.backend.access.kinds.ovn_nat import OvnEip
+from ko_tui.backend.access.kinds.pods import Pod
+from ko_tui.backend.access.kinds.subnets import Subnet
+from ko_tui.backend.model.finding import Severity
 from ko_tui.backend.model.model import Index, Model
 from ko_tui.backend.model.problem import Subject
 from ko_tui.backend.model.row_subjects import TableRow
 from ko_tui.backend.network.difference import Difference
 from ko_tui.backend.network.ports.pod_rows import PODS_OF_PORT, PORTS, SWITCH_OF_PORT
-from ko_tui.backend.writers.northbound import VENDOR_IDS
+from ko_tui.backend.network.writers.northbound import VENDOR_IDS
 from ko_tui.i18n import N_, tr
 from ko_tui.ovn.object_ref import ObjectRef
 from ko_tui.ovn.ovsdb.rows import Row

@@ -9,8 +9,8 @@ from collections.abc import Iterable, Iterator, Mapping
 
 from msgspec import Struct, ValidationError
 
+from ko_tui.backend.access.objects import KubeObject
 from ko_tui.backend.model.unread import UnreadError
-from ko_tui.backend.objects import KubeObject
 from ko_tui.i18n import tr
 from ko_tui.ovn.packet import is_address
 from ko_tui.util.decoders import convert_without_nulls

@@ -10,20 +10,20 @@ from itertools import product
 from math import inf
 from typing import NamedTuple
 
-from ko_tui.backend.cluster.connection import Cluster
-from ko_tui.backend.cluster.controller import controller_flags
-from ko_tui.backend.cluster.endpoints import Endpoint
-from ko_tui.backend.cluster.lookup import pods_of
-from ko_tui.backend.finding import Severity
+from ko_tui.backend.access.cluster.connection import Cluster
+from ko_tui.backend.access.cluster.endpoints import Endpoint
+from ko_tui.backend.access.objects import KubeObject
+from ko_tui.backend.access.source import ENDPOINT_SLICES
+from ko_tui.backend.model.finding import Severity
+from ko_tui.backend.model.names.lookup import pods_of
 from ko_tui.backend.model.problem import Problem
+from ko_tui.backend.model.state.controller import controller_flags
 from ko_tui.backend.network.services.backends import (
     SERVICE_NAME_LABEL,
     Backend,
     backends_in,
     proxy_backends,
 )
-from ko_tui.backend.objects import KubeObject
-from ko_tui.backend.source import ENDPOINT_SLICES
 from ko_tui.errors import KoError
 from ko_tui.i18n import N_
 from ko_tui.ovn.packet import split_port, with_port

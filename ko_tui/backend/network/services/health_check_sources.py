@@ -8,9 +8,9 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
 
-from ko_tui.backend.finding import Severity
-from ko_tui.backend.kinds.subnets import Subnet
+from ko_tui.backend.access.kinds.subnets import Subnet
 from ko_tui.backend.model.facts import fact
+from ko_tui.backend.model.finding import Severity
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.object_subject import ObjectAudit, ObjectSubject
 from ko_tui.backend.model.ports import ROWS_MAX_AGE, binding

@@ -6,13 +6,13 @@ from collections.abc import Sequence
 from math import inf
 from typing import NamedTuple
 
-from ko_tui.backend.cluster.clock import seconds_since
-from ko_tui.backend.cluster.connection import Cluster
-from ko_tui.backend.cluster.endpoints import Endpoint
-from ko_tui.backend.cluster.northd import northd_release
-from ko_tui.backend.kinds.pods import Pod
+from ko_tui.backend.access.cluster.connection import Cluster
+from ko_tui.backend.access.cluster.endpoints import Endpoint
+from ko_tui.backend.access.kinds.pods import Pod
+from ko_tui.backend.access.source import PODS, SERVICES, NotFoundError
+from ko_tui.backend.model.state.clock import seconds_since
+from ko_tui.backend.model.state.northd import northd_release
 from ko_tui.backend.network.services.endpoints import backend_pods, current_endpoints
-from ko_tui.backend.source import PODS, SERVICES, NotFoundError
 from ko_tui.ovn.ovsdb.rows import Row, many
 
 _FIRST_TO_START_OFFLINE = (26, 9)  # in 26.03.1, a new endpoint gets traffic until it fails

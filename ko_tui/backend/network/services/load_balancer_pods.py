@@ -9,16 +9,16 @@ from __future__ import annotations
 import re
 from collections.abc import Iterator
 
-from ko_tui.backend.cluster.clock import STARTUP_SECONDS, seconds_since
-from ko_tui.backend.cluster.connection import Cluster
-from ko_tui.backend.kinds.pods import Pod
-from ko_tui.backend.kinds.services import Service
+from ko_tui.backend.access.cluster.connection import Cluster
+from ko_tui.backend.access.kinds.pods import Pod
+from ko_tui.backend.access.kinds.services import Service
+from ko_tui.backend.access.source import PODS
 from ko_tui.backend.model.facts import fact
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.object_subject import ObjectAudit, ObjectSubject
 from ko_tui.backend.model.problem import Problem
-from ko_tui.backend.source import PODS
-from ko_tui.backend.status.pod_messages import controller_errors
+from ko_tui.backend.model.state.clock import STARTUP_SECONDS, seconds_since
+from ko_tui.backend.model.state.pod_messages import controller_errors
 from ko_tui.i18n import N_, join, tr
 
 _PROVIDER = "ovn.kubernetes.io/attachmentprovider"

@@ -10,28 +10,28 @@ from math import inf
 
 import msgspec
 
-from ko_tui.backend.cluster.clock import STARTUP_SECONDS, cluster_now
-from ko_tui.backend.cluster.connection import Cluster
-from ko_tui.backend.cluster.database_size import SMALL_MB
-from ko_tui.backend.cluster.endpoints import pod_endpoints, service_endpoint
-from ko_tui.backend.cluster.pod_events import needs_address
-from ko_tui.backend.cluster.services import host_of
-from ko_tui.backend.database_log.files import LargeLog, NoHistory
-from ko_tui.backend.database_log.log import read_database_log
-from ko_tui.backend.guard.modes import STRICT
-from ko_tui.backend.kinds.pods import Pod
-from ko_tui.backend.kinds.services import EndpointSlice, Service
+from ko_tui.backend.access.cluster.connection import Cluster
+from ko_tui.backend.access.cluster.endpoints import pod_endpoints, service_endpoint
+from ko_tui.backend.access.guard.modes import STRICT
+from ko_tui.backend.access.kinds.pods import Pod
+from ko_tui.backend.access.kinds.services import EndpointSlice, Service
+from ko_tui.backend.access.objects import KubeObject
+from ko_tui.backend.access.replicas.database_size import SMALL_MB
+from ko_tui.backend.model.database_log.files import LargeLog, NoHistory
+from ko_tui.backend.model.database_log.log import read_database_log
 from ko_tui.backend.model.facts import fact
 from ko_tui.backend.model.findings import join_first
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.object_subject import ObjectAudit, ObjectSubject
 from ko_tui.backend.model.ports import binding
 from ko_tui.backend.model.problem import Problem
+from ko_tui.backend.model.state.clock import STARTUP_SECONDS, cluster_now
+from ko_tui.backend.model.state.pod_events import needs_address
+from ko_tui.backend.model.state.services import host_of
 from ko_tui.backend.network.difference import last_change
 from ko_tui.backend.network.ports.subject import needs_port
 from ko_tui.backend.network.services.backends import TRIGGERED_AT, backends_in, slices_of
 from ko_tui.backend.network.services.endpoints import NoEndpoints
-from ko_tui.backend.objects import KubeObject
 from ko_tui.i18n import N_
 from ko_tui.ovn.ovsdb.history import History
 

@@ -14,16 +14,16 @@ from functools import partial
 from msgspec import Struct
 from msgspec.structs import replace
 
-from ko_tui.backend.cluster.connection import Cluster
-from ko_tui.backend.cluster.controller import FLAGS_AGE, controller_flags
-from ko_tui.backend.cluster.endpoints import Endpoint, logical_port
-from ko_tui.backend.cluster.lookup import find_endpoint, known_port, service_ports
-from ko_tui.backend.cluster.optional_reads import list_or_empty
-from ko_tui.backend.cluster.services import host_of
-from ko_tui.backend.kinds.services import Service
+from ko_tui.backend.access.cluster.connection import Cluster
+from ko_tui.backend.access.cluster.endpoints import Endpoint, logical_port
+from ko_tui.backend.access.kinds.services import Service
+from ko_tui.backend.access.objects import DEFAULT_PROVIDER
+from ko_tui.backend.access.source import DAEMONSETS, SERVICES, NotFoundError
+from ko_tui.backend.model.names.lookup import find_endpoint, known_port, service_ports
+from ko_tui.backend.model.names.optional_reads import list_or_empty
+from ko_tui.backend.model.state.controller import FLAGS_AGE, controller_flags
+from ko_tui.backend.model.state.services import host_of
 from ko_tui.backend.network.services.endpoints import SLICES_AGE, ReadyEndpoint, ready_endpoints
-from ko_tui.backend.objects import DEFAULT_PROVIDER
-from ko_tui.backend.source import DAEMONSETS, SERVICES, NotFoundError
 from ko_tui.ovn.packet import Packet
 
 

@@ -4,11 +4,11 @@ from __future__ import annotations
 
 from msgspec import Struct
 
-from ko_tui.backend.cluster.connection import Cluster
-from ko_tui.backend.cluster.endpoints import Endpoint, by_address
-from ko_tui.backend.kinds.services import Service
+from ko_tui.backend.access.cluster.connection import Cluster
+from ko_tui.backend.access.cluster.endpoints import Endpoint, by_address
+from ko_tui.backend.access.kinds.services import Service
+from ko_tui.backend.access.source import ENDPOINT_SLICES, PODS, SERVICES
 from ko_tui.backend.network.services.backends import backends_in, slices_of
-from ko_tui.backend.source import ENDPOINT_SLICES, PODS, SERVICES
 from ko_tui.i18n import join, tr
 
 

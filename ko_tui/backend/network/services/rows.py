@@ -7,23 +7,23 @@ from typing import ClassVar, NamedTuple
 
 from msgspec.structs import replace
 
-from ko_tui.backend.cluster.services import host_of
-from ko_tui.backend.finding import Severity
-from ko_tui.backend.kinds.services import EndpointSlice, Service, SwitchLBRule
-from ko_tui.backend.kinds.vpcs import Vpc
+from ko_tui.backend.access.kinds.services import EndpointSlice, Service, SwitchLBRule
+from ko_tui.backend.access.kinds.vpcs import Vpc
+from ko_tui.backend.access.objects import KubeObject
+from ko_tui.backend.model.finding import Severity
 from ko_tui.backend.model.model import Index, Model
 from ko_tui.backend.model.path import PacketPath
 from ko_tui.backend.model.problem import Subject
 from ko_tui.backend.model.releases import is_recorded
 from ko_tui.backend.model.row_subjects import ObjectRows, TableRow
+from ko_tui.backend.model.state.services import host_of
 from ko_tui.backend.network.difference import Difference, DifferenceType, last_change
 from ko_tui.backend.network.services.backends import SERVICE_NAME_LABEL, backends_in
 from ko_tui.backend.network.subnets.rows.effects import restart_advice, resync_advice
 from ko_tui.backend.network.subnets.rows.expected import Expectation, is_managed_vpc
-from ko_tui.backend.objects import KubeObject
-from ko_tui.backend.writers.load_balancers import BALANCER, PROTOCOLS, balancer_name
-from ko_tui.backend.writers.service_backends import listed_backends
-from ko_tui.backend.writers.services import ServiceVip, owned_addresses, service_vips
+from ko_tui.backend.network.writers.load_balancers import BALANCER, PROTOCOLS, balancer_name
+from ko_tui.backend.network.writers.service_backends import listed_backends
+from ko_tui.backend.network.writers.services import ServiceVip, owned_addresses, service_vips
 from ko_tui.i18n import N_, tr
 from ko_tui.ovn.object_ref import ObjectRef
 from ko_tui.ovn.ovsdb.rows import Row

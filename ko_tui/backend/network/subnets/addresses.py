@@ -8,12 +8,12 @@ from __future__ import annotations
 from collections.abc import Iterator
 from itertools import chain
 
-from ko_tui.backend.finding import Severity
-from ko_tui.backend.kinds.base import AddressHolder
-from ko_tui.backend.kinds.pods import Namespace, Pod
-from ko_tui.backend.kinds.registry import HOLDER_KINDS
-from ko_tui.backend.kinds.subnets import Subnet
+from ko_tui.backend.access.kinds.base import AddressHolder
+from ko_tui.backend.access.kinds.pods import Namespace, Pod
+from ko_tui.backend.access.kinds.registry import HOLDER_KINDS
+from ko_tui.backend.access.kinds.subnets import Subnet
 from ko_tui.backend.model.ages import is_established
+from ko_tui.backend.model.finding import Severity
 from ko_tui.backend.model.findings import join_first
 from ko_tui.backend.model.model import Index, Model
 from ko_tui.backend.model.object_subject import ObjectSubject

@@ -14,11 +14,11 @@ from typing import Literal, NamedTuple
 
 from msgspec import Struct
 
-from ko_tui.backend.cluster.endpoints import has_port
-from ko_tui.backend.kinds.base import AddressHolder, TypedObject
-from ko_tui.backend.kinds.ips import IP
-from ko_tui.backend.kinds.registry import HOLDER_KINDS
-from ko_tui.backend.kinds.subnets import Subnet
+from ko_tui.backend.access.cluster.endpoints import has_port
+from ko_tui.backend.access.kinds.base import AddressHolder, TypedObject
+from ko_tui.backend.access.kinds.ips import IP
+from ko_tui.backend.access.kinds.registry import HOLDER_KINDS
+from ko_tui.backend.access.kinds.subnets import Subnet
 from ko_tui.backend.model.facts import derived
 from ko_tui.backend.model.model import Index, Model
 from ko_tui.i18n import tr

@@ -7,15 +7,15 @@ from __future__ import annotations
 
 from collections.abc import Collection, Iterable, Iterator, Sequence
 
-from ko_tui.backend.cluster.endpoints import has_port
-from ko_tui.backend.cluster.pod_events import needs_address, pending_pods
-from ko_tui.backend.kinds.nodes import Node
-from ko_tui.backend.kinds.pods import Namespace, Pod
-from ko_tui.backend.kinds.subnets import Subnet
+from ko_tui.backend.access.cluster.endpoints import has_port
+from ko_tui.backend.access.kinds.nodes import Node
+from ko_tui.backend.access.kinds.pods import Namespace, Pod
+from ko_tui.backend.access.kinds.subnets import Subnet
 from ko_tui.backend.model.facts import derived, fact
 from ko_tui.backend.model.model import Index, Model
 from ko_tui.backend.model.object_subject import ObjectSubject
 from ko_tui.backend.model.problem import Problem
+from ko_tui.backend.model.state.pod_events import needs_address, pending_pods
 from ko_tui.backend.network.objects.subject import ObjectProblem, Outlier
 from ko_tui.backend.network.subnets.claims import layout_of
 from ko_tui.i18n import N_

@@ -9,13 +9,13 @@ from collections.abc import Iterable, Iterator
 
 import msgspec
 
-from ko_tui.backend.cluster.kinds import LAST_APPLIED
-from ko_tui.backend.kinds.pods import Pod
+from ko_tui.backend.access.kinds.pods import Pod
+from ko_tui.backend.access.objects import KubeObject
 from ko_tui.backend.model.model import Index, Model
+from ko_tui.backend.model.names.kinds import LAST_APPLIED
 from ko_tui.backend.model.object_subject import ObjectSubject
 from ko_tui.backend.model.problem import Problem
 from ko_tui.backend.network.objects.subject import ObjectProblem, Outlier
-from ko_tui.backend.objects import KubeObject
 from ko_tui.i18n import N_
 from ko_tui.util.decoders import json_decoder
 

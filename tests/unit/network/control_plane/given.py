@@ -9,15 +9,17 @@ from typing import Any
 import msgspec
 from msgspec import Struct
 
-from ko_tui.backend.cluster.databases import DatabaseName
-from ko_tui.backend.cluster.members import RaftMember
-from ko_tui.backend.cluster.trends import Trends
-from ko_tui.backend.finding import Finding
-from ko_tui.backend.kinds.pods import Pod
+from ko_tui.backend.access.cluster.trends import Trends
+from ko_tui.backend.access.kinds.pods import Pod
+from ko_tui.backend.access.replicas.databases import DatabaseName
+from ko_tui.backend.commands.status.model import Health
+from ko_tui.backend.commands.status.rules import evaluate_health
 from ko_tui.backend.model import checks
 from ko_tui.backend.model.checks import CheckResult, check_all
+from ko_tui.backend.model.finding import Finding
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.problem import Problem
+from ko_tui.backend.model.state.members import RaftMember
 from ko_tui.backend.model.unread import SkippedError
 from ko_tui.backend.network.control_plane.central import NorthdHealth
 from ko_tui.backend.network.control_plane.controller import LeaseHealth, WaitingPod
@@ -26,8 +28,6 @@ from ko_tui.backend.network.control_plane.restore import RestoreHealth
 from ko_tui.backend.network.control_plane.subject import Central, Components, Northd, RaftCluster, Tables
 from ko_tui.backend.network.control_plane.unreached import Kubelets
 from ko_tui.backend.network.control_plane.workloads import ComponentHealth
-from ko_tui.backend.status.model import Health
-from ko_tui.backend.status.rules import evaluate_health
 from tests.saved import open_model
 
 

@@ -10,13 +10,25 @@ from typing import Any
 import msgspec
 import pytest
 
-from ko_tui.backend.cluster.clock import cluster_now
-from ko_tui.backend.cluster.pods import CENTRAL
-from ko_tui.backend.finding import Finding, Severity
-from ko_tui.backend.kinds.pods import Pod
+from ko_tui.backend.access.cluster.pods import CENTRAL
+from ko_tui.backend.access.kinds.pods import Pod
+from ko_tui.backend.access.objects import KubeObject, Metadata
+from ko_tui.backend.access.source import (
+    EVENTS,
+    ApiUnavailableError,
+    ForbiddenError,
+    Listing,
+    PodRef,
+    Resource,
+)
+from ko_tui.backend.commands.diagnose.installation import check_controller_log
+from ko_tui.backend.commands.snapshot.redaction.text import TextRedactor
+from ko_tui.backend.commands.status.model import ChassisHealth, Health
 from ko_tui.backend.model.checks import CheckResult, check_all
+from ko_tui.backend.model.finding import Finding, Severity
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.problem import Problem
+from ko_tui.backend.model.state.clock import cluster_now
 from ko_tui.backend.model.unread import UnreadError
 from ko_tui.backend.network.control_plane.failed_pods import MAX_PODS, all_failed_pods
 from ko_tui.backend.network.control_plane.leaders import LabelOnDeadPod
@@ -27,11 +39,6 @@ from ko_tui.backend.network.nodes.conditions import NoNetworkPlugin
 from ko_tui.backend.network.nodes.daemons import check_release
 from ko_tui.backend.network.nodes.registration import NoChassis
 from ko_tui.backend.network.nodes.subject import NodeSubject
-from ko_tui.backend.objects import KubeObject, Metadata
-from ko_tui.backend.snapshot.redaction.text import TextRedactor
-from ko_tui.backend.source import EVENTS, ApiUnavailableError, ForbiddenError, Listing, PodRef, Resource
-from ko_tui.backend.status.installation import check_controller_log
-from ko_tui.backend.status.model import ChassisHealth, Health
 from ko_tui.ovn.explain.log_ending import log_ending
 from ko_tui.util.escaping import utc_time
 from tests.changed_rows import ChangedCluster

@@ -8,12 +8,15 @@ from typing import Any
 import pytest
 from msgspec.structs import replace
 
-from ko_tui.backend.cluster.databases import DatabaseName
-from ko_tui.backend.cluster.members import RaftMember
-from ko_tui.backend.cluster.trends import Trends
-from ko_tui.backend.finding import Finding, Severity, is_consequence
-from ko_tui.backend.kinds.pods import Pod
+from ko_tui.backend.access.cluster.trends import Trends
+from ko_tui.backend.access.kinds.pods import Pod
+from ko_tui.backend.access.objects import KubeObject, Metadata
+from ko_tui.backend.access.replicas.databases import DatabaseName
+from ko_tui.backend.commands.status.model import Health
+from ko_tui.backend.commands.status.rules import evaluate_health
 from ko_tui.backend.model.checks import CheckResult
+from ko_tui.backend.model.finding import Finding, Severity, is_consequence
+from ko_tui.backend.model.state.members import RaftMember
 from ko_tui.backend.network.control_plane.central import NorthdHealth
 from ko_tui.backend.network.control_plane.controller import LeaseHealth, WaitingPod
 from ko_tui.backend.network.control_plane.leaders import LeaderEndpoint
@@ -31,9 +34,6 @@ from ko_tui.backend.network.nodes.daemons import (
     Silent,
 )
 from ko_tui.backend.network.nodes.subject import NodeSubject
-from ko_tui.backend.objects import KubeObject, Metadata
-from ko_tui.backend.status.model import Health
-from ko_tui.backend.status.rules import evaluate_health
 from ko_tui.ovn.output.cluster_status import RaftStatus, parse_status
 from ko_tui.ovn.output.daemon_errors import silence_kind, why_silent
 from ko_tui.ovn.output.northd_status import parse_northd

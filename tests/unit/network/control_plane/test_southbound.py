@@ -8,15 +8,15 @@ import msgspec
 import pytest
 from msgspec.structs import replace
 
-from ko_tui.backend.database_log.files import LargeLog, NoHistory
+from ko_tui.backend.commands.status.model import Health
 from ko_tui.backend.model.checks import check_all
+from ko_tui.backend.model.database_log.files import LargeLog, NoHistory
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.network.control_plane import translation
 from ko_tui.backend.network.control_plane.southbound import Mismatch, mismatches, read_southbound
 from ko_tui.backend.network.control_plane.subject import NorthboundRows
 from ko_tui.backend.network.control_plane.summary import ControlPlane
 from ko_tui.backend.network.control_plane.translation import NORTHD_DELAY, translation_state
-from ko_tui.backend.status.model import Health
 from tests.changed_rows import ChangedCluster
 from tests.saved import uncached
 

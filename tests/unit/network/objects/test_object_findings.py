@@ -6,21 +6,21 @@ from typing import Any
 
 import pytest
 
-from ko_tui.backend.finding import Finding, Severity
-from ko_tui.backend.health.diagnose import diagnose
-from ko_tui.backend.inventory.map_entry import is_serious
-from ko_tui.backend.inventory.network_map import network_map
+from ko_tui.backend.access.objects import KubeObject, Metadata
+from ko_tui.backend.access.snapshot.source import SnapshotSource
+from ko_tui.backend.access.source import Listing, Resource
+from ko_tui.backend.commands.diagnose.checks import diagnose
+from ko_tui.backend.commands.inventory.map_entry import is_serious
+from ko_tui.backend.commands.inventory.network_map import network_map
+from ko_tui.backend.commands.status.collect import collect_health
 from ko_tui.backend.model.budget import Budget
 from ko_tui.backend.model.checks import check_all
+from ko_tui.backend.model.finding import Finding, Severity
 from ko_tui.backend.model.findings import cluster_findings
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.row_subjects import uncompared
 from ko_tui.backend.network.nodes.subject import NodeSubject
 from ko_tui.backend.network.objects.subject import ObjectStatus
-from ko_tui.backend.objects import KubeObject, Metadata
-from ko_tui.backend.snapshot.source import SnapshotSource
-from ko_tui.backend.source import Listing, Resource
-from ko_tui.backend.status.collect import collect_health
 from tests.changed_model import changed_model
 from tests.changed_rows import ChangedCluster
 from tests.saved import MODEL_FILE

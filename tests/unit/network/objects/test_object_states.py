@@ -12,15 +12,15 @@ from typing import Any
 import pytest
 from msgspec.structs import replace
 
-from ko_tui.backend.cluster.kinds import LAST_APPLIED
-from ko_tui.backend.finding import is_consequence
-from ko_tui.backend.kinds.registry import KINDS
+from ko_tui.backend.access.kinds.registry import KINDS
+from ko_tui.backend.access.source import Cancel, ForbiddenError, Listing, Resource
 from ko_tui.backend.model.budget import Budget
+from ko_tui.backend.model.finding import is_consequence
 from ko_tui.backend.model.model import Model
+from ko_tui.backend.model.names.kinds import LAST_APPLIED
 from ko_tui.backend.network.objects.events import WebhookDenial, WebhookDown
 from ko_tui.backend.network.subnets.claims import SHARDS, odd_addresses
 from ko_tui.backend.network.subnets.ip_objects import _unmatched
-from ko_tui.backend.source import Cancel, ForbiddenError, Listing, Resource
 from tests.recorded_objects import (
     LATER,
     ObjectSource,
@@ -241,7 +241,13 @@ class LiveCluster:
         self.source.clock_ahead = datetime.fromisoformat(LATER).timestamp()
         self.settled = objects
         self.seconds = 0.0
-        for module in ("cluster.cache", "cluster.clock", "cluster.question", "model.checks", "model.model"):
+        for module in (
+            "access.cluster.cache",
+            "model.state.clock",
+            "access.cluster.question",
+            "model.checks",
+            "model.model",
+        ):
             monkeypatch.setattr(f"ko_tui.backend.{module}.now", lambda: self.seconds, raising=False)
         monkeypatch.setattr(Cancel, "wait", lambda *_: self.source.replace(self.settled))
         self.model = Model(cluster_of(self.source), budget=Budget())

@@ -10,9 +10,9 @@ from msgspec.structs import replace
 
 from ko_tui.backend.model.findings import cluster_findings
 from ko_tui.backend.model.row_subjects import uncompared
-from ko_tui.backend.trace.plan import prepare_trace
-from ko_tui.backend.trace.request import parse_line
-from ko_tui.backend.trace.whole import check_return_path, trace_request, trace_whole_path
+from ko_tui.backend.paths.trace.plan import prepare_trace
+from ko_tui.backend.paths.trace.request import parse_line
+from ko_tui.backend.paths.trace.whole import check_return_path, trace_request, trace_whole_path
 from tests.changed_rows import ChangedCluster
 from tests.recordings import FOLDER, read_records
 from tests.saved import uncached

@@ -7,13 +7,13 @@ from contextlib import closing
 
 import pytest
 
-from ko_tui.backend.cluster.connection import Cluster
-from ko_tui.backend.cluster.endpoints import Endpoint
-from ko_tui.backend.inventory.port_states import read_facts
+from ko_tui.backend.access.cluster.connection import Cluster
+from ko_tui.backend.access.cluster.endpoints import Endpoint
+from ko_tui.backend.commands.inventory.port_states import read_facts
 from ko_tui.backend.model.checks import CheckResult, check_subjects
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.network.row_checks import pod_subjects
-from ko_tui.backend.reach.classes import has_own_port
+from ko_tui.backend.paths.reach.classes import has_own_port
 from tests.changed_rows import ChangedCluster
 from tests.drift.mutations import Mutation, all_mutations
 from tests.support.differences import all_differences, check_all_rows

@@ -7,18 +7,18 @@ from typing import Any
 
 import pytest
 
-from ko_tui.backend.finding import Severity
-from ko_tui.backend.inventory.endpoint_faults import differences_by_name
+from ko_tui.backend.commands.inventory.endpoint_faults import differences_by_name
+from ko_tui.backend.commands.status.model import Health
 from ko_tui.backend.model import model as state
 from ko_tui.backend.model.checks import CheckResult
+from ko_tui.backend.model.finding import Severity
 from ko_tui.backend.model.findings import cluster_findings
 from ko_tui.backend.model.row_subjects import uncompared
-from ko_tui.backend.reach.reachability import reach
-from ko_tui.backend.reach.result import ReachState
-from ko_tui.backend.status.model import Health
-from ko_tui.backend.trace.plan import make_plan
-from ko_tui.backend.trace.request import check_request, parse_words
-from ko_tui.backend.trace.run import run_trace
+from ko_tui.backend.paths.reach.reachability import reach
+from ko_tui.backend.paths.reach.result import ReachState
+from ko_tui.backend.paths.trace.plan import make_plan
+from ko_tui.backend.paths.trace.request import check_request, parse_words
+from ko_tui.backend.paths.trace.run import run_trace
 from ko_tui.ovn.explain.model import ExplainedTrace
 from ko_tui.ovn.output.trace_model import Trace
 from ko_tui.ovn.verdict import Verdict

@@ -8,10 +8,11 @@ from typing import Any
 
 import pytest
 
-from ko_tui.backend.cluster.endpoints import Endpoint
-from ko_tui.backend.inventory.whois import whois
-from ko_tui.backend.kinds.ips import Vip
+from ko_tui.backend.access.cluster.endpoints import Endpoint
+from ko_tui.backend.access.kinds.ips import Vip
+from ko_tui.backend.commands.inventory.whois import whois
 from ko_tui.backend.model.checks import check_all
+from ko_tui.backend.model.current import whole_model
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.row_subjects import RowBatch
 from ko_tui.backend.network.policies.workloads import pod_nics
@@ -19,7 +20,6 @@ from ko_tui.backend.network.ports.node_rows import JoinPort
 from ko_tui.backend.network.ports.row_differences import PortDifference
 from ko_tui.backend.network.ports.unowned_rows import ManualPort, UnownedPort
 from ko_tui.backend.network.row_checks import check_rows_of
-from ko_tui.backend.status.subjects import status_model
 from ko_tui.ovn.object_ref import ObjectRef
 from tests.changed_rows import ChangedCluster
 from tests.saved import open_model
@@ -141,7 +141,7 @@ def test_a_change_repeats_only_the_pods_that_it_concerns(
 @pytest.mark.parametrize("repeated", [False, True])
 def test_only_a_repeated_comparison_stays_in_memory(repeated: bool) -> None:
     with closing(open_model()) as session:
-        with status_model(session, is_repeated=repeated) as model:
+        with whole_model(session, is_repeated=repeated) as model:
             check_all(model, RowBatch)
         assert bool(model.kinds) is repeated
 

@@ -8,6 +8,10 @@ from typing import Any
 import pytest
 from msgspec.structs import replace
 
+from ko_tui.backend.access.source import PODS, ApiUnavailableError, ForbiddenError, Listing, Resource
+from ko_tui.backend.commands.status.model import DRIFT, Health
+from ko_tui.backend.commands.status.rules import passed_checks
+from ko_tui.backend.commands.status.subjects import unread_rows
 from ko_tui.backend.model.checks import _is_in_progress
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.row_subjects import TableRow
@@ -15,10 +19,6 @@ from ko_tui.backend.model.settling import Reading
 from ko_tui.backend.network.difference import Difference
 from ko_tui.backend.network.ports.row_differences import NoPort
 from ko_tui.backend.network.ports.unowned_rows import UnownedPort
-from ko_tui.backend.source import PODS, ApiUnavailableError, ForbiddenError, Listing, Resource
-from ko_tui.backend.status.model import DRIFT, Health
-from ko_tui.backend.status.rules import passed_checks
-from ko_tui.backend.status.subjects import unread_rows
 from ko_tui.errors import KoError
 from tests.changed_rows import ChangedCluster
 from tests.saved import uncached
@@ -93,7 +93,7 @@ def test_pods_that_cannot_be_listed_give_no_finding_and_no_tick(error: KoError, 
 def test_an_object_that_is_always_new_does_not_hide_a_difference(
     age: int, seconds: int, has_lasted: bool, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr("ko_tui.backend.cluster.clock.now", lambda: age)  # seconds after 1970
+    monkeypatch.setattr("ko_tui.backend.model.state.clock.now", lambda: age)  # seconds after 1970
     cluster: Any = SimpleNamespace(live=True, source=SimpleNamespace(clock_ahead=0.0))
     difference = replace(leftover("a"), changed_at="1970-01-01T00:00:00Z")
     model = Model(cluster)

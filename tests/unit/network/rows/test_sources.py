@@ -5,12 +5,12 @@ from __future__ import annotations
 from types import SimpleNamespace
 from typing import Any
 
-from ko_tui.backend.cluster.listing import list_in_parallel
-from ko_tui.backend.finding import quiet
-from ko_tui.backend.kinds.pods import Pod
+from ko_tui.backend.access.kinds.pods import Pod
+from ko_tui.backend.access.progress import tracking
+from ko_tui.backend.access.source import Cancel
 from ko_tui.backend.model.changes import list_kind
-from ko_tui.backend.progress import tracking
-from ko_tui.backend.source import Cancel
+from ko_tui.backend.model.finding import quiet
+from ko_tui.backend.model.listing import list_in_parallel
 
 
 def test_the_lists_end_with_their_task() -> None:

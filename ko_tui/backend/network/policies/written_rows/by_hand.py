@@ -8,8 +8,8 @@ from __future__ import annotations
 from collections.abc import Callable, Iterator, Sequence
 from zlib import crc32
 
-from ko_tui.backend.cluster.endpoints import Endpoint
-from ko_tui.backend.finding import Severity
+from ko_tui.backend.access.cluster.endpoints import Endpoint
+from ko_tui.backend.model.finding import Severity
 from ko_tui.backend.model.model import Index, Model
 from ko_tui.backend.model.row_subjects import TableRow
 from ko_tui.backend.network.difference import Difference

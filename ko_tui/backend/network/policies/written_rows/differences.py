@@ -5,13 +5,13 @@ from __future__ import annotations
 from collections.abc import Iterable
 from typing import Any, ClassVar, NamedTuple, Self
 
-from ko_tui.backend.cluster.packet_findings import SKIPS_POLICY
-from ko_tui.backend.finding import Finding, Severity
+from ko_tui.backend.access.objects import HasMetadata
+from ko_tui.backend.model.finding import Finding, Severity
 from ko_tui.backend.model.model import Model
+from ko_tui.backend.model.packet_findings import SKIPS_POLICY
 from ko_tui.backend.model.path import AclPassage, PacketPath
 from ko_tui.backend.model.row_subjects import row_subject
 from ko_tui.backend.network.difference import Difference, last_change
-from ko_tui.backend.objects import HasMetadata
 from ko_tui.i18n import N_, tr
 from ko_tui.ovn.addresses import in_networks
 

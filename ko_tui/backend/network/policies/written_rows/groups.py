@@ -6,9 +6,10 @@ from collections.abc import Callable, Collection, Iterable, Iterator, Mapping
 from functools import cached_property
 from typing import Any
 
-from ko_tui.backend.cluster.endpoints import Endpoint
-from ko_tui.backend.kinds.pods import Pod
-from ko_tui.backend.kinds.subnets import Subnet
+from ko_tui.backend.access.cluster.endpoints import Endpoint
+from ko_tui.backend.access.kinds.pods import Pod
+from ko_tui.backend.access.kinds.subnets import Subnet
+from ko_tui.backend.access.objects import HasMetadata
 from ko_tui.backend.model.model import Index, Model
 from ko_tui.backend.model.releases import is_recorded
 from ko_tui.backend.network.difference import Difference, DifferenceType
@@ -31,8 +32,7 @@ from ko_tui.backend.network.policies.written_rows.targets import (
     pods_with_address,
     running_nic,
 )
-from ko_tui.backend.objects import HasMetadata
-from ko_tui.backend.writers.northbound import without_host_bits
+from ko_tui.backend.network.writers.northbound import without_host_bits
 from ko_tui.i18n import tr
 from ko_tui.ovn.addresses import in_networks, parse_networks
 from ko_tui.ovn.ovsdb.rows import Row

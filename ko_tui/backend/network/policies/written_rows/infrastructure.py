@@ -6,9 +6,9 @@ from collections.abc import Iterator
 
 from msgspec.structs import replace
 
-from ko_tui.backend.kinds.nodes import Node
-from ko_tui.backend.kinds.policies import NetworkPolicy
-from ko_tui.backend.kinds.subnets import Subnet
+from ko_tui.backend.access.kinds.nodes import Node
+from ko_tui.backend.access.kinds.policies import NetworkPolicy
+from ko_tui.backend.access.kinds.subnets import Subnet
 from ko_tui.backend.model.model import Index, Model
 from ko_tui.backend.model.problem import Subject
 from ko_tui.backend.model.releases import is_recorded

@@ -7,10 +7,10 @@ from functools import partial
 
 from msgspec.structs import replace
 
-from ko_tui.backend.kinds.base import TypedObject
-from ko_tui.backend.kinds.policies import NetworkPolicy
-from ko_tui.backend.kinds.registry import CLUSTER_POLICY_KINDS, KINDS
-from ko_tui.backend.kinds.vpcs import Vpc
+from ko_tui.backend.access.kinds.base import TypedObject
+from ko_tui.backend.access.kinds.policies import NetworkPolicy
+from ko_tui.backend.access.kinds.registry import CLUSTER_POLICY_KINDS, KINDS
+from ko_tui.backend.access.kinds.vpcs import Vpc
 from ko_tui.backend.model.model import Index, Model
 from ko_tui.backend.model.problem import Subject
 from ko_tui.backend.model.releases import OLDEST_RECORDED, RECORDED_RELEASES

@@ -6,9 +6,10 @@ from collections.abc import Iterator, Sequence
 
 from msgspec.structs import asdict, replace
 
-from ko_tui.backend.cluster.endpoints import Endpoint
-from ko_tui.backend.kinds.pods import Pod
-from ko_tui.backend.kinds.policies import SecurityGroup
+from ko_tui.backend.access.cluster.endpoints import Endpoint
+from ko_tui.backend.access.kinds.pods import Pod
+from ko_tui.backend.access.kinds.policies import SecurityGroup
+from ko_tui.backend.access.objects import KubeObject
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.problem import Subject
 from ko_tui.backend.model.releases import RECORDED_RELEASES
@@ -34,7 +35,6 @@ from ko_tui.backend.network.policies.written_rows.differences import (
 )
 from ko_tui.backend.network.policies.written_rows.groups import GROUPS, GroupComparison
 from ko_tui.backend.network.policies.written_rows.targets import PORTS, running_nic
-from ko_tui.backend.objects import KubeObject
 from ko_tui.i18n import tr
 from ko_tui.ovn.ovsdb.rows import Row
 from ko_tui.ovn.row_names import security_group_port_group

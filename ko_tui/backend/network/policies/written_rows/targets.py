@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from collections.abc import Collection
 
-from ko_tui.backend.cluster.endpoints import Endpoint
-from ko_tui.backend.kinds.pods import Pod
+from ko_tui.backend.access.cluster.endpoints import Endpoint
+from ko_tui.backend.access.kinds.pods import Pod
 from ko_tui.backend.model.model import Index, Model
 from ko_tui.backend.network.policies.workloads import pod_addresses, pod_nics
 

@@ -5,15 +5,15 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping, Sequence
 from typing import ClassVar
 
-from ko_tui.backend.finding import Severity
+from ko_tui.backend.model.finding import Severity
 from ko_tui.backend.model.path import PacketPath
 from ko_tui.backend.model.problem import Problem
 from ko_tui.backend.network.difference import Difference
 from ko_tui.backend.network.gateways.routes import DeadRoute
 from ko_tui.backend.network.ports.rows import Disabled
 from ko_tui.backend.network.subnets.rows.keys import PORT_GROUP
-from ko_tui.backend.writers.load_balancers import BALANCER
-from ko_tui.backend.writers.topology_rows import SWITCH
+from ko_tui.backend.network.writers.load_balancers import BALANCER
+from ko_tui.backend.network.writers.topology_rows import SWITCH
 from ko_tui.i18n import N_
 from ko_tui.ovn.addresses import in_networks
 

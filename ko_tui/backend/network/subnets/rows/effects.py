@@ -6,14 +6,15 @@ import shlex
 from collections.abc import Mapping, Sequence
 from typing import Any
 
-from ko_tui.backend.cluster.services import host_of
-from ko_tui.backend.kinds.base import TypedObject
-from ko_tui.backend.kinds.nodes import Node
-from ko_tui.backend.kinds.ovn_nat import OvnNatRule
-from ko_tui.backend.kinds.registry import OVN_NAT_KINDS
-from ko_tui.backend.kinds.subnets import Subnet
-from ko_tui.backend.kinds.vpcs import Vpc, VpcEgressGateway
+from ko_tui.backend.access.kinds.base import TypedObject
+from ko_tui.backend.access.kinds.nodes import Node
+from ko_tui.backend.access.kinds.ovn_nat import OvnNatRule
+from ko_tui.backend.access.kinds.registry import OVN_NAT_KINDS
+from ko_tui.backend.access.kinds.subnets import Subnet
+from ko_tui.backend.access.kinds.vpcs import Vpc, VpcEgressGateway
+from ko_tui.backend.access.objects import KubeObject, Metadata
 from ko_tui.backend.model.model import Model
+from ko_tui.backend.model.state.services import host_of
 from ko_tui.backend.network.difference import nbctl_command
 from ko_tui.backend.network.subnets.rows.differences import (
     EgressRows,
@@ -30,11 +31,10 @@ from ko_tui.backend.network.subnets.rows.differences import (
 )
 from ko_tui.backend.network.subnets.rows.expected import stable_objects
 from ko_tui.backend.network.subnets.rows.keys import ADDRESS_SET, NAT, PORT_GROUP, NetworkRowKey, pods_in
-from ko_tui.backend.objects import KubeObject, Metadata
-from ko_tui.backend.writers.load_balancers import BALANCER
-from ko_tui.backend.writers.subnet_gateways import GATEWAY_PRIORITY, node_group_name
-from ko_tui.backend.writers.subnet_options import DHCP
-from ko_tui.backend.writers.topology_rows import (
+from ko_tui.backend.network.writers.load_balancers import BALANCER
+from ko_tui.backend.network.writers.subnet_gateways import GATEWAY_PRIORITY, node_group_name
+from ko_tui.backend.network.writers.subnet_options import DHCP
+from ko_tui.backend.network.writers.topology_rows import (
     POLICY,
     ROUTE,
     ROUTER,
@@ -43,8 +43,8 @@ from ko_tui.backend.writers.topology_rows import (
     SWITCH_PORT,
     route_match,
 )
-from ko_tui.backend.writers.underlay import U2O_IDS
-from ko_tui.backend.writers.vpc_external import GATEWAY_LABEL, gateway_nodes
+from ko_tui.backend.network.writers.underlay import U2O_IDS
+from ko_tui.backend.network.writers.vpc_external import GATEWAY_LABEL, gateway_nodes
 from ko_tui.i18n import N_, tr
 from ko_tui.ovn.addresses import ip_field
 from ko_tui.ovn.ovsdb.rows import Row

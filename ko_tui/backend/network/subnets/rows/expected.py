@@ -8,14 +8,15 @@ from typing import Any, NamedTuple
 
 import msgspec
 
-from ko_tui.backend.cluster.endpoints import Endpoint
-from ko_tui.backend.kinds.base import ObjectT, TypedObject
-from ko_tui.backend.kinds.nodes import Node
-from ko_tui.backend.kinds.ovn_nat import OvnNatRule
-from ko_tui.backend.kinds.pods import Pod
-from ko_tui.backend.kinds.registry import KINDS, OVN_NAT_KINDS
-from ko_tui.backend.kinds.subnets import Subnet, Vlan
-from ko_tui.backend.kinds.vpcs import Vpc, VpcEgressGateway
+from ko_tui.backend.access.cluster.endpoints import Endpoint
+from ko_tui.backend.access.kinds.base import ObjectT, TypedObject
+from ko_tui.backend.access.kinds.nodes import Node
+from ko_tui.backend.access.kinds.ovn_nat import OvnNatRule
+from ko_tui.backend.access.kinds.pods import Pod
+from ko_tui.backend.access.kinds.registry import KINDS, OVN_NAT_KINDS
+from ko_tui.backend.access.kinds.subnets import Subnet, Vlan
+from ko_tui.backend.access.kinds.vpcs import Vpc, VpcEgressGateway
+from ko_tui.backend.access.objects import KubeObject, Metadata
 from ko_tui.backend.model.model import Index, Model
 from ko_tui.backend.model.releases import NEWEST_RELEASE, OLDEST_RECORDED
 from ko_tui.backend.network.subnets.rows.keys import (
@@ -24,17 +25,16 @@ from ko_tui.backend.network.subnets.rows.keys import (
     NetworkRowKey,
     row_name,
 )
-from ko_tui.backend.objects import KubeObject, Metadata
-from ko_tui.backend.writers.egress_gateways import put_egress_gateway
-from ko_tui.backend.writers.load_balancers import BALANCER, balancer_name, create_vpc_balancers
-from ko_tui.backend.writers.logical_switches import put_switch, route_table, source_routes
-from ko_tui.backend.writers.manifest_fields import InvalidFieldError
-from ko_tui.backend.writers.manifests import ObjectManifest
-from ko_tui.backend.writers.nat_rules import put_recorded_rule
-from ko_tui.backend.writers.node_policies import put_node_policies
-from ko_tui.backend.writers.northbound_draft import NorthboundDraft
-from ko_tui.backend.writers.reconciliation import Reconciliation
-from ko_tui.backend.writers.topology_rows import (
+from ko_tui.backend.network.writers.egress_gateways import put_egress_gateway
+from ko_tui.backend.network.writers.load_balancers import BALANCER, balancer_name, create_vpc_balancers
+from ko_tui.backend.network.writers.logical_switches import put_switch, route_table, source_routes
+from ko_tui.backend.network.writers.manifest_fields import InvalidFieldError
+from ko_tui.backend.network.writers.manifests import ObjectManifest
+from ko_tui.backend.network.writers.nat_rules import put_recorded_rule
+from ko_tui.backend.network.writers.node_policies import put_node_policies
+from ko_tui.backend.network.writers.northbound_draft import NorthboundDraft
+from ko_tui.backend.network.writers.reconciliation import Reconciliation
+from ko_tui.backend.network.writers.topology_rows import (
     ROUTER,
     SWITCH,
     add_route,
@@ -42,8 +42,8 @@ from ko_tui.backend.writers.topology_rows import (
     remove_route,
     routes_of,
 )
-from ko_tui.backend.writers.vpc_external import put_bfd_port, put_wanted_ports
-from ko_tui.backend.writers.vpcs import own_routes, put_router
+from ko_tui.backend.network.writers.vpc_external import put_bfd_port, put_wanted_ports
+from ko_tui.backend.network.writers.vpcs import own_routes, put_router
 from ko_tui.ovn.ovsdb.database import Database, Table
 from ko_tui.ovn.ovsdb.rows import Row
 from ko_tui.util.decoders import json_decoder

@@ -7,9 +7,16 @@ from typing import NamedTuple
 
 from ko_tui.backend.model.model import Index, Model
 from ko_tui.backend.network.ports.pod_rows import SWITCH_OF_PORT
-from ko_tui.backend.writers.load_balancers import BALANCER
-from ko_tui.backend.writers.subnet_options import DHCP
-from ko_tui.backend.writers.topology_rows import POLICY, ROUTE, ROUTER, ROUTER_PORT, SWITCH, SWITCH_PORT
+from ko_tui.backend.network.writers.load_balancers import BALANCER
+from ko_tui.backend.network.writers.subnet_options import DHCP
+from ko_tui.backend.network.writers.topology_rows import (
+    POLICY,
+    ROUTE,
+    ROUTER,
+    ROUTER_PORT,
+    SWITCH,
+    SWITCH_PORT,
+)
 from ko_tui.ovn.ovsdb.rows import Row, many
 
 NAT = "NAT"

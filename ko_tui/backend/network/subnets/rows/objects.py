@@ -7,16 +7,16 @@ from collections.abc import Iterable, Iterator, Mapping, Sequence
 
 from msgspec.structs import replace
 
-from ko_tui.backend.cluster.northd import vlan_setting
-from ko_tui.backend.kinds.base import TypedObject
-from ko_tui.backend.kinds.nodes import Node
-from ko_tui.backend.kinds.registry import KINDS
-from ko_tui.backend.kinds.subnets import Subnet
-from ko_tui.backend.kinds.vpcs import Vpc
+from ko_tui.backend.access.kinds.base import TypedObject
+from ko_tui.backend.access.kinds.nodes import Node
+from ko_tui.backend.access.kinds.registry import KINDS
+from ko_tui.backend.access.kinds.subnets import Subnet
+from ko_tui.backend.access.kinds.vpcs import Vpc
 from ko_tui.backend.model.model import Index, Model
 from ko_tui.backend.model.problem import Subject
 from ko_tui.backend.model.releases import is_recorded
 from ko_tui.backend.model.row_subjects import ObjectRows
+from ko_tui.backend.model.state.northd import vlan_setting
 from ko_tui.backend.model.unread import UnreadError
 from ko_tui.backend.network.difference import Difference, describe_values, last_change, nbctl_command
 from ko_tui.backend.network.subnets.rows.effects import (
@@ -40,10 +40,17 @@ from ko_tui.backend.network.subnets.rows.keys import (
     compared_values,
     find_rows,
 )
-from ko_tui.backend.writers.egress_gateways import EGRESS_GATEWAY_ID
-from ko_tui.backend.writers.load_balancers import BALANCER
-from ko_tui.backend.writers.reconciliation import STAND_IN_PREFIX
-from ko_tui.backend.writers.topology_rows import POLICY, ROUTE, ROUTER, ROUTER_PORT, SWITCH, SWITCH_PORT
+from ko_tui.backend.network.writers.egress_gateways import EGRESS_GATEWAY_ID
+from ko_tui.backend.network.writers.load_balancers import BALANCER
+from ko_tui.backend.network.writers.reconciliation import STAND_IN_PREFIX
+from ko_tui.backend.network.writers.topology_rows import (
+    POLICY,
+    ROUTE,
+    ROUTER,
+    ROUTER_PORT,
+    SWITCH,
+    SWITCH_PORT,
+)
 from ko_tui.i18n import tr
 from ko_tui.ovn.ovsdb.rows import Row
 from ko_tui.ovn.packet import MAC

@@ -9,16 +9,16 @@ from collections.abc import Iterable, Iterator, Sequence
 
 from msgspec.structs import asdict, replace
 
-from ko_tui.backend.cluster.static_routes import POD_GATEWAY_PRIORITY
-from ko_tui.backend.finding import Severity
-from ko_tui.backend.kinds.ovn_nat import OvnDnatRule, OvnEip, OvnNatRule
-from ko_tui.backend.kinds.pods import Pod
-from ko_tui.backend.kinds.registry import KINDS, OVN_NAT_KINDS
-from ko_tui.backend.kinds.subnets import Subnet
+from ko_tui.backend.access.kinds.ovn_nat import OvnDnatRule, OvnEip, OvnNatRule
+from ko_tui.backend.access.kinds.pods import Pod
+from ko_tui.backend.access.kinds.registry import KINDS, OVN_NAT_KINDS
+from ko_tui.backend.access.kinds.subnets import Subnet
+from ko_tui.backend.model.finding import Severity
 from ko_tui.backend.model.model import Index, Model
 from ko_tui.backend.model.problem import Problem, Subject
 from ko_tui.backend.model.releases import is_recorded
 from ko_tui.backend.model.row_subjects import TableRow, row_subject
+from ko_tui.backend.model.state.static_routes import POD_GATEWAY_PRIORITY
 from ko_tui.backend.network.difference import Difference, last_change, nbctl_command
 from ko_tui.backend.network.ports.rows import SharedAddress
 from ko_tui.backend.network.subnets.rows.effects import row_title
@@ -36,11 +36,11 @@ from ko_tui.backend.network.subnets.rows.keys import (
     router_of,
     row_name,
 )
-from ko_tui.backend.writers.egress_gateways import EGRESS_GATEWAY_ID
-from ko_tui.backend.writers.load_balancers import BALANCER
-from ko_tui.backend.writers.northbound import VENDOR_IDS
-from ko_tui.backend.writers.northbound_draft import has_ids
-from ko_tui.backend.writers.topology_rows import POLICY, ROUTE, ROUTER, ROUTER_PORT, SWITCH
+from ko_tui.backend.network.writers.egress_gateways import EGRESS_GATEWAY_ID
+from ko_tui.backend.network.writers.load_balancers import BALANCER
+from ko_tui.backend.network.writers.northbound import VENDOR_IDS
+from ko_tui.backend.network.writers.northbound_draft import has_ids
+from ko_tui.backend.network.writers.topology_rows import POLICY, ROUTE, ROUTER, ROUTER_PORT, SWITCH
 from ko_tui.i18n import N_, tr
 from ko_tui.ovn.addresses import split_addresses
 from ko_tui.ovn.object_ref import ObjectRef

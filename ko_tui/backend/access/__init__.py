@@ -1,0 +1,1 @@
+"""Get data from a live or saved cluster. This layer judges nothing."""

@@ -1,0 +1,114 @@
+"""The audit log: one line of JSON for every command that was run or refused.
+
+The file is in the state directory of this machine, has mode 0600, and is rotated by size.
+"""
+
+from __future__ import annotations
+
+import errno
+import json
+import os
+import threading
+from collections.abc import Callable
+from datetime import UTC, datetime
+from pathlib import Path
+from typing import ClassVar
+
+from msgspec import Struct, field
+
+from ko_tui.backend.access.cluster.runner import CommandRun
+from ko_tui.backend.access.source import SourceInfo
+from ko_tui.i18n import tr
+from ko_tui.util.files import locked, state_path
+
+AUDIT_FILE = "audit.jsonl"
+MAX_BYTES = 5 * 1024 * 1024
+KEPT = 4  # rotated files
+
+
+def audit_path() -> Path:
+    """Return the path of the log, such as ``~/.local/state/ko-tui/audit.jsonl``."""
+    return state_path() / AUDIT_FILE
+
+
+class AuditLog(Struct, eq=False):
+    """An AuditSink that appends to a file, which several processes can share.
+
+    A failure to write does not stop the work. ``problem`` then has the reason, for a screen to show, and
+    ``on_problem``, which the command line sets, gets it once.
+    """
+
+    on_problem: ClassVar[Callable[[str], None]] = staticmethod(lambda _: None)
+
+    info: SourceInfo
+    path: Path = field(default_factory=audit_path)
+    max_bytes: int = MAX_BYTES
+    kept: int = KEPT
+    clock: Callable[[], datetime] = lambda: datetime.now(UTC)
+    problem: str = ""
+    _lock: threading.Lock = field(default_factory=threading.Lock)
+
+    def __call__(self, run: CommandRun, allowed: bool, reason: str) -> None:
+        """Append the line for a run. ``reason`` is why it was refused."""
+        line = self._format(run, allowed, reason)
+        with self._lock:
+            previous_problem = self.problem
+            problem = self.problem = self._append(line)
+        if problem and problem != previous_problem:
+            AuditLog.on_problem(problem)
+
+    def _format(self, run: CommandRun, allowed: bool, reason: str) -> bytes:
+        entry = {
+            "time": self.clock().isoformat(timespec="milliseconds"),
+            "context": self.info.label,
+            "server": self.info.server,
+            "user": self.info.user,
+            "namespace": run.pod.namespace,
+            "pod": run.pod.name,
+            "container": run.pod.container,
+            "argv": list(run.argv),
+            "exit_code": run.exit_code,
+            "duration_ms": round(run.duration_ms, 1),
+            "decision": "allowed" if allowed else "refused",
+        }
+        if reason:
+            entry["reason"] = reason
+        elif run.error:
+            entry["error"] = run.error
+        # Only ASCII, so that a hostile name appears as escapes when the log is read in a terminal.
+        return (json.dumps(entry, ensure_ascii=True) + "\n").encode()
+
+    def _append(self, line: bytes) -> str:
+        """Append a line. Return why that failed, or ""."""
+        try:
+            with locked(self.path, wait=True) as has_lock:
+                # Without the lock, another process may be rotating the file.
+                if has_lock and self.path.exists() and self.path.stat().st_size + len(line) > self.max_bytes:
+                    self._rotate()
+                self._write(line)
+        except OSError as error:
+            return tr(
+                "The audit log {path} cannot be written: {reason}. Set XDG_STATE_HOME to store it elsewhere.",
+                path=self.path,
+                reason=error.strerror,
+            )
+        return ""
+
+    def _rotate(self) -> None:
+        """Rename the log to ``.1``, ``.1`` to ``.2``, and so on."""
+        paths = [self.path, *(Path(f"{self.path}.{number}") for number in range(1, self.kept + 1))]
+        for index in reversed(range(self.kept)):
+            if paths[index].exists():
+                paths[index].replace(paths[index + 1])
+
+    def _write(self, line: bytes) -> None:
+        descriptor = os.open(self.path, os.O_WRONLY | os.O_APPEND | os.O_CREAT | os.O_NOFOLLOW, 0o600)
+        try:
+            os.fchmod(descriptor, 0o600)
+            written = os.write(descriptor, line)
+            if written < len(line):
+                # Remove the partial line, which would also corrupt the next one.
+                os.ftruncate(descriptor, os.fstat(descriptor).st_size - written)
+                raise OSError(errno.ENOSPC, os.strerror(errno.ENOSPC))
+        finally:
+            os.close(descriptor)

@@ -1,0 +1,158 @@
+"""A cache of what was read from a cluster."""
+
+from __future__ import annotations
+
+import threading
+from collections.abc import Callable, Hashable, Iterator
+from contextlib import contextmanager, nullcontext
+from typing import Any, Generic, TypeVar, cast
+
+from msgspec import Struct
+
+from ko_tui.backend.access.cluster.gathering import Deferred
+from ko_tui.backend.access.cluster.question import current_question, fresh_facts
+from ko_tui.backend.access.source import ExecCancelledError, RequestCancelledError
+from ko_tui.util.clock import now
+
+T = TypeVar("T")
+
+RENEWED_AGE = 120.0  # seconds; a value with a longer maximum age is expensive, so a refresh keeps it
+
+
+class Cached(Struct, Generic[T], frozen=True):
+    """A value and the time of ``clock.now`` at which it was fetched."""
+
+    value: T
+    taken_at: float
+
+    @property
+    def age(self) -> float:
+        """Seconds since it was fetched."""
+        return now() - self.taken_at
+
+
+class _Fetch(threading.Event):
+    """A fetch in progress. The event is set when it has a result or an error."""
+
+    result: Any
+    error: BaseException | None = None
+
+
+class TtlCache:
+    """A thread-safe cache in which each reader sets the maximum age.
+
+    If several threads need the same key, one fetches it and the others wait. Errors are not cached.
+
+    Within a question (see ``question.py``), ages are measured at its start, and it keeps the values that it has seen.
+    A value that it reads with a maximum age of 0, or after :meth:`forget`, is fetched outside of the question.
+    """
+
+    def __init__(self) -> None:
+        self._lock = threading.Lock()
+        self._renewed_at = 0.0
+        self._values: dict[Hashable, Cached[Any]] = {}
+        self._fetches: dict[Hashable, _Fetch] = {}
+
+    def get(self, key: Hashable, fetch: Callable[[], T], *, max_age: float = 30.0) -> Cached[T]:
+        """Return the cached value if it is at most ``max_age`` seconds old, else the result or error of ``fetch``."""
+        asked = current_question()
+        is_forgotten = asked is not None and asked.facts.get((self, key), True) is None
+
+        def fetch_and_keep() -> Cached[T]:
+            if (fetched_meanwhile := self.recent(key, max_age)) is not None:
+                return fetched_meanwhile
+            with fresh_facts() if is_forgotten or not max_age else nullcontext():
+                fetched = Cached(fetch(), now())
+            with self._lock:
+                self._values[key] = fetched
+            return fetched
+
+        cached = self.recent(key, max_age) or self.share(key, fetch_and_keep)
+        if asked is not None:
+            asked.facts[self, key] = cached
+        return cached
+
+    def share(self, key: Hashable, fetch: Callable[[], T]) -> T:
+        """Return the result of ``fetch``, or that of another thread which is fetching the same key. Cache nothing."""
+        while True:
+            with self._lock:
+                running = self._fetches.get(key)
+                if running is None:
+                    running = self._fetches[key] = _Fetch()
+                    break
+            running.wait()
+            if running.error is None:
+                return cast(T, running.result)
+            if not isinstance(running.error, (ExecCancelledError, RequestCancelledError, Deferred)):
+                raise running.error
+            # Only the other thread was cancelled or deferred, so try again.
+        try:
+            result = running.result = fetch()
+            return result
+        except BaseException as error:
+            running.error = error
+            raise
+        finally:
+            with self._lock:
+                del self._fetches[key]
+            running.set()
+
+    def recent(self, key: Hashable, max_age: float) -> Cached[Any] | None:
+        """Return the cached value if :meth:`get` would use it, else None."""
+        asked = current_question() if max_age else None
+        oldest = (asked.started_at if asked else now()) - max_age
+        held: Cached[Any] | None = asked.facts.get((self, key)) if asked else None
+        if held is not None and held.taken_at >= oldest:
+            return held
+        cached = self._values.get(key)
+        if cached is None or cached.taken_at < oldest:
+            return None
+        is_renewed = max_age <= RENEWED_AGE and cached.taken_at < self._renewed_at
+        return None if is_renewed else cached
+
+    def peek(self, key: Hashable) -> Cached[Any] | None:
+        """Return the cached value whatever its age, or None."""
+        asked = current_question()
+        return (asked.facts.get((self, key)) if asked else None) or self._values.get(key)
+
+    def put(self, key: Hashable, value: object) -> None:
+        """Cache a value."""
+        with self._lock:
+            cached = self._values[key] = Cached(value, now())
+        if (asked := current_question()) is not None:
+            asked.facts[self, key] = cached
+
+    @property
+    def renewed_at(self) -> float:
+        """When :meth:`renew` was last called, by ``clock.now``; 0 if never."""
+        return self._renewed_at
+
+    def renew(self) -> None:
+        """Expire all current values, except for readers whose maximum age exceeds RENEWED_AGE."""
+        with self._lock:
+            self._renewed_at = now()
+
+    @contextmanager
+    def temporary(self) -> Iterator[None]:
+        """Drop all values at the end of the block, also those that the current question holds."""
+        try:
+            yield
+        finally:
+            with self._lock:
+                self._values.clear()
+            if (asked := current_question()) is not None:
+                for key in [key for key in tuple(asked.facts) if key[0] is self]:
+                    asked.facts.pop(key, None)
+
+    def forget(self, *keys: Hashable) -> None:
+        """Remove these keys, or all if none is given. The current question forgets them too."""
+        with self._lock:
+            if not keys:
+                self._values.clear()
+            for key in keys:
+                self._values.pop(key, None)
+        if (asked := current_question()) is None:
+            return
+        if not keys:
+            asked.facts = {}
+        asked.facts.update(dict.fromkeys((self, key) for key in keys))

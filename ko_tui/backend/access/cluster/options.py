@@ -1,0 +1,150 @@
+"""The options of a session. This module imports little, so that a refused command ends quickly."""
+
+from __future__ import annotations
+
+import os
+import re
+import shlex
+from collections.abc import Iterable
+from functools import partial
+from typing import TYPE_CHECKING
+
+from msgspec import Struct, field
+
+from ko_tui.backend.access.guard.modes import Mode
+from ko_tui.i18n import Phrase
+from ko_tui.queries import QUERIES
+from ko_tui.util.regex import regex
+
+if TYPE_CHECKING:
+    import argparse
+
+
+# Matches after "kubectl" if ovn-central is named before the next kubectl command. Such a command needs the context
+# of --central-context, because ovn-central then runs in another cluster.
+_TARGETS_OVN_CENTRAL = regex(r"(?:(?!kubectl ).)*?\bovn-central\b")
+_PROGRAM_AT_START = regex(r"^(?:kubectl|ko-tui)(?= )")
+# Commands within a sentence; "kubectl ko" and "ko-tui" alone are only names there.
+_PROGRAM_IN_SENTENCE = regex(
+    r"\bkubectl(?= (?:delete|describe|edit|exec|get|label|logs|rollout|scale) )"
+    rf"|\bko-tui(?= (?:--allow-write|{'|'.join(QUERIES)})\b)"
+)
+
+
+def _default_log_seconds() -> int:
+    text = os.environ.get("KO_TUI_LOG_SECONDS", "")
+    return int(text) if text.isdecimal() and len(text) < 9 else 3600
+
+
+class SessionTiming(Struct, frozen=True):
+    """The seconds for which a session waits: for one database server before it queries others, and for changes."""
+
+    head_start: float = 1.0  # only the labelled leader is queried
+    probe: float = 2.0  # how much longer than the leader a follower may take to respond
+    settle: float = 3.0  # before a new fault is read again, since the controller may just be writing
+
+
+class SessionOptions(Struct, frozen=True):
+    """The cluster, the user and the mode of a session. Empty means "as kubectl would"."""
+
+    kubeconfig: str = ""
+    context: str = ""
+    central_context: str = ""  # where ovn-central runs, if in another cluster
+    central_namespace: str = ""  # of ovn-central; found when empty
+    continue_in: str = ""  # context or file of the cluster behind a transit switch
+    namespace: str = ""  # of the pods and Services that are named without one
+    kube_ovn_namespace: str = ""  # found by labels when empty
+    snapshot: str = ""  # a file: a saved cluster instead of a live one
+    history: tuple[str, ...] = ()  # earlier snapshots of the cluster
+    demo: bool = False
+    mode: Mode = "read-only"
+    as_user: str = ""
+    as_groups: tuple[str, ...] = ()
+    as_uid: str = ""
+    config: str = ""  # the configuration file, if not the default one
+    no_cache: bool = False  # keep no copy of the databases on disk
+    is_long_lived: bool = False  # true in the terminal UI
+    log_seconds: int = field(default_factory=_default_log_seconds)  # for which a logged message counts
+    timing: SessionTiming = field(default_factory=SessionTiming)
+
+    def add_cluster_flags(self, line: str) -> str:
+        """Return ``kubectl ...`` or ``ko-tui ...`` with the options that select this session's cluster and user."""
+        return _PROGRAM_AT_START.sub(self._with_cluster, line)
+
+    def command_line(self, *words: str) -> str:
+        """Return a command of ko-tui for this session's cluster and namespace."""
+        return self.add_cluster_flags(shlex.join(["ko-tui", *words]))
+
+    def add_cluster_flags_to_advice(self, sentence: str) -> str:
+        """Return a sentence with the options that select this cluster and user in every command that it names."""
+        if isinstance(sentence, Phrase):
+            return sentence.edited(partial(_PROGRAM_IN_SENTENCE.sub, self._with_cluster))
+        return _PROGRAM_IN_SENTENCE.sub(self._with_cluster, sentence)
+
+    def _with_cluster(self, program: re.Match[str]) -> str:
+        context = self.context
+        central = self.central_context
+        if central and program[0] == "kubectl" and _TARGETS_OVN_CENTRAL.match(program.string, program.end()):
+            context = central
+        values = {
+            "--kubeconfig": self.kubeconfig,
+            "--context": context,
+            "--as": self.as_user,
+            "--as-uid": self.as_uid,
+        }
+        words = _as_words([*values.items(), *(("--as-group", group) for group in self.as_groups)])
+        if program[0] == "ko-tui":
+            words += self._ko_tui_options()
+        return shlex.join([program[0], *words])
+
+    def _ko_tui_options(self) -> list[str]:
+        """Return the options that select this session's cluster and that kubectl does not get."""
+        values = {
+            "--central-context": self.central_context,
+            "--central-namespace": self.central_namespace,
+            "--kube-ovn-namespace": self.kube_ovn_namespace,
+            "--namespace": self.namespace,
+            "--snapshot": self.snapshot,
+        }
+        words = _as_words(values.items())
+        if self.demo and not self.snapshot:
+            words.append("--demo")
+        if self.no_cache:
+            words.append("--no-cache")
+        return words + _as_words(("--history", file) for file in self.history)
+
+
+def _as_words(options: Iterable[tuple[str, str]]) -> list[str]:
+    """Return the name and the value of each option that has a value."""
+    return [word for name, value in options if value for word in (name, value)]
+
+
+def kube_ovn_namespace(args: argparse.Namespace) -> str:
+    """Return Kube-OVN's namespace as the option or else KUBE_OVN_NS gives it; "" when neither does."""
+    given: str | None = args.kube_ovn_namespace
+    return os.environ.get("KUBE_OVN_NS", "") if given is None else given
+
+
+def session_options(args: argparse.Namespace) -> SessionOptions:
+    """Return the options of a session from those of the command line."""
+    mode: Mode = "allow-write" if args.allow_write else "read-only"
+    if args.read_only_strict:
+        mode = "strict"
+    return SessionOptions(
+        kubeconfig=args.kubeconfig,
+        context=args.context,
+        central_context=args.central_context,
+        central_namespace=args.central_namespace,
+        continue_in=getattr(args, "continue_in", ""),  # of trace and the screen
+        namespace="" if args.all_namespaces else args.namespace,
+        kube_ovn_namespace=kube_ovn_namespace(args),
+        snapshot=args.snapshot,
+        history=tuple(args.history),
+        demo=args.demo,
+        mode=mode,
+        as_user=args.as_user,
+        as_groups=tuple(args.as_group),
+        as_uid=args.as_uid,
+        config=args.config,
+        no_cache=args.no_cache,
+    )

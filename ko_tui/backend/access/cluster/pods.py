@@ -1,0 +1,207 @@
+"""The namespace and pods of Kube-OVN, found by the labels of its charts (1.10 to 1.16)."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+
+from ko_tui.backend.access.kinds.containers import ContainerStatus
+from ko_tui.backend.access.kinds.pods import Pod
+from ko_tui.backend.access.kinds.workloads import Workload
+from ko_tui.backend.access.objects import KubeObject
+from ko_tui.backend.access.source import (
+    DEPLOYMENTS,
+    PODS,
+    STATEFULSETS,
+    ForbiddenError,
+    NotFoundError,
+    NotInSnapshotError,
+    PodRef,
+    Source,
+)
+from ko_tui.errors import ClusterError
+from ko_tui.i18n import N_, plural, tr
+
+# Values of the label "app".
+CENTRAL = "ovn-central"
+OVS_LABELS = ("ovs", "ovs-dpdk")
+CNI = "kube-ovn-cni"
+CONTROLLER = "kube-ovn-controller"
+
+LEADER_SERVICES = ("ovn-nb", "ovn-sb", "ovn-northd")
+CONTAINERS = {
+    "ovn-central": "ovn-central",
+    "ovs": "openvswitch",
+    "ovs-dpdk": "openvswitch",
+    "kube-ovn-cni": "cni-server",
+    "kube-ovn-controller": "kube-ovn-controller",
+    "kube-ovn-monitor": "kube-ovn-monitor",
+    "kube-ovn-pinger": "pinger",
+    "ovn-ic-controller": "ovn-ic-controller",
+    "ovn-ic-server": "ovn-ic-server",
+}
+"""The main container of each app."""
+DEFAULT_NAMESPACE = "kube-system"
+MAX_SUGGESTED_NODES = 5
+
+
+class ComponentNotFoundError(ClusterError):
+    """A required component of Kube-OVN is not running."""
+
+    title = N_("A Kube-OVN component is not running")
+
+
+class OvsNotReadyError(ComponentNotFoundError):
+    """A node has an Open vSwitch pod, but that pod is not ready."""
+
+
+def why_not_running(pod: KubeObject) -> str:
+    """Return why a container of a pod is not running; "" if all are.
+
+    For example: ``CrashLoopBackOff after 37 restarts, the last ended with OOMKilled (137)``.
+    """
+    for container in Pod(pod).container_statuses:
+        if container.state != "running":
+            return describe_container(container)
+    return ""
+
+
+def describe_container(container: ContainerStatus) -> str:
+    """Return the state of a container, with its restarts and how its last run ended."""
+    description = container.reason or tr("not running")
+    if container.state == "running":
+        description = tr("running") if container.ready else tr("not ready")
+    elif container.exit and container.exit.exit_code:
+        description += f" ({container.exit.exit_code})"
+    if container.restarts:
+        description += plural(container.restarts, " after {count} restart", " after {count} restarts")
+    if last := container.last_exit:
+        description += tr(
+            ", last terminated with {reason} ({status})",
+            reason=last.reason or "status",
+            status="?" if last.exit_code is None else last.exit_code,
+        )
+    return description
+
+
+def node_ips(workload: KubeObject) -> list[str]:
+    """Return the addresses in the environment variable NODE_IPS of ovn-central's Deployment or StatefulSet."""
+    containers = Workload(workload).pod_spec.containers
+    environment = {variable.name: variable.value for container in containers for variable in container.env}
+    addresses = (address.strip() for address in environment.get("NODE_IPS", "").split(","))
+    return list(filter(None, addresses))
+
+
+def tool_container(pod: KubeObject, app: str = "") -> PodRef:
+    """Return the container of a Kube-OVN pod that has the OVN tools."""
+    container = CONTAINERS.get(app or pod.labels.get("app", ""), "")
+    names = [candidate.name for candidate in Pod(pod).containers]
+    if names and container not in names:
+        container = names[0]
+    return PodRef(pod.namespace, pod.name, container)
+
+
+def find_namespace(source: Source, *apps: str, given: str = "") -> tuple[str, Sequence[KubeObject]]:
+    """Return the namespace of Kube-OVN, and its pods with the label of ovn-central, the controller or one of ``apps``.
+
+    With ``given``, only that namespace is searched. A user who may not list pods gets ``given``, or else Kube-OVN's
+    default namespace. Raises ComponentNotFoundError if there are no pods of Kube-OVN.
+    """
+    try:
+        pods = list(list_app(source, given or None, *dict.fromkeys((CENTRAL, CONTROLLER, *apps))))
+        clients = [pod for pod in pods if pod.labels["app"] != CENTRAL]
+        clients = clients or list(list_app(source, given or None, *OVS_LABELS))
+    except ForbiddenError:
+        return given or DEFAULT_NAMESPACE, ()
+    if candidates := clients or pods:  # the management cluster of a hosted control plane has only ovn-central
+        with_central = {pod.namespace for pod in pods if pod.labels["app"] == CENTRAL}
+        namespace = max(candidates, key=lambda pod: pod.namespace in with_central).namespace
+        return namespace, [pod for pod in pods if pod.namespace == namespace]
+    if given:
+        raise ComponentNotFoundError(
+            tr("No pod of ovn-central or Open vSwitch found in namespace {namespace!r}.", namespace=given),
+            tr("Omit --kube-ovn-namespace and KUBE_OVN_NS to find Kube-OVN by its labels."),
+            title=tr("Kube-OVN was not found"),
+        )
+    raise ComponentNotFoundError(
+        tr("No pod labelled app=ovn-central, app=ovs or app=ovs-dpdk exists in any namespace."),
+        tr("Check that this is the right cluster (--context)."),
+        title=tr("Kube-OVN not found in this cluster"),
+    )
+
+
+def find_central_namespace(source: Source, home: str) -> str:
+    """Return the namespace of an ovn-central that has no pod in ``home``, the namespace of Kube-OVN.
+
+    With ``ovn-central.hcp.enabled`` (charts of 1.17), it is a StatefulSet in a namespace of its own. Returns ``home``
+    if there is none, or if ovn-central there is only scaled to 0. Raises ComponentNotFoundError if there are several.
+    """
+    selector = f"metadata.name={CENTRAL}"
+    try:
+        namespaces = sorted(
+            item.namespace for item in source.list(STATEFULSETS, field_selector=selector).items
+        )
+        if home in namespaces or not namespaces:
+            return home
+        if source.list(DEPLOYMENTS, namespace=home, field_selector=selector).items:
+            return home
+    except (ForbiddenError, NotFoundError, NotInSnapshotError):
+        return home
+    if len(namespaces) > 1:
+        raise ComponentNotFoundError(
+            tr("ovn-central runs in several namespaces: {namespaces}.", namespaces=", ".join(namespaces)),
+            tr("Select the one for this cluster with --central-namespace."),
+            title=tr("ovn-central not found"),
+        )
+    return namespaces[0]
+
+
+def list_app(source: Source, namespace: str | None, *apps: str) -> Sequence[KubeObject]:
+    """Return every pod with one of these ``app`` labels, ready or not."""
+    selector = f"app={apps[0]}" if len(apps) == 1 else f"app in ({','.join(apps)})"
+    return source.list(PODS, namespace=namespace, label_selector=selector).items
+
+
+def ovs_pod(pods: Sequence[KubeObject], node: str) -> KubeObject:
+    """Return the ready pod on a node; the newest if an update has started a second. Raises ComponentNotFoundError."""
+    on_node = [pod for pod in map(Pod, pods) if pod.node == node]
+    if not on_node:
+        raise _no_pod_on_node(pods, node)
+    ready = [pod.raw for pod in on_node if pod.is_ready]
+    if not ready:
+        raise _not_ready(on_node, node)
+    return sorted(ready, key=lambda pod: pod.metadata.creation_timestamp)[-1]
+
+
+def _not_ready(pods: Sequence[Pod], node: str) -> OvsNotReadyError:
+    states = []
+    for pod in pods:
+        state = "not ready" if pod.phase == "Running" else pod.phase
+        states.append(tr("{name} is {note}", name=pod.name, note=state or "unknown"))
+    return OvsNotReadyError(
+        tr("No Open vSwitch pod is ready on node {node}: {states}.", node=node, states=", ".join(states)),
+        tr(
+            "See kubectl get node {node} and kubectl describe pod -n {namespace} {name}.",
+            node=node,
+            namespace=pods[0].namespace,
+            name=pods[0].name,
+        ),
+    )
+
+
+def _no_pod_on_node(pods: Sequence[KubeObject], node: str) -> ComponentNotFoundError:
+    """Return the error for a node without a pod. It suggests other nodes, those with a similar name first."""
+    import difflib  # only this error needs it
+
+    others = sorted({Pod(pod).node for pod in pods} - {""})
+    similar = difflib.get_close_matches(node, others, MAX_SUGGESTED_NODES, 0.6)
+    others.sort(key=lambda other: (node not in other, other not in similar))
+    suggested = ", ".join(others[:MAX_SUGGESTED_NODES])
+    if not others:
+        next_step = tr("See the DaemonSets ovs-ovn and ovs-ovn-dpdk.")
+    elif len(others) > MAX_SUGGESTED_NODES:
+        next_step = tr("Nodes that have one: {others} ...", others=suggested)
+    else:
+        next_step = tr("Nodes that have one: {others}", others=suggested)
+    return ComponentNotFoundError(
+        tr("No Open vSwitch pod (app=ovs or app=ovs-dpdk) runs on node {node}.", node=node), next_step
+    )

@@ -1,0 +1,50 @@
+"""The script that runs several small reads with one exec, and its arguments."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Sequence
+
+from ko_tui.backend.access.guard.tables import SMALL_READS
+
+MAX_COMMANDS = 24  # keeps the URL below the 8 kB that proxies commonly accept
+NEXT = ";"  # the argument before each command; no word of a small read matches it
+
+# All commands start at once, from "$@", so the shell never parses an argument. Each line of output is printed as
+# "NUMBER STREAM :TEXT". A long one is first cut into "NUMBER STREAM +TEXT", since only writes of up to PIPE_BUF bytes
+# are not interleaved (pipe(7)). Both streams get a last line "exit STATUS", and then "NUMBER end :" follows.
+SCRIPT = (
+    "sh",
+    "-c",
+    'tag() { LC_ALL=C awk -v tag="$n $1" \'{ size = length($0); for (at = 1; at + 2000 <= size; at += 2000) '
+    '{ print tag " +" substr($0, at, 2000); fflush() } print tag " :" substr($0, at); fflush() }\' >&3; }; '
+    f'run() {{ own=1; for word; do shift; [ "$word" != "{NEXT}" ] || own=; '
+    '[ -z "$own" ] || set -- "$@" "$word"; done; '
+    '{ { (exec "$@" 2>&4 3>&- 4>&-); code=$?; printf "\\nexit $code\\n"; printf "\\nexit $code\\n" >&4; } '
+    '| tag out; } 4>&1 | tag err; echo "$n end :"; }; '
+    f'{{ n=0; for word; do shift; [ "$word" != "{NEXT}" ] || {{ run "$@" & n=$((n + 1)); }}; done; wait; }} '
+    "3>&1 | cat",
+    "batch",
+)
+
+
+def is_small_read(argv: Sequence[str]) -> bool:
+    """Return whether a command may be part of a batch."""
+    return any(command.matches(argv) for command in SMALL_READS)
+
+
+def batch_argv(commands: Iterable[Sequence[str]]) -> tuple[str, ...]:
+    """Return the command that runs all ``commands``."""
+    return (*SCRIPT, *(word for argv in commands for word in (NEXT, *argv)))
+
+
+def split_batch(argv: Sequence[str]) -> list[list[str]]:
+    """Return the commands of a batch; none if ``argv`` is not one."""
+    if tuple(argv[: len(SCRIPT) + 1]) != (*SCRIPT, NEXT):
+        return []
+    commands: list[list[str]] = []
+    for word in argv[len(SCRIPT) :]:
+        if word == NEXT:
+            commands.append([])
+        else:
+            commands[-1].append(word)
+    return commands

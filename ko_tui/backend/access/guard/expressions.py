@@ -1,0 +1,205 @@
+"""The allow lists as regular expressions, for the admission policy.
+
+An expression is in RE2 syntax and matches a whole argv, joined by SEPARATOR, which no argument may contain. The
+expressions and the checkers are built from the same tables, and tests compare them. JSON is not a regular language,
+so of the OVSDB transactions that the guard allows, they match only the form that ko-tui itself sends.
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterable, Sequence
+
+from msgspec import Struct
+
+from ko_tui.backend.access.guard import batch, tables
+from ko_tui.backend.access.guard.arguments import OptionPatterns
+
+SEPARATOR = "\x1f"
+_SEP = r"\x1f"
+_OPERAND = r"[^\x1f-][^\x1f]*"  # an argument that does not look like an option
+_OPERANDS = rf"({_SEP}{_OPERAND})*"
+_TIMEOUT = rf"(timeout{_SEP}-k{_SEP}2{_SEP}[0-9]{{1,6}}(\.[0-9]{{1,6}})?{_SEP})?"
+_NETNS = rf"(nsenter{_SEP}--net=/(var/)?run/netns/[A-Za-z0-9_-][A-Za-z0-9._-]*{_SEP})?"
+# A packet in hex would have side effects, so a flow must contain a character that is not a hex digit.
+_FLOW = r"[^\x1f-][^\x1f]*[^0-9A-Fa-f\s\x1f][^\x1f]*|[^0-9A-Fa-f\s\x1f-][^\x1f]*"
+# Outside its strings, a condition has no colon or brace, so it cannot add a key to its operation, or an operation.
+_CONDITIONS = r'("([^"\\\x1f]|\\[^\x1f])*"|[\[\],0-9-]|true|false)*'
+_TABLE_COMMANDS = ("list", "find", "get")
+
+
+class ArgvPattern(Struct, frozen=True):
+    """``expression`` matches a whole argv. If there are ``programs``, each such argv contains one of them."""
+
+    expression: str
+    programs: tuple[str, ...] = ()
+
+
+def read_only_patterns() -> list[ArgvPattern]:
+    """Return a pattern for each tool, daemon and fixed command. An argv may run if one of them matches."""
+    # Long commands are first: an expression's cost grows with the argv, and the API server stops at the first match.
+    patterns = [ArgvPattern(_select_query(), ("ovsdb-client",)), ArgvPattern(_batch(), (batch.NEXT,))]
+    patterns += [ArgvPattern(_ctl(tool), (tool,)) for tool in tables.CTL]
+    patterns += [ArgvPattern(_appctl(daemon), ("ovs-appctl", "ovn-appctl")) for daemon in tables.APPCTL]
+    patterns += [ArgvPattern(fixed, ("sh",) if fixed.startswith("sh") else ()) for fixed in _fixed_commands()]
+    patterns += [ArgvPattern(expression) for expression in _other_tools()]
+    return [ArgvPattern(f"^{_TIMEOUT}{pattern.expression}$", pattern.programs) for pattern in patterns]
+
+
+def capture_pattern() -> ArgvPattern:
+    """Return the pattern for tcpdump, in the network of the container or of a pod."""
+    return ArgvPattern(f"^{_TIMEOUT}{_NETNS}tcpdump{_tail(tables.OPTIONS['tcpdump'])}$", ("tcpdump",))
+
+
+def _select_query() -> str:
+    """Return the expression for ``ovsdb-client query`` with ``select`` operations, as compact JSON."""
+    name = f'"{tables.NAME}"'
+    columns = rf'(,"columns":\[{name}(,{name})*\])?'
+    select = rf'\{{"op":"select","table":{name},"where":\[{_CONDITIONS}\]{columns}\}}'
+    transaction = rf"\[{name}(,{select})+\]"
+    return _call("ovsdb-client", tables.OPTIONS["timeout"], "query", tables.OVSDB_SERVER, transaction)
+
+
+def _ctl(tool: str) -> str:
+    """Return the expression for ovn-nbctl or a similar tool: commands with their options, chained by ``--``."""
+    return f"{tool}{_ctl_command(tool, is_first=True)}({_SEP}--{_ctl_command(tool, is_first=False)})*"
+
+
+def _ctl_command(tool: str, *, is_first: bool) -> str:
+    """Return the expression for one command of a chain. The first one also has the options of the tool."""
+    commands_by_options: dict[frozenset[str], list[str]] = {}
+    for command, options in tables.CTL[tool].items():
+        commands_by_options.setdefault(options, []).append(command)
+    alternatives = []
+    for options, commands in commands_by_options.items():
+        patterns = {option: tables.OPTIONS["ctl-command"][option] for option in sorted(options)}
+        before = f"{_option(patterns, separate_values=False)}*" if patterns else ""
+        if is_first:  # "--" can separate the options of the tool from the first command
+            before = f"{_option({**tables.tool_options(tool), **patterns})}*({_SEP}--{before})?"
+        alternatives += [before + command for command in _with_operands(commands)]
+    return f"({'|'.join(alternatives)})"
+
+
+def _with_operands(commands: Sequence[str]) -> list[str]:
+    """Return expressions for these commands of a ctl tool, each followed by its operands."""
+    others = [command for command in commands if command not in _TABLE_COMMANDS]
+    expressions = [f"{_SEP}{_one_of(others)}{_OPERANDS}"] if others else []
+    for command in commands:
+        if command in _TABLE_COMMANDS:
+            operand = r"[^\x1f@-][^\x1f]*" if command == "get" else _OPERAND
+            expressions.append(f"{_SEP}{command}{_SEP}{tables.CTL_TABLE}({_SEP}{operand})*")
+    return expressions
+
+
+def _appctl(daemon: str) -> str:
+    """Return the expression for the read-only commands of a daemon."""
+    patterns = {
+        name: value for name, value in tables.OPTIONS["appctl"].items() if name not in ("-t", "--target")
+    }
+    options = f"{_option(patterns)}*"
+    path = rf"(/var)?/run/(ovn|openvswitch)/{_ascii_digits(tables.DAEMONS[daemon])}\.ctl"
+    target = rf"{_SEP}(-t{_SEP}|--target{_SEP}|--target=)({daemon}|{path})"
+    head = f"(ovs|ovn)-appctl{options}{target}{options}"
+    if daemon == "ovs-vswitchd":  # the default target
+        head = f"(ovs-appctl{options}|{head})"
+    commands_by_arguments: dict[str, list[str]] = {}
+    for command in tables.APPCTL[daemon]:
+        commands_by_arguments.setdefault(_appctl_arguments(command), []).append(command)
+    tails = [_one_of(commands) + arguments for arguments, commands in sorted(commands_by_arguments.items())]
+    return f"{head}{_SEP}({'|'.join(tails)})"
+
+
+def _appctl_arguments(command: str) -> str:
+    if command in tables.COMMANDS["appctl-bare"]:
+        return ""
+    patterns = tables.APPCTL_FLAGS.get(command, {})
+    if command == "ofproto/trace":
+        flags = f"{_option(patterns)}*"
+        return f"{flags}({_SEP}{tables.BRIDGE}{flags})?{_SEP}({_FLOW}){flags}"
+    return _tail(patterns) if patterns else _OPERANDS
+
+
+def _other_tools() -> list[str]:
+    ofctl = tables.OPTIONS["ovs-ofctl"]
+    dpctl = tables.OPTIONS["ovs-dpctl"]
+    client = tables.OPTIONS["ovsdb-client"]
+    file_tool = tables.OPTIONS["ovsdb-tool"]
+    trace = tables.OPTIONS["ovn-trace"]
+    commands = tables.COMMANDS
+    return [
+        _call("ovs-ofctl", ofctl, _one_of(commands["ovs-ofctl"]), tables.BRIDGE) + _tail(ofctl),
+        _call("ovs-dpctl", dpctl, _one_of(commands["ovs-dpctl"] - {"show"})) + _tail(dpctl),
+        _call("ovs-dpctl", dpctl, "show") + _tail(dpctl, tables.DATAPATH),
+        _call("ovsdb-client", client, _one_of(commands["ovsdb-client"] - {"query"}))
+        + f"({_SEP}{tables.OVSDB_SERVER})?"
+        + _tail(client, tables.NAME),
+        _call("ovsdb-tool", file_tool, _one_of(commands["ovsdb-tool"] - {"query"}), tables.OVSDB_FILE)
+        + _tail(file_tool, tables.OVSDB_FILE),
+        f"{_one_of(tables.ABOUT_TOOLS)}{_SEP}{_one_of(commands['about'])}",
+        f"({_call('ovn-trace', trace, _OPERAND)}|{_call('ovn-trace', trace, _OPERAND, _OPERAND)})",
+    ]
+
+
+def _batch() -> str:
+    """Return the expression for the fixed script, followed by small reads. The policy limits their number."""
+    script = _SEP.join(map(re.escape, batch.SCRIPT)).replace("'", r"\x27")  # for a raw string of CEL
+    reads = "|".join(map(_words, tables.SMALL_READS))
+    return f"{script}({_SEP}{batch.NEXT}{_SEP}({reads}))+"
+
+
+def _words(command: tables.FixedCommand) -> str:
+    return _ascii_digits(
+        _SEP.join(word if re.escape(word) == word else f"({word})" for word in command.words)
+    )
+
+
+def _fixed_commands() -> list[str]:
+    expressions = []
+    for command in tables.FIXED:
+        expression = _words(command)
+        expressions.append(_NETNS + expression if command.in_pods else expression)
+    options = f"({_SEP}({_ascii_digits('|'.join(tables.PINGER_OPTIONS))}))*"
+    expressions.append(f"{tables.PINGER}{options}{_SEP}--mode=job{options}")
+    return expressions
+
+
+def _call(program: str, patterns: OptionPatterns, *operands: str) -> str:
+    """Return the expression for a program and its operands, with options before, between and after them."""
+    options = f"{_option(patterns)}*"
+    return program + options + "".join(f"{_SEP}{operand}{options}" for operand in operands)
+
+
+def _tail(patterns: OptionPatterns, operand: str = _OPERAND) -> str:
+    """Return the expression for any number of further operands and options."""
+    return f"({_SEP}{operand}|{_option(patterns)})*"
+
+
+def _option(patterns: OptionPatterns, *, separate_values: bool = True) -> str:
+    """Return the expression for a separator and one option, in each spelling that the guard accepts."""
+    names_by_value: dict[str | None, list[str]] = {}
+    for name, value in patterns.items():
+        names_by_value.setdefault(value, []).append(name)
+    spellings = [_one_of(names_by_value[None])] if None in names_by_value else []
+    for value, names in names_by_value.items():
+        if value is not None:
+            spellings += _with_value(names, _ascii_digits(value), separate_values)
+    return f"({_SEP}({'|'.join(spellings)}))"
+
+
+def _with_value(names: Sequence[str], value: str, separate_values: bool) -> list[str]:
+    """Return the spellings of options whose value matches the pattern ``value``."""
+    if value.startswith("|"):
+        return [f"{_one_of(names)}(=({value[1:]})?)?"]
+    spellings = [f"{_one_of(names)}{_SEP}({value})"] if separate_values else []
+    if long_names := [name for name in names if name.startswith("--")]:
+        spellings.append(f"{_one_of(long_names)}=({value})")
+    return spellings
+
+
+def _one_of(texts: Iterable[str]) -> str:
+    escaped = (re.escape(text).replace(r"\-", "-").replace(r"\/", "/") for text in texts)
+    return f"({'|'.join(sorted(escaped))})"
+
+
+def _ascii_digits(pattern: str) -> str:
+    return pattern.replace(r"\d", "[0-9]")

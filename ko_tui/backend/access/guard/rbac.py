@@ -1,0 +1,90 @@
+"""The roles that ko-tui needs, and an admission policy that is built from the allow lists.
+
+RBAC controls who may exec, but not which commands, and exec into the Open vSwitch or CNI container is equivalent to
+root on its node. The ValidatingAdmissionPolicy closes that gap for a group of users: the API server then admits only
+the commands that ko-tui itself would run in read-only mode.
+"""
+
+from __future__ import annotations
+
+from pathlib import Path
+from typing import Literal
+
+import yaml
+
+from ko_tui.backend.access.guard.batch import MAX_COMMANDS, NEXT
+from ko_tui.backend.access.guard.expressions import ArgvPattern, capture_pattern, read_only_patterns
+from ko_tui.backend.access.kinds.registry import KUBE_OVN_KINDS
+from ko_tui.backend.access.source import JsonObject
+from ko_tui.util.files import fill_manifests
+
+Profile = Literal["read-only", "capture", "operator"]
+PROFILES: tuple[Profile, ...] = ("read-only", "capture", "operator")
+# Kinds of kubeovn.io that ko-tui shows in addition to KUBE_OVN_KINDS.
+OTHER_KINDS = ("router-lb-rules", "bgp-confs", "evpn-confs", "dnsnameresolvers")
+
+
+def rbac_yaml(
+    profile: Profile, *, namespace: str = "kube-system", central_namespace: str = "", group: str = ""
+) -> str:
+    """Return the objects of a profile as one YAML stream for ``kubectl apply -f -``."""
+    header = (
+        f"# Permissions of ko-tui, profile {profile}.\n"
+        "# Note: exec into the openvswitch or cni-server container amounts to root on its node. Without the\n"
+        "# admission policy, ko-tui's read-only mode guards against mistakes, not against the user.\n"
+    )
+    manifests = rbac_objects(profile, namespace=namespace, central_namespace=central_namespace, group=group)
+    return header + "---\n".join(
+        yaml.safe_dump(manifest, sort_keys=False, width=100_000) for manifest in manifests
+    )
+
+
+def rbac_objects(
+    profile: Profile, *, namespace: str = "kube-system", central_namespace: str = "", group: str = ""
+) -> list[JsonObject]:
+    """Return the roles of a profile and their bindings to ``group``, which is ``ko-tui:<profile>`` by default.
+
+    All profiles but ``operator`` also get the ValidatingAdmissionPolicy on ``pods/exec`` (Kubernetes 1.30 or later).
+    It applies in every namespace, so also in a ``central_namespace``, where ovn-central has its own Role.
+    """
+    group = group or f"ko-tui:{profile}"
+    plurals = [kind.resource.plural for kind in KUBE_OVN_KINDS.values()]
+    patterns = read_only_patterns()
+    if profile == "capture":
+        patterns.append(capture_pattern())
+    *roles, operator_rules, central_role, central_binding, central_operator_rules, policy, policy_binding = (
+        fill_manifests(
+            Path(__file__).with_suffix(".yaml"),
+            name=f"ko-tui-{profile}",
+            namespace=namespace,
+            central_namespace=central_namespace,
+            group=group,
+            kinds=list(dict.fromkeys((*plurals, *OTHER_KINDS))),
+            is_member=f"{cel_string(group)} in request.userInfo.groups",
+            is_small_batch=f"size(variables.words.filter(w, w == {cel_string(NEXT)})) <= {MAX_COMMANDS}",
+            is_known=" || ".join(map(_cel_test, patterns)),
+        )
+    )
+    if central_namespace not in ("", namespace):
+        roles += [central_role, central_binding]
+    if profile != "operator":
+        return [*roles, policy, policy_binding]
+    namespaced_role = next(role for role in roles if role["kind"] == "Role")
+    namespaced_role["rules"] += operator_rules
+    central_role["rules"] += central_operator_rules
+    return roles
+
+
+def _cel_test(pattern: ArgvPattern) -> str:
+    """Return the CEL test for a pattern. Testing for the program first avoids the cost of the long expressions."""
+    match = f"variables.line.matches({cel_string(pattern.expression)})"
+    programs = ", ".join(map(cel_string, pattern.programs))
+    return f"(variables.words.exists(w, w in [{programs}]) && {match})" if programs else match
+
+
+def cel_string(text: str) -> str:
+    """Return a CEL string literal, a raw one if possible."""
+    if "'" not in text and "\n" not in text:
+        return f"r'{text}'" if "\\" in text else f"'{text}'"
+    escaped = text.replace("\\", "\\\\").replace("'", "\\'").replace("\n", "\\n")
+    return f"'{escaped}'"

@@ -1,0 +1,152 @@
+"""The allow lists of the guard: those of ``allowed.toml``, and the shell script of ``drops``."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Sequence
+from pathlib import Path
+
+from msgspec import Struct
+
+from ko_tui.backend.access.guard.arguments import OptionPatterns
+from ko_tui.util.data_files import load_toml
+
+_ALLOWED = load_toml(Path(__file__).with_name("allowed.toml"))
+
+
+def _read_word_sets(table: str) -> dict[str, frozenset[str]]:
+    return {name: frozenset(text.split()) for name, text in _ALLOWED[table].items()}
+
+
+def _read_options(table: str) -> dict[str, str | None]:
+    """Return the option patterns of a table, with those of the tables that its key ``like`` names."""
+    rows = dict(_ALLOWED["options"][table])
+    patterns: dict[str, str | None] = {}
+    for included in rows.pop("like", "").split():
+        patterns |= _read_options(included)
+    for names, pattern in rows.items():
+        patterns |= dict.fromkeys(names.split(), pattern or None)
+    return patterns
+
+
+# Patterns of operands.
+NAME: str = _ALLOWED["operands"]["name"]
+CTL_TABLE: str = _ALLOWED["operands"]["ctl_table"]
+BRIDGE: str = _ALLOWED["operands"]["bridge"]
+DATAPATH: str = _ALLOWED["operands"]["datapath"]
+INTERFACE: str = _ALLOWED["operands"]["interface"]
+OVSDB_SERVER: str = _ALLOWED["operands"]["ovsdb_server"]
+OVSDB_FILE: str = _ALLOWED["operands"]["ovsdb_file"]
+
+COMMANDS = _read_word_sets("commands")
+STRICT = _read_word_sets("strict")
+OPTIONS = {name: _read_options(name) for name in _ALLOWED["options"]}
+CTL = {
+    tool: {name: frozenset(options.split()) for options, names in rows.items() for name in names.split()}
+    for tool, rows in _ALLOWED["ctl"].items()
+}
+"""ovn-nbctl or a similar tool -> command -> its options, in addition to those of the tool."""
+ABOUT_TOOLS = frozenset({*CTL, "ovs-ofctl", "ovs-dpctl", "ovs-appctl", "ovn-appctl"})
+"""The tools that may print their help and version."""
+DAEMONS: dict[str, str] = _ALLOWED["sockets"]
+"""Daemon -> pattern of the name of its control socket."""
+_DPCTL_FLAGS = {f"dpctl/{command}": OPTIONS["dpctl-flags"] for command in COMMANDS["ovs-dpctl"]}
+APPCTL = {
+    daemon: commands | COMMANDS["every-daemon"] for daemon, commands in _read_word_sets("appctl").items()
+}
+"""Daemon -> its read-only commands."""
+APPCTL["ovs-vswitchd"] |= frozenset(_DPCTL_FLAGS)
+APPCTL_FLAGS = _DPCTL_FLAGS | {command: flags for command, flags in OPTIONS.items() if "/" in command}
+"""Command of a daemon -> its options."""
+
+
+def tool_options(tool: str) -> OptionPatterns:
+    """Return the options of ovn-nbctl or a similar tool that apply to all its commands."""
+    return OPTIONS["ovs-vsctl" if tool == "ovs-vsctl" else "ctl"]
+
+
+# DROPPING prints the flows of br-int that drop packets, or that set the verdict "drop" for a later table: those of port
+# security, and since OVN 23.06 those of ACLs. It filters in the pod, because all flows of a large node are 25 MB and
+# these are a few kB.
+#
+# Its last argument is a list of flow selectors, one for each run of ovs-ofctl. Four run at a time, because starting
+# them takes most of the time; the pipes keep their outputs apart. For a flow without packets, only its selector is
+# printed. A line of COMPLETE is missing if an ovs-ofctl failed. The counters of the tables, of the datapath and of its
+# ports follow the flows. Then come the kernel's: devices with errors or drops and those of Open vSwitch, qdiscs with
+# drops, UDP, and conntrack, whose file Ubuntu's kernels lack.
+_LOGGED = "controller.userdata=00.00.00.07.00.00.00.00.0[12][^ ]*"  # an ACL that logs: verdict 1, drop, or 2, reject
+_SAMPLED = "sample.[^)]*.$"  # in place of a drop, while OVN's drop sampling is on
+# ovn-controller sends another packet instead: an ARP or ND request (00, 09), an ICMP error (0a, 0e, 14), a TCP reset
+# (0b), or the reply to a rejected packet (16). These are the opcodes of include/ovn/actions.h.
+_REPLACED = "(load:0->NXM_NX_XXREG0[^,]*,)?controller.userdata=00.00.00.(0[09abe]|14|16)[^ ]*"
+DROP_ACTIONS = (
+    f"(drop|{_SAMPLED}|load:0x1->(NXM_NX_REG10.12.|OXM_OF_PKT_REG4.(49|50).)|{_LOGGED}|{_REPLACED}"
+    f"|ct.commit,[^ ]*load:0x1->NXM_NX_CT_(MARK|LABEL).0...(,{_LOGGED}|,{_SAMPLED}|,{_REPLACED})?$"  # blocked too
+    f"|(load:0->OXM_OF_PKT_REG4[^,]*,?)+({_SAMPLED})?$)"  # default_acl_drop: no verdict, and no further table
+)
+DROPPING = (
+    "sh",
+    "-c",
+    "export LC_ALL=C; "
+    "d() { n=0; for flows in $2; do n=$((n + 1)); [ $((n % 4)) != $1 ] "
+    "|| ovs-ofctl --timeout=60 --no-names dump-flows br-int $flows || return; done; echo complete $1; }; "
+    '{ d 0 "$1" | { d 1 "$1"; cat; } | { d 2 "$1"; cat; } | { d 3 "$1"; cat; }; } '
+    f'| grep -E "^complete|actions={DROP_ACTIONS}" '
+    '| sed -E "s/^ cookie=0x0,.* n_packets=0,.*/cookie=0\\/-1/; '
+    "s/^.*, n_packets=0,.*[ ,]((reg0|ct_mark)=0x[0-9a-f]+.0x[0-9a-f]+),.*/\\1/; "
+    's/^.* (table=[0-9]+), n_packets=0,.*/\\1/" | sort -u; ovs-ofctl --timeout=60 dump-tables br-int; '
+    "{ ovs-appctl --timeout=30 coverage/show; ovs-appctl --timeout=30 dpctl/show -s; } "
+    '| grep -E "^(datapath_drop|drop_action|conntrack_full)|^(netdev|system)@|^  (port|lookups)|dropped:[1-9]"; '
+    '{ ip -o -s link show || echo unread ip; } | grep -E "^unread|^[0-9]+: (ovs-|[a-z]+_sys_)'
+    '|(mcast|collsns)[^0-9]+[0-9]+ +[0-9]+( +0){0,2} +[1-9]"; '
+    '{ tc -s qdisc show || echo unread tc; } | grep -B 1 -E "^unread|dropped [1-9]"; '
+    'grep -hsE "^Udp(:|6NoPorts)" /proc/net/snmp /proc/net/snmp6; '
+    "grep -s . /proc/net/stat/nf_conntrack || conntrack -S || echo unread conntrack",
+    "drops",
+)
+COMPLETE = frozenset(f"complete {number}" for number in range(4))
+ALL_FLOWS = "cookie=0/0"
+OWN_FLOWS = "cookie=0/-1"  # flows of ovn-controller that have no logical flow
+_SELECTOR = rf"({ALL_FLOWS}|{OWN_FLOWS}|table=\d{{1,3}}|(reg0|ct_mark)=0x[0-9a-f]{{1,8}}/0x[0-9a-f]{{1,8}})"
+
+
+class FixedCommand(Struct, frozen=True):
+    """A command that ko-tui itself runs, as a pattern for each argument.
+
+    ``probe``: it sends packets. ``strict``: strict mode allows it. ``in_pods``: it may run in a pod's network.
+    """
+
+    words: tuple[str, ...]
+    probe: bool = False
+    strict: bool = False
+    in_pods: bool = False
+
+    def matches(self, argv: Sequence[str]) -> bool:
+        return len(argv) == len(self.words) and all(
+            re.fullmatch(pattern, argument) for pattern, argument in zip(self.words, argv, strict=True)
+        )
+
+
+def _read_fixed(words: str | list[str], **flags: bool) -> FixedCommand:
+    return FixedCommand(tuple(words.split() if isinstance(words, str) else words), **flags)
+
+
+FIXED = (
+    *(_read_fixed(**row) for row in _ALLOWED["fixed"]),
+    FixedCommand((*map(re.escape, DROPPING), f"{_SELECTOR}( {_SELECTOR}){{0,99}}")),
+)
+SMALL_READS = tuple(map(_read_fixed, _ALLOWED["small_reads"]))
+PINGER = "/kube-ovn/kube-ovn-pinger"
+PINGER_OPTIONS: list[str] = _ALLOWED["pinger"]
+
+
+def find_fixed(argv: Sequence[str]) -> FixedCommand | None:
+    """Return the fixed command that matches ``argv``, or None."""
+    if argv and argv[0] == PINGER:
+        is_allowed = "--mode=job" in argv and all(map(_is_pinger_option, argv[1:]))
+        return FixedCommand((PINGER,), probe=True) if is_allowed else None
+    return next((command for command in FIXED if command.matches(argv)), None)
+
+
+def _is_pinger_option(argument: str) -> bool:
+    return any(re.fullmatch(pattern, argument) for pattern in PINGER_OPTIONS)

@@ -1,0 +1,42 @@
+"""Nodes."""
+
+from __future__ import annotations
+
+from ko_tui.backend.access.kinds.base import Part, TypedObject
+from ko_tui.backend.access.source import NODES
+
+
+class Taint(Part, frozen=True):
+    key: str = ""
+    value: str = ""
+    effect: str = ""
+
+
+class NodeAddress(Part, frozen=True):
+    type: str = ""
+    address: str = ""
+
+
+class NodeSpec(Part, frozen=True):
+    taints: list[Taint] = []
+
+
+class NodeStatus(Part, frozen=True):
+    addresses: list[NodeAddress] = []
+
+
+class Node(TypedObject, frozen=True):
+    resource = NODES
+    aliases = ("no",)
+
+    spec: NodeSpec = NodeSpec()
+    status: NodeStatus = NodeStatus()
+
+    @property
+    def is_ready(self) -> bool:
+        ready = self.condition("Ready")
+        return ready is not None and ready.is_true
+
+    @property
+    def internal_ips(self) -> list[str]:
+        return [entry.address for entry in self.status.addresses if entry.type == "InternalIP"]

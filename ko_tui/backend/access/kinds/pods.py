@@ -1,0 +1,187 @@
+"""Pods, their namespaces and networks, and VMs. A listed pod has only the fields that ``kube/decoding.py`` keeps."""
+
+from __future__ import annotations
+
+from msgspec import field
+
+from ko_tui.backend.access.kinds.base import NO_NEW_PODS, Part, ReferenceField, TypedObject
+from ko_tui.backend.access.kinds.containers import Container, ContainerPort, ContainerStatus
+from ko_tui.backend.access.source import NAMESPACES, NET_ATTACH_DEFS, PODS, VMIS
+from ko_tui.i18n import N_
+
+DEFAULT_NETWORK_ANNOTATION = "v1.multus-cni.io/default-network"
+NETWORK_ANNOTATIONS = (DEFAULT_NETWORK_ANNOTATION, "k8s.v1.cni.cncf.io/networks")
+_NO_RESTART = N_("A new pod with this annotation gets no network.")
+
+
+class PodSpec(Part, frozen=True):
+    node_name: str = ""
+    host_network: bool = False
+    runtime_class_name: str = ""
+    dns_policy: str = ""
+
+
+class PodStatus(Part, frozen=True):
+    phase: str = ""
+    pod_ip: str = field(default="", name="podIP")
+    start_time: str = ""
+
+
+class _Containers(Part, frozen=True):
+    containers: list[Container] = []
+    init_containers: list[Container] = []
+
+
+class _ContainerStatuses(Part, frozen=True):
+    container_statuses: list[ContainerStatus] = []
+    init_container_statuses: list[ContainerStatus] = []
+
+
+class _RestartCount(Part, frozen=True):
+    restart_count: int = 0
+
+
+class _RestartCounts(Part, frozen=True):
+    """Read for every pod, so it leaves out the states of the containers."""
+
+    container_statuses: list[_RestartCount] = []
+
+
+class _PodAddress(Part, frozen=True):
+    ip: str = ""
+
+
+class _PodAddresses(Part, frozen=True):
+    pod_ips: list[_PodAddress] = field(default=[], name="podIPs")
+
+
+class Pod(TypedObject, frozen=True):
+    """A pod. Its lists are decoded on each use: replicas share their JSON, and a copy for each takes much memory."""
+
+    resource = PODS
+    aliases = ("po",)
+    references = (
+        ReferenceField(".kubernetes.io/logical_switch", "Subnet", N_("The pod has no network there.")),
+        ReferenceField(
+            ".kubernetes.io/security_groups",
+            "SecurityGroup",
+            N_("The rules of this group do not apply to the pod."),
+        ),
+        *(ReferenceField(key, "NetworkAttachmentDefinition", _NO_RESTART) for key in NETWORK_ANNOTATIONS),
+    )
+
+    spec: PodSpec = PodSpec()
+    status: PodStatus = PodStatus()
+
+    @property
+    def node(self) -> str:
+        """The name of its node; "" until it is scheduled."""
+        return self.spec.node_name
+
+    @property
+    def host_network(self) -> bool:
+        return self.spec.host_network
+
+    @property
+    def phase(self) -> str:
+        """Pending, Running, Succeeded, Failed, Unknown or ""."""
+        return self.status.phase
+
+    @property
+    def is_running(self) -> bool:
+        """Whether its phase is Running and it is not being deleted."""
+        return self.status.phase == "Running" and not self.metadata.deletion_timestamp
+
+    @property
+    def has_ended(self) -> bool:
+        return self.phase in ("Succeeded", "Failed")
+
+    @property
+    def ip(self) -> str:
+        """``status.podIP``."""
+        return self.status.pod_ip
+
+    @property
+    def ips(self) -> list[str]:
+        """``status.podIPs``."""
+        return [entry.ip for entry in self._decode(self.raw.status, _PodAddresses).pod_ips if entry.ip]
+
+    @property
+    def is_ready(self) -> bool:
+        """Whether it is running and its Ready condition, if it has one, is true."""
+        if not self.is_running:
+            return False
+        ready = self.condition("Ready")
+        return ready is None or ready.is_true
+
+    @property
+    def containers(self) -> list[Container]:
+        return self._decode(self.raw.spec, _Containers).containers
+
+    @property
+    def sidecars(self) -> list[Container]:
+        """The init containers that keep running."""
+        containers = self._decode(self.raw.spec, _Containers).init_containers
+        return [container for container in containers if container.restart_policy == "Always"]
+
+    @property
+    def images(self) -> list[str]:
+        return [container.image for container in self.containers if container.image]
+
+    @property
+    def ports(self) -> list[ContainerPort]:
+        """The ports of all its containers, without those of sidecars."""
+        return [port for container in self.containers for port in container.ports]
+
+    @property
+    def container_statuses(self) -> list[ContainerStatus]:
+        return self._decode(self.raw.status, _ContainerStatuses).container_statuses
+
+    @property
+    def init_container_statuses(self) -> list[ContainerStatus]:
+        return self._decode(self.raw.status, _ContainerStatuses).init_container_statuses
+
+    @property
+    def restarts(self) -> int:
+        """The restarts of all its containers together."""
+        total = 0
+        for container in self._decode(self.raw.status, _RestartCounts).container_statuses:
+            total += container.restart_count
+        return total
+
+
+class Namespace(TypedObject, frozen=True):
+    resource = NAMESPACES
+    aliases = ("ns",)
+    references = (
+        ReferenceField("ovn.kubernetes.io/logical_switch", "Subnet", NO_NEW_PODS),
+        ReferenceField("ovn.kubernetes.io/ip_pool", "IPPool", NO_NEW_PODS),
+    )
+
+
+class AttachmentSpec(Part, frozen=True):
+    config: str = ""
+
+
+class NetworkAttachmentDefinition(TypedObject, frozen=True):
+    resource = NET_ATTACH_DEFS
+
+    spec: AttachmentSpec = AttachmentSpec()
+
+
+class MigrationState(Part, frozen=True):
+    end_timestamp: str = ""
+
+
+class VirtualMachineStatus(Part, frozen=True):
+    node_name: str = ""
+    migration_state: MigrationState | None = None
+
+
+class VirtualMachine(TypedObject, frozen=True):
+    """A running VM of KubeVirt: its VirtualMachineInstance."""
+
+    resource = VMIS
+    aliases = ("vm",)
+
+    status: VirtualMachineStatus = VirtualMachineStatus()

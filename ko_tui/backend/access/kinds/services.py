@@ -1,0 +1,116 @@
+"""Services, and Kube-OVN's own load balancers."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+
+from msgspec import field
+
+from ko_tui.backend.access.kinds.base import Part, TypedObject
+from ko_tui.backend.access.source import ENDPOINT_SLICES, SERVICES, JsonObject, kube_ovn
+
+
+class ServicePort(Part, frozen=True):
+    """A port of a Service. ``target_port`` is a number or the name of a container port. 0 means "not set"."""
+
+    name: str = ""
+    port: int = 0
+    protocol: str = "TCP"
+    target_port: int | str = 0
+    node_port: int = 0
+
+
+class ServiceSpec(Part, frozen=True):
+    type: str = ""
+    selector: dict[str, str] = {}
+    cluster_ip: str = field(default="", name="clusterIP")
+    cluster_ips: list[str] = field(default=[], name="clusterIPs")
+    external_ips: list[str] = field(default=[], name="externalIPs")
+    ip_families: list[str] = []
+    ports: list[ServicePort] = []
+    session_affinity: str = ""
+    external_traffic_policy: str = ""
+    internal_traffic_policy: str = ""
+    publish_not_ready_addresses: bool = False
+
+
+class LoadBalancerIngress(Part, frozen=True):
+    ip: str = ""
+
+
+class LoadBalancerStatus(Part, frozen=True):
+    ingress: list[LoadBalancerIngress] = []
+
+
+class ServiceStatus(Part, frozen=True):
+    load_balancer: LoadBalancerStatus = LoadBalancerStatus()
+
+
+class Service(TypedObject, frozen=True):
+    resource = SERVICES
+    aliases = ("svc",)
+
+    spec: ServiceSpec = ServiceSpec()
+    status: ServiceStatus = ServiceStatus()
+
+    @property
+    def type(self) -> str:
+        return self.spec.type or "ClusterIP"
+
+    @property
+    def selector(self) -> Mapping[str, str]:
+        return self.spec.selector
+
+    @property
+    def cluster_ips(self) -> list[str]:
+        """Its cluster IPs; none for a headless Service."""
+        addresses = self.spec.cluster_ips or [self.spec.cluster_ip]
+        return [address for address in addresses if address not in ("", "None")]
+
+    @property
+    def external_ips(self) -> list[str]:
+        return self.spec.external_ips
+
+    @property
+    def has_session_affinity(self) -> bool:
+        return self.spec.session_affinity == "ClientIP"
+
+    @property
+    def external_traffic_policy(self) -> str:
+        """Cluster, Local or ""."""
+        return self.spec.external_traffic_policy
+
+    @property
+    def load_balancer_ips(self) -> list[str]:
+        return [entry.ip for entry in self.status.load_balancer.ingress if entry.ip]
+
+    @property
+    def ports(self) -> list[ServicePort]:
+        return self.spec.ports
+
+
+class EndpointSlice(TypedObject, frozen=True):
+    resource = ENDPOINT_SLICES
+
+
+class SwitchLBRuleSpec(Part, frozen=True):
+    """The spec of a rule. The controller copies its ``ports`` to a Service."""
+
+    vip: str = ""
+    namespace: str = ""
+    selector: list[str] = []
+    endpoints: list[str] = []
+    ports: list[JsonObject] = []
+    session_affinity: str = ""
+
+
+class SwitchLBRuleStatus(Part, frozen=True):
+    service: str = ""
+
+
+class SwitchLBRule(TypedObject, frozen=True):
+    resource = kube_ovn("switch-lb-rules")
+    aliases = ("slr",)
+
+    spec: SwitchLBRuleSpec = SwitchLBRuleSpec()
+    status: SwitchLBRuleStatus = SwitchLBRuleStatus()

@@ -1,0 +1,314 @@
+"""Subnets, and the physical networks below them."""
+
+from __future__ import annotations
+
+from msgspec import field
+
+from ko_tui.backend.access.kinds.base import (
+    DEFAULT_VPC,
+    NO_NEW_PODS,
+    AddressOwner,
+    Part,
+    ReferenceField,
+    TypedObject,
+)
+from ko_tui.backend.access.objects import DEFAULT_PROVIDER
+from ko_tui.backend.access.source import SUBNETS, JsonObject, kube_ovn
+from ko_tui.i18n import N_, tr
+from ko_tui.ovn.addresses import split_list
+
+Count = int | float | str | None
+"""A number of addresses. Kube-OVN writes it as a number or as a string, depending on its release."""
+
+
+def parse_count(count: Count) -> float | None:
+    """Return a number of addresses; None if it is not reported."""
+    try:
+        return None if count is None else float(count)
+    except ValueError:
+        return None
+
+
+class SubnetAcl(Part, frozen=True):
+    """An entry of a Subnet's ``spec.acls``. ``direction`` is "to-lport" or "from-lport"."""
+
+    direction: str = ""
+    priority: int = 0
+    match: str = ""
+    action: str = ""
+
+
+class U2oFeatures(Part, frozen=True):
+    overlay_only_routing: bool = False
+
+
+class SubnetSpec(Part, frozen=True):
+    cidr_block: str = ""
+    protocol: str = ""
+    vpc: str = ""
+    provider: str = ""
+    vlan: str = ""
+    default: bool = False
+    namespaces: list[str] = []
+    namespace_selectors: list[JsonObject] = []
+    exclude_ips: list[str] = []
+    vips: list[str] = []
+    mtu: int = 0
+    gateway: str = ""
+    gateway_type: str = ""
+    gateway_node: str = ""
+    gateway_node_selectors: list[JsonObject] = []
+    enable_ecmp: bool = False
+    nat_outgoing: bool = False
+    nat_outgoing_policy_rules: list[JsonObject] = []
+    route_table: str = ""
+    logical_gateway: bool = False
+    u2o_interconnection: bool = False
+    u2o_features: U2oFeatures = U2oFeatures()
+    private: bool = False
+    allow_subnets: list[str] = []
+    allow_ew_traffic: bool = field(default=False, name="allowEWTraffic")
+    acls: list[SubnetAcl] = []
+    enable_lb: bool | None = None
+    enable_dhcp: bool = field(default=False, name="enableDHCP")
+    dhcp_v4_options: str = ""
+    dhcp_v6_options: str = ""
+    enable_ipv6_ra: bool = field(default=False, name="enableIPv6RA")
+    ipv6_ra_configs: str = field(default="", name="ipv6RAConfigs")
+
+
+class SubnetStatus(Part, frozen=True):
+    activate_gateway: str = ""
+    u2o_interconnection_ip: str = field(default="", name="u2oInterconnectionIP")
+    u2o_interconnection_mac: str = field(default="", name="u2oInterconnectionMAC")
+    u2o_interconnection_vpc: str = field(default="", name="u2oInterconnectionVPC")
+    mcast_querier_ip: str = field(default="", name="mcastQuerierIP")
+    mcast_querier_mac: str = field(default="", name="mcastQuerierMAC")
+    dhcp_v4_options_uuid: str = field(default="", name="dhcpV4OptionsUUID")
+    dhcp_v6_options_uuid: str = field(default="", name="dhcpV6OptionsUUID")
+    v4_available_ips: Count = field(default=None, name="v4availableIPs")
+    v6_available_ips: Count = field(default=None, name="v6availableIPs")
+    v4_using_ips: Count = field(default=None, name="v4usingIPs")
+    v6_using_ips: Count = field(default=None, name="v6usingIPs")
+    v4_available_ip_range: str = field(default="", name="v4availableIPrange")
+    v6_available_ip_range: str = field(default="", name="v6availableIPrange")
+    v4_using_ip_range: str = field(default="", name="v4usingIPrange")
+    v6_using_ip_range: str = field(default="", name="v6usingIPrange")
+
+
+class Subnet(AddressOwner, frozen=True):
+    resource = SUBNETS
+    unready_effect = N_("Its recent changes are not in effect. New pods may get no network.")
+    fails_at_once = True
+    role = "gateway"
+    references = (
+        ReferenceField("vpc", "Vpc", NO_NEW_PODS, holds=True),
+        ReferenceField("vlan", "Vlan", NO_NEW_PODS),
+    )
+
+    spec: SubnetSpec = SubnetSpec()
+    status: SubnetStatus = SubnetStatus()
+
+    @property
+    def addresses(self) -> list[str]:
+        return split_list(self.gateway)
+
+    @property
+    def inner_addresses(self) -> list[str]:
+        return self.cidrs
+
+    @property
+    def cidr_block(self) -> str:
+        """Its networks, separated by a comma if it is dual-stack."""
+        return self.spec.cidr_block
+
+    @property
+    def cidrs(self) -> list[str]:
+        return split_list(self.cidr_block)
+
+    @property
+    def protocol(self) -> str:
+        """IPv4, IPv6, Dual or ""."""
+        return self.spec.protocol
+
+    @property
+    def vpc(self) -> str:
+        return self.spec.vpc or DEFAULT_VPC
+
+    @property
+    def provider(self) -> str:
+        return self.spec.provider or DEFAULT_PROVIDER
+
+    @property
+    def vlan(self) -> str:
+        """The name of its Vlan; "" for an overlay subnet."""
+        return self.spec.vlan
+
+    @property
+    def gateway(self) -> str:
+        """Its gateway addresses, separated by a comma if it is dual-stack."""
+        return self.spec.gateway
+
+    @property
+    def gateway_type(self) -> str:
+        """distributed, centralized or ""."""
+        return self.spec.gateway_type
+
+    @property
+    def gateway_node(self) -> str:
+        """``spec.gatewayNode`` as it is written: ``node1:172.18.0.2,node2``."""
+        return self.spec.gateway_node
+
+    @property
+    def gateway_nodes(self) -> list[str]:
+        """The names of the nodes in ``spec.gatewayNode``, in that order."""
+        return [entry.partition(":")[0].strip() for entry in split_list(self.gateway_node)]
+
+    @property
+    def has_gateway_node_selectors(self) -> bool:
+        return bool(self.spec.gateway_node_selectors)
+
+    @property
+    def active_gateway(self) -> str:
+        """The node that is its centralized gateway now, or ""."""
+        return self.status.activate_gateway
+
+    @property
+    def ecmp(self) -> bool:
+        return self.spec.enable_ecmp
+
+    @property
+    def nat_outgoing(self) -> bool:
+        return self.spec.nat_outgoing
+
+    @property
+    def has_nat_exceptions(self) -> bool:
+        return self.nat_outgoing and bool(self.spec.nat_outgoing_policy_rules)
+
+    @property
+    def logical_gateway(self) -> bool:
+        return self.spec.logical_gateway
+
+    @property
+    def u2o_interconnection(self) -> bool:
+        return self.spec.u2o_interconnection
+
+    @property
+    def u2o_interconnection_ips(self) -> list[str]:
+        return split_list(self.status.u2o_interconnection_ip)
+
+    @property
+    def is_routed(self) -> bool:
+        """Whether it has a port on the router of its VPC."""
+        return not self.vlan or self.logical_gateway or self.u2o_interconnection
+
+    @property
+    def private(self) -> bool:
+        return self.spec.private
+
+    @property
+    def allowed_subnets(self) -> list[str]:
+        """The networks that may connect to a private subnet."""
+        return self.spec.allow_subnets
+
+    @property
+    def allows_east_west_traffic(self) -> bool:
+        return self.spec.allow_ew_traffic
+
+    @property
+    def excluded_ips(self) -> list[str]:
+        """Addresses, and ranges as ``FIRST..LAST``, that are not given to pods."""
+        return self.spec.exclude_ips
+
+    @property
+    def acls(self) -> list[SubnetAcl]:
+        return self.spec.acls
+
+    @property
+    def is_rejected(self) -> bool:
+        """Whether its spec is not in effect, because it has failed the controller's validation."""
+        validated = self.condition("Validated")
+        return validated is not None and validated.status == "False"
+
+    @property
+    def used_addresses(self) -> int:
+        """How many addresses its status counts as used. A pair of a dual-stack subnet is one."""
+        return int(max(self.used_ips(version) or 0 for version in (4, 6)))
+
+    def available_ips(self, family: int) -> float | None:
+        """Return the number of free addresses of a family (4 or 6), or None if it is not reported."""
+        return parse_count(self.status.v4_available_ips if family == 4 else self.status.v6_available_ips)
+
+    def used_ips(self, family: int) -> float | None:
+        """Return the number of used addresses of a family (4 or 6), or None if it is not reported."""
+        return parse_count(self.status.v4_using_ips if family == 4 else self.status.v6_using_ips)
+
+    def available_ranges(self, family: int) -> list[str]:
+        """Return the free addresses of a family, with ranges as ``FIRST-LAST``."""
+        return split_list(
+            self.status.v4_available_ip_range if family == 4 else self.status.v6_available_ip_range
+        )
+
+    def used_ranges(self, family: int) -> list[str]:
+        """Return the used addresses of a family, with ranges as ``FIRST-LAST``."""
+        return split_list(self.status.v4_using_ip_range if family == 4 else self.status.v6_using_ip_range)
+
+
+class VlanSpec(Part, frozen=True):
+    id: int = 0
+    provider: str = ""
+
+
+class VlanStatus(Part, frozen=True):
+    subnets: list[str] = []
+    conflict: bool = False
+
+
+class Vlan(TypedObject, frozen=True):
+    resource = kube_ovn("vlans")
+    unready_effect = N_("Pods in its subnets may have no network.")
+    fails_at_once = True
+    references = (ReferenceField("provider", "ProviderNetwork", unready_effect),)
+
+    spec: VlanSpec = VlanSpec()
+    status: VlanStatus = VlanStatus()
+
+    @property
+    def tag(self) -> int | None:
+        """The tag of its localnet ports; None for an untagged network."""
+        return self.spec.id or None
+
+    @property
+    def is_ready(self) -> bool:
+        return not self.status.conflict
+
+    @property
+    def unready_reason(self) -> str:
+        return super().unready_reason or tr("another Vlan of its provider network has the same ID")
+
+
+class ProviderNetworkSpec(Part, frozen=True):
+    default_interface: str = ""
+
+
+class ProviderNetworkStatus(Part, frozen=True):
+    ready: bool = False
+    ready_nodes: list[str] = []
+    not_ready_nodes: list[str] = []
+
+
+class ProviderNetwork(TypedObject, frozen=True):
+    resource = kube_ovn("provider-networks")
+    unready_effect = N_("Underlay pods on those nodes have no network.")
+
+    spec: ProviderNetworkSpec = ProviderNetworkSpec()
+    status: ProviderNetworkStatus = ProviderNetworkStatus()
+
+    @property
+    def is_ready(self) -> bool:
+        return self.status.ready
+
+    @property
+    def unready_reason(self) -> str:
+        nodes = ", ".join(self.status.not_ready_nodes)
+        return super().unready_reason or (nodes and tr("not ready on {nodes}", nodes=nodes))

@@ -1,0 +1,313 @@
+"""The stream of a command in a pod, after the WebSocket handshake.
+
+One thread owns the socket and never blocks on it. So a single loop can handle input of any size, output, pings, the
+deadline and cancellation.
+"""
+
+from __future__ import annotations
+
+import math
+import selectors
+import ssl
+import time
+from collections.abc import Sequence
+from contextlib import suppress
+
+from msgspec import Struct
+
+from ko_tui.backend.access.kube import websocket
+from ko_tui.backend.access.kube.cancel import Abort
+from ko_tui.backend.access.kube.exec_errors import exit_code
+from ko_tui.backend.access.kube.http import CHUNK, HttpConnection
+from ko_tui.backend.access.source import (
+    Cancel,
+    ExecCancelledError,
+    ExecError,
+    ExecInterruptedError,
+    ExecOutputLimitError,
+    ExecTimeoutError,
+    OnBytes,
+    PodRef,
+    program_name,
+)
+from ko_tui.i18n import tr
+
+V5 = "v5.channel.k8s.io"
+V4 = "v4.channel.k8s.io"
+
+# Channels.
+STDIN = 0
+STDOUT = 1
+STDERR = 2
+STATUS = 3
+CLOSE_CHANNEL = 255  # only in v5; followed by the number of the channel that ends
+
+READS_AT_ONCE = 32
+WRITES_AT_ONCE = 32
+STDIN_CHUNK = 32 * 1024
+STATUS_LIMIT = 1024 * 1024
+_NORMAL_CLOSURE = (1000).to_bytes(2, "big")
+_WOULD_BLOCK = (ssl.SSLWantReadError, ssl.SSLWantWriteError, BlockingIOError)
+
+
+class ExecTiming(Struct, frozen=True):
+    """Times in seconds. ``silence`` applies only after the first pong, since a busy server may never send one."""
+
+    handshake: float = 15.0
+    ping: float = 5.0
+    silence: float = 61.0
+    close_grace: float = 1.0
+
+
+class ExecRequest(Struct):
+    """The parameters of one exec; see ExecOptions."""
+
+    pod: PodRef
+    argv: Sequence[str]
+    stdin: bytes = b""
+    timeout: float = 30.0
+    cancel: Cancel | None = None
+    on_stdout: OnBytes | None = None
+    on_stderr: OnBytes | None = None
+    max_output: int = 256 << 20
+
+
+class ExecStream:
+    """Reads and writes until the exit status arrives or the deadline passes. Times are those of ``time.monotonic``."""
+
+    def __init__(
+        self,
+        connection: HttpConnection,
+        protocol: str,
+        request: ExecRequest,
+        abort: Abort,
+        timing: ExecTiming,
+        deadline: float,
+    ) -> None:
+        self.stdout: list[bytes] = []
+        self.stderr: list[bytes] = []
+        self.ended_at = 0.0  # when the status arrived
+        self._connection = connection
+        self._sock = connection.sock
+        self._protocol = protocol
+        self._request = request
+        self._abort = abort
+        self._timing = timing
+        self._deadline = deadline
+        self._reader = websocket.FrameReader()
+        self._stdin = memoryview(request.stdin)
+        self._stdin_open = bool(request.stdin)
+        self._unsent = b""
+        self._status = bytearray()
+        self._output_bytes = 0
+        self._closed = False
+        self._connection_problem = ""
+        self._got_pong = False
+        self._last_data_at = time.monotonic()
+        self._next_ping_at = self._last_data_at + timing.ping
+
+    def run(self) -> int:
+        """Return the exit code. Raises ExecError, with the output so far."""
+        self._sock.setblocking(False)
+        try:
+            with selectors.DefaultSelector() as selector:
+                selector.register(self._sock, selectors.EVENT_READ)
+                selector.register(self._abort.wake, selectors.EVENT_READ)
+                self._loop(selector)
+            self.ended_at = self.ended_at or time.monotonic()
+            return self._exit_code()
+        except ExecError as error:
+            error.stdout = b"".join(self.stdout)
+            error.stderr = b"".join(self.stderr)
+            raise
+        finally:
+            self._send_close()
+
+    def _loop(self, selector: selectors.BaseSelector) -> None:
+        self._receive(self._connection.http.trailing_data[0])  # frames that arrived with the handshake
+        wants_write = False
+        may_have_data = False
+        while not self._closed:
+            now = time.monotonic()
+            self._check_time(now)
+            if self.ended_at and now - self.ended_at >= self._timing.close_grace:
+                return  # the status is known, so the close frame is not needed
+            wants_write = wants_write or self._write()
+            events = self._select(selector, wants_write, 0 if may_have_data else self._seconds_to_wait(now))
+            if events & selectors.EVENT_WRITE:
+                wants_write = False
+            if may_have_data or events & selectors.EVENT_READ:
+                may_have_data = self._read()
+
+    def _select(self, selector: selectors.BaseSelector, wants_write: bool, seconds: float) -> int:
+        """Wait for the socket, and return its events. Raises ExecCancelledError."""
+        selector.modify(self._sock, selectors.EVENT_READ | (selectors.EVENT_WRITE if wants_write else 0))
+        ready = {key.fileobj: events for key, events in selector.select(seconds)}
+        self._check_cancelled()
+        return ready.get(self._sock, 0)
+
+    def _seconds_to_wait(self, now: float) -> float:
+        deadline = self.ended_at + self._timing.close_grace if self.ended_at else self._deadline
+        return max(0.0, min(deadline, self._next_ping_at, self._silence_deadline()) - now)
+
+    def _silence_deadline(self) -> float:
+        return self._last_data_at + self._timing.silence if self._got_pong else math.inf
+
+    def _check_cancelled(self) -> None:
+        if self._abort.triggered:
+            raise ExecCancelledError(tr("Cancelled. The output is incomplete."), begun=True)
+
+    def _check_time(self, now: float) -> None:
+        """Raise ExecError if the command is cancelled, late or silent. Queue a ping if one is due."""
+        self._check_cancelled()
+        if now >= self._deadline and not self.ended_at:
+            raise self._timeout_error()
+        if now >= self._silence_deadline():
+            raise ExecInterruptedError(
+                tr(
+                    "No data from {pod} for {silence:g} s, and no reply to a WebSocket ping.",
+                    pod=self._request.pod,
+                    silence=self._timing.silence,
+                )
+            )
+        if now >= self._next_ping_at:
+            self._next_ping_at = now + self._timing.ping
+            self._queue(websocket.PING, b"")
+
+    def _timeout_error(self) -> ExecTimeoutError:
+        request = self._request
+        next_step = tr("Try a narrower query or a longer timeout.")
+        if self._protocol != V5 and request.stdin:
+            next_step = tr(
+                "This API server (before Kubernetes 1.30) cannot signal the end of input to a command."
+            )
+        return ExecTimeoutError(
+            tr(
+                "{program} in {pod} did not finish within {timeout:g} s.",
+                program=program_name(request.argv),
+                pod=request.pod,
+                timeout=request.timeout,
+            ),
+            next_step,
+        )
+
+    def _write(self) -> bool:
+        """Write queued frames and some of the input. Return True if there is more to write."""
+        for _ in range(WRITES_AT_ONCE):
+            if not self._unsent and self._stdin_open:
+                self._queue_stdin()
+            if not self._unsent:
+                return False
+            try:
+                self._unsent = self._unsent[self._sock.send(self._unsent) :]
+            except _WOULD_BLOCK:
+                return True
+            except OSError as error:
+                # Keep reading: the command may have ended, and its status may still be unread.
+                self._unsent = b""
+                self._stdin_open = False
+                self._connection_problem = self._connection_problem or error.strerror or str(error)
+                return False
+        return bool(self._unsent) or self._stdin_open
+
+    def _queue_stdin(self) -> None:
+        """Queue the next chunk of the input, or its end if the protocol supports that."""
+        chunk = self._stdin[:STDIN_CHUNK]
+        self._stdin = self._stdin[STDIN_CHUNK:]
+        self._stdin_open = bool(chunk)
+        if chunk:
+            self._queue(websocket.BINARY, bytes([STDIN]) + chunk.tobytes())
+        elif self._protocol == V5:
+            self._queue(websocket.BINARY, bytes([CLOSE_CHANNEL, STDIN]))
+
+    def _queue(self, opcode: int, payload: bytes) -> None:
+        self._unsent += websocket.client_frame(opcode, payload)
+
+    def _read(self) -> bool:
+        """Read a limited amount, so that the loop also handles deadlines and input. Return True if more may follow."""
+        for _ in range(READS_AT_ONCE):
+            try:
+                data = self._sock.recv(CHUNK)
+            except _WOULD_BLOCK:
+                return False
+            except OSError as error:
+                self._mark_closed(error.strerror or str(error))
+                return False
+            if data:
+                self._receive(data)
+            else:
+                self._mark_closed(self._connection_problem or tr("the connection ended"))
+            if self._closed:
+                return False
+        return True
+
+    def _mark_closed(self, problem: str) -> None:
+        self._closed = True
+        self._connection_problem = problem
+
+    def _receive(self, data: bytes) -> None:
+        self._last_data_at = time.monotonic()
+        try:
+            for event in self._reader.feed(data):
+                self._handle(event)
+        except websocket.BadFrameError as error:
+            self._mark_closed(str(error))
+
+    def _handle(self, event: websocket.FrameEvent) -> None:
+        if event.kind == "close":
+            self._mark_closed("")
+        elif event.kind == "ping":
+            self._queue(websocket.PONG, event.payload)
+        elif event.kind == "pong":
+            self._got_pong = True
+        elif event.channel == STDOUT:
+            self._deliver(event.payload, self._request.on_stdout or self.stdout.append)
+        elif event.channel == STDERR:
+            self._deliver(event.payload, self._request.on_stderr or self.stderr.append)
+        elif event.channel == STATUS and len(self._status) < STATUS_LIMIT:
+            self._status += event.payload
+            self.ended_at = time.monotonic()
+
+    def _deliver(self, output: bytes, on_output: OnBytes) -> None:
+        """Pass on as much output as the limit allows. Raises ExecOutputLimitError if there is more."""
+        request = self._request
+        allowed = output[: request.max_output - self._output_bytes]
+        self._output_bytes += len(allowed)
+        if allowed:
+            on_output(allowed)
+        if len(allowed) < len(output):
+            raise ExecOutputLimitError(
+                tr(
+                    "{program} in {pod} printed more than {max_output:,} bytes.",
+                    program=program_name(request.argv),
+                    pod=request.pod,
+                    max_output=request.max_output,
+                ),
+                tr("Reduce the output, for example with a filter."),
+            )
+
+    def _exit_code(self) -> int:
+        if self._status:
+            return exit_code(bytes(self._status))
+        self._check_cancelled()
+        command = tr("{program} in {pod}", program=program_name(self._request.argv), pod=self._request.pod)
+        if self._connection_problem:
+            raise ExecInterruptedError(
+                tr(
+                    "The stream of {command} was interrupted: {problem}.",
+                    command=command,
+                    problem=self._connection_problem,
+                ),
+                tr("The output is incomplete; run it again."),
+            )
+        raise ExecInterruptedError(
+            tr("The stream of {command} was closed without the command's exit status.", command=command),
+            tr("The output may be truncated; run it again."),
+            title=tr("The command's outcome is unknown"),
+        )
+
+    def _send_close(self) -> None:
+        """Send a close frame if the socket accepts it at once."""
+        if not self._unsent:
+            with suppress(OSError):
+                self._sock.send(websocket.client_frame(websocket.CLOSE, _NORMAL_CLOSURE))

@@ -1,0 +1,1 @@
+"""The members of OVN's databases, and the one copy of each database."""

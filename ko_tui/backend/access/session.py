@@ -1,0 +1,118 @@
+"""Open a live or saved cluster."""
+
+from __future__ import annotations
+
+from copy import copy
+from pathlib import Path
+from typing import cast
+
+from msgspec.structs import replace
+
+from ko_tui.backend.access.cluster.audit import AuditLog
+from ko_tui.backend.access.cluster.connection import Cluster
+from ko_tui.backend.access.cluster.options import SessionOptions
+from ko_tui.backend.access.kube.kubeconfig import Impersonation, load_kubeconfig
+from ko_tui.backend.access.source import Source
+
+
+class Session(Cluster):
+    """An open cluster that owns the other clusters of its options: that of ``continue_in``, and earlier snapshots."""
+
+    other: Session | None = None  # the cluster behind a transit switch (--continue-in)
+
+    def close(self) -> None:
+        """End what still runs in pods, and the connections to the API servers."""
+        super().close()
+        for other in filter(None, (self.other, *self.earlier_snapshots)):
+            other.close()
+
+
+def open_session(options: SessionOptions) -> Session:
+    """Open a live or saved cluster with the guard and the audit log that the options select.
+
+    Raises UsageError for a bad kubeconfig, context or file; the network is not used yet.
+    """
+    session = _open_one(options)
+    session.earlier_snapshots = [_open_one(SessionOptions(snapshot=file)) for file in options.history]
+    if options.continue_in:
+        session.other = _open_one(_options_of_other(options))
+    return session
+
+
+def read_only_view(cluster: Cluster, namespace: str = "") -> Cluster:
+    """Return an open cluster for one query: with the same connections and cache, but without write access.
+
+    ``namespace`` replaces that of ``-n``. What the query sets on the view, such as contents that were read ahead, does
+    not stay on the cluster. The view is not closed.
+    """
+    options = cluster.options
+    mode = "read-only" if options.mode == "allow-write" else options.mode
+    view = copy(cluster)
+    view.pool = cluster.pool
+    view.options = replace(options, mode=mode, namespace=namespace or options.namespace, is_long_lived=False)
+    view.runner = cluster.runner.read_only()
+    return view
+
+
+def in_context(options: SessionOptions, context: str) -> SessionOptions:
+    """Return the options for another context. From the cluster of ``continue_in``, traces continue in the first one."""
+    previous = ""
+    if context == options.continue_in:
+        previous = options.context or load_kubeconfig(options.kubeconfig or None).current
+    return replace(options, context=context, continue_in=previous or options.continue_in)
+
+
+def _options_of_other(options: SessionOptions) -> SessionOptions:
+    """Return the options of the cluster that ``continue_in`` names: a file, else a context."""
+    name = options.continue_in
+    saved = Path(name).is_file()
+    return replace(
+        options,
+        context="" if saved else name,
+        snapshot=name if saved else "",
+        central_context="",
+        central_namespace="",
+        continue_in="",
+        demo=False,
+        kube_ovn_namespace="",
+        mode="strict" if options.mode == "strict" else "read-only",
+    )
+
+
+def _open_one(options: SessionOptions) -> Session:
+    if options.snapshot or options.demo:
+        from ko_tui.backend.access.snapshot.source import (
+            demo_path,
+            open_snapshot,
+        )  # a live cluster does without it
+
+        return Session(open_snapshot(options.snapshot or demo_path()), options)
+    source = _open_context(options, options.context)
+    if central := options.central_context or _configured_central(source.info.label, options.config):
+        options = replace(options, central_context=central)
+        from ko_tui.backend.access.cluster.remote_central import RemoteCentralSource  # few clusters need it
+
+        source = cast(
+            "Source", RemoteCentralSource(source, _open_context(options, central), options.central_namespace)
+        )
+    return Session(source, options, audit=AuditLog(source.info))
+
+
+def _open_context(options: SessionOptions, context: str) -> Source:
+    from ko_tui.backend.access.kube.client import open_live  # a saved cluster does without HTTP and TLS
+
+    impersonation = None
+    if options.as_user or options.as_groups or options.as_uid:
+        impersonation = Impersonation(options.as_user, options.as_groups, options.as_uid)
+    return open_live(options.kubeconfig or None, context or None, impersonation)
+
+
+def _configured_central(context: str, file: str) -> str:
+    """Return the context of ovn-central that a configuration file names for a context; "" for none."""
+    from ko_tui.config import ConfigError, config_path, load  # a saved cluster does without it
+
+    path = Path(file) if file else config_path()
+    try:
+        return load(path).central_contexts.get(context, "") if path.exists() else ""
+    except ConfigError:  # the screen reports it; a command needs no other setting
+        return ""

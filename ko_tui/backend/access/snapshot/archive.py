@@ -1,0 +1,358 @@
+"""The .kosnap file: a zip archive with a manifest that has the name, size and checksum of every member.
+
+The reader trusts nothing. It checks names, sizes and checksums against the manifest and against limits, and writes
+nothing to disk.
+"""
+
+from __future__ import annotations
+
+import hashlib
+import io
+import itertools
+import threading
+import zipfile
+import zlib
+from collections.abc import Iterator
+from contextlib import closing, contextmanager
+from pathlib import Path
+from typing import IO, Any, BinaryIO
+
+import msgspec
+
+from ko_tui.backend.access.source import RequestCancelledError
+from ko_tui.errors import KoError, reason_of
+from ko_tui.i18n import N_, encode_phrase, tr
+from ko_tui.ovn.ovsdb.database import DECODE_ERRORS
+from ko_tui.util.decoders import json_decoder
+from ko_tui.util.files import NewFile
+from ko_tui.util.regex import regex
+
+FORMAT = "kosnap/1"
+MANIFEST = "manifest.json"
+LOGS = ("kubectl", "logs")
+"""The command under which the log of a container is saved."""
+PREVIOUS_LOGS = (*LOGS, "--previous")
+NO_SUCH_KIND = "this cluster has no such kind"
+"""``SavedObjects.reason`` for a kind that the cluster lacks. It is part of the file format, so not translated."""
+
+MAX_MEMBERS = 20_000
+MAX_MANIFEST_BYTES = 64 << 20
+MAX_TOTAL_BYTES = 16 << 30
+MAX_RATIO = 400  # of compression; the text of OVN compresses by 10 to 30
+RATIO_FROM_BYTES = 1 << 20  # smaller members may have any ratio
+SPOOL_BYTES = 4 << 20  # a larger member is kept in a temporary file until it is complete
+CHUNK = 1 << 20
+_MEMBER_NAME = regex(r"(?:db/(?:nb|sb)\.db|objects/\d{1,6}\.json|exec/\d{1,6}\.(?:out|err))")
+_ZIP_ERRORS = (OSError, zipfile.BadZipFile, zlib.error, EOFError, NotImplementedError, RuntimeError)
+
+
+class SnapshotError(KoError):
+    """The file is not a snapshot, is damaged, or fails a safety check."""
+
+    title = N_("The snapshot cannot be read")
+
+    exit_code = 2
+
+
+class ArchiveMember(msgspec.Struct, frozen=True):
+    """A member's size in bytes and its SHA-256, both of the unpacked content."""
+
+    size: int
+    sha256: str
+
+
+class SavedObjects(msgspec.Struct, frozen=True):
+    """One kind of Kubernetes object: the member with its items, or the reason why it has none."""
+
+    group: str
+    version: str
+    plural: str
+    namespaced: bool = True
+    member: str = ""
+    complete: bool = True
+    reason: str = ""
+
+
+class SavedRun(msgspec.Struct, frozen=True):
+    """The result of a command in a pod. ``out`` and ``err`` are members, or "" without output."""
+
+    namespace: str
+    pod: str
+    container: str
+    argv: tuple[str, ...]
+    exit_code: int
+    out: str = ""
+    err: str = ""
+    duration_ms: float = 0.0
+
+
+# The ``what`` of a SaveFailure whose reason is why a saved database may be stale.
+LATEST_CHANGES = {"nb": "latest changes of nb", "sb": "latest changes of sb"}
+
+
+class SaveFailure(msgspec.Struct, frozen=True):
+    """Something that could not be saved, and why."""
+
+    what: str
+    reason: str
+
+
+class SnapshotManifest(msgspec.Struct, frozen=True):
+    """The origin and contents of a snapshot. ``taken_at`` is ISO 8601 in UTC."""
+
+    format: str
+    taken_at: str
+    program: str = ""
+    cluster: str = ""
+    server: str = ""
+    user: str = ""
+    namespace: str = ""
+    redacted: bool = False
+    members: dict[str, ArchiveMember] = {}
+    objects: tuple[SavedObjects, ...] = ()
+    runs: tuple[SavedRun, ...] = ()
+    failed: tuple[SaveFailure, ...] = ()
+    has_altered_match: bool = False  # by redaction
+
+    def referenced_members(self) -> set[str]:
+        """Return the members that ``objects`` and ``runs`` refer to."""
+        outputs = {member for run in self.runs for member in (run.out, run.err)}
+        return ({kind.member for kind in self.objects} | outputs) - {""}
+
+
+class Archive:
+    """An open .kosnap file, read from ``content`` if given. Every method raises SnapshotError if it is invalid."""
+
+    def __init__(self, path: Path, content: IO[bytes] | None = None) -> None:
+        self.name = path.name
+        self._closing = threading.Lock()
+        try:
+            self._zip = zipfile.ZipFile(content or path)
+            self._infos = self._checked_infos()
+            self.manifest = self._read_manifest()
+        except _ZIP_ERRORS as error:
+            raise self._incomplete(f"{error}") from None
+        self._check_members()
+
+    def close(self) -> None:
+        """Close the file. Threads can finish the members that they have open; then they get RequestCancelledError."""
+        with self._closing:
+            self._zip.close()
+
+    def read(self, member: str) -> bytes:
+        """Return a member's checked content; b"" for the name ""."""
+        if not member:
+            return b""
+        with self.open(member) as stream:
+            return stream.read()
+
+    @contextmanager
+    def open(self, member: str) -> Iterator[BinaryIO]:
+        """Yield a member as a stream, whose checksum is checked when the block ends."""
+        expected = self.manifest.members.get(member)
+        name = f"{self.name}: {member}"
+        if expected is None:
+            raise self._incomplete(tr("it has no member {member}", member=member))
+        try:
+            with self._closing:
+                if self._zip.fp is None:
+                    raise RequestCancelledError(tr("The session is closed."))
+                inner = self._zip.open(self._infos[member])
+        except _ZIP_ERRORS as error:
+            raise self._incomplete(f"{member}: {error}") from None
+        with inner, _HashingReader(inner, name) as hashed, io.BufferedReader(hashed, CHUNK) as stream:
+            yield stream
+            while stream.read(CHUNK):
+                pass
+            if hashed.sha256.hexdigest() != expected.sha256:
+                raise SnapshotError(
+                    tr("{name} is corrupted: its checksum does not match.", name=name),
+                    tr("Save or copy it again."),
+                )
+
+    def _checked_infos(self) -> dict[str, zipfile.ZipInfo]:
+        infos = self._zip.infolist()
+        if len(infos) > MAX_MEMBERS:
+            raise self._incomplete(tr("it has {count} members", count=len(infos)))
+        by_name: dict[str, zipfile.ZipInfo] = {}
+        for info in infos:
+            if info.filename in by_name:
+                raise self._incomplete(tr("it has two members named {filename}", filename=info.filename))
+            self._check_info(info)
+            by_name[info.filename] = info
+        if sum(info.file_size for info in infos) > MAX_TOTAL_BYTES:
+            raise self._incomplete(tr("the total size of its members is too large"))
+        return by_name
+
+    def _check_info(self, info: zipfile.ZipInfo) -> None:
+        if info.filename != MANIFEST and not _MEMBER_NAME.fullmatch(info.filename):
+            raise self._incomplete(tr("it has a member with an invalid name"))
+        # With other methods, zipfile unpacks a member at once, however large it is.
+        if info.compress_type not in (zipfile.ZIP_STORED, zipfile.ZIP_DEFLATED):
+            raise self._incomplete(tr("it uses an unsupported compression method"))
+        if info.file_size > max(RATIO_FROM_BYTES, MAX_RATIO * max(info.compress_size, 1)):
+            raise self._incomplete(
+                tr("its member {filename} is too large when unpacked", filename=info.filename)
+            )
+
+    def _read_manifest(self) -> SnapshotManifest:
+        info = self._infos.get(MANIFEST)
+        if info is None:
+            raise self._incomplete(tr("it has no manifest"))
+        if info.file_size > MAX_MANIFEST_BYTES:
+            raise self._incomplete(tr("its manifest is too large"))
+        with self._zip.open(info) as stream:
+            content = stream.read(MAX_MANIFEST_BYTES + 1)
+        try:
+            manifest = json_decoder(SnapshotManifest).decode(content)
+        except DECODE_ERRORS as error:
+            raise self._incomplete(
+                tr("its manifest is invalid: {problem}", problem=reason_of(error))
+            ) from None
+        if manifest.format != FORMAT:
+            raise SnapshotError(
+                tr(
+                    "{name} has format {format!r}; this ko-tui reads {supported}.",
+                    name=self.name,
+                    format=manifest.format[:40],
+                    supported=FORMAT,
+                ),
+                tr("Use the ko-tui that saved it, or a newer one."),
+            )
+        return manifest
+
+    def _check_members(self) -> None:
+        listed = self.manifest.members
+        if missing := set(listed) - set(self._infos):
+            raise self._incomplete(tr("its member {member} is missing", member=min(missing)))
+        if set(self._infos) - set(listed) - {MANIFEST}:
+            raise self._incomplete(tr("it has a member that its manifest does not list"))
+        for name, member in listed.items():
+            if self._infos[name].file_size != member.size:
+                raise self._incomplete(tr("its member {name} has the wrong size", name=name))
+        if unknown := self.manifest.referenced_members() - set(listed):
+            raise self._incomplete(
+                tr("its manifest refers to {member}, which it does not list", member=min(unknown))
+            )
+
+    def _incomplete(self, problem: str) -> SnapshotError:
+        return SnapshotError(
+            tr("{name} is not a complete snapshot: {problem}.", name=self.name, problem=problem),
+            tr("Save or copy it again."),
+        )
+
+
+class _HashingReader(io.RawIOBase):
+    """Reads a member and computes its checksum. Raises SnapshotError if it cannot be unpacked."""
+
+    def __init__(self, inner: IO[bytes], name: str) -> None:
+        self._inner = inner
+        self._name = name
+        self.sha256 = hashlib.sha256()
+
+    def readable(self) -> bool:
+        return True
+
+    def readinto(self, buffer: Any) -> int:
+        try:
+            chunk = self._inner.read(len(buffer))
+        except _ZIP_ERRORS as error:
+            raise SnapshotError(
+                tr("{name} is damaged: {error}.", name=self._name, error=error), tr("Save or copy it again.")
+            ) from None
+        self.sha256.update(chunk)
+        buffer[: len(chunk)] = chunk
+        return len(chunk)
+
+
+class ArchiveWriter:
+    """Collects members from several threads."""
+
+    def __init__(self, stream: IO[bytes], spool_directory: str | None = None) -> None:
+        self._spool_directory = spool_directory  # not /tmp, which can be in memory
+        self._zip = zipfile.ZipFile(stream, "w", zipfile.ZIP_DEFLATED, compresslevel=6)
+        self._lock = threading.Lock()
+        self._members: dict[str, ArchiveMember] = {}
+        self.numbers = itertools.count(1)  # for the names of members
+        # Entries of the manifest:
+        self.objects: list[SavedObjects] = []
+        self.runs: list[SavedRun] = []
+        self.failed: list[SaveFailure] = []
+
+    def spool(self) -> IO[bytes]:
+        """Return a temporary file, which is in memory while it is small."""
+        import tempfile  # slow to import, and reading a snapshot does not need it
+
+        return tempfile.SpooledTemporaryFile(SPOOL_BYTES, dir=self._spool_directory)
+
+    @contextmanager
+    def member(self, name: str) -> Iterator[IO[bytes]]:
+        """Yield a file for a member's content; it is added when the block ends without an error."""
+        with self.spool() as spool:
+            yield spool
+            self.add_file(name, spool)
+
+    def add_file(self, name: str, content: IO[bytes]) -> None:
+        """Add a member with all that a file has."""
+        content.seek(0)
+        digest = hashlib.sha256()
+        size = 0
+        info = zipfile.ZipInfo(name)
+        info.compress_type = zipfile.ZIP_DEFLATED
+        with self._lock, self._zip.open(info, "w", force_zip64=True) as target:
+            while chunk := content.read(CHUNK):
+                digest.update(chunk)
+                size += len(chunk)
+                target.write(chunk)
+        self._members[name] = ArchiveMember(size, digest.hexdigest())
+
+    def add(self, name: str, content: bytes) -> str:
+        """Add a member from bytes and return its name; "" if the content is empty."""
+        if not content:
+            return ""
+        with self.member(name) as stream:
+            stream.write(content)
+        return name
+
+    def close(self) -> None:
+        """Close the archive, finished or not."""
+        self._zip.close()
+
+    def finish(self, manifest: SnapshotManifest) -> SnapshotManifest:
+        """Complete and write the manifest, close the archive, and return that manifest."""
+        complete_manifest = msgspec.structs.replace(
+            manifest,
+            members=dict(sorted(self._members.items())),
+            objects=tuple(self.objects),
+            runs=tuple(self.runs),
+            failed=tuple(self.failed),
+        )
+        self._zip.writestr(
+            MANIFEST,
+            msgspec.json.encode(complete_manifest, enc_hook=encode_phrase),
+            compress_type=zipfile.ZIP_DEFLATED,
+        )
+        self._zip.close()
+        return complete_manifest
+
+
+@contextmanager
+def write_archive(path: Path) -> Iterator[ArchiveWriter]:
+    """Yield a writer for ``path``, which appears when the block ends without an error. Raises SnapshotError."""
+    with reporting_write_errors(path), NewFile(path) as new:
+        with closing(ArchiveWriter(new.out, str(path.parent))) as writer:
+            yield writer
+        new.finish()
+
+
+@contextmanager
+def reporting_write_errors(path: Path) -> Iterator[None]:
+    """Raise SnapshotError for an OSError while ``path`` is written."""
+    try:
+        yield
+    except OSError as error:
+        raise SnapshotError(
+            tr("{path} cannot be written: {reason}.", path=path, reason=error.strerror or error),
+            tr("Free disk space or choose another path."),
+            title=tr("Not saved"),
+        ) from None

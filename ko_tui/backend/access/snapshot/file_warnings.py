@@ -1,0 +1,38 @@
+"""The warnings that go with every answer from a single database file."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from pathlib import Path
+
+from ko_tui.backend.access.snapshot.archive import SnapshotManifest
+from ko_tui.backend.access.source import FileWarning
+from ko_tui.i18n import plural, tr
+from ko_tui.ovn.ovsdb.file import count_maybe_uncommitted
+from ko_tui.ovn.ovsdb.records import DatabaseFileError, truncation_warning
+
+
+def file_warnings(path: Path) -> Iterator[FileWarning]:
+    """Yield why a database file may differ from what its cluster had. Raises OSError."""
+    if text := truncation_warning(path):
+        yield FileWarning("file.truncated", tr("incomplete file"), text)
+    try:
+        count = count_maybe_uncommitted(path)
+    except DatabaseFileError:
+        return  # Reading the database raises it again.
+    if count:
+        text = plural(
+            count,
+            "The file's last transaction is shown, but may never have been committed.",
+            "The file's last {count:,} transactions are shown, but may never have been committed.",
+        )
+        yield FileWarning("file.maybe_uncommitted", tr("may be uncommitted"), text)
+
+
+def redaction_warnings(manifest: SnapshotManifest) -> Iterator[FileWarning]:
+    """Yield why a redacted snapshot may give other verdicts than its original."""
+    if manifest.has_altered_match:
+        text = tr(
+            "Verdicts may be wrong: a match on some bits of an address is not recorded after redaction."
+        )
+        yield FileWarning("file.altered_match", tr("match not recorded"), text)

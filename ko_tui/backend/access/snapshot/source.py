@@ -1,0 +1,375 @@
+"""A saved cluster as a source: a .kosnap file, or a single database file."""
+
+from __future__ import annotations
+
+import re
+import shutil
+import threading
+from collections.abc import Callable, Iterator, Sequence
+from functools import cached_property
+from pathlib import Path
+from typing import IO, Any, NoReturn, Unpack
+
+import msgspec
+from msgspec.structs import replace
+
+from ko_tui.backend.access.cluster.label_selectors import parse_field_selector, parse_label_selector
+from ko_tui.backend.access.kube.shared_fields import NUMEROUS, with_shared_fields
+from ko_tui.backend.access.objects import KubeObject
+from ko_tui.backend.access.replicas.databases import DatabaseName
+from ko_tui.backend.access.snapshot.archive import (
+    LATEST_CHANGES,
+    LOGS,
+    NO_SUCH_KIND,
+    PREVIOUS_LOGS,
+    Archive,
+    SavedObjects,
+    SavedRun,
+    SnapshotError,
+)
+from ko_tui.backend.access.snapshot.file_warnings import file_warnings, redaction_warnings
+from ko_tui.backend.access.source import (
+    ExecOptions,
+    ExecResult,
+    Listing,
+    NotFoundError,
+    NotInSnapshotError,
+    OnBytes,
+    PodRef,
+    Resource,
+    SourceInfo,
+    WatchEvent,
+)
+from ko_tui.errors import UsageError, reason_of
+from ko_tui.i18n import tr
+from ko_tui.ovn.ovsdb.database import DECODE_ERRORS, Database
+from ko_tui.ovn.ovsdb.file import DEMO, load, read
+from ko_tui.ovn.ovsdb.query import normalize_name
+from ko_tui.util.decoders import json_decoder
+
+_LONG_NAMES = {"nb": "northbound", "sb": "southbound"}
+_SCHEMAS: dict[str, DatabaseName] = {"OVN_Northbound": "nb", "OVN_Southbound": "sb"}
+_READ_VERBS = frozenset({"get", "list", "watch"})
+_RAW_OBJECTS = json_decoder(list[msgspec.Raw])
+_OBJECT = json_decoder(KubeObject)
+
+
+def demo_path() -> str:
+    """Return the path of the demo cluster."""
+    return str(DEMO)
+
+
+def open_snapshot(path: str | Path) -> SnapshotSource:
+    """Open a .kosnap file, a backup of the northbound or southbound database, or a server's clustered file.
+
+    Raises SnapshotError or DatabaseFileError. The databases are read on first use.
+    """
+    file = Path(path)
+    if file.is_fifo() or file.is_socket():  # opening a FIFO would block
+        raise SnapshotError(
+            tr("{path} is a pipe, but a snapshot must be read more than once.", path=path),
+            tr("Write it to a file first."),
+        )
+    try:
+        with file.open("rb") as stream:
+            head = stream.read(8)
+    except OSError as error:
+        raise SnapshotError(
+            tr("{path} cannot be opened: {reason}.", path=path, reason=error.strerror),
+            tr("Check its name."),
+        ) from None
+    if head.startswith(b"PK"):
+        return SnapshotSource(file, Archive(file))
+    if head.startswith(b"OVSDB "):
+        return SnapshotSource(file, None)
+    raise SnapshotError(
+        tr("{name} is neither a snapshot nor a database file.", name=file.name),
+        tr("Specify a .kosnap file, a backup of the NB or SB database, or a clustered .db file."),
+    )
+
+
+def _normalize_argv(argv: tuple[str, ...]) -> tuple[str, ...]:
+    """Return a command with one spelling of its table, and without options that do not affect its output.
+
+    --no-names is the default in a pipe.
+    """
+    ignored = ("--timeout=", "--read-only", "--dry-run", "--no-names")
+    match [argument for argument in argv if not argument.startswith(ignored)]:
+        case ["ovs-vsctl", "list" | "find" | "get" as command, table, *operands]:
+            return "ovs-vsctl", command, normalize_name(table), *operands
+        case arguments:
+            return tuple(arguments)
+
+
+class SnapshotSource:
+    """Implements :class:`~Source` from saved data. Anything else raises NotInSnapshotError."""
+
+    clock_ahead = 0.0
+    silent_for = 0.0
+
+    def __init__(self, path: Path, archive: Archive | None) -> None:
+        self.path = path
+        self.archive = archive
+        self._warnings = tuple(file_warnings(path)) if archive is None else ()
+        self._lock = threading.RLock()
+        self._databases: dict[str, Database] = {}
+        # Kept as JSON, since decoded objects take several times as much memory.
+        self._items: dict[str, list[msgspec.Raw]] = {}
+        self._kinds: dict[tuple[str, str], SavedObjects] = {}
+        self._runs: dict[tuple[PodRef, tuple[str, ...]], SavedRun] = {}
+        if archive is not None:
+            self._kinds = {(kind.group, kind.plural): kind for kind in archive.manifest.objects}
+            runs = [(PodRef(run.namespace, run.pod, run.container), run) for run in archive.manifest.runs]
+            self._runs = {(pod, run.argv): run for pod, run in runs}
+            for pod, run in runs:
+                self._runs.setdefault((pod, _normalize_argv(run.argv)), run)
+
+    @cached_property
+    def info(self) -> SourceInfo:
+        info = SourceInfo("snapshot", self.path.name, cluster=self.path.name, namespace="default")
+        if self.archive is None:
+            return replace(info, warnings=self._warnings)
+        saved = self.archive.manifest
+        return replace(
+            info,
+            cluster=saved.cluster,
+            server=saved.server,
+            user=saved.user,
+            taken_at=saved.taken_at,
+            warnings=tuple(redaction_warnings(saved)),
+        )
+
+    def database(self, name: DatabaseName) -> Database:
+        """Return the northbound (``nb``) or southbound (``sb``) database, read once. Raises NotInSnapshotError."""
+        with self._lock:
+            if name not in self._databases:
+                self._databases[name] = self._read_database(name)
+            return self._databases[name]
+
+    @property
+    def log_file(self) -> Path | None:
+        """The database file, which contains its own transaction log; None for a .kosnap file."""
+        return self.path if self.archive is None else None
+
+    def copy_database(self, name: DatabaseName, target: IO[bytes]) -> None:
+        """Write a database as a file that ovsdb-server(1) serves. Raises NotInSnapshotError."""
+        if self.archive is None:
+            raise NotInSnapshotError(
+                tr("{name} contains one database, but this command needs both.", name=self.path.name),
+                tr("Specify a snapshot (.kosnap), which contains both."),
+            )
+        self.database(name)  # raises an error with the reason if it is missing
+        with self.archive.open(f"db/{name}.db") as stream:
+            shutil.copyfileobj(stream, target)
+
+    def sole_database(self) -> DatabaseName:
+        """Return which database a database file holds. Raises SnapshotError for any other schema."""
+        database = load(self.path)
+        name = _SCHEMAS.get(database.name)
+        if name is None:
+            raise SnapshotError(
+                tr(
+                    "{name} contains {schema}, which is not an OVN database.",
+                    name=self.path.name,
+                    schema=database.name,
+                )
+            )
+        with self._lock:
+            self._databases.setdefault(name, database)
+        return name
+
+    def _read_database(self, name: DatabaseName) -> Database:
+        if self.archive is None:
+            database = load(self.path)
+            if _SCHEMAS.get(database.name) != name:
+                raise NotInSnapshotError(
+                    tr(
+                        "{name} contains {schema}, not the {database} database.",
+                        name=self.path.name,
+                        schema=database.name,
+                        database=_LONG_NAMES[name],
+                    ),
+                    tr("Specify a snapshot (.kosnap), which contains both."),
+                )
+            return database
+        member = f"db/{name}.db"
+        if member not in self.archive.manifest.members:
+            raise NotInSnapshotError(
+                tr(
+                    "{name} does not contain the {database} database.",
+                    name=self.path.name,
+                    database=_LONG_NAMES[name],
+                ),
+                self._why_missing(self.archive, member),
+            )
+        with self.archive.open(member) as stream:
+            return read(stream, f"{self.path.name}: {member}")
+
+    @property
+    def saved_doubts(self) -> Sequence[str]:
+        """Why the databases may have been stale when they were saved."""
+        failed = self.archive.manifest.failed if self.archive else ()
+        return [
+            tr("When it was saved: {reason}", reason=failure.reason)
+            for failure in failed
+            if failure.what in LATEST_CHANGES.values()
+        ]
+
+    @staticmethod
+    def _why_missing(archive: Archive, member: str) -> str:
+        reasons = [failure.reason for failure in archive.manifest.failed if failure.what == member]
+        return tr("When it was saved: {reason}", reason=reasons[0]) if reasons else ""
+
+    def list(
+        self,
+        resource: Resource,
+        *,
+        namespace: str | None = None,
+        label_selector: str = "",
+        field_selector: str = "",
+        on_page: Callable[[Sequence[KubeObject]], None] | None = None,
+        **_: Any,
+    ) -> Listing:
+        # The namespace and the value of a single field selector occur in the JSON, so other objects need no decoding.
+        is_one_equality = "," not in field_selector and "!=" not in field_selector
+        value = field_selector.rpartition("=")[2] if is_one_equality else ""
+        kind, items = self._saved(resource, value or (f'"{namespace}"' if namespace else ""))
+        matches_labels = parse_label_selector(label_selector)
+        matches_fields = parse_field_selector(field_selector)
+        matching = (
+            item
+            for item in items
+            if (namespace is None or item.namespace == namespace)
+            and matches_labels(item)
+            and matches_fields(item)
+        )
+        selected = [*(with_shared_fields(matching) if resource.plural in NUMEROUS else matching)]
+        if on_page is not None and selected:
+            on_page(selected)
+        return Listing(selected, complete=kind.complete, reason=kind.reason)
+
+    def get(self, resource: Resource, namespace: str, name: str) -> KubeObject:
+        for item in self._saved(resource, name)[1]:
+            if item.name == name and item.namespace == namespace:
+                return item
+        key = f"{namespace}/{name}" if namespace else name
+        raise NotFoundError(tr("The snapshot contains no {plural} {key}.", plural=resource.plural, key=key))
+
+    def _saved(self, resource: Resource, text: str = "") -> tuple[SavedObjects, Iterator[KubeObject]]:
+        """Return how a kind was saved, and its objects whose JSON contains ``text``."""
+        kind = self._kinds.get((resource.group, resource.plural))
+        if kind is None or not kind.member:
+            reason = kind.reason if kind is not None else ""
+            if reason == NO_SUCH_KIND:
+                raise NotFoundError(tr("The cluster has no {plural}.", plural=resource.plural))
+            advice = tr("When it was saved: {reason}", reason=reason) if reason else ""
+            if self.archive is None:
+                advice = tr(
+                    "A database file supports only row queries (nbctl or sbctl: list, find, get, show, "
+                    "acl-list ...) and, if it is southbound, ports, pipelines and traces. For everything "
+                    "else, use ko-tui snapshot save."
+                )
+            raise NotInSnapshotError(
+                tr("{name} does not contain {plural}.", name=self.path.name, plural=resource.plural), advice
+            )
+        return kind, self._decoded(kind.member, text.encode())
+
+    def _decoded(self, member: str, text: bytes) -> Iterator[KubeObject]:
+        try:
+            with self._lock:
+                if member not in self._items:
+                    assert self.archive is not None
+                    self._items[member] = _RAW_OBJECTS.decode(self.archive.read(member))
+            yield from (_OBJECT.decode(item) for item in self._items[member] if text in bytes(item))
+        except DECODE_ERRORS as error:
+            raise SnapshotError(
+                tr(
+                    "{name}: {member} is invalid: {error}.",
+                    name=self.path.name,
+                    member=member,
+                    error=reason_of(error),
+                )
+            ) from None
+
+    def watch(self, resource: Resource, **_: Any) -> Iterator[WatchEvent]:
+        """Return no events: a snapshot never changes."""
+        return iter(())
+
+    def exec(self, pod: PodRef, argv: Sequence[str], **options: Unpack[ExecOptions]) -> ExecResult:
+        """Return the recorded result of this command. Raises NotInSnapshotError for any other."""
+        result = None if options.get("stdin") else self._saved_result(pod, tuple(argv))
+        if result is None:
+            raise NotInSnapshotError(
+                tr(
+                    "{name} does not contain the output of {command} in {pod}.",
+                    name=self.path.name,
+                    command=" ".join(argv[:6]),
+                    pod=pod,
+                ),
+                tr("Run it on the live cluster."),
+            )
+        stdout = _deliver(result.stdout, options.get("on_stdout"))
+        stderr = _deliver(result.stderr, options.get("on_stderr"))
+        return replace(result, stdout=stdout, stderr=stderr)
+
+    def _saved_result(self, pod: PodRef, argv: tuple[str, ...]) -> ExecResult | None:
+        if self.archive is None:
+            return None
+        plain_argv = _normalize_argv(argv)
+        if run := self._runs.get((pod, argv)) or self._runs.get((pod, plain_argv)):
+            return ExecResult(
+                self.archive.read(run.out), self.archive.read(run.err), run.exit_code, run.duration_ms
+            )
+        if len(plain_argv) != 4 or plain_argv[:2] != ("ovs-vsctl", "find"):
+            return None
+        _, _, table, condition = plain_argv
+        listing = self._runs.get((pod, ("ovs-vsctl", "list", table)))
+        records = (
+            None if listing is None else _find_records(self.archive.read(listing.out).decode(), condition)
+        )
+        return None if records is None else ExecResult(records.encode(), b"", 0, 0.0)
+
+    def logs(self, pod: PodRef, *, tail: int = 200, previous: bool = False, **_: Any) -> bytes:
+        """Return the last lines of a saved log. Raises NotInSnapshotError for any other."""
+        saved = self._runs.get((pod, PREVIOUS_LOGS if previous else LOGS))
+        if saved is None or self.archive is None:
+            raise NotInSnapshotError(
+                tr("Logs of {pod} are not in this snapshot.", pod=pod), tr("Read them on the live cluster.")
+            )
+        lines = self.archive.read(saved.out).splitlines(keepends=True)
+        return b"".join(lines[-tail:])
+
+    def _read_only(self, *_: Any, **__: Any) -> NoReturn:
+        raise UsageError(tr("A snapshot cannot be changed."), tr("Open the live cluster."))
+
+    create = patch = check = delete = _read_only
+
+    def may(self, verb: str, resource: Resource, *, subresource: str = "", **_: Any) -> bool:
+        """Allow only reading."""
+        return verb in _READ_VERBS and not subresource
+
+    def close(self) -> None:
+        if self.archive is not None:
+            self.archive.close()
+
+
+def _deliver(output: bytes, callback: OnBytes | None) -> bytes:
+    """Pass output to a callback if there is one. Return what belongs in the result."""
+    if callback is None:
+        return output
+    if output:
+        callback(output)
+    return b""
+
+
+def _find_records(listing: str, condition: str) -> str | None:
+    """Return the output of ``ovs-vsctl find`` from that of ``list``; None unless the condition is COLUMN:KEY=VALUE."""
+    parts = re.fullmatch(r"([\w-]+):([\w-]+)=(.+)", condition)
+    if parts is None:
+        return None
+    column, key, value = parts.groups()
+    pattern = re.compile(
+        rf'^{normalize_name(column)} *: .*[{{ ]{re.escape(key)}="?{re.escape(value)}"?[,}}]', re.MULTILINE
+    )
+    records = listing.rstrip("\n").split("\n\n")
+    return "\n".join(f"{record}\n" for record in records if pattern.search(record))

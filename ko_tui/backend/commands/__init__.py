@@ -1,0 +1,1 @@
+"""The queries. Each chooses subjects or connections, and returns a result."""

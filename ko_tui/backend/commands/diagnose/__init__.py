@@ -1,0 +1,1 @@
+"""``ko-tui diagnose``."""

@@ -1,0 +1,127 @@
+"""Run kube-ovn-pinger on the nodes, and turn its output into checks.
+
+Each pinger connects to the other nodes, their pods, DNS and any given targets (kube-ovn pkg/pinger/ping.go).
+"""
+
+from __future__ import annotations
+
+import ipaddress
+
+from ko_tui.backend.access.cluster.all_nodes import UnresponsiveNodes, map_parallel
+from ko_tui.backend.access.cluster.connection import Cluster
+from ko_tui.backend.access.cluster.pods import tool_container
+from ko_tui.backend.access.kinds.pods import Pod
+from ko_tui.backend.access.source import Cancel, ProgramStartError
+from ko_tui.backend.model.finding import Finding, OnFindings, Severity, make_finding, unread
+from ko_tui.errors import KoError, UsageError
+from ko_tui.i18n import N_, tr
+from ko_tui.util.regex import regex
+
+PINGER = "kube-ovn-pinger"
+PINGER_SECONDS = 120.0
+PINGER_PROGRAM = "/kube-ovn/kube-ovn-pinger"
+_TARGET = regex(r"^(tcp|udp)-(.+)-(\d{1,5})$")
+_KLOG_LINE = regex(r"^[IWEF]\d{4} [\d:.]+\s+\d+ [\w./-]+:\d+\] ?(.*)$")
+_FAILURE = regex(r"failed|cannot|can not|error|timeout|lost|loss count [1-9]")
+_SUCCESS = regex(r"success|loss count 0|^resolve dns|(is|are) up$")
+
+
+def run_pingers(
+    cluster: Cluster,
+    on_checks: OnFindings,
+    silent: UnresponsiveNodes,
+    *,
+    node: str = "",
+    targets: str = "",
+    probes: bool = True,
+    cancel: Cancel | None = None,
+) -> None:
+    """Run the pinger on ``node``, or on every node that is not ``silent``, and pass its checks to ``on_checks``."""
+    if not probes or cluster.options.mode == "strict":
+        on_checks([make_finding("pinger.run", "skipped")])
+        return
+    pods = [pod for pod in map(Pod, cluster.app_pods(PINGER)) if node in ("", pod.node)]
+    on_checks(_missing_pingers(pods, node))
+    argv = ["timeout", "-k", "2", str(int(PINGER_SECONDS)), PINGER_PROGRAM, "--mode=job"]
+    if targets:
+        argv.append(f"--target-ip-ports={targets}")
+
+    def ping(pod: Pod) -> list[Finding]:
+        run = silent.call(
+            pod.node,
+            lambda: cluster.run(
+                tool_container(pod.raw), tuple(argv), timeout=PINGER_SECONDS + 10, cancel=cancel
+            ),
+        )
+        return parse_pinger_output(run.stdout + run.stderr, run.exit_code, pod.node)
+
+    for pod, outcome in map_parallel(
+        [pod for pod in pods if pod.is_ready],
+        ping,
+        cancel=cancel,
+        progress=N_("{done:,} of {count:,} pingers finished"),
+    ):
+        on_checks([_error_check(pod, outcome)] if isinstance(outcome, KoError) else outcome)
+
+
+def _missing_pingers(pods: list[Pod], node: str) -> list[Finding]:
+    if not pods:
+        return [make_finding("pinger.run", "absent", about=node)]
+    return [
+        make_finding("pinger.run", "unready", about=pod.node, pod=pod.name)
+        for pod in pods
+        if not pod.is_ready
+    ]
+
+
+def _error_check(pod: Pod, error: KoError) -> Finding:
+    if isinstance(error, ProgramStartError):
+        return make_finding("pinger.run", "no_program", about=pod.node)
+    return unread(tr("Pinger"), error.what, about=pod.node)
+
+
+def validate_targets(text: str) -> None:
+    """Raise UsageError unless ``text`` is a list such as ``tcp-10.16.0.5-80,udp-10.16.0.6-53``."""
+    advice = tr("Use tcp-IP-PORT or udp-IP-PORT. Separate targets with commas.")
+    if not text:
+        raise UsageError(tr("No target was specified."), advice)
+    for target in filter(None, text.split(",")):
+        if not _is_target(target):
+            raise UsageError(tr("{part!r} is not a valid target.", part=target), advice)
+
+
+def _is_target(text: str) -> bool:
+    match = _TARGET.match(text)
+    if match is None:
+        return False
+    try:
+        ipaddress.ip_address(match[2])
+    except ValueError:
+        return False
+    return 0 < int(match[3]) < 65536
+
+
+def parse_pinger_output(text: str, exit_code: int | None, node: str) -> list[Finding]:
+    """Return a check for each connection that the pinger of a node reports."""
+    checks = _connection_checks(text, node)
+    if exit_code not in (0, None) and all(check.severity is Severity.OK for check in checks):
+        checks.append(make_finding("pinger.run", about=node, status=exit_code))
+    return checks or [make_finding("pinger.run", "unknown", about=node)]
+
+
+def _connection_checks(text: str, node: str) -> list[Finding]:
+    checks: list[Finding] = []
+    error = ""  # the message of the previous line, if that was an error
+    for line in text.splitlines():
+        match = _KLOG_LINE.match(line)
+        message = (match[1] if match else line).strip()
+        lowercase = message.lower()
+        if error and lowercase.endswith(" failed"):  # the pinger logs the cause first, then the connection
+            checks.pop()
+            message = f"{message}: {error}"
+        error = message if line.startswith("E") else ""
+        if error or _FAILURE.search(lowercase):
+            checks.append(make_finding("pinger.reached", about=node, line=message))
+        elif _SUCCESS.search(lowercase):
+            checks.append(make_finding("pinger.reached", "ok", about=node, line=message))
+    return checks

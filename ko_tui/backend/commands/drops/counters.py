@@ -1,0 +1,377 @@
+"""Count the dropped packets of the whole cluster, by node and rule."""
+
+from __future__ import annotations
+
+from collections import defaultdict
+from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
+from typing import ClassVar
+
+from msgspec import Struct, field
+from msgspec.structs import replace
+
+from ko_tui.backend.access.cluster.all_nodes import NODES_READ, NotStartedError, map_parallel
+from ko_tui.backend.access.cluster.connection import Cluster
+from ko_tui.backend.access.cluster.pods import OVS_LABELS
+from ko_tui.backend.access.kinds.pods import Pod
+from ko_tui.backend.access.source import Cancel, ExecCancelledError, NotInSnapshotError
+from ko_tui.backend.commands.drops import kernel_counters
+from ko_tui.backend.commands.drops.node_counters import (
+    NO_COOKIE,
+    PORT_SECURITY_ACTIONS,
+    NodeCounters,
+    read_node,
+)
+from ko_tui.backend.commands.drops.rules import ROUTINE_REASONS, RuleResolver
+from ko_tui.backend.model.finding import Finding, Severity, make_finding
+from ko_tui.backend.model.findings import finding_of, join_first
+from ko_tui.backend.network.nodes.subject import NodeSubject
+from ko_tui.backend.network.nodes.tunnels import device_problem
+from ko_tui.errors import KoError
+from ko_tui.i18n import tr
+from ko_tui.ovn.explain.objects import object_json, owner_label
+from ko_tui.ovn.object_ref import ObjectRef
+from ko_tui.ovn.output.dump_flows import OpenFlow, logical_keys
+from ko_tui.util.clock import now
+from ko_tui.util.regex import regex
+
+MAX_NODES = 32  # of one reading
+_IDLE_AGE = regex(r"\bidle_age=(\d+)")
+
+
+class RuleDrops(Struct, frozen=True):
+    """The packets that one rule has dropped on one node."""
+
+    node: str
+    where: str  # the switch or router, and the stage or port
+    stage: str
+    rule: str
+    reason: str  # a key of the catalogue's outcomes
+    owner: ObjectRef | None
+    packets: int
+    bytes: int
+    seconds: float  # the age of the counter
+    idle: int | None = field(name="idle_seconds")  # since the last packet; None if it is not known
+    new: int | None = field(name="new_packets")  # since the previous report; None in the first one
+    per_second: float | None  # the rate of the new packets
+    flow: OpenFlow  # the rule's OpenFlow flow with the most packets
+    logical_match: str = ""
+    has_grown: bool = False  # whether it was ``growing`` in any report so far
+
+    not_in_json: ClassVar = ("owner", "seconds", "flow", "has_grown")
+    also_in_json: ClassVar = ("object", "counted_seconds", "routine", "uuid", "openflow")
+
+    @property
+    def key(self) -> tuple[str, str, str, str]:
+        """A value that identifies it from one report to the next."""
+        return (
+            self.node,
+            self.where,
+            self.flow.cookie,
+            self.flow.match if self.flow.cookie == NO_COOKIE else "",
+        )
+
+    @property
+    def routine(self) -> bool:
+        """Whether every network has such drops, so that they do not indicate a fault."""
+        if self.reason in kernel_counters.OCCASIONAL_REASONS:
+            return not self.has_grown
+        return self.reason in ROUTINE_REASONS or self.reason in kernel_counters.ROUTINE_REASONS
+
+    @property
+    def growing(self) -> bool:
+        """Whether it has new packets, beyond those that a healthy node drops all the time."""
+        routine_rate = kernel_counters.ROUTINE_RATES.get(self.reason)
+        return bool(self.new) if routine_rate is None else (self.per_second or 0.0) > routine_rate
+
+    @property
+    def in_kernel(self) -> bool:
+        """Whether this is a counter of the node's kernel, outside Open vSwitch."""
+        return self.reason in kernel_counters.REASONS
+
+    @property
+    def owner_label(self) -> str:
+        """The object behind the rule, such as ``NetworkPolicy prod/np1``; "" if there is none."""
+        return owner_label(self.owner)
+
+    @property
+    def object(self) -> Mapping[str, str] | None:
+        """The kind, namespace and name of that object."""
+        return object_json(self.owner)
+
+    @property
+    def counted_seconds(self) -> int:
+        return round(self.seconds)
+
+    @property
+    def uuid(self) -> str:
+        """The first digits of the UUID of the southbound row."""
+        return self.flow.cookie
+
+    @property
+    def openflow(self) -> Mapping[str, int | str | None]:
+        return {"table": self.flow.table, "priority": self.flow.priority, "match": self.flow.match}
+
+
+class DropReport(Struct, frozen=True):
+    """One reading of the drop counters. ``rows`` has the highest rate first.
+
+    Of the ``nodes``, those that are ``left_out`` were not read this time. They keep their last rows, without a rate.
+    """
+
+    taken_at: float  # by clock.now()
+    rows: Sequence[RuleDrops] = ()
+    nodes: int = 0
+    failed: Mapping[str, str] = field(default_factory=dict)  # node -> why it could not be read
+    seconds: float | None = None  # since the previous report; None in the first one
+    rules_error: str = ""  # why the databases could not be read, so that rules and objects are missing
+    node_counters: Mapping[str, NodeCounters] = field(default_factory=dict)  # the latest of each node
+    commands: Sequence[str] = ()
+    left_out: Sequence[str] = ()
+    tried_at: Mapping[str, float] = field(default_factory=dict)  # node -> its last turn, by clock.now()
+    faults: Sequence[Finding] = ()  # that lose packets without a counter
+
+    @property
+    def nodes_read(self) -> int:
+        return self.nodes - len(self.failed) - len(self.left_out)
+
+    @property
+    def dropped(self) -> int:
+        """The packets dropped since the previous report, or in total in the first one. Routine drops do not count."""
+        faults = [row for row in self.rows if not row.routine]
+        return sum(row.packets if self.seconds is None else row.new or 0 for row in faults)
+
+    @property
+    def unread(self) -> list[Finding]:
+        """A finding for each node that could not be read, one for those left out, and one for missing rules."""
+        findings = [
+            Finding(
+                Severity.UNKNOWN,
+                "drops.node_unread",
+                tr("{node} was not read: {why}", node=node, why=why),
+                object=node,
+            )
+            for node, why in self.failed.items()
+        ]
+        if self.left_out:
+            names = join_first(self.left_out, ", ")
+            findings.append(
+                make_finding("drops.left_out", left=len(self.left_out), names=names, nodes=self.left_out)
+            )
+        if self.rules_error:
+            title = tr("Rules and objects are not shown: {why}", why=self.rules_error)
+            findings.append(Finding(Severity.UNKNOWN, "drops.rules_unread", title))
+        if failed := {
+            node: tools for node, counters in self.node_counters.items() if (tools := counters.failed_tools)
+        }:
+            findings.append(_failed_tools(failed))
+        return findings
+
+    @property
+    def has_only_flows(self) -> bool:
+        """Whether the counters of datapath and kernel are missing, as in strict mode and in a snapshot."""
+        return any(counters.failed_tools is None for counters in self.node_counters.values())
+
+
+def _failed_tools(by_node: Mapping[str, Sequence[str]]) -> Finding:
+    tools = sorted({tool for tools in by_node.values() for tool in tools})
+    nodes = sorted(by_node)
+    title = tr(
+        "Not checked: the kernel's counters of {tools} on {nodes}",
+        tools=", ".join(tools),
+        nodes=join_first(nodes, ", "),
+    )
+    return Finding(Severity.UNKNOWN, "drops.kernel_unread", title, facts={"tools": tools, "nodes": nodes})
+
+
+def read_drop_counters(
+    cluster: Cluster,
+    previous: DropReport | None = None,
+    *,
+    only: Collection[str] = (),
+    most: int | None = MAX_NODES,
+    same_nodes: bool = False,
+    cancel: Cancel | None = None,
+) -> DropReport:
+    """Read the drop counters of the nodes, and their growth since the ``previous`` report.
+
+    These are ``only`` some nodes, however many, or else at ``most`` so many of a live cluster: the ``same_nodes`` as
+    in the previous report, or the next in turn. A node that cannot be read is listed in ``failed``. Raises
+    NotInSnapshotError for a saved cluster without flows, and ClusterError if the pods cannot be listed.
+    """
+    nodes = sorted(only or {Pod(pod).node for pod in cluster.app_pods(*OVS_LABELS)} - {""})
+    taken_at = now()
+    before = previous or DropReport(taken_at)
+    if same_nodes:
+        chosen = [node for node in nodes if node not in before.left_out]
+    else:
+        chosen = nodes if only or most is None or not cluster.live else _next_nodes(nodes, before, most)
+    earlier = before.node_counters
+    counters, failed = _read_nodes(cluster, chosen, earlier, cancel)
+    left_out = set(nodes) - counters.keys() - failed.keys()
+    if not counters and not cluster.live:
+        raise _no_counters_error(cluster)
+    rules = RuleResolver(cluster)
+    rules_error = _load_rules(rules, counters)
+    rows = [row for node in counters for row in _node_drops(node, counters[node], earlier.get(node), rules)]
+    return DropReport(
+        taken_at,
+        sorted(_with_earlier_rows(rows, before, left_out), key=hottest_first),
+        nodes=len(nodes),
+        failed=failed,
+        seconds=taken_at - previous.taken_at if previous else None,
+        rules_error=rules_error,
+        node_counters={**earlier, **counters},
+        commands=sorted(reading.command for reading in counters.values()),
+        left_out=sorted(left_out),
+        tried_at={**before.tried_at, **dict.fromkeys((*counters, *failed), taken_at)},
+        faults=[
+            *_device_faults(cluster, counters),
+            *(fault for fault in before.faults if fault.object in left_out),
+        ],
+    )
+
+
+def _with_earlier_rows(
+    rows: Iterable[RuleDrops], before: DropReport, left_out: Collection[str]
+) -> list[RuleDrops]:
+    """Return the rows, marked if they have ever grown, and the last rows of the nodes that were left out."""
+    grown = {row.key for row in before.rows if row.has_grown}
+    return [
+        *(replace(row, has_grown=row.growing or row.key in grown) for row in rows),
+        *(replace(row, new=None, per_second=None) for row in before.rows if row.node in left_out),
+    ]
+
+
+def _device_faults(cluster: Cluster, counters: Mapping[str, NodeCounters]) -> Iterator[Finding]:
+    for node in sorted(counters):
+        if device := counters[node].broken_device:
+            yield finding_of(
+                device_problem(NodeSubject.named(node), device, cluster.ovs(node).name), cluster.namespace
+            )
+
+
+def _next_nodes(nodes: Sequence[str], previous: DropReport, most: int) -> list[str]:
+    """Return the nodes of one reading: up to half that may be dropping packets, then those that have waited longest."""
+    # A node that was read for the first time has totals and no rate yet.
+    unrated = (row for row in previous.rows if row.new is None and row.node not in previous.left_out)
+    dropping = [row.node for row in (*(row for row in previous.rows if row.new), *unrated) if not row.routine]
+    first = [node for node in dict.fromkeys(dropping) if node in nodes][: most // 2]
+    waiting = sorted(nodes, key=lambda node: previous.tried_at.get(node, 0.0))
+    return list(dict.fromkeys((*first, *waiting)))[:most]
+
+
+def new_packets(flow: OpenFlow, previous: NodeCounters) -> int:
+    """Return the packets of a flow since the previous reading. A flow that was replaced counts from 0 again."""
+    earlier_flow = previous.flows.get(flow.key)
+    earlier = (earlier_flow.packets or 0) if earlier_flow else 0
+    packets = flow.packets or 0
+    if packets < earlier and flow.match == "conntrack_refused":  # the difference of two counters can fall
+        return 0
+    return packets - earlier if packets >= earlier else packets
+
+
+def _read_nodes(
+    cluster: Cluster, nodes: Sequence[str], earlier: Mapping[str, NodeCounters], cancel: Cancel | None
+) -> tuple[dict[str, NodeCounters], dict[str, str]]:
+    """Return the counters of each node that could be read, and the error of each whose command had its turn."""
+    late = Cancel()  # gives up on nodes that are much slower than the others
+    if cancel is not None:
+        cancel.on_cancel(late.cancel)
+
+    def read(node: str) -> NodeCounters:
+        return read_node(cluster, node, earlier.get(node), late)
+
+    counters = {}
+    failed = {}
+    for node, result in map_parallel(nodes, read, cancel=cancel, late=late, progress=NODES_READ):
+        if isinstance(result, (NotStartedError, ExecCancelledError)):
+            continue
+        if isinstance(result, KoError):
+            failed[node] = result.what
+        else:
+            counters[node] = result
+    return counters, dict(sorted(failed.items()))
+
+
+def _no_counters_error(cluster: Cluster) -> NotInSnapshotError:
+    if cluster.is_past:
+        return NotInSnapshotError(
+            tr("Only OVN's databases are recorded for an earlier time."),
+            tr("Type :at to return to now."),
+            title=tr("Not recorded"),
+        )
+    return NotInSnapshotError(
+        tr("This snapshot has no OpenFlow flows, so no drop counters."),
+        tr("Save it again as a user who can run commands in the Open vSwitch pods: ko-tui snapshot save"),
+        title=tr("No drop counters"),
+    )
+
+
+def _load_rules(rules: RuleResolver, counters: Mapping[str, NodeCounters]) -> str:
+    """Load the rules of all flows. Return why that failed, or "": the counters are useful without rules too."""
+    try:
+        rules.load(flow for reading in counters.values() for flow in reading.flows.values())
+    except KoError as error:
+        return error.what
+    return ""
+
+
+def _node_drops(
+    node: str, counters: NodeCounters, previous: NodeCounters | None, rules: RuleResolver
+) -> Iterator[RuleDrops]:
+    for flows in _group_by_rule(counters, rules):
+        hottest = max(flows, key=lambda flow: flow.packets or 0)
+        is_tunnel_port = counters.broken_device and hottest.match == kernel_counters.CLOSED_UDP_PORT
+        rule = rules.rule_of(
+            replace(hottest, match=kernel_counters.CLOSED_TUNNEL_PORT) if is_tunnel_port else hottest, node
+        )
+        new, per_second = _growth(flows, counters.read_at, previous)
+        yield RuleDrops(
+            node,
+            rule.where,
+            rule.stage,
+            rule.text,
+            rule.reason,
+            rule.owner,
+            packets=sum(flow.packets or 0 for flow in flows),
+            bytes=sum(flow.bytes or 0 for flow in flows),
+            seconds=max(flow.duration or 0.0 for flow in flows),
+            idle=_idle_seconds(flows),
+            new=new,
+            per_second=per_second,
+            flow=hottest,
+            logical_match=rule.match,
+        )
+
+
+def _group_by_rule(counters: NodeCounters, rules: RuleResolver) -> list[list[OpenFlow]]:
+    """Return the flows of each rule in each datapath: one logical flow may be many OpenFlow flows."""
+    groups = defaultdict(list)
+    for flow in counters.flows.values():
+        if rules.only_enforces(flow):
+            continue
+        rule = flow.match if flow.cookie == NO_COOKIE or rules.is_per_port(flow) else flow.cookie
+        table = (
+            None if flow.actions == PORT_SECURITY_ACTIONS else flow.table
+        )  # port security uses several tables
+        groups[rule, logical_keys(flow.match).get("metadata"), table].append(flow)
+    return list(groups.values())
+
+
+def _growth(
+    flows: Sequence[OpenFlow], read_at: float, previous: NodeCounters | None
+) -> tuple[int | None, float | None]:
+    """Return the new packets of these flows, and their rate per second."""
+    if previous is None:
+        return None, None
+    new = sum(new_packets(flow, previous) for flow in flows)
+    seconds = read_at - previous.read_at
+    return new, new / seconds if seconds > 0 else None
+
+
+def _idle_seconds(flows: Sequence[OpenFlow]) -> int | None:
+    return min((int(age[1]) for flow in flows if (age := _IDLE_AGE.search(flow.raw))), default=None)
+
+
+def hottest_first(row: RuleDrops) -> tuple[float, bool, int, str]:
+    return -(row.per_second or 0.0), row.routine, -row.packets, row.node

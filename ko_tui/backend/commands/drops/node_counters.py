@@ -1,0 +1,253 @@
+"""Read the drop counters of one node: of the OpenFlow flows that drop, of tables, of the datapath and of the kernel."""
+
+from __future__ import annotations
+
+import math
+import threading
+import time
+from collections.abc import Iterable, Iterator, Mapping, Sequence
+from contextlib import suppress
+from typing import NamedTuple
+
+from msgspec import Struct, field
+from msgspec.structs import replace
+
+from ko_tui.backend.access.cluster.all_nodes import run_unless_late
+from ko_tui.backend.access.cluster.connection import Cluster
+from ko_tui.backend.access.cluster.runner import CommandRun
+from ko_tui.backend.access.cluster.tool_errors import ToolFailedError, require_success
+from ko_tui.backend.access.guard.modes import STRICT
+from ko_tui.backend.access.guard.tables import ALL_FLOWS, COMPLETE, DROP_ACTIONS, DROPPING, OWN_FLOWS
+from ko_tui.backend.access.source import Cancel, ForbiddenError, ProgramStartError
+from ko_tui.backend.commands.drops.kernel_counters import failed_tools, parse_kernel_counters
+from ko_tui.backend.model.flows.openflow import dump_flows
+from ko_tui.backend.model.state.northd import ovn_version
+from ko_tui.backend.model.state.routes import parse_links
+from ko_tui.backend.model.state.tunnel_devices import BrokenDevice, check_tunnel_device, read_links
+from ko_tui.errors import KoError
+from ko_tui.i18n import tr
+from ko_tui.ovn.explain.openflow_tables import table_numbers
+from ko_tui.ovn.output.dump_flows import OpenFlow, parse_line
+from ko_tui.ovn.output.kernel_statistics import (
+    COUNTED_BY_FLOWS,
+    DatapathPort,
+    parse_coverage,
+    parse_datapaths,
+)
+from ko_tui.ovn.versions import DEFAULT, OvnVersion
+from ko_tui.util.regex import regex
+
+NO_COOKIE = "0" * 8  # of the flows that ovn-controller makes without a southbound row
+TABLE_MISS = -1  # the priority of a pseudo-flow that counts the packets for which a table had no flow
+PORT_SECURITY_ACTIONS = "load:0x1->NXM_NX_REG10[12]"  # they mark a packet whose addresses are not allowed
+# In every release, this OpenFlow table is between check_loopback and log_to_phy (OFTABLE_* in controller/lflow.h).
+LOG_TO_PHY = 64
+
+SMALL_NODE_FLOWS = 10_000  # up to this many, reading all flows is cheaper than selecting some
+FULL_READ_SECONDS = 60.0  # after which all flows are read again
+_MAX_SELECTORS = 60  # each starts one ovs-ofctl
+_TIMEOUT_SECONDS = 90
+_COMMAND_NOT_FOUND = 127  # exit status of a shell
+
+_DROP_ACTIONS = regex(DROP_ACTIONS)
+_SELECTOR = regex(r"(table|reg0|ct_mark|cookie)=[0-9a-fx/-]+")
+_DROP_MARK = regex(r",((?:reg0|ct_mark)=0x[0-9a-f]+/0x[0-9a-f]+),")
+_MISSING_PROGRAM = regex(r"\b(grep|sed|sort): (command )?not found")
+_TABLE_HEADER = regex(r"^  tables? (\d+)(?:\.\.\.(\d+))?:( ditto)?$")
+_TABLE_FIGURES = regex(r"^    active=(\d+), lookup=(\d+), matched=(\d+)$")
+
+FlowKey = tuple[int | None, int, str]  # table, priority, match
+
+
+class NodeCounters(Struct, frozen=True):
+    """The flows of a node that have dropped packets, and what is needed to read them more cheaply next time.
+
+    A counter of the datapath or the kernel appears as a pseudo-flow without a table, whose match is the counter's name.
+    Times are values of time.monotonic().
+    """
+
+    read_at: float
+    flows: Mapping[FlowKey, OpenFlow]
+    selectors: frozenset[str] = (
+        frozenset()
+    )  # matches for ovs-ofctl that together select all flows that can drop
+    fully_read_at: float = 0.0
+    sizes_when_read: Mapping[int, int] = field(
+        default_factory=dict
+    )  # table -> its flows when all were last read
+    sizes: Mapping[int, int] = field(default_factory=dict)  # table -> its flows now
+    command: str = ""
+    broken_device: BrokenDevice | None = None  # no counter has the packets that are sent to it
+    failed_tools: tuple[str, ...] | None = None  # of the kernel's counters; None if none was run
+
+
+class TableStatistics(NamedTuple):
+    """One table in the output of ``ovs-ofctl dump-tables``."""
+
+    table: int
+    flows: int
+    lookups: int
+    matched: int
+
+
+def read_node(cluster: Cluster, node: str, previous: NodeCounters | None, late: Cancel) -> NodeCounters:
+    """Return the drop counters of a node. ``late`` gives up on it. Raises ClusterError.
+
+    The flows are filtered in the node's pod where that is possible, since a node may have very many.
+    """
+    cannot_filter: threading.Event = cluster.cache.get(
+        "cannot filter flows", threading.Event, max_age=math.inf
+    ).value
+    version = ovn_version(cluster)
+    if cluster.live and not cannot_filter.is_set() and cluster.options.mode != STRICT:
+        selection = choose_selection(previous)
+        if run := _run_filter(cluster, node, selection, late):
+            return with_kernel_state(cluster, node, run, parse_filtered(run, selection, previous, version))
+        cannot_filter.set()
+    dump = dump_flows(cluster, node, named=False, cancel=late)
+    flows = _by_key(flow for flow in dump.flows if has_dropped(flow, version))
+    return NodeCounters(
+        time.monotonic(), flows, command=dump.command, broken_device=_saved_device(cluster, node)
+    )
+
+
+def with_kernel_state(cluster: Cluster, node: str, run: CommandRun, counters: NodeCounters) -> NodeCounters:
+    """Add the state of the tunnel device and the tools that failed, from the output of the filter script."""
+    links = parse_links(run.stdout)
+    failed = failed_tools(run.stdout)
+    if "ovs-netdev" in (link.name for link in links):  # the userspace datapath has its own conntrack
+        failed = tuple(tool for tool in failed if tool != "conntrack")
+    return replace(counters, broken_device=check_tunnel_device(cluster, node, links), failed_tools=failed)
+
+
+def _saved_device(cluster: Cluster, node: str) -> BrokenDevice | None:
+    """Return the broken tunnel device that a snapshot has recorded."""
+    if not cluster.live:
+        with suppress(KoError):  # the counters are useful without the devices too
+            return check_tunnel_device(cluster, node, read_links(cluster, node))
+    return None
+
+
+def has_dropped(flow: OpenFlow, version: OvnVersion = DEFAULT) -> bool:
+    """Return whether a flow has dropped packets, or has marked them for a later table to drop.
+
+    In a lookup table, "drop" only ends the lookup, as in the flows that count how often a MAC binding is used. That
+    includes table 254, which belongs to Open vSwitch.
+    """
+    first_lookup = table_numbers(version)["mac_binding"]
+    is_lookup = (flow.table or 0) >= first_lookup and flow.actions != PORT_SECURITY_ACTIONS
+    return bool(flow.packets) and not is_lookup and _DROP_ACTIONS.match(flow.actions) is not None
+
+
+def choose_selection(previous: NodeCounters | None) -> str:
+    """Return which flows to read: all, or on a large node those that can drop and the tables that have changed."""
+    if previous is None or not previous.selectors or sum(previous.sizes.values()) < SMALL_NODE_FLOWS:
+        return ALL_FLOWS
+    if time.monotonic() - previous.fully_read_at > FULL_READ_SECONDS:
+        return ALL_FLOWS
+    changed = (table for table, size in previous.sizes.items() if size != previous.sizes_when_read.get(table))
+    selectors = previous.selectors | {f"table={table}" for table in changed}
+    return " ".join(sorted(selectors)) if len(selectors) <= _MAX_SELECTORS else ALL_FLOWS
+
+
+def parse_filtered(
+    run: CommandRun, selection: str, previous: NodeCounters | None, version: OvnVersion = DEFAULT
+) -> NodeCounters:
+    """Return the counters in the output of the filter script. Raises ToolFailedError if it is incomplete."""
+    lines = run.stdout.splitlines()
+    if not COMPLETE.issubset(lines):
+        require_success(run)
+        raise ToolFailedError(
+            tr("ovs-ofctl in {pod} ended early: {why}", pod=run.pod, why=run.stderr.strip())
+        )
+    listed = (parse_line(line) for line in lines if "actions=" in line)
+    flows = _by_key(flow for flow in listed if has_dropped(flow, version))
+    selectors = frozenset((*filter(_SELECTOR.fullmatch, lines), *map(_selector_of, flows.values())))
+    tables = list(parse_tables(run.stdout))
+    flows |= _by_key(_pseudo_flows(tables, lines, version))
+    sizes = {statistics.table: statistics.flows for statistics in tables}
+    now = time.monotonic()
+    if selection == ALL_FLOWS or previous is None:
+        return NodeCounters(now, flows, selectors, now, sizes, sizes, run.kubectl())
+    selected = selection.split()
+    sizes_when_read = {
+        table: size if f"table={table}" in selected else previous.sizes_when_read.get(table, 0)
+        for table, size in sizes.items()
+    }
+    selectors |= previous.selectors
+    return NodeCounters(now, flows, selectors, previous.fully_read_at, sizes_when_read, sizes, run.kubectl())
+
+
+def parse_tables(text: str) -> Iterator[TableStatistics]:
+    """Yield the tables in the output of ``ovs-ofctl dump-tables``."""
+    tables = range(0)
+    figures = (0, 0, 0)
+    for line in text.splitlines():
+        if header := _TABLE_HEADER.match(line):
+            tables = range(int(header[1]), int(header[2] or header[1]) + 1)
+            if header[3]:  # "ditto": the same figures as the table before
+                yield from (TableStatistics(table, *figures) for table in tables)
+        elif match := _TABLE_FIGURES.match(line):
+            figures = (int(match[1]), int(match[2]), int(match[3]))
+            yield from (TableStatistics(table, *figures) for table in tables)
+
+
+def parse_counters(lines: Sequence[str]) -> Iterator[tuple[str, int]]:
+    """Yield the drop counters of the datapath and its ports, such as ``conntrack_full`` or ``rx_dropped eth0``.
+
+    ``lines`` are the output of ``coverage/show`` and ``dpctl/show -s`` of ovs-appctl.
+    """
+    text = "\n".join(lines)
+    for counter in parse_coverage(text):
+        if counter.total and counter.name not in COUNTED_BY_FLOWS:
+            yield counter.name, counter.total
+    for datapath in parse_datapaths(text):
+        if not datapath.in_kernel:  # the ports of the kernel datapath are counted as devices
+            yield from _port_counters(datapath.ports)
+        elif lost := datapath.lookups.get("lost"):
+            yield "upcalls_lost", lost
+
+
+def _port_counters(ports: Iterable[DatapathPort]) -> Iterator[tuple[str, int]]:
+    for port in ports:
+        if port.kind not in ("tap", "internal"):  # a bridge's own interface is often down
+            for name in ("rx_dropped", "tx_dropped"):
+                if packets := port.counters.get(name):
+                    yield f"{name} {port.name}", packets
+
+
+def _run_filter(cluster: Cluster, node: str, selection: str, late: Cancel) -> CommandRun | None:
+    """Run the filter script on a node; return None if it cannot run in this cluster."""
+    try:
+        run = run_unless_late(
+            cluster, cluster.ovs(node), (*DROPPING, selection), timeout=_TIMEOUT_SECONDS, late=late
+        )
+    except (
+        ForbiddenError,
+        ProgramStartError,
+    ):  # the admission policy of an older ko-tui, or no shell in the image
+        return None
+    return None if run.exit_code == _COMMAND_NOT_FOUND or _MISSING_PROGRAM.search(run.stderr) else run
+
+
+def _pseudo_flows(
+    tables: Iterable[TableStatistics], lines: Sequence[str], version: OvnVersion
+) -> Iterator[OpenFlow]:
+    """Yield the drops that no flow counts: misses in the logical tables, and the counters of datapath and kernel."""
+    for table, _, lookups, matched in tables:
+        if lookups > matched and table < table_numbers(version)["save_inport"]:
+            yield OpenFlow("", NO_COOKIE, table, TABLE_MISS, "", "drop", packets=lookups - matched)
+    for name, packets in (*parse_counters(lines), *parse_kernel_counters("\n".join(lines)).items()):
+        yield OpenFlow("", NO_COOKIE, None, TABLE_MISS, name, "drop", packets=packets)
+
+
+def _selector_of(flow: OpenFlow) -> str:
+    """Return a match for ovs-ofctl that selects a flow and similar ones: by OVN's mark, or else by the table."""
+    if flow.cookie == NO_COOKIE:
+        return OWN_FLOWS
+    mark = _DROP_MARK.search(f",{flow.match},")
+    return mark[1] if mark else f"table={flow.table}"
+
+
+def _by_key(flows: Iterable[OpenFlow]) -> dict[FlowKey, OpenFlow]:
+    return {flow.key: flow for flow in flows}

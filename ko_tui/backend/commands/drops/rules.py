@@ -1,0 +1,254 @@
+"""Find the rule behind an OpenFlow flow that drops: its logical flow, ACL or route, and the object that owns it.
+
+A flow's cookie is the start of the UUID of the southbound row that it was made from (ovn-architecture(7)). That row is
+a port, or a logical flow whose ``stage-hint`` names the ACL, route or load balancer.
+"""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Iterable, Sequence
+from contextlib import suppress
+
+from msgspec import Struct, field
+
+from ko_tui.backend.access.cluster.connection import Cluster
+from ko_tui.backend.commands.drops import kernel_counters
+from ko_tui.backend.commands.drops.node_counters import (
+    LOG_TO_PHY,
+    NO_COOKIE,
+    PORT_SECURITY_ACTIONS,
+    TABLE_MISS,
+)
+from ko_tui.backend.model.flows.logical import (
+    DatapathInfo,
+    cookie_of,
+    datapaths,
+    flow_rows,
+    stage_hint,
+    stage_name,
+)
+from ko_tui.backend.model.flows.owners import NorthboundRows
+from ko_tui.backend.model.flows.services import services_by_address
+from ko_tui.backend.model.names.lookup import owner_of_port
+from ko_tui.backend.model.state.static_routes import why_route_unused
+from ko_tui.backend.model.state.switch_ports import BRIDGE, switch_ports
+from ko_tui.catalog import text_for
+from ko_tui.errors import KoError
+from ko_tui.i18n import tr
+from ko_tui.ovn.explain.catalogue import section_text
+from ko_tui.ovn.explain.objects import ObjectNames
+from ko_tui.ovn.explain.reasons import reason_text
+from ko_tui.ovn.explain.row_owners import find_owner
+from ko_tui.ovn.object_ref import ObjectRef
+from ko_tui.ovn.output.drop_reasons import reason_of
+from ko_tui.ovn.output.dump_flows import OpenFlow, logical_keys
+from ko_tui.ovn.output.trace_model import Outcome, Stage
+from ko_tui.ovn.ovsdb.rows import Row
+from ko_tui.ovn.verdict import Verdict
+from ko_tui.util.regex import regex
+
+OVS_COUNTERS = "Open vSwitch"  # the ``where`` of a counter of the datapath
+SECURITY_GROUP_DENY_ALL = "@ovn.sg.kubeovn_deny_all"  # the port group of all pods that have security groups
+DESTINATION_ADDRESS = regex(r"\bip[46]\.dst == ([0-9a-fA-F.:]+)(?![0-9a-fA-F.:/])")
+
+ROUTINE_REASONS = frozenset({"loopback", "multicast", "broadcast", "neighbour", "nd_rs", "no_local_port"})
+"""The reasons of drops that every network has: copies of a multicast packet that have no receiver."""
+
+ENFORCING_STAGE = regex(r"ls_(in|out)_(apply_port_sec|acl\w*_action)$")
+"""The stages that drop a packet because an earlier flow has marked it."""
+
+_POD_INTERFACE = regex(r"_h$")  # as kube-ovn-cni names the node's end of a veth
+_FLOW_COLUMNS = ("_uuid", "external_ids", "match", "actions", "priority", "table_id", "pipeline")
+
+
+class DropRule(Struct, frozen=True):
+    """Why a flow drops packets."""
+
+    where: str  # the switch or router, and the stage or port
+    stage: str
+    reason: str  # a key of the catalogue's outcomes
+    text: str
+    owner: ObjectRef | None = None
+    match: str = ""  # of the logical flow
+
+
+class CookieRows(Struct, frozen=True):
+    """The southbound rows behind the cookies that were looked up. They are kept, since such a row never changes."""
+
+    logical_flows: dict[str, Row] = field(default_factory=dict)
+    ports: dict[str, str] = field(default_factory=dict)  # cookie -> logical port
+
+    @classmethod
+    def of(cls, cluster: Cluster) -> CookieRows:
+        """Return the rows that were read from a cluster so far."""
+        return cluster.cache.get("rows of drops", cls, max_age=math.inf).value
+
+    def load(self, cluster: Cluster, cookies: Iterable[str]) -> list[str]:
+        """Read the rows of the cookies that have none yet, and return these cookies. Raises ClusterError."""
+        new = [cookie for cookie in cookies if cookie not in self.logical_flows and cookie not in self.ports]
+        for row in flow_rows(cluster, new, _FLOW_COLUMNS):
+            self.logical_flows[cookie_of(row)] = row
+        remaining = [cookie for cookie in new if cookie not in self.logical_flows]
+        for row in flow_rows(cluster, remaining, ("_uuid", "logical_port"), "Port_Binding"):
+            self.ports[cookie_of(row)] = str(row["logical_port"])
+        return new
+
+
+class RuleResolver:
+    """Maps OpenFlow flows to their rules. Call :meth:`load` with the flows first."""
+
+    def __init__(self, cluster: Cluster) -> None:
+        self._cluster = cluster
+        self._rows = CookieRows.of(cluster)
+        self._datapaths: dict[int, DatapathInfo] = {}
+        self._owners: dict[str, ObjectRef | None] = {}
+
+    def load(self, flows: Iterable[OpenFlow]) -> None:
+        """Read the database rows behind these flows. Raises ClusterError."""
+        cookies = sorted({flow.cookie for flow in flows} - {NO_COOKIE})
+        self._datapaths = {datapath.tunnel_key: datapath for datapath in datapaths(self._cluster).value}
+        new = self._rows.load(self._cluster, cookies)
+        self._load_owners(cookies, NorthboundRows(self._cluster))
+        # A policy may be newer than the cached northbound tables.
+        unresolved = [
+            cookie for cookie in new if cookie in self._owners and not _is_resolved(self._owners[cookie])
+        ]
+        self._load_owners(unresolved, NorthboundRows(self._cluster, max_age=0.0))
+
+    def has_logical_flow(self, flow: OpenFlow) -> bool:
+        """Return whether a flow was made from a logical flow."""
+        return flow.cookie in self._rows.logical_flows
+
+    def only_enforces(self, flow: OpenFlow) -> bool:
+        """Return whether a flow only drops what an earlier one has marked. That one has the rule, and is counted.
+
+        The match-all flow of such a stage is different: it drops the packets that no flow has marked.
+        """
+        row = self._rows.logical_flows.get(flow.cookie)
+        return row is not None and row["match"] != "1" and ENFORCING_STAGE.search(stage_name(row)) is not None
+
+    def is_per_port(self, flow: OpenFlow) -> bool:
+        """Return whether a flow is the default drop of all security groups, whose port matters more than its rule."""
+        row = self._rows.logical_flows.get(flow.cookie)
+        return row is not None and SECURITY_GROUP_DENY_ALL in str(row["match"])
+
+    def rule_of(self, flow: OpenFlow, node: str) -> DropRule:
+        """Return the rule of a flow on a node. Without a logical flow, it describes the flow's table."""
+        if flow.table is None:
+            return self._datapath_counter_rule(node, flow.match)
+        datapath = self._datapaths.get(logical_keys(flow.match).get("metadata", -1))
+        row = self._rows.logical_flows.get(flow.cookie)
+        if row is None:
+            return self._physical_rule(flow, datapath, node)
+        return self._logical_rule(flow, row, datapath)
+
+    def _load_owners(self, cookies: Sequence[str], northbound: NorthboundRows) -> None:
+        for cookie in cookies:
+            row = self._rows.logical_flows.get(cookie)
+            if row is not None and (hint := stage_hint(row)):
+                self._owners[cookie] = find_owner(hint, northbound, str(row["match"]), int(row["priority"]))
+
+    def _logical_rule(self, flow: OpenFlow, row: Row, datapath: DatapathInfo | None) -> DropRule:
+        name = stage_name(row)
+        match = str(row["match"])
+        datapath_name = datapath.name if datapath else ""
+        reason = reason_of(name, match, str(row["actions"]))
+        stage = Stage(int(row["table_id"]), name, match=match, priority=int(row["priority"]))
+        outcome = Outcome(Verdict.DROPPED, datapath_name, str(row["pipeline"]), reason=reason, decided=stage)
+        text = reason_text(outcome, (), ObjectNames())
+        if reason == "no_route":
+            with suppress(KoError):  # this only refines the text
+                # The packets' destinations are not known, but a default route would match them all.
+                text = why_route_unused(self._cluster, datapath_name, "0.0.0.0") or text
+        owner = self._specific_owner(flow, match, reason, datapath) or self._owners.get(flow.cookie)
+        if owner is None or (owner.owner or owner).kind in ("Subnet", "Vpc"):
+            # Equal flows of several datapaths share one row, which has the hint of only one of them.
+            owner = _datapath_owner(datapath) or owner
+        return DropRule(f"{datapath_name} {name}".strip(), name, reason, text, owner, match)
+
+    def _specific_owner(
+        self, flow: OpenFlow, match: str, reason: str, datapath: DatapathInfo | None
+    ) -> ObjectRef | None:
+        """Return the Service or pod that a flow is for, where its northbound row is shared by many."""
+        with suppress(KoError):  # the owner of the northbound row is named instead
+            if reason == "no_backend":
+                address = DESTINATION_ADDRESS.search(match)
+                return services_by_address(self._cluster).get(address[1]) if address else None
+            if SECURITY_GROUP_DENY_ALL in match and datapath is not None:
+                return self._port_owner(flow, datapath)
+        return None
+
+    def _port_owner(self, flow: OpenFlow, datapath: DatapathInfo) -> ObjectRef | None:
+        keys = logical_keys(flow.match)
+        port_key = keys.get("reg14", keys.get("reg15"))  # the logical input port, or else the output port
+        if port_key is None:
+            return None
+        where = (f"tunnel_key={port_key}", f"datapath={datapath.uuid}")
+        rows = self._cluster.rows("sb", "Port_Binding", ("logical_port",), where=where, max_age=600).value
+        return owner_of_port(self._cluster, str(rows[0]["logical_port"])) if rows else None
+
+    def _datapath_counter_rule(self, node: str, counter: str) -> DropRule:
+        """Return the rule of a counter such as ``conntrack_full`` or ``rx_dropped eth0``."""
+        reason, _, interface = counter.partition(" ")
+        text = section_text("outcomes", reason) or text_for("openflow.counter", name=reason)
+        lsp = ""
+        if _POD_INTERFACE.search(interface) or (interface and reason not in kernel_counters.REASONS):
+            with suppress(KoError):  # the node is named instead of the pod
+                lsp = next(
+                    (port.lsp for port in switch_ports(self._cluster, node).ports if port.name == interface),
+                    "",
+                )
+        owner = owner_of_port(self._cluster, lsp) if lsp else ObjectRef("Node", node)
+        place = tr("kernel") if reason in kernel_counters.REASONS else OVS_COUNTERS
+        return DropRule(interface or place, "", reason, text, owner)
+
+    def _physical_rule(self, flow: OpenFlow, datapath: DatapathInfo | None, node: str) -> DropRule:
+        """Return the rule of a flow that ovn-controller makes for a port, or by itself."""
+        port = self._rows.ports.get(flow.cookie, "")
+        owner = (
+            owner_of_port(self._cluster, port, [other.name for other in self._datapaths.values()])
+            if port
+            else None
+        )
+        where = f"{datapath.name if datapath else ''} {port}".strip()
+        reason = _physical_reason(flow)
+        return DropRule(
+            where or BRIDGE,
+            tr("table {table}", table=flow.table),
+            reason,
+            section_text("outcomes", reason) or reason,
+            owner or _datapath_owner(datapath) or ObjectRef("Node", node),
+        )
+
+
+def stand_in_flow(cookie: str, datapath_key: int) -> OpenFlow:
+    """Return a dropping flow for :class:`RuleResolver`, where only its cookie and its datapath are known."""
+    return OpenFlow("", cookie, 0, 0, f"metadata={datapath_key:#x}", "drop")
+
+
+def _physical_reason(flow: OpenFlow) -> str:
+    """Return why a flow without a logical flow drops. Most table numbers differ by release, so its match decides."""
+    if flow.priority == TABLE_MISS:
+        return "implicit"
+    if flow.actions == PORT_SECURITY_ACTIONS:
+        return "port_security"
+    keys = logical_keys(flow.match)
+    if "reg14" in keys and keys["reg14"] == keys.get("reg15"):
+        return "loopback"
+    if flow.match or flow.cookie != NO_COOKIE:
+        return "explicit"
+    if not flow.table:
+        return "unknown_port"
+    return "no_interface" if flow.table >= LOG_TO_PHY else "no_local_port"
+
+
+def _is_resolved(owner: ObjectRef | None) -> bool:
+    """Return whether the northbound row was found, and for an ACL also what it belongs to."""
+    return owner is not None and (owner.kind != "ACL" or owner.owner is not None)
+
+
+def _datapath_owner(datapath: DatapathInfo | None) -> ObjectRef | None:
+    if datapath is None:
+        return None
+    return ObjectRef("Vpc" if datapath.kind == "router" else "Subnet", datapath.name)

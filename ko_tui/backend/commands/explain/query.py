@@ -1,0 +1,196 @@
+"""The query ``explain``."""
+
+from __future__ import annotations
+
+import codecs
+import os
+from collections.abc import Iterator
+from contextlib import nullcontext
+from pathlib import Path
+from typing import TYPE_CHECKING, Annotated
+
+from ko_tui.backend.access.cluster.options import SessionOptions
+from ko_tui.backend.access.source import Cancel, ExecCancelledError
+from ko_tui.backend.commands.explain.result import ExplainResult
+from ko_tui.backend.commands.query import Frontend, Query, argument, option
+from ko_tui.errors import UsageError
+from ko_tui.i18n import tr
+from ko_tui.ovn.versions import DEFAULT, KNOWN, OvnVersion, known_release
+
+if TYPE_CHECKING:
+    from ko_tui.backend.access.cluster.connection import Cluster
+
+STDIN = "-"
+_ARCHIVES = (".gz", ".tgz", ".tar", ".xz", ".txz", ".bz2", ".zip")
+PART_BYTES = 2_000_000  # of a file that are read at a time
+
+
+class Explain(Query[ExplainResult], frozen=True):
+    """Explain a table, register, field or action of OVN; with --context or a snapshot, for that cluster's release.
+    Also explains traces, flows, lists and logs of Kube-OVN, OVN and Open vSwitch, and the output of kubectl, tcpdump,
+    ping, conntrack, iptables, nft and ip. Works offline."""
+
+    file: Annotated[
+        str,
+        argument(
+            "a term such as reg0[2], a log, a log folder or archive, saved output, or a quoted message "
+            "(default: standard input)",
+            metavar="FILE|TERM",
+        ),
+    ] = ""
+    text: Annotated[
+        str | None, option("explain this text instead of a file", metavar="TEXT", hidden=True)
+    ] = None
+    match: Annotated[
+        str | None, option("explain one match; with --check, - reads one per line", metavar="X")
+    ] = None
+    action: Annotated[
+        str | None, option("explain one action list; with --check, - reads one per line", metavar="X")
+    ] = None
+    check: Annotated[bool, option("validate the match or action, and show where it fails")] = False
+    against: Annotated[
+        str | None,
+        option(
+            "test whether this packet matches; to test many pairs, set both --match and --against to - and pass "
+            'JSON lines {"match", "microflow"} on standard input',
+            metavar="MICROFLOW",
+        ),
+    ] = None
+    stage: Annotated[str, option("table of the match or action: ls_in_acl_eval", metavar="TABLE")] = ""
+    ovn_version: Annotated[
+        str, option("OVN release, such as 24.03 (default: from the text)", metavar="V")
+    ] = ""
+    all: Annotated[
+        bool, option("also show tables that did not affect the packet, and describe each table")
+    ] = False
+    compare: Annotated[str, option("second trace: show where the two diverge (exit 1)", metavar="FILE")] = ""
+
+    @property
+    def version(self) -> OvnVersion | None:
+        """The release of ``--ovn-version``; None if it is to be inferred."""
+        return known_release(self.ovn_version)
+
+    @property
+    def expression(self) -> str | None:
+        """The value of ``--match`` or ``--action``."""
+        return self.action if self.match is None else self.match
+
+    @property
+    def streams(self) -> bool:
+        return self.check or self.against is not None
+
+    @property
+    def prints_json(self) -> bool:
+        if self.check:
+            return self.json or self.expression == STDIN
+        return self.json or self.against is not None
+
+    def validate(self, options: SessionOptions) -> None:
+        if self.ovn_version and self.version is None:
+            raise UsageError(
+                tr("Unknown OVN release: {version}.", version=self.ovn_version),
+                tr("Supported: {versions}.", versions=", ".join(KNOWN)),
+            )
+        if self.match is not None and self.action is not None:
+            raise UsageError(tr("Both --match and --action were given."), tr("Use only one of them."))
+        if self.check and self.expression is None:
+            raise UsageError(
+                tr("--check needs --match or --action."),
+                tr("For example: --match 'ip4 && tcp.dst == 80' --check."),
+            )
+
+    def uses_cluster(self, options: SessionOptions) -> bool:
+        """Return whether a cluster was given that can name the objects in the text, or the release."""
+        if self._term:
+            return not self.version and bool(
+                options.demo or options.snapshot or options.context or options.kubeconfig
+            )
+        explains_text = not (self.streams or self.expression is not None or self.compare or self._is_archive)
+        return explains_text and bool(options.demo or options.snapshot)
+
+    def execute(self, cluster: Cluster, cancel: Cancel, frontend: Frontend) -> ExplainResult:
+        from ko_tui.backend.commands.explain.cluster_names import (
+            explain_with_names,
+        )  # loads the code for clusters
+        from ko_tui.backend.model.state.northd import ovn_version
+
+        if self._term:
+            from ko_tui.backend.commands.explain.terms import explain_term  # loads the catalogues
+
+            return explain_term(self._term, ovn_version(cluster))
+        return explain_with_names(cluster, "".join(self._read_input(cancel, frontend)), version=self.version)
+
+    def execute_offline(self, options: SessionOptions, cancel: Cancel, frontend: Frontend) -> ExplainResult:
+        version = self.version or DEFAULT
+        if self._term:
+            from ko_tui.backend.commands.explain.terms import explain_term  # loads the catalogues
+
+            return explain_term(self._term, version)
+        if self.check:
+            from ko_tui.backend.commands.explain.check import run_check  # loads the parsers of OVN's language
+
+            return run_check(
+                self.expression or "",
+                frontend,
+                is_match=self.match is not None,
+                version=version,
+                stage=self.stage,
+                as_json=self.prints_json,
+            )
+        if self.against is not None:
+            from ko_tui.backend.commands.explain.against import run_against  # loads the simulator
+
+            return run_against(self.match, self.against, version, frontend)
+        return self._explain(cancel, frontend)
+
+    def _explain(self, cancel: Cancel, frontend: Frontend) -> ExplainResult:
+        from ko_tui.backend.commands.explain import inputs, log_bundle  # loads all explanations
+
+        if self.expression is not None:
+            text = frontend.stdin.read().strip() if self.expression == STDIN else self.expression
+            return inputs.explain_expression(
+                text, self.version or DEFAULT, self.stage, is_match=self.match is not None
+            )
+        if self.compare:
+            first = "".join(self._read_input(cancel, frontend))
+            second = "".join(_read_file(self.compare, cancel, frontend))
+            return inputs.compare_files((self.file or STDIN, self.compare), (first, second), self.version)
+        if self._is_archive:
+            return log_bundle.explain_log_bundle(Path(self.file), cancel)
+        return inputs.explain_parts(self._read_input(cancel, frontend), self.version)
+
+    @property
+    def _term(self) -> str:
+        """The term of OVN that is to be explained, or "". A file of the same name takes precedence."""
+        from ko_tui.backend.commands.explain.terms import is_term  # loads the catalogues
+
+        text = self.text or ("" if os.path.lexists(self.file) else self.file)
+        return text if not self.streams and self.expression is None and is_term(text) else ""
+
+    @property
+    def _is_archive(self) -> bool:
+        """Whether the input is a folder or an archive. The name decides, never the content."""
+        return self.file not in ("", STDIN) and (self.file.endswith(_ARCHIVES) or os.path.isdir(self.file))  # noqa: PTH112 (never raises)
+
+    def _read_input(self, cancel: Cancel, frontend: Frontend) -> Iterator[str]:
+        if len(self.file.split()) > 2 and not os.path.lexists(self.file):  # a quoted message
+            return iter([self.file])
+        return iter([self.text]) if self.text is not None else _read_file(self.file, cancel, frontend)
+
+
+def _read_file(name: str, cancel: Cancel, frontend: Frontend) -> Iterator[str]:
+    """Yield a file or standard input in parts of whole lines. Raises UsageError if it cannot be read."""
+    try:
+        with nullcontext(frontend.stdin.buffer) if name in ("", STDIN) else Path(name).open("rb") as file:
+            while lines := file.readlines(PART_BYTES):
+                if cancel.cancelled:
+                    raise ExecCancelledError(tr("Cancelled."))
+                data = b"".join(lines)
+                if data.startswith((codecs.BOM_UTF16_LE, codecs.BOM_UTF16_BE)):  # saved by Windows PowerShell
+                    yield (data + file.read()).decode("utf-16", "replace")
+                else:
+                    yield data.decode("utf-8-sig", "replace")
+    except OSError as error:
+        from ko_tui.backend.commands.explain.terms import unreadable_error  # loads the catalogues
+
+        raise unreadable_error(name, error) from error

@@ -1,0 +1,82 @@
+"""Decide whether the counts of a path without a loss show that its packets arrive."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from itertools import takewhile
+
+from ko_tui.backend.commands.follow.model import ENOUGH, ObservedPacket, PathCapture
+from ko_tui.backend.commands.follow.segments import (
+    capture_tolerance,
+    directions,
+    is_full_speed,
+    missing_packets,
+)
+from ko_tui.backend.model.finding import Finding, Severity
+from ko_tui.i18n import tr
+from ko_tui.ovn.packet import Protocol
+
+_LARGE_SAMPLE = ENOUGH * 5  # packets, after which a small loss is no longer mistaken for none
+_CLEAR_LOSS = 4  # packets
+
+
+def arrived_count(path: PathCapture) -> int:
+    """Return how many of the requests reached the last point that was watched."""
+    return len(path.sent) - len(missing_packets(path, path.sent, path.requests[path.watched[-1]]))
+
+
+def needs_more_packets(path: PathCapture, packets: Sequence[ObservedPacket]) -> bool:
+    """Return whether some packets are missing, but chance or congestion may still explain that."""
+    for sent, received in directions(path):
+        missing = missing_packets(path, sent, received)
+        if len(sent) < _LARGE_SAMPLE and 0 < len(missing) < _CLEAR_LOSS:
+            return True
+        under_way = len(list(takewhile(missing.__contains__, reversed(list(sent)))))
+        if len(missing) - under_way > capture_tolerance(len(sent)) and is_full_speed(path, packets):
+            return True
+    return False
+
+
+def find_doubt(path: PathCapture) -> Finding | None:
+    """Return why the packets may not all arrive, although no loss was proved; None if they do arrive."""
+    target = path.endpoint or path.result.plan.request.destination
+    for is_reply, (sent, received) in enumerate(directions(path)):
+        missing = missing_packets(path, sent, received)
+        allowed = capture_tolerance(len(sent))
+        if received and path.points[0 if is_reply else -1].kind == "outside":
+            allowed += len(
+                list(takewhile(missing.__contains__, sent))
+            )  # while a gateway resolves its next hop
+        if len(missing) <= allowed:
+            continue
+        facts = {"target": target, "count": len(sent) - len(missing), "sent": len(sent)}
+        if is_reply:
+            title = tr("Only {count} of {sent} replies from {target} were seen at the source.", **facts)
+        else:
+            title = tr("Only {count} of {sent} packets were seen at {target}.", **facts)
+        return Finding(Severity.UNKNOWN, "follow.partly_seen", title, facts=facts)
+    return path.doubt or _check_unwatched_target(path, target) or _check_unwatched_entry(path, target)
+
+
+def _check_unwatched_entry(path: PathCapture, target: str) -> Finding | None:
+    """Return a doubt if replies enter by another node, and are fewer than the requests. TCP repeats what is lost."""
+    if not path.watched or path.replies[path.watched[-1]] or path.packet.protocol is Protocol.TCP:
+        return None
+    facts = {"target": target, "count": len(path.server_replies), "sent": len(path.sent)}
+    if not path.server_replies or len(path.sent) - len(path.server_replies) <= capture_tolerance(
+        len(path.sent)
+    ):
+        return None
+    title = tr("{count} replies to {sent} packets return via another node, which was not watched.", **facts)
+    return Finding(Severity.UNKNOWN, "follow.entry_not_watched", title, facts=facts)
+
+
+def _check_unwatched_target(path: PathCapture, target: str) -> Finding | None:
+    """Return a doubt if the last point was not watched. Only the replies to pings prove that each of them arrived."""
+    if not path.watched or path.watched[-1] == len(path.points) - 1:
+        return None
+    unanswered = len(path.sent) - len(path.replies[path.watched[0]])
+    if path.packet.protocol is Protocol.ICMP and unanswered <= capture_tolerance(len(path.sent)):
+        return None
+    title = tr("Packets to {target} are sent, but their arrival could not be watched.", target=target)
+    return Finding(Severity.UNKNOWN, "follow.target_not_watched", title, facts={"target": target})

@@ -1,0 +1,125 @@
+"""Explain why packets are lost between two points of their path."""
+
+from __future__ import annotations
+
+from ko_tui.backend.access.cluster.connection import Cluster
+from ko_tui.backend.commands.follow.conntrack import check_conntrack_table
+from ko_tui.backend.commands.follow.evidence import LossEvidence, diagnose_small_sample
+from ko_tui.backend.commands.follow.health import cause_from_status, nodes_with
+from ko_tui.backend.commands.follow.kernel import Kernel
+from ko_tui.backend.commands.follow.model import MIN_MTU, CapturePoint, Leg, cause
+from ko_tui.backend.commands.follow.ports import check_link, check_ports
+from ko_tui.backend.commands.follow.prediction import predict_drop, predict_reply_loss, unresolved_next_hop
+from ko_tui.backend.commands.follow.segments import is_stalled
+from ko_tui.backend.commands.follow.stale_mac import check_reply_mac
+from ko_tui.backend.commands.follow.switch import explain_switch_loss
+from ko_tui.backend.commands.follow.tunnel.causes import check_tunnel_device, explain_tunnel_loss
+from ko_tui.backend.model.finding import Finding
+from ko_tui.backend.model.state.chassis import tunnel_address
+from ko_tui.backend.network.nodes.daemons import SwitchSilent
+from ko_tui.backend.paths.diagnosis.next_steps import gateway_node
+
+
+def explain_leg(leg: Leg, evidence: LossEvidence) -> Finding:
+    """Return the cause of a loss: from the trace, else from the nodes' state and counters, else just its place."""
+    cluster = evidence.cluster
+    if not leg.arrived_sizes and (finding := check_link(leg.end, evidence)):
+        return finding
+    too_few = None if is_stalled(leg.path) else diagnose_small_sample(cluster, leg.path)
+    if finding := explain_tunnel_loss(leg, evidence, has_enough=not too_few) or _cause_from_trace(
+        leg, evidence
+    ):
+        return finding
+    if silent := nodes_with(cluster, SwitchSilent, (leg.start.node, leg.end.node)):
+        return cause("ovs_silent", node=silent[0])
+    if (
+        finding := check_ports(leg, evidence)
+        or check_tunnel_device(leg, evidence, has_enough=not too_few)
+        or too_few
+    ):
+        return finding
+    if leg.start.kind in ("tunnel", "outside") and leg.start.node != leg.end.node and not leg.is_arriving:
+        return _explain_loss_between_nodes(cluster, leg)
+    return _explain_loss_on_node(leg, evidence)
+
+
+def _cause_from_trace(leg: Leg, evidence: LossEvidence) -> Finding | None:
+    """Return why OVN drops these packets, or sends these replies elsewhere."""
+    path = leg.path
+    if leg.is_reply:
+        return None if leg.arrived_sizes else predict_reply_loss(evidence.cluster, path, evidence.cancel)
+    # A trace explains a partial loss only where a route has several next hops.
+    if leg.arrived_sizes and path.result.diagnosis.of_packet.key != "next_hops":
+        return None
+    if not unresolved_next_hop(path.result):
+        return predict_drop(evidence.cluster, path, evidence.cancel)
+    gateway = path.arp_node or gateway_node(path.result.traced)
+    # Neighbour solicitations of IPv6 are not captured, so their absence means nothing.
+    key = "next_hop" if path.arp_node or ":" in path.packet.ip_src else "no_arp"
+    return cause_from_status(evidence.cluster, path, gateway) or cause(key, node=gateway)
+
+
+def _explain_loss_between_nodes(cluster: Cluster, leg: Leg) -> Finding:
+    here = leg.start.node
+    there = leg.end.node
+    if not leg.arrived_sizes:
+        if finding := cause_from_status(cluster, leg.path, here, there):
+            return finding
+        source = tunnel_address(cluster, here)
+        return cause("tunnel", here=here, there=there, source=source, target=tunnel_address(cluster, there))
+    if finding := cause_from_status(cluster, leg.path):
+        return finding
+    smallest_lost = min(leg.missing.values())
+    if leg.loses_only_large_packets and smallest_lost > MIN_MTU:
+        return cause("mtu", here=here, there=there, small=max(leg.arrived_sizes), large=smallest_lost)
+    return cause("wire_some", here=here, there=there)
+
+
+def _explain_loss_on_node(leg: Leg, evidence: LossEvidence) -> Finding:
+    cluster = evidence.cluster
+    # A second capture needs more packets, and a probe sends none.
+    can_capture_replies = leg.is_reply and leg.start.kind == "outside" and not leg.path.probe_packets
+    if can_capture_replies and (finding := check_reply_mac(cluster, leg.path, leg.start, evidence.cancel)):
+        return finding
+    if finding := check_conntrack_table(cluster, leg.start.node):
+        return finding
+    if leg.start.netns or {leg.start.kind, leg.end.kind} == {"node", "outside"}:
+        return _explain_forwarding_loss(leg, leg.start, evidence)
+    if leg.end.netns:
+        return _explain_forwarding_loss(leg, leg.end, evidence)
+    return explain_switch_loss(leg, evidence)
+
+
+def _explain_forwarding_loss(leg: Leg, point: CapturePoint, evidence: LossEvidence) -> Finding:
+    """Return why the kernel of a node, or that of a VPC's gateway pod, does not forward the packets."""
+    cluster = evidence.cluster
+    source, target = leg.addresses
+    if point.netns:
+        kernel = Kernel(point.name, point.node, cluster.cni(point.node), point.netns)
+        interface = ""
+        fallback = "gateway"
+    else:
+        kernel = Kernel.of_node(cluster, point.node)
+        interface = point.interface
+        fallback = "kernel_interface" if point.name else "kernel"  # the physical network has no name
+        setting = "net.ipv6.conf.all.forwarding" if ":" in source else "net.ipv4.ip_forward"
+        if kernel.sysctl(cluster, setting) == "0":
+            return cause("no_forwarding", node=point.node, setting=setting)
+    return (
+        evidence.kernels.diagnose(
+            kernel.name, len(leg.missing), source=source, interface=interface, path=leg.path
+        )
+        or kernel.check_next_hop(cluster, target)
+        or _check_interface_forwarding(cluster, kernel, leg)
+        or cause(fallback, name=kernel.name, interface=point.name)
+    )
+
+
+def _check_interface_forwarding(cluster: Cluster, kernel: Kernel, leg: Leg) -> Finding | None:
+    """Return a finding if forwarding is off where the packets enter a node. Only IPv4 decides that by interface."""
+    interface = leg.start.interface or leg.path.reply_interface
+    if kernel.netns or leg.path.packet.family != 4 or not interface:
+        return None
+    setting = f"net.ipv4.conf.{interface.replace('.', '/')}.forwarding"
+    is_off = kernel.sysctl(cluster, setting) == "0"
+    return cause("no_forwarding", node=kernel.node, setting=setting) if is_off else None

@@ -1,0 +1,197 @@
+"""Find the first point of a path at which packets are lost."""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Sequence
+from itertools import takewhile
+
+from ko_tui.backend.commands.follow.ends import check_ignored_packets, check_interfaces
+from ko_tui.backend.commands.follow.evidence import LossEvidence, diagnose_small_sample
+from ko_tui.backend.commands.follow.firewall import PacketHeaders
+from ko_tui.backend.commands.follow.leg import explain_leg
+from ko_tui.backend.commands.follow.model import (
+    ENOUGH,
+    ENOUGH_PER_ENDPOINT,
+    CapturePoint,
+    Gap,
+    Leg,
+    PacketSizes,
+    PathCapture,
+    cause,
+)
+from ko_tui.backend.commands.follow.netns_checks import check_sender_netns
+from ko_tui.backend.commands.follow.no_reply import explain_no_reply
+from ko_tui.backend.commands.follow.ports import check_ports
+from ko_tui.backend.commands.follow.segments import capture_tolerance, missing_packets
+from ko_tui.backend.model.finding import Finding
+
+_PARTS = 4
+_MAX_CONGESTION_LOSS = 0.07
+
+
+def find_loss(path: PathCapture, evidence: LossEvidence) -> Finding | None:
+    """Return where packets are lost first, and why; None if none is missing or none was seen.
+
+    The steps follow a packet: the requests to the server, the server, the replies to the client, and the client.
+    :meth:`Gap.of` gives the place of the loss.
+    """
+    path.doubt = None
+    if not path.watched:
+        return None
+    last = path.watched[-1]
+    leg = _first_lossy_leg(path, is_reply=False)
+    if leg is None and path.requests[last] and not path.server_replies:
+        return check_interfaces(path, evidence) or _loss_without_replies(path, evidence)
+    if leg := leg or _first_lossy_leg(path, is_reply=True):
+        return _loss_at_full_speed(leg, evidence) if path.is_full_speed else _loss_on(leg, evidence)
+    return (
+        check_interfaces(path, evidence)
+        or _loss_in_kernels(path, evidence)
+        or check_ignored_packets(path, evidence)
+    )
+
+
+def _loss_in_kernels(path: PathCapture, evidence: LossEvidence) -> Finding | None:
+    if path.watched[0] != 0 or not path.replies[0] or path.is_full_speed:
+        return None
+    finding = _loss_in_server_kernel(path, evidence)
+    return finding if finding or path.refused else _loss_in_client_kernel(path, evidence)
+
+
+def _first_lossy_leg(path: PathCapture, *, is_reply: bool) -> Leg | None:
+    """Return the first leg, in the direction of the packets, that loses more of them than a capture may miss."""
+    packets = path.replies if is_reply else path.requests
+    order = path.watched[::-1] if is_reply else path.watched
+    for position, index in enumerate(order[:-1]):
+        later = order[position + 1 :]
+        leg = _leg(path, index, later[0], is_reply, [packets[point] for point in later])
+        if len(leg.missing) > capture_tolerance(len(packets[index])) and not _is_bypassed(leg):
+            return leg
+    return None
+
+
+def _leg(path: PathCapture, start: int, end: int, is_reply: bool, seen_later: Sequence[PacketSizes]) -> Leg:
+    """Return the leg between two points. ``seen_later`` are the packets at its end and at each point beyond."""
+    sent = (path.replies if is_reply else path.requests)[start]
+    missing = dict(sent)
+    for received in seen_later:
+        missing = {key: size for key, size in missing_packets(path, sent, received).items() if key in missing}
+    # The smaller size counts, since a network card may have split a large packet.
+    arrived = [
+        min(received.get(packet_id, size) for received in (sent, *seen_later))
+        for packet_id, size in sent.items()
+        if packet_id not in missing
+    ]
+    if arrived and path.points[end].kind == "outside":
+        # A gateway drops the first packets while it resolves the MAC address of the next hop.
+        for packet_id in list(takewhile(missing.__contains__, sent)):
+            del missing[packet_id]
+    return Leg(
+        path,
+        start,
+        _destination(path, start, is_reply, missing) or path.points[end],
+        is_reply,
+        missing,
+        arrived,
+    )
+
+
+def _destination(path: PathCapture, start: int, is_reply: bool, missing: PacketSizes) -> CapturePoint | None:
+    """Return the tunnel end that most missing packets were sent to; None if they did not enter a tunnel."""
+    point = path.points[start]
+    nodes = Counter(filter(None, (path.tunnel_targets.get((point.node, packet_id)) for packet_id in missing)))
+    if point.kind != "tunnel" or point.is_entry != is_reply or not nodes:
+        return None
+    return CapturePoint("tunnel", nodes.most_common(1)[0][0], "tunnel", is_entry=not is_reply)
+
+
+def _is_bypassed(leg: Leg) -> bool:
+    """Return whether most missing requests get replies: they go to an endpoint that OVN keeps for this client."""
+    path = leg.path
+    if leg.is_reply or leg.arrived_sizes or path.refused or path.replies[path.watched[-1]]:
+        return False
+    return len(path.replies[leg.start_index]) * 2 > len(leg.missing)
+
+
+def _loss_on(leg: Leg, evidence: LossEvidence) -> Finding:
+    return _gap(leg).caused_by(explain_leg(leg, evidence))
+
+
+def _loss_at_full_speed(leg: Leg, evidence: LossEvidence) -> Finding | None:
+    """Return the loss only if it is heavy and lasts, or if a port causes it. Congestion loses packets too."""
+    if _is_sustained(leg):
+        return _loss_on(leg, evidence)
+    finding = check_ports(leg, evidence)
+    return _gap(leg).caused_by(finding) if finding else None
+
+
+def _is_sustained(leg: Leg) -> bool:
+    """Return whether each part of a capture loses a larger share than TCP does when it probes for bandwidth."""
+    sent = list((leg.path.replies if leg.is_reply else leg.path.requests)[leg.start_index])
+    parts = [sent[len(sent) * part // _PARTS : len(sent) * (part + 1) // _PARTS] for part in range(_PARTS)]
+    return len(sent) >= ENOUGH and all(
+        len(leg.missing.keys() & part) > len(part) * _MAX_CONGESTION_LOSS for part in parts
+    )
+
+
+def _gap(leg: Leg) -> Gap:
+    path = leg.path
+    sent = path.server_replies if leg.is_reply else path.sent
+    total = max(len(sent), len(leg.missing) + len(leg.arrived_sizes))
+    return Gap(leg.start_index, "reply" if leg.is_reply else "request", len(leg.missing), total)
+
+
+def _loss_without_replies(path: PathCapture, evidence: LossEvidence) -> Finding | None:
+    """Explain why the last watched point sees requests but no reply; None if the protocol needs no reply."""
+    last = path.watched[-1]
+    count = len(path.requests[last])
+    gap = Gap(last, "no_reply", count, count)
+    if last < len(path.points) - 1:
+        node = path.points[last + 1].node
+        return gap.caused_by(cause("not_watched", node=node, reason=path.unwatched[node]))
+    if last == 0:  # the path has only one point, since OVN itself should reply
+        return _loss_on(_leg(path, 0, 0, is_reply=False, seen_later=()), evidence)
+    finding = diagnose_small_sample(evidence.cluster, path) or explain_no_reply(path, evidence, count)
+    return gap.caused_by(finding) if finding else None
+
+
+def _loss_in_server_kernel(path: PathCapture, evidence: LossEvidence) -> Finding | None:
+    """Return that the server's kernel rejects the requests, or drops some of them."""
+    last = path.watched[-1]
+    requests = len(path.requests[last])
+    replies = len(path.server_replies)
+    if path.refused:
+        # Each reply stands for one rejected request, but kernels limit the rate of their ICMP errors.
+        counted = replies
+        lost = requests
+    else:
+        counted = lost = requests - replies
+        if lost < ENOUGH_PER_ENDPOINT or diagnose_small_sample(evidence.cluster, path):
+            return None
+    finding = evidence.kernels.diagnose(
+        path.points[last].owner, counted, sender=path.points[0].name, path=path
+    )
+    return Gap(last, "request", lost, requests).caused_by(finding) if finding else None
+
+
+def _loss_in_client_kernel(path: PathCapture, evidence: LossEvidence) -> Finding | None:
+    """Return that the client's kernel drops the replies that reach its interface."""
+    client = path.points[0]
+    replies = len(path.replies[0])
+    is_stuck = path.only_repeats_syn
+    finding = evidence.kernels.diagnose(
+        client.name,
+        replies,
+        source=path.packet.ip_dst,
+        sender=path.points[-1].name,
+        path=path if is_stuck else None,
+        replies=None if is_stuck else PacketHeaders.of_path(path),
+    )
+    if finding is None and (is_stuck or client.kind == "node"):  # it may drop them for their MAC address
+        finding = check_sender_netns(
+            evidence.kernels, client.owner, path.packet.ip_src, interface=client.interface
+        )
+    if finding is None and is_stuck:
+        finding = cause("not_accepted", name=client.name)
+    return Gap(0, "reply", replies, replies).caused_by(finding) if finding else None

@@ -1,0 +1,125 @@
+"""Explain why requests reach their destination, or leave the cluster, and get no reply."""
+
+from __future__ import annotations
+
+from functools import partial
+
+from msgspec.structs import replace
+
+from ko_tui.backend.access.cluster.connection import Cluster
+from ko_tui.backend.commands.follow.evidence import LossEvidence
+from ko_tui.backend.commands.follow.health import cause_from_status, find_unready_nat_rule
+from ko_tui.backend.commands.follow.kernel import Kernel
+from ko_tui.backend.commands.follow.model import ENOUGH, PLACEHOLDER_MAC, PathCapture, cause
+from ko_tui.backend.commands.follow.netns_checks import check_receiver_settings, check_sender_netns
+from ko_tui.backend.commands.follow.prediction import FROM_TRACE, predict_drop
+from ko_tui.backend.commands.follow.segments import capture_tolerance
+from ko_tui.backend.model.finding import Finding, Severity
+from ko_tui.backend.model.state.services import host_of
+from ko_tui.backend.model.state.switch_ports import BRIDGE
+from ko_tui.i18n import tr
+from ko_tui.ovn.packet import Protocol
+from ko_tui.ovn.verdict import Verdict
+
+_UDP_PORTS_WITH_REPLIES = {53, 123}  # DNS and NTP
+
+
+def explain_no_reply(path: PathCapture, evidence: LossEvidence, requests: int) -> Finding | None:
+    """Return why ``requests`` packets get no reply; None for UDP that may not need one."""
+    server = path.points[-1]
+    if server.kind == "outside":
+        return _explain_no_reply_from_outside(path, evidence)
+    packet = path.packet
+    kernels = evidence.kernels
+    interface = "" if server.kind == "pod" else server.interface
+    diagnose = partial(
+        kernels.diagnose,
+        server.owner,
+        source=packet.ip_src,
+        interface=interface,
+        sender=path.points[0].name,
+        path=path,
+    )
+    if finding := diagnose(requests) or check_receiver_settings(kernels, server.owner, packet):
+        return finding
+    server_address, client_address = _addresses_at_server(path)
+    if packet.protocol is Protocol.UDP and path.server_ports().isdisjoint(_UDP_PORTS_WITH_REPLIES):
+        # Fewer drops than requests may be of these packets or of others.
+        if partly := diagnose(capture_tolerance(max(requests, ENOUGH)) + 1):
+            path.doubt = replace(
+                partly,
+                severity=Severity.UNKNOWN,
+                title=tr("Some packets may be lost. {why}", why=partly.title),
+            )
+        # Frames for another MAC address are ignored without a counter.
+        return check_sender_netns(kernels, server.owner, server_address, interface=interface)
+    finding = check_sender_netns(kernels, server.owner, server_address, client_address, interface)
+    return finding or _explain_silent_server(evidence.cluster, path)
+
+
+def _addresses_at_server(path: PathCapture) -> tuple[str, str]:
+    """Return the source and destination address of the reply that the server should send."""
+    packet = path.packet
+    traced_server = path.result.explained.last_packet.get(f"ip{packet.family}.dst")
+    is_hairpin = packet.ip_src in path.target_addresses()
+    return host_of(
+        path.endpoint
+    ) or traced_server or packet.ip_dst, packet.ip_dst if is_hairpin else packet.ip_src
+
+
+def _explain_silent_server(cluster: Cluster, path: PathCapture) -> Finding:
+    """Return the cause when the server's kernel shows no fault."""
+    if route := path.result.diagnosis.kernel_route:
+        return Finding(Severity.WARNING, FROM_TRACE, route.title, next_step=route.next_step)
+    server = path.points[-1]
+    endpoint = next(
+        (endpoint for endpoint in cluster.inventory().endpoints if endpoint.key == server.name), None
+    )
+    is_gateway = endpoint is not None and path.target_addresses().isdisjoint(endpoint.ips)
+    return cause("gateway_answer" if is_gateway else "no_answer", name=server.owner)
+
+
+def _explain_no_reply_from_outside(path: PathCapture, evidence: LossEvidence) -> Finding:
+    cluster = evidence.cluster
+    predicted = predict_drop(cluster, path, evidence.cancel)
+    if predicted and path.result.explained.verdict is Verdict.DROPPED:
+        return predicted
+    exit_point = path.points[-1]
+    exit_name = exit_point.name or exit_point.node
+    return (
+        _check_next_hop_mac(cluster, path)
+        or _check_snat(cluster, path, exit_name)
+        or cause_from_status(cluster, path, exit_point.node)
+        or cause("outside", node=exit_name, source=", ".join(sorted(path.egress_sources)))
+    )
+
+
+def _check_next_hop_mac(cluster: Cluster, path: PathCapture) -> Finding | None:
+    """Return a finding if no provider bridge of the exit node has learned the MAC address that OVN sends to."""
+    exit_point = path.points[-1]
+    mac = path.result.explained.stages[-1].packet.get("eth.dst", "") if path.result.explained.stages else ""
+    is_routed_by_kernel = exit_point.name or path.is_routed_by_node
+    if mac in ("", PLACEHOLDER_MAC) or is_routed_by_kernel:  # a node or gateway pod resolves its own next hop
+        return None
+    kernel = Kernel.of_node(cluster, exit_point.node)
+    bridges = set((kernel.read(cluster, "ovs-vsctl", "--timeout=10", "list-br") or "").split()) - {BRIDGE}
+    tables = [kernel.read(cluster, "ovs-appctl", "fdb/show", bridge) for bridge in bridges]
+    learned = "" if None in tables else "".join(filter(None, tables))
+    return cause("unknown_mac", node=exit_point.node, mac=mac) if learned and mac not in learned else None
+
+
+def _check_snat(cluster: Cluster, path: PathCapture, exit_name: str) -> Finding | None:
+    """Return a finding if the source's NAT rule is not ready, or packets leave with their overlay address."""
+    if rule := find_unready_nat_rule(cluster, path):
+        return cause(
+            "not_ready",
+            node=exit_name,
+            name=rule.subject.name,
+            reason=rule.reason,
+            kind=rule.subject.kind,
+            resource=rule.subject.kind.lower(),
+        )
+    if path.packet.ip_src in path.egress_sources and not path.result.plan.source.vlan:
+        key = "not_masqueraded" if path.is_routed_by_node else "own_address"
+        return cause(key, node=exit_name, source=path.packet.ip_src)
+    return None

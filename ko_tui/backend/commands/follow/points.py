@@ -1,0 +1,143 @@
+"""Find where the packets of a connection start and end, and the nodes that they may pass."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+
+from ko_tui.backend.access.cluster.connection import Cluster
+from ko_tui.backend.access.cluster.endpoints import Endpoint
+from ko_tui.backend.commands.capture.targets import find_capture_target
+from ko_tui.backend.commands.follow.conntrack import tracked_endpoints
+from ko_tui.backend.commands.follow.model import CapturePoint, PathCapture
+from ko_tui.backend.model.current import current_model
+from ko_tui.backend.model.ports import known_bindings
+from ko_tui.backend.model.state.chassis import node_names
+from ko_tui.backend.model.state.services import host_of
+from ko_tui.backend.model.state.switch_ports import switch_ports
+from ko_tui.backend.network.gateways.pods import gateway_behind, interface_to
+from ko_tui.backend.paths.trace.model import TraceResult
+from ko_tui.errors import ClusterError
+from ko_tui.ovn.addresses import in_networks
+from ko_tui.ovn.verdict import Verdict
+
+
+def expected_paths(cluster: Cluster, result: TraceResult) -> list[PathCapture]:
+    """Return a path with its first and last point for each endpoint of a Service, or else a single path."""
+    paths = _endpoint_paths(cluster, result) or [PathCapture(result, [])]
+    for path in paths:
+        last = _last_point(cluster, path)
+        if result.plan.source.node:
+            first = _point_of(cluster, result.plan.source)
+        else:  # the packets enter the cluster at a gateway
+            first = CapturePoint("outside", next(iter(result.explained.nodes), last.node if last else ""), "")
+        path.points = [first] if last is None or last == first else [first, last]
+    return paths
+
+
+def nodes_to_watch(cluster: Cluster, paths: Sequence[PathCapture]) -> list[str]:
+    """Return the nodes that the packets may pass, the likely ones first.
+
+    They are the nodes of both ends and of the trace, those that have claimed the ports of the ends, and all gateway
+    nodes if the packets enter or leave the cluster.
+    """
+    result = paths[0].result
+    points = [point for path in paths for point in path.points]
+    nodes = [*(point.node for point in points), *result.explained.nodes]
+    ports = {result.plan.source.lsp, result.plan.destination.lsp, *result.explained.trace.outputs}
+    uses_gateway = any(point.kind == "outside" for point in points)
+    with paths[0].recording_unread("Port_Binding"):
+        node_by_chassis = node_names(cluster)
+        for port in known_bindings(current_model(cluster)).ports.values():
+            if port.name in ports or (uses_gateway and port.type == "chassisredirect"):
+                nodes.append(node_by_chassis.get(port.chassis, ""))
+    return list(dict.fromkeys(filter(None, nodes)))
+
+
+def _endpoint_paths(cluster: Cluster, result: TraceResult) -> list[PathCapture]:
+    """Return a path for each endpoint that OVN may choose or that an open connection uses, except the sender."""
+    plan = result.plan
+    offered = result.service_endpoints
+    in_use = sorted(set(tracked_endpoints(cluster, plan).values()))
+    endpoints = [plan.lb_dst] if plan.request.backend else [*(result.explained.endpoints or offered), *in_use]
+    stale = set(in_use).difference(offered, result.explained.endpoints) if result.explained.stages else set()
+    return [
+        PathCapture(result, [], endpoint=endpoint, is_stale_endpoint=endpoint in stale)
+        for endpoint in dict.fromkeys(endpoints)
+        if host_of(endpoint) != plan.packet.ip_src
+    ]
+
+
+def _last_point(cluster: Cluster, path: PathCapture) -> CapturePoint | None:
+    """Return where the packets should arrive: at a pod, at a node, or outside. None if they end inside OVN."""
+    if path.result.explained.verdict is Verdict.REPLIED:
+        return None
+    receiver = (
+        _service_receiver(cluster, path) if host_of(path.endpoint) else _traced_receiver(cluster, path.result)
+    )
+    if receiver is None:
+        return None
+    if not receiver.lsp:
+        return _exit_point(path, receiver)
+    if receiver.kind != "node":
+        return _gateway_exit_point(cluster, path, receiver) or _point_of(cluster, receiver)
+    is_forwarded = path.target_addresses().isdisjoint(receiver.ips)
+    return CapturePoint("outside", receiver.node, "") if is_forwarded else _point_of(cluster, receiver)
+
+
+def _service_receiver(cluster: Cluster, path: PathCapture) -> Endpoint | None:
+    """Return the owner of a Service endpoint's address; None if it is in a subnet but no port has it."""
+    plan = path.result.plan
+    address = host_of(path.endpoint)
+    endpoints = cluster.inventory().endpoints
+    for endpoint in endpoints:
+        if endpoint.lsp and address in endpoint.ips and endpoint.vpc == plan.source.vpc:
+            return endpoint
+    return None if any(in_networks(address, endpoint.cidr) for endpoint in endpoints) else plan.destination
+
+
+def _traced_receiver(cluster: Cluster, result: TraceResult) -> Endpoint:
+    """Return the endpoint to whose port the trace delivers, or else the destination."""
+    ports = {outcome.port for outcome in result.explained.outcomes if outcome.verdict is Verdict.DELIVERED}
+    receivers = (
+        endpoint for endpoint in cluster.inventory().endpoints if endpoint.lsp and endpoint.lsp in ports
+    )
+    return next(receivers, result.plan.destination)
+
+
+def _exit_point(path: PathCapture, receiver: Endpoint) -> CapturePoint | None:
+    """Return where packets to a receiver without a port leave the cluster; None if they never would."""
+    plan = path.result.plan
+    explained = path.result.explained
+    is_internal = receiver.kind == "service" or in_networks(plan.packet.ip_dst, plan.source.cidr)
+    if (
+        is_internal
+        and explained.verdict is Verdict.DROPPED
+        and not (host_of(path.endpoint) or plan.source.vlan)
+    ):
+        return None
+    return CapturePoint("outside", explained.nodes[-1] if explained.nodes else plan.source.node, "")
+
+
+def _gateway_exit_point(cluster: Cluster, path: PathCapture, receiver: Endpoint) -> CapturePoint | None:
+    """Return the interface by which a VPC's gateway pod sends the packets out; None if it does not."""
+    gateway = gateway_behind(cluster, receiver.lsp)
+    target = path.result.explained.last_packet.get(f"ip{path.packet.family}.dst", "")
+    if gateway is None or path.result.continued is not None or target in receiver.ips:
+        return None
+    with path.recording_unread(receiver.key):
+        interface = interface_to(cluster, gateway[1], target or path.packet.ip_dst)
+        netns = find_capture_target(cluster, receiver).netns
+        if netns and interface and interface != "lo":
+            return CapturePoint("outside", receiver.node, receiver.key, interface, netns)
+    return None
+
+
+def _point_of(cluster: Cluster, endpoint: Endpoint) -> CapturePoint:
+    """Return the point at an endpoint's port of br-int. Its interface is "" if it has none."""
+    try:
+        interface = switch_ports(cluster, endpoint.node).of(endpoint).name
+    except ClusterError:  # reported later: as a missing interface, or as a node that is not watched
+        interface = ""
+    if endpoint.kind == "node":
+        return CapturePoint("node", endpoint.node, interface, interface)
+    return CapturePoint("pod", endpoint.node, endpoint.key, interface)

@@ -1,0 +1,130 @@
+"""What the logical trace predicts for the packets of a path, and why the real packets may differ."""
+
+from __future__ import annotations
+
+from msgspec.structs import replace
+
+from ko_tui.backend.access.cluster.connection import Cluster
+from ko_tui.backend.access.source import Cancel
+from ko_tui.backend.commands.follow.health import nodes_with
+from ko_tui.backend.commands.follow.model import PLACEHOLDER_MAC, PathCapture, cause
+from ko_tui.backend.model.finding import Finding, Severity
+from ko_tui.backend.model.findings import is_of_problem
+from ko_tui.backend.network.nodes.daemons import Disconnected, Stuck
+from ko_tui.backend.paths.diagnosis.model import PATH_UNREAD
+from ko_tui.backend.paths.trace.model import TracePlan, TraceResult
+from ko_tui.backend.paths.trace.next_hop import NoDestinationMacError
+from ko_tui.backend.paths.trace.ofproto import trace_datapath
+from ko_tui.backend.paths.trace.plan import make_plan
+from ko_tui.backend.paths.trace.return_path import trace_return_path
+from ko_tui.backend.paths.trace.run import run_trace
+from ko_tui.i18n import join, tr
+from ko_tui.ovn.explain.verdict import main_outcome, next_hop
+from ko_tui.ovn.output.trace_model import NOT_IN_TEXT
+from ko_tui.ovn.verdict import Verdict
+
+FROM_TRACE = "follow.trace"  # the key of a cause that repeats the verdict of the trace
+_OFPROTO_SECONDS = 5  # after which ovs-vswitchd counts as unresponsive
+_DOUBTS = (
+    PATH_UNREAD,
+    Disconnected.key,
+    Stuck.key,
+)  # they make a trace unknown, but lose no packet themselves
+
+
+def predict_drop(cluster: Cluster, path: PathCapture, cancel: Cancel) -> Finding | None:
+    """Return why OVN does not deliver the requests, according to their trace.
+
+    If the trace leads to another endpoint of a Service, ``path.result`` is replaced by one to the path's endpoint.
+    """
+    plan = path.result.plan
+    if path.is_stale_endpoint:
+        return cause("kept", node=plan.source.node, endpoint=path.endpoint, service=plan.request.destination)
+    if finding := _check_destination_mac(cluster, plan):
+        return finding
+    if _needs_own_trace(path):
+        plan = make_plan(cluster, replace(plan.request, backend=path.endpoint))
+        path.result = run_trace(cluster, plan, cancel=cancel)
+    explained = path.result.explained
+    deciding = path.result.diagnosis.of_packet
+    is_untraced = explained.verdict is Verdict.UNKNOWN and path.result.diagnosis.is_by_flows
+    if explained.arrives or explained.verdict is Verdict.REPLIED or is_untraced or deciding.key in _DOUBTS:
+        return None
+    if is_of_problem(deciding):
+        return replace(
+            deciding, title=join(" ", filter(None, (deciding.title, deciding.evidence))), evidence=""
+        )
+    title = join(" ", filter(None, (explained.headline, explained.cause)))
+    next_step = next(iter(explained.next_steps), "")
+    return Finding(Severity.WARNING, FROM_TRACE, title, next_step=next_step, verdict=explained.verdict)
+
+
+def predict_reply_loss(cluster: Cluster, path: PathCapture, cancel: Cancel) -> Finding | None:
+    """Return why OVN sends the replies elsewhere, for example by a route."""
+    to_one_endpoint = replace(path.result, flows=replace(path.result.flows, endpoints={}))
+    return_path = None
+    with path.recording_unread("ovn-trace"):
+        return_path = trace_return_path(cluster, to_one_endpoint, cancel=cancel)
+    if return_path is None or not return_path.why:
+        return None
+    if path.result.plan.source.lsp in return_path.result.traced.outputs:  # a node is at fault, not OVN
+        return None
+    outcome = main_outcome(return_path.result.explained.trace)
+    # A flow that drops the replies counts them, and its counter is better evidence than a trace.
+    if outcome is None or (outcome.verdict is Verdict.DROPPED and outcome.reason not in NOT_IN_TEXT):
+        return None
+    return cause("lost_reply", why=return_path.why)
+
+
+def explain_unexpected_delivery(cluster: Cluster, path: PathCapture, cancel: Cancel) -> Finding | None:
+    """Return why packets arrive although OVN should drop them; None if they do not arrive, or should."""
+    if len(path.points) < 2 or not path.requests or not path.requests[-1] or path.is_stale_endpoint:
+        return None
+    with path.recording_unread("ovn-trace"):
+        predicted = predict_drop(cluster, path, cancel)
+        if predicted is None or path.result.explained.verdict is not Verdict.DROPPED:
+            return None
+        if unresponsive := nodes_with(cluster, Disconnected, (point.node for point in path.points)):
+            return cause("old_flows", why=predicted.title, node=unresponsive[0])
+        if difference := find_openflow_difference(cluster, path, cancel):
+            return cause(
+                "other_flows", why=predicted.title, finding=difference.title, step=difference.next_step
+            )
+        return cause("known_connection", why=predicted.title)
+    return None
+
+
+def find_openflow_difference(cluster: Cluster, path: PathCapture, cancel: Cancel) -> Finding | None:
+    """Return the first difference between the nodes' OpenFlow and the logical trace. Raises ClusterError."""
+    findings = trace_datapath(cluster, path.result, cancel=cancel, seconds=_OFPROTO_SECONDS).findings
+    return replace(findings[0], title=findings[0].evidence, evidence="") if findings else None
+
+
+def unresolved_next_hop(result: TraceResult) -> str:
+    """Return the next hop whose MAC address a gateway has yet to resolve; "" if there is none."""
+    outcome = main_outcome(result.explained.trace)
+    if outcome is None or result.explained.verdict is not Verdict.CONTROLLER:
+        return ""
+    return next_hop(outcome, result.explained.stages)
+
+
+def _check_destination_mac(cluster: Cluster, plan: TracePlan) -> Finding | None:
+    """Return why no MAC address exists for the destination, if the trace had to use a placeholder in an overlay."""
+    if plan.request.dst_mac != PLACEHOLDER_MAC or plan.source.vlan:
+        return None
+    try:
+        make_plan(cluster, replace(plan.request, dst_mac=""))
+    except NoDestinationMacError as error:
+        next_step = tr(
+            "If a pod has that address besides its own, reserve it as a virtual IP (Vip) for that pod."
+        )
+        return Finding(Severity.WARNING, "follow.no_destination_mac", error.what, next_step=next_step)
+    return None
+
+
+def _needs_own_trace(path: PathCapture) -> bool:
+    """Return whether the trace does not show what happens to packets to the path's endpoint."""
+    explained = path.result.explained
+    is_for_other = path.result.plan.lb_dst != path.endpoint or explained.verdict is Verdict.PARTLY
+    is_known_to_work = path.endpoint in explained.endpoints and not explained.endpoints[path.endpoint]
+    return bool(path.endpoint) and is_for_other and not is_known_to_work

@@ -1,0 +1,205 @@
+"""The two nodes of a tunnel of the kernel datapath. Their state is read once, and only when a check needs it."""
+
+from __future__ import annotations
+
+import json
+from collections.abc import Collection, Mapping
+from functools import cached_property
+from statistics import median_low
+
+from msgspec import Struct
+
+from ko_tui.backend.commands.follow.evidence import LossEvidence
+from ko_tui.backend.commands.follow.kernel import Kernel
+from ko_tui.backend.commands.follow.kernel_counters import KernelCounter
+from ko_tui.backend.commands.follow.model import Leg
+from ko_tui.backend.model.state.chassis import tunnel_addresses
+from ko_tui.backend.model.state.routes import KernelRoute
+from ko_tui.ovn.addresses import in_networks
+from ko_tui.ovn.packet import Protocol
+from ko_tui.util.regex import regex
+
+# Bytes around an inner IP packet: Ethernet, the tunnel's header with OVN's option (ovn-architecture(7)), and UDP.
+_GENEVE_BYTES = 14 + 16 + 8
+_VXLAN_BYTES = 14 + 8 + 8
+_MAX_STACK = 3  # a bridge on a VLAN on a bond
+_TUNNEL_PORT = regex(r"local_ip=([0-9a-f.:]+),.* remote_ip=([0-9a-f.:]+)")  # in dpif/show
+
+
+class Device(Struct, frozen=True):
+    """A network device of a node. ``networks`` are its addresses with their prefix lengths."""
+
+    name: str
+    mtu: int
+    mac: str
+    flags: Collection[str]
+    networks: Collection[str]
+    parent: str = ""  # of a VLAN
+    master: str = ""  # the bond or bridge that it is a port of
+
+    @property
+    def is_up(self) -> bool:
+        """Whether it is up by its administrative state."""
+        return "UP" in self.flags
+
+    @property
+    def has_carrier(self) -> bool:
+        return "NO-CARRIER" not in self.flags
+
+
+def parse_devices(text: str) -> dict[str, Device]:
+    """Return the devices in the output of ``ip -j addr show`` by name; none if it is not such an output."""
+    try:
+        return {
+            link["ifname"]: Device(
+                link["ifname"],
+                link["mtu"],
+                link.get("address", ""),
+                link["flags"],
+                [f"{info['local']}/{info['prefixlen']}" for info in link["addr_info"] if "local" in info],
+                parent=link.get("link") or "",
+                master=link.get("master", ""),
+            )
+            for link in json.loads(text)
+        }
+    except (ValueError, KeyError, TypeError):
+        return {}
+
+
+class TunnelEnd:
+    """A node that sends or receives the missing packets."""
+
+    def __init__(self, node: str, leg: Leg, evidence: LossEvidence, *, is_receiver: bool) -> None:
+        self.node = node
+        self.is_receiver = is_receiver
+        self.device_name = leg.path.tunnel_devices.get(node, "")  # "" if the node was not watched
+        self.seen_nics = leg.path.nics.get((node, is_receiver), [])
+        self._cluster = evidence.cluster
+        self._kernels = evidence.kernels
+        self._lost = len(leg.missing)
+
+    @cached_property
+    def kernel(self) -> Kernel:
+        return self._kernels.kernels.get(self.node) or Kernel.of_node(self._cluster, self.node)
+
+    @cached_property
+    def address(self) -> str:
+        """The tunnel address; "" if the node has none, or several."""
+        addresses = set(tunnel_addresses(self._cluster, self.node))
+        return addresses.pop() if len(addresses) == 1 else ""
+
+    @cached_property
+    def devices(self) -> Mapping[str, Device]:
+        """The devices by name; empty if they cannot be read."""
+        return parse_devices(self.read("ip", "-j", "addr", "show") or "")
+
+    @cached_property
+    def xfrm_policies(self) -> str | None:
+        """The output of ``ip xfrm policy``; None if it cannot be read."""
+        return self.kernel.read_as_root(self._cluster, "ip", "xfrm", "policy") if self.device_name else None
+
+    @cached_property
+    def suspects(self) -> Collection[KernelCounter]:
+        """The counters of protocols and queues that grew by at least the number of missing packets."""
+        return self._kernels.grown_counters(self.node, self._lost)
+
+    @property
+    def address_device(self) -> Device | None:
+        """The device that has the tunnel address."""
+        return self.device_with(self.address)
+
+    def device_with(self, address: str) -> Device | None:
+        """Return the device that has an address."""
+        for device in self.devices.values():
+            if any(network.partition("/")[0] == address for network in device.networks):
+                return device
+        return None
+
+    def lower_devices(self, name: str) -> set[str]:
+        """Return the devices that packets pass after a VLAN, a bond or a bridge."""
+        names = {name, *self.seen_nics} & self.devices.keys()
+        for _level in range(_MAX_STACK):
+            names |= {self.devices[upper].parent for upper in names} & self.devices.keys()
+            names |= {device.name for device in self.devices.values() if device.master in names}
+        return names - {name}
+
+    def read(self, *argv: str) -> str | None:
+        """Return the output of a command on the node; None if it fails, or the node was not watched."""
+        return self.kernel.read(self._cluster, *argv) if self.device_name else None
+
+
+class Tunnel:
+    """The tunnel that the missing packets of a leg take."""
+
+    def __init__(self, leg: Leg, evidence: LossEvidence, sender: str, receiver: str) -> None:
+        self.leg = leg
+        self.cluster = evidence.cluster
+        self.kernels = evidence.kernels
+        self.sender = TunnelEnd(sender, leg, evidence, is_receiver=False)
+        self.receiver = TunnelEnd(receiver, leg, evidence, is_receiver=True)
+
+    @property
+    def is_geneve(self) -> bool:
+        return not (self.sender.device_name or self.receiver.device_name).startswith("vxlan")
+
+    @property
+    def port(self) -> int:
+        """The UDP destination port."""
+        return 6081 if self.is_geneve else 4789
+
+    @property
+    def overhead(self) -> int:
+        """The bytes by which a tunnel packet is larger than the IP packet in it."""
+        ip_header = 40 if ":" in self.receiver.address else 20
+        return ip_header + (_GENEVE_BYTES if self.is_geneve else _VXLAN_BYTES)
+
+    @property
+    def source(self) -> str:
+        """The source address of the tunnel packets."""
+        return self.leg.path.unknown_tunnel_sources.get(self.receiver.node) or self.sender.address
+
+    @property
+    def is_on_link(self) -> bool:
+        """Whether the receiver's tunnel address is in a network of the device that has the sender's."""
+        device = self.sender.address_device
+        target = self.receiver.address
+        return device is not None and bool(target) and in_networks(target, ",".join(device.networks))
+
+    @cached_property
+    def fixed_source(self) -> str:
+        """The source address that Open vSwitch requests; "" if it leaves the choice to the kernel."""
+        ports = _TUNNEL_PORT.findall(self.sender.read("ovs-appctl", "--timeout=5", "dpif/show") or "")
+        return next((local for local, remote in ports if remote == self.receiver.address), "")
+
+    @cached_property
+    def route(self) -> KernelRoute | None:
+        """The sender's route for the tunnel packets; None if it is not known."""
+        if not (self.sender.device_name and self.receiver.address):
+            return None
+        return self.sender.kernel.route(
+            self.cluster, self.receiver.address, self.fixed_source, udp_port=self.port
+        )
+
+    @cached_property
+    def largest_segment(self) -> int:
+        """The bytes of the largest packet on the wire, without the tunnel; 0 if captured sizes are exact.
+
+        With segmentation offload, a capture shows several TCP segments as one frame above the port's MTU.
+        """
+        if self.leg.path.packet.protocol is not Protocol.TCP:
+            return 0
+        ports = [point for point in self.leg.path.points if point.node == self.sender.node]
+        names = [*(point.interface for point in ports if point.kind in ("pod", "node")), "ovn0"]
+        return next((self.sender.devices[name].mtu for name in names if name in self.sender.devices), 0)
+
+    @property
+    def lost_size(self) -> int:
+        """The typical size of the missing packets on the wire, without the tunnel."""
+        size = median_low(self.leg.missing.values())
+        return min(size, self.largest_segment or size)
+
+    @property
+    def passed_size(self) -> int:
+        """The largest packet that passed, without the tunnel; 0 if none did. Offloaded frames do not count."""
+        limit = self.largest_segment
+        return max((size for size in self.leg.arrived_sizes if not limit or size <= limit), default=0)

@@ -1,0 +1,30 @@
+"""Notice that a Service was pointed at a port on which its pods may not listen. OVN delivers to any port."""
+
+from __future__ import annotations
+
+from ko_tui.backend.access.cluster.connection import Cluster
+from ko_tui.backend.access.kinds.pods import Pod
+from ko_tui.backend.access.source import PODS
+from ko_tui.backend.model.state.services import host_of
+from ko_tui.backend.paths.trace.model import TraceResult
+from ko_tui.errors import KoError
+from ko_tui.ovn.packet import split_port
+
+
+def target_ports(result: TraceResult | None) -> set[int]:
+    """Return the ports of the endpoints that a trace is balanced to; none if it is not balanced."""
+    ports = (split_port(endpoint)[1] for endpoint in (result.service_endpoints if result else ()))
+    return {int(port) for port in ports if port}
+
+
+def container_ports(cluster: Cluster, result: TraceResult | None) -> set[int]:
+    """Return the ports that one pod behind a trace's Service declares now; none if no pod can be read."""
+    addresses = set(map(host_of, result.service_endpoints if result else ()))
+    pods = (end for end in cluster.inventory().endpoints if end.kind == "pod" and end.lsp)
+    pod = next((pod for pod in pods if addresses.intersection(pod.ips)), None)
+    if pod is None:
+        return set()
+    try:
+        return {port.port for port in Pod(cluster.source.get(PODS, pod.namespace, pod.name)).ports}
+    except KoError:
+        return set()

@@ -1,0 +1,63 @@
+"""Run a list of checks on every node at once, through its kube-ovn-cni pod."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterator, Mapping
+
+from ko_tui.backend.access.cluster.all_nodes import map_parallel
+from ko_tui.backend.access.cluster.connection import Cluster
+from ko_tui.backend.access.cluster.pods import CNI, tool_container
+from ko_tui.backend.access.kinds.pods import Pod
+from ko_tui.backend.access.source import NODES, Cancel, ForbiddenError, NotInSnapshotError, PodRef
+from ko_tui.backend.model.finding import Finding, OnFindings, Report, make_finding, unread
+from ko_tui.errors import KoError
+from ko_tui.i18n import tr
+
+NodeChecker = Callable[[Cluster, str, PodRef, Cancel | None], list[Finding]]
+"""Returns the checks of a node, given its name and its kube-ovn-cni container. Raises KoError."""
+
+
+def check_all_nodes(
+    cluster: Cluster, title: str, checker: NodeChecker, on_checks: OnFindings, cancel: Cancel | None
+) -> Report:
+    """Return the checks of all nodes. ``on_checks`` gets those of each node as soon as it has finished.
+
+    A node without a ready pod, or one that does not respond, gets a check of severity UNKNOWN.
+    """
+    report = Report(title)
+
+    def add(*checks: Finding) -> None:
+        report.checks += checks
+        on_checks(list(checks))
+
+    pods = {pod.node: pod for pod in map(Pod, cluster.app_pods(CNI))}
+    for check in _nodes_without_ready_pod(cluster, pods):
+        add(check)
+    ready = {node: tool_container(pod.raw, CNI) for node, pod in pods.items() if pod.is_ready}
+    finished = 0
+    is_saved = True
+    for node, outcome in map_parallel(
+        ready, lambda node: checker(cluster, node, ready[node], cancel), cancel=cancel
+    ):
+        finished += 1
+        if isinstance(outcome, NotInSnapshotError):
+            is_saved = False
+        else:
+            add(*([unread(CNI, outcome.what, about=node)] if isinstance(outcome, KoError) else outcome))
+    if not is_saved:
+        add(make_finding("saved.cluster", checks=title))
+    if cancel and cancel.cancelled:
+        add(make_finding("stopped", "nodes", answered=finished, count=len(ready)))
+    return report
+
+
+def _nodes_without_ready_pod(cluster: Cluster, pods: Mapping[str, Pod]) -> Iterator[Finding]:
+    for node, pod in pods.items():
+        if not pod.is_ready:
+            yield unread(CNI, tr("{name} is not ready", name=pod.name), about=node)
+    try:
+        nodes = {node.name for node in cluster.source.list(NODES).items}
+    except ForbiddenError:
+        return  # the checks do not need this permission; only nodes without any pod go unnoticed
+    for node in sorted(nodes - pods.keys()):
+        yield unread(CNI, tr("no kube-ovn-cni pod runs there"), about=node)

@@ -1,0 +1,100 @@
+"""``ko-tui preflight``: which of the permissions that ko-tui needs the user has."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+from typing import ClassVar
+
+from msgspec import Struct
+
+from ko_tui.backend.access.cluster.audit import audit_path
+from ko_tui.backend.access.cluster.connection import Cluster
+from ko_tui.backend.access.guard.permissions import PermissionCheck, check_permissions
+from ko_tui.backend.access.source import Cancel
+from ko_tui.backend.commands.query import Frontend, Query, Result, all_ok
+from ko_tui.backend.model.finding import Finding, Severity
+from ko_tui.errors import KoError
+from ko_tui.i18n import tr
+
+
+class PermissionRow(Struct, frozen=True):
+    """One permission. ``namespace`` is "" for the whole cluster; ``needed`` is False if only writes use it.
+
+    ``allowed`` is None if it is unknown, and ``problem`` is then the reason.
+    """
+
+    feature: str
+    permission: str
+    namespace: str
+    needed: bool
+    allowed: bool | None
+    problem: str
+
+
+class PreflightResult(Result, frozen=True):
+    """``ok`` is whether everything that reading needs is allowed. ``namespace`` is that of Kube-OVN."""
+
+    context: str
+    user: str
+    audit_log: str
+    permissions: Sequence[PermissionRow]
+    server: str
+    namespace: str
+
+    not_in_json: ClassVar = ("server", "namespace")
+
+
+class Preflight(Query[PreflightResult], frozen=True):
+    """Check what your user is allowed to do, and list which parts of ko-tui work."""
+
+    reads_past: ClassVar = False
+
+    judges_network: ClassVar = False
+
+    def execute(self, cluster: Cluster, cancel: Cancel, frontend: Frontend) -> PreflightResult:
+        try:
+            namespace = cluster.namespace
+            central = cluster.namespace if cluster.options.central_context else cluster.central_namespace
+        except KoError:  # the permission to find it is among those that are reported
+            namespace = cluster.options.kube_ovn_namespace or "kube-system"
+            central = cluster.options.central_namespace
+        rows = [_row(check) for check in check_permissions(cluster.source, namespace, central)]
+        info = cluster.info
+        ok = all_ok(row.allowed for row in rows if row.needed)
+        return PreflightResult(
+            info.label,
+            info.user,
+            str(audit_path()),
+            rows,
+            info.server,
+            namespace,
+            ok=ok,
+            findings=list(_findings(rows)),
+        )
+
+
+def _findings(rows: Sequence[PermissionRow]) -> Iterator[Finding]:
+    """Yield the permissions for reading that are denied, and those that could not be checked."""
+    if denied := [row.permission for row in rows if row.needed and row.allowed is False]:
+        yield Finding(
+            Severity.CRITICAL,
+            "preflight.denied",
+            tr("Some checks cannot run. Missing permissions: {names}", names=", ".join(denied)),
+            next_step=tr("Ask an administrator to apply the output of: ko-tui rbac --read-only"),
+            facts={"permissions": denied},
+        )
+    if unknown := [row.permission for row in rows if row.needed and row.allowed is None]:
+        title = tr("Permissions that could not be checked: {names}", names=", ".join(unknown))
+        yield Finding(Severity.UNKNOWN, "preflight.unknown", title, facts={"permissions": unknown})
+
+
+def _row(check: PermissionCheck) -> PermissionRow:
+    permission = check.permission
+    return PermissionRow(
+        feature=permission.feature,
+        permission=str(permission),
+        namespace=check.namespace,
+        needed=permission.needed,
+        allowed=check.allowed,
+        problem=check.problem,
+    )

@@ -1,0 +1,64 @@
+"""``ko-tui rbac``: the permissions that ko-tui needs, as YAML to apply."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from textwrap import TextWrapper
+from typing import Annotated, ClassVar
+
+from ko_tui.backend.access.cluster.options import SessionOptions
+from ko_tui.backend.access.guard.check import read_only_commands
+from ko_tui.backend.access.guard.rbac import Profile, rbac_yaml
+from ko_tui.backend.access.guard.tables import FIXED, PINGER, PINGER_OPTIONS
+from ko_tui.backend.access.source import Cancel
+from ko_tui.backend.commands.query import Frontend, Query, TextResult, option
+
+_INDENT = "    "
+
+
+class Rbac(Query[TextResult], frozen=True):
+    """Print the RBAC that ko-tui needs, and an admission policy that limits its users to read-only commands."""
+
+    read_only: Annotated[bool, option("read-only access (the default)", exclusive=True)] = False
+    capture: Annotated[bool, option("read-only access, and packet captures", exclusive=True)] = False
+    operator: Annotated[
+        bool, option("also restart, kick, restore, perf and diagnose with probes", exclusive=True)
+    ] = False
+    explain: Annotated[bool, option("list the commands that may run read-only")] = False
+    group: Annotated[str, option("the group to bind (default: ko-tui:PROFILE)")] = ""
+
+    output_formats: ClassVar = ()
+
+    @property
+    def profile(self) -> Profile:
+        if self.operator:
+            return "operator"
+        return "capture" if self.capture else "read-only"
+
+    def uses_cluster(self, options: SessionOptions) -> bool:
+        return False
+
+    def execute_offline(self, options: SessionOptions, cancel: Cancel, frontend: Frontend) -> TextResult:
+        if self.explain:
+            return TextResult("".join(f"{line}\n" for line in _allow_list()), ok=True)
+        namespace = options.kube_ovn_namespace or "kube-system"
+        return TextResult(
+            rbac_yaml(
+                self.profile,
+                namespace=namespace,
+                central_namespace=options.central_namespace,
+                group=self.group,
+            ),
+            ok=True,
+        )
+
+
+def _allow_list() -> Iterator[str]:
+    """Yield the commands that may run read-only: those of each tool, then the fixed ones."""
+    for tool, commands in read_only_commands().items():
+        wrapper = TextWrapper(100, f"{tool}: ", _INDENT, break_on_hyphens=False)
+        yield wrapper.fill(" ".join(commands))
+    yield "Other commands, with a regular expression for each word:"
+    for entry in FIXED:
+        yield _INDENT + " ".join(entry.words)
+    yield _INDENT + " ".join([PINGER, *PINGER_OPTIONS])

@@ -1,0 +1,1 @@
+"""``ko-tui reach`` and ``ko-tui test``."""

@@ -1,0 +1,176 @@
+"""The query ``reach``: which pods, VMs and nodes can connect to a destination, or to each Service."""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Iterable, Iterator, Sequence
+from typing import Annotated, Literal
+
+from msgspec.structs import replace
+
+from ko_tui.backend.access.cluster.connection import Cluster
+from ko_tui.backend.access.cluster.label_selectors import parse_label_selector
+from ko_tui.backend.access.cluster.options import SessionOptions
+from ko_tui.backend.access.progress import step
+from ko_tui.backend.access.source import Cancel
+from ko_tui.backend.commands.query import Frontend, Query, Result, all_ok, connection_argument, option
+from ko_tui.backend.commands.trace.ping_note import note_ping
+from ko_tui.backend.commands.trace.workloads import with_chosen_pods
+from ko_tui.backend.model.finding import Finding
+from ko_tui.backend.model.names.lookup import find_destination
+from ko_tui.backend.model.names.selection import check_filter, endpoint_filter, pod_filter
+from ko_tui.backend.model.node_limit import MAX_NODES, NodeLimit
+from ko_tui.backend.paths.reach.grid import (
+    GridColumn,
+    Grouping,
+    ServiceSummary,
+    grid_targets,
+    reach_grid,
+    summarize_grid,
+)
+from ko_tui.backend.paths.reach.policy_rows import failed_comparison
+from ko_tui.backend.paths.reach.reachability import reach
+from ko_tui.backend.paths.reach.result import Reach, ReachState
+from ko_tui.backend.paths.trace.request import EVERY_SOURCE, TraceRequest, check_request, parse_words
+from ko_tui.errors import UsageError
+from ko_tui.i18n import N_, tr
+
+_GRID = N_("table of all Services")
+
+
+class ReachResult(Result, frozen=True):
+    """The ``sources`` for one destination or, without a destination, the ``columns`` of the grid.
+
+    For one destination, ``ok`` is whether all sources can connect, and there is a finding for each reason why some
+    cannot. For the grid, ``ok`` is True if every cell is known, and the nodes of all endpoints were queried.
+    """
+
+    not_in_json = ("columns", "grouping")
+    also_in_json = ("services",)
+
+    sources: Sequence[Reach] = ()
+    columns: Sequence[GridColumn] = ()
+    grouping: Grouping = "namespace"
+
+    @property
+    def services(self) -> list[ServiceSummary]:
+        return summarize_grid(self.columns, self.grouping)
+
+
+class ReachQuery(Query[ReachResult], frozen=True):
+    """Trace the same packet from every pod, VM and node, and show which sources cannot connect, and why. For a
+    Service every endpoint is tried. Exit status 0: all sources can connect; 1: some cannot; 3: some are unknown.
+    Sources marked n/a, such as those in a separate VPC, count only if there are no others.
+    Without a destination: a table of all Services and how many pods of each namespace can connect. It exits
+    with 0 unless something is unknown.
+    """
+
+    cluster_options = ("--namespace", "--at")
+
+    words: Annotated[tuple[str, ...], connection_argument("[DESTINATION [PROTOCOL [PORT]]]")] = ()
+    sources: Annotated[
+        str, option("only sources that match: text, ~regex, !text or a workload", "--from", metavar="FILTER")
+    ] = ""
+    selector: Annotated[str, option("only sources with these labels, such as app=web", "-l")] = ""
+    all: Annotated[bool, option("list every source and reason")] = False
+    all_nodes: Annotated[bool, option("query Open vSwitch on every node, not only on 5")] = False
+    to: Annotated[str, option("only Services that match", metavar="FILTER", group=_GRID)] = ""
+    by: Annotated[
+        Literal["", "namespace", "subnet", "node", "pod"],
+        option("rows of the table (default: namespace; with --from: pod)", group=_GRID),
+    ] = ""
+    csv: Annotated[bool, option("print CSV", group=_GRID)] = False
+
+    def validate(self, options: SessionOptions) -> None:
+        check_filter("--from", self.sources)
+        parse_label_selector(self.selector)
+        if self.words:
+            self._request()
+        else:
+            check_filter("--to", self.to)
+
+    def execute(self, cluster: Cluster, cancel: Cancel, frontend: Frontend) -> ReachResult:
+        nodes = NodeLimit(cluster, None if self.all_nodes else MAX_NODES)
+        trace = self._to_destination if self.words else self._to_services
+        with frontend.interruptible(tr("stopping; results so far:")):
+            result = trace(cluster, nodes, cancel, frontend)
+        uncompared = [] if cancel.cancelled else failed_comparison(cluster)
+        for note in (*nodes.notes, *(finding.title for finding in uncompared)):
+            frontend.note(note)
+        return replace(result, findings=[*result.findings, *nodes.findings, *uncompared])
+
+    def _request(self) -> TraceRequest:
+        return check_request(parse_words([EVERY_SOURCE, *self.words]))
+
+    def _to_destination(
+        self, cluster: Cluster, nodes: NodeLimit, cancel: Cancel, frontend: Frontend
+    ) -> ReachResult:
+        request = replace(self._request(), namespace=cluster.default_namespace)
+        request = with_chosen_pods(cluster, request, frontend)
+        destination = find_destination(cluster, request.destination, request.namespace)
+        if cluster.live:  # the note then reads the copies, and needs no queries of its own
+            cluster.prefetch_database("sb", cancel=cancel)
+            cluster.prefetch_database("nb", cancel=cancel)
+        note_ping(cluster, request, destination, frontend)
+        namespace = cluster.options.namespace
+        if namespace not in ("", destination.namespace) and not self.sources:
+            frontend.note(
+                tr("-n does not limit the sources. For that, use reach --from '~^{name}/'.", name=namespace)
+            )
+        is_source = pod_filter(cluster, self.sources, "", self.selector)
+        with step(N_("{done:,} of {count:,} traced")) as counter:
+            results = reach(
+                cluster, request, is_source=is_source, cancel=cancel, on_progress=counter.update, nodes=nodes
+            )
+        total = counter.count
+        if len(results) < total:
+            frontend.note(
+                tr("stopped after {count:,} of {total:,} sources.", count=len(results), total=total)
+            )
+        # Sources that do not apply decide only if there are no others.
+        answers = _verdicts(results) or [result.reached for result in results]
+        if not results or len(results) < total or (cluster.live and not cluster.inventory().complete):
+            answers.append(None)
+        return ReachResult(sources=results, ok=all_ok(answers), findings=list(_findings(results)))
+
+    def _to_services(
+        self, cluster: Cluster, nodes: NodeLimit, cancel: Cancel, frontend: Frontend
+    ) -> ReachResult:
+        # -n limits the sources if --from is given, and otherwise the Services.
+        namespace = cluster.options.namespace
+        is_source = pod_filter(cluster, self.sources, namespace if self.sources else "", self.selector)
+        is_target = endpoint_filter(self.to, "" if self.sources else namespace)
+        targets = grid_targets(cluster, is_target=is_target, cancel=cancel)
+        if not targets:
+            raise UsageError(tr("No Service matches."), tr("Omit --to and -n for all Services."))
+        columns = list(reach_grid(cluster, targets, is_source=is_source, cancel=cancel, nodes=nodes))
+        if len(columns) < len(targets):
+            frontend.note(
+                tr("stopped after {count:,} of {total:,} Services.", count=len(columns), total=len(targets))
+            )
+        is_complete = len(columns) == len(targets) and all(map(_is_known, columns))
+        return ReachResult(
+            columns=columns,
+            grouping=self._grouping,
+            ok=True if is_complete and not nodes.misses_receivers else None,
+        )
+
+    @property
+    def _grouping(self) -> Grouping:
+        return self.by or ("pod" if self.sources else "namespace")
+
+
+def _verdicts(results: Iterable[Reach]) -> list[bool | None]:
+    return [result.reached for result in results if result.state is not ReachState.NOT_APPLICABLE]
+
+
+def _is_known(column: GridColumn) -> bool:
+    return not column.problem and None not in _verdicts(column.results)
+
+
+def _findings(results: Sequence[Reach]) -> Iterator[Finding]:
+    """Yield each distinct finding once, with its first source as the object, and the number of its sources."""
+    counts = Counter((result.key, result.why) for result in results)
+    for result in results:
+        if result.finding is not None and (count := counts.pop((result.key, result.why), 0)):
+            yield replace(result.finding, object=result.source.key, facts={"sources": count})

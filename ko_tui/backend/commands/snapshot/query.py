@@ -1,0 +1,166 @@
+"""``ko-tui snapshot save|show FILE``: a whole cluster in one file, and what such a file contains."""
+
+from __future__ import annotations
+
+import shlex
+from collections.abc import Mapping
+from contextlib import closing
+from datetime import datetime
+from pathlib import Path
+from typing import Annotated, ClassVar, Literal
+
+from msgspec.structs import replace
+
+from ko_tui.backend.access.cluster.connection import Cluster
+from ko_tui.backend.access.cluster.options import SessionOptions
+from ko_tui.backend.access.snapshot.archive import Archive, SnapshotManifest
+from ko_tui.backend.access.snapshot.file_warnings import redaction_warnings
+from ko_tui.backend.access.snapshot.source import demo_path, open_snapshot
+from ko_tui.backend.access.source import Cancel
+from ko_tui.backend.commands.query import Frontend, Query, Result, argument, option
+from ko_tui.backend.commands.snapshot.redaction.copy import redact_snapshot
+from ko_tui.backend.commands.snapshot.save import save_snapshot, temporary_snapshot
+from ko_tui.errors import UsageError
+from ko_tui.i18n import tr
+from ko_tui.util.files import check_free, replace_file, short_path, state_path
+from ko_tui.util.suggestions import did_you_mean, most_similar
+
+
+class SavedSnapshot(Result, frozen=True):
+    """A snapshot that was written, with its ``size`` in bytes. ``ok`` is None if a part could not be saved.
+
+    ``replacements_file`` lists the real names and addresses of a redacted snapshot.
+    """
+
+    path: str
+    size: int
+    manifest: SnapshotManifest
+    replacements_file: str | None = None
+
+
+class SnapshotContents(Result, frozen=True):
+    """A snapshot whose parts were all read and verified."""
+
+    label: str
+    manifest: SnapshotManifest
+
+
+class DatabaseContents(Result, frozen=True):
+    """A file with only one OVN database. ``rows`` counts those of each table that has any."""
+
+    label: str
+    name: str
+    version: str
+    rows: Mapping[str, int]
+
+
+SnapshotResult = SavedSnapshot | SnapshotContents | DatabaseContents
+
+
+class SnapshotQuery(Query[SnapshotResult], frozen=True):
+    """Save the cluster's OVN databases, objects and Open vSwitch state to a file, or show what a file holds.
+    Open it with ko-tui --snapshot FILE; Secrets are never read."""
+
+    action: Annotated[Literal["save", "show"], argument("")]
+    file: Annotated[str, argument("", metavar="FILE.kosnap")]
+    redact: Annotated[bool, option("replace names and addresses; also works on a --snapshot")] = False
+    nodes: Annotated[
+        str,
+        option("always save these nodes; others are added until there are 20", metavar="NODE,..."),
+    ] = ""
+    force: Annotated[bool, option("overwrite an existing file")] = False
+
+    output_formats: ClassVar = ()
+
+    judges_network: ClassVar = False
+
+    @classmethod
+    def rewrite_args(cls, args: list[str], frontend: Frontend) -> list[str]:
+        """Raise UsageError with the right line for ``snapshot FILE`` and ``snapshot [save] -o FILE``."""
+        rest = args[1:] if args[:1] == ["save"] else args
+        if len(rest) > 1 and rest[0] in ("-o", "--output"):
+            problem = tr("The file is an argument, not an option.")
+            words = ["save", *rest[1:]]
+        elif (
+            args
+            and not args[0].startswith("-")
+            and all(word.startswith("-") for word in args[1:2])
+            and not most_similar(args[0], ("save", "show"))
+        ):
+            problem = tr("Missing action: save or show.")
+            words = ["show" if Path(args[0]).is_file() else "save", *args]
+        else:
+            return args
+        raise UsageError(problem, did_you_mean(shlex.join(["ko-tui", "snapshot", *words])))
+
+    def validate(self, options: SessionOptions) -> None:
+        if self.redact and self.action == "show":
+            line = ["ko-tui", "--snapshot", self.file, "snapshot", "save", "--redact", "public.kosnap"]
+            raise UsageError(tr("snapshot show does not redact."), did_you_mean(shlex.join(line)))
+        if self.nodes and not self.uses_cluster(options):
+            raise UsageError(tr("--nodes has no effect on a saved file."), tr("Remove the option."))
+        if self.action == "save":
+            check_free(Path(self.file), force=self.force)
+
+    def uses_cluster(self, options: SessionOptions) -> bool:
+        return self.action == "save" and not (self.redact and (options.snapshot or options.demo))
+
+    def execute(self, cluster: Cluster, cancel: Cancel, frontend: Frontend) -> SavedSnapshot:
+        path = Path(self.file)
+        nodes = [node for node in self.nodes.split(",") if node]
+        if not self.redact:
+            return _saved(path, save_snapshot(cluster, path, nodes=nodes))
+        with temporary_snapshot(cluster, path, nodes=nodes) as archive:
+            return _redact(archive, path, frontend)
+
+    def execute_offline(self, options: SessionOptions, cancel: Cancel, frontend: Frontend) -> SnapshotResult:
+        if self.action == "show":
+            return self._show(frontend)
+        with closing(open_snapshot(options.snapshot or demo_path())) as source:
+            if source.archive is None:
+                raise UsageError(
+                    tr("{name} is a database file. Only a snapshot can be redacted.", name=source.path.name),
+                    tr("Specify a .kosnap file."),
+                )
+            if Path(self.file).resolve() == source.path.resolve():
+                raise UsageError(
+                    tr(
+                        "{path} is the original, which cannot be recovered from a redacted copy.",
+                        path=self.file,
+                    ),
+                    tr("Choose another name."),
+                )
+            return _redact(source.archive, Path(self.file), frontend)
+
+    def _show(self, frontend: Frontend) -> SnapshotContents | DatabaseContents:
+        with closing(open_snapshot(self.file)) as source:
+            for warning in source.info.warnings:
+                frontend.note(warning.text)
+            archive = source.archive
+            if archive is None:
+                database = source.database(source.sole_database())
+                rows = {name: len(table) for name, table in sorted(database.tables.items()) if len(table)}
+                return DatabaseContents(source.info.label, database.name, database.version, rows, ok=True)
+            for name in archive.manifest.members:
+                archive.read(name)  # verifies its checksum
+            return SnapshotContents(source.info.label, archive.manifest, ok=True)
+
+
+def _saved(path: Path, manifest: SnapshotManifest) -> SavedSnapshot:
+    return SavedSnapshot(str(path), path.stat().st_size, manifest, ok=None if manifest.failed else True)
+
+
+def _redact(archive: Archive, path: Path, frontend: Frontend) -> SavedSnapshot:
+    """Write a redacted copy. The list of replacements goes to ko-tui's own folder, so that it is not shared with it."""
+    manifest, replacements = redact_snapshot(archive, path)
+    for warning in redaction_warnings(manifest):
+        frontend.note(warning.text)
+    saved = _saved(path, replace(manifest, failed=archive.manifest.failed))  # its owner may see the reasons
+    listing = state_path() / "redacted" / f"{datetime.now():%Y%m%d-%H%M%S}-{path.stem}.tsv"
+    lines = [f"{original}\t{replacement}\n" for original, replacement in sorted(replacements.items())]
+    try:
+        replace_file(listing, "".join(lines).encode())
+    except OSError as error:
+        frontend.note(tr("{path} cannot be written: {reason}.", path=listing, reason=error.strerror))
+        return saved
+    return replace(saved, replacements_file=short_path(listing))

@@ -1,0 +1,81 @@
+"""Redact Kubernetes objects. Only listed fields and the annotations of known programs are kept."""
+
+from __future__ import annotations
+
+import json
+from collections.abc import Mapping
+from typing import Any
+
+from ko_tui.backend.commands.snapshot.redaction.databases import shareable_match
+from ko_tui.backend.commands.snapshot.redaction.text import TextRedactor
+from ko_tui.backend.commands.snapshot.redaction.vocabulary import public_list
+from ko_tui.backend.model.state.controller_flags import ControllerFlags
+from ko_tui.util.regex import regex
+
+_LABEL_MAPS = ("labels", "matchLabels", "selector", "nodeSelector", "activePods")
+_KNOWN_ANNOTATION = regex(
+    r"(?:[^/]+\.(?:kubernetes\.io|cni\.cncf\.io|multus-cni\.io)|meta\.helm\.sh|argocd\.argoproj\.io|ko-tui)/"
+)
+_UNUSED_IN_SCHEMAS = ("pattern", "x-kubernetes-validations", "additionalPrinterColumns", "conversion")
+_SERVICE_RANGE_FLAG = "--service-cluster-ip-range="
+DEFAULT_SERVICE_RANGE = f"{_SERVICE_RANGE_FLAG}{ControllerFlags().service_cluster_ip_range}"
+
+
+def redact_object(redactor: TextRedactor, value: Any, field: str = "") -> Any:
+    """Return a redacted copy of a decoded object, or of the value of one of its fields."""
+    if isinstance(value, dict):
+        return _redact_fields(redactor, value, field)
+    if isinstance(value, list):
+        items = _with_service_range(value) if field == "args" else value
+        return [redact_object(redactor, item, field) for item in items]
+    return _redact_string(redactor, value, field) if isinstance(value, str) else value
+
+
+def _redact_fields(redactor: TextRedactor, fields: Mapping[str, Any], parent: str) -> dict[str, Any]:
+    redacted = {}
+    for key, value in fields.items():
+        if _has_free_key(parent, key, value):
+            redacted[redactor.text(key)] = redact_object(redactor, value)
+        elif parent != "annotations" and key in public_list("fields"):
+            redacted[key] = redact_object(redactor, value, key)
+    return redacted
+
+
+def _has_free_key(parent: str, key: str, value: Any) -> bool:
+    """Return whether an entry is a label, or an annotation that is kept."""
+    if parent == "annotations":
+        return _KNOWN_ANNOTATION.match(key) is not None
+    return parent in _LABEL_MAPS and isinstance(value, str)
+
+
+def _redact_string(redactor: TextRedactor, text: str, field: str) -> str:
+    if field == "match":
+        return redactor.text(shareable_match(redactor, text))
+    if (document := _embedded_json(text)) is not None:
+        return json.dumps(redact_object(redactor, document), separators=(",", ":"))
+    return redactor.text(text, has_counters=field == "resourceVersion")
+
+
+def _embedded_json(text: str) -> Any:
+    if not text.lstrip().startswith(("{", "[")):
+        return None
+    try:
+        return json.loads(text)
+    except ValueError:
+        return None
+
+
+def _with_service_range(arguments: list[Any]) -> list[Any]:
+    """Return the flags of kube-ovn-controller with the default Service range made explicit, since it is replaced."""
+    is_set = any(str(argument).startswith(_SERVICE_RANGE_FLAG) for argument in arguments)
+    return arguments if is_set else [*arguments, DEFAULT_SERVICE_RANGE]
+
+
+def redact_definition(redactor: TextRedactor, value: Any) -> Any:
+    """Return a redacted copy of a CustomResourceDefinition, or of a part of one."""
+    if isinstance(value, dict):
+        used = (key for key in value if key not in _UNUSED_IN_SCHEMAS)
+        return {redactor.text(key): redact_definition(redactor, value[key]) for key in used}
+    if isinstance(value, list):
+        return [redact_definition(redactor, item) for item in value]
+    return redactor.text(value) if isinstance(value, str) else value

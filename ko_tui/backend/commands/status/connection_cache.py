@@ -1,0 +1,199 @@
+"""Keep the traced connections of a cluster current, at a small share of the time and with no command on most nodes."""
+
+from __future__ import annotations
+
+import time
+from collections.abc import Sequence
+from operator import is_
+
+from msgspec import Struct
+from msgspec.structs import replace
+
+from ko_tui.backend.access.cluster.background import background_work
+from ko_tui.backend.access.cluster.cache import Cached
+from ko_tui.backend.access.cluster.connection import Cluster
+from ko_tui.backend.access.cluster.endpoints import Endpoint
+from ko_tui.backend.access.cluster.question import fresh_facts, question
+from ko_tui.backend.access.guard.modes import STRICT
+from ko_tui.backend.access.replicas.database_size import LARGE_FLOWS
+from ko_tui.backend.access.source import Cancel, ExecCancelledError, NotInSnapshotError, RequestCancelledError
+from ko_tui.backend.commands.status.connections import PodConnections
+from ko_tui.backend.commands.status.consequences import Roots
+from ko_tui.backend.commands.status.model import Health
+from ko_tui.backend.commands.status.suspects import faulty_nodes
+from ko_tui.backend.commands.status.tracing import deciding_tables, trace_connections
+from ko_tui.backend.model.crashes import (
+    Crash,
+    run_check,
+)
+from ko_tui.backend.model.doubts import doubts
+from ko_tui.backend.model.node_limit import MAX_NODES, NodeLimit
+from ko_tui.backend.model.problem import Problem
+from ko_tui.backend.network.control_plane.raft_state import are_all_down
+from ko_tui.backend.network.control_plane.subject import PlaneSubject
+from ko_tui.backend.network.nodes.logs import NodeLogs
+from ko_tui.backend.network.ports.inside import InsidePod
+from ko_tui.backend.paths.reach.reachability import EndpointFilter, Reachability, any_endpoint
+from ko_tui.backend.paths.trace.simulator_cache import TRACE_AGE, load_simulator
+from ko_tui.errors import KoError
+from ko_tui.i18n import tr
+from ko_tui.ovn.ovsdb.database import Table
+from ko_tui.util.clock import now
+
+PAUSE_FACTOR = 9  # after tracing, wait this many times its CPU time, so that it takes a tenth of a core
+FREE_SECONDS = 1.0  # of CPU time, after which no pause is needed: refreshes are further apart
+STRICT_SECONDS = 60.0  # between traces in strict mode, where each change means a download
+_KEY = "traced connections"
+
+
+class _Traced(Struct, frozen=True):
+    """Connections with what they were traced on. They were last known to be current at ``confirmed_at``."""
+
+    connections: PodConnections
+    confirmed_at: float
+    tables: Sequence[Table] = ()
+    endpoints: Sequence[Endpoint] = ()
+    problems: Sequence[Problem] = ()
+    pause_until: float = 0.0
+
+
+def last_connections(cluster: Cluster) -> Cached[PodConnections] | None:
+    """Return the last result of :func:`check_connections` with the time at which it was current, or None."""
+    cached = cluster.cache.peek(_KEY)
+    return Cached(cached.value.connections, cached.value.confirmed_at) if cached else None
+
+
+@background_work()
+@question()
+def check_connections(
+    cluster: Cluster,
+    health: Health | None,
+    *,
+    any_size: bool = False,
+    is_source: EndpointFilter = any_endpoint,
+    cancel: Cancel | None = None,
+) -> PodConnections:
+    """Return the connections of the selected pods, or why they were not checked. Raises only when cancelled.
+
+    They are traced again only after a change and a pause. A large cluster is traced only with ``any_size``. Commands
+    run only on nodes on which ``health`` shows a fault.
+    """
+    is_whole = is_source is any_endpoint
+    cached = cluster.cache.peek(_KEY) if is_whole else None
+    last: _Traced = cached.value if cached else _Traced(PodConnections(), 0.0)
+    if now() < last.pause_until:
+        return last.connections
+    try:
+        why = _why_not_traced(health, any_size=any_size) if health else ""
+        traced = (
+            _Traced(PodConnections(not_checked=why), now())
+            if why
+            else run_check(_settled, cluster, health, last, is_source, cancel)
+        )
+    except (RequestCancelledError, ExecCancelledError):
+        raise
+    except KoError as error:
+        is_error = cluster.live and not isinstance(error, NotInSnapshotError)
+        traced = _Traced(PodConnections(not_checked=error.what, is_error=is_error), now())
+    if isinstance(traced, Crash):
+        traced = _Traced(PodConnections(not_checked=traced.title, is_error=True, crashes=[traced]), now())
+    if is_whole:
+        cluster.cache.put(_KEY, traced)
+    return traced.connections
+
+
+def _why_not_traced(health: Health, *, any_size: bool) -> str:
+    if are_all_down(health.plane.members):
+        return tr("the databases are down")
+    if not any_size and (health.plane.logical_flows or 0) > LARGE_FLOWS:
+        return tr("the cluster is large. To trace them: ko-tui status --all-pods")
+    return ""
+
+
+def _settled(
+    cluster: Cluster, health: Health | None, last: _Traced, is_source: EndpointFilter, cancel: Cancel | None
+) -> _Traced:
+    """Trace if anything has changed. A new failure without a known cause must outlast the controller's delay."""
+    traced = _current(cluster, health, last, is_source, cancel)
+    if not cluster.live or traced.connections is last.connections:
+        return traced
+    roots = Roots(health.findings if health else ())
+    known = {(failure.pod, failure.target) for failure in last.connections.failures()}
+    is_settled = all(
+        failure.cause or (failure.pod, failure.target) in known or roots.of(failure)
+        for failure in traced.connections.failures()
+    )
+    if is_settled or (cancel or Cancel()).wait(cluster.options.timing.settle):
+        return traced
+    with fresh_facts(), question():
+        cluster.database("sb", cancel=cancel, max_age=TRACE_AGE)
+        again = _current(cluster, health, traced, is_source, cancel)
+    return _without_new_failures(again, traced.connections)
+
+
+def _without_new_failures(traced: _Traced, before: PodConnections) -> _Traced:
+    """Return traces in which a failure that is not in ``before`` is unknown. The next check then traces again."""
+    known = {(failure.pod, failure.target) for failure in before.failures()}
+    checks = []
+    for check in traced.connections.checks:
+        lasting = [
+            failure for failure in check.failures if failure.cause or (failure.pod, failure.target) in known
+        ]
+        checks.append(
+            replace(check, failures=lasting, unknown=check.unknown + len(check.failures) - len(lasting))
+        )
+    if checks == traced.connections.checks:
+        return traced
+    return replace(traced, connections=replace(traced.connections, checks=checks), tables=())
+
+
+def _current(
+    cluster: Cluster, health: Health | None, last: _Traced, is_source: EndpointFilter, cancel: Cancel | None
+) -> _Traced:
+    """Return the last traces if nothing that they depend on has changed, and otherwise new ones."""
+    replica = cluster.replica("sb", cancel=cancel)
+    tables = deciding_tables(replica.value.database)
+    is_unchanged = bool(last.tables) and all(map(is_, tables, last.tables))
+    if last.tables and not is_unchanged:
+        cluster.cache.forget("inventory")  # a port with new addresses must not be traced with the old ones
+    endpoints = cluster.inventory(cancel=cancel).endpoints
+    pause = STRICT_SECONDS if cluster.options.mode == STRICT else 0.0
+    confirmed_at = now() - replica.value.delay
+    problems = [
+        problem
+        for problem in (health.checked.problems if health else ())
+        if not isinstance(problem.subject, PlaneSubject | NodeLogs)
+    ]
+    if is_unchanged and not doubts(cluster) and problems == last.problems and endpoints == last.endpoints:
+        return replace(last, confirmed_at=confirmed_at, endpoints=endpoints, pause_until=now() + pause)
+    cpu_before = time.thread_time()
+    load_simulator(cluster, cancel=cancel, max_age=TRACE_AGE)
+    limit = limit_to_faulty_nodes(cluster, health)
+    connections = trace_connections(
+        cluster, Reachability(cluster, cancel=cancel, reasons=False, nodes=limit), is_source
+    )
+    seconds = time.thread_time() - cpu_before
+    pause = max(pause, PAUSE_FACTOR * seconds if seconds > FREE_SECONDS else 0.0)
+    if doubts(cluster):  # they can end without a change of the tables
+        tables = ()
+    return _Traced(connections, confirmed_at, tables, endpoints, problems, now() + pause)
+
+
+def limit_to_faulty_nodes(cluster: Cluster, health: Health | None) -> NodeLimit:
+    """Return the limit with which traces query only the nodes on which a status has found a fault."""
+    limit = NodeLimit(cluster, 0)
+    if health is not None:
+        limit.require(_troubled_nodes(health))
+        limit.enter(
+            problem.subject.endpoint for problem in health.checked.problems if isinstance(problem, InsidePod)
+        )
+    return limit
+
+
+def _troubled_nodes(health: Health) -> list[str]:
+    """Return a few nodes whose Open vSwitch has a fault, and responds to commands."""
+    faulty = faulty_nodes(health)
+    reached = (chassis for chassis in health.chassis if chassis.was_queried and not chassis.unreached)
+    return [chassis.node for chassis in reached if chassis.node in faulty or not chassis.is_healthy][
+        :MAX_NODES
+    ]

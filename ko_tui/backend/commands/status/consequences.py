@@ -1,0 +1,215 @@
+"""Turn failed connections into findings, each below the finding that explains it."""
+
+from __future__ import annotations
+
+from collections.abc import Hashable, Iterable, Sequence
+
+from msgspec.structs import replace
+
+from ko_tui.backend.access.cluster.connection import Cluster
+from ko_tui.backend.commands.status.connections import (
+    TARGET_NAMES,
+    TARGET_PHRASES,
+    FailedPodConnection,
+    PodConnections,
+    Target,
+)
+from ko_tui.backend.commands.status.model import CONNECTIONS, Health
+from ko_tui.backend.commands.status.tracing import NO_VPC_DNS
+from ko_tui.backend.model.crashes import (
+    Crash,
+    findings_of,
+    without_repeated_crashes,
+)
+from ko_tui.backend.model.finding import Finding, Severity, caused_by, causes_first, make_finding
+from ko_tui.i18n import N_, join, tr
+from ko_tui.ovn.object_ref import ObjectRef
+
+UNREACHABLE = "unreachable"
+"""The family of these findings. The key ends in the first target that the pods do not reach."""
+MAX_NAMED = 3  # pods in the evidence
+MAX_CAUSES = 5  # findings without a root; the pods with further causes share the last one
+_FAULT_FAMILIES = ("port.", "chassis.", "node.not_ready", "node.interface", "subnet.", "service.", "route.")
+_PARTIAL_PHRASES = {**TARGET_PHRASES, "dns": N_("the DNS servers"), "api": N_("the API servers")}
+
+
+class Roots:
+    """Finds the problem that explains a failed connection."""
+
+    def __init__(self, findings: Iterable[Finding]) -> None:
+        self._by_name: dict[str, Finding] = {}
+        self._by_cause: dict[Hashable, list[tuple[Finding, set[str]]]] = {}
+        for finding in findings:
+            if finding.cause is None and not finding.key.startswith(_FAULT_FAMILIES):
+                continue
+            names = _names_in(finding)
+            is_acl = finding.cause is not None and finding.cause.kind == "ACL"  # explains only what it drops
+            if finding.severity in (Severity.CRITICAL, Severity.WARNING) and not is_acl:
+                self._by_name = dict.fromkeys(names, finding) | self._by_name
+            if finding.cause is not None:
+                paths = {
+                    finding.cause.path,
+                    finding.cause.uuid,
+                    *finding.facts.get("objects", ()),
+                    *finding.facts.get("rows", ()),
+                } - {""}
+                for path in paths:
+                    self._by_cause.setdefault((finding.cause.kind, path), []).append((finding, names))
+
+    def of(self, failure: FailedPodConnection) -> Finding | None:
+        """Return the finding about the rule that drops the packets; without such a rule, one about an end."""
+        if failure.cause is None:
+            return next(filter(None, map(self._by_name.get, failure.involved)), None)
+        candidates = self._about(failure.cause)
+        if not failure.is_intended:
+            return next((finding for finding, _ in candidates), None)
+        # A policy also drops what it allows, if some of its rows are missing.
+        faulty = (finding for finding, names in candidates if not names.isdisjoint(failure.involved))
+        return next((finding for finding in faulty if finding.severity is not Severity.INFO), None)
+
+    def _about(self, cause: ObjectRef) -> Sequence[tuple[Finding, set[str]]]:
+        return self._by_cause.get((cause.kind, cause.uuid), []) or self._by_cause.get(
+            (cause.kind, cause.path), []
+        )
+
+
+def _names_in(finding: Finding) -> set[str]:
+    """Return the names of the objects that a finding is about, and of the pods whose traffic it changes."""
+    lists = (finding.facts.get(fact, ()) for fact in ("objects", "affected"))
+    return {finding.object, *(name for names in lists for name in names)} - {""}
+
+
+def with_connections(cluster: Cluster, health: Health, connections: PodConnections) -> Health:
+    """Return a state with its traced connections, and with their findings below the causes."""
+    roots = Roots(health.findings)
+    connections = without_false_intent(connections, roots)
+    unread = health.unread | ({CONNECTIONS: connections.not_checked} if connections.is_error else {})
+    add_flags = cluster.options.add_cluster_flags_to_advice
+    added = [
+        replace(finding, next_step=add_flags(finding.next_step))
+        for finding in findings_of(connection_findings, connections, roots)
+    ]
+    findings = causes_first(without_repeated_crashes([*health.findings, *added, *connections.crashes]))
+    crashes = [finding for finding in findings if isinstance(finding, Crash)]
+    connections = replace(connections, not_checked=add_flags(connections.not_checked))
+    return replace(health, connections=connections, findings=findings, unread=unread, crashes=crashes)
+
+
+def without_false_intent(connections: PodConnections, roots: Roots) -> PodConnections:
+    """Return the connections, of which those that a policy with a fault blocks do not count as intended."""
+
+    def judged(failure: FailedPodConnection) -> FailedPodConnection:
+        return replace(failure, is_intended=False) if failure.is_intended and roots.of(failure) else failure
+
+    checks = [replace(check, failures=list(map(judged, check.failures))) for check in connections.checks]
+    return replace(connections, checks=checks)
+
+
+def connection_findings(connections: PodConnections, roots: Roots) -> list[Finding]:
+    """Return a finding for each group of pods that lose the same connections for the same cause."""
+    outages = {check.target for check in connections.checks if check.is_outage}
+    return [_finding(failures, root, outages) for root, failures in _groups(connections, roots)]
+
+
+def _groups(
+    connections: PodConnections, roots: Roots
+) -> list[tuple[Finding | None, list[FailedPodConnection]]]:
+    """Return the failures that nothing intends, grouped by their root or cause, and by their targets."""
+    by_pod: dict[tuple[str, Hashable, bool], list[FailedPodConnection]] = {}
+    for failure in connections.failures():
+        if not failure.is_intended:
+            cause = roots.of(failure) or _cause_key(failure)
+            by_pod.setdefault((failure.pod, cause, failure.is_partial), []).append(failure)
+    without_gateway = {key[:2] for key, failures in by_pod.items() if failures[0].target == "gateway"}
+    own_causes = list(dict.fromkeys(cause for _, cause, _ in by_pod if not isinstance(cause, Finding)))
+    omitted = set(own_causes[MAX_CAUSES:])
+    groups: dict[tuple[Hashable, ...], list[FailedPodConnection]] = {}
+    for (pod, cause, is_partial), failures in by_pod.items():
+        shown = failures
+        if (pod, cause) in without_gateway:  # the other failures follow from that
+            shown = [failure for failure in failures if failure.target == "gateway"]
+        key = (None if cause in omitted else cause, is_partial, *(failure.target for failure in shown))
+        groups.setdefault(key, []).extend(shown)
+    largest_first = sorted(groups.items(), key=lambda group: -len(group[1]))
+    return [(key[0] if isinstance(key[0], Finding) else None, group) for key, group in largest_first if group]
+
+
+def _cause_key(failure: FailedPodConnection) -> Hashable:
+    cause = failure.cause
+    return (cause.kind, cause.path, cause.uuid) if cause else ""
+
+
+def _finding(failures: Sequence[FailedPodConnection], root: Finding | None, outages: set[Target]) -> Finding:
+    first = failures[0]
+    pods = list(dict.fromkeys(failure.pod for failure in failures))
+    targets = list(dict.fromkeys(failure.target for failure in failures))
+    phrases = _PARTIAL_PHRASES if first.is_partial else TARGET_PHRASES
+    is_outage = not first.is_partial and not outages.isdisjoint(targets)
+    partial_case = "partly_many" if len(pods) > 1 else "partly"
+    finding = make_finding(
+        f"{UNREACHABLE}.{first.target}",
+        partial_case if first.is_partial else "",
+        "vpc" if first.reason == NO_VPC_DNS else "",
+        "outage" if is_outage else "",
+        about=first.pod,
+        count=len(pods),
+        pods=_named(pods),
+        names=_either([tr(phrases[target]) for target in targets]),
+        why=first.why,
+        reason=first.reason,
+        targets=targets,
+        objects=pods,
+        **first.packet,
+    )
+    finding = replace(finding, cause=first.cause)
+    if root is None:
+        return finding
+    return caused_by(replace(finding, evidence=_named(pods) if len(pods) > 1 else "", next_step=""), root)
+
+
+def _named(pods: Sequence[str]) -> str:
+    shown = ", ".join(pods[:MAX_NAMED])
+    omitted = len(pods) - MAX_NAMED
+    return tr("{names} and {count:,} more", names=shown, count=omitted) if omitted > 0 else shown
+
+
+def _either(names: Sequence[str]) -> str:
+    if len(names) == 1:
+        return names[0]
+    return tr("{first} or {last}", first=join(", ", names[:-1]), last=names[-1])
+
+
+def pod_state(failure: FailedPodConnection) -> Finding | None:
+    """Return a failure as the state of its pod. Of what a policy is meant to block, only DNS is worth showing."""
+    if failure.is_intended and failure.target != "dns":
+        return None
+    cause = failure.cause or ObjectRef("", "")
+    next_hop = cause.detail.rpartition(" via ")[2] if failure.reason == "misrouted" else ""
+    cases = {
+        "vpc": failure.reason == NO_VPC_DNS,
+        "policy_partly": failure.is_partial and failure.is_intended,
+        "partly": failure.is_partial,
+        "policy": failure.is_intended,
+        "route": bool(next_hop),
+    }
+    return make_finding(
+        f"connection.{failure.target}",
+        next((case for case, applies in cases.items() if applies), ""),
+        why=failure.why,
+        hop=next_hop,
+        name=cause.path,
+        **failure.packet,
+    )
+
+
+def unverified_states(connections: PodConnections) -> dict[str, Finding]:
+    """Return a state for each pod with connections whose result is decided outside OVN.
+
+    The API server alone does not count: if it is outside the cluster, that would mark every pod.
+    """
+    names: dict[str, list[str]] = {}
+    for check in connections.checks:
+        for pod in check.unknown_pods:
+            if check.target != "api" or pod in names:
+                names.setdefault(pod, []).append(tr(TARGET_NAMES[check.target]))
+    return {pod: make_finding("paths.unverified", names=join(", ", each)) for pod, each in names.items()}

@@ -1,0 +1,269 @@
+"""The collected state of the control plane and the nodes."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+
+from msgspec import Struct, field
+
+from ko_tui.backend.access.replicas.databases import DatabaseName
+from ko_tui.backend.commands.status.connections import PodConnections
+from ko_tui.backend.model.checks import CheckResult
+from ko_tui.backend.model.crashes import (
+    Crash,
+)
+from ko_tui.backend.model.finding import RANK, Finding, Severity, is_consequence, make_finding
+from ko_tui.backend.model.findings import join_first
+from ko_tui.backend.model.nodes import CONNECTED
+from ko_tui.backend.model.problem import Problem
+from ko_tui.backend.model.row_subjects import uncompared
+from ko_tui.backend.model.state.members import describe_unreached
+from ko_tui.backend.network.control_plane.summary import ControlPlane
+from ko_tui.backend.network.control_plane.translation import Untranslated
+from ko_tui.backend.network.difference import Difference, differences_in
+from ko_tui.backend.network.gateways.nat import GATEWAYS
+from ko_tui.backend.network.gateways.pods import NAT_GATEWAY
+from ko_tui.backend.network.nodes.conditions import NotReady
+from ko_tui.backend.network.nodes.logs import KeepsLogging
+from ko_tui.backend.network.nodes.subject import NodeSubject
+from ko_tui.i18n import N_, english, join, tr
+
+# The parts of the state that other code looks up in Health.unread.
+TUNNELS = "tunnels"
+CHASSIS = "chassis"
+NODE_CONDITIONS = "nodes"
+PORTS = "ports"
+CONNECTIONS = N_("connections")
+DRIFT = N_("northbound rows")
+LOAD_BALANCERS = N_("load balancers")
+
+_EXIT_CODES = {Severity.CRITICAL: 2, Severity.WARNING: 1, Severity.UNKNOWN: 3}  # as Nagios plugins have them
+
+
+class ChassisHealth(Struct, frozen=True):
+    """A node as OVN sees it. ``controller``, ``flows`` and ``pod`` are empty if the node was not queried."""
+
+    node: str
+    registered: bool  # it has a Chassis row
+    tunnel_ip: str = ""
+    lag: int | None = None  # configurations (nb_cfg) that it is behind
+    controller: str = ""  # the connection-status of ovn-controller, or why it did not respond
+    flows: int | None = None  # in br-int
+    problem: str = ""
+    pod: str = ""  # where Open vSwitch and ovn-controller run
+    unreached: str = ""  # the advice if no command reached the node, which may still be healthy
+
+    @property
+    def was_queried(self) -> bool:
+        """Whether a command ran on the node, or failed to."""
+        return bool(self.controller or self.problem)
+
+    @property
+    def is_disconnected(self) -> bool:
+        """Whether ovn-controller was queried, and is not connected to the southbound database."""
+        return self.controller not in ("", CONNECTED)
+
+    @property
+    def is_healthy(self) -> bool:
+        """Whether the node is registered and, if it was queried, responds and is connected."""
+        return self.registered and not self.problem and not self.is_disconnected
+
+
+class LeaderTerm(Struct, frozen=True, array_like=True):
+    """The leader of a database from ``since`` (Unix time) on. ``pod`` is "" for a time without a leader."""
+
+    since: float
+    pod: str
+    term: int
+
+
+class LagPeriod(Struct, frozen=True, array_like=True):
+    """The largest ``nb_cfg`` lag of all nodes in a period (Unix time). ``node`` has that lag; it is "" for 0."""
+
+    since: float
+    until: float
+    lag: int
+    node: str
+
+
+class Timeline(Struct, frozen=True):
+    """The history of one cluster, oldest first. ``began`` is the time of its first query within the last day."""
+
+    began: float
+    leaders: Mapping[DatabaseName, Sequence[LeaderTerm]] = {}
+    lags: Sequence[LagPeriod] = ()
+
+
+class Health(Struct):
+    """The state of a cluster at ``taken_at`` (Unix time). ``collect_health`` fills it; nothing changes it later.
+
+    ``faults`` has one finding for each affected object (see ``faults.py``). ``findings`` is the verdict of all rules,
+    the most serious first, with equal faults merged and without those that follow from another.
+    """
+
+    taken_at: float
+    namespace: str = "kube-system"  # of Kube-OVN
+    plane: ControlPlane = ControlPlane()
+    chassis: list[ChassisHealth] = field(default_factory=list)
+    checked: CheckResult = field(default_factory=CheckResult)
+    entered_pods: set[str] = field(default_factory=set)  # those that the checks have looked into
+    findings: list[Finding] = field(default_factory=list)
+    unread: dict[str, str] = field(default_factory=dict)  # the English name of a part -> why it was not read
+    crashes: list[Crash] = field(default_factory=list)  # a part that crashed is also ``unread``
+    not_queried: int = 0  # nodes on which no command ran, because the cluster is large
+    pods_not_read: int | None = None  # running pods whose addresses were not read inside them; None for all
+    doubt: str = ""  # why the copy of a database, which an open screen reads, may be stale
+    oldest_seconds: float = (
+        0.0  # the age of the oldest result of a command; an open screen renews them in turns
+    )
+    databases_unknown: bool = False
+    connections: PodConnections | None = None  # added by backend/health/, once they are traced
+    timeline: Timeline | None = None  # only for a live cluster
+    series: dict[str, tuple[float, ...]] = field(default_factory=dict)  # see Trends
+    commands: list[str] = field(default_factory=list)  # shell commands that read the same state
+
+    @property
+    def not_ready(self) -> dict[str, str]:
+        """The message of each node that is not ready."""
+        return {
+            problem.subject.name: problem.message
+            for problem in self.checked.problems
+            if isinstance(problem, NotReady)
+        }
+
+    @property
+    def differences(self) -> list[Difference]:
+        return differences_in(self.checked.problems)
+
+    @property
+    def node_problems(self) -> list[Problem]:
+        return [
+            problem
+            for problem in self.checked.problems
+            if isinstance(problem.subject, NodeSubject) or problem.key == KeepsLogging.key
+        ]
+
+    @property
+    def severity(self) -> Severity | None:
+        """The highest severity of the findings; None if there are none."""
+        return min((finding.severity for finding in self.findings), key=RANK.__getitem__, default=None)
+
+    @property
+    def is_unknown(self) -> bool:
+        """Whether something that could not be read may be worse than the findings."""
+        if self.severity is Severity.CRITICAL:
+            return False
+        return self.databases_unknown or (
+            bool(self.unread or self.crashes) and self.severity is not Severity.WARNING
+        )
+
+    @property
+    def not_read(self) -> list[tuple[str, str]]:
+        """The names of the parts that could not be read, joined for each distinct reason, with that reason."""
+        parts_by_reason: dict[str, list[str]] = {}
+        in_findings = {crash.title for crash in self.crashes}
+        for part, reason in sorted(self.unread.items()):
+            if reason not in in_findings:
+                parts_by_reason.setdefault(reason, []).append(tr(part))
+        pairs = [(join(", ", parts), reason) for reason, parts in parts_by_reason.items()]
+        return sorted(pairs, key=lambda pair: english(pair[0]))
+
+    @property
+    def not_checked(self) -> list[tuple[str, str]]:
+        """The kinds that were not compared with their rows, joined for each distinct reason, with that reason."""
+        kinds_by_reason: dict[str, list[str]] = {}
+        for item in uncompared(self.checked):
+            if not item.is_error:  # those are in ``unread``
+                kinds_by_reason.setdefault(item.reason, []).append(item.kind)
+        for error in self.checked.errors:
+            if error.source == GATEWAYS and not error.is_error:
+                kinds_by_reason.setdefault(error.reason, []).append(NAT_GATEWAY)
+        if reason := self.plane.translation.unchecked:
+            kinds_by_reason.setdefault(reason, []).append("OVN_Southbound")
+        return [(join(", ", dict.fromkeys(kinds)), reason) for reason, kinds in kinds_by_reason.items()]
+
+    @property
+    def in_progress(self) -> list[str]:
+        """The objects whose rows kube-ovn-controller or ovn-northd may still be writing, each with its kind."""
+        owners = (
+            difference.owner for difference in differences_in((*self.checked.passing, *self.checked.expected))
+        )
+        overdue = {problem.label for problem in self.checked.problems if isinstance(problem, Untranslated)}
+        return [
+            *dict.fromkeys(f"{owner.kind} {owner.path}" for owner in owners),
+            *sorted(set(self.plane.translation.differing) - overdue),
+        ]
+
+    @property
+    def comparison_notes(self) -> list[Finding]:
+        """What was not compared, and what is in progress. Neither changes the verdict."""
+        notes = [
+            make_finding("comparison.unchecked", kinds=kinds, reason=reason)
+            for kinds, reason in self.not_checked
+        ]
+        if objects := self.in_progress:
+            notes.append(
+                make_finding(
+                    "comparison.in_progress",
+                    count=len(objects),
+                    objects=objects,
+                    seen=join_first(objects, ", "),
+                )
+            )
+        return notes
+
+    @property
+    def skipped(self) -> str:
+        """What was left out because the cluster is large, or ""."""
+        if not self.not_queried:
+            return ""
+        return tr(
+            "{count:,} of {total:,} nodes; only their objects and database rows were checked. "
+            "To query all: ko-tui status --all-nodes",
+            count=self.not_queried,
+            total=len(self.chassis),
+        )
+
+    @property
+    def partial(self) -> list[str]:
+        """A sentence for everything that could not be read or was skipped."""
+        sentences = [join(": ", pair) for pair in self.not_read]
+        return sorted([*sentences, self.skipped] if self.skipped else sentences, key=english)
+
+    @property
+    def exit_code(self) -> int:
+        """0 for healthy, 1 for a warning, 2 for critical, 3 for unknown."""
+        return 3 if self.is_unknown else _EXIT_CODES.get(self.severity or Severity.OK, 0)
+
+    @property
+    def headline(self) -> str:
+        """The state in one line: why it is unknown, the first finding, or "healthy"."""
+        if self.is_unknown:
+            reasons = [
+                *map(describe_unreached, self.plane.members.values()),
+                *(join(": ", pair) for pair in self.not_read),
+                *(crash.title for crash in self.crashes),
+            ]
+            why = next(filter(None, reasons), tr("the databases could not be read"))
+            return tr("unknown: {why}", why=why)
+        if not self.findings and self.not_queried:
+            return tr(
+                "no problem found; {count:,} of {total:,} nodes not queried",
+                count=self.not_queried,
+                total=len(self.chassis),
+            )
+        if not self.findings:
+            return tr("no problem found; some objects not checked") if self.not_checked else tr("healthy")
+        worst, *rest = self.findings
+        others = [finding for finding in rest if not is_consequence(finding)]
+        first = tr("{severity}: {finding}", severity=tr(worst.severity), finding=worst.title)
+        return tr("{first} (and {count} more)", first=first, count=len(others)) if others else first
+
+    def working_nodes(self) -> set[str]:
+        """Return the nodes whose chassis is healthy, and has no fault that loses packets."""
+        impaired = {problem.subject.name for problem in self.node_problems if problem.verdict}
+        return {chassis.node for chassis in self.chassis if chassis.is_healthy} - impaired
+
+    def sort(self) -> None:
+        """Sort what parallel reads have added, so that the same state is always shown the same way."""
+        self.unread = dict(sorted(self.unread.items()))

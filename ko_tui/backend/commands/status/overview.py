@@ -1,0 +1,97 @@
+"""What the Status screen shows: the health of the control plane, the connections of the pods, and recent changes."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+
+from msgspec import Struct
+from msgspec.structs import replace
+
+from ko_tui.backend.access.cluster.cache import Cached
+from ko_tui.backend.access.cluster.connection import Cluster
+from ko_tui.backend.access.guard.modes import STRICT
+from ko_tui.backend.access.replicas.database_size import SMALL_MB
+from ko_tui.backend.access.source import Cancel
+from ko_tui.backend.commands.status.collect import collect_health
+from ko_tui.backend.commands.status.connection_cache import check_connections, last_connections
+from ko_tui.backend.commands.status.connections import PodConnections
+from ko_tui.backend.commands.status.consequences import with_connections
+from ko_tui.backend.commands.status.model import Health
+from ko_tui.backend.model.database_log.changes import changes_since
+from ko_tui.backend.model.database_log.times import cluster_time
+from ko_tui.ovn.explain.changes import ObjectChange
+
+_CHANGES_KEY = "recent changes"
+
+Period = tuple[float, float]
+"""A start and an end, as Unix times."""
+
+
+class Overview(Struct, frozen=True):
+    """A cluster at ``time``, by its own clock. An earlier time has no ``health``.
+
+    ``connections`` is None until they are traced. ``health`` includes them, and ``collected`` does not.
+    """
+
+    time: float
+    health: Health | None
+    connections: Cached[PodConnections] | None = None
+    collected: Health | None = None
+
+
+class RecentChanges(Struct, frozen=True):
+    """The changes in the northbound log, newest first, and the periods that the log covers."""
+
+    listed: Sequence[ObjectChange] = ()
+    covered: Sequence[Period] = ()
+
+
+def read_overview(cluster: Cluster, cancel: Cancel | None = None) -> Overview:
+    """Return the state of a cluster with its last traced connections. Raises KoError if it is unreachable."""
+    health = None if cluster.is_past else collect_health(cluster, cancel=cancel)
+    return with_last_connections(cluster, Overview(cluster_time(cluster), health, collected=health))
+
+
+def trace_overview(cluster: Cluster, overview: Overview, cancel: Cancel | None = None) -> None:
+    """Bring the connections up to date, for :func:`with_last_connections`. That takes seconds in a large cluster."""
+    check_connections(
+        cluster,
+        overview.collected,
+        any_size=cluster.options.mode != STRICT or not cluster.live,
+        cancel=cancel,
+    )
+
+
+def with_last_connections(cluster: Cluster, overview: Overview) -> Overview:
+    """Return an overview with the connections that were last traced. Nothing is read."""
+    last = last_connections(cluster)
+    if last is None or overview.collected is None:
+        return replace(overview, connections=last)
+    health = with_connections(cluster, overview.collected, last.value)
+    return replace(
+        overview, health=health, connections=Cached(health.connections or last.value, last.taken_at)
+    )
+
+
+def read_changes(cluster: Cluster, cancel: Cancel | None = None) -> RecentChanges:
+    """Return the changes up to the time of the cluster. Raises KoError, also if the log is too large."""
+    replica = cluster.cache.peek(("replica", "nb")) if cluster.live else None
+    last = cluster.cache.peek(_CHANGES_KEY)
+    end = cluster_time(cluster)
+    if replica and last and last.value[0] is replica.value.database:  # the status has seen no write since
+        _, changes, log = last.value
+        end -= replica.age
+    else:
+        changes, log = changes_since(cluster, limit=SMALL_MB, cancel=cancel)
+        latest = cluster.cache.peek(("replica", "nb")) if cluster.live else None
+        if latest and latest.value.size == log.size:  # the log may have made the first copy
+            replica = latest
+        cluster.cache.put(_CHANGES_KEY, (replica.value.database if replica else None, changes, log))
+        end = cluster_time(cluster)
+        if cluster.live and (cached := cluster.cache.peek(("history", "nb"))) is not None:
+            end -= cached.age  # later changes have not been read
+    # The log covers the time from its start to its end, except for its gaps.
+    edges = [log.history.since, *(edge for gap in log.history.gaps for edge in gap), end]
+    covered = list(zip(edges[::2], edges[1::2], strict=True))
+    listed = [change for change in changes.listed if change.time <= end or not cluster.is_past]
+    return RecentChanges(listed, covered)

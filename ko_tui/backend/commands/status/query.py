@@ -1,0 +1,221 @@
+"""``ko-tui status``: the health of the control plane, for people and for monitoring."""
+
+from __future__ import annotations
+
+import time
+from collections.abc import Mapping, Sequence
+from typing import Annotated, Any, ClassVar, NoReturn
+
+from msgspec import Struct
+
+from ko_tui.backend.access.cluster.connection import Cluster
+from ko_tui.backend.access.cluster.options import SessionOptions
+from ko_tui.backend.access.replicas.databases import DatabaseName
+from ko_tui.backend.access.source import Cancel, RequestCancelledError
+from ko_tui.backend.commands.query import Frontend, Query, Result, option, to_json
+from ko_tui.backend.commands.status.collect import collect_health
+from ko_tui.backend.commands.status.connection_cache import check_connections
+from ko_tui.backend.commands.status.connections import PodConnections
+from ko_tui.backend.commands.status.consequences import with_connections
+from ko_tui.backend.commands.status.model import ChassisHealth, Health, Timeline
+from ko_tui.backend.model.finding import Finding, Severity
+from ko_tui.backend.model.findings import finding_of
+from ko_tui.backend.model.row_subjects import UncomparedKind, uncompared
+from ko_tui.backend.network.control_plane.central import NorthdHealth
+from ko_tui.backend.network.control_plane.controller import LeaseHealth, WaitingPod
+from ko_tui.backend.network.control_plane.leaders import LeaderEndpoint
+from ko_tui.backend.network.control_plane.restore import RestoreHealth
+from ko_tui.backend.network.control_plane.workloads import ComponentHealth
+from ko_tui.backend.network.difference import Difference
+from ko_tui.backend.paths.reach.reachability import any_endpoint
+from ko_tui.errors import KoError, UsageError
+from ko_tui.i18n import tr
+from ko_tui.util.escaping import utc_time
+
+
+class UtcLeaderTerm(Struct, frozen=True):
+    since: str
+    pod: str
+    term: int
+
+
+class UtcLagPeriod(Struct, frozen=True):
+    since: str
+    until: str
+    lag: int
+    node: str
+
+
+class UtcTimeline(Struct, frozen=True):
+    """A :class:`Timeline` with its times in RFC 3339 form."""
+
+    began: str
+    leaders: Mapping[DatabaseName, Sequence[UtcLeaderTerm]]
+    nb_cfg_lag: Sequence[UtcLagPeriod]
+
+
+class StatusResult(Result, frozen=True, kw_only=True):
+    """The state of a cluster; :class:`Health` describes the fields. ``saved_at`` is "" for a live cluster."""
+
+    saved_at: str
+    severity: Severity
+    headline: str
+    partial: Sequence[str]
+    not_checked: Sequence[UncomparedKind]
+    in_progress: Sequence[str]
+    taken_at: str
+    namespace: str
+    central_namespace: str
+    members: Mapping[DatabaseName, Sequence[Mapping[str, Any]]]
+    labels: Mapping[str, Sequence[tuple[str, bool]]]
+    northd: Sequence[NorthdHealth]
+    components: Sequence[ComponentHealth]
+    leases: Sequence[LeaseHealth]
+    chassis: Sequence[ChassisHealth]
+    nodes_not_queried: int
+    pods_not_read: int | None
+    connections: PodConnections | None
+    faults: Sequence[Finding]
+    endpoints: Sequence[LeaderEndpoint]
+    waiting: Sequence[WaitingPod]
+    not_ready: Mapping[str, str]
+    restore: RestoreHealth | None
+    mac_bindings: int | None
+    logical_flows: int | None
+    flows_estimated: bool
+    history: UtcTimeline | None
+    health: Health
+    cluster_label: str
+
+    not_in_json: ClassVar = ("health", "cluster_label")
+
+    @property
+    def exit_status(self) -> int:
+        return self.health.exit_code
+
+
+class Status(Query[StatusResult], frozen=True):
+    """Check the health of the network: the connections of pods to their gateway, DNS and the API server, the OVN
+    databases, the components and the nodes. With more than 16 nodes, only suspect nodes and a sample of the others
+    are queried. -o wide adds the tables.
+    Exit status, as for monitoring plugins: 0 healthy, 1 warning, 2 critical, 3 unknown."""
+
+    watch: Annotated[bool, option("refresh every --interval seconds until Ctrl-C", "-w")] = False
+    interval: Annotated[float, option("seconds between refreshes (default 15)", metavar="SECONDS")] = 15.0
+    shallow: Annotated[bool, option("do not query the nodes")] = False
+    all_nodes: Annotated[bool, option("query every node")] = False
+
+    all_pods: Annotated[bool, option("trace the connections of all pods, even in a large cluster")] = False
+
+    output_formats: ClassVar = (*Query.output_formats, "prometheus")
+    json_indent: ClassVar = None
+    error_status: ClassVar = 3  # a monitor would take 2 for critical
+
+    @property
+    def streams(self) -> bool:
+        return self.watch
+
+    def validate(self, options: SessionOptions) -> None:
+        if self.watch and self.output_format == "prometheus":
+            raise UsageError(
+                tr("-o prometheus does not work with --watch."), tr("Run it from a cron job instead.")
+            )
+
+    def execute(self, cluster: Cluster, cancel: Cancel, frontend: Frontend) -> StatusResult:
+        if self.watch:
+            self._watch(cluster, cancel, frontend)
+        return self._read(cluster, cancel)
+
+    def _read(self, cluster: Cluster, cancel: Cancel) -> StatusResult:
+        health = collect_health(
+            cluster,
+            deep=not self.shallow,
+            all_nodes=self.all_nodes,
+            repeated=self.watch,
+            inside_pods=None if self.shallow or self.watch else any_endpoint,
+            cancel=cancel,
+        )
+        health = with_connections(
+            cluster, health, check_connections(cluster, health, any_size=self.all_pods, cancel=cancel)
+        )
+        if cancel.cancelled:  # parts are missing, and the rest must not pass as healthy
+            raise RequestCancelledError(tr("Stopped."))
+        return status_result(health, saved_at=cluster.info.taken_at, cluster_label=cluster.info.label)
+
+    def _watch(self, cluster: Cluster, cancel: Cancel, frontend: Frontend) -> NoReturn:
+        """Show the status repeatedly, also after errors. Ends with RequestCancelledError."""
+        cluster.source.keep_current()
+        while not cancel.cancelled:
+            try:
+                with cluster.question():
+                    frontend.update(self._read(cluster, cancel))
+            except KoError as error:
+                message = tr(
+                    "{name}: {text}", name=tr(error.title), text=f"{error.what} {error.next_step}".rstrip()
+                )
+                frontend.clear()
+                frontend.detail(f"{time.strftime('%H:%M:%S')}  {message}")
+            cancel.wait(max(1.0, self.interval, cluster.busy_for))
+        raise RequestCancelledError(tr("Stopped."))
+
+
+def status_result(health: Health, *, saved_at: str = "", cluster_label: str = "") -> StatusResult:
+    """Return the result for a collected state."""
+    return StatusResult(
+        ok=None if health.exit_code == 3 else health.exit_code == 0,
+        findings=health.findings,
+        saved_at=saved_at,
+        severity=Severity.UNKNOWN if health.is_unknown else health.severity or Severity.OK,
+        headline=health.headline,
+        partial=health.partial,
+        not_checked=uncompared(health.checked),
+        in_progress=health.in_progress,
+        taken_at=utc_time(health.taken_at),
+        namespace=health.namespace,
+        central_namespace=health.plane.namespace,
+        members={
+            database: [member.facts() for member in members]
+            for database, members in health.plane.members.items()
+        },
+        labels=health.plane.labels,
+        northd=health.plane.northd,
+        components=health.plane.components,
+        leases=health.plane.leases,
+        chassis=health.chassis,
+        nodes_not_queried=sum(not chassis.was_queried for chassis in health.chassis),
+        pods_not_read=health.pods_not_read,
+        connections=health.connections,
+        faults=[
+            *(
+                finding_of(problem, health.namespace)
+                for problem in health.checked.problems
+                if not isinstance(problem, Difference)
+            ),
+        ],
+        endpoints=health.plane.endpoints,
+        waiting=health.plane.waiting,
+        not_ready=health.not_ready,
+        restore=health.plane.restore,
+        mac_bindings=health.plane.mac_bindings,
+        logical_flows=health.plane.logical_flows,
+        flows_estimated=health.plane.flows_estimated,
+        history=_in_utc(health.timeline) if health.timeline else None,
+        health=health,
+        cluster_label=cluster_label,
+    )
+
+
+def status_json(health: Health) -> object:
+    """Return a collected state as ``status --json`` prints it."""
+    return to_json(status_result(health))
+
+
+def _in_utc(timeline: Timeline) -> UtcTimeline:
+    leaders = {
+        database: [UtcLeaderTerm(utc_time(term.since), term.pod, term.term) for term in terms]
+        for database, terms in timeline.leaders.items()
+    }
+    lags = [
+        UtcLagPeriod(utc_time(lag.since), utc_time(lag.until), lag.lag, lag.node) for lag in timeline.lags
+    ]
+    return UtcTimeline(utc_time(timeline.began), leaders, lags)

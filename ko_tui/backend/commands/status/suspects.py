@@ -1,0 +1,76 @@
+"""What the databases and the objects show about every node, without a command there."""
+
+from __future__ import annotations
+
+from collections.abc import Hashable, Iterable, Sequence
+from contextlib import suppress
+
+from ko_tui.backend.access.cluster.connection import Cluster
+from ko_tui.backend.access.cluster.pods import CNI, OVS_LABELS
+from ko_tui.backend.access.kinds.pods import Pod
+from ko_tui.backend.commands.status.model import Health
+from ko_tui.backend.commands.status.nodes import list_nodes
+from ko_tui.backend.model.finding import Severity
+from ko_tui.backend.model.nodes import CHASSIS_AGE
+from ko_tui.backend.model.problem import Problem
+from ko_tui.backend.model.state.chassis import read_chassis
+from ko_tui.backend.network.control_plane.controller import PodWaits
+from ko_tui.backend.network.control_plane.subject import PlaneSubject
+from ko_tui.backend.network.nodes.logs import NodeLogs
+from ko_tui.errors import KoError
+
+
+def node_versions(cluster: Cluster) -> dict[str, Hashable]:
+    """Return every node with a value that changes when its Open vSwitch pod restarts, or its readiness changes."""
+    pods: dict[str, list[Pod]] = {}
+    for pod in _node_pods(cluster, *OVS_LABELS):
+        pods.setdefault(pod.node, []).append(pod)
+    return {node.name: (node.is_ready, pod_versions(pods.get(node.name, ()))) for node in list_nodes(cluster)}
+
+
+def pod_versions(pods: Iterable[Pod]) -> Hashable:
+    """Return a value that changes when one of these pods is replaced or restarts, or its readiness or labels change."""
+    return frozenset((pod.uid, pod.restarts, pod.is_ready, frozenset(pod.labels.items())) for pod in pods)
+
+
+def suspect_nodes(cluster: Cluster, problems: Sequence[Problem]) -> list[str]:
+    """Return the nodes that look wrong, ordered by how much a command there can show. Raises KoError.
+
+    ``problems`` are those that the databases and the objects show. A lag is only one sign among others:
+    nb_cfg rises when a client waits for the nodes (ovn-nb(5)), which kube-ovn-controller 1.16 does not do.
+    """
+    served = {pod.node for pod in _node_pods(cluster, *OVS_LABELS) if pod.is_ready}
+    suspects = [
+        *(
+            name
+            for chassis in read_chassis(cluster, CHASSIS_AGE).local
+            if chassis.lag
+            for name in chassis.node_names
+        ),
+        *(
+            node
+            for problem in sorted(problems, key=lambda problem: problem.key.startswith("node."))
+            if not isinstance(problem.subject, PlaneSubject | NodeLogs)
+            for node in problem.nodes
+        ),
+        *(node.name for node in list_nodes(cluster) if node.name not in served),
+        *sorted(pod.node for pod in _node_pods(cluster, CNI) if not pod.is_ready),
+        *(problem.node for problem in problems if isinstance(problem, PodWaits) and problem.cause),
+    ]
+    return list(dict.fromkeys(suspects))
+
+
+def faulty_nodes(health: Health) -> set[str]:
+    """Return the nodes that a problem of a node or a port concerns, or that keep logging an error."""
+    return {
+        node
+        for problem in health.checked.problems
+        if problem.severity is not Severity.INFO and not isinstance(problem.subject, PlaneSubject)
+        for node in problem.nodes
+    }
+
+
+def _node_pods(cluster: Cluster, *apps: str) -> list[Pod]:
+    with suppress(KoError):  # the query of each node reports this
+        return [Pod(pod) for pod in cluster.app_pods(*apps, max_age=2.0)]
+    return []

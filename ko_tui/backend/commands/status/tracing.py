@@ -1,0 +1,249 @@
+"""Trace the connections that every pod needs: to its gateway, to DNS and to the API server."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Iterator, Mapping, Sequence
+from functools import cached_property
+
+from ko_tui.backend.access.cluster.background import background_work
+from ko_tui.backend.access.cluster.connection import Cluster
+from ko_tui.backend.access.cluster.endpoints import Endpoint, by_address
+from ko_tui.backend.access.kinds.base import ObjectT
+from ko_tui.backend.access.kinds.subnets import Subnet
+from ko_tui.backend.access.kinds.vpcs import VpcDns
+from ko_tui.backend.access.progress import step
+from ko_tui.backend.access.source import ForbiddenError, NotInSnapshotError, RequestCancelledError
+from ko_tui.backend.commands.status.connections import (
+    FailedPodConnection,
+    PodConnections,
+    Target,
+    TargetCheck,
+)
+from ko_tui.backend.model.crashes import (
+    collecting_crashes,
+    run_check,
+)
+from ko_tui.backend.model.names.kinds import list_optional
+from ko_tui.backend.model.names.lookup import service_ports
+from ko_tui.backend.model.state.controller import controller_flags
+from ko_tui.backend.model.state.services import host_of
+from ko_tui.backend.paths.reach.classes import has_own_port
+from ko_tui.backend.paths.reach.intent import SWITCH_LB_RULE, is_blocked_by_policy
+from ko_tui.backend.paths.reach.reachability import EndpointFilter, Reachability, any_endpoint
+from ko_tui.backend.paths.reach.result import Reach
+from ko_tui.backend.paths.trace.request import EVERY_SOURCE, TraceRequest
+from ko_tui.i18n import N_, tr
+from ko_tui.ovn.object_ref import ObjectRef
+from ko_tui.ovn.ovsdb.database import Database, Table
+from ko_tui.ovn.packet import Protocol
+
+NO_VPC_DNS = "no_vpc_dns"
+"""The reason of a failure if a VpcDns has no Service."""
+_API_SERVICE = "svc/default/kubernetes"
+_NOT_MEANT_TO_ARRIVE = ("other_vpc", "nic_sends")
+_VPC_DNS = f"{SWITCH_LB_RULE}vpc-dns-"
+_DECIDING_TABLES = ("Logical_Flow", "Port_Group", "Address_Set", "Port_Binding", "Load_Balancer")
+
+
+def deciding_tables(southbound: Database) -> tuple[Table, ...]:
+    """Return the tables whose changes are worth new traces. Each stays the same object until it changes."""
+    return tuple(map(southbound.table, _DECIDING_TABLES))
+
+
+@background_work()
+def trace_connections(
+    cluster: Cluster, tracer: Reachability, is_source: EndpointFilter = any_endpoint
+) -> PodConnections:
+    """Return which running pods and VMs reach each target, of those that are meant to. Raises ClusterError."""
+    pods = [
+        endpoint
+        for endpoint in tracer.endpoints.values()
+        if endpoint.kind != "node" and has_own_port(endpoint) and endpoint.phase != "Pending"
+        if is_source(endpoint)
+    ]
+    targets = _Targets(cluster, tracer, pods)
+    with collecting_crashes() as crashes:
+        outcomes = [run_check(trace) for trace in (targets.gateways, targets.dns, targets.api_server)]
+    checks = [check for check in outcomes if isinstance(check, TargetCheck) and check.traced]
+    return PodConnections(checks, crashes=crashes)
+
+
+class _Targets:
+    """Traces from ``pods`` to each target. The methods raise ClusterError."""
+
+    def __init__(self, cluster: Cluster, tracer: Reachability, pods: Sequence[Endpoint]) -> None:
+        self._cluster = cluster
+        self._tracer = tracer
+        self._pods = pods
+        self._subnets = {item.name: item for item in _optional(cluster, Subnet)}
+
+    def gateways(self) -> TargetCheck:
+        """Ping the gateway of each NIC, if that is a logical router."""
+        by_gateway: dict[tuple[str, str], list[Endpoint]] = {}
+        for pod in self._pods:
+            subnet = self._subnets.get(pod.switch)
+            if pod.gateway and subnet is not None and (not subnet.vlan or subnet.logical_gateway):
+                by_gateway.setdefault((pod.switch, pod.gateway.partition(",")[0]), []).append(pod)
+        checks = (
+            self._trace("gateway", Endpoint("address", address, ips=(address,)), Protocol.ICMP, 0, pods)
+            for (_, address), pods in by_gateway.items()
+        )
+        return _combined("gateway", checks)
+
+    def dns(self) -> TargetCheck:
+        """Trace to the cluster's DNS from the default VPC. Another VPC has DNS only through a VpcDns."""
+        checks = list(self._vpc_dns())
+        if (service := _cluster_dns(self._tracer.endpoints.values())) is not None:
+            checks.insert(0, self._trace("dns", service, Protocol.UDP, 53, self._in_default_vpc))
+        return _combined("dns", checks)
+
+    def api_server(self) -> TargetCheck:
+        """Trace to the Service ``kubernetes`` from the default VPC."""
+        service = self._tracer.endpoints.get(_API_SERVICE)
+        if service is None or not service.ips or not (ports := service_ports(service)):
+            return TargetCheck("api")
+        return self._trace("api", service, Protocol.TCP, ports[0].number, self._in_default_vpc)
+
+    @cached_property
+    def _in_default_vpc(self) -> list[Endpoint]:
+        nodes = (endpoint for endpoint in self._tracer.endpoints.values() if endpoint.kind == "node")
+        vpcs = {"", controller_flags(self._cluster).cluster_router, *(node.vpc for node in nodes)}
+        return [pod for pod in self._pods if pod.vpc in vpcs and pod.kind != "attachment"]
+
+    def _vpc_dns(self) -> Iterator[TargetCheck]:
+        """Yield a check for each VPC with a VpcDns. Of several in one VPC, Kube-OVN activates one."""
+        pods = [pod for pod in self._pods if pod.kind != "attachment"]
+        if len(pods) == len(self._in_default_vpc):
+            return
+        servers = _optional(self._cluster, VpcDns)
+        services = {
+            end.name: end for end in self._tracer.endpoints.values() if end.kind == "service" and end.ips
+        }
+        active_last = sorted(servers, key=lambda server: bool(server.status.active))
+        for vpc, name in {server.spec.vpc: server.name for server in active_last}.items():
+            clients = [pod for pod in pods if pod.vpc == vpc]
+            if (service := services.get(f"{_VPC_DNS}{name}")) is not None:
+                yield self._trace("dns", service, Protocol.UDP, 53, clients)
+                continue
+            why = tr("VpcDns {name} has no Service.", name=name)
+            cause = ObjectRef("VpcDns", name)
+            failures = [FailedPodConnection(pod.key, "dns", NO_VPC_DNS, why, cause) for pod in clients]
+            yield TargetCheck("dns", len(clients), failures=failures)
+
+    def _trace(
+        self, target: Target, destination: Endpoint, protocol: Protocol, port: int, pods: Sequence[Endpoint]
+    ) -> TargetCheck:
+        families = {":" in address for address in destination.ips}
+        pods = [pod for pod in pods if any((":" in address) in families for address in pod.ips)]
+        if not pods:
+            return TargetCheck(target)
+        request = TraceRequest(EVERY_SOURCE, destination.key, protocol, dst_port=port)
+        with step(N_("connections: {done:,} of {count:,} traced")) as counter:
+            results = self._tracer.between(request, pods, destination, on_progress=counter.update)
+        if counter.done < counter.count:
+            raise RequestCancelledError(tr("Stopped before the result was complete."))
+        results = [result for result in results if result.key not in _NOT_MEANT_TO_ARRIVE]
+        verdicts = [(result, self._verdict(target, destination, result)) for result in results]
+        failures = [
+            self._failure(target, request, destination, result)
+            for result, reached in verdicts
+            if reached is False
+        ]
+        unknown = {
+            result.source.key: result.why if result.reached is None else ""
+            for result, reached in verdicts
+            if reached is None
+        }
+        why = unknown[min(unknown)] if unknown else ""
+        return TargetCheck(target, len(results), len(unknown), failures, sorted(unknown), why)
+
+    def _verdict(self, target: Target, destination: Endpoint, result: Reach) -> bool | None:
+        """Return whether OVN does its part for a connection; None if something that it does not show decides."""
+        if result.reached or result.key == "leaves":
+            return True
+        subnet = self._subnets.get(result.source.switch)
+        if subnet is not None and not subnet.is_routed and result.key != "acl":
+            return None  # the physical network routes it
+        if target == "api" and result.key == "resolve":
+            return None  # the server may be behind a router whose MAC address is not learned yet
+        if result.key == "not_balanced" and not destination.name.startswith(SWITCH_LB_RULE):
+            return None  # a proxy may translate it, and a missing VIP has a finding of its own
+        return result.reached
+
+    def _failure(
+        self, target: Target, request: TraceRequest, destination: Endpoint, result: Reach
+    ) -> FailedPodConnection:
+        return FailedPodConnection(
+            result.source.key,
+            target,
+            result.key,
+            result.why,
+            result.cause,
+            request.destination,
+            str(request.protocol),
+            request.dst_port,
+            is_intended=is_blocked_by_policy(result),
+            is_partial=result.partly,
+            involved=self._involved(result, destination),
+        )
+
+    def _involved(self, result: Reach, destination: Endpoint) -> tuple[str, ...]:
+        """Return the names of both ends, their ports, nodes and subnets. A sender that reaches some endpoint works."""
+        receivers = [pod for backend in result.missed for pod in self._owners.get(host_of(backend), ())]
+        ends = receivers if result.partly else [result.source, *receivers]
+        return (
+            *(name for end in ends for name in (end.key, end.short_key, end.lsp)),
+            destination.title,
+            *(name for end in ends for name in (f"{end.vpc}-{end.switch}", end.switch, end.node)),
+            *(
+                [result.source.node] if result.key.startswith("chassis.") else ()
+            ),  # it reaches only local endpoints
+        )
+
+    @cached_property
+    def _owners(self) -> Mapping[str, Sequence[Endpoint]]:
+        return by_address(self._tracer.endpoints.values())
+
+
+def _optional(cluster: Cluster, kind: type[ObjectT]) -> Sequence[ObjectT]:
+    """Return the objects of a kind. If they may not be read, none is known, and their targets are not traced."""
+    try:
+        return list_optional(cluster, kind)
+    except (ForbiddenError, NotInSnapshotError):
+        return ()
+
+
+def target_services(endpoints: Sequence[Endpoint]) -> list[Endpoint]:
+    """Return the Services to which pods may be traced."""
+    dns = _cluster_dns(endpoints)
+    return [
+        end
+        for end in endpoints
+        if end.kind == "service" and (end is dns or end.key == _API_SERVICE or end.name.startswith(_VPC_DNS))
+    ]
+
+
+def _cluster_dns(endpoints: Iterable[Endpoint]) -> Endpoint | None:
+    services = (
+        endpoint
+        for endpoint in endpoints
+        if endpoint.kind == "service"
+        and endpoint.ips
+        and any(port.startswith("53/UDP") for port in endpoint.ports)
+        and not endpoint.name.startswith(SWITCH_LB_RULE)
+    )
+    return min(
+        services,
+        key=lambda service: (service.name != "kube-dns", service.namespace != "kube-system"),
+        default=None,
+    )
+
+
+def _combined(target: Target, checks: Iterable[TargetCheck]) -> TargetCheck:
+    parts = list(checks)
+    failures = [failure for check in parts for failure in check.failures]
+    traced = sum(check.traced for check in parts)
+    unknown = sum(check.unknown for check in parts)
+    unknown_pods = [pod for check in parts for pod in check.unknown_pods]
+    why = next((check.why_unknown for check in parts if check.unknown_pods), "")
+    return TargetCheck(target, traced, unknown, failures, unknown_pods, why)

@@ -1,0 +1,158 @@
+"""Run the command ``trace`` for a packet between two endpoints."""
+
+from __future__ import annotations
+
+import shlex
+import time
+
+from msgspec.structs import replace
+
+from ko_tui.backend.access.cluster.connection import Cluster
+from ko_tui.backend.access.cluster.runner import kubectl_line
+from ko_tui.backend.access.replicas.followers import find_reader
+from ko_tui.backend.access.source import Cancel
+from ko_tui.backend.commands.query import Frontend
+from ko_tui.backend.commands.trace.name_lookup import with_name_lookup
+from ko_tui.backend.commands.trace.options import TraceOptions
+from ko_tui.backend.commands.trace.ping_note import note_ping
+from ko_tui.backend.commands.trace.reporting import trace_report
+from ko_tui.backend.commands.trace.reports import (
+    AnyTraceReport,
+    ComparisonReport,
+    PlanReport,
+    TraceReport,
+    UnsentReport,
+)
+from ko_tui.backend.commands.trace.workloads import with_chosen_pods
+from ko_tui.backend.model.flows.owners import flow_objects
+from ko_tui.backend.model.packet_findings import packet_finding, verdict_finding
+from ko_tui.backend.paths.trace.model import TracePlan, TraceResult
+from ko_tui.backend.paths.trace.next_hop import WrongGatewayError
+from ko_tui.backend.paths.trace.plan import make_plan, prepare_trace
+from ko_tui.backend.paths.trace.request import parse_other
+from ko_tui.backend.paths.trace.sender_port import NoSenderPortError
+from ko_tui.backend.paths.trace.simulator_cache import COPY_NOTE
+from ko_tui.backend.paths.trace.single_packet import NO_QUORUM
+from ko_tui.backend.paths.trace.whole import cluster_of, trace_whole_path, trace_whole_reply, with_return_path
+from ko_tui.errors import ClusterError, KoError
+from ko_tui.i18n import tr
+from ko_tui.ovn.verdict import Verdict
+
+
+def run_command(query: TraceOptions, cluster: Cluster, cancel: Cancel, frontend: Frontend) -> AnyTraceReport:
+    """Plan and trace the packet of a query, with all that its options add."""
+    cluster.explains_stages = any((query.verbose, query.objects, query.json, query.compare, query.format))
+    request = query.request(cluster.options.namespace or cluster.default_namespace)
+    is_round_trip = not (query.reply or query.one_way or query.prints_raw or query.compare)
+    request = with_chosen_pods(cluster, request, frontend, checks_dns=is_round_trip)
+    try:
+        plan = make_plan(cluster, request) if query.plan else prepare_trace(cluster, request, cancel)
+    except KoError as error:
+        if error.reason and query.json:
+            frontend.report(error)
+        elif not isinstance(error, WrongGatewayError) or query.plan or query.prints_raw:
+            raise
+        return _unsent(error)
+    if query.plan:
+        return _plan_report(cluster, plan)
+    note_ping(cluster, plan.request, plan.destination, frontend)
+    try:
+        result = trace_whole_path(cluster, cluster.other, plan, cancel=cancel)
+    except NoSenderPortError as error:
+        if query.prints_raw:
+            raise
+        return _unsent(error)
+    if query.prints_raw and plan.request.engine == "auto" and (note := result.diagnosis.find({COPY_NOTE})):
+        frontend.note(note.title)  # the output looks like that of ovn-trace
+    if query.compare:
+        return _compare(cluster, result, query.compare, cancel)
+    result = _with_options(query, cluster, result, cancel)
+    if is_round_trip:
+        result = with_return_path(cluster, result, cancel=cancel)
+        result = with_name_lookup(cluster, result, cancel, frontend)
+    return _report(query, cluster, result, cancel)
+
+
+def _unsent(error: KoError) -> UnsentReport:
+    """Return the report for an error that is itself the diagnosis, since the sender sends no packet."""
+    verdict = Verdict.DROPPED if error.exit_code == 1 else Verdict.UNKNOWN
+    finding = verdict_finding(error.reason, verdict, error.what, error.next_step)
+    ok = False if verdict is Verdict.DROPPED else None
+    return UnsentReport(verdict, error.reason, error.what, ok=ok, findings=[finding])
+
+
+def _plan_report(cluster: Cluster, plan: TracePlan) -> PlanReport:
+    command = shlex.join(plan.ovn_trace)
+    if cluster.live:
+        command = kubectl_line(find_reader(cluster, "sb"), plan.ovn_trace_on_any_member)
+    return PlanReport(plan.request.line(), command, plan, ok=True)
+
+
+def _compare(cluster: Cluster, first: TraceResult, other_packet: str, cancel: Cancel) -> ComparisonReport:
+    from ko_tui.ovn.explain.comparison import compare  # only --compare needs it
+
+    request = parse_other(other_packet, first.plan.request)
+    second = trace_whole_path(cluster, cluster.other, make_plan(cluster, request), cancel=cancel)
+    comparison = compare(first.whole, second.whole)
+    return ComparisonReport(
+        a=first.plan.request.line(),
+        b=request.line(),
+        same=comparison.same,
+        verdicts=comparison.verdicts,
+        stages=comparison.stages,
+        differences=comparison.differences,
+        comparison=comparison,
+        ok=comparison.same,
+    )
+
+
+def _with_options(query: TraceOptions, cluster: Cluster, result: TraceResult, cancel: Cancel) -> TraceResult:
+    """Return the trace with what ``--reply``, ``--objects`` and ``--ovs`` add."""
+    if query.reply:
+        result = trace_whole_reply(cluster, result, views=result.plan.request.views, cancel=cancel)
+    if query.objects:
+        for part in result.parts:
+            _name_objects(cluster_of(cluster, part), part, cancel)
+    if query.ovs:
+        result = _with_openflow(cluster_of(cluster, result), result, cancel)
+    if query.needs_ovn_trace and not result.printed:
+        why = result.diagnosis.find({NO_QUORUM}) or result.diagnosis.deciding
+        raise ClusterError(why.title, tr("--raw prints the trace in its detailed form."))
+    return result
+
+
+def _name_objects(cluster: Cluster, part: TraceResult, cancel: Cancel) -> None:
+    """Set the object behind the flow of each stage."""
+    stages = part.flows.stages
+    objects = flow_objects(cluster, [stage.stage.uuid for stage in stages if stage.stage.uuid], cancel=cancel)
+    for stage in stages:
+        if stage.stage.uuid in objects:
+            stage.objects = [objects[stage.stage.uuid]]
+
+
+def _with_openflow(cluster: Cluster, result: TraceResult, cancel: Cancel) -> TraceResult:
+    """Return a trace with that of the nodes' OpenFlow. Where they differ, the nodes decide the verdict."""
+    from ko_tui.backend.paths.trace.ofproto import trace_datapath  # only --ovs needs the parsers of OpenFlow
+
+    datapath = trace_datapath(cluster, result, cancel=cancel)
+    diagnosis = result.packet_diagnosis
+    if datapath.findings:
+        last = datapath.passes[-1]
+        verdict = Verdict.DROPPED if last.end == "dropped" else Verdict.UNKNOWN
+        diagnosis = diagnosis.preceded_by(
+            packet_finding("node_differs", verdict, node=last.node, ends=last.end_text)
+        )
+    return replace(result, datapath=datapath, packet_diagnosis=diagnosis)
+
+
+def _report(query: TraceOptions, cluster: Cluster, result: TraceResult, cancel: Cancel) -> TraceReport:
+    """Return the report of a trace, with ``--why-not``."""
+    report = trace_report(result, cluster.info, time.time())
+    if not query.why_not or query.prints_raw:
+        return report
+    from ko_tui.backend.paths.trace.replay import replay_trace  # only --why-not needs the comparison of flows
+
+    path = result.return_path
+    lost = (path.result if path is not None and path.why else result).parts[-1]
+    with replay_trace(cluster_of(cluster, lost), lost, cancel=cancel) as replay:
+        return replace(report, why_not=replay.why_not())

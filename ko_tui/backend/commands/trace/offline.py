@@ -1,0 +1,172 @@
+"""Trace packets that are given as ovn-trace(8) takes them, on the southbound database alone."""
+
+from __future__ import annotations
+
+import json
+import time
+from collections.abc import Iterator
+from contextlib import contextmanager
+from pathlib import Path
+from typing import Any, TextIO
+
+from msgspec import UNSET, Struct, UnsetType
+from msgspec.structs import replace
+
+from ko_tui.backend.access.cluster.connection import Cluster
+from ko_tui.backend.access.source import Cancel
+from ko_tui.backend.commands.query import Frontend
+from ko_tui.backend.commands.trace.options import TraceOptions
+from ko_tui.backend.commands.trace.reporting import explained_fields
+from ko_tui.backend.commands.trace.reports import FlowsReport, SimulatorOutput
+from ko_tui.backend.model.flows.owners import NorthboundRows
+from ko_tui.backend.paths.diagnosis.model import note_text
+from ko_tui.backend.paths.trace.local import simulation_notes
+from ko_tui.backend.paths.trace.replay import Replay
+from ko_tui.errors import KoError, UsageError, reason_of
+from ko_tui.i18n import tr
+from ko_tui.ovn.explain.trace import explain_trace
+from ko_tui.ovn.output.trace_model import Trace
+from ko_tui.ovn.simulate.flow_names import FlowNames
+from ko_tui.ovn.simulate.options import SimulationOptions
+from ko_tui.ovn.simulate.simulator import Simulation, Simulator, simulate_in_network
+from ko_tui.ovn.verdict import Verdict
+from ko_tui.util.escaping import check_nesting_depth
+
+
+class BatchAnswer(Struct, frozen=True):
+    """The answer to one line of ``--batch``. ``text`` is what ovn-trace prints; ``ms`` the time that it took.
+
+    For an invalid request the verdict is ``error``, and ``error`` is set.
+    """
+
+    verdict: str
+    text: str
+    ms: float
+    error: str | UnsetType = UNSET
+
+
+def trace_offline(
+    query: TraceOptions, cluster: Cluster, cancel: Cancel, frontend: Frontend
+) -> FlowsReport | SimulatorOutput:
+    """Trace the ``--microflow`` or the ``--batch`` of a query. The database of a live cluster is fetched whole."""
+    options = SimulationOptions(query.ct, query.backend, _select_id(query.select_id or None))
+    simulator = Simulator(cluster.database("sb", cancel=cancel))
+    if query.microflow is None or query.batch:
+        return _run_batch(simulator, query.batch, cancel, frontend)
+    if query.prints_raw:
+        simulation = simulator.run(query.datapath or None, query.microflow, options)
+        ok = not simulation.failed and _arrives(simulation.trace())
+        return SimulatorOutput(simulation.text, is_invalid=simulation.failed, ok=ok)
+    simulation = _simulate(simulator, query.datapath, query.microflow, options)
+    report = _report(simulator, simulation)
+    if not query.why_not:
+        return report
+    names = FlowNames(None if cluster.live else NorthboundRows(cluster))
+    return replace(report, why_not=Replay(simulator, simulation, names).why_not())
+
+
+def _simulate(simulator: Simulator, datapath: str, microflow: str, options: SimulationOptions) -> Simulation:
+    """Return a packet as the network treats it. Raises UsageError if ovn-trace would refuse it."""
+    simulation = simulator.run(datapath or None, microflow, options)
+    if datapath and not (simulation.steps and simulation.steps[0].state["inport"]):
+        # A router may have the name of the switch. Without a name, the port selects the switch.
+        by_port = simulator.run(None, microflow, options)
+        simulation = simulation if by_port.failed else by_port
+    if simulation.failed:
+        raise UsageError(simulation.text.strip(), tr("Use the microflow syntax of ovn-trace(8)."))
+    return simulate_in_network(simulator, simulation) or simulation
+
+
+def _report(simulator: Simulator, simulation: Simulation) -> FlowsReport:
+    flows = explain_trace(simulation.trace())
+    notes = simulation_notes(simulator, simulation)
+    explained = replace(flows, notes=[*map(note_text, notes), *flows.notes])
+    return FlowsReport(ok=_arrives(flows.trace), findings=notes, **explained_fields(explained))
+
+
+def _arrives(trace: Trace) -> bool:
+    return trace.verdict in (Verdict.DELIVERED, Verdict.REPLIED)
+
+
+def _run_batch(simulator: Simulator, path: str, cancel: Cancel, frontend: Frontend) -> SimulatorOutput:
+    """Emit an answer for each line of a file. The result is not ok if a line was not a valid request."""
+    all_valid = True
+    with _open_lines(path, frontend) as lines:
+        for line in filter(str.strip, lines):
+            if cancel.cancelled:
+                return SimulatorOutput(ok=None)
+            answer = answer_line(simulator, line)
+            all_valid = all_valid and answer.error is UNSET
+            frontend.emit(answer)
+    return SimulatorOutput(ok=all_valid)
+
+
+@contextmanager
+def _open_lines(path: str, frontend: Frontend) -> Iterator[TextIO]:
+    if path == "-":
+        yield frontend.stdin
+        return
+    try:
+        stream = Path(path).open(encoding="utf-8", errors="replace")  # noqa: SIM115
+    except OSError as error:
+        raise UsageError(
+            tr("{path} cannot be read: {strerror}.", path=path, strerror=error.strerror)
+        ) from None
+    with stream:
+        yield stream
+
+
+def answer_line(simulator: Simulator, line: str) -> BatchAnswer:
+    """Trace one request: a JSON object with ``microflow``, and optionally ``datapath``, ``ct``, ``lb_dst`` and
+    ``select_id``."""
+    started = time.perf_counter()
+
+    def elapsed_ms() -> float:
+        return round((time.perf_counter() - started) * 1000, 3)
+
+    try:
+        simulation = simulator.run(*_parse_request(line))
+    except KoError as error:
+        return BatchAnswer("error", "", elapsed_ms(), error.what)
+    text = simulation.text
+    ms = elapsed_ms()
+    if simulation.failed:
+        return BatchAnswer("error", text, ms, text.strip())
+    return BatchAnswer(simulation.trace().verdict, text, ms)
+
+
+def _parse_request(line: str) -> tuple[str | None, str, SimulationOptions]:
+    """Return datapath, microflow and options of a line. Raises UsageError."""
+    try:
+        request = check_nesting_depth(json.loads(line))
+    except (ValueError, RecursionError) as error:
+        raise UsageError(tr("not JSON: {error}", error=reason_of(error))) from None
+    if not isinstance(request, dict) or not isinstance(request.get("microflow"), str):
+        raise UsageError(tr('a request must be an object with a string "microflow"'))
+    states = _conntrack_states(request.get("ct") or [])
+    datapath = request.get("datapath") or None
+    backend = request.get("lb_dst") or ""
+    if not isinstance(datapath, str | None) or not isinstance(backend, str):
+        raise UsageError(tr('"datapath" and "lb_dst" must be strings'))
+    return (
+        datapath,
+        request["microflow"],
+        SimulationOptions(states, backend, _select_id(request.get("select_id"))),
+    )
+
+
+def _conntrack_states(value: Any) -> tuple[str, ...]:
+    states = [value] if isinstance(value, str) else value
+    if not isinstance(states, list) or not all(isinstance(state, str) for state in states):
+        raise UsageError(tr('"ct" must be a list of states, such as ["new", "est,rpl"]'))
+    return tuple(states)
+
+
+def _select_id(value: Any) -> int:
+    if value is None:
+        return 0
+    if isinstance(value, str) and value.isdecimal():
+        value = int(value)
+    if isinstance(value, bool) or not isinstance(value, int) or not 0 <= value <= 0xFFFF:
+        raise UsageError(tr("select_id must be a number from 0 to 65535"))
+    return value

@@ -1,0 +1,193 @@
+"""The results of the command ``trace``. Their fields are the keys of its JSON; see docs/trace-json.md."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+from typing import TYPE_CHECKING, Any, ClassVar
+
+from msgspec import UNSET, Struct, UnsetType, field
+
+from ko_tui.backend.commands.query import Result
+from ko_tui.backend.model.finding import Finding
+
+if TYPE_CHECKING:  # ``trace --help`` does not load the code that traces
+    from ko_tui.backend.paths.trace.model import TracePlan, TraceResult
+    from ko_tui.backend.paths.trace.replay import WhyNot
+    from ko_tui.ovn.explain.comparison import StageDifference, TraceComparison
+    from ko_tui.ovn.explain.model import ExplainedTrace
+
+Record = Mapping[str, Any]
+
+
+class CommandRecord(Struct, frozen=True):
+    """A command that ran in a pod. ``kubectl`` is the line that runs it again."""
+
+    tool: str
+    argv: Sequence[str]
+    exit_code: int | None
+    pod: str
+    container: str
+    kubectl: str
+    duration_ms: float
+
+
+class TraceOrigin(Struct, frozen=True):
+    """What was traced, where, when (``at``, in UTC) and by which engine. ``saved_at`` is the time of a snapshot."""
+
+    line: str
+    cluster: str
+    saved_at: str
+    at: str
+    engine: str
+    duration_ms: float
+    datapath: str
+    microflow: str
+
+
+class ContinuationRecord(Struct, frozen=True):
+    """Where the packet entered another cluster, or its own VPC again; ``cluster`` is then ""."""
+
+    cluster: str
+    datapath: str
+    microflow: str
+
+
+class ReplyRecord(Struct, frozen=True):
+    """Whether the reply, whose request is ``line``, reaches the sender."""
+
+    comes_back: bool
+    why: str
+    line: str
+
+
+class LookupRecord(Struct, frozen=True):
+    """The lookup of the packet in one OpenFlow table."""
+
+    bridge: str
+    depth: int
+    stage: str
+    logical: bool
+    fit: str
+    why: str
+    table: int
+    priority: int | None
+    match: str
+    no_match: bool
+    actions: Sequence[str]
+    switch_pass: int = field(name="pass")
+    logical_match: str
+    cookie: str
+    trace_stage: int
+
+
+class PassRecord(Struct, frozen=True):
+    """One run of ofproto/trace on one node."""
+
+    node: str
+    in_port: int
+    port: str
+    flow: str
+    why: str
+    end: str
+    ends: str
+    actions: Sequence[str]
+    slow_path: Sequence[str]
+    lookups: Sequence[LookupRecord]
+
+
+class OpenFlowRecord(Struct, frozen=True):
+    """What the nodes' switches do with the packet, compared with the logical trace."""
+
+    agrees: bool | None
+    summary: str
+    stages: int
+    notes: Sequence[str]
+    stages_met: int
+    findings: Sequence[Finding]
+    passes: Sequence[PassRecord]
+    commands: Sequence[CommandRecord]
+
+
+class FlowsReport(Result, frozen=True, kw_only=True):
+    """A packet's path through the logical flows. It is the result of ``--microflow``."""
+
+    ovn_version: str
+    language: str
+    verdict: str
+    headline: str
+    cause: str
+    decided: str
+    outputs: Sequence[str]
+    outcomes: Sequence[Record]
+    endpoints: Mapping[str, str]
+    hops: Sequence[Record]
+    nodes: Sequence[str]
+    notes: Sequence[str]
+    next_steps: Sequence[str]
+    errors: Sequence[str]
+    flow: str
+    stages: Sequence[Record]
+    commands: Sequence[CommandRecord]
+    why_not: WhyNot | UnsetType = UNSET
+    explained: ExplainedTrace
+
+    not_in_json: ClassVar[tuple[str, ...]] = ("explained",)
+
+
+class TraceReport(FlowsReport, frozen=True, kw_only=True):
+    """A packet between two endpoints. ``reason`` is the stable key of why it is lost, and "" if it is not."""
+
+    reason: str
+    traced: TraceOrigin
+    continued: ContinuationRecord | UnsetType = UNSET
+    answer: ReplyRecord | UnsetType = UNSET
+    openflow: OpenFlowRecord | UnsetType = UNSET
+    trace: TraceResult
+
+    not_in_json: ClassVar[tuple[str, ...]] = ("explained", "trace")
+
+
+class UnsentReport(Result, frozen=True):
+    """A packet that its sender does not send, because it has no port or finds no MAC address."""
+
+    verdict: str
+    reason: str
+    headline: str
+
+
+class PlanReport(Result, frozen=True):
+    """The result of ``--plan``. ``command`` is the line that would run ovn-trace."""
+
+    line: str
+    command: str
+    plan: TracePlan
+
+    not_in_json: ClassVar[tuple[str, ...]] = ("plan",)
+
+
+class ComparisonReport(Result, frozen=True):
+    """The result of ``--compare``. ``a`` and ``b`` are the two packets, each as a line."""
+
+    a: str
+    b: str
+    same: bool
+    verdicts: Sequence[str]
+    stages: int
+    differences: Sequence[StageDifference]
+    comparison: TraceComparison
+
+    not_in_json: ClassVar[tuple[str, ...]] = ("comparison",)
+
+
+class SimulatorOutput(Result, frozen=True):
+    """What ovn-trace would print for a microflow. With ``is_invalid``, that is its error message."""
+
+    text: str = ""
+    is_invalid: bool = False
+
+    @property
+    def exit_status(self) -> int:
+        return 2 if self.is_invalid else super().exit_status
+
+
+AnyTraceReport = TraceReport | FlowsReport | UnsentReport | PlanReport | ComparisonReport | SimulatorOutput

@@ -1,0 +1,57 @@
+"""Choose one pod where a command is given a workload, as ``kubectl logs deploy/api`` does."""
+
+from __future__ import annotations
+
+from msgspec.structs import replace
+
+from ko_tui.backend.access.cluster.connection import Cluster
+from ko_tui.backend.commands.query import Frontend
+from ko_tui.backend.commands.trace.name_lookup import NOT_CHECKED
+from ko_tui.backend.model.names.lookup import owners_of_address
+from ko_tui.backend.model.names.pod_lookup import workload_pods
+from ko_tui.backend.paths.trace.name_errors import reporting_both_names
+from ko_tui.backend.paths.trace.request import TraceRequest
+from ko_tui.i18n import tr
+from ko_tui.ovn.packet import is_address
+
+
+def choose_pod(cluster: Cluster, text: str, frontend: Frontend) -> str:
+    """Return the key of one pod of a workload, with a note if it has several; any other name as it is."""
+    pods = workload_pods(cluster, text, cluster.default_namespace)
+    if not pods:
+        return text
+    pod = pods[0]
+    if len(pods) > 1:
+        frontend.note(tr("{name} has {count} pods; using {pod}.", name=text, count=len(pods), pod=pod.key))
+    return pod.key
+
+
+def with_chosen_pods(
+    cluster: Cluster, request: TraceRequest, frontend: Frontend, *, checks_dns: bool = False
+) -> TraceRequest:
+    """Return a request with a pod in place of each workload, and note what its names leave unchecked."""
+    if request.by_hostname and not checks_dns:
+        frontend.note(tr(NOT_CHECKED))
+    if is_address(request.source):
+        _note_other_vpcs(cluster, request, frontend)
+    with reporting_both_names(cluster, request):
+        return replace(
+            request,
+            source=choose_pod(cluster, request.source, frontend),
+            destination=choose_pod(cluster, request.destination, frontend),
+        )
+
+
+def _note_other_vpcs(cluster: Cluster, request: TraceRequest, frontend: Frontend) -> None:
+    """Note which pod is the source, if pods in several VPCs have its address."""
+    pods = owners_of_address(cluster, request.source.strip("[]"), request.namespace)
+    if others := [pod.key for pod in pods if pod.vpc != pods[0].vpc]:
+        frontend.note(
+            tr(
+                "{address} exists in several VPCs; using {pod} in {vpc}. For another, name the pod: {others}",
+                address=request.source,
+                pod=pods[0].key,
+                vpc=pods[0].vpc,
+                others=others,
+            )
+        )

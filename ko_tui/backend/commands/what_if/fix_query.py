@@ -1,0 +1,66 @@
+"""The query ``fix``: which objects to change so that a connection works."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from typing import Annotated
+
+from msgspec.structs import replace
+
+from ko_tui.backend.access.cluster.connection import Cluster
+from ko_tui.backend.access.source import Cancel
+from ko_tui.backend.commands.query import Frontend, Need, Query, connection_argument, option
+from ko_tui.backend.commands.trace.ping_note import note_ping
+from ko_tui.backend.commands.trace.workloads import with_chosen_pods
+from ko_tui.backend.commands.what_if.copy_choice import choose_copy, pod_need
+from ko_tui.backend.commands.what_if.repairs import FixResult, find_repairs
+from ko_tui.backend.model.names.lookup import find_destination
+from ko_tui.backend.paths.trace.request import check_request, parse_words
+from ko_tui.errors import UsageError
+from ko_tui.i18n import tr
+
+
+class Fix(Query[FixResult], frozen=True):
+    """Propose changes to Kubernetes objects that make a connection work, and show their side effects. Each repair
+    is tested on a copy of the OVN databases. The cluster is not changed. Exit status 0: the connection works, or a
+    repair was found; 1: no repair was found; 3: unknown."""
+
+    cluster_options = ("--namespace",)
+
+    words: Annotated[tuple[str, ...], connection_argument()]
+    manifest: Annotated[
+        int,
+        option(
+            "print only the changed objects of this repair, as a file for kubectl apply -f", metavar="NUMBER"
+        ),
+    ] = 0
+    all: Annotated[bool, option("show the diff of every repair, and every connection that changes")] = False
+    pod: Annotated[
+        bool,
+        option(
+            "run ovn-northd in a pod of Kube-OVN's own image, which is removed at the end; needs --allow-write"
+        ),
+    ] = False
+
+    def needs(self) -> Iterator[Need]:
+        if self.pod:
+            yield pod_need()
+
+    def execute(self, cluster: Cluster, cancel: Cancel, frontend: Frontend) -> FixResult:
+        request = check_request(parse_words(self.words, namespace=cluster.default_namespace))
+        request = with_chosen_pods(cluster, request, frontend)
+        note_ping(
+            cluster, request, find_destination(cluster, request.destination, request.namespace), frontend
+        )
+        with choose_copy(cluster, cancel, frontend, in_pod=self.pod) as copy:
+            result = find_repairs(cluster, copy, request)
+        if not self.manifest or self.json:
+            return result
+        if not 1 <= self.manifest <= len(result.repairs):
+            raise UsageError(
+                tr(
+                    "No repair {number}: {count} were found.", number=self.manifest, count=len(result.repairs)
+                ),
+                tr("Run ko-tui fix without --manifest to see them."),
+            )
+        return replace(result, chosen=result.repairs[self.manifest - 1])

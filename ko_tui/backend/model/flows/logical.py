@@ -1,0 +1,132 @@
+"""Read the datapaths and logical flows of the southbound database."""
+
+from __future__ import annotations
+
+import re
+from collections import Counter
+from collections.abc import Sequence
+from functools import partial
+from itertools import islice
+from typing import Literal
+
+from msgspec import Struct
+
+from ko_tui.backend.access.cluster.cache import Cached
+from ko_tui.backend.access.cluster.connection import Cluster
+from ko_tui.backend.access.progress import step
+from ko_tui.backend.access.snapshot.saved_lflows import lflow_list
+from ko_tui.backend.access.source import Cancel
+from ko_tui.i18n import N_
+from ko_tui.ovn.output.lflow_list import FlowStore
+from ko_tui.ovn.ovsdb.query import find_rows
+from ko_tui.ovn.ovsdb.rows import Row
+from ko_tui.ovn.simulate.flow_locations import flows_by_datapath
+
+_BATCH_LINES = 5000
+
+
+class DatapathInfo(Struct, frozen=True):
+    """A logical switch or router, from its Datapath_Binding."""
+
+    name: str
+    uuid: str
+    kind: Literal["switch", "router"]
+    tunnel_key: int
+    kubernetes: str = ""  # its object: "Subnet ovn-default" or "Vpc ovn-cluster"
+
+
+def cookie_of(row: Row) -> str:
+    """Return the first eight digits of a southbound row's UUID, which are the cookie of its OpenFlow flows."""
+    return str(row["_uuid"])[:8]
+
+
+def stage_name(flow: Row) -> str:
+    """Return the stage of a Logical_Flow row, such as ``ls_in_acl``."""
+    return str((flow["external_ids"] or {}).get("stage-name", ""))
+
+
+def stage_hint(flow: Row) -> str:
+    """Return the first digits of the UUID of the northbound row behind a Logical_Flow row (ovn-sb(5)), or ""."""
+    return str((flow["external_ids"] or {}).get("stage-hint", ""))
+
+
+def datapaths(cluster: Cluster, *, refresh: bool = False) -> Cached[list[DatapathInfo]]:
+    """Return all datapaths, switches first. Raises ClusterError."""
+
+    def read() -> list[DatapathInfo]:
+        rows = cluster.rows(
+            "sb", "Datapath_Binding", ("_uuid", "external_ids", "tunnel_key"), max_age=30.0
+        ).value
+        return sorted(
+            map(_datapath, rows),
+            key=lambda datapath: (datapath.kind == "router", _natural_key(datapath.name)),
+        )
+
+    return cluster.cache.get("datapaths", read, max_age=0.0 if refresh else 60.0)
+
+
+def flow_counts(cluster: Cluster, max_age: float = 120.0) -> Cached[dict[str, int]]:
+    """Return the number of logical flows by datapath UUID, cached for ``max_age`` seconds. Raises ClusterError."""
+    return cluster.cache.get("flow-counts", partial(_count_flows, cluster), max_age=max_age)
+
+
+def logical_flows(
+    cluster: Cluster, datapath: str, *, refresh: bool = False, cancel: Cancel | None = None
+) -> Cached[FlowStore]:
+    """Return the logical flows of a datapath, given by name or UUID, or of all for "". Raises ClusterError."""
+    read = partial(_read_flows, cluster, datapath, cancel)
+    return cluster.cache.get(("flows", datapath), read, max_age=0.0 if refresh else 300.0)
+
+
+def _read_flows(cluster: Cluster, datapath: str, cancel: Cancel | None) -> FlowStore:
+    database = cluster.database("sb", cancel=cancel)
+    store = FlowStore()
+    lines = lflow_list(database, [datapath] if datapath else [], uuids=True)
+    with step(N_("{done:,} flows listed")) as listing:
+        while batch := list(islice(lines, _BATCH_LINES)):
+            store.feed("".join(batch).encode())
+            listing.advance(len(batch))
+    store.finish()
+    return store
+
+
+def flow_rows(
+    cluster: Cluster,
+    cookies: Sequence[str],
+    columns: Sequence[str],
+    table: str = "Logical_Flow",
+    *,
+    cancel: Cancel | None = None,
+) -> list[Row]:
+    """Return the southbound rows whose UUIDs start with one of the ``cookies``. Raises ClusterError.
+
+    A server cannot search for the start of a UUID, so this needs the copy of the database.
+    """
+    if not cookies:
+        return []
+    wanted = set(cookies)
+    contents = cluster.database("sb", cancel=cancel).table(table)
+    rows = (row for uuid in contents if uuid[:8] in wanted and (row := contents.get(uuid)))
+    return find_rows(rows, contents.columns, table, columns, (), "")
+
+
+def _datapath(row: Row) -> DatapathInfo:
+    external_ids = row["external_ids"] or {}
+    uuid = str(row["_uuid"])
+    name = str(external_ids.get("name", uuid))
+    tunnel_key = int(row["tunnel_key"] or 0)
+    if "logical-router" in external_ids:
+        return DatapathInfo(name, uuid, "router", tunnel_key, f"Vpc {name}")
+    return DatapathInfo(name, uuid, "switch", tunnel_key, f"Subnet {name}")
+
+
+def _natural_key(name: str) -> list[str | int]:
+    """Return a sort key that puts subnet-10 after subnet-9."""
+    return [int(part) if part.isdecimal() else part for part in re.split(r"(\d+)", name)]
+
+
+def _count_flows(cluster: Cluster) -> dict[str, int]:
+    counts = Counter[str]()
+    for datapath, _, uuids in flows_by_datapath(cluster.database("sb")):
+        counts[datapath] += len(uuids)
+    return dict(counts)

@@ -1,0 +1,113 @@
+"""Find the objects behind logical flows: from a flow to its northbound row, and on to its Kubernetes object."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Mapping, Sequence
+from contextlib import suppress
+from functools import cache
+
+from msgspec import Struct, field
+from msgspec.structs import replace
+
+from ko_tui.backend.access.cluster.connection import Cluster
+from ko_tui.backend.access.source import Cancel
+from ko_tui.backend.model.flows.logical import cookie_of, flow_rows, stage_hint
+from ko_tui.backend.model.flows.services import services_by_address
+from ko_tui.backend.model.names.port_group_owners import objects_by_port_group
+from ko_tui.errors import KoError
+from ko_tui.ovn.explain.northbound import NbRows
+from ko_tui.ovn.explain.row_owners import find_owner
+from ko_tui.ovn.object_ref import ObjectRef
+from ko_tui.ovn.output.lflow_list import Flow
+from ko_tui.ovn.ovsdb.rows import Row
+from ko_tui.util.regex import regex
+
+OWNER_AGE = 60.0  # seconds for which a northbound table is cached
+_ADDRESS = regex(r"= ([0-9a-f][0-9a-f.:]{2,})")
+
+
+class NorthboundRows(NbRows):
+    """The northbound rows of a live or saved cluster. Tables are cached for ``max_age`` seconds.
+
+    A table that cannot be read counts as empty, since a release may lack it. For the table ``required``, the error is
+    raised instead.
+    """
+
+    def __init__(self, cluster: Cluster, max_age: float = OWNER_AGE, *, required: str = "") -> None:
+        super().__init__(self._read_table)
+        self._cluster = cluster
+        self._max_age = max_age
+        self._required = required
+
+    def policy_of(self, kind: str, namespace: str, port_group: str) -> ObjectRef | None:
+        """Return the existing policy of a kind with this port group, or None."""
+        return objects_by_port_group(self._cluster, kind, namespace or None).get(port_group)
+
+    def _read_table(self, table: str) -> Iterable[Row]:
+        try:
+            return self._cluster.rows("nb", table, max_age=self._max_age).value
+        except KoError:
+            if table == self._required:
+                raise
+            return ()
+
+
+class FlowOwners(Struct):
+    """The northbound rows behind logical flows by cookie, and the Services by address if there is a load balancer."""
+
+    rows: dict[str, ObjectRef] = field(default_factory=dict)
+    services: dict[str, ObjectRef] = field(default_factory=dict)
+
+    def of(self, flow: Flow) -> ObjectRef | None:
+        """Return the northbound row behind a flow, with the object that owns it; None if the flow names no row.
+
+        Kube-OVN puts all Services of a VPC into a few load balancers, so the flow's address identifies the Service.
+        """
+        row = self.rows.get(flow.uuid)
+        if row is None or row.kind != "Load_Balancer":
+            return row
+        addresses = _ADDRESS.findall(f"{flow.match} {flow.actions}")
+        service = next((self.services[address] for address in addresses if address in self.services), None)
+        return replace(row, owner=service)
+
+
+def find_owners(cluster: Cluster, cookies: Sequence[str], cancel: Cancel | None = None) -> FlowOwners:
+    """Return the objects behind these logical flows. If cancelled, some may be missing. Raises ClusterError."""
+    rows = flow_objects(cluster, cookies, cancel=cancel)
+    services: Mapping[str, ObjectRef] = {}
+    if any(row.kind == "Load_Balancer" for row in rows.values()):
+        with suppress(
+            KoError
+        ):  # a database file has no Services, so its load balancers are shown without one
+            services = services_by_address(cluster)
+    return FlowOwners(rows, dict(services))
+
+
+def flow_objects(
+    cluster: Cluster, cookies: Sequence[str], *, cancel: Cancel | None = None, required: str = ""
+) -> dict[str, ObjectRef]:
+    """Return the northbound row behind each logical flow that has one, by the flow's cookie.
+
+    If cancelled, some may be missing. Raises ClusterError, also if the northbound table ``required`` cannot be read.
+    """
+    northbound = NorthboundRows(cluster, required=required)
+
+    @cache
+    def owner_of(hint: str, match: str, priority: int) -> ObjectRef | None:
+        return find_owner(hint, northbound, match, priority) if hint else None
+
+    owners = {}
+    columns = ("_uuid", "external_ids", "logical_datapath", "match", "priority")
+    for flow in flow_rows(cluster, cookies, columns, cancel=cancel):
+        owner = owner_of(stage_hint(flow), str(flow["match"]), int(flow["priority"]))
+        # Equal flows of several datapaths share one row, which has the hint of only one of them.
+        if owner is not None and (flow["logical_datapath"] or not _belongs_to_one_datapath(owner)):
+            owners[cookie_of(flow)] = owner
+    return owners
+
+
+def _belongs_to_one_datapath(row: ObjectRef) -> bool:
+    """Return whether a northbound row belongs to one switch or router, as an ACL without a port group does."""
+    if row.kind == "ACL":
+        return row.owner is not None and row.owner.kind == "Subnet"
+    return row.kind not in ("Load_Balancer", "Port_Group", "DHCP_Options")

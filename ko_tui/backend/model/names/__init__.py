@@ -1,0 +1,1 @@
+"""Find the objects behind names, addresses and rows."""

@@ -1,0 +1,144 @@
+"""Find a pod by its name, by a prefix of its name, or by its workload."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+
+from ko_tui.backend.access.cluster.connection import Cluster
+from ko_tui.backend.access.cluster.endpoints import Endpoint, workload_of
+from ko_tui.backend.access.kinds.pods import Pod
+from ko_tui.backend.access.objects import KubeObject
+from ko_tui.backend.access.source import PODS, NotFoundError, UnknownNameError
+from ko_tui.backend.model.names.name_suggestions import suggest_pod
+from ko_tui.backend.model.names.optional_reads import exists, list_or_empty
+from ko_tui.backend.model.names.past_pods import nics_at_the_time
+from ko_tui.backend.model.names.syntax import WORKLOADS, ResourceName, is_abbreviation, parse_resource
+from ko_tui.errors import UsageError
+from ko_tui.i18n import tr
+
+_MAX_LISTED = 5
+
+
+def pod_by_name(cluster: Cluster, namespace: str, text: str) -> Endpoint | None:
+    """Return the NIC for ``NAME[@PROVIDER]``, where NAME is that of a pod or a VM; None if there is neither."""
+    name, _, provider = text.partition("@")
+    try:
+        nics = nics_at_the_time(cluster, cluster.source.get(PODS, namespace, name))
+    except NotFoundError:
+        nics = _pod_of_vm(cluster, namespace, name)
+    return _select_nic(nics, provider) if nics else None
+
+
+def pod_by_prefix(cluster: Cluster, namespace: str, text: str) -> Endpoint | None:
+    """Return the NIC for ``PREFIX[@PROVIDER]``; None if no pod matches. Raises UsageError if several do.
+
+    A prefix that ends at a hyphen is preferred, and then a pod that has not ended.
+    """
+    prefix, _, provider = text.partition("@")
+    pods = [
+        pod
+        for pod in cluster.source.list(PODS, namespace=namespace).items
+        if is_abbreviation(prefix, pod.name)
+    ]
+    pods = [pod for pod in pods if pod.name.startswith(f"{prefix}-")] or pods
+    pods = [pod for pod in pods if not _has_ended(pod)] or pods
+    if len(pods) > 1:
+        raise _ambiguous(namespace, prefix, pods)
+    return _select_nic(nics_at_the_time(cluster, pods[0]), provider) if pods else None
+
+
+def workload_pods(cluster: Cluster, text: str, namespace: str) -> list[Endpoint]:
+    """Return the pods of a workload such as ``deploy/api``, ready ones first; none if the text names no workload.
+
+    Raises UnknownNameError if the workload has no pods.
+    """
+    path, _, provider = text.partition("@")
+    workload = parse_resource(path, namespace)
+    if workload is None or workload.kind not in WORKLOADS or _is_pod_key(cluster, path):
+        return []
+    listed = cluster.source.list(PODS, namespace=workload.namespace).items
+    pods = [pod for pod in listed if _is_owned_by(pod, workload)]
+    if not pods:
+        raise UnknownNameError(
+            tr("No pods of {kind} {name!r} found in namespace {namespace!r}.", **workload._asdict()),
+            _suggest_unowned(listed, workload) or suggest_pod(cluster, workload.namespace, workload.name),
+        )
+    pods = [pod for pod in pods if not _has_ended(pod)] or pods
+    nics = (_select_nic(nics_at_the_time(cluster, pod), provider) for pod in pods)
+    return sorted(nics, key=lambda nic: (bool(nic.why_untraceable), not nic.ready, nic.name))
+
+
+def pod_not_found(cluster: Cluster, namespace: str, name: str) -> UnknownNameError:
+    """Return the error for a name that no pod has, with a suggestion."""
+    problem = tr("Pod {name!r} not found in namespace {namespace!r}.", name=name, namespace=namespace)
+    if "." in name:
+        problem = tr("No pod or Service is named {name!r}.", name=name)
+    return UnknownNameError(problem, suggest_pod(cluster, namespace, name))
+
+
+def _suggest_unowned(pods: Sequence[KubeObject], workload: ResourceName) -> str:
+    """Return advice if a pod is named like those of a workload, but has no owner; otherwise ""."""
+    for pod in pods:
+        if pod.name.startswith(f"{workload.name}-") and not pod.metadata.owner_references:
+            return tr("Did you mean {pod}? It does not belong to a {kind}.", pod=pod.key, kind=workload.kind)
+    return ""
+
+
+def _is_pod_key(cluster: Cluster, path: str) -> bool:
+    """Return whether the first part of a path is a namespace, although it looks like a kind, such as ``jobs``."""
+    namespace, _, name = path.partition("/")
+    return "/" not in name and exists(cluster, PODS, namespace, name)
+
+
+def _is_owned_by(pod: KubeObject, workload: ResourceName) -> bool:
+    owners = {owner.kind: owner.name for owner in pod.metadata.owner_references}
+    if workload.kind == "Deployment":
+        return "ReplicaSet" in owners and workload_of(pod) == workload.name
+    return owners.get(workload.kind) == workload.name
+
+
+def _has_ended(pod: KubeObject) -> bool:
+    return Pod(pod).phase in ("Succeeded", "Failed") or Pod(pod).is_terminating
+
+
+def _ambiguous(namespace: str, prefix: str, pods: Sequence[KubeObject]) -> UsageError:
+    keys = [pod.key for pod in pods]
+    return UsageError(
+        tr("{count} pods begin with {name}.", count=len(pods), name=f"{namespace}/{prefix}"),
+        tr("Choose one: {keys}.", keys=", ".join(keys[:_MAX_LISTED]) + (", …" if keys[_MAX_LISTED:] else "")),
+    )
+
+
+def _select_nic(nics: Sequence[Endpoint], provider: str) -> Endpoint:
+    return _nic_of_provider(nics, provider, nics[0].namespace, nics[0].name) if provider else _main_nic(nics)
+
+
+def _nic_of_provider(nics: Sequence[Endpoint], provider: str, namespace: str, name: str) -> Endpoint:
+    for nic in nics:
+        if provider in (nic.provider, nic.provider.split(".")[0]):
+            return nic
+    raise UsageError(
+        tr(
+            "{namespace}/{name} has no NIC from provider {provider!r}.",
+            namespace=namespace,
+            name=name,
+            provider=provider,
+        ),
+        tr(
+            "Its Kube-OVN NICs: {known}.",
+            known=", ".join(nic.provider for nic in nics if nic.lsp) or tr("none"),
+        ),
+    )
+
+
+def _main_nic(nics: Sequence[Endpoint]) -> Endpoint:
+    """Return a pod's first NIC, or its first one of Kube-OVN where another CNI gives pods their first."""
+    first = nics[0]
+    return first if first.lsp or first.host_network else next((nic for nic in nics if nic.lsp), first)
+
+
+def _pod_of_vm(cluster: Cluster, namespace: str, name: str) -> list[Endpoint]:
+    """Return the NICs of a KubeVirt VM: those of its virt-launcher pod that runs, or else of one that starts."""
+    pods = list_or_empty(cluster, PODS, namespace=namespace, label_selector=f"vm.kubevirt.io/name={name}")
+    launchers = (pod for phase in ("Running", "Pending") for pod in pods if Pod(pod).phase == phase)
+    return next((nics_at_the_time(cluster, pod) for pod in launchers), [])

@@ -1,0 +1,187 @@
+"""The ways to write an endpoint: as in kubectl, as a DNS name, or as a URL. No function here reads the cluster."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from functools import cache
+from itertools import takewhile
+from typing import NamedTuple
+from urllib.parse import urlsplit
+
+from ko_tui.errors import UsageError
+from ko_tui.i18n import tr
+from ko_tui.ovn.packet import is_address, split_port
+from ko_tui.util.regex import regex
+
+# The kinds that stand for an endpoint. The command line needs these before the registry of kinds is loaded.
+_SHORT_NAMES = {
+    "Pod": "po",
+    "Service": "svc",
+    "Node": "no",
+    "Deployment": "deploy",
+    "StatefulSet": "sts",
+    "DaemonSet": "ds",
+    "VirtualMachine": "vm",
+    "ReplicaSet": "rs",
+    "Job": "job",
+    "VirtualMachineInstance": "vmi",
+}
+KINDS_BY_ALIAS = {
+    alias: kind for kind, short in _SHORT_NAMES.items() for alias in (short, kind.lower(), f"{kind.lower()}s")
+}
+WORKLOADS = ("Deployment", "StatefulSet", "DaemonSet", "ReplicaSet", "Job")
+
+_DEFAULT_PORTS = {
+    "http": 80,
+    "https": 443,
+    "ws": 80,
+    "wss": 443,
+    "amqp": 5672,
+    "mongodb": 27017,
+    "mysql": 3306,
+    "postgres": 5432,
+    "postgresql": 5432,
+    "redis": 6379,
+}
+# Kubernetes DNS specification, sections 2.3 and 2.4. The cluster domain can be any.
+_CLUSTER_DNS = regex(
+    r"(?:(?P<host>[\w-]+)\.)?(?P<name>[\w-]+)\.(?P<namespace>[\w-]+)\.(?P<zone>svc|pod)(?:\.[\w.-]*)?"
+)
+_API_GROUP = regex(r"\.(apps|batch|kubeovn\.io|[\w.]+\.k8s\.io)$")
+_PACKET_WORD = regex(r"(?i)(tcp|udp|sctp|icmp[46]?|arp|\d+)(/(\d+|tcp|udp|sctp))?|(\w\w:){5}\w\w")
+_POD_HOSTNAME = regex(r"([\w-]+)\.([\w-]+)\.([\w-]+)(?:\.svc(?:\.[\w.-]*)?)?")
+
+
+class ResourceName(NamedTuple):
+    """An object that was named with its kind, such as ``deploy/api``."""
+
+    kind: str
+    namespace: str
+    name: str
+
+
+def parse_resource(text: str, namespace: str) -> ResourceName | None:
+    """Return the parts of ``KIND/[NAMESPACE/]NAME``; None for any other text."""
+    alias, _, path = text.partition("/")
+    kind = KINDS_BY_ALIAS.get(alias.partition(".")[0].lower())  # kubectl prints deployment.apps/api
+    given, _, name = path.rpartition("/")
+    return ResourceName(kind, given or namespace, name) if kind and name else None
+
+
+@cache
+def _all_kinds_by_alias() -> dict[str, str]:
+    from ko_tui.backend.access.kinds.registry import KINDS  # --help does without it
+
+    return {
+        **{
+            alias: name
+            for name, kind in KINDS.items()
+            for alias in (*kind.aliases, name.lower(), kind.resource.plural.replace("-", ""))
+        },
+        **dict.fromkeys(("ep", "endpoint", "endpoints", "endpointslice", "endpointslices"), "Endpoints"),
+        **KINDS_BY_ALIAS,
+    }
+
+
+def kind_of(word: str) -> str:
+    """Return the kind for a word of kubectl, such as ``netpol`` or ``subnets.kubeovn.io``; "" for any other word."""
+    return _all_kinds_by_alias().get(_API_GROUP.sub("", word.lower()).replace("-", ""), "")
+
+
+def describing_command(alias: str, name: str) -> list[str]:
+    """Return the command of ko-tui, with its arguments, for ``kubectl describe ALIAS NAME``."""
+    kind = kind_of(alias)
+    commands = {
+        "Subnet": ["why", "subnet", name],
+        "Namespace": ["pods", "-n", name],
+        "Endpoints": ["why", f"svc/{name}"],
+        "IP": ["whois", name],
+    }
+    return commands.get(kind, ["why" if kind in _SHORT_NAMES else "whois", f"{alias}/{name}"])
+
+
+def join_kinds(words: Sequence[str], endpoints: int) -> list[str]:
+    """Return the words of a connection with ``KIND/NAME`` for ``KIND NAME``.
+
+    At least ``endpoints`` names remain, because a pod can be named like a kind.
+    """
+    joined = list(words)
+    for index in range(2):
+        names = list(takewhile(is_name, joined))
+        if len(names) > max(endpoints, index + 1) and names[index].lower() in KINDS_BY_ALIAS:
+            joined[index : index + 2] = ["/".join(names[index : index + 2])]
+    return joined
+
+
+def is_name(word: str) -> bool:
+    """Return whether a word of a connection is an endpoint, and not a protocol, a port or a MAC address."""
+    return not _PACKET_WORD.fullmatch(word)
+
+
+def from_dns_name(text: str) -> str:
+    """Return the Service or the address for a name in the cluster's DNS, and any other text as it is."""
+    match = _CLUSTER_DNS.fullmatch(text.lower())
+    if match is None:
+        return text
+    if match["zone"] == "svc" and not match["host"]:
+        return f"svc/{match['namespace']}/{match['name']}"
+    host = match["host"] or match["name"]
+    return next(filter(is_address, (host.replace("-", "."), host.replace("-", ":"))), text)
+
+
+def parse_pod_hostname(text: str) -> tuple[str, str, str] | None:
+    """Return the pod, the Service and the namespace of ``db-0.db.prod[.svc.DOMAIN]``; None for any other text."""
+    match = _POD_HOSTNAME.fullmatch(text)
+    return (match[1], match[2], match[3]) if match else None
+
+
+def is_hostname(text: str) -> bool:
+    """Return whether a client would look up ``NAME[:PORT]`` or the host of a URL in DNS."""
+    if is_url(text):
+        return not is_address(_split_url(text)[0])
+    name = split_port(text)[0].partition("@")[0]
+    return "." in name and "/" not in name and not is_address(name)
+
+
+def is_indirect_name(text: str) -> bool:
+    """Return whether a text is a workload, a URL, a DNS name, an address or ``NAME:PORT``, and so not a key."""
+    if is_url(text) or is_address(text) or split_port(text)[1]:
+        return True
+    resource = parse_resource(text, "")
+    return resource.kind in WORKLOADS if resource else text[:1].isalpha() and is_hostname(text)
+
+
+def namespace_of(text: str) -> str:
+    """Return the namespace in ``[KIND/]NAMESPACE/NAME``; "" if there is none."""
+    resource = parse_resource(text, "")
+    return resource.namespace if resource else text.rpartition("/")[0]
+
+
+def split_destination(text: str, client_namespace: str = "") -> tuple[str, str]:
+    """Return the endpoint and the port of ``NAME[:PORT]`` or a URL. A missing port is "". Raises UsageError.
+
+    In a URL, a host without a dot is a Service in the namespace of the client.
+    """
+    name, port = _split_url(text) if is_url(text) else split_port(text)
+    if is_url(text) and name and "." not in name and not is_address(name):
+        name = "/".join(filter(None, ("svc", client_namespace, name)))
+    return from_dns_name(name), port.partition("/")[0]
+
+
+def is_url(text: str) -> bool:
+    return "://" in text.partition("=")[0]
+
+
+def _split_url(text: str) -> tuple[str, str]:
+    try:
+        url = urlsplit(text)
+        port = url.port or _DEFAULT_PORTS.get(url.scheme)
+    except ValueError:  # the message omits the URL, which can contain a password
+        raise UsageError(tr("The URL has an invalid host or port."), tr("Use HOST:PORT.")) from None
+    return url.hostname or "", str(port or "")
+
+
+def is_abbreviation(prefix: str, name: str) -> bool:
+    """Return whether ``prefix`` can stand for a pod's name. ``db-1`` cannot stand for ``db-10``, another replica."""
+    cuts_ordinal = prefix[-1:].isdecimal() and name[len(prefix) :].isdecimal()
+    return bool(prefix) and name.startswith(prefix) and not cuts_ordinal

@@ -1,0 +1,1 @@
+"""Read tables, command outputs and objects into typed values."""

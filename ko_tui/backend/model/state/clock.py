@@ -1,0 +1,45 @@
+"""The time by the API server's clock."""
+
+from __future__ import annotations
+
+from datetime import datetime
+
+from ko_tui.backend.access.cluster.connection import Cluster
+from ko_tui.backend.access.kinds.pods import Pod
+from ko_tui.i18n import tr
+from ko_tui.util.clock import now
+
+STARTUP_SECONDS = 60.0  # the time that a new pod or object may take to become ready
+
+
+def cluster_now(cluster: Cluster) -> float:
+    """Return the Unix time by the API server's clock; for a snapshot, the time at which it was saved."""
+    if cluster.live or not cluster.info.taken_at:
+        return now() + cluster.source.clock_ahead
+    return datetime.fromisoformat(cluster.info.taken_at).timestamp()
+
+
+def seconds_since(cluster: Cluster, timestamp: str) -> float:
+    """Return the age of an RFC 3339 timestamp in seconds."""
+    return max(0.0, cluster_now(cluster) - datetime.fromisoformat(timestamp).timestamp())
+
+
+def is_recent(cluster: Cluster, timestamp: str) -> bool:
+    """Return whether Kube-OVN may still be handling a change that was made at ``timestamp``. Never in a snapshot."""
+    return cluster.live and bool(timestamp) and seconds_since(cluster, timestamp) < STARTUP_SECONDS
+
+
+def scheduled_seconds(cluster: Cluster, pod: Pod) -> float:
+    """Return for how many seconds a pod has been on its node; 0 if that is unknown."""
+    scheduled = pod.condition("PodScheduled")
+    since = (scheduled.since if scheduled else "") or pod.metadata.creation_timestamp
+    return seconds_since(cluster, since) if since else 0.0
+
+
+def format_duration(seconds: float) -> str:
+    """Return a duration as ``90 s``, ``5 min``, ``3 h`` or ``2 days``: in the largest unit that it has two of."""
+    if seconds >= 2 * 86400:
+        return tr("{days:.0f} days", days=seconds / 86400)
+    if seconds >= 2 * 3600:
+        return tr("{hours:.0f} h", hours=seconds / 3600)
+    return f"{seconds:.0f} s" if seconds < 120 else tr("{seconds:.0f} min", seconds=seconds / 60)

@@ -1,0 +1,56 @@
+"""The release and the flags of a cluster's kube-ovn-controller, live or saved."""
+
+from __future__ import annotations
+
+from ko_tui.backend.access.cluster.connection import Cluster
+from ko_tui.backend.access.cluster.pods import CONTROLLER
+from ko_tui.backend.access.kinds.containers import Container, image_release
+from ko_tui.backend.access.kinds.pods import Pod
+from ko_tui.backend.access.kinds.workloads import Deployment, Workload
+from ko_tui.backend.access.source import DEPLOYMENTS
+from ko_tui.backend.model.state.controller_flags import UNKNOWN_FLAGS, ControllerFlags, parse_flags
+from ko_tui.errors import ClusterError
+
+FLAGS_AGE = 60.0  # seconds
+
+
+def controller_flags(cluster: Cluster) -> ControllerFlags:
+    """Return the flags in the controller's Deployment; UNKNOWN_FLAGS if it cannot be read or was saved without them."""
+
+    def parse() -> ControllerFlags:
+        container = _deployed_container(cluster)
+        return UNKNOWN_FLAGS if container is None else parse_flags(container)
+
+    return cluster.cache.get("controller flags", parse, max_age=FLAGS_AGE).value
+
+
+def _deployed_container(cluster: Cluster) -> Container | None:
+    """Return the controller's container in its Deployment; None if that cannot be read."""
+    try:
+        return controller_container(
+            Deployment(cluster.source.get(DEPLOYMENTS, cluster.namespace, CONTROLLER))
+        )
+    except ClusterError:
+        return None
+
+
+def controller_container(workload: Workload) -> Container:
+    """Return the container that runs the controller: the one with its name, else the first, else an empty one."""
+    containers = workload.pod_spec.containers or [Container()]
+    return next((container for container in containers if container.name == CONTROLLER), containers[0])
+
+
+def controller_release(cluster: Cluster) -> tuple[int, int] | None:
+    """Return the release in the tag of the controller's image, such as (1, 15); None if the tag has none."""
+    pods = cluster.app_pods(CONTROLLER)
+    if not pods:
+        deployed = cluster.cache.get(
+            "controller container", lambda: _deployed_container(cluster), max_age=FLAGS_AGE
+        )
+        return image_release(deployed.value.image) if deployed.value else None
+    for pod in map(Pod, pods):
+        main = [container for container in pod.containers if container.name == CONTROLLER]
+        for container in main or pod.containers[:1]:
+            if release := image_release(container.image):
+                return release
+    return None

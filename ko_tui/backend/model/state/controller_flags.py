@@ -1,0 +1,106 @@
+"""The flags of kube-ovn-controller that decide what it writes to OVN.
+
+Names and defaults are those of Kube-OVN 1.10 to 1.16 (pkg/controller/config.go). No default has changed since its flag
+was added.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping, Sequence
+
+import msgspec
+from msgspec import Struct
+
+from ko_tui.backend.access.kinds.base import DEFAULT_VPC
+from ko_tui.backend.access.kinds.containers import Container
+from ko_tui.util.regex import regex
+
+# The spellings of Go's strconv.ParseBool.
+_BOOLEANS = {
+    **dict.fromkeys(("1", "t", "T", "true", "True", "TRUE"), True),
+    **dict.fromkeys(("0", "f", "F", "false", "False", "FALSE"), False),
+}
+_NAME = regex(r"[a-z0-9][a-z0-9.-]*")  # of a Kubernetes object
+_UNREAD_VALUE = "$(UNKNOWN)"
+
+
+class ControllerFlags(Struct, frozen=True, rename="kebab"):
+    """Each field is a flag: ``enable_lb`` is ``--enable-lb``. The defaults are the controller's own.
+
+    None means unknown, so test for a feature that is off with ``is False``. A name that is unknown has its default.
+    """
+
+    enable_lb: bool | None = True
+    enable_np: bool | None = True
+    enable_anp: bool | None = False
+    enable_eip_snat: bool | None = True
+    enable_ecmp: bool | None = False
+    enable_lb_svc: bool | None = False
+    enable_ovn_lb_prefer_local: bool | None = False
+    enable_external_vpc: bool | None = False
+    enable_dns_name_resolver: bool | None = False
+    keep_vm_ip: bool | None = True
+    non_primary_cni_mode: bool | None = False
+    np_enforcement: str | None = "standard"
+    node_local_dns_ip: str | None = ""
+    service_cluster_ip_range: str | None = "10.96.0.0/12"
+    network_type: str = "geneve"
+    cluster_router: str = DEFAULT_VPC
+    default_ls: str = "ovn-default"
+    node_switch: str = "join"
+    external_gateway_switch: str = "external"
+
+
+_FIELDS = {field.encode_name: field for field in msgspec.structs.fields(ControllerFlags)}
+_UNKNOWN = {field.name: None for field in _FIELDS.values() if field.type is not str}
+UNKNOWN_FLAGS = msgspec.structs.replace(ControllerFlags(), **_UNKNOWN)
+
+
+def parse_flags(container: Container) -> ControllerFlags:
+    """Return the flags in the spec of the controller's container. A value from a variable is unknown."""
+    words = _command_line(container)
+    if words is None:
+        return UNKNOWN_FLAGS
+    values: dict[str, object] = {}
+    for flag, text in _flag_values(words).items():
+        field = _FIELDS[flag]
+        if "$" in text or (field.type is str and not _NAME.fullmatch(text)):
+            values[field.name] = getattr(UNKNOWN_FLAGS, field.name)
+        else:
+            values[field.name] = _BOOLEANS.get(text) if _is_boolean(flag) else text
+    return msgspec.structs.replace(ControllerFlags(), **values)
+
+
+def arguments_to_save(container: Container) -> list[str] | None:
+    """Return only the arguments that ``parse_flags`` reads, since others may be secret; None if they are unknown."""
+    words = _command_line(container)
+    if words is None:
+        return None
+    values = _flag_values(words)
+    return [f"--{flag}={_UNREAD_VALUE if '$' in text else text}" for flag, text in values.items()]
+
+
+def _command_line(container: Container) -> list[str] | None:
+    """Return the words of a container's command; None if it is missing or a variable may add flags to it."""
+    if container.command is None and container.args is None:
+        return None
+    # The image's start-controller.sh splits arguments at spaces.
+    words = " ".join([*(container.command or ()), *(container.args or ())]).split()
+    return None if any(word.lstrip("\"'").startswith("$") for word in words) else words
+
+
+def _flag_values(words: Sequence[str]) -> Mapping[str, str]:
+    """Return the last value of each known flag."""
+    values = {}
+    remaining: Iterator[str] = iter(words)
+    for word in remaining:
+        flag, equals, text = word.removeprefix("--").partition("=")
+        if word.startswith("--") and flag in _FIELDS:
+            if not equals:
+                text = "true" if _is_boolean(flag) else next(remaining, "")
+            values[flag] = text.strip("\"'")
+    return values
+
+
+def _is_boolean(flag: str) -> bool:
+    return isinstance(_FIELDS[flag].default, bool)

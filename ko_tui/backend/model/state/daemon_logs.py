@@ -1,0 +1,92 @@
+"""Read and follow the logs of the daemons on a node, or of the pods that a finding names."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+
+from msgspec import Struct
+from msgspec.structs import replace
+
+from ko_tui.backend.access.cluster.connection import Cluster
+from ko_tui.backend.access.cluster.pods import CONTAINERS, CONTROLLER, tool_container
+from ko_tui.backend.access.kinds.pods import Pod
+from ko_tui.backend.access.source import PodRef
+from ko_tui.ovn.explain.logs import LogMessage, parse_messages
+from ko_tui.util.regex import regex
+
+TAIL = 400  # lines of each log in one read
+MAX_PODS = 3
+_OBJECT_NAME = regex(r"[a-z0-9][a-z0-9.-]*[a-z0-9]")
+# The start of a line of ovn-controller, whose time is UTC, or of kube-ovn-cni, whose time is local.
+_LINE_PREFIX = regex(r"^(?:(?P<time>\S+Z)\|\d+\||(?P<level>[IWEF])\d{4} [\d:.]+ +\d+ )")
+
+
+class LogLine(Struct, frozen=True):
+    """A line of a log. ``time`` (RFC 3339) is from the line if that has it in UTC, else from the container runtime."""
+
+    time: str
+    daemon: str
+    text: str
+
+    def formatted(self) -> str:
+        """Return a line such as ``07:08:09 ovn-controller binding|INFO|...``."""
+        text = _LINE_PREFIX.sub(lambda prefix: f"{prefix['level']} " if prefix["level"] else "", self.text)
+        return f"{self.time[11:19]} {self.daemon:<14} {text}"
+
+    def message(self) -> LogMessage | None:
+        """Return the parsed message with its time in UTC, or None if the line has no known log format."""
+        message = next(parse_messages([self.text]), None)
+        return message and replace(message, first=self.time[:19], last=self.time[:19])
+
+
+def daemon_pods(cluster: Cluster, subject: str) -> dict[str, PodRef]:
+    """Return the containers, by label, whose logs concern ``subject``: a node, or a text with several names.
+
+    For such a text, these are the named pods, else the pods of the named components, else the daemons of the named
+    node, else kube-ovn-controller. Raises a ClusterError if a node has no such pod.
+    """
+    names = _OBJECT_NAME.findall(subject)
+    pods = [Pod(item) for item in cluster.app_pods(*CONTAINERS)] if len(names) > 1 else []
+    node = _named_node(pods, names) if pods else subject
+    selected = _named_pods(pods, names, node)
+    if not selected and node:
+        return {"ovn-controller": cluster.ovs(node), "kube-ovn-cni": cluster.cni(node)}
+    selected = selected or [pod for pod in pods if pod.labels["app"] == CONTROLLER]
+    return {pod.name: tool_container(pod.raw) for pod in selected[:MAX_PODS]}
+
+
+def _named_node(pods: Sequence[Pod], names: Sequence[str]) -> str:
+    nodes = {pod.node for pod in pods}
+    return next((name for name in names if name in nodes), "")
+
+
+def _named_pods(pods: Sequence[Pod], names: Sequence[str], node: str) -> list[Pod]:
+    by_name = [pod for pod in pods if pod.name in names]
+    return by_name or [pod for pod in pods if pod.labels["app"] in names and node in ("", pod.node)]
+
+
+def read_daemon_logs(cluster: Cluster, subject: str) -> dict[str, list[LogLine]]:
+    """Return the last TAIL lines of each container of :func:`daemon_pods`. Raises a ClusterError."""
+    logs = {}
+    for daemon, pod in daemon_pods(cluster, subject).items():
+        text = cluster.source.logs(pod, tail=TAIL, timestamps=True).decode("utf-8", "replace")
+        logs[daemon] = [_parse_line(daemon, line) for line in text.splitlines()]
+    return logs
+
+
+def _parse_line(daemon: str, line: str) -> LogLine:
+    runtime_time, _, text = line.partition(" ")
+    prefix = _LINE_PREFIX.match(text)
+    return LogLine(prefix["time"] if prefix and prefix["time"] else runtime_time, daemon, text)
+
+
+def new_lines(before: Mapping[str, Sequence[LogLine]], now: Mapping[str, Sequence[LogLine]]) -> list[LogLine]:
+    """Return the lines of all daemons that were added between two reads, in order of time."""
+    added: list[LogLine] = []
+    for daemon, lines in now.items():
+        old = [line.text for line in before.get(daemon, ())]
+        new = [line.text for line in lines]
+        longest = min(len(old), len(new))
+        overlap = next(count for count in range(longest, -1, -1) if old[len(old) - count :] == new[:count])
+        added += lines[overlap:]
+    return sorted(added, key=lambda line: line.time.rstrip("Z"))

@@ -1,0 +1,120 @@
+"""Kubernetes objects and northbound rows as YAML."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from typing import Any
+
+import msgspec
+import yaml
+
+from ko_tui.backend.access.cluster.connection import Cluster
+from ko_tui.backend.access.cluster.object_cache import whole_object
+from ko_tui.backend.access.kinds.registry import KINDS
+from ko_tui.backend.access.objects import KubeObject, Metadata
+from ko_tui.backend.access.source import VMIS, JsonObject, NotFoundError
+from ko_tui.backend.model.names.kinds import LAST_APPLIED, PORT_SETTINGS, kubernetes_owner
+from ko_tui.errors import ClusterError
+from ko_tui.i18n import tr
+from ko_tui.ovn.object_ref import ObjectRef
+from ko_tui.util.decoders import json_decoder
+
+
+def read_manifest(cluster: Cluster, reference: ObjectRef) -> tuple[str, str]:
+    """Return the title and YAML of an object's Kubernetes owner, or else of its northbound row. Raises ClusterError."""
+    owner = kubernetes_owner(reference)
+    if owner is not None:
+        resource = KINDS[owner.kind].resource
+        try:
+            item = whole_object(
+                cluster.source, resource, owner.namespace if resource.namespaced else "", owner.name
+            )
+            return f"{owner.kind} {item.key}", as_yaml(manifest_of(owner.kind, item))
+        except NotFoundError:
+            if not reference.uuid:
+                raise
+    row = _northbound_row(cluster, reference)
+    return f"{reference.kind} {reference.name or reference.uuid[:8]}", as_yaml({reference.kind: row})
+
+
+def _northbound_row(cluster: Cluster, reference: ObjectRef) -> Any:
+    title = tr("The object cannot be shown")
+    if not reference.uuid:
+        raise ClusterError(
+            tr("Unsupported kind of object: {kind}.", kind=reference.kind),
+            tr("See the Console."),
+            title=title,
+        )
+    rows = cluster.rows("nb", reference.kind, record=reference.uuid).value
+    if not rows:
+        raise ClusterError(
+            tr(
+                "{kind} {uuid} no longer exists in the northbound database.",
+                kind=reference.kind,
+                uuid=reference.uuid,
+            ),
+            tr("Trace again."),
+            title=title,
+        )
+    return msgspec.to_builtins(rows[0])
+
+
+def as_yaml(content: Mapping[str, Any]) -> str:
+    """Return an object as YAML, without sorting its fields."""
+    return str(
+        yaml.safe_dump(content, sort_keys=False, allow_unicode=True, default_flow_style=False, width=100)
+    )
+
+
+def manifest_of(kind: str, item: KubeObject, *, to_apply: bool = False) -> JsonObject:
+    """Return an object in the form of the API. With ``to_apply``, return only what belongs in ``kubectl apply``."""
+    if to_apply:
+        item = _to_apply(kind, item)
+    resource = KINDS[kind].resource
+    metadata = {
+        "name": item.name,
+        "namespace": item.namespace,
+        "uid": item.metadata.uid,
+        "creationTimestamp": item.metadata.creation_timestamp,
+        "labels": item.labels,
+        "annotations": dict(item.annotations),
+    }
+    manifest = {
+        "apiVersion": f"{resource.group}/{resource.version}".lstrip("/"),
+        "kind": "VirtualMachineInstance" if resource is VMIS else kind,
+        "metadata": _without_empty(metadata),
+        "spec": item.spec,
+        "status": item.status,
+    }
+    return _without_empty(manifest)
+
+
+def _to_apply(kind: str, item: KubeObject) -> KubeObject:
+    """Return an object without the fields that only the server writes.
+
+    Of a pod, only the labels and port settings remain, and whatever was last applied: kubectl apply would remove that.
+    """
+    spec = item.spec
+    annotations = {key: value for key, value in item.annotations.items() if key != LAST_APPLIED}
+    if kind == "Pod":
+        last = _last_applied(item)
+        spec = item.spec if last.spec else {}
+        annotations = {
+            key: value
+            for key, value in item.annotations.items()
+            if key.endswith(PORT_SETTINGS) or key in last.annotations
+        }
+    return KubeObject(
+        Metadata(item.name, item.namespace, labels=item.labels, annotations=annotations), spec=spec
+    )
+
+
+def _last_applied(item: KubeObject) -> KubeObject:
+    try:
+        return json_decoder(KubeObject).decode(item.annotations.get(LAST_APPLIED, "{}"))
+    except msgspec.MsgspecError:
+        return KubeObject()
+
+
+def _without_empty(fields: Mapping[str, Any]) -> JsonObject:
+    return {name: value for name, value in fields.items() if value}

@@ -1,0 +1,50 @@
+"""The release and the options of ovn-northd, and what depends on them."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+
+from ko_tui.backend.access.cluster.connection import Cluster
+from ko_tui.errors import KoError
+from ko_tui.ovn.ovsdb.rows import many
+from ko_tui.ovn.versions import DEFAULT, OvnVersion, nearest
+from ko_tui.util.regex import regex
+
+NORTHD_STATUS = ("ovn-appctl", "-T", "5", "-t", "ovn-northd", "status")
+OPTIONS_AGE = 60.0  # seconds
+_RELEASE = regex(r"(\d\d)\.(\d\d)\b")
+_FIRST_TO_ERASE_TAGS = (26, 9)  # 26.03.1 keeps them
+
+
+def northd_options(cluster: Cluster) -> Mapping[str, str]:
+    """Return the options of NB_Global, as ovn-northd has copied them to SB_Global. Raises ClusterError."""
+    rows = cluster.rows("sb", "SB_Global", ("options",), max_age=OPTIONS_AGE).value
+    return (rows[0]["options"] or {}) if rows else {}
+
+
+def northd_release(cluster: Cluster) -> tuple[int, int]:
+    """Return the release of ovn-northd, such as (25, 3); (0, 0) if it has not recorded it. Raises ClusterError."""
+    release = _RELEASE.match(northd_options(cluster).get("northd_internal_version", ""))
+    return (int(release[1]), int(release[2])) if release else (0, 0)
+
+
+def ovn_version(cluster: Cluster, otherwise: OvnVersion = DEFAULT) -> OvnVersion:
+    """Return the known release that is nearest to that of ovn-northd; ``otherwise`` if that cannot be read."""
+    try:
+        internal = northd_options(cluster).get("northd_internal_version", "")
+    except KoError:
+        return otherwise
+    return nearest(internal) if internal else otherwise
+
+
+def vlan_setting(cluster: Cluster, port: str, vlan: int) -> str:
+    """Return the arguments of ``ovn-nbctl set`` that give a localnet port a VLAN; 0 is none. Raises ClusterError.
+
+    ovn-northd copies ``tag_request`` over ``tag``, and since 26.09 erases a tag without one. Kube-OVN writes only
+    ``tag``, so a needless ``tag_request`` would undo its later changes.
+    """
+    if northd_release(cluster) >= _FIRST_TO_ERASE_TAGS:
+        return f"tag_request={vlan}"
+    rows = cluster.rows("nb", "Logical_Switch_Port", ("tag_request",), record=port).value
+    setting = f"tag={vlan}" if vlan else "'tag=[]'"
+    return f"{setting} 'tag_request=[]'" if any(many(row["tag_request"]) for row in rows) else setting

@@ -1,0 +1,67 @@
+"""The pods that have not started, and what their events show."""
+
+from __future__ import annotations
+
+from ko_tui.backend.access.cluster.connection import Cluster
+from ko_tui.backend.access.kinds.pods import Pod
+from ko_tui.backend.access.objects import KubeObject
+from ko_tui.backend.access.source import EVENTS, PODS, ForbiddenError, NotInSnapshotError
+from ko_tui.util.regex import regex
+
+_NETWORK_REASON = regex("Address|PodNetwork|OVNPort|Vlan")  # in the events of kube-ovn-controller
+# The steps that fail before the kubelet calls the CNI (Kubernetes 1.33, pkg/kubelet/events and SyncPod).
+_BEFORE_NETWORK = frozenset(
+    {
+        "FailedMount",
+        "FailedAttachVolume",
+        "FailedMapVolume",
+        "FailedCreatePodContainer",
+        "FailedPrepareDynamicResources",
+    }
+)
+_KUBELET_REASONS = _BEFORE_NETWORK | {"FailedCreatePodSandBox", "NetworkNotReady"}
+
+
+def pending_pods(cluster: Cluster) -> list[Pod]:
+    """Return the pods of all namespaces whose phase is Pending."""
+    return [Pod(item) for item in cluster.source.list(PODS, field_selector="status.phase=Pending").items]
+
+
+def needs_address(pod: Pod) -> bool:
+    """Return whether a pod is on a node, and kube-ovn-controller has not given it an address."""
+    if not pod.node or pod.host_network or pod.is_terminating:
+        return False
+    return not any(key.endswith(".kubernetes.io/allocated") for key in pod.annotations)
+
+
+def last_network_event(cluster: Cluster, pod_key: str, *, since: str = "") -> str:
+    """Return the last warning of kube-ovn-controller about the network of ``NAMESPACE/POD``, or "".
+
+    ``since`` is the pod's creation time: earlier events are about an earlier pod with that name.
+    """
+    warnings = [event for event in _warnings(cluster, pod_key, since) if _NETWORK_REASON.search(event.reason)]
+    return warnings[-1].message if warnings else ""
+
+
+def last_kubelet_event(cluster: Cluster, pod: Pod) -> KubeObject | None:
+    """Return the last warning with which the kubelet failed to prepare a pod or its sandbox, or None."""
+    warnings = _warnings(cluster, pod.key, pod.metadata.creation_timestamp)
+    return next((event for event in reversed(warnings) if event.reason in _KUBELET_REASONS), None)
+
+
+def waits_for_kubelet(cluster: Cluster, pod: Pod) -> KubeObject | None:
+    """Return the event that shows that the kubelet has not requested a network for a pod yet, or None."""
+    event = None if pod.ip else last_kubelet_event(cluster, pod)
+    return event if event is not None and event.reason in _BEFORE_NETWORK else None
+
+
+def _warnings(cluster: Cluster, pod_key: str, since: str) -> list[KubeObject]:
+    """Return the warnings about a pod, the latest last. Raises ClusterError."""
+    namespace, _, name = pod_key.partition("/")
+    selector = f"involvedObject.name={name},type=Warning"
+    try:
+        events = cluster.source.list(EVENTS, namespace=namespace, field_selector=selector).items
+    except (ForbiddenError, NotInSnapshotError):
+        return []  # reading events is optional
+    own = (event for event in events if event.metadata.creation_timestamp >= since)
+    return sorted(own, key=lambda event: event.last_timestamp or event.metadata.creation_timestamp)

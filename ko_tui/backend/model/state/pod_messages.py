@@ -1,0 +1,114 @@
+"""Read what kube-ovn-controller and kube-ovn-cni last reported about a pod, in their logs and in events."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Sequence
+from functools import cached_property
+from operator import itemgetter
+
+from ko_tui.backend.access.cluster.connection import Cluster
+from ko_tui.backend.access.cluster.pods import CNI, CONTROLLER, tool_container
+from ko_tui.backend.access.kinds.pods import Pod
+from ko_tui.backend.access.source import PodRef
+from ko_tui.backend.model.state.pod_events import last_network_event
+from ko_tui.errors import KoError
+from ko_tui.util.regex import regex
+
+LOG_LINES = 2000  # of each log that is searched for the pod
+_ERROR_LINE = regex(r"[EF]\d{4} ")  # klog: severity, then month and day
+_ERROR_MESSAGE = regex(r"(?:\d\S+ )?[EF]\d{4} [^\]]*\] (.*)")  # a saved log can have a timestamp in front
+# The line with which a work queue ends a failed attempt (Kube-OVN pkg/controller/controller.go).
+_FAILED_ATTEMPT = regex(
+    r"""error syncing (?:add(?:/update)? (\w+) )?\\?["']([^"'\\]+)\\?["']: (.*?)(?:, requeuing.*)?$"""
+)
+_SECONDS_LENGTH = len("2026-01-01T00:00:00")
+
+
+class ComponentMessages:
+    """What one component reported about a pod. Its log is read once, on first use."""
+
+    def __init__(self, cluster: Cluster, component: str, pod: Pod) -> None:
+        self._cluster = cluster
+        self._component = component
+        self._pod = pod
+
+    @cached_property
+    def replicas(self) -> Sequence[Pod]:
+        """The pods of the component that are responsible for the pod. Raises KoError."""
+        replicas = [Pod(item) for item in self._cluster.app_pods(self._component)]
+        return [replica for replica in replicas if self._component != CNI or replica.node == self._pod.node]
+
+    @property
+    def last_line(self) -> str:
+        """The last error about the pod in the logs, else the last line about it, else ""."""
+        errors = [line for line in self._lines if _ERROR_LINE.match(line)]
+        return (errors or self._lines or [""])[-1]
+
+    @property
+    def failure(self) -> str:
+        """The error that ended the controller's last attempt, from its log or else from an event; "" if none."""
+        return failed_attempt(self._lines, "pod", self._pod.key) or self.event
+
+    def subnet_failure(self, name: str) -> str:
+        """Return the error that ended the controller's last attempt to set up a Subnet; "" if none."""
+        return failed_attempt([text for _, text in self._log if name in text], "subnet", name)
+
+    @cached_property
+    def event(self) -> str:
+        """The last warning event about the network of the pod, or ""."""
+        return last_network_event(self._cluster, self._pod.key, since=self._pod.metadata.creation_timestamp)
+
+    @cached_property
+    def _log(self) -> list[tuple[str, str]]:
+        """The time and text of each line of all replicas, oldest first."""
+        try:
+            containers = [tool_container(replica.raw, self._component) for replica in self.replicas]
+        except KoError:
+            return []
+        logs = (log_tail(self._cluster, container, timestamps=True) for container in containers)
+        lines = (line.partition(" ") for log in logs for line in log.splitlines())
+        return sorted(((time, text) for time, _, text in lines), key=itemgetter(0))
+
+    @cached_property
+    def _lines(self) -> list[str]:
+        """The lines about the pod, oldest first. Those about an earlier pod with its name are left out."""
+        pod = self._pod
+        names = "|".join(map(re.escape, (pod.key, f"{pod.name}.{pod.namespace}")))
+        mentions_pod = re.compile(rf"(?<![\w-])({names})(?![\w-])")
+        created = pod.metadata.creation_timestamp[:_SECONDS_LENGTH]
+        return [text for time, text in self._log if time >= created and mentions_pod.search(text)]
+
+
+def failed_attempt(lines: Sequence[str], kind: str, key: str) -> str:
+    """Return the error of the last attempt to set up a "pod" or "subnet" in the controller's log lines, or ""."""
+    attempts = filter(None, map(_FAILED_ATTEMPT.search, reversed(lines)))
+    errors = (attempt[3] for attempt in attempts if attempt[1] in (kind, None) and attempt[2] == key)
+    return next(errors, "").replace('\\"', '"')
+
+
+def is_failed_attempt(line: str) -> bool:
+    """Return whether a log line of the controller ends an attempt that it will repeat."""
+    return _FAILED_ATTEMPT.search(line) is not None
+
+
+def controller_errors(cluster: Cluster) -> Sequence[str]:
+    """Return the messages of the controller's recent errors, oldest first; none if its logs cannot be read."""
+
+    def read() -> list[str]:
+        try:
+            containers = [tool_container(pod, CONTROLLER) for pod in cluster.app_pods(CONTROLLER)]
+        except KoError:
+            return []
+        lines = (line for container in containers for line in log_tail(cluster, container).splitlines())
+        return [match[1] for line in sorted(lines) if (match := _ERROR_MESSAGE.match(line))]
+
+    return cluster.cache.get("controller errors", read, max_age=60.0).value
+
+
+def log_tail(cluster: Cluster, pod: PodRef, *, timestamps: bool = False) -> str:
+    """Return the last lines of a container's log; "" if it cannot be read."""
+    try:
+        return cluster.source.logs(pod, tail=LOG_LINES, timestamps=timestamps).decode("utf-8", "replace")
+    except KoError:
+        return ""  # a log only adds a detail to a step that has already failed

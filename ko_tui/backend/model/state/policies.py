@@ -1,0 +1,33 @@
+"""The labels of a namespace, and the rules of a Subnet. The functions raise ClusterError."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from functools import partial
+
+from ko_tui.backend.access.cluster.connection import Cluster
+from ko_tui.backend.access.kinds.subnets import Subnet
+from ko_tui.backend.access.source import NAMESPACES, SUBNETS, NotFoundError
+from ko_tui.i18n import join, plural, tr
+
+
+def namespace_labels(cluster: Cluster, namespace: str) -> Mapping[str, str]:
+    """Return the labels of a namespace, cached for a minute."""
+    fetch = partial(cluster.source.get, NAMESPACES, "", namespace)
+    return cluster.cache.get(("namespace-labels", namespace), fetch, max_age=60).value.labels
+
+
+def describe_subnet_rules(cluster: Cluster, name: str) -> str:
+    """Return a summary of the ACLs and privacy of a Subnet; "" if it has neither, or does not exist."""
+    try:
+        subnet = Subnet(cluster.source.get(SUBNETS, "", name))
+    except NotFoundError:
+        return ""
+    rules = []
+    if subnet.acls:
+        rules.append(plural(len(subnet.acls), "{count} ACL of its own", "{count} ACLs of its own"))
+    if subnet.private and subnet.allowed_subnets:
+        rules.append(tr("private: only {allowed} may connect", allowed=", ".join(subnet.allowed_subnets)))
+    elif subnet.private:
+        rules.append(tr("private: other subnets cannot connect"))
+    return join("; ", rules)

@@ -1,0 +1,75 @@
+"""Find out whether a node's ovn-controller rejects flows of an ovn-northd from another release.
+
+ovn-controller logs such a flow once, with a rate limit, and goes on without it (OVN 23.03, controller/lflow.c).
+"""
+
+from __future__ import annotations
+
+from functools import partial
+from typing import NamedTuple
+
+from ko_tui.backend.access.cluster.connection import Cluster
+from ko_tui.backend.access.cluster.pods import CENTRAL, OVS_LABELS, ovs_pod, tool_container
+from ko_tui.backend.access.kinds.containers import image_tag
+from ko_tui.backend.access.kinds.pods import Pod
+from ko_tui.backend.access.source import ForbiddenError, NotInSnapshotError, PodRef
+from ko_tui.errors import KoError
+
+MAX_AGE = 60.0  # seconds
+LOG_LINES = 400  # as in the other reads of this log, of which a snapshot has one copy
+_UNKNOWN_FIELD = "expecting field name"  # other errors in a match are those of a user's ACL
+
+
+class RejectedFlow(NamedTuple):
+    """The ``error`` about a flow, with the releases of the node and of ovn-central."""
+
+    error: str
+    own: str
+    central: str
+
+
+def rejected_flow(cluster: Cluster, node: str) -> RejectedFlow | None:
+    """Return the last flow that a node rejected; None if its log shows none, or may not be read.
+
+    The log is read only if the node runs another release than ovn-central. Raises KoError if that read fails.
+    """
+    try:
+        item = ovs_pod(cluster.app_pods(*OVS_LABELS), node)
+        own = set(map(_release, Pod(item).images))
+        central = {_release(image) for pod in cluster.app_pods(CENTRAL) for image in Pod(pod).images}
+    except KoError:
+        return None
+    if central <= own:
+        return None
+    container = tool_container(item)
+    read = partial(_last_error, cluster, container)
+    error = cluster.cache.get(("rejected flow", container.name), read, max_age=MAX_AGE).value
+    if isinstance(error, KoError):
+        raise error
+    return RejectedFlow(error, ", ".join(sorted(own)), ", ".join(sorted(central - own))) if error else None
+
+
+def _release(image: str) -> str:
+    """Return the tag of an image without a variant such as ``-dpdk``; the image itself if it has no tag."""
+    return image_tag(image).partition("-")[0] or image
+
+
+def _last_error(cluster: Cluster, container: PodRef) -> str | KoError:
+    """Return the last error about a flow, or "". A failed read is returned, so that it is not repeated at once."""
+    try:
+        log = cluster.source.logs(container, tail=LOG_LINES, timestamps=True).decode("utf-8", "replace")
+    except (ForbiddenError, NotInSnapshotError):
+        return ""  # the different releases have their own finding
+    except KoError as error:
+        return error
+    for line in reversed(log.splitlines()):
+        if "|lflow|" not in line:
+            continue
+        from ko_tui.ovn.explain.logs import MAX_QUOTED, parse_line  # few logs have such a line
+
+        message = parse_line(line.partition(" ")[2])
+        if message is None:
+            continue
+        if message.key == "bad_actions" or (message.key == "bad_match" and _UNKNOWN_FIELD in message.text):
+            return message.text.rpartition('": ')[2].rstrip(".")[:MAX_QUOTED]
+    return ""

@@ -1,0 +1,138 @@
+"""The kernel routes and network devices of a node or pod, from ip(8)."""
+
+from __future__ import annotations
+
+import json
+import re
+from collections.abc import Iterable, Mapping
+from ipaddress import IPv4Address, IPv6Address
+from typing import NamedTuple
+
+from ko_tui.backend.access.cluster.connection import Cluster
+from ko_tui.backend.access.cluster.tool_errors import require_success
+from ko_tui.backend.access.source import Cancel, PodRef
+from ko_tui.ovn.addresses import in_networks, parse_address
+from ko_tui.util.regex import regex
+
+# The errors of "ip route get". The last two stand for blackhole and prohibit routes.
+NO_ROUTE = ("unreachable", "No route to host", "Invalid argument", "Permission denied")
+_LINK = regex(r"(\d+): ([^:@\s]+)[:@].* mtu (\d+)")
+_UP = regex(r"[^\n]*[<,]UP[,>]")
+_MAC = regex(r"\blink/ether (\S+)")
+_MASTER = regex(r" master (\S+)")
+_ADDRESS = regex(r"^ +inet6? ([0-9a-f.:]+)", re.MULTILINE)
+
+
+class KernelRoute(NamedTuple):
+    """``hop`` is the address that must reply to ARP or NDP, and ``source`` the sender's. All are "" without a route."""
+
+    hop: str = ""
+    interface: str = ""
+    source: str = ""
+    mtu: int = 0  # if the route has its own, set or learned from an ICMP error
+
+    @property
+    def is_local(self) -> bool:
+        """Whether the destination is an address of the sender itself."""
+        return self.interface == "lo"
+
+    @property
+    def leaves(self) -> bool:
+        """Whether there is a route, and it leads out of the sender."""
+        return bool(self.interface) and not self.is_local
+
+
+class Link(NamedTuple):
+    """A network device. It has ``addresses`` only if it is up and was printed by ``ip addr show``."""
+
+    number: int
+    name: str
+    mtu: int
+    addresses: tuple[str, ...] = ()
+    is_up: bool = True  # by its administrative state
+    has_carrier: bool = True
+    master: str = ""
+    mac: str = ""
+
+
+def parse_links(text: str) -> list[Link]:
+    """Return the devices in the output of ``ip link show`` or ``ip addr show``."""
+    links = []
+    for section in re.split(r"^(?=\d+: )", text, flags=re.MULTILINE):
+        if heading := _LINK.match(section):
+            number, name, mtu = heading.groups()
+            is_up = bool(_UP.match(section))
+            addresses = tuple(_ADDRESS.findall(section)) if is_up else ()
+            line = section.partition("\n")[0]
+            master = "".join(_MASTER.findall(line))
+            mac = "".join(_MAC.findall(section)[:1])
+            links.append(
+                Link(int(number), name, int(mtu), addresses, is_up, "NO-CARRIER" not in line, master, mac)
+            )
+    return links
+
+
+def devices_by_address(links: Iterable[Link]) -> dict[IPv4Address | IPv6Address | None, Link]:
+    """Return the device that has each address."""
+    return {parse_address(address): link for link in links for address in link.addresses}
+
+
+def in_netns(netns: str, *argv: str) -> tuple[str, ...]:
+    """Return a command that runs in a network namespace, given by its path; "" is that of the container."""
+    return ("nsenter", f"--net={netns}", *argv) if netns else argv
+
+
+def route_to(
+    cluster: Cluster,
+    pod: PodRef,
+    target: str,
+    *,
+    source: str = "",
+    udp_port: int = 0,
+    netns: str = "",
+    cancel: Cancel | None = None,
+) -> KernelRoute:
+    """Return the route to an address in the network of a container, or in ``netns``. Raises ClusterError.
+
+    A routing rule can select another table by the sender's address ``source``, or by the destination ``udp_port``.
+    """
+    argv = ["ip", "-j", "route", "get", target]
+    if source:
+        argv += ["from", source]
+    if udp_port:
+        argv += ["ipproto", "udp", "dport", str(udp_port)]
+    run = cluster.run(pod, in_netns(netns, *argv), timeout=15, cancel=cancel)
+    if any(message in run.stderr for message in NO_ROUTE) or not require_success(run).stdout.strip():
+        return KernelRoute()
+    route = json.loads(run.stdout)[0]
+    mtu = next((int(metrics["mtu"]) for metrics in route.get("metrics", ()) if "mtu" in metrics), 0)
+    return KernelRoute(
+        str(route.get("gateway", target)), str(route.get("dev", "")), str(route.get("prefsrc", "")), mtu
+    )
+
+
+def interface_by_routes(routes_json: str, target: str) -> str | None:
+    """Return the interface to an address by ``ip -j route show table all``; None without a route.
+
+    Returns "" if a table other than the main one has a route to it, since routing rules then decide.
+    """
+    routes = (route for route in json.loads(routes_json or "[]") if route.get("table") != "local")
+    matching = [route for route in routes if in_networks(target, _destination(route))]
+    if any(route.get("table", "main") != "main" for route in matching):
+        return ""
+    best = min(
+        matching,
+        key=lambda route: (-_prefix_length(_destination(route)), route.get("metric", 0)),
+        default=None,
+    )
+    return str(best.get("dev", "")) if best and best.get("type", "unicast") == "unicast" else None
+
+
+def _destination(route: Mapping[str, str]) -> str:
+    """Return the network of a route. Only IPv6 routes have a preference."""
+    default = "::/0" if "pref" in route else "0.0.0.0/0"
+    return default if route["dst"] == "default" else route["dst"]
+
+
+def _prefix_length(network: str) -> int:
+    return int(network.partition("/")[2] or 128)

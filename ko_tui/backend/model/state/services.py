@@ -1,0 +1,35 @@
+"""The backends of a load balancer, as a trace names them."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+
+from ko_tui.backend.access.cluster.endpoints import Endpoint
+from ko_tui.errors import UsageError
+from ko_tui.i18n import tr
+from ko_tui.ovn.output.trace_model import Trace
+from ko_tui.ovn.packet import split_port
+from ko_tui.util.regex import regex
+
+_MAX_LISTED = 5
+_BACKENDS = regex(r"\bbackends=([^;)]+)")
+
+
+def load_balancer_backends(trace: Trace) -> Sequence[str]:
+    """Return the backends of the first load balancer in a trace."""
+    backends = next(filter(None, map(_BACKENDS.search, trace.actions)), None)
+    return backends[1].split(",") if backends else []
+
+
+def host_of(endpoint: str) -> str:
+    """Return the address of ``10.16.0.5:80``, ``[fd00::5]:80``, or an address without a port."""
+    return split_port(endpoint)[0]
+
+
+def not_an_endpoint(requested: str, service: Endpoint, endpoints: Sequence[str]) -> UsageError:
+    """Return the error for a requested endpoint that a Service does not have."""
+    listed = ", ".join(endpoints[:_MAX_LISTED]) + (", …" if len(endpoints) > _MAX_LISTED else "")
+    return UsageError(
+        tr("{backend} is not an endpoint of {end}.", backend=requested, end=service.key),
+        tr("Its endpoints: {endpoints}.", endpoints=listed),
+    )

@@ -1,0 +1,215 @@
+"""Routes and reroute policies that have no effect (ovn-nb(5), Logical_Router_Static_Route and Logical_Router_Policy).
+
+All functions raise ClusterError if the northbound database cannot be read.
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Container, Iterable, Iterator, Mapping, Sequence
+from typing import NamedTuple
+
+from ko_tui.backend.access.cluster.connection import Cluster
+from ko_tui.backend.access.replicas.row_query import RowQuery
+from ko_tui.catalog import text_for
+from ko_tui.ovn.address_columns import is_plain_address, is_route_hop
+from ko_tui.ovn.addresses import in_networks, parse_networks
+from ko_tui.ovn.explain.model import ExplainedStage
+from ko_tui.ovn.ovsdb.rows import Row, many
+
+MAX_AGE = 60.0  # seconds
+NODE_PRIORITY = 30000  # of the policies for the addresses of nodes
+POD_GATEWAY_PRIORITY = 29250  # of the policy for a pod with an EIP or its own gateway
+LINK_LOCAL = "fe80::/10"  # every port has an address in this network
+_ROUTE_COLUMNS = ("_uuid", "ip_prefix", "nexthop", "output_port", "bfd", "policy", "external_ids")
+_QUERIES = (
+    RowQuery("nb", "Logical_Router", ("name", "ports", "static_routes", "policies")),
+    RowQuery("nb", "Logical_Switch_Port", ("options",), where=("type=router",)),
+    RowQuery("nb", "Logical_Router_Static_Route", _ROUTE_COLUMNS),
+    RowQuery("nb", "Logical_Router_Policy", ("_uuid", "match", "priority", "nexthops")),
+    RowQuery("nb", "Logical_Router_Port", ("_uuid", "name", "networks", "peer")),
+    RowQuery("nb", "BFD", ("_uuid", "status")),
+)
+
+
+class UnusedRoute(NamedTuple):
+    """A route or policy that ovn-northd ignores.
+
+    For a route, ``rank`` is the length of its prefix, which applies to the address ``by``. For a policy, ``prefix`` is
+    its match and ``rank`` its priority. ``why`` is one of:
+
+    - "bfd": its BFD session is down.
+    - "network", or "policy" for a policy: no network of the router contains ``hop``.
+    - "switch", or "transit" for a route from ovn-ic: the port that leads to ``hop`` is on no switch.
+    """
+
+    router: str
+    prefix: str
+    hop: str
+    why: str
+    rank: int
+    by: str = "dst"
+
+    @property
+    def has_valid_hop(self) -> bool:
+        """Whether ovn-northd can parse the next hop."""
+        return is_plain_address(self.hop) if self.why == "policy" else is_route_hop(self.hop)
+
+    @property
+    def key(self) -> str:
+        """The key of the problem that leaves it unused."""
+        if not self.has_valid_hop:
+            return "row.invalid"
+        return "bfd.down" if self.why == "bfd" else "route.unused"
+
+    def matches(self, **addresses: str) -> bool:
+        """Return whether it applies to a packet from ``src`` to ``dst``. Of a policy, only the addresses count."""
+        terms = [(self.by, self.prefix)]
+        if self.why == "policy":
+            terms = re.findall(r"ip[46]\.(src|dst) == ([\da-f.:/]+)", self.prefix)
+        return bool(terms) and all(
+            in_networks(addresses[side], prefix) for side, prefix in terms if side in addresses
+        )
+
+    def text(self) -> str:
+        """Return why it has no effect."""
+        why = self.why if self.has_valid_hop else "invalid"
+        return text_for(f"cause.route_{why}", prefix=self.prefix, hop=self.hop)
+
+
+class LoopingPolicy(NamedTuple):
+    """A policy that reroutes to ``hop``, an address of its own router. ARP requests for it get no reply."""
+
+    router: str
+    match: str
+    hop: str
+    priority: int
+
+
+class _Router(NamedTuple):
+    """A router and its networks, as comma-separated lists. ``detached_networks`` are on ports that lead nowhere."""
+
+    name: str
+    has_ports: bool
+    networks: str
+    detached_networks: str
+
+    def lacks_network_for(self, hop: str) -> bool:
+        return self.has_ports and hop not in ("", "discard") and not in_networks(hop, self.networks)
+
+
+def router_rows(cluster: Cluster) -> Sequence[Row]:
+    """Return the routers with their ``name``, ``static_routes`` and ``policies``."""
+    return cluster.select(_QUERIES, max_age=MAX_AGE)[0].value
+
+
+def unused_routes(cluster: Cluster) -> Sequence[UnusedRoute]:
+    """Return the routes and policies that ovn-northd ignores."""
+    return cluster.cache.get("unused routes", lambda: list(_find_unused(cluster)), max_age=MAX_AGE).value
+
+
+def _find_unused(cluster: Cluster) -> Iterator[UnusedRoute]:
+    routers, peers, *tables = (answer.value for answer in cluster.select(_QUERIES, max_age=MAX_AGE))
+    routes, policies, ports, sessions = ({row["_uuid"]: row for row in rows} for rows in tables)
+    attached_ports = {(row["options"] or {}).get("router-port") for row in peers}
+    sessions_up = {uuid for uuid, row in sessions.items() if row["status"] == "up"}
+    for row in routers:
+        router = _router(str(row["name"]), _referenced(ports, row["ports"]), attached_ports)
+        yield from _unused_static_routes(router, _referenced(routes, row["static_routes"]), sessions_up)
+        yield from _unused_policies(router, _referenced(policies, row["policies"]))
+
+
+def looping_policies(cluster: Cluster) -> Iterator[LoopingPolicy]:
+    """Yield the policies that reroute to an address of their own router."""
+    routers, _, _, policy_rows, port_rows, _ = (
+        answer.value for answer in cluster.select(_QUERIES, max_age=MAX_AGE)
+    )
+    policies, ports = ({row["_uuid"]: row for row in rows} for rows in (policy_rows, port_rows))
+    for router in routers:
+        networks = (
+            network for port in _referenced(ports, router["ports"]) for network in many(port["networks"])
+        )
+        own = {network.partition("/")[0] for network in networks}
+        for policy in _referenced(policies, router["policies"]):
+            for hop in sorted(own.intersection(many(policy["nexthops"]))):
+                yield LoopingPolicy(str(router["name"]), str(policy["match"]), hop, int(policy["priority"]))
+
+
+def _referenced(rows: Mapping[str, Row], uuids: object) -> list[Row]:
+    return [rows[uuid] for uuid in many(uuids) if uuid in rows]
+
+
+def _router(name: str, ports: Sequence[Row], attached_ports: Container[object]) -> _Router:
+    networks = [LINK_LOCAL]
+    detached_networks: list[str] = []
+    for port in ports:
+        networks += many(port["networks"])
+        if port["name"] not in attached_ports and not many(port["peer"]):
+            detached_networks += many(port["networks"])
+    return _Router(name, bool(ports), ",".join(networks), ",".join(detached_networks))
+
+
+def _unused_static_routes(
+    router: _Router, routes: Iterable[Row], sessions_up: set[str]
+) -> Iterator[UnusedRoute]:
+    for route in routes:
+        if why := _why_unused(router, route, sessions_up):
+            prefix = str(route["ip_prefix"])
+            length = max((network.prefixlen for network in parse_networks(prefix)), default=0)
+            by = "src" if "src-ip" in many(route["policy"]) else "dst"
+            yield UnusedRoute(router.name, prefix, str(route["nexthop"]), why, length, by)
+
+
+def _why_unused(router: _Router, route: Row, sessions_up: set[str]) -> str:
+    """Return ``why`` of an UnusedRoute, or "" if the route is used."""
+    hop = str(route["nexthop"])
+    if router.lacks_network_for(hop) and not many(route["output_port"]):
+        return "network"
+    if in_networks(hop, router.detached_networks):
+        return "transit" if "ic-learned-route" in (route["external_ids"] or {}) else "switch"
+    return "" if sessions_up.issuperset(many(route["bfd"])) else "bfd"
+
+
+def _unused_policies(router: _Router, policies: Iterable[Row]) -> Iterator[UnusedRoute]:
+    for policy in policies:
+        for hop in filter(router.lacks_network_for, many(policy["nexthops"])):
+            yield UnusedRoute(router.name, str(policy["match"]), hop, "policy", int(policy["priority"]))
+
+
+def why_route_unused(cluster: Cluster, router: str, address: str) -> str:
+    """Return why a route of a router to an address is not used; "" if it has no such route."""
+    for route in unused_routes(cluster):
+        if route.router == router and route.why != "policy" and route.matches(dst=address):
+            return route.text()
+    return ""
+
+
+def ignored_routes(
+    cluster: Cluster, stages: Sequence[ExplainedStage], **addresses: str
+) -> Iterator[UnusedRoute]:
+    """Yield each unused route or policy that would otherwise outrank the one in a trace.
+
+    ``addresses`` are ``src`` and ``dst`` of the packet.
+    """
+    route_ranks: dict[str, int] = {}
+    policy_ranks: dict[str, int] = {}
+    for step in stages:
+        if step.stage.name == "lr_in_ip_routing":
+            length = re.search(r"/(\d+)", step.stage.match)
+            route_ranks[step.datapath] = int(length[1]) if length else 0
+        elif step.stage.name == "lr_in_policy":
+            policy_ranks[step.datapath] = step.stage.priority or 0
+    if route_ranks:
+        yield from (
+            route for route in _outranking(cluster, route_ranks, policy_ranks) if route.matches(**addresses)
+        )
+
+
+def _outranking(
+    cluster: Cluster, route_ranks: Mapping[str, int], policy_ranks: Mapping[str, int]
+) -> Iterator[UnusedRoute]:
+    """Yield the unused routes and policies of the traced routers that rank at least as high as the ones in use."""
+    for route in unused_routes(cluster):
+        ranks = policy_ranks if route.why == "policy" else route_ranks
+        if route.router in route_ranks and route.rank >= ranks.get(route.router, 0):
+            yield route

@@ -1,0 +1,111 @@
+"""Write the load balancers of a VPC, their virtual addresses and their health checks.
+
+Source: Kube-OVN 1.14 to 1.16, pkg/controller/init.go and pkg/ovs/ovn-nb-load_balancer.go.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+
+from ko_tui.backend.access.kinds.vpcs import Vpc
+from ko_tui.backend.model.state.services import host_of
+from ko_tui.backend.network.writers.reconciliation import Reconciliation
+from ko_tui.ovn.ovsdb.rows import Row
+
+BALANCER = "Load_Balancer"
+PROTOCOLS = ("tcp", "udp", "sctp")
+_HEALTH_CHECK = "Load_Balancer_Health_Check"
+_HEALTH_CHECK_OPTIONS = {"timeout": "20", "interval": "5", "success_count": "3", "failure_count": "3"}
+_AFFINITY_SECONDS = "10800"
+
+
+def balancer_name(work: Reconciliation, vpc: str, protocol: str, *, affinity: bool) -> str:
+    """Return the name of a VPC's load balancer for a protocol, with or without session affinity."""
+    if vpc != work.flags.cluster_router:
+        return f"vpc-{vpc}-{protocol}-sess-load" if affinity else f"vpc-{vpc}-{protocol}-load"
+    item = work.object(Vpc, vpc)
+    named = item and item.load_balancer(protocol, affinity=affinity)
+    return str(named or f"cluster-{protocol}{'-session' if affinity else ''}-loadbalancer")
+
+
+def vpc_balancer(work: Reconciliation, vpc: str, protocol: str, *, affinity: bool) -> Row | None:
+    """Return a load balancer of a VPC, or None if it does not exist."""
+    return work.draft.named(BALANCER, balancer_name(work, vpc, protocol, affinity=affinity))
+
+
+def vpc_balancers(work: Reconciliation, vpc: str) -> list[Row]:
+    """Return all load balancers of a VPC."""
+    rows = (
+        vpc_balancer(work, vpc, protocol, affinity=affinity)
+        for protocol in PROTOCOLS
+        for affinity in (False, True)
+    )
+    return [row for row in rows if row is not None]
+
+
+def create_vpc_balancers(work: Reconciliation, vpc: str) -> None:
+    """Create those load balancers of a VPC that do not exist."""
+    options = {"prefer_local_backend": str(bool(work.flags.enable_ovn_lb_prefer_local)).lower()}
+    sticky = {
+        "options": {**options, "affinity_timeout": _AFFINITY_SECONDS},
+        "selection_fields": ("ip_src", "ipv6_src") if work.release >= (1, 15) else ("ip_src",),
+    }
+    for protocol in PROTOCOLS:
+        for affinity in (False, True):
+            name = balancer_name(work, vpc, protocol, affinity=affinity)
+            columns = sticky if affinity else {"options": options}
+            work.draft.ensure(
+                BALANCER, name, protocol=protocol, external_ids=work.vendor_ids_since_1_15, **columns
+            )
+
+
+def remove_vip(work: Reconciliation, balancer: Row | None, vip: str) -> None:
+    """Remove ``ADDRESS:PORT`` from a load balancer. Since 1.16 its health check goes with it."""
+    if balancer is None:
+        return
+    if work.release >= (1, 16) and balancer["ip_port_mappings"]:
+        remove_health_check(work, balancer, vip)
+    balancer["vips"].pop(vip, None)
+
+
+def put_health_check(work: Reconciliation, balancer: Row, vip: str, subnet: str) -> None:
+    if not _health_checks(work, balancer, vip):
+        columns = {"vip": vip, "options": _HEALTH_CHECK_OPTIONS, "external_ids": {"switch_lb_subnet": subnet}}
+        work.draft.add_child(balancer, "health_check", _HEALTH_CHECK, **columns)
+
+
+def remove_health_check(work: Reconciliation, balancer: Row, vip: str) -> None:
+    """Remove the health check of a virtual address, and the ports of the backends that only it has."""
+    for check in _health_checks(work, balancer, vip):
+        remove_port_mappings(balancer, vip)
+        work.draft.drop_child(balancer, "health_check", check)
+
+
+def _health_checks(work: Reconciliation, balancer: Row, vip: str) -> list[Row]:
+    return [
+        check for check in work.draft.children(balancer, "health_check", _HEALTH_CHECK) if check["vip"] == vip
+    ]
+
+
+def put_port_mappings(work: Reconciliation, balancer: Row, vip: str, mappings: Mapping[str, str]) -> None:
+    """Set the ports of a virtual address's backends. Before 1.15 this removes those of all other addresses."""
+    existing = balancer["ip_port_mappings"]
+    if work.release < (1, 15):
+        balancer["ip_port_mappings"] = {key: existing.get(key, port) for key, port in mappings.items()}
+        return
+    in_use = _backends_of_others(balancer, vip)
+    kept = {key: port for key, port in existing.items() if key.strip("[]") in in_use}
+    balancer["ip_port_mappings"] = {**kept, **mappings}
+
+
+def remove_port_mappings(balancer: Row, vip: str) -> None:
+    for address in _hosts(balancer["vips"].get(vip, "")) - _backends_of_others(balancer, vip):
+        balancer["ip_port_mappings"].pop(address, None)
+
+
+def _backends_of_others(balancer: Row, vip: str) -> set[str]:
+    return {host for other, backends in balancer["vips"].items() if other != vip for host in _hosts(backends)}
+
+
+def _hosts(backends: str) -> set[str]:
+    return {host_of(backend) for backend in backends.split(",") if backend}

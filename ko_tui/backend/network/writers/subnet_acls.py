@@ -1,0 +1,58 @@
+"""Write the ACLs of a Subnet."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from typing import Any
+
+from ko_tui.backend.access.kinds.subnets import Subnet
+from ko_tui.backend.network.policies.acls import FIRST_TIERED_RELEASE, AclSpec
+from ko_tui.backend.network.policies.subnets import custom_acls, private_acls
+from ko_tui.backend.network.writers.northbound_draft import has_values
+from ko_tui.backend.network.writers.notes import invalid_match_notes
+from ko_tui.backend.network.writers.reconciliation import Reconciliation
+from ko_tui.ovn.ovsdb.rows import Row
+
+_MAX_NAME_LENGTH = 63
+
+
+def put_subnet_acls(work: Reconciliation, subnet: Subnet, switch: Row) -> None:
+    """Replace the ACLs that Kube-OVN has written for a switch. Those that were added by hand stay."""
+    stale = [
+        row
+        for row in work.draft.children(switch, "acls", "ACL")
+        if row["external_ids"].get("parent") == subnet.name
+    ]
+    for columns in _wanted_rows(work, subnet):
+        if existing := next((row for row in stale if has_values(row, columns)), None):
+            stale.remove(existing)
+        else:
+            work.draft.add_child(switch, "acls", "ACL", **columns)
+    for row in stale:
+        work.draft.drop_child(switch, "acls", row)
+
+
+def _wanted_rows(work: Reconciliation, subnet: Subnet) -> Iterator[dict[str, Any]]:
+    """Yield the columns of each ACL."""
+    join = work.subnet(work.flags.node_switch)
+    private = list(private_acls(subnet, join.cidrs if join else ()))
+    for acl in private:
+        logging = {"name": subnet.name[:_MAX_NAME_LENGTH], "log": True, "severity": "warning"}
+        yield _columns(work, subnet, acl) | (logging if acl.action == "drop" else {})
+    for index, entry in enumerate(subnet.acls):
+        work.notes += invalid_match_notes(f"spec.acls[{index}]", entry.match)
+    for acl in custom_acls(subnet, private):
+        columns = _columns(work, subnet, acl)
+        columns["external_ids"]["subnet"] = subnet.name
+        yield columns
+
+
+def _columns(work: Reconciliation, subnet: Subnet, acl: AclSpec) -> dict[str, Any]:
+    return {
+        "direction": acl.direction,
+        "priority": acl.priority,
+        "match": acl.match,
+        "action": acl.action,
+        "tier": acl.tier if work.release >= FIRST_TIERED_RELEASE else 0,
+        "external_ids": {**work.vendor_ids_since_1_15, "parent": subnet.name},
+    }

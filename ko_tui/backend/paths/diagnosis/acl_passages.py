@@ -1,0 +1,220 @@
+"""Check the rows of the policies whose ACLs a packet passes.
+
+The objects alone show what the ACLs should do. The northbound database is read only if the flows did something else.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping, Sequence
+from functools import partial
+from itertools import takewhile
+from typing import NamedTuple
+
+from msgspec.structs import replace
+
+from ko_tui.backend.access.cluster.endpoints import Endpoint
+from ko_tui.backend.model.finding import Finding, Severity
+from ko_tui.backend.model.flows.owners import flow_objects
+from ko_tui.backend.model.model import Model
+from ko_tui.backend.model.names.kinds import kubernetes_owner
+from ko_tui.backend.model.names.lookup import endpoint_of_port, owner_of_address
+from ko_tui.backend.model.packet_findings import SKIPS_POLICY
+from ko_tui.backend.model.path import AclPassage
+from ko_tui.backend.model.ports import known_receiver
+from ko_tui.backend.model.problem import Problem
+from ko_tui.backend.network.policies.acls import EGRESS, INGRESS, TrafficDirection
+from ko_tui.backend.paths.diagnosis.cause import with_first_backend
+from ko_tui.backend.paths.diagnosis.expected_acls import ExpectedAcl, PortFilter
+from ko_tui.backend.paths.diagnosis.subject_rules import packet_path
+from ko_tui.backend.paths.diagnosis.traced_packet import WORKLOAD_KINDS, TracedPacket
+from ko_tui.i18n import join, tr
+from ko_tui.ovn.explain.priorities import ACL_OFFSET, port_group
+from ko_tui.ovn.explain.symbolic_packet import UNKNOWN
+from ko_tui.ovn.explain.verdict import packet_at
+from ko_tui.ovn.object_ref import ObjectRef
+from ko_tui.ovn.output.trace_model import Stage
+from ko_tui.ovn.packet import IP_PROTOCOLS, Packet
+from ko_tui.ovn.verdict import Verdict
+from ko_tui.util.regex import regex
+
+_ACL_STAGE = regex(r"ls_(in|out)_acl(_after_lb)?(_eval)?")
+_MAX_ACL_PRIORITY = 32767
+
+
+class _Passage(NamedTuple):
+    """A packet at the ACLs of a NIC. ``flows`` are those of the ACLs that matched it."""
+
+    nic: Endpoint
+    direction: TrafficDirection
+    packet: Packet
+    flows: Sequence[Stage]
+    is_dropped: bool
+    after_lb: bool = False
+
+    @property
+    def peer_address(self) -> str:
+        return self.packet.ip_src if self.direction is INGRESS else self.packet.ip_dst
+
+    def with_expected(self, expected: Sequence[ExpectedAcl]) -> AclPassage:
+        acls = [f"{acl.direction} {acl.priority} ({acl.match}) {acl.action}" for _, acl, _ in expected]
+        matches = [flow.match for flow in self.flows]
+        return AclPassage(
+            self.nic, self.direction.acl_direction, self.peer_address, self.is_dropped, acls, matches
+        )
+
+
+def policy_difference(trace: TracedPacket, model: Model) -> Finding | None:
+    """Return the difference that makes the ACLs give a new connection the wrong verdict, or None."""
+    is_request = trace.packet.protocol in IP_PROTOCOLS and trace.is_new_connection
+    if not is_request or model.cluster.is_past or trace.outcome is None:
+        return None
+
+    return next(filter(None, map(partial(_check, trace, model), _passages(trace, model))), None)
+
+
+def _passages(trace: TracedPacket, model: Model) -> Iterator[_Passage]:
+    """Yield where a packet that arrives has passed ACLs of its sender and receiver, or where an ACL has dropped it."""
+    decided = trace.outcome.decided if trace.outcome and trace.reason == "acl" else None
+    if trace.flows.verdict is not Verdict.DROPPED or decided is not None:
+        yield from _sender_passages(trace, decided)
+        if decided is None or decided.name.startswith("ls_out"):
+            yield from _receiver_passages(trace, model, is_dropped=decided is not None)
+
+
+def _sender_passages(trace: TracedPacket, dropping: Stage | None) -> Iterator[_Passage]:
+    steps = list(takewhile(lambda step: step.stage.name.startswith("ls_in"), trace.flows.stages))
+    if not steps or trace.source.kind not in WORKLOAD_KINDS or trace.source.lsp != trace.packet.inport:
+        return
+    for after_lb, fields in ((False, {}), (True, steps[-1].packet)):
+        flows = _acl_flows([step.stage for step in steps], "in", after_lb)
+        is_dropped = any(flow is dropping for flow in flows)
+        if (is_dropped or dropping is None) and (packet := _with_fields(trace, fields)):
+            yield _Passage(trace.source, EGRESS, packet, flows, is_dropped, after_lb)
+
+
+def _receiver_passages(trace: TracedPacket, model: Model, *, is_dropped: bool) -> Iterator[_Passage]:
+    port = trace.egress_port
+    if trace.outcome is None or port in ("", trace.packet.inport):
+        return
+    receiver = _endpoint_at(trace, model, port)
+    packet = _with_fields(trace, packet_at(trace.outcome, trace.flows.stages))
+    if receiver and packet and receiver.kind in WORKLOAD_KINDS:
+        stages = [step.stage for step in trace.flows.stages if step.block and step.block.outport == port]
+        yield _Passage(receiver, INGRESS, packet, _acl_flows(stages, "out", False), is_dropped)
+
+
+def _endpoint_at(trace: TracedPacket, model: Model, port: str) -> Endpoint | None:
+    if trace.goes_to_nodes or trace.goes_to_physical_network:
+        return None
+    receiver = known_receiver(model, trace.destination, trace.last_address())
+    return receiver if receiver.lsp == port else endpoint_of_port(model.cluster, port)
+
+
+def _acl_flows(stages: Sequence[Stage], side: str, after_lb: bool) -> list[Stage]:
+    """Return the flows of ACLs among the stages of a pipeline."""
+    return [
+        stage
+        for stage in stages
+        if (name := _ACL_STAGE.fullmatch(stage.name))
+        and (name[1], bool(name[2])) == (side, after_lb)
+        and 0 <= (stage.priority or 0) - ACL_OFFSET <= _MAX_ACL_PRIORITY
+    ]
+
+
+def _with_fields(trace: TracedPacket, fields: Mapping[str, str]) -> Packet | None:
+    """Return the packet with the addresses and the port that it has at a stage; None if they are not known."""
+    packet = trace.packet
+    fields = with_first_backend(fields, trace)
+    source = fields.get(f"ip{packet.family}.src", packet.ip_src)
+    destination = fields.get(f"ip{packet.family}.dst", packet.ip_dst)
+    port = fields.get(f"{packet.protocol}.dst", str(packet.dst_port))
+    if UNKNOWN in (source, destination) or not port.isdecimal():
+        return None
+    return replace(packet, ip_src=source, ip_dst=destination, dst_port=int(port))
+
+
+def _check(trace: TracedPacket, model: Model, passage: _Passage) -> Finding | None:
+    port_filter = PortFilter(model.cluster, passage.nic)
+    expected: list[ExpectedAcl] = []
+    if port_filter.objects:
+        peer = _peer(trace, model, passage)
+        expected = port_filter.deciding(passage.direction, peer, passage.packet, after_lb=passage.after_lb)
+    should_drop = bool(expected) and expected[0].drops
+    is_applied = not expected or any(
+        entry.acl.match in flow.match for entry in expected for flow in passage.flows
+    )
+    if should_drop == passage.is_dropped and (should_drop or is_applied):
+        return None
+    from ko_tui.backend.network.policies.written_rows.differences import PolicyDifference
+    from ko_tui.backend.network.row_checks import check_rows_of  # loads all writers
+
+    result = check_rows_of(model, _suspects(model, passage, port_filter, expected))
+    problems = [*result.problems, *result.passing]
+    path = replace(packet_path(trace, model), acls=passage.with_expected(expected))
+    difference = next(
+        (item for item in problems if isinstance(item, PolicyDifference) and item.affects(path)), None
+    )
+    may_be_dropped_later = passage.is_dropped and passage.direction is EGRESS  # by the receiver's rules
+    is_wrong = port_filter.is_certain and should_drop != passage.is_dropped and not may_be_dropped_later
+    if difference is not None:
+        finding = difference.connection_finding()
+        return (
+            replace(finding, title=join(" ", (finding.title, _consequence(passage)))) if is_wrong else finding
+        )
+    if is_wrong and should_drop and not result.unread:
+        return _without_difference(expected[0].owner, passage, problems)
+    return None
+
+
+def _suspects(
+    model: Model, passage: _Passage, port_filter: PortFilter, expected: Sequence[ExpectedAcl]
+) -> Iterator[ObjectRef]:
+    """Yield the objects that should filter a packet, and the rows that did, with their owners."""
+    yield from (entry.owner for entry in expected)
+    for row in flow_objects(model.cluster, [flow.uuid for flow in passage.flows if flow.uuid]).values():
+        yield from filter(None, (kubernetes_owner(row), row))
+    for _, name in filter(None, (port_group(flow.match) for flow in passage.flows)):
+        groups = model.cluster.rows("nb", "Port_Group", ("_uuid",), where=(f'name="{name}"',)).value
+        yield from (ObjectRef("Port_Group", name, group["_uuid"]) for group in groups)
+    yield from (ObjectRef(kind, item.name, namespace=item.namespace) for kind, item in port_filter.objects)
+
+
+def _peer(trace: TracedPacket, model: Model, passage: _Passage) -> Endpoint | None:
+    address = passage.peer_address
+    end = trace.source if passage.direction is INGRESS else trace.destination
+    if address in end.ips and end.kind != "address":
+        return None if end.kind == "service" else end
+    if passage.direction is EGRESS and (receiver := known_receiver(model, end, address)).lsp:
+        return receiver
+    return owner_of_address(model.cluster, address)
+
+
+def _consequence(passage: _Passage) -> str:
+    if passage.is_dropped:
+        return tr("This connection should be allowed.")
+    return tr("This connection should be blocked.")
+
+
+def _without_difference(owner: ObjectRef, passage: _Passage, problems: Sequence[Problem]) -> Finding | None:
+    """Return why a policy whose rows are right does not drop a packet: another ACL wins, or the flows lack its own."""
+    by_hand = next((problem for problem in problems if problem.owner and problem.owner.kind == "ACL"), None)
+    values = {"kind": owner.kind, "name": owner.path}
+    if by_hand is not None:
+        title = tr(
+            "{kind} {name} should block this connection, but an ACL that Kube-OVN did not write allows it: {seen}.",
+            seen=by_hand.facts()["seen"],
+            **values,
+        )
+        advice = tr(
+            "Find out whether it is intended: ko-tui nbctl list ACL {uuid}", uuid=by_hand.subject.name
+        )
+    elif not passage.flows:
+        title = tr(
+            "{kind} {name} should block this connection, but the logical flows do not apply its ACLs.",
+            **values,
+        )
+        advice = tr("See ko-tui status.")
+    else:
+        return None
+    key = by_hand.key if by_hand else "policy_drift"
+    return Finding(Severity.WARNING, key, title, facts={SKIPS_POLICY: True}, next_step=advice, cause=owner)

@@ -1,0 +1,493 @@
+"""The cause of a lost packet in Kubernetes terms: the policy rule and the condition that fails, or the route.
+
+Sources: the Kubernetes API reference (NetworkPolicy, AdminNetworkPolicy), kube-ovn pkg/apis/kubeovn/v1, and
+ovn-northd(8) for the router tables of routes and policies.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Hashable, Mapping, Sequence
+from enum import Enum, auto
+from functools import partial
+
+from msgspec import Struct
+from msgspec.structs import asdict, replace
+
+from ko_tui.backend.access.cluster.connection import Cluster
+from ko_tui.backend.access.cluster.endpoints import Endpoint
+from ko_tui.backend.access.kinds.policies import SecurityGroup
+from ko_tui.backend.access.kinds.registry import CLUSTER_POLICY_KINDS, KINDS
+from ko_tui.backend.access.kinds.subnets import Subnet
+from ko_tui.backend.access.kinds.vpcs import Vpc
+from ko_tui.backend.access.objects import KubeObject
+from ko_tui.backend.access.source import NODES, PODS, NotFoundError
+from ko_tui.backend.model.finding import Finding, Severity
+from ko_tui.backend.model.flows.owners import flow_objects
+from ko_tui.backend.model.model import Model
+from ko_tui.backend.model.names.kinds import kubernetes_owner
+from ko_tui.backend.model.names.lookup import endpoint_of_port, known_names, owner_of_address
+from ko_tui.backend.model.rows import address_set
+from ko_tui.backend.model.state.policies import namespace_labels
+from ko_tui.backend.model.state.services import host_of, load_balancer_backends
+from ko_tui.backend.model.state.static_routes import why_route_unused
+from ko_tui.backend.network.policies.decoding import decode_policy
+from ko_tui.backend.network.policies.explanations import (
+    denying_rule,
+    describe_overriding_exception,
+    describe_rules,
+    explain_security_groups,
+    failed_rule,
+    overriding_exceptions,
+)
+from ko_tui.backend.network.policies.peers import Peer
+from ko_tui.backend.network.policies.policy import Policy
+from ko_tui.backend.paths.diagnosis.kube_ovn_policies import (
+    explain_policy_route,
+    explain_private_subnet,
+    explain_subnet_acl,
+    subnet_acl_number,
+)
+from ko_tui.backend.paths.diagnosis.route_rules import router_with_own_next_hop
+from ko_tui.backend.paths.diagnosis.traced_packet import TracedPacket
+from ko_tui.i18n import join, tr
+from ko_tui.ovn.addresses import in_networks
+from ko_tui.ovn.explain.priorities import acl_use, port_group
+from ko_tui.ovn.explain.symbolic_packet import UNKNOWN
+from ko_tui.ovn.explain.verdict import packet_at
+from ko_tui.ovn.object_ref import ObjectRef
+from ko_tui.ovn.output.trace_model import MISROUTED, Outcome, Stage
+from ko_tui.ovn.row_names import PolicyNames
+from ko_tui.ovn.verdict import Verdict
+from ko_tui.util.regex import regex
+
+UNNAMED_CAUSES = frozenset({"network_policy", "cluster_policy", "unused_route", "acl_removed"})
+"""The keys of causes whose title does not name their object."""
+MAX_AGE = 60.0  # seconds for which objects and labels are cached
+_RULE_NUMBER = regex(r"\.ingress\.allow\.IPv[46]\.(\d+)")  # in the name of an address set
+_NEXT_HOP = regex(r"reg0 = ([0-9a-fA-F.:]+);")
+_ROUTE = regex(r"ip[46]\.(src|dst) == ([0-9a-fA-F.:/]+)")
+
+
+class CauseDetail(Enum):
+    """How much the title of a cause has to show."""
+
+    PEER = auto()  # why this very peer does not match
+    RULE = auto()  # only the rule, so that all peers that fail by it get the same title
+    OBJECT = auto()  # the title is not shown, so no labels are read
+
+
+class Blocker(Struct, frozen=True):
+    """The object that stops a packet, as the search for a repair needs it.
+
+    If its rules refuse the packet, ``direction`` is that of the rules, ``peer`` the other end of the connection, and
+    ``target`` the packet's destination address at that point.
+    """
+
+    object: ObjectRef | None = None
+    peer: Peer = Peer()
+    direction: str = ""
+    target: str = ""
+    route_match: str = ""  # of the route that chose the next hop
+
+    @classmethod
+    def from_cause(cls, cause: Finding | None) -> Blocker:
+        if cause is None:
+            return cls()
+        facts = cause.facts
+        return cls(
+            cause.cause,
+            Peer(**facts.get("peer", {})),
+            facts.get("direction", ""),
+            facts.get("target", ""),
+            facts.get("route_match", ""),
+        )
+
+
+def find_cause(trace: TracedPacket, model: Model, detail: CauseDetail = CauseDetail.PEER) -> Finding | None:
+    """Return the rule or route that stops a packet; None if there is none. Raises KoError.
+
+    ``cause`` of the finding is the object that a person would change. The title is "" if only that object is known.
+    """
+    outcome = trace.outcome
+    if outcome is None:
+        return None
+    return _CauseSearch(model, trace, outcome, detail).find()
+
+
+def allowing_rule(cluster: Cluster, trace: TracedPacket) -> str:
+    """Return which NetworkPolicy rule lets a delivered packet in, or that no policy blocks it. Raises KoError."""
+    names = known_names(cluster, trace.source, trace.destination)
+    for step in reversed(trace.flows.stages):
+        stage = step.stage
+        group = port_group(stage.match) if stage.name.startswith("ls_out_acl") else None
+        policy = names.for_match(stage.match).known_port_group(group[1]) if group else None
+        if policy is not None and policy.kind == "NetworkPolicy" and acl_use(stage) == "acl_np_allow":
+            return tr(
+                "NetworkPolicy {name} allows it. {rule}",
+                name=policy.path,
+                rule=_ingress_rule(cluster, policy, stage),
+            ).strip()
+    return tr("No policy blocks it.")
+
+
+def _ingress_rule(cluster: Cluster, policy: ObjectRef, stage: Stage) -> str:
+    """Return the description of the ingress rule behind an ACL; "" if its match does not show the rule's number."""
+    number = _RULE_NUMBER.search(stage.match)
+    if number is None:
+        return ""
+    rules = describe_rules(_policy(cluster, policy), "ingress")
+    index = int(number[1])
+    return rules[index] if index < len(rules) else ""
+
+
+class _CauseSearch(Struct, frozen=True):
+    """The search for the cause of one outcome. The methods raise the errors of the source."""
+
+    model: Model
+    trace: TracedPacket
+    outcome: Outcome
+    detail: CauseDetail
+
+    @property
+    def cluster(self) -> Cluster:
+        return self.model.cluster
+
+    def find(self) -> Finding | None:
+        trace = self.trace
+        outcome = self.outcome
+        if outcome.reason == "resolve":
+            return self._route_to(trace.unresolved_hop) if trace.unresolved_hop else None
+        if outcome.reason == MISROUTED or self._is_dropped_at_other_port():
+            return self._route_to("")
+        if outcome.reason == "route" and outcome.decided is not None:
+            return self._discard_route(outcome.decided)
+        if outcome.reason == "no_route" and (unused := self._unused_route()):
+            return unused
+        if (
+            outcome.verdict is not Verdict.DROPPED
+            or outcome.decided is None
+            or outcome.reason == "acl_default"
+        ):
+            return None
+        return self._refusing_rule(outcome.decided)
+
+    def _is_dropped_at_other_port(self) -> bool:
+        """Return whether port security drops the packet because a route took it to the wrong port."""
+        port = self.trace.egress_port
+        return (
+            self.outcome.reason == "port_security"
+            and bool(port)
+            and self.trace.destination.lsp not in ("", port)
+        )
+
+    def _discard_route(self, stage: Stage) -> Finding | None:
+        route = _ROUTE.search(stage.match)
+        if route is None:
+            return None
+        router = self.outcome.datapath
+        prefix = route[2] if route[1] == "dst" else f"src-ip {route[2]}"
+        text = tr("Static route {prefix} on {router} discards the packet.", prefix=prefix, router=router)
+        return _cause("discard_route", text, self._route_object(stage, router))
+
+    def _unused_route(self) -> Finding | None:
+        router = self.outcome.datapath
+        text = why_route_unused(self.cluster, router, self.trace.packet.ip_dst)
+        return _cause("unused_route", text, ObjectRef("Vpc", router)) if text else None
+
+    def _refusing_rule(self, stage: Stage) -> Finding | None:
+        """Return the router policy or ACL that drops the packet, with the facts of a :class:`Blocker`."""
+        if stage.name != "lr_in_policy" and "_acl" not in stage.name:
+            return None
+        direction = "egress" if stage.name.startswith("ls_in") else "ingress"
+        packet = with_first_backend(packet_at(self.outcome, self.trace.flows.stages), self.trace)
+        target = packet.get(f"ip{self.trace.packet.family}.dst", "")
+        refused = Blocker(None, self._peer(packet, direction), direction, target)
+        cause = self._router_policy(stage) if stage.name == "lr_in_policy" else self._acl(stage, refused)
+        if cause is None:
+            return None
+        return replace(cause, facts={"peer": asdict(refused.peer), "direction": direction, "target": target})
+
+    def _router_policy(self, stage: Stage) -> Finding:
+        vpc = ObjectRef("Vpc", self.outcome.datapath)
+        text = explain_policy_route(Vpc(_get(self.cluster, vpc)), stage)
+        return _cause("router_policy", text, self._route_object(stage, vpc.name) or vpc)
+
+    def _acl(self, stage: Stage, refused: Blocker) -> Finding | None:
+        """Return the policy, security group or subnet behind an ACL."""
+        use = acl_use(stage)
+        if use in ("acl_sg_deny_all", "acl_sg_rule"):
+            return self._security_groups(refused)
+        if use == "acl_private_subnet":
+            return self._private_subnet(refused)
+        group = port_group(stage.match)
+        if use == "acl_np_drop" and group is not None:
+            names = known_names(self.cluster, self.trace.source, self.trace.destination)
+            policy = names.known_port_group(group[1])
+            if policy is not None and policy.kind == "NetworkPolicy":
+                return self._network_policy(policy, refused)
+        return self._other_acl(stage, refused, is_of_switch=group is None)
+
+    def _security_groups(self, refused: Blocker) -> Finding | None:
+        pod = self.trace.destination if refused.direction == "ingress" else self.trace.source
+        if not pod.lsp:  # a Service or a floating IP
+            pod = endpoint_of_port(self.cluster, self.trace.egress_port) or pod
+        groups = [ObjectRef("SecurityGroup", name) for name in pod.security_groups]
+        if not groups:
+            return None
+        policies = [_policy(self.cluster, group) for group in groups]
+        text = explain_security_groups(
+            policies, refused.peer, refused.direction, mention_peer=self._mentions_peer
+        )
+        return _cause("security_group", text, groups[0])
+
+    def _private_subnet(self, refused: Blocker) -> Finding:
+        subnet = ObjectRef("Subnet", self.outcome.datapath)
+        target = refused.target if refused.direction == "ingress" else ""
+        text = explain_private_subnet(
+            Subnet(_get(self.cluster, subnet)), refused.peer, target, mention_peer=self._mentions_peer
+        )
+        return _cause("private_subnet", text, subnet)
+
+    def _network_policy(self, policy: ObjectRef, refused: Blocker) -> Finding:
+        direction = refused.direction
+        try:
+            decoded = _policy(self.cluster, policy)
+        except NotFoundError:
+            return _cause(
+                "deleted_policy",
+                tr(
+                    "NetworkPolicy {name} no longer exists, but OVN still has its ACLs. Check the "
+                    "kube-ovn-controller log.",
+                    name=policy.path,
+                ),
+                None,
+            )
+        for number, cidr in overriding_exceptions(decoded, refused.peer, direction):
+            if cidr in self._except_set(policy, direction, number):
+                return _cause(
+                    "network_policy", describe_overriding_exception(number, cidr, direction), policy
+                )
+        text = failed_rule(decoded, refused.peer, direction, mention_peer=self._mentions_peer)
+        if text and direction == "egress" and refused.peer.port == "53":
+            text = join(" ", (text, tr("DNS needs an egress rule for UDP and TCP 53.")))
+        return _cause("network_policy", text, policy)
+
+    def _except_set(self, policy: ObjectRef, direction: str, number: int) -> Sequence[str]:
+        """Return the networks that OVN excludes from all peers of a rule. From Kube-OVN 1.15 on, there are none."""
+        group = PolicyNames.of("NetworkPolicy", policy.namespace, policy.name).port_group
+        name = f"{group}.{direction}.except.IPv{self.trace.packet.family}.{number - 1}"
+        return address_set(self.model, name) or ()
+
+    def _other_acl(self, stage: Stage, refused: Blocker, *, is_of_switch: bool) -> Finding | None:
+        """Return the ACL of a subnet, or the cluster-wide policy, by the northbound row behind a flow."""
+        reference = ObjectRef("Subnet", self.outcome.datapath)
+        row = flow_objects(self.cluster, [stage.uuid], required="ACL").get(stage.uuid) if stage.uuid else None
+        if row is None and stage.uuid:
+            return _cause(
+                "acl_removed",
+                tr(
+                    "The northbound database no longer has this ACL: ovn-northd has not removed it from the "
+                    "flows. See ko-tui status."
+                ),
+                reference,
+            )
+        policy = self._cluster_policy(row, refused) if row is not None else None
+        if policy is not None or not is_of_switch:
+            return policy
+        subnet = Subnet(_get(self.cluster, reference))
+        if row is not None and not subnet_acl_number(subnet, stage):  # it was added by hand
+            reference = replace(row, owner=None)
+        return _cause("subnet_acl", explain_subnet_acl(subnet, stage), reference)
+
+    def _cluster_policy(self, row: ObjectRef, refused: Blocker) -> Finding | None:
+        policy = kubernetes_owner(row)
+        if policy is None or policy.kind not in CLUSTER_POLICY_KINDS:
+            return None
+        text = denying_rule(
+            _policy(self.cluster, policy),
+            refused.peer,
+            refused.direction,
+            partial(self.cluster.objects, NODES),
+        )
+        return _cause("cluster_policy", text, policy)
+
+    @property
+    def _mentions_peer(self) -> bool:
+        return self.detail is CauseDetail.PEER
+
+    def _peer(self, packet: Mapping[str, str], direction: str) -> Peer:
+        """Return the end of the connection that the rules of ``direction`` select."""
+        protocol = self.trace.packet.protocol
+        side = "src" if direction == "ingress" else "dst"
+        address = packet.get(f"ip{self.trace.packet.family}.{side}", "")
+        owner = self._owner(self.trace.source if direction == "ingress" else self.trace.destination, address)
+        peer = Peer(
+            owner.key if owner else address,
+            address,
+            protocol=protocol.upper(),
+            port=packet.get(f"{protocol}.dst", ""),
+            source_port=packet.get(f"{protocol}.src", ""),
+        )
+        return peer if owner is None else _with_labels(self.cluster, peer, owner, self.detail)
+
+    def _owner(self, expected: Endpoint, address: str) -> Endpoint | None:
+        if expected.kind not in ("service", "address") and address in expected.ips:
+            return expected
+        return owner_of_address(self.cluster, address)
+
+    def _route_to(self, hop: str) -> Finding | None:
+        """Return the route or policy that chose ``hop``. "" is any next hop that leads past the receiver's subnet."""
+        for step in reversed(self.trace.flows.stages):
+            stage = step.stage
+            chosen = _chosen_hop(stage)
+            if not chosen or hop not in ("", chosen):
+                continue
+            if stage.name == "lr_in_policy":
+                text = _describe_policy_route(stage, step.datapath, chosen, is_misrouted=not hop)
+            else:
+                text = self._describe_route(stage, step.datapath, chosen, is_misrouted=not hop)
+            if not text:
+                return None
+            return _cause("route", text, self._route_object(stage, step.datapath), route_match=stage.match)
+        return None
+
+    def _describe_route(self, stage: Stage, router: str, hop: str, *, is_misrouted: bool) -> str:
+        route = _ROUTE.search(stage.match)
+        if route is None:
+            return ""
+        side, prefix = route.groups()
+        if side == "dst" and is_misrouted:
+            return tr(
+                "Static route {prefix} → {hop} on {router} takes precedence over the receiver's subnet.",
+                prefix=prefix,
+                hop=hop,
+                router=router,
+            )
+        if side == "dst":
+            return tr(
+                "Route {prefix} on {router} leads to next hop {hop}.", prefix=prefix, hop=hop, router=router
+            )
+        if not is_misrouted and router_with_own_next_hop(self.trace, self.model):
+            return tr(
+                "Router {router} has no route to {address}.", router=router, address=self.trace.last_address()
+            )
+        if is_misrouted or self.trace.destination.kind not in ("address", "node"):
+            return tr(
+                "Static route src-ip {prefix} → {hop} on {router} diverts the packet from its "
+                "destination in the cluster.",
+                prefix=prefix,
+                hop=hop,
+                router=router,
+            )
+        return tr(
+            "Static route src-ip {prefix} on {router} leads to next hop {hop}.",
+            prefix=prefix,
+            hop=hop,
+            router=router,
+        )
+
+    def _route_object(self, stage: Stage, router: str) -> ObjectRef | None:
+        """Return the Vpc if its spec has the route or policy of a flow, and otherwise the northbound row."""
+        row = flow_objects(self.cluster, [stage.uuid]).get(stage.uuid) if stage.uuid else None
+        if row is None:
+            return None
+        reference = ObjectRef("Vpc", router)
+        vpc = Vpc(_get(self.cluster, reference))
+        in_spec = {route.cidr for route in vpc.static_routes} | {route.match for route in vpc.policy_routes}
+        return reference if in_spec & {row.name, stage.match} else replace(row, owner=None)
+
+
+def rules_selecting(cluster: Cluster, cause: Finding) -> Callable[[Endpoint], Hashable] | None:
+    """Return a function for which rules of a cause's policy select an endpoint as their peer. Raises KoError.
+
+    Peers with equal values get the same title, apart from their names. Returns None if all peers do.
+    """
+    if cause.cause is None or cause.key not in ("network_policy", "cluster_policy", "security_group"):
+        return None
+    direction = cause.facts["direction"]
+    family = 6 if ":" in cause.facts["peer"]["address"] else 4
+    if cause.key == "security_group":
+        items = cluster.source.list(SecurityGroup.resource).items
+        rules = [rule for item in items for rule in decode_policy("SecurityGroup", item).rules(direction)]
+        remotes = sorted({network.cidr for rule in rules for network in rule.networks})
+        return lambda endpoint: tuple(in_networks(endpoint.ip(family), remote) for remote in remotes)
+    policy_rules = _policy(cluster, cause.cause).rules(direction)
+
+    def selecting(endpoint: Endpoint) -> Hashable:
+        peer = _with_labels(cluster, Peer(address=endpoint.ip(family)), endpoint, CauseDetail.RULE)
+        return tuple(rule.selects_peer(peer, partial(cluster.objects, NODES)) for rule in policy_rules)
+
+    return selecting
+
+
+def _with_labels(cluster: Cluster, peer: Peer, owner: Endpoint, detail: CauseDetail) -> Peer:
+    """Return a peer with the namespace and the labels of its pod, if it has one."""
+    if owner.kind == "node" or owner.host_network:
+        return peer
+    return replace(
+        peer,
+        namespace=owner.namespace,
+        labels=_labels(cluster, owner, detail),
+        namespace_labels=namespace_labels(cluster, owner.namespace),
+    )
+
+
+def _labels(cluster: Cluster, pod: Endpoint, detail: CauseDetail) -> Mapping[str, str]:
+    source = cluster.source
+
+    def read_one() -> Mapping[str, str]:
+        return source.get(PODS, pod.namespace, pod.name).labels
+
+    def read_all() -> dict[str, Mapping[str, str]]:
+        return {item.metadata.uid: item.labels for item in source.list(PODS).items}
+
+    if detail is CauseDetail.OBJECT:
+        return {}
+    if detail is CauseDetail.PEER or cluster.cache.peek("inventory") is None:
+        return cluster.cache.get(("pod-labels", pod.namespace, pod.name), read_one, max_age=MAX_AGE).value
+    # With the inventory, many peers are traced for the same rule, so one list is cheaper.
+    return cluster.cache.get("pod-labels", read_all, max_age=MAX_AGE).value.get(pod.uid, {})
+
+
+def _chosen_hop(stage: Stage) -> str:
+    """Return the next hop that a route or a router policy sets; "" for other flows."""
+    if stage.name not in ("lr_in_ip_routing", "lr_in_policy"):
+        return ""
+    return next((match[1] for action in stage.actions if (match := _NEXT_HOP.search(action))), "")
+
+
+def _describe_policy_route(stage: Stage, router: str, hop: str, *, is_misrouted: bool) -> str:
+    if is_misrouted:
+        return tr(
+            "Policy route {match} → {hop} on {router} diverts the packet from its destination in the "
+            "cluster.",
+            router=router,
+            match=stage.match,
+            hop=hop,
+        )
+    return tr(
+        "Policy route {match} on {router} leads to next hop {hop}.", router=router, match=stage.match, hop=hop
+    )
+
+
+def with_first_backend(packet: Mapping[str, str], trace: TracedPacket) -> Mapping[str, str]:
+    """Return the fields of a packet to a Service as they are for its first endpoint, if ovn-trace chose none."""
+    address_field = f"ip{trace.packet.family}.dst"
+    backends = load_balancer_backends(trace.flows.trace) if packet.get(address_field) == UNKNOWN else ()
+    if not backends:
+        return packet
+    port = backends[0].rpartition(":")[2]
+    return {**packet, address_field: host_of(backends[0]), f"{trace.packet.protocol}.dst": port}
+
+
+def _cause(key: str, title: str, culprit: ObjectRef | None, **facts: str) -> Finding:
+    return Finding(Severity.CRITICAL, key, title, cause=culprit, facts=facts)
+
+
+def _get(cluster: Cluster, reference: ObjectRef) -> KubeObject:
+    get = partial(cluster.source.get, KINDS[reference.kind].resource, reference.namespace, reference.name)
+    return cluster.cache.get(("object", reference.kind, reference.path), get, max_age=MAX_AGE).value
+
+
+def _policy(cluster: Cluster, reference: ObjectRef) -> Policy:
+    return decode_policy(reference.kind, _get(cluster, reference))

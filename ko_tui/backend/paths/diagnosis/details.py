@@ -1,0 +1,117 @@
+"""The detailed diagnosis of a trace that a person reads: with its cause, further notes, and next steps."""
+
+from __future__ import annotations
+
+import shlex
+from collections.abc import Sequence
+
+from msgspec.structs import replace
+
+from ko_tui.backend.model.doubts import STALE, doubts
+from ko_tui.backend.model.finding import Finding
+from ko_tui.backend.model.findings import noting_unread
+from ko_tui.backend.model.model import Model
+from ko_tui.backend.model.names.lookup import endpoint_of_port, known_names
+from ko_tui.backend.model.packet_findings import warning_note
+from ko_tui.backend.model.state.static_routes import ignored_routes
+from ko_tui.backend.paths.diagnosis.acl_passages import policy_difference
+from ko_tui.backend.paths.diagnosis.cause import find_cause
+from ko_tui.backend.paths.diagnosis.model import Diagnosis, NextStep
+from ko_tui.backend.paths.diagnosis.next_steps import next_step, steps_by_flows
+from ko_tui.backend.paths.diagnosis.routing_subjects import routing_difference
+from ko_tui.backend.paths.diagnosis.rules import decide
+from ko_tui.backend.paths.diagnosis.traced_packet import TracedPacket
+from ko_tui.i18n import N_, join
+from ko_tui.ovn.object_ref import ObjectRef
+from ko_tui.ovn.verdict import Verdict
+
+TUNNEL_NOT_SHOWN = "gateway"  # the key of the note that the tunnel to a gateway node is missing in a trace
+
+
+def diagnose_in_detail(trace: TracedPacket, model: Model, fix_args: Sequence[str] = ()) -> Diagnosis:
+    """Return the diagnosis of a packet with its cause and next steps.
+
+    ``fix_args`` are the arguments of ``ko-tui fix`` for this packet; without them, that command is not suggested.
+    """
+    decision, unread = decide(trace, model)
+    cause = drift = difference = None
+    route_notes: list[Finding] = []
+    with noting_unread(unread, N_("Deciding rule")):
+        cause = find_cause(trace, model) if decision.is_by_flows else None
+    with noting_unread(unread, "Logical_Router_Static_Route"):
+        route_notes = _unused_route_notes(trace, model, cause)
+    with noting_unread(unread, N_("The policies of the pods")):
+        drift = policy_difference(trace, model)
+    with noting_unread(unread, N_("Kube-OVN objects")):
+        difference = routing_difference(trace, model, decision)
+    steps = _next_steps(trace, model, decision)
+    if drift is not None:
+        steps = [NextStep(drift.key, drift.next_step), *steps]
+    if drift is not None and decision.is_by_flows and not decision.arrives:
+        cause = drift
+        drift = None
+    elif cause is not None and cause.cause is not None:
+        steps = _with_object_step(steps, trace, cause.cause, fix_args)
+    if difference is not None:
+        others = (step for step in steps if step.key != "other_vpc")  # the VPCs have a peering already
+        steps = [NextStep(difference.key, difference.next_step), *others]
+    findings = (
+        *filter(None, [difference, drift]),
+        *route_notes,
+        *decision.findings,
+        *_engine_notes(trace),
+        *unread,
+        *(() if decision.deciding.key == STALE else doubts(model.cluster)),
+    )
+    causes = (cause,) if cause is not None and cause.title else ()
+    return Diagnosis(findings, causes, tuple(with_cluster_options(step, model) for step in steps), difference)
+
+
+def with_cluster_options(step: NextStep, model: Model) -> NextStep:
+    """Return a step whose commands have the options, such as ``--context``, that select the traced cluster."""
+    add_options = model.cluster.options.add_cluster_flags_to_advice
+    return NextStep(step.key, add_options(step.text), add_options(step.text_after_openflow))
+
+
+def _unused_route_notes(trace: TracedPacket, model: Model, cause: Finding | None) -> list[Finding]:
+    """Return a note for each route or policy that would apply to the packet, but that ovn-northd leaves out."""
+    packet = trace.packet
+    routes = ignored_routes(model.cluster, trace.flows.stages, src=packet.ip_src, dst=packet.ip_dst)
+    notes = [warning_note(route.key, route.text()) for route in routes]
+    return [note for note in notes if cause is None or note.title != cause.title]
+
+
+def _engine_notes(trace: TracedPacket) -> Sequence[Finding]:
+    """Return the notes of the trace itself. The tunnel to a gateway is shown if the nodes are known."""
+    notes = trace.observed.notes
+    if trace.flows.nodes or not trace.source.node:  # a packet from outside enters at the gateway
+        return [note for note in notes if note.key != TUNNEL_NOT_SHOWN]
+    return notes
+
+
+def _next_steps(trace: TracedPacket, model: Model, decision: Diagnosis) -> list[NextStep]:
+    steps = [NextStep(finding.key, finding.next_step) for finding in decision.findings if finding.next_step]
+    is_open = decision.verdict in (Verdict.LEFT, Verdict.UNKNOWN) or decision.deciding.key == "passes_gateway"
+    if decision.is_by_flows or (is_open and not steps):
+        names = known_names(model.cluster, trace.source, trace.destination)
+        steps += steps_by_flows(_with_refusing_pod(trace, model), names, model)
+    return steps
+
+
+def _with_refusing_pod(trace: TracedPacket, model: Model) -> TracedPacket:
+    """Return the trace with the pod whose port dropped the packet in place of a Service or an address."""
+    if trace.flows.verdict is not Verdict.DROPPED or trace.egress_port in ("", trace.destination.lsp):
+        return trace
+    return replace(trace, destination=endpoint_of_port(model.cluster, trace.egress_port) or trace.destination)
+
+
+def _with_object_step(
+    steps: list[NextStep], trace: TracedPacket, culprit: ObjectRef, fix_args: Sequence[str]
+) -> list[NextStep]:
+    """Return the steps with one that shows, or repairs, the object behind the cause."""
+    if culprit.uuid:  # a northbound row that no Kubernetes object describes
+        show = next_step("row", table=culprit.kind, uuid=culprit.uuid)
+        return [*steps, show] if trace.destination.kind in ("address", "node") else [show, *steps]
+    if fix_args and trace.flows.verdict is Verdict.DROPPED:
+        return [*steps, next_step("fix", words=join(" ", map(shlex.quote, fix_args)))]
+    return steps

@@ -1,0 +1,258 @@
+"""Rules about a packet that OVN delivers to the NAT gateway or egress gateway of a VPC."""
+
+from __future__ import annotations
+
+from msgspec.structs import replace
+
+from ko_tui.backend.model.finding import Finding, Severity
+from ko_tui.backend.model.model import Model
+from ko_tui.backend.model.packet_findings import verdict_finding, warning_note
+from ko_tui.backend.model.ports import known_bindings
+from ko_tui.backend.network.gateways.pods import (
+    NAT_GATEWAY,
+    GatewayPass,
+    find_dnat_object,
+    find_source_object,
+    unsaved_gateway,
+)
+from ko_tui.backend.paths.diagnosis.subject_rules import gateway_finding
+from ko_tui.backend.paths.diagnosis.traced_packet import TracedPacket
+from ko_tui.i18n import join, tr
+from ko_tui.ovn.output.nat_rules import NatRule
+from ko_tui.ovn.verdict import Verdict
+
+
+def nat_problem(trace: TracedPacket, model: Model) -> Finding | None:
+    """Report the problem of an EIP or a NAT rule that a gateway pod lacks for the packet."""
+    gateway = trace.observed.gateway
+    loss = lost_at_gateway(trace, model)
+    if (
+        gateway is None
+        or loss is None
+        or loss.key not in ("gateway_no_dnat", "gateway_no_snat", "gateway_no_address")
+    ):
+        return None
+    # Most traces never need these checks.
+    from ko_tui.backend.network.gateways.nat import nat_subjects
+
+    is_dnat = loss.key == "gateway_no_dnat"
+    missing = find_dnat_object(model.cluster, gateway.flow) if is_dnat else find_source_object(model, gateway)
+    if missing is None:
+        return None
+    finding = gateway_finding(trace, model, nat_subjects(gateway.pod, *missing), missing_nat=missing)
+    return finding or replace(loss, next_step=missing_rule_advice(missing))
+
+
+def lost_at_gateway(trace: TracedPacket, model: Model) -> Finding | None:
+    """Report a packet, or its reply, that is lost at a gateway pod."""
+    gateway = trace.observed.gateway
+    if gateway is None or not gateway.is_known:
+        return None
+    if gateway.interface == "lo" and gateway.dnat is None:
+        return None if gateway.flow.protocol == "icmp" else _no_dnat_rule(gateway)
+    if not gateway.forwards:
+        return _forwarding_off(gateway)
+    if gateway.interface is None:
+        return _no_route(gateway)
+    if gateway.missing_address and gateway.dnat is None:
+        return _no_address(gateway)
+    return _reply_lost(gateway) or _no_backend(gateway)
+
+
+def _no_dnat_rule(gateway: GatewayPass) -> Finding:
+    title = tr(
+        "Dropped by NAT gateway {gateway}: it has no DNAT rule for {target} and this port.",
+        gateway=gateway.name,
+        target=gateway.flow.destination,
+    )
+    return _dropped("gateway_no_dnat", gateway, title, missing_rule_advice(None))
+
+
+def missing_rule_advice(requested_by: tuple[str, str] | None) -> str:
+    """Return what to do about a missing rule, given kind and name of its object; without one, a DNAT rule."""
+    if requested_by is None:
+        return tr("Add an IptablesFIPRule or IptablesDnatRule.")
+    kind, name = requested_by
+    return tr(
+        "{kind} {name} covers it, but the gateway lacks its rule: recreate {name}.", kind=kind, name=name
+    )
+
+
+def _forwarding_off(gateway: GatewayPass) -> Finding:
+    is_ipv6 = ":" in gateway.flow.destination
+    title = tr(
+        "Dropped by gateway {gateway}: forwarding of {family} is off there.",
+        gateway=gateway.name,
+        family="IPv6" if is_ipv6 else "IPv4",
+    )
+    if is_ipv6 and gateway.kind == NAT_GATEWAY:
+        advice = tr("A VpcNatGateway translates IPv4 only. Use a VpcEgressGateway for IPv6.")
+    else:
+        advice = tr("Recreate the pod {gateway}: it enables forwarding at startup.", gateway=gateway.name)
+    return _dropped("gateway_not_forwarding", gateway, title, advice)
+
+
+def _no_route(gateway: GatewayPass) -> Finding:
+    title = tr(
+        "Dropped by NAT gateway {gateway}: it has no route to {target}.",
+        gateway=gateway.name,
+        target=gateway.flow.destination,
+    )
+    advice = tr(
+        "In {gateway}, check ip route, and that its interface to the physical network is up.",
+        gateway=gateway.name,
+    )
+    return _dropped("gateway_no_route", gateway, title, advice)
+
+
+def _no_address(gateway: GatewayPass) -> Finding:
+    title = tr(
+        "Lost behind NAT gateway {gateway}: it translates to {address} but lacks that address, so no reply arrives.",
+        gateway=gateway.name,
+        address=gateway.missing_address,
+    )
+    return _dropped("gateway_no_address", gateway, title, missing_address_advice(gateway.name))
+
+
+def missing_address_advice(pod: str) -> str:
+    """Return what to do about an EIP that the pod of its gateway lacks."""
+    return tr("Check that its IptablesEIP is ready. If it is, recreate the pod {gateway}.", gateway=pod)
+
+
+def _reply_lost(gateway: GatewayPass) -> Finding | None:
+    """Return a finding if the gateway keeps the source address, so that no reply comes back through it."""
+    if gateway.snat is not None or ":" in gateway.flow.destination:
+        return None
+    if gateway.dnat is not None:
+        # The objects do not show the gateway's own hairpin rules.
+        return _no_hairpin_snat(gateway, gateway.dnat.to[0]) if gateway.is_read else None
+    # The policies of an egress gateway may leave addresses as they are.
+    return _no_snat_rule(gateway) if gateway.kind == NAT_GATEWAY else None
+
+
+def _no_hairpin_snat(gateway: GatewayPass, backend: str) -> Finding:
+    title = tr(
+        "NAT gateway {gateway} translates {target} to {address} but keeps the source address, so "
+        "the reply bypasses the gateway and the connection fails.",
+        gateway=gateway.name,
+        target=gateway.flow.destination,
+        address=backend,
+    )
+    advice = tr("Inside the VPC, connect to {address} directly.", address=backend)
+    return _dropped("gateway_no_hairpin", gateway, title, advice)
+
+
+def _no_snat_rule(gateway: GatewayPass) -> Finding:
+    source = gateway.flow.source
+    title = tr(
+        "Lost behind NAT gateway {gateway}: it has no SNAT rule for {source}, so no reply arrives.",
+        gateway=gateway.name,
+        source=source,
+    )
+    advice = tr("Add an IptablesSnatRule for {source}.", source=source)
+    return _dropped("gateway_no_snat", gateway, title, advice)
+
+
+def _no_backend(gateway: GatewayPass) -> Finding | None:
+    if gateway.dnat is None or not gateway.backend_problem:
+        return None
+    title = join(" ", (describe_dnat(gateway, gateway.dnat), gateway.backend_problem))
+    return _dropped("gateway_no_backend", gateway, title, "")
+
+
+def _dropped(key: str, gateway: GatewayPass, title: str, advice: str) -> Finding:
+    return verdict_finding(key, Verdict.DROPPED, title, advice, gateway=gateway.name)
+
+
+def passes_gateway(trace: TracedPacket, model: Model) -> Finding | None:
+    """Report how a gateway pod sends a packet on."""
+    gateway = trace.observed.gateway
+    if gateway is None:
+        return None
+    if not gateway.is_known:
+        title = tr(
+            "Delivered to gateway {gateway}. What it does with the packet is not known.", gateway=gateway.name
+        )
+        return verdict_finding("gateway_unread", Verdict.UNKNOWN, title, gateway=gateway.name)
+    if gateway.is_unsaved:
+        return _not_saved(gateway.name)
+    return verdict_finding("passes_gateway", trace.flows.verdict, _describe(gateway), gateway=gateway.name)
+
+
+def from_unread_gateway(trace: TracedPacket, model: Model) -> Finding | None:
+    """Report a delivered packet that a gateway forwards only if its pod has the rules that its objects request."""
+    port = known_bindings(model).ports.get(trace.source.lsp)
+    if not trace.flows.arrives or port is None or port.type or trace.packet.ip_src in port.addresses:
+        return None
+    gateway = unsaved_gateway(model.cluster, port.name)
+    return _not_saved(gateway) if gateway else None
+
+
+def _not_saved(gateway: str) -> Finding:
+    title = tr(
+        "OVN and the objects of gateway {gateway} allow it, but the rules in that pod were not read.",
+        gateway=gateway,
+    )
+    advice = tr("Run the trace on the live cluster, or on a new snapshot.")
+    return verdict_finding("gateway_unread", Verdict.UNKNOWN, title, advice, gateway=gateway)
+
+
+def _describe(gateway: GatewayPass) -> str:
+    flow = gateway.flow
+    if gateway.dnat is not None:
+        return describe_dnat(gateway, gateway.dnat)
+    if gateway.interface == "lo":
+        return tr(
+            "Delivered to NAT gateway {gateway}, which has the address {target}.",
+            gateway=gateway.name,
+            target=flow.destination,
+        )
+    if gateway.snat is None:
+        return tr(
+            "Sent out by gateway {gateway} without NAT, from {source}.",
+            gateway=gateway.name,
+            source=flow.source,
+        )
+    address = gateway.snat.to[0] if gateway.snat.to else tr("of the gateway")
+    sent = tr(
+        "Sent out by NAT gateway {gateway} from the address {address}.", gateway=gateway.name, address=address
+    )
+    if not gateway.is_read:
+        return sent
+    return join(
+        " ", (sent, tr("Its rule has counted {count} connections.", count=f"{gateway.snat.packets:,}"))
+    )
+
+
+def describe_dnat(gateway: GatewayPass, rule: NatRule) -> str:
+    """Return a sentence on how a gateway sends a packet back into its VPC."""
+    backends = ", ".join(rule.to)
+    if len(rule.to) > 1:
+        backends = tr("one of {count} backends ({backends})", count=len(rule.to), backends=backends)
+    return tr(
+        "NAT gateway {gateway} translates {target} to {address} and sends the packet back into the VPC.",
+        gateway=gateway.name,
+        target=gateway.flow.destination,
+        address=backends,
+    )
+
+
+def gateway_note(trace: TracedPacket, model: Model) -> Finding | None:
+    """Note that the rules of a gateway could not be read, or that its packets need a route back."""
+    gateway = trace.observed.gateway
+    if gateway is None:
+        return None
+    if not gateway.is_known:
+        text = tr(
+            "The NAT rules of gateway {gateway} could not be read: {why}",
+            gateway=gateway.name,
+            why=gateway.error,
+        )
+        return Finding(Severity.UNKNOWN, "unread", text, facts={"name": gateway.name})
+    if gateway.dnat or gateway.snat or gateway.interface == "lo" or lost_at_gateway(trace, model):
+        return None
+    text = tr(
+        "Replies arrive only if the external network has a route to {source} through this gateway.",
+        source=gateway.flow.source,
+    )
+    return warning_note("gateway_without_nat", text, gateway=gateway.name)

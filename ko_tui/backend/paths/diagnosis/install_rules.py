@@ -1,0 +1,87 @@
+"""Rules for clusters where Kube-OVN leaves Services, NetworkPolicies or the first NIC to another component."""
+
+from __future__ import annotations
+
+from ko_tui.backend.access.cluster.endpoints import NODE_PORT
+from ko_tui.backend.model.finding import Finding
+from ko_tui.backend.model.model import Model
+from ko_tui.backend.model.packet_findings import info_note, packet_finding
+from ko_tui.backend.model.ports import known_receiver
+from ko_tui.backend.network.policies.unchecked import unchecked_policies
+from ko_tui.backend.network.services.proxy import ServiceProxy, installed_proxy
+from ko_tui.backend.paths.diagnosis.route_rules import sender_selects_nic
+from ko_tui.backend.paths.diagnosis.service_rules import no_endpoint_finding
+from ko_tui.backend.paths.diagnosis.traced_packet import TracedPacket
+from ko_tui.catalog import text_for
+from ko_tui.errors import ClusterError
+from ko_tui.ovn.packet import IP_PROTOCOLS
+from ko_tui.ovn.verdict import Verdict
+
+TO_PROXY = "to_proxy"  # the key for a packet that reaches the node whose proxy translates it
+PROXY_NOTE = "service_proxy"
+PAST_PROXY = "past_proxy"  # the key of the note that a trace starts at that node
+_MAX_NAMED = 3  # policies in one sentence
+
+
+def proxy_note(trace: TracedPacket, model: Model) -> Finding | None:
+    """Note what handles Services in place of OVN."""
+    if trace.proxied is None:
+        return None
+    proxy = trace.proxied.proxy
+    return info_note(PROXY_NOTE, text_for(f"proxy.{proxy}"), proxy=str(proxy))
+
+
+def no_ready_endpoint(trace: TracedPacket, model: Model) -> Finding | None:
+    """Report a Service for which its proxy has no endpoint."""
+    if trace.proxied is None or trace.proxied.endpoints:
+        return None
+    return no_endpoint_finding(trace.proxied.service)
+
+
+def to_proxy(trace: TracedPacket, model: Model) -> Finding | None:
+    """Report a packet for a Service that OVN passes on to where a proxy may translate it."""
+    if not trace.misses_load_balancer:
+        return None
+    if trace.proxied is not None and trace.goes_to_nodes:
+        node = trace.outputs[0].removeprefix(NODE_PORT)
+        return packet_finding(TO_PROXY, Verdict.LEFT, end=trace.destination.key, node=node)
+    if trace.proxied is not None and trace.goes_to_physical_network:
+        return packet_finding("to_physical_proxy", Verdict.UNKNOWN, end=trace.destination.key)
+    if trace.source.kind == "attachment" and model.flags.enable_lb is False:
+        return packet_finding("service_by_first_nic", Verdict.UNKNOWN)
+    return None
+
+
+def first_network(trace: TracedPacket, model: Model) -> Finding | None:
+    """Report that a pod whose first network is from another CNI probably sends a packet for the nodes there."""
+    if trace.source.kind != "attachment" or not trace.goes_to_nodes or not model.flags.non_primary_cni_mode:
+        return None
+    return sender_selects_nic(trace, model)
+
+
+def policy_not_checked(trace: TracedPacket, model: Model) -> Finding | None:
+    """Report a connection that OVN allows, but that a NetworkPolicy outside of OVN applies to."""
+    if trace.flows.verdict is not Verdict.DELIVERED or trace.is_reply:
+        return None
+    if trace.packet.protocol not in IP_PROTOCOLS or model.flags.enable_np is not False:
+        return None
+    sender = trace.proxied.client if trace.proxied else trace.source
+    receiver = known_receiver(model, trace.destination, trace.last_address())
+    try:
+        egress = unchecked_policies(model.cluster, sender).egress
+        policies = list(dict.fromkeys((*egress, *unchecked_policies(model.cluster, receiver).ingress)))
+    except ClusterError:
+        return packet_finding("policies_unread", Verdict.UNKNOWN)
+    if not policies:
+        return _cilium_note(model)
+    names = ", ".join(policies[:_MAX_NAMED]) + (", …" if len(policies) > _MAX_NAMED else "")
+    namespace, _, name = policies[0].partition("/")
+    return packet_finding(
+        "policy_not_checked", Verdict.UNKNOWN, policies=names, namespace=namespace, name=name
+    )
+
+
+def _cilium_note(model: Model) -> Finding | None:
+    if installed_proxy(model.cluster) is not ServiceProxy.CILIUM:
+        return None
+    return info_note("cilium_policies", text_for("proxy.cilium_policies"))

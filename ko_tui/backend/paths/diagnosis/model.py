@@ -1,0 +1,185 @@
+"""The diagnosis of a trace: its findings, the cause in Kubernetes terms, and what to do next."""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Sequence
+
+from msgspec import Struct
+from msgspec.structs import replace
+
+from ko_tui.backend.model.finding import Finding, Severity
+from ko_tui.backend.model.packet_findings import SKIPS_POLICY, info_note, warning_note
+from ko_tui.i18n import Phrase, join
+from ko_tui.ovn.explain.model import EndpointRemark, ExplainedTrace, Hop, Remark
+from ko_tui.ovn.object_ref import ObjectRef
+from ko_tui.ovn.verdict import Verdict
+
+LOST_REPLY = "reply_lost"  # the key for a packet that arrives, but whose reply does not
+SERVICE_SUMMARY = "endpoints"  # the key of the verdict on all endpoints of a Service
+PATH_UNREAD = "path_unread"  # the key for a packet that passes a subject which could not be checked
+TO_ITSELF = "to_itself"  # the key for a packet that stays in the kernel of its sender
+ENDPOINT_NOTES = frozenset({"random_endpoint", "shown_endpoint", "responding_endpoints"})
+KERNEL_ROUTES = frozenset({"node_sends", "nic_sends", "nic_answers"})
+"""The keys of findings where the routes of a kernel decide: those of ``facts["place"]`` to ``facts["address"]``."""
+
+
+class NextStep(Struct, frozen=True):
+    """Advice with a stable key. ``text_after_openflow`` replaces the text once the OpenFlow path has been traced."""
+
+    key: str
+    text: str
+    text_after_openflow: str = ""
+
+
+class Diagnosis(Struct, frozen=True):
+    """The findings about a traced packet, in order of precedence.
+
+    The first finding with a verdict decides, and there always is one. Findings without a verdict are notes.
+    ``causes`` name the policy rule or route behind a loss. Only a detailed diagnosis has causes and next steps,
+    and a ``network_difference``: the note on a row of a switch or router that changes the packet's way.
+    """
+
+    findings: tuple[Finding, ...]
+    causes: tuple[Finding, ...] = ()
+    next_steps: tuple[NextStep, ...] = ()
+    network_difference: Finding | None = None
+
+    @property
+    def deciding(self) -> Finding:
+        """The finding that gives the verdict."""
+        return next(finding for finding in self.findings if finding.verdict is not None)
+
+    @property
+    def verdict(self) -> Verdict:
+        return self.deciding.verdict or Verdict.UNKNOWN
+
+    @property
+    def headline(self) -> str:
+        """What happens to the packet and why, in one sentence."""
+        return self.deciding.title
+
+    @property
+    def arrives(self) -> bool:
+        """Whether OVN delivers the packet to a port, which may be that of a node or a physical network."""
+        return self.verdict in (Verdict.DELIVERED, Verdict.LEFT, Verdict.PARTLY)
+
+    @property
+    def of_packet(self) -> Finding:
+        """The finding that gives the verdict on this one packet, also if a summary of its Service precedes it."""
+        verdicts = (finding for finding in self.findings if finding.verdict is not None)
+        return next(finding for finding in verdicts if finding.key != SERVICE_SUMMARY)
+
+    @property
+    def is_by_flows(self) -> bool:
+        """Whether the logical flows decide about the packet, because no other rule applies."""
+        return self.of_packet.facts.get("decided_by") == "flows"
+
+    @property
+    def kernel_route(self) -> Finding | None:
+        """The finding that the routes of a kernel select the packet's port, if there is one."""
+        return self.find(KERNEL_ROUTES)
+
+    @property
+    def reason_key(self) -> str:
+        """The stable key of why the packet is lost, or of what decides outside of OVN; "" if it arrives."""
+        finding = self.kernel_route if self.is_by_flows and self.kernel_route else self.of_packet
+        return "" if finding.verdict in (Verdict.DELIVERED, Verdict.REPLIED) else finding.key
+
+    @property
+    def notes(self) -> list[Finding]:
+        return [finding for finding in self.findings if finding.verdict is None]
+
+    @property
+    def has_difference(self) -> bool:
+        """Whether the packet's way depends on a row that does not match its Kubernetes object."""
+        return any("difference" in finding.facts for finding in self.findings)
+
+    @property
+    def cause_object(self) -> ObjectRef | None:
+        """The object that a person would change."""
+        return self.causes[0].cause if self.causes else None
+
+    def find(self, keys: Collection[str]) -> Finding | None:
+        """Return the first finding with one of these keys."""
+        return next((finding for finding in self.findings if finding.key in keys), None)
+
+    def preceded_by(self, *findings: Finding) -> Diagnosis:
+        """Return the diagnosis with the findings of a further trace, which take precedence."""
+        return replace(self, findings=(*findings, *self.findings))
+
+    def followed_by(self, *notes: Finding) -> Diagnosis:
+        """Return the diagnosis with further notes at its end."""
+        return replace(self, findings=(*self.findings, *notes))
+
+    def without_notes(self, keys: Collection[str]) -> Diagnosis:
+        """Return the diagnosis without the notes that have these keys."""
+        kept = (finding for finding in self.findings if finding.verdict or finding.key not in keys)
+        return replace(self, findings=tuple(kept))
+
+    def after_openflow(self, sender_fault: Finding | None) -> Diagnosis:
+        """Return the diagnosis once the OpenFlow path is traced.
+
+        ``sender_fault`` is why the pod sends no packet, or a note that the pod could not be read.
+        """
+        if sender_fault is not None and sender_fault.verdict is None:
+            return self.after_openflow(None).followed_by(sender_fault)
+        if sender_fault is not None:
+            step = NextStep(sender_fault.key, sender_fault.next_step)
+            return Diagnosis((sender_fault, *self.findings), self.causes, (step,))
+        steps = (NextStep(step.key, step.text_after_openflow or step.text) for step in self.next_steps)
+        return replace(self, next_steps=tuple(steps))
+
+    def applied_to(self, flows: ExplainedTrace) -> ExplainedTrace:
+        """Return the explanation of the flows with the verdict and texts of this diagnosis, for renderers.
+
+        The path of a packet that never enters OVN is only its sender, whatever the flows would do with it.
+        """
+        deciding = self.deciding
+        is_by_flows = self.is_by_flows
+        return replace(
+            flows,
+            verdict=deciding.verdict,
+            headline=deciding.title,
+            hops=self._path(flows.hops),
+            rule_verdict=None if is_by_flows else self.of_packet.verdict,
+            reason=flows.reason if is_by_flows else self.of_packet.title,
+            decided=flows.decided if is_by_flows else "",
+            cause=_lines([cause.title for cause in self.causes]),
+            cause_object=self.cause_object,
+            skips_policy=any(SKIPS_POLICY in note.facts for note in self.notes),
+            notes=[note_text(note) for note in self.notes],
+            next_steps=[step.text for step in self.next_steps],
+        )
+
+    def _path(self, hops: Sequence[Hop]) -> Sequence[Hop]:
+        """Return the hops that the packet passes. A pod that loses it is the last, and is marked as a drop."""
+        deciding = self.deciding
+        if hops and (deciding.facts.get("is_inside_pod") or deciding.key in ("pod_mac", "pod_route")):
+            *passed, pod = hops[:1] if deciding.facts.get("is_sender", True) else hops
+            return [*passed, replace(pod, kind="drop")]
+        return hops[:1] if self.find({TO_ITSELF}) else hops
+
+
+def flow_notes(flows: ExplainedTrace) -> tuple[Finding, ...]:
+    """Return the notes of an explanation as findings. A note from the catalog has its key, without ``note.``."""
+    return tuple(map(_flow_note, flows.notes))
+
+
+def _flow_note(text: str) -> Finding:
+    if isinstance(text, EndpointRemark):
+        return info_note("random_endpoint", str(text))
+    key = text.context.removeprefix("note.") if isinstance(text, Phrase) else ""
+    return warning_note(key or "flows", text)
+
+
+def note_text(note: Finding) -> str:
+    """Return the text of a note in the class by which renderers select its style."""
+    if note.key in ENDPOINT_NOTES:
+        return EndpointRemark(note.title)
+    return Remark(note.title) if note.severity is Severity.INFO else note.title
+
+
+def _lines(texts: list[str]) -> str:
+    if len(texts) > 1:
+        return join("\n", texts)
+    return texts[0] if texts else ""

@@ -1,0 +1,173 @@
+"""What to check next, by where the flows end. The texts are ``next.KEY`` in texts/explain.toml."""
+
+from __future__ import annotations
+
+import shlex
+from collections.abc import Iterator
+
+from ko_tui.backend.access.cluster.endpoints import Endpoint
+from ko_tui.backend.model.model import Model
+from ko_tui.backend.paths.diagnosis.endpoint_rules import NEIGHBOUR_REQUESTS
+from ko_tui.backend.paths.diagnosis.model import NextStep
+from ko_tui.backend.paths.diagnosis.route_rules import has_nat_outgoing, router_with_own_next_hop
+from ko_tui.backend.paths.diagnosis.traced_packet import WORKLOAD_KINDS, TracedPacket
+from ko_tui.catalog import text_for
+from ko_tui.i18n import join, tr
+from ko_tui.ovn.explain.objects import ObjectNames
+from ko_tui.ovn.explain.priorities import acl_use, port_group
+from ko_tui.ovn.object_ref import ObjectRef
+from ko_tui.ovn.output.trace_model import Outcome
+from ko_tui.ovn.verdict import Verdict
+
+_WORKLOADS = ("Pod", "VirtualMachine")
+_FORWARDING_STEPS = {None: "node_decides", True: "node_masquerades", False: "node_routes"}  # by natOutgoing
+
+
+def next_step(key: str, **facts: object) -> NextStep:
+    return NextStep(key, text_for(f"next.{key}", **facts))
+
+
+def delivered_step(key: str, pod: str) -> NextStep:
+    """Return the step ``delivered`` or ``answered``. It suggests the OpenFlow trace only until that has run."""
+    before = next_step(key, pod=pod, ovs=tr("the OpenFlow path (--ovs) and "))
+    return NextStep(key, before.text, next_step(key, pod=pod, ovs="").text)
+
+
+def steps_by_flows(trace: TracedPacket, names: ObjectNames, model: Model) -> Iterator[NextStep]:
+    """Yield what to check next, the most useful first."""
+    outcome = trace.outcome
+    if outcome is None:
+        return
+    if outcome.verdict is Verdict.DELIVERED:
+        yield from _after_delivery(trace, outcome, names, model)
+    elif outcome.verdict is Verdict.DROPPED:
+        yield from _after_drop(trace, outcome, names)
+    elif trace.unresolved_hop:
+        yield _while_resolving(trace, model)
+
+
+def gateway_node(trace: TracedPacket) -> str:
+    """Return the node where a packet, or the request for the MAC address of its next hop, leaves OVN."""
+    return next(reversed(trace.flows.nodes), trace.source.node or "NODE")
+
+
+def _after_delivery(
+    trace: TracedPacket, outcome: Outcome, names: ObjectNames, model: Model
+) -> Iterator[NextStep]:
+    target = trace.packet.ip_dst
+    port = trace.outputs[0] if len(trace.outputs) == 1 else ""
+    if port.startswith("localnet.") or outcome.port_type == "localnet":
+        yield next_step("physical", node=gateway_node(trace), target=target)
+    elif port:
+        yield from _at_receiver(trace, names.port(port), model)
+    elif trace.packet.protocol in NEIGHBOUR_REQUESTS:
+        yield next_step("unowned_address", target=target)
+
+
+def _at_receiver(trace: TracedPacket, receiver: ObjectRef | None, model: Model) -> Iterator[NextStep]:
+    if receiver is None:
+        return
+    if receiver.kind == "Node":
+        yield _at_node(trace, receiver.name, model)
+    elif receiver.kind in _WORKLOADS:
+        yield delivered_step("answered" if trace.is_reply else "delivered", _nic_name(receiver))
+
+
+def _at_node(trace: TracedPacket, node: str, model: Model) -> NextStep:
+    if (trace.is_to_node and trace.destination.node == node) or trace.is_for_node_itself:
+        return next_step("node_itself")
+    source = trace.source
+    packet = trace.packet
+    nat_outgoing = has_nat_outgoing(model, source.switch) if source.kind != "node" else None
+    return next_step(
+        _FORWARDING_STEPS[nat_outgoing],
+        node=node,
+        subnet=source.switch,
+        source=packet.ip_src,
+        target=packet.ip_dst,
+        iptables="iptables" if packet.family == 4 else "ip6tables",
+    )
+
+
+def _while_resolving(trace: TracedPacket, model: Model) -> NextStep:
+    if router := router_with_own_next_hop(trace, model):
+        return next_step("own_hop", ip=trace.unresolved_hop, target=trace.packet.ip_dst, router=router)
+    lines = (line for _, stage in trace.flows.trace.stages() for line in stage.lines)
+    if any(line.output is not None and line.output.type == "localnet" for line in lines):
+        return next_step("resolve", ip=trace.unresolved_hop, node=gateway_node(trace))
+    return next_step("unowned_address", target=trace.unresolved_hop)  # only a logical port could reply
+
+
+def _after_drop(trace: TracedPacket, outcome: Outcome, names: ObjectNames) -> Iterator[NextStep]:
+    destination = trace.destination
+    endpoint = destination if outcome.pipeline == "egress" else trace.source
+    datapath = outcome.datapath
+    match outcome.reason:
+        case "unbound":
+            yield next_step("unbound_port", port=outcome.port)
+        case "port_security" if endpoint.ips:
+            yield from _for_port_security(trace, outcome, endpoint)
+        case "acl" | "acl_default" | "reject":
+            yield _for_acl(endpoint, outcome, names)
+            yield next_step("why_not")
+        case "no_route" | "route":
+            yield next_step("route", target=trace.packet.ip_dst, router=datapath)
+        case "policy":
+            yield next_step("policy", router=datapath)
+        case "unknown_mac":
+            yield next_step("unknown_mac", switch=datapath)
+        case "no_backend" if destination.kind == "service":
+            yield next_step("no_backend", namespace=destination.namespace, service=destination.name)
+
+
+def _for_port_security(trace: TracedPacket, outcome: Outcome, endpoint: Endpoint) -> Iterator[NextStep]:
+    is_at_receiver = outcome.pipeline == "egress"
+    if is_at_receiver and endpoint.lsp not in ("", trace.egress_port):  # a route led to another port
+        yield next_step("route", target=trace.packet.ip_dst, router=outcome.datapath)
+        return
+    side = "dst" if is_at_receiver else "src"
+    addresses = text_for("join.list").join(filter(None, (*endpoint.ips, endpoint.mac)))
+    if trace.last_address(side) in endpoint.ips and trace.last_packet.get(f"eth.{side}") == endpoint.mac:
+        yield next_step("port_differs", end=endpoint.key, own=addresses, port=endpoint.lsp)
+        return
+    yield next_step(
+        "port_security_out" if is_at_receiver else "port_security", port=endpoint.key, own=addresses
+    )
+    if endpoint.kind in WORKLOAD_KINDS:
+        yield next_step("port_vips", annotation=f"{endpoint.provider}.kubernetes.io/port_vips")
+
+
+def _for_acl(endpoint: Endpoint, outcome: Outcome, names: ObjectNames) -> NextStep:
+    """Return the step for an ACL, by what Kube-OVN uses its priority for (kube-ovn pkg/util/const.go)."""
+    stage = outcome.decided
+    if stage is not None:
+        use = acl_use(stage)
+        if use == "acl_np_drop" and endpoint.namespace:
+            return _for_network_policy(endpoint, stage.match, names)
+        if use in ("acl_sg_deny_all", "acl_sg_rule") and "@ovn.sg." in stage.match:
+            return _for_security_groups(endpoint)
+        if use == "acl_private_subnet":
+            return next_step("private_subnet", subnet=outcome.datapath)
+    return next_step("acl", switch=outcome.datapath)
+
+
+def _for_network_policy(pod: Endpoint, match: str, names: ObjectNames) -> NextStep:
+    side, group = port_group(match) or ("", "")
+    policy = names.port_group(group) if group else None
+    if policy is None or policy.kind != "NetworkPolicy" or policy.namespace != pod.namespace:
+        return next_step("network_policy", namespace=pod.namespace)
+    direction = "ingress" if side == "out" else "egress"
+    return next_step("policy_named", namespace=policy.namespace, name=policy.name, direction=direction)
+
+
+def _for_security_groups(pod: Endpoint) -> NextStep:
+    if not pod.security_groups:
+        return next_step("security_group")
+    groups = text_for("join.list").join(pod.security_groups)
+    arguments = join(" ", map(shlex.quote, pod.security_groups))
+    return next_step("security_groups_named", end=pod.key, groups=groups, typed=arguments)
+
+
+def _nic_name(workload: ObjectRef) -> str:
+    """Return ``namespace/name``, and ``@provider`` after it for an attachment."""
+    return f"{workload.path}@{workload.detail}" if workload.detail else workload.path

@@ -1,0 +1,113 @@
+"""Rules about the nodes on a packet's path. They apply only to a packet that the flows do not drop."""
+
+from __future__ import annotations
+
+from contextlib import suppress
+
+from ko_tui.backend.access.cluster.endpoints import Endpoint
+from ko_tui.backend.access.kinds.subnets import Subnet, Vlan
+from ko_tui.backend.model.checks import check_subjects
+from ko_tui.backend.model.finding import Finding
+from ko_tui.backend.model.model import Model
+from ko_tui.backend.model.nodes import in_userspace, ovs_release
+from ko_tui.backend.model.packet_findings import packet_finding
+from ko_tui.backend.model.path import PacketPath
+from ko_tui.backend.model.ports import known_bindings
+from ko_tui.backend.model.state.northd import vlan_setting
+from ko_tui.backend.model.state.port_bindings import PortBindings
+from ko_tui.backend.model.unread import UnreadError
+from ko_tui.backend.network.nodes.devices import NicDown, missing_mappings
+from ko_tui.backend.network.nodes.subject import NodeSubject
+from ko_tui.backend.paths.diagnosis.bindings import exit_port, known_chassis, nodes_passed
+from ko_tui.backend.paths.diagnosis.subject_rules import deciding_finding
+from ko_tui.backend.paths.diagnosis.traced_packet import TracedPacket
+from ko_tui.ovn.output.trace_model import Stage, recirculations
+from ko_tui.ovn.verdict import Verdict
+
+# The limits of the userspace datapath before Open vSwitch 3.3, and since then (lib/dpif-netdev.c).
+MAX_RECIRCULATIONS = (6, 8)
+
+
+def no_physical_network(trace: TracedPacket, model: Model) -> Finding | None:
+    """Report that the node where a packet leaves is not connected to the physical network."""
+    localnet = exit_port(trace, model)
+    if not localnet:
+        return None
+    node = next(reversed(nodes_passed(trace, model)), "")
+    return check_physical_network(trace.source, node, localnet, model)
+
+
+def check_physical_network(source: Endpoint, node: str, localnet: str, model: Model) -> Finding | None:
+    """Return why a node does not connect the port ``localnet`` to its network: another VLAN, no bridge, or no NIC."""
+    port = known_bindings(model).ports.get(localnet)
+    if port is None:
+        return None
+    is_retagged = localnet == known_bindings(model).localnet_of(source.lsp) and source.vlan not in (
+        "",
+        str(port.tag),
+    )
+    if is_retagged and (vlan := _vlan_id(source, model)) != str(port.tag):
+        setting = vlan_setting(model.cluster, localnet, int(vlan) if vlan.isdecimal() else 0)
+        return packet_finding(
+            "other_vlan",
+            Verdict.DROPPED,
+            switch=source.switch,
+            tag=port.tag,
+            vlan=vlan,
+            port=localnet,
+            setting=setting,
+        )
+    if not node:
+        return None
+    subject = NodeSubject.named(node)
+    # A floating IP leaves from the node of its pod, which need not have a port on that network.
+    unmapped = missing_mappings(model, subject, [port.network])
+    down = (problem for problem in check_subjects(model, [subject]).problems if isinstance(problem, NicDown))
+    path = PacketPath(
+        model=model, sender=source.lsp, end_nodes=(node, ""), destination="", exit=(node, port.network)
+    )
+    return deciding_finding([*unmapped, *down], path)
+
+
+def _vlan_id(pod: Endpoint, model: Model) -> str:
+    """Return the ID in the Vlan of a pod's subnet, or else the one that the pod started with."""
+    subnet = model.object(Subnet, pod.switch)
+    vlan = model.object(Vlan, subnet.vlan) if subnet else None
+    return str(vlan.spec.id) if vlan else pod.vlan
+
+
+def too_many_recirculations(trace: TracedPacket, model: Model) -> Finding | None:
+    """Report a node with a userspace datapath on which the packet recirculates more often than is allowed."""
+    if trace.flows.verdict is Verdict.DROPPED:
+        return None
+    old_limit, new_limit = MAX_RECIRCULATIONS
+    for position, (chassis, stages) in enumerate(_stages_by_chassis(trace, known_bindings(model))):
+        count = recirculations(stages) + (position > 0)  # a packet from a tunnel recirculates once more
+        if count <= old_limit:
+            continue
+        node = (known_chassis(model) or {}).get(chassis)
+        if not node or not in_userspace(model, node):
+            continue
+        release = None
+        with suppress(UnreadError):
+            release = ovs_release(model, node)
+        if count > new_limit or (release is not None and release < (3, 3)):
+            return packet_finding("recirculated", Verdict.DROPPED, node=node, count=count)
+        if release is None:
+            return packet_finding("perhaps_recirculated", Verdict.UNKNOWN, node=node, count=count)
+    return None
+
+
+def _stages_by_chassis(trace: TracedPacket, bindings: PortBindings) -> list[tuple[str, list[Stage]]]:
+    """Return each chassis on the path, in order, with the stages that run on it."""
+    gateway_ports = {port for _, port, is_gateway in trace.flows.trace.passed if is_gateway}
+    first_port = bindings.ports.get(trace.packet.inport)
+    segments = [(first_port.chassis if first_port else "", list[Stage]())]
+    for step in trace.flows.stages:
+        if step.block is not None and step.pipeline == "egress":
+            redirect = f"cr-{step.block.outport}"
+            port = bindings.ports.get(redirect if redirect in gateway_ports else step.block.outport)
+            if port is not None and port.chassis not in ("", segments[-1][0]):
+                segments.append((port.chassis, []))
+        segments[-1][1].append(step.stage)
+    return segments

@@ -1,0 +1,121 @@
+"""Check the rows of the Subnets, Vpcs, gateways, NAT rules and the Service on the path of a packet.
+
+The northbound database is read only if the packet's way gives a reason to suspect one of these objects.
+"""
+
+from __future__ import annotations
+
+from collections import defaultdict
+from collections.abc import Collection, Iterator
+from contextlib import suppress
+
+from msgspec.structs import replace
+
+from ko_tui.backend.access.kinds.base import ObjectT
+from ko_tui.backend.access.kinds.registry import KINDS, OVN_NAT_KINDS
+from ko_tui.backend.access.kinds.vpcs import Vpc
+from ko_tui.backend.model.finding import Finding, Severity
+from ko_tui.backend.model.findings import cluster_findings
+from ko_tui.backend.model.model import Model
+from ko_tui.backend.model.path import Routing
+from ko_tui.backend.model.unread import UnreadError
+from ko_tui.backend.paths.diagnosis.model import Diagnosis
+from ko_tui.backend.paths.diagnosis.service_rules import has_unused_endpoints
+from ko_tui.backend.paths.diagnosis.subject_rules import packet_path
+from ko_tui.backend.paths.diagnosis.traced_packet import WORKLOAD_KINDS, TracedPacket
+from ko_tui.i18n import join, tr
+from ko_tui.ovn.object_ref import ObjectRef
+
+_EXPLAINED = frozenset({"acl", "service.empty", "ended_pod", "port_not_served", "to_itself"})
+"""The reasons for a loss that no row of a switch or router can be behind."""
+_CAUSES_FIRST = {"Vpc": -3, "Subnet": -2, "Node": -1}
+
+
+def routing_difference(trace: TracedPacket, model: Model, decision: Diagnosis) -> Finding | None:
+    """Return the first difference that changes the way of a packet, as a warning with one line of text; or None."""
+    if model.cluster.is_past or decision.of_packet.key in _EXPLAINED or not trace.flows.stages:
+        return None
+    if decision.of_packet.key == "other_vpc" and not _are_peers(trace, model):
+        return None
+    routing = _routing(trace, decision)
+    suspects = list(_suspects(trace, model, routing))
+    if not suspects:
+        return None
+    from ko_tui.backend.network.row_checks import check_rows_of  # loads all writers
+
+    path = replace(packet_path(trace, model), routing=routing)
+    problems = [problem for problem in check_rows_of(model, suspects).problems if problem.affects(path)]
+    if not problems:
+        return None
+    findings = cluster_findings(problems, {}, model.namespace)
+    finding = min(findings, key=lambda finding: _CAUSES_FIRST.get(finding.facts["kind"], 0))
+    title = tr("{name}: {text}.", name=finding.title, text=finding.evidence)
+    return replace(finding, severity=Severity.WARNING, title=join(" ", (title, finding.effect)))
+
+
+def _listed(model: Model, kind: type[ObjectT]) -> Collection[ObjectT]:
+    with suppress(UnreadError):  # the objects only add a note to the verdict of the flows
+        return model.objects(kind)
+    return ()
+
+
+def _are_peers(trace: TracedPacket, model: Model) -> bool:
+    """Return whether the sender's Vpc has a peering with the receiver's."""
+    vpcs = (vpc for vpc in _listed(model, Vpc) if vpc.name == trace.source.vpc)
+    return any(peering.remote_vpc == trace.destination.vpc for vpc in vpcs for peering in vpc.peerings)
+
+
+def _routing(trace: TracedPacket, decision: Diagnosis) -> Routing:
+    routers = defaultdict(list)
+    for step in trace.flows.stages:
+        if step.stage.name.startswith("lr_"):
+            routers[step.datapath].append(step.stage)
+    return Routing(
+        source=trace.source,
+        packet=trace.packet,
+        routers=routers,
+        is_lost=not decision.arrives and trace.destination.lsp not in trace.outputs,  # else a node loses it
+        leaves=trace.goes_to_nodes or trace.goes_to_physical_network,
+        misses_balancer=trace.misses_load_balancer,
+    )
+
+
+def _suspects(trace: TracedPacket, model: Model, routing: Routing) -> Iterator[ObjectRef]:
+    target = trace.destination
+    has_failed = routing.is_lost or (routing.misses_balancer and model.flags.enable_lb is not False)
+    if trace.is_service_request and (has_failed or has_unused_endpoints(trace, model)):
+        yield ObjectRef("Service", target.name, namespace=target.namespace)
+    is_detour = routing.leaves and target.kind in WORKLOAD_KINDS and not target.host_network
+    if has_failed or is_detour:
+        yield from (ObjectRef("Vpc", name) for name in (trace.source.vpc, target.vpc, *routing.routers))
+        yield from (ObjectRef("Subnet", name) for name in (trace.source.switch, target.switch))
+        yield ObjectRef("Node", target.node)
+    elif routing.routers:
+        yield from _ignored_vpcs(model, routing)
+    if routing.routers and target.kind == "address":
+        yield from _gateways(trace, model, routing)
+
+
+def _gateways(trace: TracedPacket, model: Model, routing: Routing) -> Iterator[ObjectRef]:
+    """Yield the egress gateways and, if the packet is not translated, the NAT rules."""
+    is_translated = trace.last_address("src") not in ("", trace.packet.ip_src)
+    has_external_port = trace.goes_to_physical_network or routing.is_lost
+    for kind in ("VpcEgressGateway", *(OVN_NAT_KINDS if has_external_port and not is_translated else ())):
+        yield from (
+            ObjectRef(kind, item.name, namespace=item.namespace) for item in _listed(model, KINDS[kind])
+        )
+
+
+def _ignored_vpcs(model: Model, routing: Routing) -> Iterator[ObjectRef]:
+    """Yield the Vpcs whose spec has a route or policy that matches the packet, and outranks the one that it took."""
+    from ko_tui.backend.network.writers.topology_rows import POLICY, ROUTE, route_match
+    from ko_tui.backend.network.writers.vpcs import own_routes  # loads most writers
+
+    for vpc in (vpc for vpc in _listed(model, Vpc) if vpc.name in routing.routers):
+        rules = [(POLICY, policy.priority, policy.match) for policy in vpc.policy_routes]
+        rules += [(ROUTE, *route_match(route.prefix, route.policy)) for route in own_routes(vpc)]
+        if any(
+            rank > routing.rank(vpc.name, table) and routing.matches(model, match, {})
+            for table, rank, match in rules
+        ):
+            yield ObjectRef("Vpc", vpc.name)

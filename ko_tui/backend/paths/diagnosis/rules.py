@@ -1,0 +1,192 @@
+"""The rules that decide what happens to a traced packet.
+
+To add a rule: write a function of the trace and the model in one of the ``*_rules`` modules, add it to ``RULES``, and
+add its texts ``end.KEY`` and ``next.KEY`` to texts/explain.toml. tests/unit/diagnosis/test_rules.py shows how
+to test it.
+A rule that needs only the two endpoints may also belong in ``_RULES_WITHOUT_FLOWS``; see there.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterable, Iterator, Sequence
+from contextlib import suppress
+
+from msgspec.structs import replace
+
+from ko_tui.backend.access.source import NotFoundError
+from ko_tui.backend.model.crashes import (
+    CRASHED,
+    run_check,
+)
+from ko_tui.backend.model.doubts import doubts
+from ko_tui.backend.model.finding import Finding
+from ko_tui.backend.model.findings import add_unread, unread_finding
+from ko_tui.backend.model.model import Model
+from ko_tui.backend.model.packet_findings import verdict_finding
+from ko_tui.backend.model.ports import BINDINGS
+from ko_tui.backend.model.unread import SkippedError, UnreadError
+from ko_tui.backend.paths.diagnosis import (
+    endpoint_rules,
+    gateway_rules,
+    install_rules,
+    node_rules,
+    route_rules,
+    service_rules,
+    subject_rules,
+)
+from ko_tui.backend.paths.diagnosis.model import PATH_UNREAD, TO_ITSELF, Diagnosis
+from ko_tui.backend.paths.diagnosis.traced_packet import TracedPacket
+from ko_tui.errors import KoError
+from ko_tui.i18n import N_, tr
+from ko_tui.ovn.verdict import Verdict
+
+DiagnosisRule = Callable[[TracedPacket, Model], Finding | None]
+
+
+def logical_flows(trace: TracedPacket, model: Model) -> Finding:
+    """Return the verdict of the flows themselves. Its key is the reason of their outcome, such as ``acl``."""
+    flows = trace.flows
+    return verdict_finding(trace.reason or "no_outcome", flows.verdict, flows.headline, decided_by="flows")
+
+
+RULES: tuple[DiagnosisRule, ...] = (
+    install_rules.proxy_note,
+    # Results of tracing further than this one packet.
+    gateway_rules.gateway_note,
+    gateway_rules.nat_problem,
+    gateway_rules.lost_at_gateway,
+    route_rules.unequal_next_hops,
+    # The destination is gone, or OVN has outdated data about it.
+    endpoint_rules.ended_pod,
+    install_rules.no_ready_endpoint,
+    service_rules.stale_endpoint,
+    service_rules.failed_health_check,
+    # A port on the path does not work.
+    subject_rules.problems_in_flows,
+    route_rules.unclaimed_virtual_address,
+    # The network does not connect the two endpoints.
+    route_rules.no_router,
+    route_rules.next_hop_without_port,
+    node_rules.no_physical_network,
+    route_rules.no_gateway_node,
+    service_rules.balanced_for_outside_only,
+    route_rules.hidden_behind_nodes,
+    service_rules.port_not_served,
+    install_rules.to_proxy,
+    service_rules.without_endpoints,
+    service_rules.no_load_balancer,
+    endpoint_rules.other_vpc,
+    endpoint_rules.other_port,
+    # The packet never enters OVN, so no fault of a node can stop it.
+    endpoint_rules.to_itself,
+    route_rules.node_bypasses_ovn,
+    # A node on the path does not forward it.
+    subject_rules.problems_beyond_flows,
+    route_rules.diverted_from_node,
+    node_rules.too_many_recirculations,
+    # OVN passes it on, and something else decides.
+    route_rules.leaves_untranslated,
+    endpoint_rules.reply,
+    service_rules.from_node,
+    service_rules.ping,
+    service_rules.known_connection,
+    service_rules.requested_backend,
+    service_rules.left_to_kube_proxy,
+    endpoint_rules.no_dhcp,
+    endpoint_rules.flooded_request,
+    install_rules.first_network,
+    install_rules.policy_not_checked,
+    service_rules.unused_cluster_ip,
+    route_rules.subnet_gateway_problem,
+    route_rules.leaves_ovn,
+    route_rules.sender_selects_nic,
+    route_rules.receiver_selects_nic,
+    route_rules.router_problem,
+    route_rules.router_is_next_hop,
+    service_rules.first_connection_lost,
+    gateway_rules.passes_gateway,
+    gateway_rules.from_unread_gateway,
+    logical_flows,
+)
+"""All rules, in order of precedence. The last one always gives a verdict."""
+
+_RULES_WITHOUT_FLOWS: tuple[DiagnosisRule, ...] = (
+    endpoint_rules.ended_pod,
+    service_rules.port_not_served,
+    endpoint_rules.other_vpc,
+    endpoint_rules.to_itself,
+    endpoint_rules.no_dhcp,
+)
+"""The rules that also run before the trace, when no destination MAC address can be found for the packet.
+
+Add a rule here, as well as to ``RULES``, if it needs only the packet and its two endpoints, and its finding explains
+more than the error about the MAC address. It gets empty flows and no facts. If it matches, the packet is traced
+with a placeholder address, and the error is not raised.
+"""
+
+
+def diagnose(trace: TracedPacket, model: Model) -> Diagnosis:
+    """Return the findings about a packet, with its notes and with what could not be read."""
+    decision, unread = decide(trace, model)
+    return decision.followed_by(*trace.observed.notes, *unread)
+
+
+def decide(
+    trace: TracedPacket, model: Model, rules: Sequence[DiagnosisRule] = ()
+) -> tuple[Diagnosis, list[Finding]]:
+    """Return the findings of the rules up to the first with a verdict, and notes on what they could not read.
+
+    After a failed read, or on stale data, a good verdict is unknown. A rule that crashes gives a note: see
+    ``collecting_crashes``.
+    """
+    errors: list[UnreadError] = []
+    findings = list(_apply_rules(rules or RULES, trace, model, errors))
+    if findings[-1].verdict not in (Verdict.DROPPED, Verdict.PARTLY) and findings[-1].key != TO_ITSELF:
+        errors += trace.checked[model].errors if model in trace.checked else ()
+        failed = next((error for error in errors if error.is_error or error.source == BINDINGS), None)
+        if failed and findings[-1].verdict is not Verdict.UNKNOWN:
+            findings[-1] = _unread_path(failed)
+        elif findings[-1].verdict is not Verdict.UNKNOWN:
+            findings[-1] = _stale_verdict(model) or findings[-1]
+    unread: list[Finding] = []
+    for error in errors:
+        add_unread(unread, error)
+    return Diagnosis(tuple(findings)), unread
+
+
+def _apply_rules(
+    rules: Iterable[DiagnosisRule], trace: TracedPacket, model: Model, errors: list[UnreadError]
+) -> Iterator[Finding]:
+    for rule in rules:
+        try:
+            finding = run_check(rule, trace, model)
+        except KoError as error:
+            if not isinstance(error, NotFoundError):
+                errors.append(UnreadError.of(error, N_("An object or row")))
+            continue
+        if finding is not None:
+            yield finding
+            if finding.verdict is not None:
+                return
+
+
+def _stale_verdict(model: Model) -> Finding | None:
+    with suppress(SkippedError):
+        for doubt in doubts(model.cluster):
+            title = tr("The flows pass the packet, but may be out of date. {why}", why=doubt.title)
+            return replace(doubt, title=title, verdict=Verdict.UNKNOWN)
+    return None
+
+
+def _unread_path(error: UnreadError) -> Finding:
+    title = tr(
+        "The flows pass the packet, but its path was not checked: {name} could not be read.",
+        name=unread_finding(error).facts["name"],
+    )
+    return verdict_finding(PATH_UNREAD, Verdict.UNKNOWN, title, error.advice, node=error.node)
+
+
+def endpoints_decide(trace: TracedPacket) -> bool:
+    """Return whether the two endpoints alone decide about a packet that has not been traced."""
+    findings = _apply_rules(_RULES_WITHOUT_FLOWS, trace, Model(None), [])
+    return any(finding.key != CRASHED for finding in findings)

@@ -1,0 +1,256 @@
+"""Rules about Services and load balancers."""
+
+from __future__ import annotations
+
+from contextlib import suppress
+
+from msgspec.structs import replace
+
+from ko_tui.backend.access.cluster.endpoints import Endpoint
+from ko_tui.backend.access.kinds.services import Service
+from ko_tui.backend.model.finding import Finding
+from ko_tui.backend.model.findings import path_finding
+from ko_tui.backend.model.model import Model
+from ko_tui.backend.model.names.lookup import ServedPort, service_ports
+from ko_tui.backend.model.nodes import device_to, in_userspace
+from ko_tui.backend.model.object_subject import ObjectSubject
+from ko_tui.backend.model.packet_findings import packet_finding
+from ko_tui.backend.model.rows import northbound_rows
+from ko_tui.backend.model.state.services import host_of, load_balancer_backends
+from ko_tui.backend.model.unread import UnreadError
+from ko_tui.backend.network.services.endpoints import (
+    NoEndpointForConnection,
+    lacks_ready_endpoint,
+    ready_endpoints,
+    stale_endpoints,
+)
+from ko_tui.backend.network.services.health_checks import offline_endpoints
+from ko_tui.backend.paths.diagnosis.route_rules import router_with_own_next_hop
+from ko_tui.backend.paths.diagnosis.traced_packet import WORKLOAD_KINDS, TracedPacket, translates_destination
+from ko_tui.catalog import text_for
+from ko_tui.ovn.addresses import in_networks
+from ko_tui.ovn.packet import PORT_PROTOCOLS, Protocol, split_port
+from ko_tui.ovn.verdict import Verdict
+
+STATELESS_ACTION = (
+    "reg0[16] = 1;"  # an allow-stateless ACL: the packet skips conntrack and the load balancers
+)
+
+
+def stale_endpoint(trace: TracedPacket, model: Model) -> Finding | None:
+    """Report that a load balancer chose an endpoint that the Service no longer has."""
+    service = trace.destination
+    if service.kind != "service" or not _is_served(trace):
+        return None
+    address = trace.last_address()
+    backends = load_balancer_backends(trace.flows.trace)
+    chosen = next((backend for backend in backends if host_of(backend) == address), trace.backend)
+    if not chosen or model.cluster.is_past:  # past slices are not known
+        return None
+    if not stale_endpoints(model.cluster, service.namespace, service.name, [chosen]):
+        return None
+    return packet_finding("stale_endpoint", Verdict.DROPPED, end=service.key)
+
+
+def failed_health_check(trace: TracedPacket, model: Model) -> Finding | None:
+    """Report that OVN's health check has taken out all endpoints of a Service, or has not let a new one in yet."""
+    service = trace.destination
+    if service.kind != "service" or trace.reason != "no_backend":
+        return None
+    offline = offline_endpoints(model.cluster, service)
+    if not offline.addresses:
+        return None
+    key = "first_health_check" if offline.wait else "offline"
+    return packet_finding(
+        key, Verdict.DROPPED, end=service.key, addresses=offline.addresses, seconds=offline.wait
+    )
+
+
+def balanced_for_outside_only(trace: TracedPacket, model: Model) -> Finding | None:
+    """Report a pod that connects to a load balancer of its own router, and so gets the reply from the endpoint.
+
+    A router with a gateway port translates back only the replies that leave by that port (ovn-northd(8),
+    lr_out_undnat).
+    """
+    address = trace.packet.ip_dst
+    stages = (step.stage for step in trace.flows.stages if step.stage.name == "lr_in_defrag")
+    if trace.source.kind not in WORKLOAD_KINDS or not any(address in stage.match.split() for stage in stages):
+        return None
+    verdict = Verdict.UNKNOWN if _node_may_forward(trace, model) else Verdict.DROPPED
+    vip = (address, str(trace.packet.dst_port))
+    for balancer in northbound_rows(model, "Load_Balancer", "name", "vips"):
+        if vip in map(split_port, balancer["vips"] or {}):
+            return packet_finding("balanced_outside", verdict, address=address, name=balancer["name"])
+    return None
+
+
+def _node_may_forward(trace: TracedPacket, model: Model) -> bool:
+    """Return whether the packet reaches a node untranslated, and that node may have a route for it."""
+    node = next(iter(trace.outputs), "").partition("node-")[2]
+    if not node or any(translates_destination(step.stage) for step in trace.flows.stages):
+        return False
+    with suppress(UnreadError):
+        return device_to(model, node, trace.packet.ip_dst) != ""
+    return True
+
+
+def unused_cluster_ip(trace: TracedPacket, model: Model) -> Finding | None:
+    """Report a packet that reaches a node for an address in the Service range, if no Service is known to have it."""
+    address = trace.packet.ip_dst
+    if trace.destination.kind != "address" or not trace.goes_to_nodes or trace.last_address() != address:
+        return None
+    if not in_networks(address, model.flags.service_cluster_ip_range or ""):
+        return None
+    return packet_finding("unused_cluster_ip", Verdict.UNKNOWN, address=address)
+
+
+def port_not_served(trace: TracedPacket, model: Model) -> Finding | None:
+    """Report a connection to a port that the Service does not have."""
+    packet = trace.packet
+    if not trace.needs_load_balancer or packet.protocol not in PORT_PROTOCOLS:
+        return None
+    # Conntrack translates the second packet, so that passes no load balancer.
+    is_translated = trace.last_address() not in ("", packet.ip_dst)
+    if _is_served(trace) or is_translated or load_balancer_backends(trace.flows.trace):
+        return None
+    port = f"{packet.protocol} {packet.dst_port}"
+    finding = packet_finding(
+        "not_served", Verdict.DROPPED, end=trace.destination.key, port=port, ports=_ports(trace)
+    )
+    for served in service_ports(trace.destination):
+        if (served.protocol, served.target) == (packet.protocol, str(packet.dst_port)):
+            return replace(
+                finding, next_step=text_for("next.target_port", target=served.target, port=served.number)
+            )
+    return finding
+
+
+def without_endpoints(trace: TracedPacket, model: Model) -> Finding | None:
+    """Report a Service that is in no load balancer because it has no ready endpoint.
+
+    kube-ovn-controller removes the address of such a Service (pkg/controller/endpoint_slice.go, v1.16.2).
+    """
+    service = trace.destination
+    is_untranslated = trace.misses_load_balancer and trace.last_address() == trace.packet.ip_dst
+    port = _served_port(trace) if is_untranslated else None
+    if port is None or not lacks_ready_endpoint(model.cluster, service, port.name, trace.packet.family):
+        return None
+    return no_endpoint_finding(service)
+
+
+def has_unused_endpoints(trace: TracedPacket, model: Model) -> bool:
+    """Return whether a Service has more ready endpoints than the load balancer on the path has backends."""
+    backends = load_balancer_backends(trace.flows.trace)
+    port = _served_port(trace)
+    if not backends or port is None:
+        return False
+    return len(ready_endpoints(model.cluster, trace.destination, port.name, trace.packet.family)) > len(
+        backends
+    )
+
+
+def no_endpoint_finding(service: Endpoint) -> Finding:
+    """Return the verdict on a connection to a Service without a ready endpoint."""
+    problem = NoEndpointForConnection(ObjectSubject.named(Service, service.title))
+    return path_finding(problem, problem.verdict, "")
+
+
+def _stays_untranslated(trace: TracedPacket) -> bool:
+    """Return whether a packet misses the load balancer, and ovn-trace has not sent it to a given endpoint anyway."""
+    is_forced = trace.backend and trace.last_address() != trace.packet.ip_dst
+    return trace.misses_load_balancer and not is_forced
+
+
+def no_load_balancer(trace: TracedPacket, model: Model) -> Finding | None:
+    """Report a connection to a Service that no load balancer translates, and that no node can translate either."""
+    if not _stays_untranslated(trace):
+        return None
+    if STATELESS_ACTION in trace.flows.trace.actions:
+        return _untranslated("stateless", Verdict.DROPPED, trace)
+    has_no_route = trace.reason == "resolve" and router_with_own_next_hop(trace, model)
+    if trace.goes_to_physical_network or trace.flows.verdict is Verdict.DROPPED or has_no_route:
+        return _untranslated("not_balanced", Verdict.DROPPED, trace)
+    return None
+
+
+def left_to_kube_proxy(trace: TracedPacket, model: Model) -> Finding | None:
+    """Report a connection to a Service that OVN passes on untranslated. A node may still translate it."""
+    if not _stays_untranslated(trace):
+        return None
+    return _untranslated("not_balanced", _left_if_handed_over(trace), trace)
+
+
+def from_node(trace: TracedPacket, model: Model) -> Finding | None:
+    """Note that a node translates the address of a Service before OVN gets the packet."""
+    if not trace.is_service_request or trace.source.kind != "node":
+        return None
+    return packet_finding("node_service", None, end=trace.destination.key)
+
+
+def ping(trace: TracedPacket, model: Model) -> Finding | None:
+    """Report that a Service does not reply to ping."""
+    if (
+        not trace.is_service_request
+        or trace.source.kind == "node"
+        or trace.packet.protocol is not Protocol.ICMP
+    ):
+        return None
+    verdict = _left_if_handed_over(trace)
+    return packet_finding("service_ping", verdict, end=trace.destination.key, port=_ports(trace) or "tcp 80")
+
+
+def known_connection(trace: TracedPacket, model: Model) -> Finding | None:
+    """Note that a trace cannot show how an existing connection to a Service is translated."""
+    if not trace.is_service_request or trace.source.kind == "node" or trace.is_new_connection:
+        return None
+    if trace.packet.protocol is Protocol.ICMP:
+        return None
+    return packet_finding("known_connection", None, end=trace.destination.key)
+
+
+def requested_backend(trace: TracedPacket, model: Model) -> Finding | None:
+    """Note that the packet went to the requested endpoint without passing the load balancer."""
+    if not trace.backend or not trace.misses_load_balancer:
+        return None
+    return packet_finding("backend", None, backend=trace.backend)
+
+
+def first_connection_lost(trace: TracedPacket, model: Model) -> Finding | None:
+    """Report that only later connections of a client reach a Service with session affinity.
+
+    The first packet selects an endpoint and is dropped. A userspace datapath drops its retransmissions too.
+    """
+    if trace.flows.verdict is not Verdict.DELIVERED:
+        return None
+    actions = trace.flows.trace.actions
+    has_affinity = trace.observed.is_affinity_repeat or any("commit_lb_aff(" in action for action in actions)
+    if not has_affinity or not in_userspace(model, trace.source.node):
+        return None
+    return packet_finding("first_connection", Verdict.PARTLY)
+
+
+def _is_served(trace: TracedPacket) -> bool:
+    return _served_port(trace) is not None
+
+
+def _served_port(trace: TracedPacket) -> ServedPort | None:
+    wanted = (trace.packet.protocol, trace.packet.dst_port)
+    return next(
+        (port for port in service_ports(trace.destination) if (port.protocol, port.number) == wanted), None
+    )
+
+
+def _ports(trace: TracedPacket) -> str:
+    return ", ".join(f"{port.protocol} {port.number}" for port in service_ports(trace.destination))
+
+
+def _left_if_handed_over(trace: TracedPacket) -> Verdict | None:
+    return Verdict.LEFT if trace.goes_to_nodes or trace.goes_to_physical_network else None
+
+
+def _untranslated(key: str, verdict: Verdict | None, trace: TracedPacket) -> Finding:
+    source = trace.source
+    address = trace.packet.ip_dst
+    return packet_finding(
+        key, verdict, end=trace.destination.key, address=address, vpc=source.vpc, switch=source.switch
+    )

@@ -1,0 +1,121 @@
+"""Mark the results whose connections meet a policy that OVN does not enforce as specified."""
+
+from __future__ import annotations
+
+from collections import defaultdict
+from collections.abc import Iterator, Mapping, Sequence
+from functools import cache
+
+from msgspec.structs import replace
+
+from ko_tui.backend.access.cluster.connection import Cluster
+from ko_tui.backend.access.cluster.endpoints import Endpoint
+from ko_tui.backend.access.cluster.question import THIS_QUESTION, question
+from ko_tui.backend.model.checks import check_subjects
+from ko_tui.backend.model.current import whole_model
+from ko_tui.backend.model.finding import Finding, make_finding
+from ko_tui.backend.model.model import Model
+from ko_tui.backend.model.path import AclPassage
+from ko_tui.backend.model.row_subjects import uncompared
+from ko_tui.backend.network.policies.acls import EGRESS, INGRESS
+from ko_tui.backend.network.policies.written_rows.differences import PolicyDifference
+from ko_tui.backend.network.row_checks import filter_subjects
+from ko_tui.backend.network.services.endpoints import backend_pods
+from ko_tui.backend.paths.reach.result import Reach
+from ko_tui.backend.paths.trace.request import TraceRequest
+from ko_tui.i18n import join
+
+PolicyDifferences = Mapping[str, Sequence[PolicyDifference]]
+"""By the key of a pod or the address of a peer that they concern; for a CIDR, by _ANY_PEER."""
+
+_ANY_PEER = "*"
+_CACHE_KEY = "policy rows of reach"
+
+
+def read_policy_differences(cluster: Cluster) -> PolicyDifferences:
+    """Return the differences of all policies, also those in progress. They are checked once for each question."""
+    if cluster.is_past:
+        return {}
+
+    def check() -> tuple[PolicyDifferences, str]:
+        with whole_model(
+            cluster, is_repeated=cluster.options.is_long_lived, update=Model.update_objects
+        ) as model:
+            result = check_subjects(model, filter_subjects(model), waits=False)
+        differences = defaultdict(list)
+        for problem in (*result.problems, *result.passing):
+            if isinstance(problem, PolicyDifference):
+                for end in _ends(problem):
+                    differences[end].append(problem)
+        return differences, next((item.reason for item in uncompared(result) if item.is_error), "")
+
+    return cluster.cache.get(_CACHE_KEY, question()(check), max_age=THIS_QUESTION).value[0]
+
+
+def _ends(difference: PolicyDifference) -> Sequence[str]:
+    peer = difference.scope.peer
+    if "/" in peer:
+        return [_ANY_PEER]
+    return [peer] if peer else difference.affected
+
+
+def failed_comparison(cluster: Cluster) -> list[Finding]:
+    """Return the finding that the last :func:`read_policy_differences` failed, if it did. No command runs."""
+    cached = cluster.cache.peek(_CACHE_KEY)
+    why = cached.value[1] if cached is not None else ""
+    return [make_finding("policies.uncompared", why=why)] if why else []
+
+
+def with_policy_differences(
+    cluster: Cluster,
+    differences: PolicyDifferences,
+    results: list[Reach],
+    request: TraceRequest,
+    destination: Endpoint,
+    endpoints: Mapping[str, Endpoint],
+) -> list[Reach]:
+    """Return the results with a warning for those that connect, and a further reason for those that an ACL blocks.
+
+    The verdicts stay those of the flows.
+    """
+    pods = dict.fromkeys(backend_pods(cluster, destination).values())
+    receivers = [endpoints[key] for key in pods if key in endpoints] or [destination]
+    finding_of = cache(PolicyDifference.connection_finding)
+    marked = []
+    for result in results:
+        difference = next(_differences_of(differences, result, receivers, request.family or 0), None)
+        marked.append(result if difference is None else _marked(result, finding_of(difference)))
+    return marked
+
+
+def _differences_of(
+    differences: PolicyDifferences, result: Reach, receivers: Sequence[Endpoint], family: int
+) -> Iterator[PolicyDifference]:
+    is_dropped = result.key == "acl"
+    if not is_dropped and not (result.reached and result.finding is None):
+        return
+    for receiver in receivers:
+        sender = result.source.nic_to(receiver.ips)
+        version = family or (4 if sender.ip(4) and receiver.ip(4) else 6)
+        for nic, direction, peer in ((sender, EGRESS, receiver), (receiver, INGRESS, sender)):
+            for difference in _differences_at(
+                differences, AclPassage(nic, direction.acl_direction, peer.ip(version), is_dropped)
+            ):
+                if not is_dropped or result.cause is None or result.cause.kind == difference.owner.kind:
+                    yield difference
+
+
+def _differences_at(differences: PolicyDifferences, passage: AclPassage) -> Iterator[PolicyDifference]:
+    for end in (passage.nic.pod_key, passage.peer, _ANY_PEER):
+        yield from (item for item in differences.get(end, ()) if item.may_change(passage))
+
+
+def _marked(result: Reach, drift: Finding) -> Reach:
+    """Return a result with a difference. One in the policy's peers or members replaces the rule as the reason."""
+    if result.finding is None:
+        return replace(result, finding=drift)
+    title = drift.title if drift.facts["table"] != "ACL" else join(" ", (result.why, drift.title))
+    finding = replace(
+        result.finding, title=title, next_step=drift.next_step, cause=result.cause or drift.cause
+    )
+    return replace(result, finding=finding, reasons=tuple(title for _ in result.reasons), intended=None)

@@ -1,0 +1,147 @@
+"""Find the packet that decides whether a connection works. It is not always the first one that was traced."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Callable
+
+from msgspec.structs import replace
+
+from ko_tui.backend.access.cluster.endpoints import Endpoint
+from ko_tui.backend.model.packet_findings import info_note, warning_note
+from ko_tui.backend.paths.diagnosis.traced_packet import EcmpSplit
+from ko_tui.backend.paths.trace.model import TracePlan, TraceResult
+from ko_tui.backend.paths.trace.proxy import trace_past_proxy
+from ko_tui.i18n import tr
+from ko_tui.ovn.explain.trace import explain_trace
+from ko_tui.ovn.explain.verdict import packet_at
+from ko_tui.ovn.output.outcomes import overall_verdict
+from ko_tui.ovn.output.trace_model import Trace, states_for_answer
+from ko_tui.ovn.packet import with_port
+from ko_tui.ovn.verdict import Verdict
+from ko_tui.util.regex import regex
+
+SECOND_PACKET = "second_packet"  # the key of the note that the trace shows the second packet of a connection
+_SELECT = regex(r"\bselect\((?:values=\()?([\d=, ]+)\)")  # among next hops (ovn-sb(5))
+
+TraceFunction = Callable[..., TraceResult]
+"""Traces a plan. It takes the keyword ``connections`` for a packet that meets those of an earlier one."""
+
+
+def trace_worst_next_hop(result: TraceResult, trace: Callable[[TracePlan], TraceResult]) -> TraceResult:
+    """Return the trace by the worst next hop of an ECMP route, since a connection may take any of them.
+
+    A trace without such a route, or with a requested next hop, is returned as it is.
+    """
+    plan = result.plan
+    hops = _ecmp_members(result.flows.trace)
+    if plan.request.select_id or len(hops) < 2:
+        return result
+    results = [trace(replace(plan, request=replace(plan.request, select_id=hop))) for hop in hops]
+    worst = min(results, key=_badness)
+    worst = replace(worst, plan=replace(worst.plan, request=plan.request))
+    arriving = sum(by_hop.diagnosis.arrives for by_hop in results)
+    if arriving in (0, len(hops)):
+        text = tr("The route has {count} ECMP next hops; the trace shows one.", count=len(hops))
+        return worst.with_notes(last=[info_note("ecmp", text, count=len(hops))])
+    why = (worst.explained.reason or worst.diagnosis.headline).rstrip(".")
+    return worst.with_observations(ecmp=EcmpSplit(arriving, len(hops), worst.diagnosis.verdict, why))
+
+
+def _ecmp_members(trace: Trace) -> list[int]:
+    """Return the numbers that the first ``select`` of a trace chooses among."""
+    for action in trace.actions:
+        if "select(" in action and (members := _SELECT.search(action)):
+            return [int(number) for number in re.findall(r"(\d+)(?:=\d+)?", members[1])]
+    return []
+
+
+def _badness(result: TraceResult) -> tuple[bool, bool]:
+    """Return a sort key: dropped first, then unknown, then arriving."""
+    return result.diagnosis.arrives, result.diagnosis.verdict is not Verdict.DROPPED
+
+
+def trace_deciding_packet(result: TraceResult, trace: TraceFunction) -> TraceResult:
+    """Return the trace of the packet that decides whether the connection works: the same one, or a later one."""
+    result = _later_echo_request(trace_past_proxy(result, trace), trace)
+    if result.traced.reason == "affinity":
+        return _retransmission(result, trace)
+    return _second_packet_if_lost(result, trace)
+
+
+def _later_echo_request(result: TraceResult, trace: TraceFunction) -> TraceResult:
+    """Return the second request of a ping to OVN itself, if ACLs drop the reply to the first as a new connection."""
+    plan = result.plan
+    states = () if plan.request.ct else states_for_answer(result.flows.trace)
+    if not states:
+        return result
+    later = trace(replace(plan, packet=replace(plan.packet, ct=states), commands=result.commands))
+    text = tr(
+        "OVN's own reply belongs to the connection of the request, so a later request of the "
+        "same ping was traced (conntrack est, then est,rpl)."
+    )
+    return later.with_notes(first=[info_note("later_request", text)])
+
+
+def _retransmission(result: TraceResult, trace: TraceFunction) -> TraceResult:
+    """Return the retransmission of a packet that, with session affinity, only selected an endpoint.
+
+    ovn-trace has no memory of the first packet, so the retransmission is addressed to that endpoint.
+    """
+    plan = result.plan
+    outcome = result.traced.outcome
+    fields = packet_at(outcome, result.flows.stages) if outcome is not None else {}
+    address = fields.get(f"ip{plan.packet.family}.dst", "")
+    port = fields.get(f"{plan.packet.protocol}.dst", "")
+    if not address or not port.isdecimal():
+        return result
+    if address in plan.source.ips:
+        return _as_hairpin(result)
+    packet = replace(plan.packet, ip_dst=address, dst_port=int(port))
+    endpoint = Endpoint("address", address, ips=(address,))
+    repeat = trace(replace(plan, packet=packet, destination=endpoint, lb_dst="", commands=result.commands))
+    note = info_note(
+        "affinity",
+        tr(
+            "Session affinity: the first packet only selects an endpoint. The path shown applies once "
+            "{endpoint} is selected.",
+            endpoint=with_port(address, port),
+        ),
+    )
+    repeat = repeat.with_observations(notes=(note, *repeat.observed.notes), is_affinity_repeat=True)
+    return replace(repeat, balanced=result.service_endpoints)
+
+
+def _as_hairpin(result: TraceResult) -> TraceResult:
+    """Return a trace that selected the sender itself as delivered to the sender."""
+    trace = result.flows.trace
+    for outcome in trace.outcomes:
+        if outcome.verdict is Verdict.DROPPED:
+            outcome.verdict = Verdict.DELIVERED
+            outcome.reason = "output"
+            outcome.port = result.plan.packet.inport
+    trace.verdict = overall_verdict(trace)
+    return replace(result, flows=explain_trace(trace, backend=result.plan.lb_dst)).with_observations()
+
+
+def _second_packet_if_lost(result: TraceResult, trace: TraceFunction) -> TraceResult:
+    """Return the second packet of a translated connection if only the first arrives.
+
+    Conntrack gives the second packet the endpoint's address before the ACLs. The first has the Service's there.
+    """
+    plan = result.plan
+    opens_connection = result.connections is not None and not plan.request.ct
+    if not opens_connection or result.diagnosis.verdict is not Verdict.DELIVERED:
+        return result
+    if result.traced.last_address() in ("", plan.packet.ip_dst):
+        return result
+    second = trace(plan, connections=result.connections)
+    if second.diagnosis.verdict is not Verdict.DROPPED:
+        return result
+    text = tr(
+        "The first packet arrives and the connection opens. The trace shows the second packet, "
+        "which has the endpoint's address before the ACLs."
+    )
+    return replace(
+        second.with_notes(first=[warning_note(SECOND_PACKET, text)]), balanced=result.service_endpoints
+    )

@@ -1,0 +1,302 @@
+"""Where a packet from outside of the cluster enters OVN: from a physical network, a NAT gateway or a node."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping, Sequence
+from itertools import chain
+
+from msgspec import Struct
+from msgspec.structs import replace
+
+from ko_tui.backend.access.cluster.connection import Cluster
+from ko_tui.backend.access.cluster.endpoints import Endpoint, node_endpoint, pod_endpoints, service_endpoint
+from ko_tui.backend.access.kinds.nat_gateways import IptablesEIP
+from ko_tui.backend.access.kinds.nodes import Node
+from ko_tui.backend.access.kinds.services import Service, ServicePort
+from ko_tui.backend.access.objects import KubeObject
+from ko_tui.backend.access.source import (
+    ENDPOINT_SLICES,
+    NODES,
+    PODS,
+    SERVICES,
+    ForbiddenError,
+    NotFoundError,
+    NotInSnapshotError,
+)
+from ko_tui.backend.model.names.lookup import NotTraceableError
+from ko_tui.backend.model.state.port_bindings import port_bindings
+from ko_tui.backend.network.gateways.pods import find_dnat_object, missing_address, read_nat_rules
+from ko_tui.backend.network.services.backends import SERVICE_NAME_LABEL, Backend, backends_in, proxy_backends
+from ko_tui.backend.paths.diagnosis.gateway_rules import missing_address_advice, missing_rule_advice
+from ko_tui.backend.paths.trace.request import TraceRequest
+from ko_tui.i18n import plural, tr
+from ko_tui.ovn.output.nat_rules import NatPacket, translating_rule
+from ko_tui.ovn.ovsdb.rows import Row, many
+from ko_tui.ovn.packet import split_port
+
+CLIENT_MAC = "0a:00:00:00:00:01"  # for a sender on a physical network, which OVN has no port for
+
+
+class Entrance(Struct, frozen=True):
+    """How packets enter: from ``source``, which has the logical port, to ``address`` and ``port``.
+
+    ``mac`` is the destination MAC address, or "" to find it as for any sender. ``why`` is a sentence.
+    """
+
+    source: Endpoint
+    address: str
+    why: str
+    mac: str = ""
+    port: int = 0
+
+
+def find_entrance(
+    cluster: Cluster, request: TraceRequest, client: Endpoint, destination: Endpoint
+) -> Entrance:
+    """Return where packets from a client outside enter on their way to a destination. Raises NotTraceable."""
+    return _EntranceSearch(cluster, request, client, destination).find()
+
+
+class _EntranceSearch:
+    def __init__(
+        self, cluster: Cluster, request: TraceRequest, client: Endpoint, destination: Endpoint
+    ) -> None:
+        self.cluster = cluster
+        self.request = request
+        self.client = client
+        self.destination = destination
+        self.targets = {ip for ip in destination.ips if (":" in ip) == (":" in client.ips[0])}
+        self.bindings = port_bindings(cluster)
+        self.forbidden: ForbiddenError | None = None  # why the addresses of NAT gateways are not known
+
+    def find(self) -> Entrance:
+        entrances = chain(self._by_underlay(), self._by_routers(), self._by_nat_gateways(), self._by_nodes())
+        entrance = next(entrances, None)
+        if entrance is None:
+            raise self.forbidden or self._no_entrance()
+        return entrance
+
+    def _no_entrance(self) -> NotTraceableError:
+        port = self.request.dst_port
+        key = self.destination.key
+        nodes = map(node_endpoint, self.cluster.source.list(NODES).items)
+        if port and any(self.targets.intersection(node.ips) for node in nodes):
+            protocol = self.request.protocol.upper()
+            return NotTraceableError(
+                tr(
+                    "No Service has NodePort {port} for {protocol} with a ready endpoint.",
+                    port=port,
+                    protocol=protocol,
+                ),
+                tr("List the ports: kubectl get services -A"),
+            )
+        if self.destination.kind == "address":
+            return NotTraceableError(
+                tr("{key} is not an external address of this cluster.", key=key),
+                tr(
+                    "Specify an EIP, the address of a LoadBalancer, a pod, or a Service as svc/NAMESPACE/NAME."
+                ),
+            )
+        return NotTraceableError(
+            tr("{key} cannot be reached from outside: it has no external address.", key=key),
+            tr("Give it an EIP, or a Service of type LoadBalancer or NodePort."),
+        )
+
+    def _client_at(self, localnet: str) -> Endpoint:
+        return replace(self.client, lsp=localnet, mac=CLIENT_MAC)
+
+    def _by_underlay(self) -> Iterator[Entrance]:
+        """Yield the entrances to ports of underlay subnets."""
+        for port in self.bindings.ports.values():
+            localnet = self.bindings.localnet_of(port.name)
+            if not localnet or not port.mac or port.peer:
+                continue
+            for address in self.targets.intersection(port.addresses):
+                why = tr("{port} is on the physical network.", port=port.name)
+                yield Entrance(self._client_at(localnet), address, why, port.mac)
+
+    def _by_routers(self) -> Iterator[Entrance]:
+        """Yield the entrances to addresses that a router with an external port translates or load-balances."""
+        nat_rules = self._rows("NAT", "type", "external_ip", "logical_ip", "external_mac")
+        router_ports = self._rows("Logical_Router_Port", "name", "mac")
+        for router in self._rows("Logical_Router", "name", "ports", "nat", "load_balancer").values():
+            ports = _referenced(router["ports"], router_ports)
+            port = next((port for port in ports if self.bindings.localnet_of(str(port["name"]))), None)
+            if port is None:
+                continue
+            client = self._client_at(self.bindings.localnet_of(str(port["name"])))
+            translated = self._translated(router, _referenced(router["nat"], nat_rules))
+            for address, why, mac in chain(translated, self._balanced(router)):
+                yield Entrance(client, address, why, mac or str(port["mac"]))
+
+    def _translated(self, router: Row, nat_rules: Sequence[Row]) -> Iterator[tuple[str, str, str]]:
+        """Yield the external address of each matching NAT rule, with a reason and the rule's MAC address or ""."""
+        for rule in nat_rules:
+            external = str(rule["external_ip"])
+            internal = str(rule["logical_ip"])
+            is_floating_ip = rule["type"] == "dnat_and_snat" and internal in self.targets
+            if external not in self.targets and not is_floating_ip:
+                continue
+            values = {"router": router["name"], "external": external, "address": internal}
+            if rule["type"] == "snat":
+                why = tr("{external} is an address of router {router}: SNAT for {address}.", **values)
+            else:
+                why = tr("Router {router} translates {external} to {address}.", **values)
+            yield external, why, next(map(str, many(rule["external_mac"])), "")
+
+    def _balanced(self, router: Row) -> Iterator[tuple[str, str, str]]:
+        """Yield the matching addresses of a router's load balancers, in the form of :meth:`_translated`."""
+        if not many(router["load_balancer"]):
+            return
+        balancers = _referenced(router["load_balancer"], self._rows("Load_Balancer", "vips"))
+        served = {split_port(vip)[0] for balancer in balancers for vip in balancer["vips"] or {}}
+        for address in self.targets & served:
+            why = tr(
+                "Router {router} has a load balancer for {address}.", router=router["name"], address=address
+            )
+            yield address, why, ""
+
+    def _rows(self, table: str, *columns: str) -> Mapping[str, Row]:
+        """Return the rows of a northbound table by their UUIDs."""
+        return {str(row["_uuid"]): row for row in self.cluster.rows("nb", table, ("_uuid", *columns)).value}
+
+    def _by_nat_gateways(self) -> Iterator[Entrance]:
+        """Yield the entrances through the NAT gateway of a VPC, by the rules in its pod."""
+        for eip in map(IptablesEIP, self._iptables_eips()):
+            if (ipv6 := eip.spec.v6_ip) in self.targets:
+                raise NotTraceableError(
+                    tr(
+                        "{address} is the IPv6 address of IptablesEIP {name}, and a VpcNatGateway translates "
+                        "IPv4 only.",
+                        address=ipv6,
+                        name=eip.name,
+                    ),
+                    tr("Use an IPv4 address."),
+                )
+            address = eip.status.ip or eip.spec.v4_ip
+            if address not in self.targets:
+                continue
+            selector = f"ovn.kubernetes.io/vpc-nat-gw=true,app=vpc-nat-gw-{eip.spec.gateway}"
+            if pods := self.cluster.source.list(PODS, label_selector=selector).items:
+                yield self._through_gateway(pods[0], address)
+
+    def _iptables_eips(self) -> Sequence[KubeObject]:
+        try:
+            return self.cluster.source.list(IptablesEIP.resource).items
+        except ForbiddenError as error:
+            self.forbidden = error  # a node may still be the entrance
+        except (NotFoundError, NotInSnapshotError):
+            pass  # the cluster has no such kind
+        return ()
+
+    def _through_gateway(self, pod: KubeObject, address: str) -> Entrance:
+        request = self.request
+        flow = NatPacket(self.client.ips[0], address, str(request.protocol), request.dst_port)
+        rule = translating_rule(read_nat_rules(self.cluster, pod), "PREROUTING", flow)
+        values = {"gateway": pod.key, "address": address}
+        if missing_address(self.cluster, pod, address):
+            raise NotTraceableError(
+                tr(
+                    "NAT gateway {gateway} lacks the address {address}, so no packet for it arrives.",
+                    **values,
+                ),
+                missing_address_advice(pod.key),
+            )
+        if rule is None:
+            raise NotTraceableError(
+                tr("NAT gateway {gateway} has no DNAT rule for {address} and this port.", **values),
+                missing_rule_advice(find_dnat_object(self.cluster, flow)),
+            )
+        requested = (backend for backend in rule.to if request.backend in (backend, split_port(backend)[0]))
+        internal, port = split_port(next(requested, rule.to[0]))
+        why = plural(
+            len(rule.to),
+            "NAT gateway {gateway} translates {address} to {backends}.",
+            "NAT gateway {gateway} translates {address} to one of {count} backends: {backends}.",
+            gateway=pod.key,
+            address=address,
+            backends=", ".join(rule.to),
+        )
+        return Entrance(
+            replace(pod_endpoints(pod)[0], ips=self.client.ips), internal, why, port=int(port or 0)
+        )
+
+    def _by_nodes(self) -> Iterator[Entrance]:
+        """Yield the entrances by which kube-proxy forwards packets for a NodePort or an external address."""
+        source = self.cluster.source
+        nodes = {node.name: node_endpoint(node) for node in source.list(NODES).items if Node(node).is_ready}
+        if not nodes:
+            return
+        addressed = [name for name, node in nodes.items() if self.targets.intersection(node.ips)]
+        for service in map(Service, source.list(SERVICES).items):
+            for port in service.ports:
+                yield from self._by_service_port(service, port, nodes, addressed)
+
+    def _by_service_port(
+        self, service: Service, port: ServicePort, nodes: Mapping[str, Endpoint], addressed: Sequence[str]
+    ) -> Iterator[Entrance]:
+        """Yield the entrances to a port of a Service. ``addressed`` are the nodes with the destination address."""
+        if addressed and port.node_port and port.node_port == self.request.dst_port:
+            yield from self._through_node(service, port, nodes, addressed[0])
+        elif self._is_requested(service, port):
+            yield from self._through_node(service, port, nodes, "")
+
+    def _is_requested(self, service: Service, port: ServicePort) -> bool:
+        """Return whether the request is for an exposed port of a Service: by its external address, or by its name."""
+        number = self.request.dst_port
+        external = service_endpoint(service.raw).outside
+        if self.targets.intersection(external) and number == port.port:
+            return True
+        is_named = self.destination.key == f"svc/{service.key}" and number in (0, port.port)
+        return is_named and bool(port.node_port or external)
+
+    def _through_node(
+        self, service: Service, port: ServicePort, nodes: Mapping[str, Endpoint], entry_node: str
+    ) -> Iterator[Entrance]:
+        """Yield an entrance for each ready endpoint of a port, the requested one first. ``entry_node`` may be ""."""
+        endpoints = _ready_endpoints(self.cluster, service, port.name)
+        node = nodes[entry_node or next(iter(nodes))]
+        if service.external_traffic_policy == "Local" and endpoints and all(end.node for end in endpoints):
+            node = _node_with_local_endpoint(service, endpoints, nodes, entry_node)
+            endpoints = [endpoint for endpoint in endpoints if endpoint.node == node.name]
+            node = replace(node, ips=self.client.ips)  # kube-proxy keeps the client's address
+        why = tr(
+            "kube-proxy on {node} sends it to an endpoint of Service {service}.",
+            node=node.name,
+            service=service.key,
+        )
+        requested = split_port(self.request.backend)[0]
+        for endpoint in sorted(endpoints, key=lambda endpoint: endpoint.address != requested):
+            yield Entrance(node, endpoint.address, why, port=endpoint.ports[port.name])
+
+
+def _node_with_local_endpoint(
+    service: Service, endpoints: Sequence[Backend], nodes: Mapping[str, Endpoint], entry_node: str
+) -> Endpoint:
+    """Return the node where packets enter with externalTrafficPolicy Local. Raises NotTraceable if it has no pod."""
+    with_endpoint = list(dict.fromkeys(endpoint.node for endpoint in endpoints if endpoint.node in nodes))
+    name = entry_node or next(iter(with_endpoint or nodes))
+    if name not in with_endpoint:
+        raise NotTraceableError(
+            tr(
+                "{node} has no endpoint of Service {service}, and its externalTrafficPolicy is Local.",
+                node=name,
+                service=service.key,
+            ),
+            tr(
+                "Send it to a node with an endpoint ({nodes}), or set externalTrafficPolicy to Cluster.",
+                nodes=", ".join(with_endpoint) or "-",
+            ),
+        )
+    return nodes[name]
+
+
+def _ready_endpoints(cluster: Cluster, service: Service, port_name: str) -> list[Backend]:
+    selector = f"{SERVICE_NAME_LABEL}={service.name}"
+    slices = cluster.source.list(ENDPOINT_SLICES, namespace=service.namespace, label_selector=selector).items
+    return proxy_backends(backends_in(slices), port_name)
+
+
+def _referenced(references: object, rows: Mapping[str, Row]) -> list[Row]:
+    """Return the rows that a column of references points to."""
+    return [rows[uuid] for uuid in map(str, many(references)) if uuid in rows]

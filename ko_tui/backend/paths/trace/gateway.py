@@ -1,0 +1,65 @@
+"""Follow a packet that OVN has delivered to the NAT gateway or egress gateway of a VPC."""
+
+from __future__ import annotations
+
+import ipaddress
+
+from ko_tui.backend.access.cluster.connection import Cluster
+from ko_tui.backend.access.source import Cancel
+from ko_tui.backend.model.ports import known_bindings
+from ko_tui.backend.network.gateways.pods import FROM_VPC, GatewayPass, gateway_behind, read_gateway_pass
+from ko_tui.backend.paths.trace.model import TraceResult
+from ko_tui.backend.paths.trace.request import TraceRequest
+from ko_tui.errors import KoError
+from ko_tui.ovn.output.nat_rules import NatPacket
+from ko_tui.ovn.packet import IP_PROTOCOLS, PORT_PROTOCOLS, split_port
+from ko_tui.ovn.verdict import Verdict
+
+
+def pass_gateway(cluster: Cluster, result: TraceResult, *, cancel: Cancel | None = None) -> TraceResult:
+    """Return the result with what a gateway pod does with the packet; unchanged if it is not delivered to one."""
+    packet = result.plan.packet
+    trace = result.traced
+    target = trace.last_address() or packet.ip_dst
+    port = _forwarding_port(result, target)
+    behind_port = gateway_behind(cluster, port) if port else None
+    if behind_port is None:
+        return result
+    kind, pod = behind_port
+    source = trace.last_address("src") or packet.ip_src
+    number = packet.dst_port if packet.protocol in PORT_PROTOCOLS else 0
+    flow = NatPacket(source, target, str(packet.protocol), number, mark=FROM_VPC)
+    try:
+        gateway = read_gateway_pass(cluster, kind, pod, flow, cancel)
+    except KoError as error:
+        gateway = GatewayPass(kind, pod, flow, error=error.what)
+    return result.with_observations(gateway=gateway)
+
+
+def _forwarding_port(result: TraceResult, target: str) -> str:
+    """Return the port of a pod that gets an IP packet for an address that is not its own; otherwise ""."""
+    packet = result.plan.packet
+    port = known_bindings(result.model).ports.get(next(iter(result.flows.trace.outputs), ""))
+    if packet.protocol not in IP_PROTOCOLS or port is None or port.type or port.name == packet.inport:
+        return ""
+    return "" if target in port.addresses or ipaddress.ip_address(target).is_multicast else port.name
+
+
+def requests_sent_back(result: TraceResult) -> list[TraceRequest]:
+    """Return the packets that a NAT gateway sends back into its VPC: one for each backend of its DNAT rule."""
+    gateway = result.observed.gateway
+    if gateway is None or gateway.dnat is None or result.diagnosis.verdict is Verdict.DROPPED:
+        return []
+    packet = result.plan.packet
+    sender = gateway.snat.to[0] if gateway.snat is not None and gateway.snat.to else gateway.flow.destination
+    return [
+        TraceRequest(
+            gateway.name,
+            address,
+            packet.protocol,
+            int(port or gateway.flow.port),
+            family=packet.family,
+            src_ip=sender,
+        )
+        for address, port in map(split_port, gateway.dnat.to)
+    ]

@@ -1,0 +1,226 @@
+"""Trace with the simulator in place of ovn-trace. Once the southbound database is fetched, that takes milliseconds.
+
+A snapshot can be traced only this way. On a live cluster it spares the pod of the database leader.
+"""
+
+from __future__ import annotations
+
+import time
+from collections.abc import Callable, Iterator
+
+from ko_tui.backend.access.cluster.connection import Cluster
+from ko_tui.backend.access.source import Cancel
+from ko_tui.backend.model.current import current_model
+from ko_tui.backend.model.finding import Finding
+from ko_tui.backend.model.model import Model
+from ko_tui.backend.model.names.lookup import check_port, known_names
+from ko_tui.backend.model.packet_findings import info_note, warning_note
+from ko_tui.backend.model.ports import known_bindings
+from ko_tui.backend.paths.diagnosis.bindings import stop_at_unbound_ports, stop_where_misrouted, stopped_node
+from ko_tui.backend.paths.trace.model import TraceFailedError, TracePlan, TraceResult
+from ko_tui.backend.paths.trace.sender_port import sender_port_error
+from ko_tui.backend.paths.trace.simulator_cache import SIMULATOR_LOCK, load_simulator
+from ko_tui.catalog import text_for
+from ko_tui.errors import KoError
+from ko_tui.i18n import tr
+from ko_tui.ovn.explain.model import ExplainedStage, ExplainedTrace
+from ko_tui.ovn.explain.reasons import reason_text
+from ko_tui.ovn.explain.trace import explain_trace
+from ko_tui.ovn.explain.verdict import headline, main_outcome
+from ko_tui.ovn.output.trace_model import Trace
+from ko_tui.ovn.simulate.clauses import state_of
+from ko_tui.ovn.simulate.conntrack import Tracker
+from ko_tui.ovn.simulate.flow_index import CompiledFlow
+from ko_tui.ovn.simulate.options import SimulationOptions
+from ko_tui.ovn.simulate.random_choices import closest_simulation, strip_flow_line
+from ko_tui.ovn.simulate.simulator import Simulation, Simulator, simulate_in_network
+from ko_tui.ovn.verdict import Verdict
+from ko_tui.util.regex import regex
+
+_NEXT_HOP = regex(r"\bx{0,2}reg0 = ([0-9a-fA-F.:]+);")
+
+
+def run_local(
+    cluster: Cluster,
+    plan: TracePlan,
+    *,
+    cancel: Cancel | None = None,
+    connections: Tracker | None = None,
+    real: Callable[[], str] | None = None,
+    model: Model | None = None,
+) -> TraceResult:
+    """Simulate a plan and explain the trace. Raises UsageError for an invalid packet, and TraceFailedError.
+
+    A reply meets the ``connections`` of its request. ``real`` waits for the output of ovn-trace for the same plan;
+    random choices are then made as there.
+    """
+    started = time.monotonic()
+    simulator = load_simulator(cluster, cancel=cancel).value
+    if plan.packet.inport not in simulator.southbound.ports:
+        raise sender_port_error(cluster, plan)
+    options = simulator_options(plan, connections)
+    microflow = plan.packet.microflow()
+    with SIMULATOR_LOCK:
+        as_printed = simulator.run(None, microflow, options)
+    has_choices = max(as_printed.alternatives, default=1) > 1
+    real_text = real() if real is not None and has_choices else ""  # waits, so outside of the lock
+    with SIMULATOR_LOCK:
+        if real_text:
+            as_printed = closest_simulation(
+                simulator, None, microflow, options, real_text, first=as_printed, flow_line=False
+            )
+        corrected = None
+        if connections is None:
+            corrected = simulate_in_network(
+                simulator, as_printed, begins=not plan.request.ct, any_path=plan.through_balancer
+            )
+        simulation = corrected or as_printed
+        notes = simulation_notes(simulator, simulation)
+    check_simulation(simulation)
+    trace = simulation.trace()
+    trace.text = as_printed.text
+    model = model or current_model(cluster)
+    is_corrected = simulation is not as_printed
+    return TraceResult.diagnosed(
+        plan,
+        explain_flows(plan, trace, model, backend="" if is_corrected else plan.lb_dst),
+        model,
+        notes,
+        commands=plan.commands,
+        duration_ms=(time.monotonic() - started) * 1000,
+        engine="local",
+        connections=simulation.tracker,
+        steps=(as_printed.steps, simulation.steps) if is_corrected else (simulation.steps,),
+    )
+
+
+def simulate_verdict(
+    cluster: Cluster, plan: TracePlan, *, cancel: Cancel | None = None, connections: Tracker | None = None
+) -> TraceResult:
+    """Simulate a plan as the network treats the packet, only for its verdict. Raises as :func:`run_local` does.
+
+    The result has no text of ovn-trace and no explanation of its stages, which makes this several times faster.
+    """
+    packet = plan.packet
+    simulator = load_simulator(cluster, cancel=cancel).value
+    port = simulator.southbound.ports.get(packet.inport)
+    if port is None:
+        raise sender_port_error(cluster, plan)
+    # For an existing connection, conntrack has only the states of the plan.
+    tracker = connections or (Tracker() if set(packet.ct) <= {"new"} else None)
+    options = SimulationOptions(
+        packet.ct if tracker is None else (), plan.lb_dst, plan.request.select_id, tracker=tracker
+    )
+    with SIMULATOR_LOCK:
+        simulation = simulator.send(port.datapath, state_of(packet) | {"inport": port.tunnel_key}, options)
+    trace = simulation.tree()
+    model = current_model(cluster)
+    _apply_bindings(plan, trace, model)
+    flows = _summarize_flows(plan, trace, simulation.stages(), model)
+    return TraceResult.diagnosed(
+        plan, flows, model, engine="local", connections=simulation.tracker, steps=(simulation.steps,)
+    )
+
+
+def _summarize_flows(
+    plan: TracePlan, trace: Trace, stages: list[ExplainedStage], model: Model
+) -> ExplainedTrace:
+    """Return the flows with a headline and a reason only if they do not deliver the packet."""
+    if trace.verdict is Verdict.DELIVERED:
+        return ExplainedTrace(trace, trace.verdict, "", stages=stages, outcomes=trace.outcomes)
+    outcome = main_outcome(trace)
+    names = known_names(model.cluster, plan.source, plan.destination)
+    reason = reason_text(outcome, stages, names) if outcome is not None else ""
+    title = headline(trace, outcome, outcome.decided if outcome is not None else None, reason, names)
+    return ExplainedTrace(trace, trace.verdict, title, reason=reason, stages=stages, outcomes=trace.outcomes)
+
+
+def explain_flows(plan: TracePlan, trace: Trace, model: Model, *, backend: str) -> ExplainedTrace:
+    """Correct a trace by the port bindings, and explain it. ``backend`` is the ``--lb-dst`` that it was made with."""
+    _apply_bindings(plan, trace, model)
+    names = known_names(model.cluster, plan.source, plan.destination)
+    return explain_trace(trace, names=names, backend=backend, with_texts=model.cluster.explains_stages)
+
+
+def _apply_bindings(plan: TracePlan, trace: Trace, model: Model) -> None:
+    source = plan.source
+    # On a node whose ovn-controller has stopped, the ports are unbound but still reach each other.
+    if source.node != plan.destination.node or not stopped_node(source, plan.destination, model):
+        stop_at_unbound_ports(trace, plan.packet.inport, known_bindings(model))
+    stop_where_misrouted(trace, source, plan.packet.ip_dst, plan.lb_dst, known_bindings(model))
+
+
+def simulate_like_ovn_trace(
+    cluster: Cluster, plan: TracePlan, real: Callable[[], str], model: Model, cancel: Cancel | None
+) -> TraceResult | None:
+    """Return the packet of a run of ovn-trace as the network treats it. ``real`` waits for the output of that run.
+
+    Returns None if the simulator fails or prints another text; then its copy of the database is out of date.
+    """
+    try:
+        result = run_local(cluster, plan, cancel=cancel, real=real, model=model)
+        real_text = real()
+    except KoError:
+        return None  # the caller uses ovn-trace's own result, or reports its error
+    if strip_flow_line(result.flows.trace.text) != strip_flow_line(real_text):
+        return None
+    result.flows.trace.text = real_text
+    return result
+
+
+def simulator_options(plan: TracePlan, connections: Tracker | None = None) -> SimulationOptions:
+    """Return the options for a plan. Give the simulator no datapath with them: a router may have the switch's name."""
+    select_id = plan.request.select_id
+    if connections is not None:
+        return SimulationOptions(
+            (), "", select_id, tracker=connections, next_hop_replies=plan.next_hop_replies
+        )
+    return SimulationOptions(plan.packet.ct, plan.lb_dst, select_id, next_hop_replies=plan.next_hop_replies)
+
+
+def check_simulation(simulation: Simulation) -> None:
+    """Raise NotTraceableError or TraceFailedError if a simulation could not begin."""
+    if simulation.failed:
+        check_port(simulation.text)
+        raise TraceFailedError(
+            simulation.text.strip(), tr("The datapath or the port is not in this southbound database.")
+        )
+
+
+def simulation_notes(simulator: Simulator, simulation: Simulation) -> list[Finding]:
+    """Return notes on where ovn-trace differs, on rules without effect, and on flows of equal priority."""
+    notes = [
+        info_note("corrected", text_for(f"note.network.{key}"), by=key) for key in simulation.corrections[:1]
+    ]
+    for match in simulation.missing_sets:
+        text = tr("A rule has no effect, because its address set does not exist: {match}", match=match)
+        notes.append(warning_note("missing_address_set", text, match=match))
+    return notes + [
+        warning_note("equal_priority", text) for text in equal_priority_notes(simulator, simulation)
+    ]
+
+
+def equal_priority_notes(simulator: Simulator, simulation: Simulation) -> list[str]:
+    """Return a note for each table where several flows match. Open vSwitch does not define which one it takes."""
+    return list(dict.fromkeys(_equal_priority_notes(simulator, simulation)))
+
+
+def _equal_priority_notes(simulator: Simulator, simulation: Simulation) -> Iterator[str]:
+    for step in simulation.steps:
+        if step.flow is None:
+            continue
+        rivals = simulator.index.stage(step.datapath, step.pipeline, step.table).rivals(step.state, step.flow)
+        if rivals:
+            yield tr(
+                "{stage} of {datapath}: several flows of priority {priority} match, and each node may "
+                "choose a different one: {choices}.",
+                stage=step.flow.name,
+                datapath=step.datapath.friendly,
+                priority=step.flow.priority,
+                choices=text_for("join.list").join(map(_describe_choice, (step.flow, *rivals))),
+            )
+
+
+def _describe_choice(flow: CompiledFlow) -> str:
+    hop = _NEXT_HOP.search(flow.actions_text)
+    return tr("next hop {address} ({match})", address=hop[1], match=flow.match) if hop else flow.match

@@ -1,0 +1,303 @@
+"""The plan and the result of a trace."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from functools import cached_property
+from typing import Any
+
+from msgspec import Struct
+from msgspec.structs import replace
+
+from ko_tui.backend.access.cluster.connection import Cluster
+from ko_tui.backend.access.cluster.endpoints import Endpoint
+from ko_tui.backend.access.cluster.runner import CommandRun
+from ko_tui.backend.model.current import current_model
+from ko_tui.backend.model.finding import Finding
+from ko_tui.backend.model.model import Model
+from ko_tui.backend.model.packet_findings import warning_note
+from ko_tui.backend.model.state.services import load_balancer_backends
+from ko_tui.backend.network.services.proxy import ProxiedService
+from ko_tui.backend.paths.diagnosis.model import Diagnosis, NextStep, flow_notes
+from ko_tui.backend.paths.diagnosis.rules import diagnose, logical_flows
+from ko_tui.backend.paths.diagnosis.traced_packet import NO_OBSERVATIONS, Observations, TracedPacket
+from ko_tui.backend.paths.trace.ofproto_model import DatapathTrace
+from ko_tui.backend.paths.trace.request import OUTPUT_FORMS, Engine, TraceRequest
+from ko_tui.errors import ClusterError
+from ko_tui.i18n import N_
+from ko_tui.ovn.explain.model import ExplainedTrace
+from ko_tui.ovn.output.trace_model import Trace
+from ko_tui.ovn.packet import Packet, split_port
+from ko_tui.ovn.simulate.conntrack import Tracker
+from ko_tui.ovn.simulate.flow_index import Step as SimulatedStep
+from ko_tui.ovn.verdict import Verdict
+
+
+class TraceFailedError(ClusterError):
+    """Neither ovn-trace nor the simulator gave a trace."""
+
+    title = N_("ovn-trace returned no trace")
+
+
+class InvalidAddressError(TraceFailedError):
+    """An annotation or a row has no valid address for the packet. The real packet may still arrive."""
+
+    title = N_("Invalid address")
+
+
+class FieldReason(Struct, frozen=True):
+    """Why a field of the packet has its value. ``field`` is an English label, such as ``dst MAC``."""
+
+    field: str
+    value: str
+    why: str
+
+
+class TracePlan(Struct, frozen=True):
+    """A request resolved against the cluster: the packet to trace, and why its fields have their values."""
+
+    request: TraceRequest
+    packet: Packet
+    source: Endpoint
+    destination: Endpoint
+    reasons: tuple[FieldReason, ...] = ()
+    warnings: tuple[str, ...] = ()
+    commands: tuple[CommandRun, ...] = ()  # that ran to resolve it
+    lb_dst: str = ""  # the requested endpoint of a Service, as for --lb-dst
+    # With --lb-dst, ovn-trace rewrites the packet before the load balancer. The simulator can show the real path.
+    through_balancer: bool = False
+    next_hop_replies: bool = False  # assume a MAC binding where there is none; only the simulator can
+    proxied: ProxiedService | None = (
+        None  # if a proxy translates the Service; ``destination`` may be its endpoint
+    )
+
+    @property
+    def client(self) -> Endpoint:
+        """The source, also if the plan starts at the node whose proxy has translated its packet."""
+        return self.proxied.client if self.proxied else self.source
+
+    @property
+    def service(self) -> Endpoint:
+        """The destination before a proxy has translated it."""
+        return self.proxied.service if self.proxied else self.destination
+
+    @property
+    def ovn_trace(self) -> tuple[str, ...]:
+        """The command line of ovn-trace(8) for the packet."""
+        options = [f"--{form}" for form in self._output_forms()]
+        options += [f"--ct={state}" for state in self.packet.ct]
+        if self.lb_dst:
+            options.append(f"--lb-dst={self.lb_dst}")
+        if self.request.select_id:
+            options.append(f"--select-id={self.request.select_id}")
+        return ("ovn-trace", *options, *filter(None, [self.packet.datapath]), self.packet.microflow())
+
+    @property
+    def ovn_trace_on_any_member(self) -> tuple[str, ...]:
+        """The same for a pod whose server need not be the leader."""
+        tool, *args = self.ovn_trace
+        return (tool, "--no-leader-only", *args)
+
+    def _output_forms(self) -> list[str]:
+        """Return the forms to name. The detailed one is always needed, and is the default of ovn-trace."""
+        requested = self.request.views
+        return [form for form in OUTPUT_FORMS if form == "detailed" or form in requested] if requested else []
+
+    def traced(self, flows: ExplainedTrace, observed: Observations = NO_OBSERVATIONS) -> TracedPacket:
+        """Return the packet with its flows, as the rules take it."""
+        return TracedPacket(
+            self.packet,
+            self.source,
+            self.destination,
+            flows,
+            self.lb_dst,
+            self.request.destination,
+            observed,
+            self.proxied,
+        )
+
+
+class ServiceEndpoint(Struct, frozen=True):
+    """An endpoint that a load balancer can pick. ``responds`` is None if it was not traced."""
+
+    address: str  # with its port
+    pod: str = ""  # namespace/name, if known
+    responds: bool | None = None
+    is_sender: bool = False
+
+
+class TraceResult(Struct, frozen=True, dict=True):
+    """A finished trace. Read its verdict from ``diagnosis``; ``explained`` and ``whole`` are the same for renderers.
+
+    ``flows`` is what the logical flows alone do with the packet. ``packet_diagnosis`` is what the rules make of that,
+    of ``observed`` and of ``model``.
+    """
+
+    plan: TracePlan
+    flows: ExplainedTrace
+    observed: Observations
+    model: Model
+    packet_diagnosis: Diagnosis
+    commands: tuple[CommandRun, ...] = ()
+    duration_ms: float = 0.0
+    engine: Engine = "ovn-trace"
+    printed: str = ""  # the output of ovn-trace in the requested forms
+    datapath: DatapathTrace | None = None  # the same packet in the OpenFlow of the nodes, if that was traced
+    return_path: ReturnPath | None = None  # the reply, if that was traced
+    cluster: str = ""  # the context or file of the other cluster, if the trace ran there
+    connections: Tracker | None = None  # conntrack after the packet, if that was simulated
+    steps: tuple[Sequence[SimulatedStep], ...] = ()  # the tables visited, for each simulation
+    balanced: Sequence[str] = ()  # the endpoints of the Service, if the traced packet does not show them
+    continued: Continuation | None = None
+    choices: tuple[ServiceEndpoint, ...] = ()  # of a Service with several endpoints
+
+    @classmethod
+    def diagnosed(
+        cls,
+        plan: TracePlan,
+        flows: ExplainedTrace,
+        model: Model,
+        notes: Sequence[Finding] = (),
+        **fields: Any,
+    ) -> TraceResult:
+        """Return the result for the flows of a plan, with the verdict of the rules. ``notes`` are the engine's."""
+        warnings = (warning_note("request", text) for text in plan.warnings)
+        observed = Observations((*warnings, *notes, *flow_notes(flows)))
+        return cls(plan, flows, observed, model, diagnose(plan.traced(flows, observed), model), **fields)
+
+    @classmethod
+    def untraced(cls, cluster: Cluster, plan: TracePlan, why: str) -> TraceResult:
+        """Return a result with an unknown verdict, for a plan that could not be traced."""
+        flows = ExplainedTrace(Trace(""), Verdict.UNKNOWN, why)
+        model = current_model(cluster)
+        return cls(
+            plan, flows, NO_OBSERVATIONS, model, Diagnosis((logical_flows(plan.traced(flows), model),))
+        )
+
+    def with_observations(self, **changes: Any) -> TraceResult:
+        """Return the result with other fields of ``observed``, and with the verdict of the rules on them."""
+        observed = replace(self.observed, **changes)
+        diagnosis = diagnose(self.plan.traced(self.flows, observed), self.model)
+        return replace(self, observed=observed, packet_diagnosis=diagnosis)
+
+    def with_notes(self, *, first: Sequence[Finding] = (), last: Sequence[Finding] = ()) -> TraceResult:
+        """Return the result with further notes before and after its own. Use it before the detailed diagnosis."""
+        return self.with_observations(notes=(*first, *self.observed.notes, *last)) if first or last else self
+
+    def with_verdict(self, finding: Finding) -> TraceResult:
+        """Return the result with a finding that decides about the whole path."""
+        if self.continued is not None:
+            return replace(
+                self, continued=Continuation(finding.title, self.continued.result.with_verdict(finding))
+            )
+        return replace(self, packet_diagnosis=self.packet_diagnosis.preceded_by(finding))
+
+    def with_closest_miss(self, sentence: str) -> TraceResult:
+        """Return the result with a sentence on the flows that came closest to passing the packet."""
+        return replace(self, flows=replace(self.flows, why=sentence))
+
+    @property
+    def traced(self) -> TracedPacket:
+        return self.plan.traced(self.flows, self.observed)
+
+    @cached_property
+    def diagnosis(self) -> Diagnosis:
+        """The diagnosis of the packet, with what the traces of its reply and of its OpenFlow add."""
+        diagnosis = self.packet_diagnosis
+        if self.return_path is not None and self.return_path.next_steps:
+            diagnosis = replace(diagnosis, next_steps=self.return_path.next_steps)
+        if self.datapath is not None:
+            diagnosis = diagnosis.after_openflow(self.datapath.sender_fault)
+        return diagnosis
+
+    @cached_property
+    def explained(self) -> ExplainedTrace:
+        """The flows with the verdict and the texts of ``diagnosis``."""
+        return self.diagnosis.applied_to(self.flows)
+
+    @property
+    def service_endpoints(self) -> Sequence[str]:
+        """The endpoints that the load balancer of a Service chooses among."""
+        if self.plan.proxied:
+            return self.plan.proxied.addresses
+        return self.balanced or load_balancer_backends(self.flows.trace)
+
+    def shown_endpoint(self, choices: Sequence[ServiceEndpoint]) -> ServiceEndpoint | None:
+        """Return the one of the ``choices`` that the traced packet goes to; None if it is lost before."""
+        address = split_port(self.plan.lb_dst)[0] or self.traced.last_address()
+        return next((choice for choice in choices if split_port(choice.address)[0] == address), None)
+
+    @property
+    def parts(self) -> tuple[TraceResult, ...]:
+        """The trace, and its continuation."""
+        return (self, self.continued.result) if self.continued is not None else (self,)
+
+    @property
+    def works(self) -> bool | None:
+        """Whether the packet arrives, and its reply if that was traced; None if that is unknown."""
+        whole = self.whole
+        if whole.verdict is Verdict.LEFT and self.diagnosis.has_difference:
+            return None  # it lacks a translation or a route, which something outside of OVN may make up for
+        if whole.verdict in (Verdict.DELIVERED, Verdict.LEFT, Verdict.REPLIED):
+            return not (self.return_path and self.return_path.why)
+        if whole.verdict is Verdict.CONTROLLER:
+            # The next hop may reply, unless a route that is meant for other destinations chose it.
+            is_misrouted = whole.cause_object is not None and self.plan.destination.kind != "address"
+            return False if is_misrouted else None
+        return None if whole.verdict is Verdict.UNKNOWN else False
+
+    @property
+    def whole(self) -> ExplainedTrace:
+        """The explanation of the whole path: the trace, followed by its continuation."""
+        first = self.explained
+        if self.continued is None:
+            return first
+        second = self.continued.result.explained
+        other_cluster = self.continued.result.cluster
+        changes_cluster = other_cluster != self.cluster
+        # The second part begins on the gateway node of the first.
+        first_nodes = (
+            first.nodes if first.nodes[-1:] == second.nodes[:1] else (*first.nodes, *second.nodes[:1])
+        )
+        # Both parts have the port where the packet goes on, and between clusters also the transit switch.
+        shared_hops = 2 if changes_cluster else 1
+        return replace(
+            second,
+            headline=self.continued.headline,
+            why="",
+            cause_object=None if changes_cluster else second.cause_object,
+            stages=[*first.stages, *second.stages],
+            hops=[*first.hops, *second.hops[shared_hops:]],
+            notes=[*first.notes, *second.notes],
+            nodes=(
+                *_with_cluster(first_nodes, self.cluster),
+                *_with_cluster(second.nodes[1:], other_cluster),
+            ),
+            version=first.version,
+        )
+
+
+def _with_cluster(nodes: Sequence[str], cluster: str) -> list[str]:
+    """Return nodes with the name of their cluster before them, unless that is ""."""
+    return [f"{cluster}: {node}" if cluster else node for node in nodes]
+
+
+class Continuation(Struct, frozen=True):
+    """The trace of the same packet in another cluster, or after a NAT gateway has sent it back into its VPC.
+
+    ``headline`` describes the whole path.
+    """
+
+    headline: str
+    result: TraceResult
+
+
+class ReturnPath(Struct, frozen=True):
+    """The trace of a packet's reply. ``why`` it is lost is the end of a sentence, and "" if it arrives.
+
+    ``next_steps`` replace those of the request, unless they are empty.
+    """
+
+    result: TraceResult
+    why: str
+    next_steps: tuple[NextStep, ...] = ()

@@ -1,0 +1,383 @@
+"""The destination MAC address of the first packet, and the reason for it.
+
+The order is that of a real sender: the requested address; the group's address for broadcast and multicast; a
+neighbour in the same subnet, by its port on *that* switch; the gateway of an underlay subnet; and otherwise the
+subnet's router port (kube-ovn dist/images/kubectl-ko).
+"""
+
+from __future__ import annotations
+
+import ipaddress
+from collections.abc import Iterable
+from contextlib import suppress
+from functools import partial
+
+from msgspec import Struct
+
+from ko_tui.backend.access.cluster.background import is_background_work
+from ko_tui.backend.access.cluster.connection import Cluster
+from ko_tui.backend.access.cluster.endpoints import Endpoint
+from ko_tui.backend.access.cluster.question import THIS_QUESTION
+from ko_tui.backend.access.cluster.runner import CommandRun
+from ko_tui.backend.access.cluster.tool_errors import require_success
+from ko_tui.backend.access.kinds.subnets import Subnet
+from ko_tui.backend.access.source import SUBNETS, NotInSnapshotError
+from ko_tui.backend.model.current import current_model
+from ko_tui.backend.model.findings import cluster_findings
+from ko_tui.backend.model.names.lookup import owner_of_address
+from ko_tui.backend.model.ports import known_bindings
+from ko_tui.backend.model.state.port_bindings import (
+    PortBinding,
+    PortBindings,
+    current_bindings,
+    port_bindings,
+)
+from ko_tui.backend.model.state.switch_ports import switch_ports
+from ko_tui.backend.model.unread import UnreadError
+from ko_tui.backend.paths.diagnosis.node_rules import check_physical_network
+from ko_tui.backend.paths.trace.request import TraceRequest
+from ko_tui.errors import ClusterError, KoError
+from ko_tui.i18n import N_, tr
+from ko_tui.ovn.addresses import in_networks, parse_networks
+from ko_tui.ovn.object_ref import ObjectRef
+from ko_tui.ovn.packet import BROADCAST, Protocol, link_local_mac, multicast_mac, solicited_mac
+from ko_tui.util.regex import regex
+
+_MAC = regex(r"(?:[0-9a-fA-F]{2}:){5}[0-9a-fA-F]{2}")
+
+
+class NoDestinationMacError(ClusterError):
+    """The destination's MAC address cannot be found, so the sender sends no packet."""
+
+    title = N_("The destination MAC address is not known")
+    exit_code = 1
+    reason = "no_mac"
+
+
+class PhysicalMacError(NoDestinationMacError):
+    """The address is on a physical network, and its MAC address was not found there."""
+
+
+class ProbeNotAllowedError(PhysicalMacError):
+    """Only an ARP request on the physical network could find the address, and none may be sent."""
+
+    exit_code = 3
+
+
+class WrongGatewayError(NoDestinationMacError):
+    """The sender's gateway is an address that no port has."""
+
+    title = N_("Wrong gateway")
+
+
+class ChosenMac(Struct, frozen=True):
+    """A MAC address in lower case, a sentence on why it was chosen, and the commands that found it."""
+
+    mac: str
+    why: str
+    commands: tuple[CommandRun, ...] = ()
+
+
+def choose_mac(
+    cluster: Cluster, request: TraceRequest, source: Endpoint, destination: Endpoint, address: str
+) -> ChosenMac:
+    """Return the destination MAC address of a packet from ``source`` to ``address``.
+
+    Raises NoDestinationMacError, and other kinds of ClusterError if the port bindings cannot be read.
+    """
+    if request.dst_mac:
+        return _chosen(request.dst_mac, tr("Set by the request."))
+    if derived := _derived_mac(request.protocol, source, address):
+        return derived
+    is_on_link = in_networks(address, source.cidr)
+    if destination.mac and destination.switch == source.switch and (is_on_link or not source.cidr):
+        why = tr(
+            "{key} is on the same switch, {switch}: its own MAC address.",
+            key=destination.key,
+            switch=source.switch,
+        )
+        return _chosen(destination.mac, why)
+    if is_on_link and address not in source.gateway.split(","):
+        return _neighbour_mac(cluster, source, address)
+    if source.kind == "node" or _has_router(cluster, source):
+        return _router_mac(cluster, source, address)
+    return _physical_gateway_mac(cluster, source, _gateway_for(source, address) or source.gateway)
+
+
+def _chosen(mac: str, why: str, *commands: CommandRun) -> ChosenMac:
+    return ChosenMac(mac.lower(), why, commands)
+
+
+def _derived_mac(protocol: Protocol, source: Endpoint, address: str) -> ChosenMac | None:
+    """Return the MAC address if it follows from the protocol or the IP address alone."""
+    if protocol is Protocol.ARP_REQUEST:
+        return _chosen(BROADCAST, tr("ARP requests are broadcast."))
+    if protocol is Protocol.ND_NS:
+        return _chosen(
+            solicited_mac(address), tr("A neighbour solicitation goes to the target's multicast group.")
+        )
+    if ipaddress.ip_address(address).is_multicast:
+        return _chosen(
+            multicast_mac(address),
+            tr("{address} is a multicast group: its own MAC address.", address=address),
+        )
+    if address in _broadcast_addresses(source):
+        return _chosen(BROADCAST, tr("{address} is a broadcast address: the whole subnet.", address=address))
+    if mac := link_local_mac(address):
+        return _chosen(mac, tr("Derived from the link-local address {address}.", address=address))
+    return None
+
+
+def _broadcast_addresses(source: Endpoint) -> list[str]:
+    """Return the broadcast addresses of a sender (RFC 919). A /31 or /32 has none of its own (RFC 3021)."""
+    networks = (
+        network for network in parse_networks(source.cidr) if network.version == 4 and network.prefixlen < 31
+    )
+    return ["255.255.255.255", *(str(network.broadcast_address) for network in networks)]
+
+
+def _neighbour_mac(cluster: Cluster, source: Endpoint, address: str) -> ChosenMac:
+    """Return the MAC address for an address in the sender's subnet."""
+    switch = source.switch
+    pod = owner_of_address(cluster, address)
+    if pod and pod.switch == switch and pod.mac:  # a switch of another VPC may have the same address
+        return _chosen(
+            pod.mac,
+            tr(
+                "{key} has {address} on the same switch, {switch}.",
+                key=pod.key,
+                address=address,
+                switch=switch,
+            ),
+        )
+    bindings = port_bindings(cluster)
+    if port := _port_with(bindings, source, address):
+        return _chosen(
+            port.mac,
+            tr(
+                "Port {name} on switch {switch} has {address}.",
+                name=port.name,
+                switch=switch,
+                address=address,
+            ),
+        )
+    if virtual := bindings.virtual(source.lsp, address):
+        return _virtual_mac(bindings, virtual, address)
+    if mac := _learned_mac(cluster, address):
+        return _chosen(mac, tr("OVN has learned it for {address} (MAC_Binding).", address=address))
+    if _has_vlan_tag(source):
+        return _probe(cluster, source, address)
+    raise NoDestinationMacError(
+        tr(
+            "No port on subnet {switch} ({cidr}) has address {address}.",
+            switch=switch,
+            cidr=source.cidr,
+            address=address,
+        ),
+        tr(
+            "Look up the address: {whois}. See whether a port had it before: {changes}",
+            whois=cluster.options.command_line("whois", address),
+            changes=cluster.options.command_line("changes", address),
+        ),
+        title=tr("Not found"),
+    )
+
+
+def _port_with(bindings: PortBindings, source: Endpoint, address: str) -> PortBinding | None:
+    """Return the port on the sender's switch that has an address, if it has a MAC address."""
+    owners = bindings.owners(source.lsp, address)
+    return bindings.ports[owners[0]] if owners and bindings.ports[owners[0]].mac else None
+
+
+def _virtual_mac(bindings: PortBindings, virtual: PortBinding, address: str) -> ChosenMac:
+    parent = bindings.ports.get(virtual.parent)
+    if parent is None:
+        raise NoDestinationMacError(
+            tr(
+                "No port has claimed the virtual address {address} ({name}).",
+                address=address,
+                name=virtual.name,
+            ),
+            tr(
+                "Check keepalived in these pods, which may claim it: {parents}.",
+                parents=", ".join(virtual.parents) or "none",
+            ),
+        )
+    return _chosen(
+        parent.mac,
+        tr("{address} is a virtual address; {port} has it now.", address=address, port=parent.name),
+    )
+
+
+def _physical_gateway_mac(cluster: Cluster, source: Endpoint, gateway: str) -> ChosenMac:
+    """Return the MAC address of the gateway of an underlay subnet."""
+    if port := _port_with(port_bindings(cluster), source, gateway):
+        return _chosen(
+            port.mac, tr("The underlay gateway {gateway} is port {port}.", gateway=gateway, port=port.name)
+        )
+    if mac := _learned_mac(cluster, gateway):
+        return _chosen(
+            mac, tr("OVN has learned it for the underlay gateway {gateway} (MAC_Binding).", gateway=gateway)
+        )
+    return _probe(cluster, source, gateway)
+
+
+def _router_mac(cluster: Cluster, source: Endpoint, address: str) -> ChosenMac:
+    name = f"{source.vpc}-{source.switch}"
+    router = port_bindings(cluster).gateway(source.lsp, name)
+    if router is None:
+        raise NoDestinationMacError(
+            tr(
+                "The subnet {switch} has no router port {name}, so packets cannot leave it.",
+                switch=source.switch,
+                name=name,
+            ),
+            tr("Check the Subnet's VPC and kubectl ko nbctl show; or give the gateway's MAC address."),
+        )
+    if source.kind != "node" and router.name == name:
+        _check_gateway(cluster, source, _gateway_for(source, address), name)
+    return _chosen(
+        router.mac, tr("Another subnet: the packet goes to the router port {name}.", name=router.name)
+    )
+
+
+def _check_gateway(cluster: Cluster, pod: Endpoint, gateway: str, router_port: str) -> None:
+    """Raise WrongGatewayError if no port has a pod's gateway. A pod keeps the one that it started with."""
+    if not gateway or port_bindings(cluster).owners(pod.lsp, gateway):
+        return
+    router = current_bindings(cluster, [router_port]).ports.get(router_port)  # it may have changed back
+    addresses = [address.partition("/")[0] for address in router.addresses] if router is not None else []
+    current = _of_same_family(addresses, gateway)
+    if current and gateway not in addresses and not _is_underlay(cluster, pod):
+        _check_router_port(cluster, pod.switch, router_port)
+        raise WrongGatewayError(
+            tr(
+                "{source} uses gateway {gateway}, but the gateway of subnet {switch} is {current}.",
+                source=pod.key,
+                gateway=gateway,
+                switch=pod.switch,
+                current=current,
+            ),
+            tr("Recreate the pod: it gets the gateway when it starts."),
+        )
+
+
+def _check_router_port(cluster: Cluster, subnet: str, router_port: str) -> None:
+    """Raise WrongGatewayError if a router port has other addresses than its Subnet."""
+    from ko_tui.backend.network.difference import differences_in
+    from ko_tui.backend.network.row_checks import check_rows_of  # loads all writers
+
+    result = check_rows_of(current_model(cluster), () if cluster.is_past else [ObjectRef("Subnet", subnet)])
+    wrong = (
+        item
+        for item in differences_in(result.problems)
+        if (item.row, item.column) == (router_port, "networks")
+    )
+    for finding in cluster_findings(wrong, {}, cluster.namespace):
+        raise WrongGatewayError(
+            tr("{name}: {text}.", name=finding.title, text=finding.evidence), finding.next_step
+        )
+
+
+def _gateway_for(source: Endpoint, address: str) -> str:
+    return _of_same_family(filter(None, source.gateway.split(",")), address)
+
+
+def _of_same_family(candidates: Iterable[str], address: str) -> str:
+    return next((candidate for candidate in candidates if (":" in candidate) == (":" in address)), "")
+
+
+def _has_router(cluster: Cluster, pod: Endpoint) -> bool:
+    """Return whether the gateway of a pod's subnet is a logical router, and not a physical one."""
+    subnet = _subnet_of(cluster, pod)
+    return subnet.is_routed if subnet is not None else not _has_vlan_tag(pod)
+
+
+def _is_underlay(cluster: Cluster, pod: Endpoint) -> bool:
+    subnet = _subnet_of(cluster, pod)
+    return bool(subnet.vlan) if subnet is not None else _has_vlan_tag(pod)
+
+
+def _has_vlan_tag(pod: Endpoint) -> bool:
+    return pod.vlan not in ("", "0")
+
+
+def _subnet_of(cluster: Cluster, pod: Endpoint) -> Subnet | None:
+    try:
+        return Subnet(cluster.source.get(SUBNETS, "", pod.switch))
+    except KoError:
+        return None  # the pod's own VLAN annotation then has to do
+
+
+def _learned_mac(cluster: Cluster, address: str) -> str:
+    """Return the MAC address that OVN has learned for an address, or ""."""
+    try:
+        rows = cluster.rows("sb", "MAC_Binding", ("ip", "mac"), where=(f'ip="{address}"',)).value
+    except NotInSnapshotError:
+        return ""
+    return str(rows[0]["mac"]) if rows else ""
+
+
+def _probe(cluster: Cluster, source: Endpoint, address: str) -> ChosenMac:
+    """Find a MAC address by ARP or neighbour discovery from the sender's network namespace, as the sender would."""
+    model = current_model(cluster)
+    localnet = known_bindings(model).localnet_of(source.lsp)
+    fault = None
+    with suppress(UnreadError):  # the probe decides then
+        fault = check_physical_network(source, source.node, localnet, model)
+    if fault:
+        raise PhysicalMacError(fault.title, fault.next_step)
+    _check_probe_allowed(cluster, address)
+    listing = switch_ports(cluster, source.node)
+    lookup = listing.run
+    netns = next((port.netns for port in listing.ports if port.lsp == source.lsp), "")
+    if not netns:
+        raise NoDestinationMacError(
+            tr(
+                "The network namespace of {key} was not found on node {node}.",
+                key=source.key,
+                node=source.node,
+            ),
+            tr("Specify the MAC address of the gateway."),
+        )
+    argv = ("timeout", "-k", "2", "8", "nsenter", f"--net={netns}", *_probe_command(address))
+    send = partial(cluster.run, cluster.cni(source.node), argv, timeout=12)
+    run = cluster.cache.get((argv, source.node), send, max_age=THIS_QUESTION).value
+    macs = list(dict.fromkeys(mac.lower() for mac in _MAC.findall(run.stdout)))
+    if not macs and run.stderr.startswith(("arping: ", "Raw IPv6 socket: ", "eth0: ")):  # it sent no request
+        require_success(run)
+    if not macs:
+        raise PhysicalMacError(
+            tr("{address} did not reply to {key} on the physical network.", address=address, key=source.key),
+            tr("Check the physical gateway and the VLAN. To trace anyway, add the gateway's MAC address."),
+        )
+    also = tr(" ({count} replied; the first is used)", count=len(macs)) if len(macs) > 1 else ""
+    why = tr(
+        "{address} replied to {key} on the physical network{also}.",
+        address=address,
+        key=source.key,
+        also=also,
+    )
+    return _chosen(macs[0], why, lookup, run)
+
+
+def _probe_command(address: str) -> tuple[str, ...]:
+    if ":" in address:
+        return ("ndisc6", "-q", "-n", "-r", "3", "-1", address, "eth0")
+    return ("arping", "-c", "3", "-C", "1", "-i", "eth0", address)
+
+
+def _check_probe_allowed(cluster: Cluster, address: str) -> None:
+    problem = tr(
+        "{address} is on a physical network and OVN has not learned its MAC address.", address=address
+    )
+    if not cluster.live or cluster.options.mode == "strict":
+        advice = tr(
+            "ko-tui sends no ARP request to the physical network. Add the MAC address after the "
+            "destination: {address} MAC",
+            address=address,
+        )
+        raise ProbeNotAllowedError(problem, advice)
+    if is_background_work():
+        advice = tr("Run the trace to send an ARP request, or add the MAC address after the destination.")
+        raise ProbeNotAllowedError(problem, advice)

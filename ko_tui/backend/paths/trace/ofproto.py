@@ -1,0 +1,311 @@
+"""Trace a packet through the OpenFlow of the nodes with ``ofproto/trace`` (ovs-vswitchd(8)).
+
+It starts on the source's node, with the same packet as the logical trace. ofproto/trace stops at a tunnel, and is then
+run on the other node with the tunnel's header. It also stops where a hash chooses the bucket of a group, and is then
+run again with the choice of the logical trace.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+
+from msgspec.structs import replace
+
+from ko_tui.backend.access.cluster.connection import Cluster
+from ko_tui.backend.access.cluster.runner import CommandRun
+from ko_tui.backend.access.cluster.tool_errors import require_success
+from ko_tui.backend.access.source import Cancel, NotInSnapshotError
+from ko_tui.backend.model.finding import Finding
+from ko_tui.backend.model.findings import unread_finding
+from ko_tui.backend.model.flows.openflow import flows_by_cookie
+from ko_tui.backend.model.packet_findings import packet_finding
+from ko_tui.backend.model.state.chassis import node_of_tunnel, tunnel_address
+from ko_tui.backend.model.state.northd import ovn_version
+from ko_tui.backend.model.state.routes import in_netns, route_to
+from ko_tui.backend.model.state.switch_ports import BRIDGE, SwitchPort, SwitchPorts, switch_ports
+from ko_tui.backend.model.unread import UnreadError
+from ko_tui.backend.paths.trace.model import TracePlan, TraceResult
+from ko_tui.backend.paths.trace.ofproto_choice import packet_to_backend
+from ko_tui.backend.paths.trace.ofproto_comparison import compare_with_logical
+from ko_tui.backend.paths.trace.ofproto_model import DatapathTrace, NodePass, TableLookup
+from ko_tui.backend.paths.trace.ofproto_passes import (
+    describe_actions,
+    describe_drop,
+    describe_end,
+    end_of,
+    name_lookups,
+    read_lookups,
+    tunnelled_copies,
+)
+from ko_tui.errors import ClusterError, KoError, PolicyRefusal
+from ko_tui.i18n import N_, tr
+from ko_tui.ovn.explain.model import ExplainedTrace
+from ko_tui.ovn.output.daemon_errors import STUCK, tool_timed_out
+from ko_tui.ovn.output.ofproto_trace import OfTrace, parse
+from ko_tui.ovn.output.sent_packets import SentPacket
+from ko_tui.ovn.output.trace_model import MISROUTED, UNBOUND, UNCONNECTED
+from ko_tui.ovn.packet import IP_PROTOCOLS, Packet, Protocol
+from ko_tui.ovn.verdict import Verdict
+from ko_tui.ovn.versions import nearest
+
+SECONDS = 30
+NEIGHBOUR_ATTEMPTS = 6  # to repeat a trace while a userspace switch resolves the tunnel's next hop
+NEIGHBOUR_SECONDS = 0.25  # between them
+_CT_STATES = 8  # conntrack lookups for which a state is given
+_NEW_AND_TRACKED = 0x21  # ovs-fields(7), ct_state
+_PROTOCOL_NUMBERS = {Protocol.TCP: 6, Protocol.UDP: 17, Protocol.SCTP: 132}
+_MAX_PASSES = 6  # ends the trace of a packet that loops between nodes
+
+
+class NoDatapathTrace(ClusterError):
+    """The OpenFlow of a node cannot be traced."""
+
+    title = N_("No OpenFlow trace")
+
+
+class NoTraceInTime(NoDatapathTrace):
+    """The ovs-vswitchd of a node does not respond."""
+
+
+def trace_datapath(
+    cluster: Cluster, result: TraceResult, *, cancel: Cancel | None = None, seconds: int = SECONDS
+) -> DatapathTrace:
+    """Trace the packet of a logical trace through the nodes' OpenFlow, and compare both traces.
+
+    ``seconds`` is the timeout for each node. Raises NoTraceInTime if the first node does not respond, NoDatapathTrace
+    on a saved cluster, and other ClusterErrors.
+    """
+    if not cluster.live:
+        raise NoDatapathTrace(
+            tr("ofproto/trace needs a live cluster, but this is a snapshot."), tr("Open the live cluster.")
+        )
+    source = result.plan.source
+    node = source.name if source.kind == "node" else source.node
+    if not node:
+        raise NoDatapathTrace(
+            tr("{key} is not on any node.", key=source.key), tr("Trace from a running pod.")
+        )
+    tracer = _Tracer(cluster, result, cancel or Cancel(), seconds)
+    ports = tracer.ports_of(node)
+    source_port = ports.of(source)
+    trace = tracer.run(ports, source_port)
+    trace = replace(trace, passes=_with_names(cluster, trace.passes, result.explained))
+    trace = _compare(trace, result.explained)
+    return replace(trace, sender_fault=_check_sender(cluster, result.plan, source_port))
+
+
+class _Tracer:
+    """Runs ofproto/trace pass by pass."""
+
+    def __init__(self, cluster: Cluster, result: TraceResult, cancel: Cancel, seconds: int) -> None:
+        self._cluster = cluster
+        self._result = result
+        self._cancel = cancel
+        self._seconds = seconds
+        self._passes: list[NodePass] = []
+        self._commands: list[CommandRun] = []
+        self._unread: dict[str, ClusterError] = {}
+        self._tunnelled: dict[str, SentPacket] = {}  # by the last pass
+        self._ct_lookups = 0  # in all passes so far
+
+    def run(self, ports: SwitchPorts, source_port: SwitchPort) -> DatapathTrace:
+        """Return all passes from the source's port on, neither named nor compared."""
+        self._passes.append(self._trace(ports, source_port, self._result.plan.packet, self._next_ct_states()))
+        obstacle = ""
+        while (
+            not obstacle and len(self._passes) < _MAX_PASSES and self._passes[-1].end in ("tunnel", "chosen")
+        ):
+            obstacle = self._follow_tunnel() if self._passes[-1].end == "tunnel" else self._follow_choice()
+        notes = [obstacle] if obstacle else []
+        return DatapathTrace(self._passes, notes=notes, commands=self._commands, unread=self._unread)
+
+    def ports_of(self, node: str) -> SwitchPorts:
+        """Return the ports of a node's br-int, and record the command that listed them."""
+        ports = switch_ports(self._cluster, node, cancel=self._cancel)
+        if ports.run not in self._commands:
+            self._commands.append(ports.run)
+        return ports
+
+    def _follow_tunnel(self) -> str:
+        """Add the pass at the other end of the tunnel. Return why that is impossible, or ""."""
+        if len(self._tunnelled) != 1:
+            return tr(
+                "It is sent to {count} nodes; their OpenFlow was not traced.", count=len(self._tunnelled)
+            )
+        [(address, copy)] = self._tunnelled.items()
+        assert copy.tunnel is not None
+        source = copy.tunnel.src or tunnel_address(self._cluster, self._passes[-1].node)
+        node = node_of_tunnel(self._cluster, address)
+        if not node:
+            return tr(
+                "The tunnel ends at {address}, which is not a chassis of this cluster.", address=address
+            )
+        try:
+            ports = self.ports_of(node)
+            port = ports.tunnel_from(source)
+            if port is None:
+                return tr(
+                    "Node {node} has no tunnel port for packets from {source}.", node=node, source=source
+                )
+            packet = replace(copy, tunnel=replace(copy.tunnel, src=source))
+            node_pass = self._trace(ports, port, packet, self._next_ct_states())
+        except ClusterError as error:
+            self._unread[node] = error
+            return tr("Node {node} could not be queried: {problem}", node=node, problem=error.what)
+        self._passes.append(
+            replace(node_pass, continuation=tr("It arrives through the tunnel from {source}.", source=source))
+        )
+        return ""
+
+    def _follow_choice(self) -> str:
+        """Add a pass with the backend that the logical trace chose. Return why that is impossible, or ""."""
+        first = self._passes[0]
+        choosing = next((lookup for lookup in reversed(first.lookups) if lookup.uses_group), None)
+        packet = None
+        if choosing is not None and len(self._passes) == 1:
+            packet = packet_to_backend(self._cluster, self._result, choosing.uuid)
+        if choosing is None or packet is None:
+            return tr("The bucket of the group depends on a hash of real packets: not followed.")
+        # The pass starts again at the source's port, and lacks the conntrack lookup that does the DNAT.
+        states = self._ct_states(0)
+        del states[self._ct_lookups : self._ct_lookups + 1]
+        self._ct_lookups = 1
+        ports = self.ports_of(first.node)
+        node_pass = self._trace(ports, ports.by_number[first.in_port], packet, states)
+        backend = f"{packet.ip_dst}:{packet.dst_port}" if packet.dst_port else packet.ip_dst
+        why = tr("The switch chooses by hash; continuing with the logical trace's choice, {to}.", to=backend)
+        lookups = _after_choice(node_pass.lookups, first.lookups, choosing.rule.table)
+        self._passes.append(replace(node_pass, continuation=why, assumed=True, lookups=lookups))
+        return ""
+
+    def _trace(
+        self, ports: SwitchPorts, port: SwitchPort, packet: Packet | SentPacket, ct_states: Sequence[str]
+    ) -> NodePass:
+        flow = packet.openflow(port.number)
+        if isinstance(packet, Packet):
+            flow += _connection_fields(packet, self._result.flows)
+        options = [word for state in ct_states for word in ("--ct-next", state)]
+        argv = ("ovs-appctl", f"--timeout={self._seconds}", "ofproto/trace", *options, BRIDGE, flow)
+        traced, run = self._run(ports.node, argv)
+        for _attempt in range(NEIGHBOUR_ATTEMPTS):  # a trace makes the switch send an ARP request
+            if not traced.no_neighbour or self._cancel.wait(NEIGHBOUR_SECONDS):
+                break
+            traced, run = self._run(ports.node, argv)
+        self._commands.append(run)
+        self._ct_lookups += sum("conntrack" in block.resumed_because for block in traced.blocks)
+        self._tunnelled = tunnelled_copies(traced)
+        tunnel_nodes = {address: node_of_tunnel(self._cluster, address) for address in self._tunnelled}
+        lookups = read_lookups(traced)
+        return NodePass(
+            ports.node,
+            port.number,
+            port.label,
+            flow,
+            run.stdout,
+            lookups=lookups,
+            actions=describe_actions(traced, lookups, ports, tunnel_nodes),
+            end=end_of(traced),
+            end_text=describe_end(traced, lookups, ports, tunnel_nodes),
+            slow_path=traced.slow_path,
+            no_neighbour=traced.no_neighbour,
+        )
+
+    def _run(self, node: str, argv: tuple[str, ...]) -> tuple[OfTrace, CommandRun]:
+        """Run and parse ofproto/trace. Raises NoDatapathTrace if it fails or has no lookups."""
+        run = self._cluster.run(self._cluster.ovs(node), argv, timeout=self._seconds + 5, cancel=self._cancel)
+        traced = parse(run.stdout)
+        error_type = NoDatapathTrace
+        if run.exit_code == 0:
+            if any(block.rules for block in traced.blocks):
+                return traced, run
+            problem = traced.problem or tr("no table was looked up")
+        elif tool_timed_out(run.stderr):
+            error_type = NoTraceInTime
+            problem = tr(
+                "ovs-vswitchd did not respond within {seconds} s: {stuck}.",
+                seconds=self._seconds,
+                stuck=tr(STUCK),
+            )
+        else:
+            problem = " ".join((run.stderr or run.stdout).split())
+        raise error_type(
+            tr("ofproto/trace on node {node}: {problem}", node=node, problem=problem),
+            tr("Try it manually: {run}", run=run.kubectl()),
+        )
+
+    def _next_ct_states(self) -> list[str]:
+        return self._ct_states(self._ct_lookups)
+
+    def _ct_states(self, used: int) -> list[str]:
+        """Return the states for the conntrack lookups after the first ``used`` ones.
+
+        Beyond the given states ovn-trace assumes "est" (ovn-trace(8), --ct), whereas ofproto/trace would assume "new".
+        """
+        states = (*self._result.plan.packet.ct, *("est",) * _CT_STATES)[:_CT_STATES]
+        remaining = states[used:] or states[-1:]
+        return [state if "trk" in state.split(",") else f"trk,{state}" for state in remaining]
+
+
+def _connection_fields(packet: Packet, logical: ExplainedTrace) -> str:
+    """Return the fields of a new connection, if a load balancer takes its protocol and port from conntrack.
+
+    It does since OVN 26.03. ofproto/trace leaves them 0 after a lookup, but keeps those of its flow for the first one.
+    """
+    extracts = any(step.stage.name == "ls_in_ct_extract" and step.stage.priority for step in logical.stages)
+    if not extracts or packet.protocol not in _PROTOCOL_NUMBERS:
+        return ""
+    protocol = _PROTOCOL_NUMBERS[packet.protocol]
+    return f",ct_state={_NEW_AND_TRACKED:#x},ct_nw_proto={protocol},ct_tp_dst={packet.dst_port}"
+
+
+def _after_choice(
+    lookups: Sequence[TableLookup], earlier: Sequence[TableLookup], table: int
+) -> Sequence[TableLookup]:
+    """Return ``lookups`` without those that repeat the ``earlier`` pass, up to its last lookup in ``table``."""
+    visits = sum(lookup.rule.table == table for lookup in earlier)
+    indexes = [index for index, lookup in enumerate(lookups) if lookup.rule.table == table]
+    return lookups[indexes[visits - 1] + 1 :] if len(indexes) >= visits else lookups
+
+
+def _with_names(cluster: Cluster, passes: Sequence[NodePass], logical: ExplainedTrace) -> list[NodePass]:
+    """Name the logical flow of each lookup: from the logical trace, or else from the southbound database."""
+    flows = {
+        stage.stage.uuid: (stage.stage.name, stage.stage.match)
+        for stage in logical.stages
+        if stage.stage.uuid
+    }
+    cookies = {lookup.uuid for node_pass in passes for lookup in node_pass.lookups if lookup.bridge == BRIDGE}
+    flows |= flows_by_cookie(cluster, sorted(cookies - flows.keys() - {""}))
+    named = name_lookups(passes, flows, ovn_version(cluster, nearest(logical.version)))
+    return [
+        replace(node_pass, end_text=node_pass.end_text or describe_drop(node_pass)) for node_pass in named
+    ]
+
+
+def _compare(trace: DatapathTrace, logical: ExplainedTrace) -> DatapathTrace:
+    reasons = {outcome.reason for outcome in logical.outcomes}
+    # A misrouted packet is lost, but the switch does send it out: to the node's port.
+    verdict = Verdict.DELIVERED if MISROUTED in reasons or logical.arrives else logical.verdict
+    return compare_with_logical(
+        trace, logical.stages, verdict, unbound=not reasons.isdisjoint((UNBOUND, UNCONNECTED))
+    )
+
+
+def _check_sender(cluster: Cluster, plan: TracePlan, port: SwitchPort) -> Finding | None:
+    """Return why the kernel of the sending pod does not send the packet: it has another MAC address, or no route."""
+    source = plan.source
+    if source.kind != "pod" or not port.netns or plan.packet.protocol not in IP_PROTOCOLS:
+        return None
+    facts = {"end": source.key, "target": plan.packet.ip_dst, "mac": source.mac}
+    try:
+        cni = cluster.cni(source.node)
+        links = require_success(cluster.run(cni, in_netns(port.netns, "ip", "link", "show"), timeout=15))
+        if source.mac not in links.stdout:
+            return packet_finding("pod_mac", Verdict.DROPPED, **facts)
+        if not route_to(cluster, cni, plan.packet.ip_dst, netns=port.netns).hop:
+            return packet_finding("pod_route", Verdict.DROPPED, **facts)
+    except (NotInSnapshotError, PolicyRefusal):  # the trace then makes no claim about the inside of the pod
+        pass
+    except KoError as error:
+        return unread_finding(UnreadError.of(error, tr("The network of {pod}", pod=source.key)))
+    return None

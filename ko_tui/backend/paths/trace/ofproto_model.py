@@ -1,0 +1,108 @@
+"""The trace of a packet through the OpenFlow tables of the nodes."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+from typing import TYPE_CHECKING, Literal
+
+from msgspec import Struct, field
+
+from ko_tui.backend.access.cluster.runner import CommandRun
+from ko_tui.backend.model.finding import Finding
+from ko_tui.errors import ClusterError
+
+if TYPE_CHECKING:
+    from ko_tui.ovn.output.ofproto_trace import OfRule
+
+Fit = Literal["same", "quiet", "other-flow", "follows", "parts", ""]
+"""How a lookup compares with the logical trace.
+
+The values are part of the JSON output.
+
+- ``same``: the same flow matches.
+- ``quiet``: the flow only continues to the next table. ovn-trace does not print such stages.
+- ``other-flow``: a different flow of the same stage matches.
+- ``follows``: the lookup differs, but only because of an earlier, harmless difference.
+- ``parts``: the two paths diverge here.
+- "": the lookup was not compared.
+"""
+
+PassEnd = Literal["delivered", "tunnel", "controller", "dropped", "chosen", "unfinished", "unknown"]
+"""How a pass ends. The values are part of the JSON output.
+
+- ``delivered``, ``tunnel``, ``controller``: the packet is sent to a local port, another node, or ovn-controller.
+- ``dropped``: the packet is not sent anywhere.
+- ``chosen``: a hash selects the bucket of a group, which ofproto/trace cannot predict.
+- ``unfinished``: the packet continues in a recirculation that was not traced.
+- ``unknown``: the output has no recognizable end.
+"""
+
+
+class TableLookup(Struct, frozen=True):
+    """The lookup of a packet in one OpenFlow table."""
+
+    rule: OfRule
+    bridge: str
+    block_index: int  # into OfTrace.blocks: within one NodePass, each recirculation starts a new block
+    depth: int
+    stage: str = ""  # the logical stage, or the table's own purpose, such as phy_to_log
+    title: str = ""
+    match: str = ""  # of the logical flow
+    logical: bool = False  # the flow was made from a Logical_Flow
+    stage_index: int = -1  # of the corresponding stage in the logical trace; -1 for none
+    fit: Fit = ""
+    fit_reason: str = ""
+    tracking: frozenset[str] = frozenset()  # the conntrack state at the lookup; empty if it is not tracked
+
+    @property
+    def uuid(self) -> str:
+        """The first digits of the southbound row's UUID; "" if the flow has no row."""
+        return self.rule.cookie if self.rule.cookie.strip("0") else ""
+
+    @property
+    def uses_group(self) -> bool:
+        """Whether the flow sends the packet to a group, which chooses one of its buckets."""
+        return any("group:" in action for action in self.rule.actions)
+
+
+class NodePass(Struct, frozen=True):
+    """One run of ofproto/trace on one node."""
+
+    node: str
+    in_port: int
+    port: str  # the name of ``in_port``
+    flow: str  # the packet, as it was given to ofproto/trace
+    text: str  # the output
+    continuation: str = ""  # a sentence on how it continues the previous pass
+    lookups: Sequence[TableLookup] = ()
+    actions: Sequence[str] = ()  # descriptions of the datapath actions
+    end: PassEnd = "unknown"
+    end_text: str = ""
+    slow_path: Sequence[str] = ()
+    no_neighbour: str = ""  # the tunnel's next hop, if it did not reply to ARP
+    assumed: bool = False  # it continues with the logical trace's choice of a bucket, not with the switch's
+
+
+class DatapathTrace(Struct, frozen=True):
+    """All passes of a packet in order, compared with its logical trace."""
+
+    passes: Sequence[NodePass]
+    summary: str = ""  # one sentence
+    agrees: bool | None = None  # None if nothing could be compared
+    compared: int = 0  # the stages of the logical trace that were reached
+    stages: int = 0  # all stages of the logical trace
+    findings: Sequence[Finding] = ()  # the differences; the fact ``stage`` is an index into the logical trace
+    notes: Sequence[str] = ()
+    commands: Sequence[CommandRun] = ()
+    unread: Mapping[str, ClusterError] = field(default_factory=dict)  # node -> why it could not be traced
+    sender_fault: Finding | None = None  # why the kernel of the sending pod does not send the packet
+
+    @property
+    def nodes(self) -> tuple[str, ...]:
+        """The nodes of the passes, each once."""
+        return tuple(dict.fromkeys(node_pass.node for node_pass in self.passes))
+
+    @property
+    def text(self) -> str:
+        """The output of all passes."""
+        return "\n".join(node_pass.text.rstrip("\n") for node_pass in self.passes) + "\n"

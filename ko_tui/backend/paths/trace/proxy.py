@@ -1,0 +1,60 @@
+"""Trace a connection to a Service on to its endpoints where a proxy, not OVN, translates its address."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from functools import partial
+
+from msgspec.structs import replace
+
+from ko_tui.backend.access.cluster.connection import Cluster
+from ko_tui.backend.model.names.lookup import find_endpoint, known_port
+from ko_tui.backend.model.packet_findings import info_note
+from ko_tui.backend.network.services.proxy import ProxiedService
+from ko_tui.backend.paths.diagnosis.install_rules import PAST_PROXY, TO_PROXY
+from ko_tui.backend.paths.trace.model import TracePlan, TraceResult
+from ko_tui.backend.paths.trace.plan import plan_between
+from ko_tui.i18n import tr
+from ko_tui.ovn.addresses import in_networks
+
+
+def plan_to_endpoint(cluster: Cluster, plan: TracePlan, proxied: ProxiedService, endpoint: str) -> TracePlan:
+    """Return the plan of the same connection to another endpoint. Raises as ``plan_between`` does."""
+    request = replace(plan.request, backend=endpoint, dst_mac="")
+    return plan_between(cluster, request, proxied.client, proxied.service)
+
+
+def trace_past_proxy(result: TraceResult, trace: Callable[[TracePlan], TraceResult]) -> TraceResult:
+    """Return the trace from the node that translates a packet to the endpoint; any other trace as it is.
+
+    Raises as ``plan_between`` does.
+    """
+    plan = result.plan
+    proxied = plan.proxied
+    if proxied is None or plan.request.ct or result.diagnosis.deciding.key != TO_PROXY:
+        return result
+    cluster = result.model.cluster
+    key = f"node//{result.diagnosis.deciding.facts['node']}"
+    node = known_port(cluster, result.traced.outputs[0])
+    node = node or cluster.cache.get(key, partial(find_endpoint, cluster, key, "")).value
+    node = replace(node, ips=tuple(ip for ip in node.ips if in_networks(ip, node.cidr)) or node.ips)
+    request = replace(
+        plan.request,
+        source=key,
+        family=plan.packet.family,
+        dst_port=plan.packet.dst_port,
+        backend=proxied.chosen,
+        src_ip="",
+        src_mac="",
+        dst_mac="",
+    )
+    from_node = plan_between(cluster, request, node, proxied.service)
+    text = tr(
+        "OVN delivers the packet of {client} to node {node}, which forwards it from {address}. The trace "
+        "starts there.",
+        client=proxied.client.key,
+        node=node.name,
+        address=from_node.packet.ip_src,
+    )
+    second = trace(replace(from_node, request=plan.request, proxied=proxied))
+    return second.with_notes(first=[info_note(PAST_PROXY, text, node=node.name)])

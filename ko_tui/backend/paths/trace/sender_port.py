@@ -1,0 +1,37 @@
+"""Decide what it means that the southbound database lacks the port of a sender."""
+
+from __future__ import annotations
+
+from ko_tui.backend.access.cluster.connection import Cluster
+from ko_tui.backend.model.checks import check_subjects
+from ko_tui.backend.model.current import current_model
+from ko_tui.backend.model.doubts import doubts
+from ko_tui.backend.model.findings import path_finding
+from ko_tui.backend.model.names.lookup import NotTraceableError, missing_port
+from ko_tui.backend.network.ports.rows import Missing
+from ko_tui.backend.network.ports.subject import Nic, needs_port
+from ko_tui.backend.paths.trace.model import TracePlan
+from ko_tui.i18n import N_
+
+
+class NoSenderPortError(NotTraceableError):
+    """A running pod has no logical port, so none of its packets arrive."""
+
+    title = N_("No logical port")
+    reason = Missing.key
+    exit_code = 1
+
+
+def sender_port_error(cluster: Cluster, plan: TracePlan) -> NotTraceableError:
+    """Return the error for a plan whose first port is missing: NoSenderPortError if that is certainly a fault."""
+    source = plan.source
+    if source.lsp != plan.packet.inport:
+        return missing_port(plan.packet.inport)
+    model = current_model(cluster)
+    is_current = needs_port(source) and not (cluster.is_past or doubts(cluster))
+    problems = check_subjects(model, [Nic.of(source)]).problems if is_current else ()
+    for problem in problems:
+        if isinstance(problem, Missing):
+            finding = path_finding(problem, problem.verdict, model.namespace)
+            return NoSenderPortError(finding.title, finding.next_step)
+    return missing_port(source.lsp, source.key)

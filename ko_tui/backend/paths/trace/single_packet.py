@@ -1,0 +1,142 @@
+"""Trace one packet with the engine of its request: ovn-trace or the simulator."""
+
+from __future__ import annotations
+
+import time
+from contextlib import suppress
+
+from msgspec.structs import replace
+
+from ko_tui.backend.access.cluster.connection import Cluster
+from ko_tui.backend.access.cluster.tool_errors import refused_by_follower
+from ko_tui.backend.access.source import Cancel
+from ko_tui.backend.model.current import current_model
+from ko_tui.backend.model.model import Model
+from ko_tui.backend.model.packet_findings import warning_note
+from ko_tui.backend.model.ports import known_bindings
+from ko_tui.backend.model.state.northd import northd_options
+from ko_tui.backend.model.state.port_bindings import port_bindings
+from ko_tui.backend.model.state.services import load_balancer_backends
+from ko_tui.backend.paths.trace.engine import EngineProposal, propose_engine
+from ko_tui.backend.paths.trace.local import explain_flows, run_local, simulate_like_ovn_trace
+from ko_tui.backend.paths.trace.model import TracePlan, TraceResult
+from ko_tui.backend.paths.trace.ovn_trace import OvnTraceRun, check_trace, may_be_wrong, run_ovn_trace
+from ko_tui.backend.paths.trace.request import TraceRequest
+from ko_tui.backend.paths.trace.sender_port import sender_port_error
+from ko_tui.backend.paths.trace.simulator_cache import (
+    TRACE_AGE,
+    copy_notes,
+    load_simulator,
+    update_simulator,
+)
+from ko_tui.errors import KoError
+from ko_tui.i18n import tr
+from ko_tui.ovn.output.ovn_trace import parse
+from ko_tui.ovn.output.trace_model import Trace
+from ko_tui.ovn.simulate.conntrack import Tracker
+
+NO_QUORUM = "no_quorum"  # the key of the note that the simulator ran in place of ovn-trace
+
+
+def trace_packet(
+    cluster: Cluster, plan: TracePlan, cancel: Cancel | None, connections: Tracker | None = None
+) -> TraceResult:
+    """Trace the packet of a plan. Only the simulator can trace one that meets earlier ``connections``."""
+    if not cluster.live or connections is not None:
+        return _simulate(cluster, plan, cancel, connections)
+    copy_error = update_simulator(cluster, cancel)
+    with suppress(KoError):  # the diagnosis reports it
+        port_bindings(cluster, max_age=TRACE_AGE)
+    engine, why = _choose_engine(cluster, plan.request)
+    if engine != "local":
+        return _trace_in_cluster(cluster, plan, cancel, copy_error)
+    if copy_error is not None:
+        raise copy_error
+    return _simulate(cluster, plan, cancel, why=why)
+
+
+def _choose_engine(cluster: Cluster, request: TraceRequest) -> EngineProposal:
+    """Return the engine of a request, with a reason if ko-tui chose it. Only ovn-trace prints other forms."""
+    if request.engine != "auto":
+        return EngineProposal(request.engine, "")
+    return EngineProposal("ovn-trace", "") if request.views else propose_engine(cluster)
+
+
+def _simulate(
+    cluster: Cluster,
+    plan: TracePlan,
+    cancel: Cancel | None,
+    connections: Tracker | None = None,
+    why: str = "",
+) -> TraceResult:
+    result = run_local(cluster, plan, cancel=cancel, connections=connections)
+    return result.with_notes(last=copy_notes(cluster, why))
+
+
+def _trace_in_cluster(
+    cluster: Cluster, plan: TracePlan, cancel: Cancel | None, copy_error: KoError | None
+) -> TraceResult:
+    """Run ovn-trace. Unless there is a ``copy_error``, simulate meanwhile to correct what ovn-trace gets wrong."""
+    started = time.monotonic()
+    if cluster.leader("sb").cut_off:
+        return _simulate_without_quorum(cluster, plan, cancel)
+    model = current_model(cluster)
+    running = cluster.pool.submit(run_ovn_trace, cluster, plan, cancel)
+    simulated = None
+    if copy_error is None:
+        simulated = simulate_like_ovn_trace(cluster, plan, lambda: running.result().detailed, model, cancel)
+    real = running.result()
+    if refused_by_follower(real.run) and not real.leader.certain:
+        return _simulate_without_quorum(cluster, real.plan, cancel)
+    if known_bindings(model).ports and plan.packet.inport not in known_bindings(model).ports:
+        raise sender_port_error(cluster, plan)
+    return _with_run(simulated or _explain_output(real, model, cancel, copy_error), real, started)
+
+
+def _simulate_without_quorum(cluster: Cluster, plan: TracePlan, cancel: Cancel | None) -> TraceResult:
+    result = run_local(cluster, plan, cancel=cancel)
+    text = tr("The remaining server has lost quorum and rejects ovn-trace, so ko-tui traced on its data.")
+    return result.with_notes(last=[*copy_notes(cluster), warning_note(NO_QUORUM, text)])
+
+
+def _explain_output(
+    real: OvnTraceRun, model: Model, cancel: Cancel | None, copy_error: KoError | None
+) -> TraceResult:
+    """Explain an output of ovn-trace that the simulator has not reproduced. The database may just have changed."""
+    cluster = model.cluster
+    plan = real.plan
+    trace = parse(real.detailed)
+    check_trace(trace, real.run)
+    if copy_error is None:
+        with suppress(KoError):  # the trace is then shown as not checked
+            load_simulator(cluster, cancel=cancel, max_age=0.0)
+        if simulated := simulate_like_ovn_trace(cluster, plan, lambda: real.detailed, model, cancel):
+            return simulated
+    notes = []
+    if may_be_wrong(trace, plan.packet.ip_src) or _compares_connections(trace, model):
+        why = copy_error.what if copy_error else tr("A trace on the SB copy gave a different result.")
+        text = tr("The result of ovn-trace may be wrong for this packet. {why}", why=why)
+        notes.append(warning_note("not_checked", text))
+    return TraceResult.diagnosed(plan, explain_flows(plan, trace, model, backend=plan.lb_dst), model, notes)
+
+
+def _compares_connections(trace: Trace, model: Model) -> bool:
+    """Return whether a load balancer changes the packet while ``acl_ct_translation`` is on, which ovn-trace ignores."""
+    if not load_balancer_backends(trace):
+        return False
+    with suppress(KoError):
+        return northd_options(model.cluster).get("acl_ct_translation") == "true"
+    return True
+
+
+def _with_run(result: TraceResult, real: OvnTraceRun, started: float) -> TraceResult:
+    """Return a result as that of a run of ovn-trace. ``started`` is in time.monotonic() seconds."""
+    return replace(
+        result,
+        plan=real.plan,
+        commands=(*real.plan.commands, real.run),
+        duration_ms=(time.monotonic() - started) * 1000,
+        engine="ovn-trace",
+        printed=real.printed,
+        steps=(),
+    )

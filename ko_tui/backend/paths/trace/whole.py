@@ -1,0 +1,99 @@
+"""Trace a packet to its end: to every endpoint of a Service, past an unknown next hop, and into another cluster."""
+
+from __future__ import annotations
+
+from msgspec.structs import replace
+
+from ko_tui.backend.access.cluster.connection import Cluster
+from ko_tui.backend.access.source import Cancel, ExecCancelledError, RequestCancelledError
+from ko_tui.backend.model.crashes import collecting_crashes
+from ko_tui.backend.model.packet_findings import verdict_finding
+from ko_tui.backend.paths.trace.crashed_checks import trace_check, with_crashes
+from ko_tui.backend.paths.trace.endpoint_selection import with_selection_note
+from ko_tui.backend.paths.trace.model import ReturnPath, TracePlan, TraceResult
+from ko_tui.backend.paths.trace.neighbour import with_path_after_reply
+from ko_tui.backend.paths.trace.other_cluster import (
+    continue_trace,
+    trace_reply_between,
+    trace_return_path_between,
+)
+from ko_tui.backend.paths.trace.plan import make_plan, prepare_trace
+from ko_tui.backend.paths.trace.request import OutputForm, TraceRequest
+from ko_tui.backend.paths.trace.return_path import reply_request, trace_return_path
+from ko_tui.backend.paths.trace.run import run_trace
+from ko_tui.backend.paths.trace.service import with_endpoints
+from ko_tui.errors import KoError
+from ko_tui.i18n import tr
+from ko_tui.ovn.simulate.conntrack import Tracker
+from ko_tui.ovn.verdict import Verdict
+
+
+def trace_request(cluster: Cluster, request: TraceRequest, *, cancel: Cancel | None = None) -> TraceResult:
+    """Resolve a request to a packet, and trace its whole path. Raises UsageError and ClusterError."""
+    return trace_whole_path(cluster, cluster.other, prepare_trace(cluster, request, cancel), cancel=cancel)
+
+
+def trace_whole_path(
+    cluster: Cluster,
+    other: Cluster | None,
+    plan: TracePlan,
+    *,
+    cancel: Cancel | None = None,
+    connections: Tracker | None = None,
+) -> TraceResult:
+    """Trace a plan as far as the packet can be followed. ``other`` is the cluster behind a transit switch.
+
+    A reply meets the ``connections`` of its request. Raises ClusterError; a dropped packet is a result.
+    """
+    with collecting_crashes() as crashes:
+        result = run_trace(cluster, plan, cancel=cancel, connections=connections)
+        result = with_endpoints(cluster, result, cancel=cancel)
+        result = with_selection_note(cluster, result, cancel=cancel)
+        result = with_path_after_reply(cluster, result, cancel=cancel)
+        if other is not None:
+            result = continue_trace(cluster, other, result, cancel=cancel)
+    return with_crashes(result, crashes)
+
+
+def trace_whole_reply(
+    cluster: Cluster, result: TraceResult, *, views: tuple[OutputForm, ...] = (), cancel: Cancel | None = None
+) -> TraceResult:
+    """Trace the reply of a delivered packet, from either cluster. Raises UsageError if there is none."""
+    if cluster.other is not None and _changes_cluster(result):
+        return trace_reply_between(cluster, cluster.other, result, views=views, cancel=cancel)
+    plan = make_plan(cluster, replace(reply_request(cluster, result), views=views))
+    # Only ovn-trace prints other forms, and it has no conntrack of earlier packets.
+    connections = None if views else result.connections
+    return trace_whole_path(cluster, cluster.other, plan, cancel=cancel, connections=connections)
+
+
+def check_return_path(
+    cluster: Cluster, result: TraceResult, *, cancel: Cancel | None = None
+) -> ReturnPath | None:
+    """Return whether the reply of a packet reaches its sender, from either cluster; None if it cannot be traced."""
+    if cluster.other is not None and _changes_cluster(result):
+        return trace_return_path_between(cluster, cluster.other, result, cancel=cancel)
+    return trace_return_path(cluster, result, cancel=cancel)
+
+
+@trace_check
+def with_return_path(cluster: Cluster, result: TraceResult, *, cancel: Cancel | None = None) -> TraceResult:
+    """Return a trace with :func:`check_return_path`. If that fails, the verdict is unknown."""
+    try:
+        return replace(result, return_path=check_return_path(cluster, result, cancel=cancel))
+    except (ExecCancelledError, RequestCancelledError):
+        raise
+    except KoError as error:
+        title = tr("Delivered, but the reply could not be traced: {why}", why=error.what)
+        return result.with_verdict(
+            verdict_finding("reply_not_traced", Verdict.UNKNOWN, title, error.next_step)
+        )
+
+
+def cluster_of(cluster: Cluster, part: TraceResult) -> Cluster:
+    """Return the cluster where a part of a trace ran: the open one, or that behind its transit switch."""
+    return cluster.other if part.cluster and cluster.other is not None else cluster
+
+
+def _changes_cluster(result: TraceResult) -> bool:
+    return any(part.cluster for part in result.parts)
