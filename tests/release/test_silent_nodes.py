@@ -161,8 +161,8 @@ def test_status(session: Session) -> None:
     assert {c.node for c in health.chassis if "did not start" in c.problem} == NAMES
     assert {c.node for c in health.chassis if c.flows} == OTHERS
     sampled = collect.collect_health(session)
-    (words,) = sampled.partial
-    assert sampled.not_queried == len(OTHERS | NAMES) - MAX_NODES > 0 and "--all-nodes" in words
+    assert set(sampled.unread) <= {"logs"}  # made nodes have none
+    assert sampled.not_queried == len(OTHERS | NAMES) - MAX_NODES > 0 and "--all-nodes" in sampled.skipped
 
 
 def test_a_snapshot(session: Session, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:

@@ -6,8 +6,6 @@ from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.kinds.nodes import Node
 from ko_tui.backend.source import NODES
 
-NODE_MAX_AGE = 60.0  # seconds for which the logs and sessions of a node are cached
-
 
 def list_nodes(cluster: Cluster) -> list[Node]:
     """Return the Kubernetes nodes."""

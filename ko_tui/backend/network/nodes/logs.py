@@ -11,6 +11,7 @@ from ko_tui.backend.cluster.clock import cluster_now
 from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.daemon_logs import TAIL, LogLine, read_daemon_logs
 from ko_tui.backend.cluster.pods import CNI, OVS_LABELS, ComponentNotFoundError, ovs_pod
+from ko_tui.backend.cluster.question import THIS_QUESTION
 from ko_tui.backend.cluster.tool_errors import lacks_file, require_success
 from ko_tui.backend.finding import Severity
 from ko_tui.backend.kinds.pods import Pod
@@ -20,8 +21,13 @@ from ko_tui.backend.model.nodes import TIMEOUT, all_node_names, controller_statu
 from ko_tui.backend.model.problem import Problem, Subject
 from ko_tui.backend.model.slow_reads import SlowRead
 from ko_tui.backend.network.nodes.subject import NodeSubject
-from ko_tui.backend.source import ForbiddenError, NotInSnapshotError
-from ko_tui.errors import PolicyRefusal
+from ko_tui.backend.source import (
+    ExecCancelledError,
+    ForbiddenError,
+    NotInSnapshotError,
+    RequestCancelledError,
+)
+from ko_tui.errors import KoError, PolicyRefusal
 from ko_tui.i18n import N_, tr
 from ko_tui.ovn.explain.logs import MAX_QUOTED, LogMessage, group_messages
 from ko_tui.util.escaping import utc_time
@@ -75,8 +81,22 @@ class LoggedEarlier(KeepsLogging, frozen=True):
 
 def node_messages(cluster: Cluster, node: str, max_age: float = LOG_AGE) -> list[LogMessage]:
     """Return the kinds of messages a node logged within ``log_seconds``, the most serious first. Raises KoError."""
-    read = partial(_read_messages, cluster, node)
-    return cluster.cache.get(("messages", node), read, max_age=max_age).value
+
+    def read() -> list[LogMessage] | KoError:
+        try:
+            return _read_messages(cluster, node)
+        except (RequestCancelledError, ExecCancelledError):
+            raise
+        except KoError as error:
+            return error
+
+    key = ("messages", node)
+    outcome = cluster.cache.get(key, read, max_age=max_age).value
+    if isinstance(outcome, KoError):  # each question tries again, but only once
+        outcome = cluster.cache.get(key, read, max_age=THIS_QUESTION).value
+    if isinstance(outcome, KoError):
+        raise outcome
+    return outcome
 
 
 def _read_messages(cluster: Cluster, node: str) -> list[LogMessage]:
