@@ -63,10 +63,10 @@ def keys(findings: list[Finding]) -> set[str]:
         ("pods dhcp-pod", "network.gateways.routes._faulty_routes"),
         ("pods dhcp-pod", "inventory.port_states._trace_targets"),
         ("why default/client", "network.gateways.routes._faulty_routes"),
-        ("why default/client", "inventory.port_states.pod_drift"),
+        ("why default/client", "inventory.port_states.pod_subjects"),
         ("why default/client", "network.ports.inside.may_enter"),
         ("why default/client", "reach.tracer.plan_between"),
-        (PING, "diagnosis.details.find_policy_drift"),
+        (PING, "diagnosis.details.policy_difference"),
         (PING, "trace.whole.trace_return_path"),
         (TO_SERVICE, "trace.service._check_endpoints"),
         ("reach default/server icmp", "reach.tracer.plan_between"),
@@ -130,7 +130,6 @@ def test_no_pod_has_a_tick(demo: EditableDemo, monkeypatch: pytest.MonkeyPatch) 
         "summarize_plane",
         "add_checked",
         "check_scope",
-        "add_drift",
     ],
 )
 def test_a_missing_part_is_not_taken_for_a_fault(

@@ -8,23 +8,20 @@ from functools import partial
 from typing import NamedTuple
 
 from ko_tui.backend.crashes import run_check
-from ko_tui.backend.drift.compare import drift_of
-from ko_tui.backend.drift.difference import Difference
-from ko_tui.backend.drift.findings import difference_findings
-from ko_tui.backend.drift.network.expected import NETWORK_KINDS
 from ko_tui.backend.finding import Finding, Severity
 from ko_tui.backend.flows.logical import datapaths
 from ko_tui.backend.kinds.base import ObjectT
 from ko_tui.backend.kinds.registry import KINDS
 from ko_tui.backend.model.checks import check_subjects
 from ko_tui.backend.model.facts import derived
-from ko_tui.backend.model.findings import finding_of, noting_unread, unread_finding
+from ko_tui.backend.model.findings import cluster_findings, finding_of, noting_unread, unread_finding
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.ports import all_bindings, binding, known_bindings
 from ko_tui.backend.model.problem import Problem
 from ko_tui.backend.model.unread import UnreadError
 from ko_tui.backend.network.control_plane.invalid_rows import check_row_addresses
 from ko_tui.backend.network.control_plane.subject import NorthboundRows
+from ko_tui.backend.network.difference import Difference, differences_in
 from ko_tui.backend.network.gateways.bfd import BfdProblem, BfdSession
 from ko_tui.backend.network.gateways.routes import DeadRoute, OwnHop
 from ko_tui.backend.network.gateways.vips import UnroutedVip
@@ -33,6 +30,8 @@ from ko_tui.backend.network.objects.readiness import Unready
 from ko_tui.backend.network.objects.subject import CHECKED_KINDS
 from ko_tui.backend.network.ports.rows import SharedAddress
 from ko_tui.backend.network.ports.subject import Port
+from ko_tui.backend.network.row_checks import check_rows_of
+from ko_tui.backend.network.subnets.rows.expected import NETWORK_KINDS
 from ko_tui.i18n import tr
 from ko_tui.ovn.object_ref import ObjectRef
 
@@ -99,10 +98,10 @@ def _add_differences(model: Model, problems: MapProblems) -> None:
     kinds = sorted(CHECKED_KINDS.keys() & NETWORK_KINDS)
     subjects = [ObjectRef(kind, name) for kind in kinds for name in objects_by_name(model, KINDS[kind])]
     by_owner: dict[tuple[str, str], list[Difference]] = defaultdict(list)
-    for difference in drift_of(model.cluster, subjects).differences:
+    for difference in differences_in(check_rows_of(model, subjects).problems):
         by_owner[difference.owner.kind, difference.owner.path].append(difference)
     for (kind, name), differences in by_owner.items():
-        for finding in difference_findings(differences, model.namespace):
+        for finding in cluster_findings(differences, {}, model.namespace):
             problems[kind, name].append(map_problem(finding.key, name, finding.evidence, finding.severity))
 
 

@@ -29,18 +29,17 @@ from ko_tui.backend.network.control_plane.summary import ControlPlane, summarize
 from ko_tui.backend.source import Cancel
 from ko_tui.backend.status.command_recorder import CommandRecorder
 from ko_tui.backend.status.database_updates import raft_version, update_databases
-from ko_tui.backend.status.drift import add_drift
 from ko_tui.backend.status.health_check_sources import health_check_faults
 from ko_tui.backend.status.load_balancer_pods import pending_load_balancers
 from ko_tui.backend.status.lost_endpoints import add_lost_endpoints
 from ko_tui.backend.status.model import (
     CHASSIS,
-    DRIFT,
     LOAD_BALANCERS,
     PORTS,
     Health,
 )
 from ko_tui.backend.status.nodes import list_nodes
+from ko_tui.backend.status.row_evidence import with_evidence
 from ko_tui.backend.status.rules import evaluate_health
 from ko_tui.backend.status.schedule import CENTRAL_COMMANDS, MAX_NODES, NodeChoice, Schedule, session_schedule
 from ko_tui.backend.status.services import add_empty_services
@@ -102,10 +101,6 @@ def collect_health(
         *_logical_network_parts(cluster, health, cancel),
         *(() if packets else _control_plane_parts(cluster, health, cancel)),
     ]
-    if not packets:
-        parts.append(
-            _Part(DRIFT, partial(add_drift, cluster, health, nodes, is_repeated, cancel, subnet=subnet))
-        )
     others_read = threading.Event()
 
     def choose(model: Model) -> NodeChoice:
@@ -247,7 +242,7 @@ def _add_findings(cluster: Cluster, health: Health, nodes: Collection[str]) -> N
         health.timeline = record_timeline(cluster, health) if cluster.live else None
     health.findings = [
         replace(finding, next_step=cluster.options.add_cluster_flags_to_advice(finding.next_step))
-        for finding in evaluate_health(health)
+        for finding in with_evidence(cluster, evaluate_health(health), health.differences)
     ]
     health.crashes = [finding for finding in health.findings if isinstance(finding, Crash)]
     if not nodes:

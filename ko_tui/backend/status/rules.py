@@ -12,17 +12,25 @@ from ko_tui.backend.crashes import (
     without_repeated_crashes,
 )
 from ko_tui.backend.finding import Finding, Severity, causes_first, make_finding
+from ko_tui.backend.model.findings import cluster_findings
+from ko_tui.backend.model.row_subjects import uncompared
 from ko_tui.backend.network.control_plane.components import Unavailable
 from ko_tui.backend.network.control_plane.placement import OmitsNode
 from ko_tui.backend.network.control_plane.startup import PodFails
-from ko_tui.backend.status import drift, node_rules, object_rules
+from ko_tui.backend.network.difference import Difference
+from ko_tui.backend.status import object_rules
 from ko_tui.backend.status.connections import TARGET_PHRASES, TargetCheck, describe_counts
-from ko_tui.backend.status.model import PORTS, Health
+from ko_tui.backend.status.model import CHASSIS, PORTS, Health
 from ko_tui.i18n import tr
 
+
+def _problem_findings(health: Health) -> Iterator[Finding]:
+    problems = sorted(health.checked.problems, key=lambda problem: isinstance(problem, Difference))
+    yield from cluster_findings(problems, health.checked.causes, health.namespace)
+
+
 RULES: tuple[Callable[[Health], Iterator[Finding]], ...] = (
-    node_rules.check_problems,
-    drift.check_drift,
+    _problem_findings,
     object_rules.check_faults,
 )
 """Findings of the same severity keep this order, so causes come before their effects."""
@@ -76,7 +84,7 @@ def passed_checks(health: Health) -> Iterator[Finding]:
                 Unavailable.key, name=name, available=component.available, wanted=component.wanted
             )
     yield from _passed_database_checks(health)
-    yield from drift.drift_checks(health)
+    yield from health.comparison_notes or _passed_comparison(health)
     for chassis in health.chassis:
         if chassis.node in working and chassis.node not in health.not_ready:
             yield make_finding(
@@ -88,6 +96,12 @@ def passed_checks(health: Health) -> Iterator[Finding]:
                 yield _passed_connections(check)
     if PORTS not in health.unread and not any(finding.key.startswith("port.") for finding in health.findings):
         yield make_finding("port.unbound")
+
+
+def _passed_comparison(health: Health) -> Iterator[Finding]:
+    is_read = health.unread.keys().isdisjoint((CHASSIS, PORTS)) and not uncompared(health.checked)
+    if is_read and not any(item.is_fault for item in health.differences):
+        yield make_finding("comparison.equal")
 
 
 def _passed_connections(check: TargetCheck) -> Finding:

@@ -9,6 +9,7 @@ from ko_tui.backend.model.problem import Problem
 from ko_tui.backend.network.control_plane.central import have_leaders
 from ko_tui.backend.network.control_plane.failed_pods import GATEWAY
 from ko_tui.backend.network.control_plane.workloads import OVS, OVS_DPDK, ComponentHealth
+from ko_tui.backend.network.difference import Difference
 from ko_tui.backend.network.nodes.conditions import NoNetworkPlugin
 from ko_tui.backend.network.nodes.daemons import Disconnected, OvsPodNotReady, Silent
 from ko_tui.backend.network.nodes.registration import NoChassis
@@ -26,16 +27,7 @@ _EFFECTS = {
     "kube-ovn-pinger": N_("Its metrics are missing."),
 }
 _OPTIONAL = (OVS_DPDK, "kube-ovn-monitor", "kube-ovn-pinger")
-_CONTROLLER_WORK = ("drift.", "controller.", "node.no_port", "ip.orphan", "subnet.counter")
-
-_NOT_ITS_WORK = (
-    "by_hand",
-    "port_manual",
-    "port_annotation",
-    "gateway_gone",
-    "remote_gateway",
-    "former_router",
-)
+_CONTROLLER_WORK = ("controller.", "node.no_port", "ip.orphan", "subnet.counter")
 
 
 class ComponentProblem(Problem, frozen=True):
@@ -65,15 +57,16 @@ class ComponentProblem(Problem, frozen=True):
         if self.name in (OVS, OVS_DPDK):
             return isinstance(other, OvsPodNotReady)
         if self.name == CONTROLLER and self.has_outage:
-            return other.key.startswith(_CONTROLLER_WORK) and not any(
-                part in other.key for part in _NOT_ITS_WORK
+            return (
+                other.is_central if isinstance(other, Difference) else other.key.startswith(_CONTROLLER_WORK)
             )
         return self.name == CENTRAL and self.has_outage and other.key.startswith("controller.")
 
     def resolves(self, other: Problem) -> bool:
         """A starting controller writes neither NAT rules nor altered values."""
-        is_left = other.key == "drift.nat" or other.facts().get("difference") == "different"
-        return self.name == CONTROLLER and other.key.startswith(_CONTROLLER_WORK) and not is_left
+        if isinstance(other, Difference):
+            return self.name == CONTROLLER and other.key != "drift.nat" and other.type != "different"
+        return self.name == CONTROLLER and other.key.startswith(_CONTROLLER_WORK)
 
 
 def has_outage(model: Model, component: ComponentHealth) -> bool:

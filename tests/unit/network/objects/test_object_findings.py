@@ -14,6 +14,7 @@ from ko_tui.backend.model.budget import Budget
 from ko_tui.backend.model.checks import check_all
 from ko_tui.backend.model.findings import cluster_findings
 from ko_tui.backend.model.model import Model
+from ko_tui.backend.model.row_subjects import uncompared
 from ko_tui.backend.network.nodes.subject import NodeSubject
 from ko_tui.backend.network.objects.subject import ObjectStatus
 from ko_tui.backend.objects import KubeObject, Metadata
@@ -257,7 +258,7 @@ def test_policies_that_kube_ovn_ignores_are_not_missing() -> None:
         cluster.set("Port_Group", f"node.kube.ovn.{node}", acls=["set", []])
     health = collect_health(cluster.session)
     assert health.findings == before
-    assert "NetworkPolicy" in {item.kind for item in health.drift.unchecked}
+    assert "NetworkPolicy" in {item.kind for item in uncompared(health.checked)}
 
 
 @pytest.mark.parametrize(("cidr", "cause"), [("172.18.0.0/16", "object.not_ready"), ("10.16.0.0/16", None)])
