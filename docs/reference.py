@@ -66,6 +66,7 @@ _METRICS = """\
 |---|---|
 | `ko_tui_status` | 0 healthy, 1 warning, 2 critical, 3 unknown. It is also 3 if the cluster cannot be reached. |
 | `ko_tui_findings` | The number of findings by `key`, `severity`, `object` and `caused_by` (the root cause's key). |
+| `ko_tui_not_checked` | 1 for each `part` that could not be read or compared. |
 | `ko_tui_last_run_timestamp_seconds` | When the check ended. |"""
 
 

@@ -11,7 +11,7 @@ def structured_text(value: object, query: Query[Result], *, json_indent: int | N
     if query.output_format == "prometheus" and isinstance(value, Result):
         from ko_tui.render.metrics import metrics_text  # loads prometheus_client
 
-        return metrics_text(value.exit_status, value.findings)
+        return metrics_text(value.exit_status, value.findings, getattr(value, "unchecked_parts", ()))
     if query.output_format == "yaml":
         import yaml  # JSON does not wait for it
 

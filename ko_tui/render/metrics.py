@@ -7,10 +7,11 @@ from collections.abc import Iterable
 from prometheus_client import CollectorRegistry, Gauge, generate_latest
 
 from ko_tui.backend.model.finding import Finding
+from ko_tui.i18n import english
 from ko_tui.util.escaping import visible
 
 
-def metrics_text(exit_status: int, findings: Iterable[Finding]) -> str:
+def metrics_text(exit_status: int, findings: Iterable[Finding], not_checked: Iterable[str] = ()) -> str:
     """Return the metrics, without the last line end.
 
     No label holds a sentence: its counts and times would start a new series with each run.
@@ -30,4 +31,7 @@ def metrics_text(exit_status: int, findings: Iterable[Finding]) -> str:
         counts.labels(
             finding.key, finding.severity, visible(finding.object), finding.facts.get("caused_by", "")
         ).inc()
+    gaps = Gauge("ko_tui_not_checked", "1 for each part that was not checked.", ("part",), registry=registry)
+    for part in not_checked:
+        gaps.labels(english(part)).set(1)
     return generate_latest(registry).decode().rstrip("\n")

@@ -11,6 +11,7 @@ import pytest
 
 from ko_tui.backend.access.kinds.registry import OVN_NAT_KINDS
 from ko_tui.backend.commands.status.collect import collect_health
+from ko_tui.backend.commands.status.subjects import StatusScope
 from ko_tui.backend.model.finding import Finding
 from tests.drift import cluster
 from tests.drift.fault_lab import connects, take
@@ -56,7 +57,7 @@ def finding_about(lab: ControllerLab, owners: Sequence[str]) -> Finding:
 
     def is_named() -> bool:
         with closing(session_of(lab)) as session:
-            health = collect_health(session, deep=False)
+            health = collect_health(session, StatusScope(queried="none"))
         findings.extend(finding for finding in problems(health.findings) if names_any([finding], owners))
         return bool(findings)
 

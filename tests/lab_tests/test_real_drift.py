@@ -10,6 +10,7 @@ from contextlib import closing
 import pytest
 
 from ko_tui.backend.commands.status.collect import collect_health
+from ko_tui.backend.commands.status.subjects import StatusScope
 from ko_tui.backend.model.checks import CheckResult
 from ko_tui.backend.model.finding import Finding
 from tests.lab.kube_ovn.lab import ControllerLab
@@ -39,7 +40,7 @@ def lab() -> Iterator[ControllerLab]:
 
 def only_finding(lab: ControllerLab) -> Finding:
     with closing(session_of(lab)) as session:
-        findings = collect_health(session, deep=False).findings
+        findings = collect_health(session, StatusScope(queried="none")).findings
     (finding,) = (finding for finding in findings if finding.key.startswith("drift."))
     return finding
 

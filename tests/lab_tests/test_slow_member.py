@@ -6,6 +6,7 @@ import pytest
 
 from ko_tui.backend.access.session import Session
 from ko_tui.backend.commands.status.collect import collect_health
+from ko_tui.backend.commands.status.subjects import StatusScope
 from ko_tui.render.status.health import health_lines
 from tests.integration.source_lab import opened
 from tests.lab.running import RunningLab
@@ -20,7 +21,7 @@ def test_a_slow_leader(running_lab: RunningLab) -> None:
         pod = session.leader("sb").pod.name
         session.forget_leader("sb")
         with running_lab.faults.active("latency", path=f"/{pod}/exec", seconds=2.5):
-            health = collect_health(session, deep=False)
+            health = collect_health(session, StatusScope(queried="none"))
         leader = session.leader("sb")
         session.close()
     assert leader.certain

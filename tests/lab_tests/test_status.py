@@ -25,6 +25,7 @@ from ko_tui.backend.commands.snapshot.query import SnapshotQuery
 from ko_tui.backend.commands.snapshot.save import save_snapshot
 from ko_tui.backend.commands.status.collect import collect_health
 from ko_tui.backend.commands.status.model import Health
+from ko_tui.backend.commands.status.overview import table_commands
 from ko_tui.backend.model.checks import check_all
 from ko_tui.backend.model.finding import Severity
 from ko_tui.backend.model.model import Model
@@ -111,7 +112,7 @@ def test_a_well_cluster(running_lab: RunningLab) -> None:
 def test_the_commands_that_were_run_can_be_run_by_hand(running_lab: RunningLab) -> None:
     """One of a kind is: they differ by pod and database alone."""
     session = opened(running_lab)
-    listed = collect_health(session).commands
+    listed = table_commands(collect_health(session))
     session.close()
     assert len([c for c in listed if "cluster/status" in c]) == 6
     assert len([c for c in listed if "dump-aggregate br-int" in c]) == 3

@@ -21,6 +21,7 @@ from ko_tui.backend.commands.operations.backup import backup
 from ko_tui.backend.commands.operations.restore.plan import plan_restore
 from ko_tui.backend.commands.operations.temporary.leftovers import find_leftovers
 from ko_tui.backend.commands.status.collect import collect_health
+from ko_tui.backend.commands.status.subjects import StatusScope
 from ko_tui.backend.model.state.restore_journal import STEPS, RestoreJournal, load
 from ko_tui.cli.entry import main
 from tests.lab.api import execution
@@ -206,12 +207,14 @@ def test_it_goes_on_after_sigkill_in_every_step(
         assert "--resume" in capsys.readouterr().out
         if step == "set aside":
             session = opened(lab)
-            first, second = collect_health(session, deep=False).findings[:2]
+            first, second = collect_health(session, StatusScope(queried="none")).findings[:2]
             assert (first.key, second.key) == ("restore.stopped", "central.stopped")
             assert "'set aside'" in first.title and "--resume" in first.next_step
             with monkeypatch.context() as elsewhere:
                 elsewhere.setenv("XDG_STATE_HOME", str(state / "of-another-machine"))
-                assert "restore.under_way" in [f.key for f in collect_health(session, deep=False).findings]
+                assert "restore.under_way" in [
+                    f.key for f in collect_health(session, StatusScope(queried="none")).findings
+                ]
             assert main(["explain", "--match", "ip4", "--check"]) == 0
             assert "stopped at 'set aside'" in capsys.readouterr().err, "every command tells of it"
             left = [found for found in find_leftovers(session) if found.operation == "restore"]

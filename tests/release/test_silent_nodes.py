@@ -28,6 +28,7 @@ from ko_tui.backend.commands.operations import log_archive as logs
 from ko_tui.backend.commands.snapshot import save
 from ko_tui.backend.commands.status import collect
 from ko_tui.backend.commands.status.schedule import MAX_NODES
+from ko_tui.backend.commands.status.subjects import StatusScope
 from ko_tui.backend.model.finding import Finding, Severity
 from tests.integration.source_lab import opened
 from tests.lab.api.runtime import Runtime, Sandbox
@@ -157,7 +158,7 @@ def test_logs(session: Session, tmp_path: Path, monkeypatch: pytest.MonkeyPatch)
 
 
 def test_status(session: Session) -> None:
-    health = collect.collect_health(session, all_nodes=True)
+    health = collect.collect_health(session, StatusScope(queried="all"))
     assert {c.node for c in health.chassis if "did not start" in c.problem} == NAMES
     assert {c.node for c in health.chassis if c.flows} == OTHERS
     sampled = collect.collect_health(session)

@@ -157,8 +157,7 @@ class Looked:
             self.looks += 1
             if self.error is not None:
                 raise self.error
-            self.health.taken_at = time.time()
-            return self.health
+            return replace(self.health, taken_at=time.time())
 
         session.told = answer  # type: ignore[attr-defined]
         return session

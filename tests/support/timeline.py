@@ -7,6 +7,7 @@ from types import SimpleNamespace
 from typing import Any
 
 import pytest
+from msgspec.structs import replace
 
 from ko_tui.backend.access.cluster.cache import TtlCache
 from ko_tui.backend.commands.status.model import ChassisHealth, Health
@@ -31,8 +32,7 @@ def query(
     health = Health(
         START + at, plane=ControlPlane(members={"nb": [RaftMember(POD + leader, "n1", True, status)]})
     )
-    health.chassis = [ChassisHealth("n1", True, lag=0), ChassisHealth("n2", True, lag=lag)]
-    return health
+    return replace(health, chassis=[ChassisHealth("n1", True, lag=0), ChassisHealth("n2", True, lag=lag)])
 
 
 def cluster(label: str = "prod") -> Any:

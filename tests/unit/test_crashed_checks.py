@@ -130,7 +130,7 @@ def test_no_pod_has_a_tick(demo: EditableDemo, monkeypatch: pytest.MonkeyPatch) 
     "part",
     [
         "summarize_plane",
-        "add_checked",
+        "chassis_rows",
         "check_scope",
     ],
 )
@@ -147,7 +147,7 @@ def test_a_missing_part_is_not_taken_for_a_fault(
 def test_a_status_without_other_findings_is_unknown(
     demo: EditableDemo, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(status_rules, "RULES", (fail,))
+    monkeypatch.setattr(status_rules, "_problem_findings", fail)
     health = collect.collect_health(demo.open())
     assert health.exit_code == 3
     assert not list(status_rules.passed_checks(health))

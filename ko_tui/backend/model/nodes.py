@@ -45,6 +45,8 @@ CONNECTED = "connected"  # ovn-controller's connection-status while it has the s
 MAX_AGE = 10.0  # seconds
 CHASSIS_AGE = 5.0  # seconds
 TIMEOUT = 8.0  # seconds for one command
+CONTROLLER_STATUS = ("ovn-appctl", "-T", "5", "-t", "ovn-controller", "connection-status")
+COUNT_FLOWS = ("ovs-ofctl", "--timeout=5", "dump-aggregate", "br-int")
 _VSWITCHD = ("ovs-appctl", "-T", "2", "-t", "ovs-vswitchd")
 _VSWITCHD_VERSION = (*_VSWITCHD, "version")
 
@@ -138,8 +140,7 @@ def ovs_pod_name(model: Model, node: str) -> str:
 @node_fact
 def controller_status(cluster: Cluster, node: str) -> str | NoResponse:
     """Return the connection-status of ovn-controller."""
-    argv = ("ovn-appctl", "-T", "5", "-t", "ovn-controller", "connection-status")
-    run = cluster.run(cluster.ovs(node), argv, timeout=TIMEOUT)
+    run = cluster.run(cluster.ovs(node), CONTROLLER_STATUS, timeout=TIMEOUT)
     return NoResponse.of(run) if run.exit_code else run.stdout.strip()
 
 
@@ -147,7 +148,7 @@ def controller_status(cluster: Cluster, node: str) -> str | NoResponse:
 def flow_count(cluster: Cluster, node: str) -> int | NoResponse:
     """Return the number of flows in br-int."""
     ovs = cluster.ovs(node)
-    run = cluster.run(ovs, ("ovs-ofctl", "--timeout=5", "dump-aggregate", "br-int"), timeout=TIMEOUT)
+    run = cluster.run(ovs, COUNT_FLOWS, timeout=TIMEOUT)
     if flows := re.search(r"flow_count=(\d+)", run.stdout):
         return int(flows[1])
     silence = NoResponse.of(run)

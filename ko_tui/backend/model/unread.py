@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from ko_tui.backend.access.kinds.registry import KINDS
 from ko_tui.backend.access.source import (
     ExecCancelledError,
     ForbiddenError,
@@ -15,7 +16,8 @@ from ko_tui.i18n import N_
 class UnreadError(ClusterError):
     """A fact could not be read or predicted. ``reason`` is a sentence.
 
-    With ``is_error``, a read has failed that normally works. Otherwise it is not allowed, or not in a snapshot.
+    With ``is_error``, a read has failed that normally works. Otherwise it is not in a snapshot, or is a command
+    that the mode or the role leaves out.
     ``source`` names what was read, ``node`` where, and ``cause`` is the error of that read.
     """
 
@@ -45,6 +47,7 @@ class UnreadError(ClusterError):
         if isinstance(error, UnreadError):
             return error
         is_error = not isinstance(error, (ForbiddenError, PolicyRefusal, NotInSnapshotError))
+        is_error |= isinstance(error, ForbiddenError) and source in KINDS
         return cls(error.what, is_error=is_error, source=source, node=node, cause=error)
 
     @property

@@ -94,7 +94,11 @@ class OverviewScreen(BaseScreen):
         return "\n".join([*servers, "# all collected data", collected]), "plain"
 
     def exact_commands(self) -> list[str]:
-        return ["ko-tui status --json", *self.health.commands] if self.health is not None else []
+        from ko_tui.backend.commands.status.overview import table_commands  # not before the first paint
+
+        if self.health is None or self.session is None:
+            return []
+        return ["ko-tui status --json", *(table_commands(self.health) if self.session.live else ())]
 
 
 class StatusTablesScreen(OverviewScreen):

@@ -14,6 +14,7 @@ from ko_tui.backend.access.session import Session
 from ko_tui.backend.access.source import ExecInterruptedError, ExecResult, ExecTimeoutError
 from ko_tui.backend.commands.inventory import network_facts, port_states
 from ko_tui.backend.commands.status.collect import collect_health
+from ko_tui.backend.commands.status.subjects import StatusScope
 from ko_tui.backend.model.flows.logical import flow_counts
 from ko_tui.backend.model.flows.openflow import dump_flows
 from ko_tui.errors import KoError
@@ -40,7 +41,7 @@ def read(session: Session) -> None:
 
 def test_status_estimates_the_flows() -> None:
     session, source = with_cells(LARGE)
-    health = collect_health(session, deep=False)
+    health = collect_health(session, StatusScope(queried="none"))
     assert source.count("count-flows") == 0
     assert health.plane.logical_flows == 140_000
     assert health.plane.flows_estimated

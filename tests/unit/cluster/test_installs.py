@@ -14,6 +14,7 @@ from ko_tui.backend.access.guard.rbac import rbac_objects
 from ko_tui.backend.access.session import Session, open_session
 from ko_tui.backend.commands.inventory.port_states import read_states
 from ko_tui.backend.commands.status.collect import collect_health
+from ko_tui.backend.commands.status.subjects import StatusScope
 from ko_tui.backend.model.state.controller import controller_flags, controller_release
 from ko_tui.backend.paths.reach import reachability
 from ko_tui.backend.paths.trace.model import TraceResult
@@ -127,14 +128,14 @@ def test_pods(clusters: Clusters, install: str, states: dict[str, str]) -> None:
 
 
 def test_images_with_digests_have_their_tags_as_versions(clusters: Clusters) -> None:
-    components = collect_health(clusters["cilium"], deep=False).plane.components
+    components = collect_health(clusters["cilium"], StatusScope(queried="none")).plane.components
     assert {version for component in components for version in component.versions} == {"v1.16.2"}
 
 
 def test_a_hosted_central_and_the_nodes_are_both_found(clusters: Clusters) -> None:
     cluster = clusters["kube-proxy"]
     assert {pod.namespace for pod in cluster.app_pods(CENTRAL, CNI)} == {"hcp", "kube-system"}
-    health = collect_health(cluster, deep=False)
+    health = collect_health(cluster, StatusScope(queried="none"))
     assert (health.namespace, health.plane.namespace, health.findings) == ("kube-system", "hcp", [])
     assert (
         health.plane.components[0].kind,

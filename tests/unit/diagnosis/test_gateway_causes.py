@@ -15,6 +15,7 @@ from ko_tui.backend.access.source import NETWORK_POLICIES, PODS, ExecResult
 from ko_tui.backend.commands.status import row_evidence
 from ko_tui.backend.commands.status.collect import collect_health
 from ko_tui.backend.commands.status.row_evidence import with_evidence
+from ko_tui.backend.commands.status.subjects import StatusScope
 from ko_tui.backend.model.checks import check_all
 from ko_tui.backend.model.finding import Finding
 from ko_tui.backend.model.flows.openflow import DUMP_GROUPS
@@ -137,7 +138,7 @@ def test_a_subnet_on_its_former_router_explains_its_shared_address(real: Changed
         mac="02:00:00:00:00:77 10.60.0.1",
         logical_port="other",
     )
-    findings = collect_health(real.session, deep=False).findings
+    findings = collect_health(real.session, StatusScope(queried="none")).findings
     (finding,) = (item for item in findings if item.key == "drift.former_router")
     assert (finding.object, finding.facts["router"], finding.facts["vpc"]) == ("ten-b-net", "ten-b", "ten-a")
     assert [item.facts["caused_by"] for item in findings if item.key == SharedAddress.key] == [finding.key]

@@ -24,6 +24,7 @@ from ko_tui.backend.commands.status.collect import collect_health
 from ko_tui.backend.commands.status.connection_cache import check_connections
 from ko_tui.backend.commands.status.consequences import with_connections
 from ko_tui.backend.commands.status.rules import passed_checks
+from ko_tui.backend.commands.status.subjects import StatusScope
 from ko_tui.backend.model.finding import Finding, OnFindings, Report, make_finding, quiet, unread
 from ko_tui.backend.model.state.switch_ports import LIST_INTERFACES
 from ko_tui.backend.network.nodes.logs import node_messages
@@ -135,7 +136,7 @@ def _cluster_groups(
     cluster: Cluster, nodes: Sequence[str], subnet: str, silent: UnresponsiveNodes, cancel: Cancel | None
 ) -> list[CheckGroup]:
     def check_status() -> list[Finding]:
-        health = collect_health(cluster, nodes=nodes, subnet=subnet, cancel=cancel)
+        health = collect_health(cluster, StatusScope(nodes=nodes, subnet=subnet), cancel=cancel)
         for chassis in health.chassis:
             if chassis.unreached:
                 silent.add(chassis.node, chassis.problem)

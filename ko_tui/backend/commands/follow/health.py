@@ -11,6 +11,7 @@ from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.commands.follow.model import PathCapture
 from ko_tui.backend.commands.status.collect import collect_health
 from ko_tui.backend.commands.status.model import Health
+from ko_tui.backend.commands.status.subjects import StatusScope
 from ko_tui.backend.model.checks import check_subjects
 from ko_tui.backend.model.current import current_model
 from ko_tui.backend.model.finding import Finding, Severity
@@ -76,7 +77,9 @@ def northd_notes(health: Health) -> list[str]:
 
 
 def _cached_health(cluster: Cluster, nodes: Collection[str]) -> Health:
-    return cluster.cache.get(_CACHE_KEY, lambda: collect_health(cluster, nodes=nodes, packets=True)).value
+    return cluster.cache.get(
+        _CACHE_KEY, lambda: collect_health(cluster, StatusScope(nodes=nodes, packets=True))
+    ).value
 
 
 def _concerns(finding: Finding, checks: tuple[str, ...], names: Collection[str]) -> bool:

@@ -41,7 +41,7 @@ from ko_tui.backend.commands.status.consequences import (
     without_false_intent,
 )
 from ko_tui.backend.commands.status.model import CHASSIS, DRIFT, NODE_CONDITIONS, PORTS, Health
-from ko_tui.backend.commands.status.subjects import unread_rows
+from ko_tui.backend.commands.status.subjects import StatusScope, unread_rows
 from ko_tui.backend.commands.status.tracing import deciding_tables, trace_connections
 from ko_tui.backend.model.budget import Budget, has_own_netns
 from ko_tui.backend.model.checks import CheckResult, check_subjects
@@ -406,10 +406,10 @@ def _read_health(cluster: Cluster, facts: NetworkFacts, cancel: Cancel | None) -
     nics = facts.nics
     inside_pods = (lambda nic: facts.needs(nic.key)) if facts.enters_pods else None
     if not nics:
-        return collect_health(cluster, inside_pods=inside_pods, cancel=cancel)
+        return collect_health(cluster, StatusScope(inside_pods=inside_pods), cancel=cancel)
     rows = cluster.pool.submit(lambda: run_check(_check_rows, cluster, nics))
     health = collect_health(
-        cluster, nodes=[nics[0].node], packets=True, inside_pods=inside_pods, cancel=cancel
+        cluster, StatusScope(nodes=[nics[0].node], packets=True, inside_pods=inside_pods), cancel=cancel
     )
     outcome = rows.result()
     if isinstance(outcome, Crash):

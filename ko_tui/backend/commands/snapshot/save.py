@@ -67,6 +67,7 @@ from ko_tui.backend.access.source import (
 from ko_tui.backend.commands.operations.tools import run_tool
 from ko_tui.backend.commands.snapshot.recording import RecordingSource, save_run
 from ko_tui.backend.commands.status.collect import collect_health
+from ko_tui.backend.commands.status.subjects import StatusScope
 from ko_tui.backend.model.budget import has_own_netns
 from ko_tui.backend.model.crashes import (
     collecting_crashes,
@@ -292,13 +293,8 @@ class _Saver(Struct):
 
     def _save_health(self, nodes: _Nodes) -> None:
         only = () if nodes.are_all else nodes.chosen
-        health = collect_health(
-            self.recorded,
-            all_nodes=nodes.are_all,
-            nodes=only,
-            inside_pods=has_own_netns,
-            cancel=self.cancel,
-        )
+        scope = StatusScope(nodes=only, queried="all" if nodes.are_all else "some", inside_pods=has_own_netns)
+        health = collect_health(self.recorded, scope, self.cancel)
         for database, members in health.plane.members.items():
             if unreached := describe_unreached(members):
                 self.writer.failed.append(SaveFailure(f"status of {SCHEMA[database]}", unreached))

@@ -1,30 +1,24 @@
-"""Collect the state of the control plane and the nodes. All parts are read in parallel, each with a time limit."""
+"""Check the subjects of a status, and sum up the result."""
 
 from __future__ import annotations
 
 import time
-from collections.abc import Callable, Collection, Sequence
-from functools import partial
-from typing import NamedTuple, cast
+from contextlib import suppress
 
 from msgspec.structs import replace
 
-from ko_tui.backend.access.cluster.all_nodes import map_parallel
 from ko_tui.backend.access.cluster.background import background_work
 from ko_tui.backend.access.cluster.connection import Cluster
-from ko_tui.backend.access.cluster.endpoints import Endpoint
 from ko_tui.backend.access.cluster.pods import CENTRAL
 from ko_tui.backend.access.cluster.question import question
 from ko_tui.backend.access.kinds.pods import Pod
 from ko_tui.backend.access.source import Cancel
-from ko_tui.backend.commands.status.command_recorder import CommandRecorder
 from ko_tui.backend.commands.status.database_updates import raft_version, update_databases
 from ko_tui.backend.commands.status.model import (
     CHASSIS,
     PORTS,
     Health,
 )
-from ko_tui.backend.commands.status.nodes import list_nodes
 from ko_tui.backend.commands.status.row_evidence import with_evidence
 from ko_tui.backend.commands.status.rules import evaluate_health
 from ko_tui.backend.commands.status.schedule import (
@@ -35,10 +29,12 @@ from ko_tui.backend.commands.status.schedule import (
     session_schedule,
 )
 from ko_tui.backend.commands.status.subjects import (
-    add_checked,
-    add_entered_pods,
+    WHOLE_CLUSTER,
+    StatusScope,
+    chassis_rows,
     check_scope,
-    endpoints_in_scope,
+    entered_pods,
+    unread_parts,
 )
 from ko_tui.backend.commands.status.suspects import faulty_nodes, node_versions, pod_versions, suspect_nodes
 from ko_tui.backend.commands.status.timeline import record_timeline
@@ -48,139 +44,99 @@ from ko_tui.backend.model.crashes import (
     run_check,
 )
 from ko_tui.backend.model.current import whole_model
+from ko_tui.backend.model.doubts import doubts
+from ko_tui.backend.model.finding import Severity, causes_first
 from ko_tui.backend.model.model import Model
+from ko_tui.backend.model.nodes import all_node_names
 from ko_tui.backend.network.control_plane.raft_state import are_unknown
 from ko_tui.backend.network.control_plane.subject import RaftProblem
 from ko_tui.backend.network.control_plane.summary import ControlPlane, summarize_plane
-from ko_tui.errors import KoError
-
-
-class _Part(NamedTuple):
-    """A part of the state: its name in ``Health.unread``, and the function that adds it."""
-
-    name: str
-    read: Callable[[], None]
+from ko_tui.errors import ClusterError, KoError
 
 
 @background_work()
 @question()
 def collect_health(
-    cluster: Cluster,
-    *,
-    deep: bool = True,
-    all_nodes: bool = False,
-    repeated: bool = False,
-    nodes: Collection[str] = (),
-    subnet: str = "",
-    packets: bool = False,
-    inside_pods: Callable[[Endpoint], bool] | None = None,
-    cancel: Cancel | None = None,
+    cluster: Cluster, scope: StatusScope = WHOLE_CLUSTER, cancel: Cancel | None = None
 ) -> Health:
-    """Return the current state with its findings. Parts that could not be read are in ``Health.unread``.
-
-    ``deep`` also runs commands on ``all_nodes``, or on those that ``schedule.py`` chooses.
-    ``nodes`` limits the state to these nodes, however many, and the control plane; ``subnet`` then also leaves out
-    other subnets. ``packets`` reads only what packets pass through. A status
-    that is ``repeated``, as each of an open screen is, follows the databases and keeps earlier results.
-    ``inside_pods`` selects the pods to look into, if they are few. Raises KoError if the cluster is unreachable.
-    """
+    """Return the current state with its findings. Raises KoError if the cluster is unreachable."""
+    is_repeated = cluster.live and not scope.nodes and (scope.is_watched or cluster.options.is_long_lived)
+    schedule = session_schedule(cluster) if is_repeated and scope.queried == "some" else Schedule()
     health = Health(time.time(), cluster.namespace)
-    is_scheduled = deep and cluster.live and not (nodes or all_nodes)
-    is_repeated = cluster.live and not nodes and (repeated or cluster.options.is_long_lived)
-    schedule = session_schedule(cluster) if is_repeated and is_scheduled else Schedule()
     if is_repeated:
-        health.doubt = update_databases(cluster)
-    elif cluster.live and not packets:  # the comparison needs the copy, so rows need no queries
+        health = replace(health, doubt=update_databases(cluster))
+    elif cluster.live and not scope.packets:  # the comparison needs the copy, so rows need no queries
         cluster.prefetch_database("nb", cancel=cancel)
-    recorder = CommandRecorder(cluster, schedule.commands)
-    cluster = cast("Cluster", recorder)
-    budget = _central_budget(cluster, schedule, packets=packets)
-    if deep and not nodes:
-        budget = replace(budget, gateways=MAX_GATEWAYS if is_scheduled else None)
-
-    def choose(model: Model) -> NodeChoice:
-        if not deep:
-            return NodeChoice()
-        names = list(nodes) or [node.name for node in list_nodes(cluster)]
-        # The other parts show which nodes look wrong, and must not queue behind the commands of many nodes.
-        must_choose = len(names) > MAX_NODES or schedule.node_count > 0
-        if not is_scheduled:
-            return NodeChoice(names)
-        suspects = suspect_nodes(cluster, check_scope(model, nodes, subnet).problems) if must_choose else ()
-        return schedule.choose_nodes(node_versions(cluster), suspects)
-
-    def read_nodes() -> None:
-        with whole_model(cluster, is_repeated=is_repeated) as model:
-            try:
-                choice = choose(model)
-            except KoError as error:  # the ports can still be checked
-                health.unread[CHASSIS] = error.what
-                choice = NodeChoice()
-            subjects = _Part(
-                PORTS,
-                partial(
-                    _add_subjects,
-                    model,
-                    health,
-                    nodes,
-                    subnet,
-                    replace(budget, nodes=frozenset(choice.due), kept=frozenset(choice.kept)),
-                    inside_pods,
-                    packets=packets,
-                ),
-            )
-            _read_parts([subjects], health, None)
-
-    _read_parts([_Part(CHASSIS, read_nodes)], health, None)
-    health.databases_unknown = CHASSIS in health.unread or are_unknown(health.plane.members)
-    health.not_queried = sum(not chassis.was_queried for chassis in health.chassis) if deep else 0
-    health.oldest_seconds = schedule.oldest_seconds
-    health.commands = recorder.commands()
-    health.sort()
+    budget = _central_budget(cluster, schedule, scope)
+    try:
+        outcome = run_check(_checked, cluster, health, scope, schedule, budget, is_repeated=is_repeated)
+    except KoError as error:
+        outcome = replace(health, unread=dict.fromkeys((CHASSIS, PORTS), error.what))
+    if isinstance(outcome, Crash):
+        outcome = replace(health, unread=dict.fromkeys((CHASSIS, PORTS), outcome.title), crashes=[outcome])
+    health = _with_findings(cluster, outcome)
     schedule.record_trouble(_troubled_nodes(health), central=_central_is_troubled(health))
-    _add_findings(cluster, health, nodes)
-    return health
+    return health if scope.nodes else _with_history(cluster, health)
 
 
-def _read_parts(parts: Sequence[_Part], health: Health, cancel: Cancel | None) -> None:
-    for part, outcome in map_parallel(
-        parts, lambda part: run_check(part.read), parallel=len(parts), cancel=cancel
-    ):
-        if isinstance(outcome, KoError):
-            health.unread[part.name] = outcome.what
-        elif isinstance(outcome, Crash):
-            health.unread[part.name] = outcome.title
-            health.crashes.append(outcome)
-
-
-def _add_subjects(
-    model: Model,
+def _checked(
+    cluster: Cluster,
     health: Health,
-    nodes: Collection[str],
-    subnet: str,
+    scope: StatusScope,
+    schedule: Schedule,
     budget: Budget,
-    inside_pods: Callable[[Endpoint], bool] | None,
     *,
-    packets: bool,
-) -> None:
-    """Check the ports and nodes, with what commands show on the chosen nodes."""
-    pods: list[Endpoint] = []
-    if inside_pods:
-        pods = list(filter(inside_pods, endpoints_in_scope(model.cluster, nodes)))
-    model.set_budget(replace(budget, pods=choose_pods(pods)))
-    add_checked(model, health, check_scope(model, nodes, subnet, packets=packets), nodes)
-    health.plane = ControlPlane() if packets else summarize_plane(model)
-    if inside_pods:
-        add_entered_pods(model, health, pods)
+    is_repeated: bool,
+) -> Health:
+    """Return an empty state with the result of the checks, and with the tables that their facts give."""
+    with whole_model(cluster, is_repeated=is_repeated) as model:
+        choice = _choose_nodes(model, scope, schedule)
+        pods = scope.pods_to_enter(cluster)
+        model.set_budget(
+            replace(budget, nodes=frozenset(choice.due), kept=frozenset(choice.kept), pods=choose_pods(pods))
+        )
+        result = check_scope(model, scope)
+        chassis = chassis_rows(model, scope.nodes)
+        entered = entered_pods(model, pods)
+        has_looked = scope.inside_pods and (entered or cluster.live)
+        return replace(
+            health,
+            checked=result,
+            crashes=result.crashes,
+            plane=ControlPlane() if scope.packets else summarize_plane(model),
+            chassis=chassis,
+            unread=unread_parts(result, chassis),
+            not_queried=0 if scope.queried == "none" else sum(not row.was_queried for row in chassis),
+            entered_pods=entered,
+            pods_not_read=len({nic.pod_key for nic in pods} - entered) if has_looked else None,
+            oldest_seconds=schedule.oldest_seconds,
+        )
 
 
-def _central_budget(cluster: Cluster, schedule: Schedule, *, packets: bool) -> Budget:
-    """Return the reads in ovn-central whose turn has come. Raises KoError."""
+def _choose_nodes(model: Model, scope: StatusScope, schedule: Schedule) -> NodeChoice:
+    cluster = model.cluster
+    if scope.queried == "none":
+        return NodeChoice()
+    with suppress(ClusterError):  # the checks report it, and the ports can still be checked
+        names = list(scope.nodes or all_node_names(model))
+        if scope.nodes or scope.queried == "all" or not cluster.live:
+            return NodeChoice(names)
+        must_choose = len(names) > MAX_NODES or schedule.node_count > 0
+        suspects = suspect_nodes(cluster, check_scope(model, scope).problems) if must_choose else ()
+        return schedule.choose_nodes(node_versions(cluster), suspects)
+    return NodeChoice()
+
+
+def _central_budget(cluster: Cluster, schedule: Schedule, scope: StatusScope) -> Budget:
+    """Return the reads in ovn-central and in gateways whose turn has come. Raises KoError."""
     pods = cluster.app_pods(CENTRAL, max_age=2.0)
-    if packets:
+    if scope.packets:
         return Budget(daemons=("northd",))
     version = (pod_versions(map(Pod, pods)), raft_version(cluster, "nb"), raft_version(cluster, "sb"))
-    return Budget(due=schedule.central_parts({"daemons": CENTRAL_COMMANDS * len(pods), "size": 1}, version))
+    due = schedule.central_parts({"daemons": CENTRAL_COMMANDS * len(pods), "size": 1}, version)
+    if scope.nodes or scope.queried == "none":
+        return Budget(due=due)
+    return Budget(due=due, gateways=MAX_GATEWAYS if scope.queried == "some" and cluster.live else None)
 
 
 def _troubled_nodes(health: Health) -> set[str]:
@@ -202,16 +158,23 @@ def _central_is_troubled(health: Health) -> bool:
     )
 
 
-def _add_findings(cluster: Cluster, health: Health, nodes: Collection[str]) -> None:
-    """Apply the rules. Only a state of the whole cluster is added to its trends and its timeline."""
-    if not nodes:
-        health.timeline = record_timeline(cluster, health) if cluster.live else None
-    health.findings = [
-        replace(finding, next_step=cluster.options.add_cluster_flags_to_advice(finding.next_step))
-        for finding in with_evidence(cluster, evaluate_health(health), health.differences)
-    ]
-    health.crashes = [finding for finding in health.findings if isinstance(finding, Crash)]
-    if not nodes:
-        flows = {f"openflow/{chassis.node}": chassis.flows for chassis in health.chassis}
-        cluster.trends.add({**health.plane.counts(), **flows, "findings": len(health.findings)})
-        health.series = cluster.trends.all_series()
+def _with_findings(cluster: Cluster, health: Health) -> Health:
+    """Return a state with its findings. A doubt is listed unless a critical problem, such as lost quorum, is."""
+    findings = with_evidence(cluster, evaluate_health(health), health.differences)
+    if all(finding.severity is not Severity.CRITICAL for finding in findings):
+        findings = causes_first([*findings, *doubts(cluster)])
+    add_flags = cluster.options.add_cluster_flags_to_advice
+    return replace(
+        health,
+        findings=[replace(finding, next_step=add_flags(finding.next_step)) for finding in findings],
+        crashes=[finding for finding in findings if isinstance(finding, Crash)],
+        databases_unknown=CHASSIS in health.unread or are_unknown(health.plane.members),
+    )
+
+
+def _with_history(cluster: Cluster, health: Health) -> Health:
+    """Add a state of the whole cluster to the trends and the timeline, and return it with them."""
+    flows = {f"openflow/{chassis.node}": chassis.flows for chassis in health.chassis}
+    cluster.trends.add({**health.plane.counts(), **flows, "findings": len(health.findings)})
+    timeline = record_timeline(cluster, health) if cluster.live else None
+    return replace(health, timeline=timeline, series=cluster.trends.all_series())

@@ -12,7 +12,8 @@ from ko_tui.backend.model.checks import CheckResult
 from ko_tui.backend.model.crashes import (
     Crash,
 )
-from ko_tui.backend.model.finding import RANK, Finding, Severity, is_consequence, make_finding
+from ko_tui.backend.model.doubts import STALE
+from ko_tui.backend.model.finding import NOTES, RANK, Finding, Severity, is_consequence, make_finding
 from ko_tui.backend.model.findings import join_first
 from ko_tui.backend.model.nodes import CONNECTED
 from ko_tui.backend.model.problem import Problem
@@ -94,12 +95,8 @@ class Timeline(Struct, frozen=True):
     lags: Sequence[LagPeriod] = ()
 
 
-class Health(Struct):
-    """The state of a cluster at ``taken_at`` (Unix time). ``collect_health`` fills it; nothing changes it later.
-
-    ``faults`` has one finding for each affected object (see ``faults.py``). ``findings`` is the verdict of all rules,
-    the most serious first, with equal faults merged and without those that follow from another.
-    """
+class Health(Struct, frozen=True):
+    """The state of a cluster at ``taken_at`` (Unix time). ``findings`` are its problems, the most serious first."""
 
     taken_at: float
     namespace: str = "kube-system"  # of Kube-OVN
@@ -117,10 +114,9 @@ class Health(Struct):
         0.0  # the age of the oldest result of a command; an open screen renews them in turns
     )
     databases_unknown: bool = False
-    connections: PodConnections | None = None  # added by backend/health/, once they are traced
+    connections: PodConnections | None = None  # once they are traced
     timeline: Timeline | None = None  # only for a live cluster
     series: dict[str, tuple[float, ...]] = field(default_factory=dict)  # see Trends
-    commands: list[str] = field(default_factory=list)  # shell commands that read the same state
 
     @property
     def not_ready(self) -> dict[str, str]:
@@ -145,8 +141,13 @@ class Health(Struct):
 
     @property
     def severity(self) -> Severity | None:
-        """The highest severity of the findings; None if there are none."""
-        return min((finding.severity for finding in self.findings), key=RANK.__getitem__, default=None)
+        """The highest severity of the findings; None if there are only notes."""
+        severities = {finding.severity for finding in self.findings}.difference(NOTES)
+        return min(severities, key=RANK.__getitem__, default=None)
+
+    @property
+    def stale_reasons(self) -> list[str]:
+        return [finding.title for finding in self.findings if finding.key == STALE]
 
     @property
     def is_unknown(self) -> bool:
@@ -154,7 +155,7 @@ class Health(Struct):
         if self.severity is Severity.CRITICAL:
             return False
         return self.databases_unknown or (
-            bool(self.unread or self.crashes) and self.severity is not Severity.WARNING
+            bool(self.unread or self.crashes or self.stale_reasons) and self.severity is not Severity.WARNING
         )
 
     @property
@@ -243,18 +244,20 @@ class Health(Struct):
                 *map(describe_unreached, self.plane.members.values()),
                 *(join(": ", pair) for pair in self.not_read),
                 *(crash.title for crash in self.crashes),
+                *self.stale_reasons,
             ]
             why = next(filter(None, reasons), tr("the databases could not be read"))
             return tr("unknown: {why}", why=why)
-        if not self.findings and self.not_queried:
+        problems = [finding for finding in self.findings if finding.severity not in NOTES]
+        if not problems and self.not_queried:
             return tr(
                 "no problem found; {count:,} of {total:,} nodes not queried",
                 count=self.not_queried,
                 total=len(self.chassis),
             )
-        if not self.findings:
+        if not problems:
             return tr("no problem found; some objects not checked") if self.not_checked else tr("healthy")
-        worst, *rest = self.findings
+        worst, *rest = problems
         others = [finding for finding in rest if not is_consequence(finding)]
         first = tr("{severity}: {finding}", severity=tr(worst.severity), finding=worst.title)
         return tr("{first} (and {count} more)", first=first, count=len(others)) if others else first
@@ -263,7 +266,3 @@ class Health(Struct):
         """Return the nodes whose chassis is healthy, and has no fault that loses packets."""
         impaired = {problem.subject.name for problem in self.node_problems if problem.verdict}
         return {chassis.node for chassis in self.chassis if chassis.is_healthy} - impaired
-
-    def sort(self) -> None:
-        """Sort what parallel reads have added, so that the same state is always shown the same way."""
-        self.unread = dict(sorted(self.unread.items()))

@@ -9,9 +9,10 @@ from msgspec.structs import replace
 
 from ko_tui.backend.access.cluster.cache import Cached
 from ko_tui.backend.access.cluster.connection import Cluster
+from ko_tui.backend.access.cluster.runner import kubectl_line
 from ko_tui.backend.access.guard.modes import STRICT
 from ko_tui.backend.access.replicas.database_size import SMALL_MB
-from ko_tui.backend.access.source import Cancel
+from ko_tui.backend.access.source import Cancel, PodRef
 from ko_tui.backend.commands.status.collect import collect_health
 from ko_tui.backend.commands.status.connection_cache import check_connections, last_connections
 from ko_tui.backend.commands.status.connections import PodConnections
@@ -19,6 +20,9 @@ from ko_tui.backend.commands.status.consequences import with_connections
 from ko_tui.backend.commands.status.model import Health
 from ko_tui.backend.model.database_log.changes import changes_since
 from ko_tui.backend.model.database_log.times import cluster_time
+from ko_tui.backend.model.nodes import CONTROLLER_STATUS, COUNT_FLOWS
+from ko_tui.backend.model.state.members import member_commands
+from ko_tui.backend.model.state.northd import NORTHD_STATUS
 from ko_tui.ovn.explain.changes import ObjectChange
 
 _CHANGES_KEY = "recent changes"
@@ -95,3 +99,20 @@ def read_changes(cluster: Cluster, cancel: Cancel | None = None) -> RecentChange
     covered = list(zip(edges[::2], edges[1::2], strict=True))
     listed = [change for change in changes.listed if change.time <= end or not cluster.is_past]
     return RecentChanges(listed, covered)
+
+
+def table_commands(health: Health) -> list[str]:
+    """Return the shell commands that read what the tables of a status show."""
+    plane = health.plane
+    reads = [(plane.namespace, northd.pod, NORTHD_STATUS) for northd in plane.northd]
+    for database, members in plane.members.items():
+        reads += [
+            (plane.namespace, member.pod, argv) for member in members for argv in member_commands(database)
+        ]
+    for node in health.chassis:
+        reads += [(health.namespace, node.pod, argv) for argv in (CONTROLLER_STATUS, COUNT_FLOWS) if node.pod]
+    return [
+        f"kubectl get -n {health.namespace} pods,deployments,daemonsets,leases,endpointslices -o yaml",
+        "kubectl get nodes -o yaml",
+        *(kubectl_line(PodRef(namespace, pod, ""), argv) for namespace, pod, argv in sorted(reads)),
+    ]

@@ -18,6 +18,7 @@ from ko_tui.backend.commands.status.connection_cache import check_connections
 from ko_tui.backend.commands.status.connections import PodConnections
 from ko_tui.backend.commands.status.consequences import with_connections
 from ko_tui.backend.commands.status.model import ChassisHealth, Health, Timeline
+from ko_tui.backend.commands.status.subjects import StatusScope
 from ko_tui.backend.model.finding import Finding, Severity
 from ko_tui.backend.model.findings import finding_of
 from ko_tui.backend.model.row_subjects import UncomparedKind, uncompared
@@ -90,6 +91,11 @@ class StatusResult(Result, frozen=True, kw_only=True):
     not_in_json: ClassVar = ("health", "cluster_label")
 
     @property
+    def unchecked_parts(self) -> list[str]:
+        """The names of what could not be read or compared."""
+        return [*self.health.unread, *(kinds for kinds, _ in self.health.not_checked)]
+
+    @property
     def exit_status(self) -> int:
         return self.health.exit_code
 
@@ -108,6 +114,7 @@ class Status(Query[StatusResult], frozen=True):
     all_pods: Annotated[bool, option("trace the connections of all pods, even in a large cluster")] = False
 
     output_formats: ClassVar = (*Query.output_formats, "prometheus")
+    judges_network: ClassVar = False  # its findings have the doubts already
     json_indent: ClassVar = None
     error_status: ClassVar = 3  # a monitor would take 2 for critical
 
@@ -127,14 +134,14 @@ class Status(Query[StatusResult], frozen=True):
         return self._read(cluster, cancel)
 
     def _read(self, cluster: Cluster, cancel: Cancel) -> StatusResult:
-        health = collect_health(
-            cluster,
-            deep=not self.shallow,
-            all_nodes=self.all_nodes,
-            repeated=self.watch,
-            inside_pods=None if self.shallow or self.watch else any_endpoint,
-            cancel=cancel,
+        scope = StatusScope(
+            queried="all" if self.all_nodes else "some",
+            inside_pods=None if self.watch else any_endpoint,
+            is_watched=self.watch,
         )
+        if self.shallow:
+            scope = StatusScope(queried="none", is_watched=self.watch)
+        health = collect_health(cluster, scope, cancel)
         health = with_connections(
             cluster, health, check_connections(cluster, health, any_size=self.all_pods, cancel=cancel)
         )

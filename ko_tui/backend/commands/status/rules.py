@@ -1,8 +1,8 @@
-"""Turn the collected state into findings. A rule is a function of ``Health`` alone, so its tests need no cluster."""
+"""The order of the findings of a status, and its checks that have passed."""
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator
+from collections.abc import Iterator
 
 from msgspec.structs import replace
 
@@ -28,10 +28,6 @@ def _problem_findings(health: Health) -> Iterator[Finding]:
     yield from cluster_findings(problems, health.checked.causes, health.namespace)
 
 
-RULES: tuple[Callable[[Health], Iterator[Finding]], ...] = (_problem_findings,)
-"""Findings of the same severity keep this order, so causes come before their effects."""
-
-
 # Among findings of the same severity, those about the control plane come first, from its base upwards.
 _FIRST = (
     "restore.",
@@ -52,8 +48,8 @@ _LAST = ("log.", "row.", "endpoint.", "version.", "growth.")
 
 
 def evaluate_health(health: Health) -> list[Finding]:
-    """Return the findings of all rules, the most serious first."""
-    findings = [finding for rule in RULES for finding in findings_of(rule, health)]
+    """Return the findings of its problems, the most serious first."""
+    findings = findings_of(_problem_findings, health)
     return causes_first(without_repeated_crashes([*findings, *health.crashes]), _position)
 
 

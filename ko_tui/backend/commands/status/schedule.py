@@ -73,7 +73,6 @@ class Schedule:
 
     def __init__(self) -> None:
         self.began = now()
-        self.commands: set[str] = set()  # those behind the results that it keeps
         self.node_count = 0
         self._lock = threading.Lock()
         self._nodes = _Turns(_NODE_RATE)

@@ -1,10 +1,12 @@
-"""Add the problems of ports and nodes to a status."""
+"""The subjects that a status chooses, and what could not be read of them."""
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterable, Sequence
+from collections.abc import Callable, Collection, Iterable, Sequence
 from contextlib import suppress
+from typing import Literal
 
+from msgspec import Struct
 from msgspec.structs import replace
 
 from ko_tui.backend.access.cluster.connection import Cluster
@@ -14,11 +16,11 @@ from ko_tui.backend.access.source import ForbiddenError, NotInSnapshotError, adv
 from ko_tui.backend.commands.status.model import (
     CHASSIS,
     DRIFT,
+    LOAD_BALANCERS,
     NODE_CONDITIONS,
     PORTS,
     TUNNELS,
     ChassisHealth,
-    Health,
 )
 from ko_tui.backend.model.budget import has_own_netns
 from ko_tui.backend.model.checks import CheckResult, check_all, check_subjects
@@ -80,16 +82,39 @@ _PARTS = {
     OPEN_VSWITCH: TUNNELS,
     INSIDE_PODS: INSIDE_PODS,
     **{source: source for source in (*PLANE_SOURCES, "logs")},
+    **dict.fromkeys(("Service", "EndpointSlice", "Service_Monitor"), LOAD_BALANCERS),
     **OBJECT_SOURCES,
 }
 """The name in ``Health.unread`` by the source of a fact. Any other is PORTS."""
 
 
-def check_scope(model: Model, nodes: Collection[str], subnet: str, *, packets: bool = False) -> CheckResult:
-    """Check some ``nodes`` with their NICs, or only those in a ``subnet``; without nodes, everything.
+class StatusScope(Struct, frozen=True, kw_only=True):
+    """The control plane with some ``nodes`` and their NICs, or those in a ``subnet``; without nodes, everything."""
 
-    ``packets`` leaves out the northbound rows of some nodes.
-    """
+    nodes: Collection[str] = ()
+    subnet: str = ""
+    queried: Literal["none", "some", "all"] = "some"  # the nodes on which commands run; see ``schedule.py``
+    inside_pods: Callable[[Endpoint], bool] | None = None  # the pods to look into, if they are few
+    is_watched: bool = False  # it is repeated, as that of an open screen is
+    packets: bool = False  # only what packets pass through
+
+    def pods_to_enter(self, cluster: Cluster) -> list[Endpoint]:
+        """Return the NICs that ``inside_pods`` selects. Raises KoError."""
+        if self.inside_pods is None:
+            return []
+        return [
+            nic
+            for nic in endpoints_in_scope(cluster, self.nodes)
+            if has_own_netns(nic) and self.inside_pods(nic)
+        ]
+
+
+WHOLE_CLUSTER = StatusScope()
+
+
+def check_scope(model: Model, scope: StatusScope) -> CheckResult:
+    """Check the subjects of a scope."""
+    nodes, subnet, packets = scope.nodes, scope.subnet, scope.packets
     if not nodes:
         return check_all(model, *_ALL_SUBJECTS)
     endpoints = endpoints_in_scope(model.cluster, nodes)
@@ -133,14 +158,10 @@ def endpoints_in_scope(cluster: Cluster, nodes: Collection[str]) -> Sequence[End
     return ()
 
 
-def add_checked(model: Model, health: Health, result: CheckResult, nodes: Collection[str]) -> None:
-    """Add the result of the checks, and a row for each of the ``nodes``, or for all."""
-    health.checked = result
-    health.crashes += result.crashes
-    with suppress(UnreadError):  # it is among the errors of the result
-        health.chassis = [_chassis_row(model, node) for node in nodes or all_node_names(model)]
-    silent = {chassis.node for chassis in health.chassis if chassis.problem}
-    health.unread |= unread_rows(result)
+def unread_parts(result: CheckResult, chassis: Iterable[ChassisHealth]) -> dict[str, str]:
+    """Return ``Health.unread``, without the nodes whose rows show why they were not read."""
+    silent = {row.node for row in chassis if row.problem}
+    parts = unread_rows(result)
     others = {
         subject: errors for subject, errors in result.unread.items() if not isinstance(subject, RowSubject)
     }
@@ -148,7 +169,8 @@ def add_checked(model: Model, health: Health, result: CheckResult, nodes: Collec
         # The comparison reports the pods that may not be listed, and ``pods_not_read`` those that may not be entered.
         is_reported = not error.is_error and error.source in ("Pod", INSIDE_PODS, GATEWAYS)
         if not is_reported and error.node not in silent and error.source != CENTRAL:  # see ``Unreached``
-            health.unread[_PARTS.get(error.source, PORTS)] = error.reason
+            parts[_PARTS.get(error.source, PORTS)] = error.reason
+    return dict(sorted(parts.items()))
 
 
 def unread_rows(result: CheckResult) -> dict[str, str]:
@@ -160,15 +182,21 @@ def unread_rows(result: CheckResult) -> dict[str, str]:
     }
 
 
-def add_entered_pods(model: Model, health: Health, endpoints: Iterable[Endpoint]) -> None:
-    """Record which of some pods the checks have looked into."""
-    pods = {nic.pod_key: nic for nic in endpoints if has_own_netns(nic)}
-    for key, nic in pods.items():
+def entered_pods(model: Model, nics: Iterable[Endpoint]) -> set[str]:
+    """Return the keys of the pods that the checks have looked into."""
+    entered = set()
+    for nic in nics:
         with suppress(UnreadError):
             pod_links(model, nic)
-            health.entered_pods.add(key)
-    if health.entered_pods or model.cluster.live:
-        health.pods_not_read = len(pods) - len(health.entered_pods)
+            entered.add(nic.pod_key)
+    return entered
+
+
+def chassis_rows(model: Model, nodes: Collection[str]) -> list[ChassisHealth]:
+    """Return a row for each of some nodes, or for all; none if they cannot be read."""
+    with suppress(UnreadError):  # it is among the errors of the checks
+        return [_chassis_row(model, node) for node in nodes or all_node_names(model)]
+    return []
 
 
 def _chassis_row(model: Model, node: str) -> ChassisHealth:

@@ -24,13 +24,12 @@ from ko_tui.backend.model.budget import Budget
 from ko_tui.backend.model.facts import fact
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.state.members import PodRuns, RaftMember, member_commands, members_in, query_pods
+from ko_tui.backend.model.state.northd import NORTHD_STATUS
 from ko_tui.backend.model.unread import SkippedError, UnreadError
 from ko_tui.backend.network.control_plane.raft_state import accepts_writes
 from ko_tui.errors import KoError
 from ko_tui.i18n import N_, tr
 from ko_tui.ovn.output.northd_status import parse_northd
-
-_NORTHD_STATUS = ("ovn-appctl", "-T", "5", "-t", "ovn-northd", "status")
 
 _MEMBERS: Mapping[DatabaseName, str] = {"nb": N_("northbound members"), "sb": N_("southbound members")}
 
@@ -69,7 +68,7 @@ def query_daemons(model: Model, *needed: str) -> Sequence[PodRuns]:
         raise SkippedError
     commands: list[tuple[str, ...]] = []
     for daemon in daemons:
-        commands += [_NORTHD_STATUS] if daemon == "northd" else member_commands(daemon)
+        commands += [NORTHD_STATUS] if daemon == "northd" else member_commands(daemon)
     cluster = model.cluster
     query = partial(query_pods, cluster, cluster.app_pods(CENTRAL, max_age=2.0), commands)
     max_age = model.central_max_age("daemons", THIS_QUESTION)
@@ -114,9 +113,7 @@ def require_responses(model: Model) -> None:
 @fact("northd")
 def northd_states(model: Model) -> Sequence[NorthdHealth]:
     """Return the ovn-northd of each pod. They are unread if the user may query none of them."""
-    outcomes = [
-        (Pod(queried.pod), queried.runs[_NORTHD_STATUS]) for queried in query_daemons(model, "northd")
-    ]
+    outcomes = [(Pod(queried.pod), queried.runs[NORTHD_STATUS]) for queried in query_daemons(model, "northd")]
     refusals = [outcome for _, outcome in outcomes if isinstance(outcome, ForbiddenError)]
     if refusals and len(refusals) == len(outcomes):
         raise refusals[0]
