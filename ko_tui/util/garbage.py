@@ -1,14 +1,16 @@
-"""Pause the garbage collector during work that creates many objects without cycles."""
+"""Decide when the garbage collector runs."""
 
 from __future__ import annotations
 
 import gc
+import sys
 import threading
 from collections.abc import Iterator
 from contextlib import contextmanager
 
 _gc_lock = threading.Lock()
 _gc_pauses = 0
+_live_blocks = 0  # after the last call of collect_if_grown that collected
 
 
 @contextmanager
@@ -25,3 +27,12 @@ def gc_paused() -> Iterator[None]:
             _gc_pauses -= 1
             if not _gc_pauses:
                 gc.enable()
+
+
+def collect_if_grown() -> None:
+    """Run a full collection if the heap has grown by a third. With pauses and high thresholds, Python rarely does."""
+    global _live_blocks
+    if 3 * sys.getallocatedblocks() > 4 * _live_blocks:
+        if _live_blocks:
+            gc.collect()
+        _live_blocks = sys.getallocatedblocks()

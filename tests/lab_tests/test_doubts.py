@@ -3,18 +3,22 @@
 from __future__ import annotations
 
 import json
+from contextlib import closing
 from pathlib import Path
 
 import pytest
 
+from ko_tui.backend.access.cluster import object_watch
 from ko_tui.backend.access.cluster.options import SessionOptions
 from ko_tui.backend.access.session import open_session
+from ko_tui.backend.commands.status.collect import collect_health
 from ko_tui.backend.commands.trace.query import TraceQuery
 from tests.lab import central
 from tests.lab.places import until
 from tests.lab.running import RunningLab
 from tests.lab.topology import NODES
 from tests.lab_tests.command_line import CommandLine
+from tests.support.broken_pods import BrokenPod
 
 pytestmark = [pytest.mark.lab, pytest.mark.slow]
 
@@ -67,3 +71,19 @@ def test_after_a_split_the_majority_answers(line: CommandLine, tmp_path: Path) -
                     "http_status", path=f"{pod.name}/exec", code=500, message="error dialing backend"
                 )
         assert set(statuses(lab, line, tmp_path).values()) == {3}
+
+
+def test_stalled_watch_raises_no_alarm(running_lab: RunningLab, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(object_watch, "SILENT_SECONDS", 0.0)
+    options = SessionOptions(kubeconfig=str(running_lab.kubeconfig), context="admin", is_long_lived=True)
+    leaving = BrokenPod(running_lab, "leaving")
+    leaving.start()
+    with closing(open_session(options)) as session:
+        with running_lab.faults.active("stall_watch"):
+            collect_health(session)
+        leaving.stop()
+        running_lab.cluster.sync()
+        session.cache.renew()
+        result = collect_health(session).checked
+    assert leaving.key in {problem.subject.name for problem in result.passing}
+    assert not [problem.key for problem in result.problems if problem.subject.name == leaving.key]

@@ -137,7 +137,8 @@ def test_only_an_injected_fault_is_reported(tmp_path: Path) -> None:
                 print(result["findings"], flush=True)
             time.sleep(max(0.0, began + number * RUN_SECONDS - time.monotonic()))  # the pace of the load
         alarms += dashboard.alarms
-        lab.cluster.nbctl("lsp-del", "legacy.shop")
+        # The controller would restore a deleted port within 20 s.
+        lab.cluster.nbctl("lsp-set-addresses", "legacy.shop", "02:00:00:00:00:77 10.16.9.9")
         assert "shop/legacy" in status(lab)["headline"]
         until(lambda: "shop/legacy" in dashboard.screen(), "the fault on the dashboard", 90)
     assert not alarms

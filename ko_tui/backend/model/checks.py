@@ -287,6 +287,13 @@ def _confirm(model: Model, suspects: Sequence[Problem]) -> None:
         outcomes.update(
             (problem.identity, True) for problem in lasting(new, read_again, current_cancel(), is_idle)
         )
+    alarms = [item for item in suspects if outcomes[item.identity] is True and item.identity not in confirmed]
+    if alarms and model.reading.is_repeated and model.cluster.source.reopen_silent_watches():
+        outcomes.update(
+            (item.identity, True) for item in lasting(alarms, read_again, current_cancel(), is_idle)
+        )
+    for fresh in models[1:]:
+        fresh.close()
     model.settled.update(outcomes)
     cache.put(
         _confirm, confirmed | {identity: now() for identity, lasts in outcomes.items() if lasts is True}

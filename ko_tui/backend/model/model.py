@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections import defaultdict
 from collections.abc import Callable, Collection, Hashable, Iterable, Iterator, Mapping, Sequence
-from contextlib import contextmanager, suppress
+from contextlib import contextmanager, nullcontext, suppress
 from functools import cached_property, partial
 from itertools import product
 from math import inf
@@ -15,7 +15,7 @@ from msgspec.structs import replace
 
 from ko_tui.backend.access.cluster.connection import ROWS_AGE, Cluster
 from ko_tui.backend.access.cluster.pods import DEFAULT_NAMESPACE
-from ko_tui.backend.access.cluster.question import THIS_QUESTION
+from ko_tui.backend.access.cluster.question import THIS_QUESTION, fresh_facts
 from ko_tui.backend.access.guard.modes import STRICT
 from ko_tui.backend.access.kinds.base import ObjectT
 from ko_tui.backend.access.kinds.registry import KINDS
@@ -293,7 +293,8 @@ class Model:
         self._requested[kind.kind].add(key)
         namespace, _, name = key.rpartition("/")
         try:
-            return kind(self.cluster.source.get(kind.resource, namespace, name)) if name else None
+            with fresh_facts() if self._is_fresh else nullcontext():  # a watch may be behind
+                return kind(self.cluster.source.get(kind.resource, namespace, name)) if name else None
         except NotFoundError:
             return None
         except KoError as error:

@@ -19,6 +19,7 @@ Kind = Literal[
     "cut_gzip",  # a list: well-formed chunks, but the gzip stream in them lacks its end
     "expired_continue",  # 410 for the next page of a list
     "drop_watch",  # cut a watch's connection after ``after`` events
+    "stall_watch",  # keep a watch open, but send no more events
     "gone_watch",  # an ERROR event with 410 after ``after`` events
     "no_handshake",  # exec: never answer the WebSocket upgrade
     "cut_stream",  # exec: drop the connection after ``after`` bytes of output

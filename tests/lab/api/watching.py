@@ -141,14 +141,18 @@ class _Stream:
         self._faults, self._path = faults, route.path
         self._drop = faults.take("drop_watch", path=route.path, verb="watch")
         self._gone = faults.take("gone_watch", path=route.path, verb="watch")
+        self._stall = faults.take("stall_watch", path=route.path, verb="watch")
         self._sent = 0
 
     async def send(self, type_: str, entry: Entry) -> None:
+        if self._stall:
+            return
         await write(self._response, self.wanted.line(type_, entry, self._sent == 0))
         self._sent += 1
 
     async def raw(self, line: bytes) -> None:
-        await self._response.write(line)
+        if not self._stall:
+            await self._response.write(line)
 
     async def check(self) -> None:
         """Raise _Ended when a fault is due, also one that was added while the watch was open."""

@@ -16,6 +16,7 @@ from ko_tui.util.clock import now
 
 T = TypeVar("T")
 
+UNUSED_SECONDS = 600.0  # for which an expired value is kept, since an update may start from it
 RENEWED_AGE = 120.0  # seconds; a value with a longer maximum age is expensive, so a refresh keeps it
 
 
@@ -51,6 +52,7 @@ class TtlCache:
         self._lock = threading.Lock()
         self._renewed_at = 0.0
         self._values: dict[Hashable, Cached[Any]] = {}
+        self._expires_at: dict[Hashable, float] = {}  # for its last reader
         self._fetches: dict[Hashable, _Fetch] = {}
 
     def get(self, key: Hashable, fetch: Callable[[], T], *, max_age: float = 30.0) -> Cached[T]:
@@ -68,6 +70,7 @@ class TtlCache:
             return fetched
 
         cached = self.recent(key, max_age) or self.share(key, fetch_and_keep)
+        self._expires_at[key] = cached.taken_at + max_age
         if asked is not None:
             asked.facts[self, key] = cached
         return cached
@@ -119,6 +122,7 @@ class TtlCache:
         """Cache a value."""
         with self._lock:
             cached = self._values[key] = Cached(value, now())
+            self._expires_at.pop(key, None)
         if (asked := current_question()) is not None:
             asked.facts[self, key] = cached
 
@@ -143,6 +147,14 @@ class TtlCache:
             if (asked := current_question()) is not None:
                 for key in [key for key in tuple(asked.facts) if key[0] is self]:
                     asked.facts.pop(key, None)
+
+    def drop_unused(self) -> None:
+        """Remove the values that expired long ago, such as those about deleted pods."""
+        with self._lock:
+            for key, expires_at in self._expires_at.copy().items():
+                if expires_at + UNUSED_SECONDS < now():
+                    self._values.pop(key, None)
+                    del self._expires_at[key]
 
     def forget(self, *keys: Hashable) -> None:
         """Remove these keys, or all if none is given. The current question forgets them too."""

@@ -54,6 +54,8 @@ class CachedSource(Source, Protocol):
 
     def watch_from(self, listed: ObjectList) -> ObjectWatch: ...
 
+    def reopen_silent_watches(self) -> int: ...
+
     def forget(self, *resources: Resource) -> None: ...
 
 
@@ -148,6 +150,10 @@ class ObjectCache:
             watches = [self._watches.pop(scope) for scope in scopes]
         for watch in watches:
             watch.stop()
+
+    def reopen_silent_watches(self) -> int:
+        """Reconnect the watches that may have stalled, and return their number. Nothing is listed."""
+        return sum(watch.reopen_if_silent() for watch in tuple(self._watches.values()))
 
     def close(self) -> None:
         self._keeps_current = False

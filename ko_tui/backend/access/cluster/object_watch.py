@@ -3,7 +3,8 @@
 from __future__ import annotations
 
 import threading
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
+from math import inf
 from typing import Literal
 
 from msgspec import Struct
@@ -18,6 +19,8 @@ from ko_tui.util.clock import now
 IDLE_SECONDS = 900.0  # a watch whose objects were not read for this long ends
 RELIST_SECONDS = 5.0  # the first delay before a failed list is repeated
 MAX_RELIST_SECONDS = 60.0
+SILENT_SECONDS = 5.0  # without an event, after which a watch may have stalled
+REOPEN_SECONDS = 30.0  # at least, between two connections that are opened for that reason
 
 
 class WatchState(Struct, frozen=True):
@@ -42,6 +45,9 @@ class ObjectWatch:
         self.listeners: set[Callable[[], None]] = set()
         self._source = source
         self._cancel = Cancel()
+        self._connection = Cancel()
+        self._heard_at = now()
+        self._reopened_at = -inf
         self._lock = threading.Lock()
         self._read_at = now()
         self._list: ObjectList | None = None  # made from _items on demand
@@ -65,6 +71,16 @@ class ObjectWatch:
 
     def stop(self) -> None:
         self._cancel.cancel()
+        self._connection.cancel()
+
+    def reopen_if_silent(self) -> bool:
+        """Continue on a new connection, which brings what a stalled one has missed. Return whether it was silent."""
+        is_due = now() > max(self._heard_at + SILENT_SECONDS, self._reopened_at + REOPEN_SECONDS)
+        if not (is_due and self.is_current):
+            return False
+        self._reopened_at = now()
+        self._connection.cancel()
+        return True
 
     def _reset(self, listed: ObjectList) -> None:
         with self._lock:
@@ -85,9 +101,7 @@ class ObjectWatch:
 
     def _watch_until_expired(self) -> bool:
         """Apply events. Return True if the server no longer has the history (410), and False if the watch ends."""
-        for event in self._source.watch(
-            self.scope.resource, resource_version=self._version, cancel=self._cancel, **self.scope.options
-        ):
+        for event in self._events():
             if event.type == "RESYNC":
                 return True
             self._apply(event)
@@ -95,12 +109,27 @@ class ObjectWatch:
                 self.stop()
         return False
 
+    def _events(self) -> Iterator[WatchEvent]:
+        while not self._cancel.cancelled:
+            yield from self._source.watch(
+                self.scope.resource,
+                resource_version=self._version,
+                cancel=self._connection,
+                **self.scope.options,
+            )
+            if not self._connection.cancelled:
+                return
+            self._connection = Cancel()
+
     def _apply(self, event: WatchEvent) -> None:
+        self._heard_at = now()
         if event.type == "LOST":
             self._set_lost(event.error, event.retry)
         elif event.type == "BACK":
             self._set_state(WatchState())
-        elif event.object is not None:
+        elif event.object is None:
+            self._version = event.resource_version or self._version
+        else:
             with self._lock:
                 if event.type == "DELETED":
                     self._items.pop(event.object.key, None)
