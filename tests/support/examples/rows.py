@@ -154,7 +154,7 @@ def _add_fip(cluster: ChangedCluster) -> None:
 _route = partial(on_router, "vpc2", ROUTE, ip_prefix="192.0.2.0/24", nexthop="10.16.0.7")
 
 EXAMPLES = [
-    Example(NoPort, POD, _delete(SWITCH_PORT, PORT), pod=POD),
+    Example(NoPort, POD, _delete(SWITCH_PORT, PORT)),
     Example(WrongAddresses, POD, _set(SWITCH_PORT, PORT, addresses=_OTHER), pod=POD),
     Example(EditedAnnotation, POD, _annotate(POD, "ip_address", "10.16.0.77")),
     Example(WrongPortSecurity, POD, _set(SWITCH_PORT, PORT, port_security=_OTHER)),

@@ -11,12 +11,13 @@ import pytest
 from ko_tui.backend.cluster.endpoints import Endpoint
 from ko_tui.backend.inventory.whois import whois
 from ko_tui.backend.kinds.ips import Vip
-from ko_tui.backend.model.checks import check_all
+from ko_tui.backend.model.checks import check_all, check_subjects
 from ko_tui.backend.model.model import Model
-from ko_tui.backend.model.row_subjects import RowBatch
+from ko_tui.backend.model.row_subjects import RowBatch, row_subject
 from ko_tui.backend.network.policies.workloads import pod_nics
 from ko_tui.backend.network.ports.node_rows import JoinPort
-from ko_tui.backend.network.ports.row_differences import PortDifference
+from ko_tui.backend.network.ports.row_differences import NoPort, PortDifference, WrongAddresses
+from ko_tui.backend.network.ports.rows import Missing, WrongMac
 from ko_tui.backend.network.ports.unowned_rows import ManualPort, UnownedPort
 from ko_tui.backend.network.row_checks import check_rows_of
 from ko_tui.backend.status.subjects import status_model
@@ -24,6 +25,7 @@ from ko_tui.ovn.object_ref import ObjectRef
 from tests.changed_rows import ChangedCluster
 from tests.saved import open_model
 from tests.support.differences import all_differences, check_all_rows, row_differences, row_findings
+from tests.unit.network.questions import nic_of
 
 PORTS, GROUPS = "Logical_Switch_Port", "Port_Group"
 PORT, POD, NODE = "client.default", "default/client", "kube-ovn-worker"
@@ -176,3 +178,21 @@ def test_the_port_of_a_node_is_corrected_in_place(cluster: ChangedCluster, colum
     cluster.set(PORTS, f"node-{NODE}", **{column: OTHER})
     (finding,) = (item for item in row_findings(cluster.session) if item.key == JoinPort.key)
     assert f"{command} node-{NODE}" in finding.next_step and "lsp-del" not in finding.next_step
+
+
+@pytest.mark.parametrize(
+    ("fault", "binding", "cause", "effect"),
+    [
+        (lambda c: c.delete(PORTS, PORT), {"logical_port": "other"}, NoPort, Missing),
+        (lambda c: c.set(PORTS, PORT, addresses=OTHER), {"mac": OTHER}, WrongAddresses, WrongMac),
+    ],
+)
+def test_a_difference_is_the_cause_of_what_northd_makes_of_it(
+    cluster: ChangedCluster, fault: Fault, binding: dict[str, str], cause: type, effect: type
+) -> None:
+    fault(cluster)
+    cluster.set_south("Port_Binding", f'logical_port="{PORT}"', **binding)
+    result = check_subjects(
+        Model(cluster.session), [nic_of(cluster, POD), row_subject("Pod", POD)], waits=False
+    )
+    assert [(type(first), type(second)) for second, first in result.causes.items()] == [(cause, effect)]
